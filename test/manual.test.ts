@@ -207,7 +207,7 @@ function hintsIn(source: string): string[][] {
     const words = sentence.split(' ').slice(1);
     const isPart = (word: string, i: number): boolean =>
       /^--?\w|^\W*[A-Z\d./[]/.test(word) || (i === 0 && /^(add|remove|rename|spread|new|use|drop|rotate|check|show)$/.test(word));
-    const end = words.findIndex((word, i) => !isPart(word, i));
+    const end = words.findIndex((word, i) => word.startsWith('<') || !isPart(word, i));
     return [command, ...(end < 0 ? words : words.slice(0, end))];
   });
 }

@@ -50,7 +50,9 @@ test('the README shows a cluster after the failure of a host', async () => {
     cluster.pass(1000);
   }
   all[0]!.driver.halt();
-  cluster.pass(25_000);
+  cluster.pass(20_000);
+  all[1]!.command({ kind: 'yield', lock: 'leader', to: 'host-2' });
+  cluster.pass(5_000);
   expect(await shownOn(all[1]!, sample, ['web'])).toBe(sample);
 });
 

@@ -10,7 +10,7 @@ export interface Clock {
   nowMs(): MonotonicMs;
   /**
    * Milliseconds since boot, including time in suspend. On Linux the resolution is 10 ms; on other systems it equals `nowMs`. The lease
-   * uses the clock that has advanced further (R3). Timeouts only use `nowMs`.
+   * uses the clock that has advanced further (R1). Timeouts only use `nowMs`.
    */
   bootMs(): number;
   /** Converts a monotonic time to Unix time, by the current clock of this host. */

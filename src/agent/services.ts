@@ -69,26 +69,29 @@ export class Services {
     return this.#services.length > 0 && this.#ageMs > REPORT_LASTS_MS;
   }
 
-  /** Without failures, which only mean something together with those of other hosts: problems/cluster.ts. */
   problems(): readonly Problem[] {
-    if (this.isSilent) return [SILENT];
-    // Some reasons concern all services of this host, such as systemd not answering.
-    const names = new Map<string, string[]>();
-    for (const { name, state, reason, warning } of this.#services) {
-      const text = state === 'invalid' ? `cannot run here: ${reason}` : warning === '' ? '' : `runs, but ${warning}`;
-      if (text !== '') names.set(text, [...(names.get(text) ?? []), name]);
-    }
-    return [...names].map(([text, [first = '', ...others]]) => ({
-      code: 'service-invalid',
-      subject: first,
-      message: `the service ${first}${others.length === 0 ? '' : ` (also ${others.join(', ')})`} ${text}`,
-      hint: 'correct this; it is checked again soon',
-    }));
+    return this.isSilent ? [SILENT] : serviceProblems(this.#services);
   }
 
   get #ageMs(): number {
     return this.#clock.nowMs() - this.#reportedAtMs;
   }
+}
+
+/** The problems that one host reports. Failed services are in problems/cluster.ts, because another host may have taken them over. */
+export function serviceProblems(services: readonly ServiceJson[]): readonly Problem[] {
+  // Some reasons concern all services of a host, such as systemd not answering.
+  const names = new Map<string, string[]>();
+  for (const { name, state, reason, warning } of services) {
+    const text = state === 'invalid' ? `cannot run here: ${reason}` : warning === '' ? '' : `runs, but ${warning}`;
+    if (text !== '') names.set(text, [...(names.get(text) ?? []), name]);
+  }
+  return [...names].map(([text, [first = '', ...others]]) => ({
+    code: 'service-invalid',
+    subject: first,
+    message: `the service ${first}${others.length === 0 ? '' : ` (also ${others.join(', ')})`} ${text}`,
+    hint: 'correct this; it is checked again soon',
+  }));
 }
 
 const SILENT: Problem = {

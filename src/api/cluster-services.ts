@@ -16,7 +16,7 @@ export interface HostReport {
 
 /** A service that has failed on so many hosts has to prove that it works on the next one. */
 const FAILED_HOSTS = 2;
-const PROVEN_MS = 10_000;
+export const PROVEN_MS = 10_000;
 
 /** The valid services in the answer of a host. */
 export function servicesOf(told: unknown, isSelf: boolean): ServiceJson[] {

@@ -1,7 +1,7 @@
 // The jobs of the whole cluster: those of `quorate run --every`, and those that report to the cluster (`quorate beat`).
 
 import type { AgentHandle } from '../agent/index.ts';
-import type { JobJson, LockJson } from '../contract.ts';
+import type { JobJson, LockJson, LockTurnJson } from '../contract.ts';
 import type { MemberView } from '../core/index.ts';
 import { askHost } from './ask-host.ts';
 import { lockPastJson } from './views.ts';
@@ -24,22 +24,22 @@ async function periodicJob(agent: AgentHandle, hosts: readonly MemberView[], { n
   if (last === undefined) return { name, state: 'unknown', host: null, ageMs: null, exitCode: null };
   const started = { name, host: last.member, ageMs: Math.max(0, Date.now() - Date.parse(last.from)) };
   if (last.to === null) return { ...started, state: 'running', exitCode: null };
-  const exitCode = last.exitCode ?? (await exitCodeOf(agent, hosts, name, last));
-  return { ...started, state: exitCode === null ? 'unknown' : exitCode === 0 ? 'ok' : 'failed', exitCode };
+  const { exitCode, isLost } = last.exitCode !== null || last.isLost ? last : await endOf(agent, hosts, name, last);
+  return { ...started, state: isLost || exitCode ? 'failed' : exitCode === null ? 'unknown' : 'ok', exitCode };
 }
 
 /** Only the host of a periodic job knows how it ended. */
-async function exitCodeOf(
+async function endOf(
   agent: AgentHandle,
   hosts: readonly MemberView[],
   name: string,
-  last: { readonly member: string; readonly token: number },
-): Promise<number | null> {
+  last: Pick<LockTurnJson, 'member' | 'token'>,
+): Promise<Pick<LockTurnJson, 'exitCode' | 'isLost'>> {
   const host = hosts.find((one) => one.name === last.member && !one.isSelf);
   const told = host === undefined ? null : await askHost(agent, host, `/v1/locks/${encodeURIComponent(name)}`);
   const turn = [told?.turns].flat().find((one) => Object(one).token === last.token);
-  const { exitCode } = Object(turn);
-  return Number.isSafeInteger(exitCode) ? exitCode : null;
+  const { exitCode, isLost } = Object(turn);
+  return { exitCode: Number.isSafeInteger(exitCode) ? exitCode : null, isLost: isLost === true };
 }
 
 function reportedJobs({ jobs }: AgentHandle): JobJson[] {

@@ -1,7 +1,7 @@
 // GET /v1/overview and /v1/cluster: the cluster at a glance. The web page and the commands only show it, and do not decide what is wrong. It
 // asks all hosts for their services.
 
-import type { AgentHandle, Job } from '../agent/index.ts';
+import { type AgentHandle, type Job, serviceProblems } from '../agent/index.ts';
 import type {
   ClusterJson,
   ClusterServiceJson,
@@ -20,7 +20,7 @@ import { askHost } from './ask-host.ts';
 import { type HostReport, mergeServices, servicesOf } from './cluster-services.ts';
 import { jobsOf } from './jobs.ts';
 import type { Host } from './routes.ts';
-import { fileProblems, unreadFiles } from './service-problems.ts';
+import { failureProblems, fileProblems, unreadFiles } from './service-problems.ts';
 import { compareNames, listed, timelineOf } from './timeline.ts';
 import { ownTurn } from './turns.ts';
 import { words } from './validate.ts';
@@ -39,7 +39,9 @@ const LOADED = { count: 4, share: 0.6 };
 
 interface Known {
   readonly jobs: readonly JobJson[];
-  readonly fileProblems: readonly HostProblemJson[];
+  /** The hosts that answered. */
+  readonly answering: readonly string[];
+  readonly ofServices: readonly HostProblemJson[];
   readonly locks: readonly LockJson[];
   readonly services: readonly ClusterServiceJson[];
   readonly silent: readonly string[];
@@ -59,9 +61,17 @@ async function lookAtAll({ agent, socketPath, isForAll }: Host): Promise<Known &
   // All readers that waited for the hosts continue in this turn of the event loop. With a thousand answers in it, the lease would expire.
   if (isForAll) await ownTurn();
   const status = statusJson(agent, agent.nowMs(), socketPath);
-  const ofFiles = status.standing === 'quorate' ? known.fileProblems : [];
-  return { ...known, status: { ...status, problems: [...status.problems, ...ofFiles, ...unreadFiles(agent, socketPath)] } };
+  return { ...known, status: { ...status, problems: [...problemsOf(status, known), ...unreadFiles(agent, socketPath)] } };
 }
+
+/** Hosts share their problems some seconds later, so these are replaced by what they have just answered. */
+function problemsOf({ standing, problems }: StatusJson, { answering, ofServices }: Known): readonly HostProblemJson[] {
+  if (standing !== 'quorate') return problems;
+  const isOld = ({ code, host }: HostProblemJson): boolean => OF_SERVICES.has(code) && host !== null && answering.includes(host);
+  return [...problems.filter((problem) => !isOld(problem)), ...ofServices];
+}
+
+const OF_SERVICES: ReadonlySet<string> = new Set(['service-invalid', 'service-failing']);
 
 export async function clusterJson(host: Host): Promise<ClusterJson> {
   const { status, services } = await lookAtAll(host);
@@ -169,7 +179,11 @@ async function askHosts(agent: AgentHandle): Promise<Known> {
   // After a power failure of all hosts, the member list does not contain those that did not return.
   const expected = [...all.filter(({ state }) => state !== 'left'), ...(view.record?.voters ?? [])].map(({ name }) => name);
   const hosts = { answering, silent: [...new Set(expected)].filter((name) => !answering.includes(name)) };
-  return { locks, services, silent, jobs, fileProblems: services.flatMap((service) => fileProblems(service, hosts)) };
+  const ofServices = [
+    ...services.flatMap((service) => [...failureProblems(service), ...fileProblems(service, hosts)]),
+    ...reports.flatMap(({ host, services: own }) => serviceProblems(own).map((problem) => ({ ...problem, host }))),
+  ];
+  return { locks, services, silent, jobs, answering, ofServices };
 }
 
 /** Only voters know which hosts wait for a lock, so another agent asks one of them. */

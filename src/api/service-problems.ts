@@ -2,8 +2,9 @@
 
 import { readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import type { AgentHandle } from '../agent/index.ts';
+import { type AgentHandle, hasFailedWithin, STEADY_MS } from '../agent/index.ts';
 import type { ClusterServiceJson, HostProblemJson } from '../contract.ts';
+import { PROVEN_MS } from './cluster-services.ts';
 
 const DIRECTORY = '/etc/quorate/services';
 const CODE = 'service-file';
@@ -12,6 +13,18 @@ export interface Hosts {
   readonly answering: readonly string[];
   /** Other hosts, which may have the file, too. */
   readonly silent: readonly string[];
+}
+
+/** It has failed on some host, and has not shown yet that it works on the next one. */
+export function failureProblems({ name, state, forMs, hosts }: ClusterServiceJson): HostProblemJson[] {
+  if (state === 'stopped' || (state === 'running' && (forMs ?? 0) >= PROVEN_MS)) return [];
+  const failed = Object.entries(hosts).flatMap(([host, { lastFailure }]) =>
+    lastFailure !== null && hasFailedWithin(lastFailure, (forMs ?? 0) + STEADY_MS) ? [{ host, ...lastFailure }] : [],
+  );
+  const last = failed.sort((a, b) => (a.time < b.time ? 1 : -1))[0];
+  if (last === undefined) return [];
+  const message = `${name} failed on ${failed.map(({ host }) => host).join(', ')}: ${last.reason}`;
+  return [{ code: 'service-failed', host: null, subject: name, message, hint: `see its last output: quorate status ${name}` }];
 }
 
 export function fileProblems(service: ClusterServiceJson, { answering, silent }: Hosts): HostProblemJson[] {
@@ -51,16 +64,18 @@ function dataProblems({ name, host: holder, hosts, canRunOn }: ClusterServiceJso
     void problems.push({ code: 'service-data', host: null, subject: name, message: `${name}: ${text}`, hint });
   for (const [host, { data }] of Object.entries(hosts)) {
     if (data === undefined) continue;
-    const { path, kept, problem, frozenMs, count } = data;
+    const { path, kept, problem, frozenMs, uncopied } = data;
     const [first] = kept;
     if (first !== undefined)
-      report(`${host} has writes that the next host did not have`, `on ${host}: compare ${first} with the data, then delete it`);
+      report(
+        `${host} has writes that the next host did not have`,
+        `on ${host}: take what you need from ${first}, then delete it: btrfs subvolume delete ${first}`,
+      );
     if (problem !== '') report(`${host} cannot have its data: ${problem}`, `correct this on ${host}`);
     if (frozenMs > FROZEN_MS_MAX)
-      report(
-        `each copy of ${path} stops it for ${(frozenMs / 1000).toFixed(1)} s, with ${count} files`,
-        'which data fits: quorate help data',
-      );
+      report(`each copy of ${path} stops it for ${(frozenMs / 1000).toFixed(1)} s`, 'its disk is too slow: set data-every = "1m"');
+    if (uncopied.length > 0)
+      report(`other hosts do not get ${uncopied.join(', ')}`, `use a normal directory in ${path}, without a mount or a subvolume`);
   }
   for (const { host, problem } of hosts[holder ?? '']?.data?.copies ?? []) {
     const there = hosts[host];

@@ -1,7 +1,7 @@
 // Streaming responses: GET /v1/events and GET /v1/lease. server.ts limits their number, and ends them when the agent stops.
 
 import type { ServerResponse } from 'node:http';
-import type { AgentHandle, LeaseRegistry } from '../agent/index.ts';
+import type { AgentHandle, LeaseRegistry, LeaseRequest } from '../agent/index.ts';
 import type { EventJson, EventsJson } from '../contract.ts';
 import { Problem, surviveRead } from './problem.ts';
 import { ownTurn } from './turns.ts';
@@ -134,14 +134,16 @@ export class EventStream implements Stream {
   }
 }
 
+export type AllowedLease = LeaseQuery & Pick<LeaseRequest, 'mayHold'>;
+
 /** A stream with one line for each change or renewal of a lease. agent/leases/registry.ts decides about leases. */
 export class LeaseStream implements Stream {
   readonly contentType = NDJSON;
   readonly #leases: LeaseRegistry;
-  readonly #query: LeaseQuery;
+  readonly #query: AllowedLease;
   #end = (): void => {};
 
-  constructor(leases: LeaseRegistry, query: LeaseQuery) {
+  constructor(leases: LeaseRegistry, query: AllowedLease) {
     this.#leases = leases;
     this.#query = query;
   }
@@ -154,8 +156,8 @@ export class LeaseStream implements Stream {
       over: () => response.end(),
     });
     if (connection === null) {
-      const hint = 'end some of them, and run several tasks under one lock';
-      throw new Problem(503, 'too-many-leases', 'this program, or all programs of this host, hold or request too many locks', hint);
+      const why = this.#leases.whyFull(this.#query) ?? '';
+      throw new Problem(503, 'too-many-leases', why, 'request fewer locks at once, or run several tasks under one lock');
     }
     this.#end = () => {
       connection.lost();

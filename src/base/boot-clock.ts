@@ -1,4 +1,4 @@
-// A monotonic clock that includes the time in suspend (R3), for the agent and for `quorate run`.
+// A monotonic clock that includes the time in suspend (R1), for the agent and for `quorate run`.
 
 /** Its largest offset from hrtime so far. The offset only grows, by the time in suspend. */
 let aheadMs = Number.NEGATIVE_INFINITY;

@@ -7,11 +7,11 @@ const LENGTH_MAX = 64;
 export function nearest(word: string, known: Iterable<string>): string | null {
   const typed = word.slice(0, LENGTH_MAX);
   let best: string | null = null;
-  // A third of the letters may differ, but at least two.
+  // A third of the letters may differ, or two, but not two of four: `list` does not mean `disk`.
   let bestDistance = Math.max(2, Math.floor(typed.length / 3)) + 1;
   for (const word of known) {
     const distance = typed.length >= 3 && word.startsWith(typed) ? 1 : editDistance(typed, word);
-    if (distance < bestDistance && distance < word.length) {
+    if (distance < bestDistance && (distance === 1 ? 1 : 2 * distance) < word.length) {
       best = word;
       bestDistance = distance;
     }

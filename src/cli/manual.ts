@@ -23,6 +23,7 @@ const TOPICS = [
   'monitor',
   'alerts',
   'cron-job',
+  'heartbeats',
   'partitions',
   'lease',
   'tests',

@@ -23,10 +23,13 @@ export function findSocket(env: Readonly<Record<string, string | undefined>>, ui
   return env.QUORATE_SOCKET || (usual.find((path) => existsSync(path) && isTrusted(path)) ?? usual[0]!);
 }
 
-/** For programs: the first of the three sockets of the agent that this user can open. */
-export function findOwnSocket(env: Readonly<Record<string, string | undefined>>, uid: number): string {
-  const path = findSocket(env, uid);
-  return [path, locksPath(path), readOnlyPath(path)].find(isOpen) ?? path;
+/**
+ * For programs: the first socket of this agent that this user may open, also while the agent does not run. `locks`: without the one that is only
+ * for reading. Null: none.
+ */
+export function findOwnSocket(path: string, purpose: 'locks' | 'reads'): string | null {
+  const paths = [path, locksPath(path), ...(purpose === 'reads' ? [readOnlyPath(path)] : [])];
+  return paths.find((one) => !isForbidden(one)) ?? null;
 }
 
 /** The path of the read-only socket: `quorate.sock` → `quorate-ro.sock`. */
@@ -46,12 +49,12 @@ function stem(socketPath: string): string {
   return socketPath.replace(/\.sock$/, '');
 }
 
-function isOpen(path: string): boolean {
+function isForbidden(path: string): boolean {
   try {
     accessSync(path, constants.W_OK);
-    return true;
-  } catch {
     return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EACCES';
   }
 }
 

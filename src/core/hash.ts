@@ -34,6 +34,24 @@ export function hash64(text: string): Tag {
   return { lo: hash32(text, 0x9747b28c), hi: hash32(text, 0x3c6ef372) };
 }
 
+/** Parts of a record are shared by many versions, so each one is hashed once. */
+const hashes = new WeakMap<object, number>();
+
+/** A hash of immutable data without dates and functions. The order of properties does not matter. */
+export function hashOfData(data: unknown): number {
+  if (typeof data !== 'object' || data === null) return hash32(`${typeof data} ${data}`, 0x1b873593);
+  const known = hashes.get(data);
+  if (known !== undefined) return known;
+  const isList = Array.isArray(data);
+  let hash = isList ? 1 : 2;
+  for (const [key, value] of Object.entries(data)) {
+    const ofEntry = mix32(hash32(key, hashOfData(value)));
+    hash = isList ? mix32(hash ^ ofEntry) : (hash + ofEntry) >>> 0;
+  }
+  hashes.set(data, hash);
+  return hash;
+}
+
 /** For maps. */
 export function keyOf({ lo, hi }: Tag): string {
   return `${hi} ${lo}`;

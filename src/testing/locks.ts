@@ -1,16 +1,17 @@
 // The locks of the simulated cluster. Other hosts hold them until the test grants them.
 
-import { setImmediate } from 'node:timers/promises';
+import timers from 'node:timers';
 import { LockError, type LocksSnapshot, type Unavailable } from '../client/cluster.ts';
-import type { LockSource, ObtainedLock, ObtainOptions } from '../client/lock-requests.ts';
+import { type LockSource, type ObtainedLock, type ObtainOptions, reportLock } from '../client/lock-requests.ts';
+import type { JobProblem } from '../client/schedule.ts';
 
 export const LEASE_MS = 3000;
 export const STOP_MS = 1000;
 /** Another host may hold the lock then, and with `overrun: kill`, the process is killed. */
 const OVERRUN_MS = 900;
 const FENCED = 'this host is cut off from the majority';
-/** The test may replace the timers. */
-const { setTimeout, clearTimeout } = globalThis;
+/** The test may replace the global timers, even before this import, and `node:timers` later. */
+const { clearTimeout, setImmediate, setTimeout } = timers;
 
 interface PendingRequest {
   readonly name: string;
@@ -42,7 +43,7 @@ export class MemoryLocks implements LockSource {
   async grant(name: string): Promise<void> {
     this.#granted.add(name);
     this.#serve(name);
-    await setImmediate();
+    await new Promise((resolve) => setImmediate(resolve));
   }
 
   async lose(name: string, why = 'another host has it'): Promise<void> {
@@ -85,6 +86,17 @@ export class MemoryLocks implements LockSource {
     return this.#lastTicks.get(name) ?? null;
   }
 
+  async wasInterrupted(): Promise<boolean> {
+    return false;
+  }
+
+  async claimReport(name: string, problem: JobProblem, tick: Date): Promise<number> {
+    const lock = reportLock(name, problem);
+    const reported = this.#lastTicks.get(lock);
+    this.#lastTicks.set(lock, tick);
+    return reported?.getTime() ?? Number.NEGATIVE_INFINITY;
+  }
+
   async query(): Promise<LocksSnapshot> {
     const member = this.#self;
     return {
@@ -106,7 +118,8 @@ export class MemoryLocks implements LockSource {
       if (taken.length >= request.slots) return;
       const slot = Array.from({ length: request.slots }, (_, i) => i + 1).find((one) => !taken.includes(one))!;
       this.#token += 1;
-      const lock = new MemoryLock(name, slot, this.#token, request.mayOverrun, () => {
+      const lastTick = tick === null ? null : (this.#lastTicks.get(name) ?? null);
+      const lock = new MemoryLock({ name, slot, token: this.#token, lastTick }, request.mayOverrun, () => {
         this.#held.delete(lock);
         this.#serve(name);
       });
@@ -122,6 +135,7 @@ class MemoryLock implements ObtainedLock {
   readonly name: string;
   readonly slot: number;
   readonly token: number;
+  readonly lastTick: Date | null;
   readonly #mayOverrun: boolean;
   readonly #onEnd: () => void;
   readonly #aborting = new AbortController();
@@ -129,10 +143,15 @@ class MemoryLock implements ObtainedLock {
   #fail: (error: LockError) => void = () => {};
   readonly overrun: Promise<never>;
 
-  constructor(name: string, slot: number, token: number, mayOverrun: boolean, onEnd: () => void) {
+  constructor(
+    { name, slot, token, lastTick }: Pick<ObtainedLock, 'name' | 'slot' | 'token' | 'lastTick'>,
+    mayOverrun: boolean,
+    onEnd: () => void,
+  ) {
     this.name = name;
     this.slot = slot;
     this.token = token;
+    this.lastTick = lastTick;
     this.#mayOverrun = mayOverrun;
     this.#onEnd = onEnd;
     this.overrun = new Promise((_, reject) => {

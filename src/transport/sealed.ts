@@ -4,7 +4,7 @@
 // Format of a refusal: 0 'R' | 1 version | 2 reason | 3 id of the key that this agent encrypts with, 3 bytes. A refusal is not
 // authenticated, so it is only a hint for people. Its only effect is a retry with the key that it names, if this agent has that key.
 //
-// Replay protection (R6): a packet that was not encrypted for a session of this agent may be a recording, so it is not delivered. An
+// Replay protection (R12): a packet that was not encrypted for a session of this agent may be a recording, so it is not delivered. An
 // encrypted notice tells its sender the current session, and the sender encrypts the packet again.
 
 import { type Address, LIMITS } from '../core/index.ts';

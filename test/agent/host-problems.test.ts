@@ -17,8 +17,12 @@ test('after a reset by `or-reboot`, an agent shows the reason until its next sta
 
 test('a full disk, refused settings and an unused profile are problems', () => {
   const profile = { configured: 'lan', used: 'lan' };
-  expect(hostProblems({ fullDir: null, refused: null, profile })).toEqual([]);
-  const problems = hostProblems({ fullDir: '/var/lib/quorate', refused: 'no such option', profile: { configured: 'lan', used: 'wan' } });
+  expect(hostProblems({ disk: { directory: '/var/lib/quorate', trouble: null }, refused: null, profile })).toEqual([]);
+  const problems = hostProblems({
+    disk: { directory: '/var/lib/quorate', trouble: 'full' },
+    refused: 'no such option',
+    profile: { configured: 'lan', used: 'wan' },
+  });
   expect(problems.map(({ code, hint }) => `${code}: ${hint}`)).toEqual([
     'disk-full: free some space: df -h /var/lib/quorate',
     'settings-refused: correct them, then type: systemctl reload quorate',

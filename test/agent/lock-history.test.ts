@@ -112,3 +112,12 @@ test('the time without a holder is the same after a restart', () => {
   const { web } = starting([HELD, { ...HELD, id: 2, type: 'lock-lost', time: taken.time }, taken]);
   expect(web()?.unheldMs).toBe(4_500);
 });
+
+test('if all hosts lost the majority, the time without a holder begins when this one was fenced', () => {
+  const { lock, tell } = following();
+  lock('lock-acquired', 'n2', 5, 0);
+  tell('fenced', 'n2', 10_000);
+  tell('quorate', 'n2', 70_000);
+  lock('lock-lost', 'n2', 5, 70_000);
+  expect(lock('lock-acquired', 'n2', 9, 72_000)).toMatchObject({ unheldMs: 62_000 });
+});

@@ -1,7 +1,10 @@
 // Leases for clients on this host, and how their end is confirmed, with simulated clocks.
 
+import { spawnSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
+import type { NewEvent } from '../../src/agent/events/event-log.ts';
 import { LeaseRegistry, type LeaseRequest } from '../../src/agent/leases/registry.ts';
+import { ownProcess } from '../../src/base/process-id.ts';
 import type { LeaseLineJson } from '../../src/contract.ts';
 import {
   type Address,
@@ -17,7 +20,7 @@ import {
 import { type FakeLease, fakeAgent, heldLease, leasedView } from '../support/fake-agent.ts';
 import { ManualTime } from '../support/manual-time.ts';
 
-// The lan profile: T_fence 3000, T_stop 1000.
+// The lan profile: T_fence 3000, T_stop 1000, T_lag 250.
 const LIFE = 1_790_000_000_000;
 const LOCK = { name: 'a', slots: 1, priority: 0, period: null, mayOverrun: false, endMs: 10_000 };
 
@@ -33,13 +36,14 @@ function setup(over: Partial<FakeLease> = {}, shown: Partial<NodeView> = {}) {
     commands.push(of);
     answers.push(() => done({ kind: 'done' }));
   };
+  const events: NewEvent[] = [];
   const drawId = (): string => `c${++drawn}`;
   const leases = new LeaseRegistry({
     clock: time,
     view: () => view,
     command,
     drawId,
-    tell: () => {},
+    tell: (event) => events.push(event),
     after: time.after,
     compareClock: () => null,
   });
@@ -61,7 +65,7 @@ function setup(over: Partial<FakeLease> = {}, shown: Partial<NodeView> = {}) {
       time.pass(Math.min(500, leftMs));
     }
   };
-  return { time, lease, leases, commands, answers, open, stop, live };
+  return { time, lease, leases, commands, answers, events, open, stop, live };
 }
 
 describe('a lease', () => {
@@ -174,15 +178,22 @@ describe('a lease', () => {
   // A supervisor that hung kept the lock of its database, which had been killed, until it continued.
   test('of a client that hangs ends when its work has been killed, and another host gets the lock', () => {
     const held = () => [{ request: 1, lock: 'a', slot: 1, token: 5, mustEnd: false }];
-    const { open, commands, live, time } = setup({}, { held });
-    const client = open({ scope: 'lock', lock: LOCK });
+    const { open, commands, leases, live, time } = setup({}, { held });
+    let isClosed = false;
+    const over = (): void => {
+      isClosed = true;
+    };
+    const client = open({ scope: 'lock', lock: LOCK, over });
     live(10_000, client);
     commands.length = 0;
     // Its last request was 500 ms ago, and got a lease of 2700 ms. T_stop is 1000 ms.
     time.pass(3100);
     expect(commands).toEqual([]);
     time.pass(600);
-    expect(commands[0]).toMatchObject({ kind: 'release-lock', number: 1 });
+    // It does not ask for the lock again before it continues.
+    time.pass(60_000);
+    expect(commands).toEqual([{ kind: 'release-lock', number: 1, isLast: true }]);
+    expect([isClosed, leases.renew(client.client)]).toEqual([true, null]);
   });
 
   test('of a program that stands at a breakpoint continues', () => {
@@ -258,6 +269,33 @@ describe('a lease', () => {
     expect(sent()).toEqual(['request-lock', 60, 59, 'release-lock']);
   });
 
+  test('of a periodic job whose program dies is reported as a failure, before another host gets the lock', () => {
+    const held = () => [{ request: 1, lock: 'a', slot: 1, token: 5, mustEnd: false }];
+    const note: Note = { kind: 'period', name: 'a', value: '60', by: '5', sinceS: 0, version: 1 };
+    const started = (pid: number) => {
+      const notes: Note[] = [];
+      const agent = setup({}, { held, notes: () => notes });
+      const process = ownProcess()!.replace(/^\d+/, `${pid}`);
+      const job = agent.open({ scope: 'lock', lock: { ...LOCK, period: { startS: 0, lengthS: 60 } }, process });
+      notes.push(note);
+      agent.leases.look();
+      expect(job.types().at(-1)).toBe('grant');
+      agent.commands.length = 0;
+      return { ...agent, job };
+    };
+    const dead = started(spawnSync('true').pid);
+    dead.job.lost();
+    const reason = 'its program has ended or hung';
+    expect(dead.events).toEqual([{ type: 'job-failed', member: 'n1', lock: 'a', slot: 1, token: 5, reason }]);
+    expect(dead.commands).toMatchObject([{ kind: 'release-lock' }]);
+    // The report that this job has ended was lost.
+    const alive = started(process.pid);
+    alive.job.lost();
+    alive.time.pass(10_000);
+    expect(alive.events).toEqual([]);
+    expect(alive.commands).toMatchObject([{ kind: 'release-lock' }]);
+  });
+
   test('of a lock has a new `wait` line when another host gets it, or when an operator stops it', () => {
     const [shown]: [LockView] = [{ name: 'a', slots: 1, holders: [], begunS: null, data: null, stop: null, waiting: null }];
     const heldBy = (name: string, token: number): LockView => {
@@ -281,14 +319,17 @@ describe('a lease', () => {
 
   test('can be requested by a program as often as it leaves room for others', () => {
     const { leases, open } = setup();
-    for (let i = 0; i < 128; i++) open({ process: 'greedy' });
+    for (let i = 0; i < 256; i++) open({ process: 'greedy' });
     expect(leases.open({ scope: 'quorate', reports: true, resume: null, process: 'greedy', send: () => {} })).toBeNull();
+    expect(leases.whyFull({ process: 'greedy', reports: true })).toBe(
+      'this program holds or requests 256 locks, which is its limit while the others of this host have 0',
+    );
     open({ process: 'other' });
   });
 
   test('can always be requested by services, whatever programs do that only hold locks', () => {
     const { open } = setup();
-    for (let i = 0; i < 192; i++) open({ scope: 'lock', lock: { ...LOCK, name: `a${i}` }, reports: false });
+    for (let i = 0; i < 448; i++) open({ scope: 'lock', lock: { ...LOCK, name: `a${i}` }, reports: false });
     expect(() => open({ scope: 'lock', lock: LOCK, reports: false })).toThrow('there was no room');
     expect(open({ scope: 'lock', lock: LOCK }).lines).toHaveLength(1);
   });
@@ -306,9 +347,9 @@ describe('a lease', () => {
     expect(lookCount).toBeLessThan(5);
   });
 
-  test('can be requested by at most 256 clients', () => {
+  test('can be requested by at most 512 clients', () => {
     const { leases, open } = setup();
-    for (let i = 0; i < 256; i++) open();
+    for (let i = 0; i < 512; i++) open();
     expect(leases.open({ scope: 'quorate', reports: true, resume: null, send: () => {} })).toBeNull();
     leases.ended('c1');
     open();
@@ -361,15 +402,15 @@ describe('a stop', () => {
     expect(told).toEqual([false, true]);
   });
 
-  test('waits for the deadline and T_stop of a client that disappeared', () => {
+  test('waits for the deadline, T_stop and T_lag of a client that disappeared', () => {
     const { open, stop, time } = setup();
     const client = open();
     client.lost();
     const told = stop();
     time.pass(2000);
     expect(told).toEqual([false]);
-    // The client had a lease of 2700 ms, and T_stop is 1000 ms.
-    time.pass(1699);
+    // The client had a lease of 2700 ms, T_stop is 1000 ms, and its guard can be 250 ms late.
+    time.pass(1949);
     expect(told).toEqual([false]);
     time.pass(1);
     expect(told).toEqual([false, true]);
@@ -381,7 +422,7 @@ describe('a stop', () => {
     time.pass(2700);
     lease.remainingMs = 0;
     const told = stop();
-    time.pass(1000);
+    time.pass(1250);
     expect(told).toEqual([true]);
   });
 
@@ -392,17 +433,17 @@ describe('a stop', () => {
     time.pass(2000);
     leases.renew(client.client);
     const told = stop(1);
-    time.pass(3699);
+    time.pass(3949);
     expect(told).toEqual([false]);
     time.pass(1);
     expect(told).toEqual([false, true]);
   });
 
-  test('does not wait longer than deadline and T_stop for a client that never reports', () => {
+  test('does not wait longer than deadline, T_stop and T_lag for a client that never reports', () => {
     const { open, stop, time } = setup();
     const reader = open({ reports: false });
     const told = stop();
-    time.pass(3699);
+    time.pass(3949);
     expect(told).toEqual([false]);
     time.pass(1);
     expect(told).toEqual([false, true]);

@@ -1,10 +1,12 @@
 // Leases over a real socket: the stream, confirmations, and reports that a command has ended.
 
 import { describe, expect, test } from 'vitest';
+import { Services } from '../../src/agent/services.ts';
 import type { LeaseLineJson, ProblemJson } from '../../src/contract.ts';
-import type { Note } from '../../src/core/index.ts';
+import { type Note, PROGRAM_REQUESTS } from '../../src/core/index.ts';
 import { eventually, raw, serve } from '../support/api-server.ts';
 import { type FakeLease, fakeAgent, heldLease, leasedView } from '../support/fake-agent.ts';
+import { serviceJson } from '../support/services.ts';
 
 async function leased(over: Partial<FakeLease> = {}) {
   const lease = heldLease(over);
@@ -155,4 +157,30 @@ test.each([
   const lock = { name: 'backup', slots: 1, priority: 0, once: { everyS: 3600, atS } };
   const { value } = await client.lease('lock', null, new AbortController().signal, { lock }).next();
   expect(value).toMatchObject({ type: 'wait', cause, reason: expect.stringMatching(reason) });
+});
+
+describe('a program that may only hold locks', () => {
+  async function holding() {
+    const held = { request: PROGRAM_REQUESTS + 1, lock: 'web', slot: 1, token: 7, mustEnd: false };
+    const services = new Services({ clock: { nowMs: () => 0 as never } });
+    const view = { ...leasedView(heldLease({ remainingMs: 60_000 })), held: () => [held] };
+    const { path } = await serve(fakeAgent({ view, handle: { services } }), { access: 'locks' });
+    const stream = raw(path, 'GET /v1/lease?for=lock&name=web&end=3600000 HTTP/1.1\r\nHost: q\r\n\r\n');
+    await stream.until((text) => text.includes('"grant"'));
+    return { held, services, stream };
+  }
+
+  // In the first moments after a restart, the agent does not know its services. The program then kept the lock from all hosts.
+  test('loses a lock that belongs to a service', async () => {
+    const { services, stream } = await holding();
+    services.report([serviceJson()]);
+    expect(await stream.until((text) => text.includes('"revoke"'))).toContain('the lock web belongs to a service');
+  });
+
+  test('cannot delay the end of the agent for an hour', async () => {
+    const { held, stream } = await holding();
+    held.mustEnd = true;
+    const text = await stream.until((received) => received.includes('"mustEnd"'));
+    expect(Number(/"remainingMs":(\d+)[^\n]*"mustEnd"/.exec(text)?.[1])).toBeLessThanOrEqual(10_000);
+  });
 });

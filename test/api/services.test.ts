@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { Services } from '../../src/agent/services.ts';
 import { mergeServices } from '../../src/api/cluster-services.ts';
-import { fileProblems } from '../../src/api/service-problems.ts';
+import { failureProblems, fileProblems } from '../../src/api/service-problems.ts';
 import { SERVICE_LIMITS, type ServiceJson } from '../../src/contract.ts';
 import { serve } from '../support/api-server.ts';
 import { fakeAgent } from '../support/fake-agent.ts';
@@ -105,6 +105,20 @@ test('a service that has failed on two hosts is starting until it has run for te
   expect(stateWith(10_000, failed)).toBe('running');
 });
 
+test('a failure is a problem until the service has run for ten seconds on the next host', () => {
+  const lastFailure = { time: new Date().toISOString(), reason: 'its check failed', output: [] };
+  const problemsAfter = (forMs: number): string[] => {
+    const reports = [serviceJson({ state: 'waiting', lastFailure }), serviceJson({ forMs })].map((one, i) => {
+      return { host: `n${i + 1}`, problem: null, isDrained: false, services: [one] };
+    });
+    return mergeServices(reports, [])
+      .flatMap(failureProblems)
+      .map(({ message }) => message);
+  };
+  expect(problemsAfter(9_000)).toEqual(['web failed on n1: its check failed']);
+  expect(problemsAfter(10_000)).toEqual([]);
+});
+
 test('if the only host with the latest data of a service is drained, the reason says how to let it run again', () => {
   const reports = ['n1', 'n2'].map((host) => {
     return { host, problem: null, isDrained: host === 'n1', services: [serviceJson({ state: 'waiting' })] };
@@ -147,7 +161,7 @@ test.each([
 
 test('a host that cannot be reached for copies of the data is reported with the unit to look at', () => {
   const copies = [{ host: 'n2', ageMs: null, problem: 'port 7949: connection refused (ECONNREFUSED)' }];
-  const data = { path: '/srv/a', place: 'live', copiedAt: null, bytes: 0, count: 0, frozenMs: 0, copies, kept: [], problem: '' } as const;
+  const data = { path: '/srv/a', place: 'live', copiedAt: null, frozenMs: 0, copies, uncopied: [], kept: [], problem: '' } as const;
   const none = { ...data, place: 'none', copies: [] } as const;
   const reports = [
     { host: 'n1', problem: null, isDrained: false, services: [serviceJson({ data })] },

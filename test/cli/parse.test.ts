@@ -32,9 +32,9 @@ describe('a wrong command line gets a suggestion', () => {
   test.each([
     [
       'services',
-      'the action is missing; to list the services: quorate status → it is one of add, remove, rename, spread: quorate services --help',
+      'the action is missing; to list the services: quorate status → it is one of add, remove, rename, spread, disk: quorate services --help',
     ],
-    ['services list', "there is no command 'list' → it is one of add, remove, rename, spread: quorate services --help"],
+    ['services list', "there is no command 'list' → it is one of add, remove, rename, spread, disk: quorate services --help"],
     ['membrs', "there is no command 'membrs' → did you mean: quorate members"],
     ['xyzzy', "there is no command 'xyzzy' → list the commands: quorate help"],
     ['version', "there is no command 'version' → did you mean: quorate --version"],

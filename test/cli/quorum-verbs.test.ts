@@ -56,7 +56,7 @@ describe('status', () => {
   });
 });
 
-test('`key new` writes only the key, so that `quorate up HOST --key $(cat FILE)` works', async () => {
+test('`key new` writes only the key, so that `quorate up HOST <FILE` works', async () => {
   const file = join(scratchDirectory(), 'new.key');
   await run(['key', 'new', file]);
   expect(readFileSync(file, 'utf8')).toMatch(/^\S{44}\n$/);

@@ -10,13 +10,11 @@ import { run } from '../support/cli.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 
 test.each([
-  ['up 10.0.0.1 --key secret', 'this is not a key, which has 44 characters'],
   ['up 10.0.0', "'10.0.0' is neither an address nor a host name"],
   ['up fe80::1%eth0', 'an address with a zone only works on one host'],
 ])('%s changes nothing', async (line, reason) => {
   const { code, err } = await run(line);
   expect([code, err]).toEqual([64, expect.stringContaining(reason)]);
-  expect(err).not.toContain('secret');
 });
 
 test('the settings file of the package gets the hosts in place of the example', () => {

@@ -19,16 +19,19 @@ import {
 const plain: CliContext = { isTerminal: true, env: { NO_COLOR: '1' } };
 
 describe('members', () => {
-  const members = membersJson([memberJson({ rttMs: 0.31, zone: 'a' }), memberJson({ name: 'n2', state: 'failed', ageMs: 61_000 })]);
+  const members = membersJson([
+    memberJson({ rttMs: 0.31, zone: 'a' }),
+    memberJson({ name: 'n2', state: 'failed', noServices: 'ended', ageMs: 61_000 }),
+  ]);
 
   test('prints a table on a terminal, with this host marked', async () => {
     const { code, out } = await ask('members', members, plain);
     expect(code).toBe(0);
     expect(out).toBe(
       [
-        'NAME       STATE   ADDRESS        AGE    RTT    ZONE',
-        'n1 (this)  alive   10.0.0.1:7946  180ms  0.3ms  a',
-        'n2         failed  10.0.0.1:7946  1m     -      -',
+        'NAME       STATE   SERVICES  ADDRESS        AGE    RTT    ZONE',
+        'n1 (this)  alive   yes       10.0.0.1:7946  180ms  0.3ms  a',
+        'n2         failed  no        10.0.0.1:7946  1m     -      -',
         '',
       ].join('\n'),
     );
@@ -36,7 +39,7 @@ describe('members', () => {
 
   test('prints columns separated by tabs without a terminal', async () => {
     const { out } = await ask('members', members);
-    expect(out).toBe('n1\talive\t10.0.0.1:7946\t180\t0.31\ta\t-\nn2\tfailed\t10.0.0.1:7946\t61000\t-\t-\t-\n');
+    expect(out).toBe('n1\talive\t10.0.0.1:7946\t180\t0.31\ta\t-\nn2\tfailed\t10.0.0.1:7946\t61000\t-\t-\tended\n');
   });
 
   test('prints the JSON of the API with --json', async () => {
@@ -144,8 +147,7 @@ describe('events', () => {
 
 describe('wait', () => {
   test('ends immediately if the condition is met', async () => {
-    const members = { alive: 3, suspect: 0, failed: 0, left: 0, stopped: 0 };
-    expect((await ask('wait members=3', statusJson({ members }))).code).toBe(0);
+    expect((await ask('wait members=3', membersJson(Array(3).fill(memberJson())))).code).toBe(0);
     expect((await ask('wait member=n1', membersJson())).code).toBe(0);
     expect((await ask('wait member=n1 --timeout 0', membersJson())).code).toBe(0);
   });
@@ -154,7 +156,8 @@ describe('wait', () => {
     let alive = 0;
     const answer: Answer = (_request, response) => {
       alive += 1;
-      replyJson(response, statusJson({ members: { alive, suspect: 0, failed: 0, left: 0, stopped: 0 } }));
+      // A host without a session is only heard.
+      replyJson(response, membersJson([...Array(alive).fill(memberJson()), memberJson({ incarnation: 0 })]));
     };
     const { code, asked } = await ask('wait members=3', answer);
     expect({ code, times: asked.length }).toEqual({ code: 0, times: 3 });
@@ -169,7 +172,7 @@ describe('wait', () => {
     ['wait can-lose=1 --timeout 1ms', quorateJson({ quorum: null }), 'no voter can be lost'],
     ['wait member=n9 --timeout 1ms', membersJson(), 'there is no member with this name'],
     ['wait member=n1 --timeout 1ms', membersJson([memberJson({ state: 'failed' })]), 'it is failed'],
-    ['wait members=2 --timeout 1ms', statusJson(), '1 is alive'],
+    ['wait members=2 --timeout 1ms', membersJson(), '1 has joined'],
   ])('%s ends with 124 and what holds instead', async (line, document, reason) => {
     const { code, err } = await ask(line, document);
     expect(code).toBe(124);

@@ -1,6 +1,7 @@
 // Scheduled jobs: `cluster.schedule`, and the option `tick`.
 
 import { join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import * as cron from 'node-cron';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { connect as ask } from '../../src/client/http-client.ts';
@@ -9,6 +10,7 @@ import { runCoordinator } from '../../src/client/node-cron.ts';
 import { Timetable } from '../../src/client/schedule.ts';
 import type { LockPastJson } from '../../src/contract.ts';
 import { startedAgent, type TestAgent } from '../support/agent.ts';
+import { bundleChild, startChild } from '../support/child.ts';
 import { temporaryDir } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 
@@ -18,12 +20,16 @@ function connected(socketPath: string): Cluster {
   return cluster;
 }
 
-async function three(): Promise<readonly Cluster[]> {
+async function threeAgents(): Promise<readonly TestAgent[]> {
   const agents: TestAgent[] = [];
   for (const name of ['n1', 'n2', 'n3'])
     agents.push(await startedAgent({ name, seeds: agents.map(({ address }) => address), socketPath: join(temporaryDir(), 'q.sock') }));
   await until(() => agents.every((agent) => agent.isQuorate()), 'all three are quorate');
-  return agents.map(({ socketPath }) => connected(socketPath));
+  return agents;
+}
+
+async function three(): Promise<readonly Cluster[]> {
+  return (await threeAgents()).map(({ socketPath }) => connected(socketPath));
 }
 
 test('the next run is not delayed by a clock that was a day ahead', async () => {
@@ -41,28 +47,99 @@ test.each([
   ['clean-up', { timeZone: 'Europe/Berln' }, 'Invalid time zone specified: Europe/Berln'],
   // Otherwise, each host would use its own time zone, and the job could run twice.
   ['clean-up', { timeZone: '' }, 'Invalid time zone specified: '],
-])('a job that could never run correctly is rejected at once: %j %j', async (name, options, reason) => {
-  await expect(connected('/nowhere/q.sock').schedule(name, '30 3 * * *', () => {}, options)).rejects.toThrow(reason);
+])('a job that could never run correctly is rejected at once: %j %j', (name, options, reason) => {
+  expect(() => connected('/nowhere/q.sock').schedule(name, '30 3 * * *', () => {}, options)).toThrow(reason);
 });
 
 test('a job on a host without an agent is a warning', async () => {
   const warned = new Promise<Error>((resolve) => process.once('warning', resolve));
-  void connected('/nowhere/q.sock').schedule('clean-up', '30 3 * * *', () => {});
+  connected('/nowhere/q.sock').schedule('clean-up', '30 3 * * *', () => {});
   expect(await warned).toMatchObject({ code: 'QUORATE_WAITS', message: expect.stringContaining('clean-up') });
 });
 
 describe('with real agents', () => {
   test('a job runs once at each time, on one of three hosts', async () => {
     const runs: number[] = [];
-    const stopping = new AbortController();
-    const schedules = (await three()).map((cluster) =>
-      cluster.schedule('clean-up', 1000, ({ tick }) => void runs.push(tick.getTime()), { signal: stopping.signal }),
-    );
+    const jobs = (await three()).map((cluster) => cluster.schedule('clean-up', 1000, ({ tick }) => void runs.push(tick.getTime())));
     await until(() => runs.length >= 4, 'it ran four times', 20_000);
-    stopping.abort();
-    await Promise.all(schedules);
+    await Promise.all(jobs.map((job) => job.stop()));
     expect(runs).toEqual(runs.map((_, i) => runs[0]! + 1000 * i));
   });
+
+  test('times without a run are reported once, and those of other hosts are not', async () => {
+    const ticks: number[] = [];
+    const errors: string[] = [];
+    for (const cluster of await three())
+      cluster.schedule(
+        'long',
+        1000,
+        async ({ tick }) => {
+          ticks.push(tick.getTime());
+          await pause(2500);
+        },
+        { onError: ({ message }) => errors.push(message) },
+      );
+    await until(() => errors.length >= 3, 'three times are reported', 30_000);
+    const missed = ticks.flatMap((at, i) => (i === 0 || at === ticks[i - 1]! + 1000 ? [] : [[ticks[i - 1]! + 1000, at - 1000]]));
+    const when = missed.map(([first, last]) => [...new Set([first, last])].map((ms) => new Date(ms!).toISOString()));
+    expect(errors).toEqual(
+      when.map((all) => `the job long did not run ${all.length === 1 ? 'at' : 'from'} ${all.join(' until ')}`).slice(0, errors.length),
+    );
+  });
+
+  test('a job that cannot run because its host is cut off is reported, although each time is given up before', async () => {
+    const [cut, ...others] = await threeAgents();
+    const errors: Error[] = [];
+    connected(cut!.socketPath).schedule('backup', 3000, () => {}, { onError: (error) => errors.push(error) });
+    await ask(cut!.socketPath).request('POST', '/v1/dev/partition', { drop: others.map(({ name }) => name) });
+    await until(() => errors.length > 0, 'this is reported', 30_000);
+    expect(errors).toMatchObject([{ code: 'not-quorate', hint: expect.stringContaining('quorate status') }]);
+  }, 60_000);
+
+  test.each(['program', 'host'])(
+    'a run that ends with its %s is reported at once, by one of the other programs',
+    async (failing) => {
+      const agents = await threeAgents();
+      const file = await bundleChild('job', temporaryDir());
+      const said: [number, string][] = [];
+      const programs = agents.map(({ socketPath }, i) => {
+        const child = startChild(file, [socketPath], { stdio: ['ignore', 'pipe', 'inherit'] });
+        child.stdout!.on('data', (text) =>
+          said.push(
+            ...`${text}`
+              .trim()
+              .split('\n')
+              .map((line): [number, string] => [i, line]),
+          ),
+        );
+        return child;
+      });
+      const runs = () => said.filter(([, line]) => line === 'runs');
+      await until(() => runs().length === 1, 'it runs', 20_000);
+      const [[at]] = runs() as [[number, string]];
+      const others = agents.filter((_, i) => i !== at);
+      // Now the others know that it has started.
+      await pause(1500);
+      if (failing === 'host')
+        await ask(agents[at]!.socketPath).request('POST', '/v1/dev/partition', { drop: others.map(({ name }) => name) });
+      programs[at]!.kill('SIGKILL');
+      await until(() => runs().length === 2, 'it runs again', 20_000);
+      await until(() => said.some(([, line]) => line.includes('was interrupted')), 'this is reported');
+      await pause(2500);
+      expect(said.filter(([, line]) => line.includes('was interrupted'))).toHaveLength(1);
+      const told = await ask((failing === 'host' ? others[0]! : agents[at]!).socketPath).request(
+        'GET',
+        '/v1/events?type=job-failed&follow=false',
+      );
+      expect(
+        told.body
+          .trim()
+          .split('\n')
+          .map((line) => JSON.parse(line)),
+      ).toMatchObject([{ lock: 'backup', member: agents[at]!.name }]);
+    },
+    60_000,
+  );
 
   test('the lock is given once for a tick, and not for earlier ones', async () => {
     const [here, there] = (await three()) as [Cluster, Cluster];
@@ -82,7 +159,7 @@ describe('with real agents', () => {
     const last = new Date((Math.floor(Date.now() / hour) - 1) * hour);
     await cluster.locks.request('old', { tick: last }, () => {});
     const runs: [string, number][] = [];
-    for (const name of ['new', 'old']) void cluster.schedule(name, hour, ({ tick }) => void runs.push([name, Number(tick) - Number(last)]));
+    for (const name of ['new', 'old']) cluster.schedule(name, hour, ({ tick }) => void runs.push([name, Number(tick) - Number(last)]));
     await until(() => runs.length > 0, 'one of them has run');
     expect(runs).toEqual([['old', hour]]);
   });
@@ -92,7 +169,7 @@ describe('with real agents', () => {
     const cluster = connected(socketPath);
     const warned = new Promise<Error>((resolve) => process.once('warning', resolve));
     let runCount = 0;
-    void cluster.schedule('backup', 1000, () => {
+    cluster.schedule('backup', 1000, () => {
       runCount += 1;
       if (runCount === 1) throw new Error('no disk');
     });

@@ -6,9 +6,9 @@ import { PassThrough } from 'node:stream';
 import { pipeline } from 'node:stream/promises';
 import { setTimeout as pause } from 'node:timers/promises';
 import { promisify } from 'node:util';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { connect, type Lock, LockError } from '../../src/client/index.ts';
-import { testCluster } from '../../src/testing/index.ts';
+import { type TestCluster, testCluster } from '../../src/testing/index.ts';
 
 test('a request waits until the test grants the lock, and is aborted when the test takes it', async () => {
   await using cluster = testCluster();
@@ -24,6 +24,18 @@ test('a request waits until the test grants the lock, and is aborted when the te
   await cluster.lose('billing');
   await expect(work).rejects.toMatchObject({ code: 'lock-lost' });
   expect(told).toEqual(['began 1 1', 'ended']);
+});
+
+test('a lock is granted, although the timers were replaced before the import', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  vi.resetModules();
+  const cluster = (await import('../../src/testing/index.ts')).testCluster();
+  const callback = vi.fn();
+  const done = cluster.locks.request('billing', callback);
+  await cluster.grant('billing');
+  await done;
+  expect(callback).toHaveBeenCalledOnce();
 });
 
 test('invalid and reserved names are rejected', async () => {
@@ -58,7 +70,7 @@ test.each(['/run/q.sock', { socket: '/run/q.sock' }])('`connect` rejects %j inst
 });
 
 test('an error names the line that requested the lock', async () => {
-  await using cluster = connect({ socketPath: '/nowhere/q.sock' });
+  await using cluster = connect({ socketPath: `/${'x'.repeat(200)}` });
   const stackOf = (work: Promise<unknown>): Promise<string> => work.then(String, ({ stack }) => stack);
   const request = async (): Promise<unknown> => await cluster.locks.request('billing', () => {});
   expect(await stackOf(request())).toContain('testing.test.ts:');
@@ -208,6 +220,122 @@ test('a callback that continues after the lock was lost fails the test, and the 
   // The callback has not ended yet.
   await failed;
   ending.abort();
+});
+
+describe('a scheduled job', () => {
+  function atNight(): TestCluster {
+    vi.useFakeTimers({ now: new Date('2027-01-01T02:00:00Z') });
+    const cluster = testCluster();
+    onTestFinished(async () => {
+      vi.useRealTimers();
+      await cluster.close();
+    });
+    return cluster;
+  }
+
+  test('runs at its times, also if a test replaces the clock', async () => {
+    const cluster = atNight();
+    const ticks: string[] = [];
+    const job = cluster.schedule('clean-up', '0 3 * * *', ({ tick }) => void ticks.push(tick.toISOString()));
+    expect(job.next).toEqual(new Date('2027-01-01T03:00:00Z'));
+    await cluster.grant('clean-up');
+    vi.advanceTimersByTime(3_599_000);
+    await cluster.grant('clean-up');
+    expect(ticks).toEqual([]);
+    vi.advanceTimersByTime(1000);
+    await cluster.grant('clean-up');
+    await vi.advanceTimersByTimeAsync(86_400_000);
+    expect(ticks).toEqual(['2027-01-01T03:00:00.000Z', '2027-01-02T03:00:00.000Z']);
+    await job.stop();
+    await vi.advanceTimersByTimeAsync(86_400_000);
+    expect(ticks).toHaveLength(2);
+  });
+
+  test('reports the times that no host could use, once, and what the job throws', async () => {
+    const cluster = atNight();
+    const errors: Error[] = [];
+    const broken = new Error('no disk');
+    cluster.schedule(
+      'clean-up',
+      '0 * * * *',
+      () => {
+        throw broken;
+      },
+      { onError: (error) => errors.push(error) },
+    );
+    await cluster.grant('clean-up');
+    await vi.advanceTimersByTimeAsync(3_600_000);
+    expect(errors.splice(0)).toEqual([broken]);
+    await cluster.fence();
+    await vi.advanceTimersByTimeAsync(3 * 3_600_000);
+    expect(errors).toEqual([]);
+    cluster.unfence();
+    await cluster.grant('clean-up');
+    const message = 'the job clean-up did not run from 2027-01-01T04:00:00.000Z until 2027-01-01T05:00:00.000Z';
+    expect(errors).toMatchObject([{ code: 'missed', message, hint: expect.stringContaining('quorate status clean-up') }, broken]);
+  });
+
+  test('reports a run that was missed as soon as `catchUpMs` is over, once', async () => {
+    const cluster = atNight();
+    const errors: Error[] = [];
+    cluster.schedule('clean-up', '0 3 * * *', () => {}, { catchUpMs: 60_000, onError: (error) => errors.push(error) });
+    await cluster.grant('clean-up');
+    await vi.advanceTimersByTimeAsync(3_600_000);
+    await cluster.fence();
+    await vi.advanceTimersByTimeAsync(86_400_000 + 59_000);
+    expect(errors).toEqual([]);
+    await vi.advanceTimersByTimeAsync(3000);
+    expect(errors).toMatchObject([{ code: 'missed', message: 'the job clean-up did not run at 2027-01-02T03:00:00.000Z' }]);
+    cluster.unfence();
+    await cluster.grant('clean-up');
+    await vi.advanceTimersByTimeAsync(86_400_000);
+    expect(errors).toHaveLength(1);
+  });
+
+  test('continues if `onError` throws, with a warning', async () => {
+    const cluster = atNight();
+    const warnings: string[] = [];
+    const listener = ({ message }: Error): number => warnings.push(message);
+    process.on('warning', listener);
+    onTestFinished(() => void process.off('warning', listener));
+    let runCount = 0;
+    const job = (): never => {
+      runCount += 1;
+      throw new Error('no disk');
+    };
+    const onError = (): never => {
+      throw new Error('no logger');
+    };
+    cluster.schedule('clean-up', '0 * * * *', job, { onError });
+    await cluster.grant('clean-up');
+    await vi.advanceTimersByTimeAsync(2 * 3_600_000);
+    expect(runCount).toBe(2);
+    expect(warnings.slice(0, 2)).toEqual([expect.stringContaining('no disk'), expect.stringContaining('no logger')]);
+  });
+
+  test('has not failed if it ends after its lock was lost', async () => {
+    const cluster = atNight();
+    const errors: Error[] = [];
+    let hasEnded = false;
+    const work = async ({ lost }: Lock): Promise<void> => {
+      await lost;
+      hasEnded = true;
+    };
+    cluster.schedule('clean-up', '0 3 * * *', work, { onError: (error) => errors.push(error) });
+    await cluster.grant('clean-up');
+    await vi.advanceTimersByTimeAsync(3_600_000);
+    await cluster.lose('clean-up');
+    await cluster.grant('clean-up');
+    expect({ hasEnded, errors }).toEqual({ hasEnded: true, errors: [] });
+  });
+
+  test('can run now, and the caller gets its result', async () => {
+    const cluster = atNight();
+    const job = cluster.schedule('clean-up', '0 3 * * *', ({ tick, name }) => `${name} ${tick.toISOString()}`);
+    await cluster.grant('clean-up');
+    expect(await job.run()).toBe('clean-up 2027-01-01T02:00:00.000Z');
+    expect(job.next).toEqual(new Date('2027-01-01T03:00:00Z'));
+  });
 });
 
 test('many requests at once cause no warning', async () => {

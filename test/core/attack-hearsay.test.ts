@@ -16,8 +16,9 @@ describe('gossip', () => {
         clusterId: CLUSTER,
         record: genesis([{ id: nodeId('e'.repeat(32)), name: 'e' }], 'local', 7),
         voters: [],
+        hasMajority: true,
       },
-      { kind: 'welcome', clusterId: '0'.repeat(32) as typeof CLUSTER, record: null, voters: [] },
+      { kind: 'welcome', clusterId: '0'.repeat(32) as typeof CLUSTER, record: null, voters: [], hasMajority: true },
       { kind: 'refused', reason: 'no-cluster', detail: '' },
       // After this one, it is not asked again.
       { kind: 'refused', reason: 'self', detail: '' },

@@ -72,7 +72,9 @@ describe('a member that is gone', () => {
     expect(verb.code).toBe(0);
     expect((await lab.endOf(n3!, 'the one that left')).code).toBe(0);
     await lab.waitForView([n1, n2!], { n1: 'alive', n2: 'alive', n3: 'left' });
-    expect((await n1.events()).filter(({ member }) => member === 'n3').map(({ type }) => type)).toEqual(['member-joined', 'member-left']);
+    // Depending on the time, it also got a vote.
+    const events = (await n1.events()).filter(({ member, type }) => member === 'n3' && type.startsWith('member-'));
+    expect(events.map(({ type }) => type)).toEqual(['member-joined', 'member-left']);
 
     const again = await lab.start({ name: 'n3', flags: ['--join', (await n1.status()).address], stateDir: n3!.stateDir });
     await lab.waitForView([n1, n2!, again], { n1: 'alive', n2: 'alive', n3: 'alive' });

@@ -13,7 +13,7 @@ const root = join(import.meta.dirname, '..', '..');
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { readonly version: string };
 const manual = readPage(readFileSync(join(root, 'src/manual/library.md'), 'utf8'));
 const examples = manual.blocks.filter(({ language }) => language === 'js').map(({ text }) => text);
-const [jobs, tasks, worker, main, workerTest, ...others] = examples;
+const [jobs, tasks, worker, main, workerTest, jobsTest, ...others] = examples;
 
 /** Installs the package into an empty folder, as after `npm publish`. */
 function installed(): { readonly project: string; readonly said: string } {
@@ -94,7 +94,7 @@ describe('the library', () => {
     expect(checked(project, program2019, ['--skipLibCheck', 'false', '--target', 'es2019'])).toBe('');
   });
 
-  test('runs the worker of the manual, and its unit test', async () => {
+  test('runs the worker of the manual, and the unit tests', async () => {
     const project = projectWithLink();
     write(project, {
       'worker.js': worker!,
@@ -120,7 +120,9 @@ describe('the library', () => {
       stdout: 'true jobs A 1\ntrue jobs B 2\nended\n',
       stderr: '',
     });
-    const { status, stdout } = spawnSync(process.execPath, ['--test', 'worker.test.js'], { cwd: project, encoding: 'utf8' });
+    write(project, { 'jobs.test.js': jobsTest! });
+    const tests = ['--test', 'worker.test.js', 'jobs.test.js'];
+    const { status, stdout } = spawnSync(process.execPath, tests, { cwd: project, encoding: 'utf8' });
     expect(status, stdout).toBe(0);
   });
 

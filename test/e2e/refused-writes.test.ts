@@ -105,7 +105,8 @@ test('a rejected request leaves nothing behind, and the agent can restart', { ti
   const binds = [1, 2, 3].map(() => `${fleet.address()}:7946`);
   const launch = (bind: string, i: number): AgentProcess => fleet.launch({ name: `n${i + 1}`, bind, flags: ['--join', binds.join()] });
   const [first, ...others] = binds.map(launch) as [AgentProcess, ...AgentProcess[]];
-  await fleet.waitFor('all three vote', async () => (await first.status()).quorum?.voters === 3);
+  await fleet.waitFor('n1 is quorate', async () => (await first.status()).standing === 'quorate');
+  await fleet.waitForView([first], { n1: 'alive', n2: 'alive', n3: 'alive' });
   await Promise.all(others.map((other) => other.kill()));
   await fleet.waitFor('n1 is fenced', async () => (await first.get('/v1/quorum')).status === 503);
   await fleet.waitForView([first], { n1: 'alive', n2: 'suspect', n3: 'suspect' });

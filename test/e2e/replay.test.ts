@@ -29,7 +29,7 @@ test('replayed packets of earlier runs change nothing after a restart', async ()
   for (const agent of agents) {
     await agent.stop();
     again.push(await restart(agent));
-    await lab.waitFor('all can lose one', async () => (await Promise.all(again.map(canLose))).every((count) => count === 1), 60_000);
+    await lab.waitFor('all can lose one', async () => (await Promise.all(again.map(canLoseOne))).every(Boolean), 60_000);
   }
   const before = await Promise.all(again.map(standing));
   const lastIds = await Promise.all(again.map(async (agent) => (await agent.events()).at(-1)!.id));
@@ -90,8 +90,9 @@ async function play(tap: ChildProcess): Promise<number> {
   return played;
 }
 
-async function canLose(agent: AgentProcess): Promise<number | undefined> {
-  return (await agent.status()).quorum?.canLose;
+async function canLoseOne(agent: AgentProcess): Promise<boolean> {
+  const { standing, quorum } = await agent.status();
+  return standing === 'quorate' && quorum?.canLose === 1;
 }
 
 /** The state that must not change. Ages and counters are omitted. */

@@ -13,10 +13,10 @@ test('each host shows the services of all hosts, with their output', async () =>
   await first.put('/v1/services', {
     services: [serviceJson({ state: 'pausing', reason: 'exited with code 1', failures: 3, lastFailure })],
   });
-  await second!.put('/v1/services', { services: [serviceJson()] });
   const quorate = (...words: string[]) => run([...words, '--socket', first.socketPath]);
+  expect((await quorate('status')).out).toContain('web failed on n1: exited with code 1');
+  await second!.put('/v1/services', { services: [serviceJson()] });
   expect((await quorate('status')).out).toMatch(/^web +n2 +\S+$/m);
-  expect((await quorate('status')).out).toContain('the service web failed');
   expect((await quorate('status', 'web')).out).toContain('exited with code 1');
 
   await second!.put('/v1/services', { services: [serviceJson({ state: 'waiting' })] });

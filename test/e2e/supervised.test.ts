@@ -65,7 +65,9 @@ describeMachines(
 
     test('cannot be started by hand without its lock', async () => {
       await host.run('quorate stop web');
-      await expect(host.run('systemctl start web')).rejects.toThrow('dependency');
+      // systemd skips the start without an error, because an error would stop an upgrade of the package.
+      await host.run('systemctl start web');
+      expect(await host.run('systemctl show --property=MainPID --value web')).toBe('0\n');
       await host.run('quorate start web');
       await runs.started('web');
     });

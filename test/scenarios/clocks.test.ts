@@ -36,7 +36,7 @@ describe('clocks', () => {
     cluster.pass(20_000);
     all[2]!.pause();
     cluster.pass(3000);
-    all[2]!.clockStoodStill(3000);
+    all[2]!.host.clock.stoodStill(3000);
     all[2]!.resume();
     cluster.pass(1000);
     expect(all.map((one) => one.view('n3')?.state)).toEqual(['alive', 'alive', 'alive', 'alive', 'alive']);

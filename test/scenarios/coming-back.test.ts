@@ -98,7 +98,7 @@ describe('after a pause of a minute with a full socket buffer', () => {
     const { cluster, leader } = atRest(3);
     leader.pause();
     cluster.pass(10_000);
-    leader.clockStoodStill(10_000);
+    leader.host.clock.stoodStill(10_000);
     const now = leader.nowMs();
     // No time has passed on its hrtime clock, but ten seconds on the boot clock.
     expect(leader.node.isQuorate(now, now)).toBe(true);
@@ -114,7 +114,7 @@ describe('after a pause of a minute with a full socket buffer', () => {
     const leader = all.find(leads)!;
     leader.pause();
     cluster.pass(10_000);
-    leader.clockStoodStill(10_000);
+    leader.host.clock.stoodStill(10_000);
     expect(quorate(leader)).toBe(true);
     leader.resume();
     const asked = leader.command({ kind: 'confirm' });
@@ -126,7 +126,7 @@ describe('after a pause of a minute with a full socket buffer', () => {
 test('a quorate agent with a disk error exits when its commands are dead', () => {
   const { cluster, all, t0, leader } = atRest(3);
   leader.stopsInMs = 700;
-  leader.diskProblem = 'ENOSPC';
+  leader.host.disk.health = 'full';
   all.find((one) => one !== leader)!.command({ kind: 'voters', remove: leader.node.name });
   cluster.pass(10_000);
   expect(leader.exit).toMatchObject({ reason: 'storage', message: expect.stringContaining('ENOSPC') });

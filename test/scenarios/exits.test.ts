@@ -77,7 +77,7 @@ describe.each([
 
   test('a disk error ends it after all commands are dead, and the fence is reported', () => {
     const scene = fencing(ordinal, (one) => {
-      one.diskProblem = 'ENOSPC';
+      one.host.disk.health = 'full';
     });
     scene.cluster.pass(10_000);
     ended(scene, 'storage');
@@ -163,4 +163,25 @@ test('a lease that ends during a leave does not end the agent twice', () => {
   cluster.heal();
   cluster.pass(15_000);
   expect([cluster.told(one, 'exits:').length, one.exit?.reason]).toStrictEqual([1, 'left']);
+});
+
+// The agent compared the session whose commands had ended with the new one, and was `leaving` for ever.
+test('an agent that is stopped while its next session opens exits', () => {
+  const cluster = watched(new SimulatedCluster());
+  const [one, ...others] = cluster.addAgents(3, () => ({ diskMs: 5 })) as [SimulatedAgent, ...SimulatedAgent[]];
+  cluster.pass(15_000);
+  cluster.cut([one], others);
+  while (quorate(one)) cluster.pass(5);
+  cluster.pass(200);
+  cluster.heal();
+  let hasAsked = false;
+  cluster.loses = ({ from, messages }) => {
+    hasAsked ||= from === one && messages.some((message) => message.kind === 'heartbeat' && message.wantsSession);
+    return false;
+  };
+  while (!hasAsked) cluster.pass(1);
+  one.stopsInMs = DYING_MS;
+  one.command({ kind: 'stop' });
+  cluster.pass(20_000);
+  expect(one.exit?.reason).toBe('stopped');
 });

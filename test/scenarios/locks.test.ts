@@ -79,7 +79,9 @@ describe('a lock that an operator stopped', () => {
     holder.command({ ...REQUEST, number: 2 });
     cluster.pass(10_000);
     expect(next.node.locks(next.nowMs()).find(({ name }) => name === 'a')).toMatchObject({ holders: [], stop: { by: 'anna on n3' } });
-    expect(other.command(STOP).result).toStrictEqual(DONE);
+    const again = other.command(STOP);
+    cluster.pass(1000);
+    expect(again.result).toStrictEqual(DONE);
     const started = holder.command(START);
     cluster.pass(1000);
     expect([started.result, all.filter(holds).length]).toStrictEqual([DONE, 1]);

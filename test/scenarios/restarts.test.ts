@@ -3,6 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { address, nodeId } from '../../src/core/index.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { leads, quorate } from '../support/watch.ts';
 
 /** The state of n2 is copied; afterwards the original continues to vote and to adopt records. */
 function outdatedCopy() {
@@ -21,7 +22,7 @@ describe('commands at unusual times', () => {
     const cluster = new SimulatedCluster();
     const [one] = cluster.addAgents(1);
     cluster.pass(1000);
-    one!.diskProblem = 'ENOSPC';
+    one!.host.disk.health = 'full';
     const leave = one!.command({ kind: 'leave' });
     cluster.pass(1000);
     expect(one!.exit?.reason).toBe('storage');
@@ -72,4 +73,25 @@ describe('a copied state directory', () => {
     cluster.pass(30_000);
     expect([one, other].filter((copy) => copy.exit !== null).map((copy) => copy.exit?.reason)).toEqual(['superseded']);
   });
+});
+
+// Two others reported different last counters of a dead process, and the higher one looked like a sign of life. That doubled the outage.
+test('voters that restart when the leader has died are soon quorate, at any time', () => {
+  for (let k = 32; k < 40; k++) {
+    const cluster = new SimulatedCluster();
+    const all = cluster.addAgents(5, () => ({ maxVoters: 3 }));
+    cluster.pass(20_000 + 97 * k);
+    const leader = all.find(leads)!;
+    leader.driver.halt();
+    const back = all
+      .slice(0, 3)
+      .filter((one) => one !== leader)
+      .map((one) => {
+        one.driver.halt();
+        cluster.pass(100);
+        return cluster.restart(one, { seeds: [all[4]!.address] });
+      });
+    cluster.pass(7000);
+    expect([k, back.map(quorate)]).toStrictEqual([k, [true, true]]);
+  }
 });

@@ -1,9 +1,10 @@
-// Values that some voters accepted and nobody decided (R5).
+// Proposals that are not decided, and must not block others (L5).
 
 import { expect, test } from 'vitest';
 import type { DurableState } from '../../src/core/index.ts';
+import { timeUntil } from '../support/holders.ts';
 import { ballotOf, changeOf } from '../support/records.ts';
-import type { SimulatedAgent } from '../support/simulated-cluster.ts';
+import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
 import { atRest, quorate } from '../support/watch.ts';
 
 test('two voters that each accepted the end of the other become quorate again', () => {
@@ -20,4 +21,56 @@ test('two voters that each accepted the end of the other become quorate again', 
   const again = [cluster.restart(a, { state: stateOfA }), cluster.restart(b, { state: stateOfB, seeds: [a.address] })];
   cluster.pass(60_000);
   expect(again.map(quorate)).toStrictEqual([true, true]);
+});
+
+// The voters proposed to remove its session from the list, and also to end it. That was refused each time, so no host got a session for a minute.
+test('after a partition in which an operator has forgotten a fenced host, the voters are quorate soon', () => {
+  const cluster = new SimulatedCluster();
+  const all = cluster.addAgents(4, () => ({ maxVoters: 3 }));
+  const [n1, n2, n3, n4] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent, SimulatedAgent];
+  cluster.pass(20_000);
+  cluster.cut([n4], [n1, n2, n3]);
+  while (quorate(n4)) cluster.pass(5);
+  cluster.pass(100);
+  cluster.heal();
+  // It says that its session is over, but fails before it gets the next one.
+  cluster.loses = ({ from, messages }) => from === n4 && messages.some((message) => message.kind === 'heartbeat' && message.wantsSession);
+  cluster.pass(1300);
+  n4.driver.halt();
+  cluster.loses = null;
+  cluster.pass(1000);
+  // The network fails completely. An operator on n1 removes the lost host, which is allowed without a majority.
+  cluster.cut([n1], [n2, n3]);
+  cluster.cut([n2], [n3]);
+  cluster.pass(10_000);
+  expect(n1.command({ kind: 'forget', name: 'n4' }).result).toStrictEqual({ kind: 'done' });
+  cluster.pass(1000);
+  cluster.heal();
+  const takesMs = timeUntil(cluster, () => [n1, n2, n3].every(quorate), 300_000);
+  expect(takesMs).toBeLessThan(10_000);
+});
+
+// It doubted its vote after the pause, but never asked the others, because it had a session. So it never voted again, and was never quorate.
+test('a voter that was paused before its first lease is quorate soon', () => {
+  const cluster = new SimulatedCluster();
+  const [n1, n2, n3] = cluster.addAgents(3);
+  cluster.pass(20_000);
+  n3!.driver.halt();
+  for (const one of [n1!, n2!]) one.command({ kind: 'stop' });
+  cluster.pass(3000);
+  const a = cluster.restart(n1!, { seeds: [n2!.address] });
+  const b = cluster.restart(n2!, { seeds: [n1!.address] });
+  const before = a.node.incarnation;
+  const hasSession = (): boolean => a.node.incarnation > before;
+  for (let ms = 0; ms < 20_000 && !hasSession(); ms++) cluster.pass(1);
+  expect([hasSession(), quorate(a)]).toStrictEqual([true, false]);
+  // The other host fails, and this one is suspended.
+  b.driver.halt();
+  a.pause();
+  cluster.pass(10_000);
+  a.resume();
+  cluster.pass(1000);
+  const all = [a, cluster.restart(b), cluster.restart(n3!)];
+  cluster.pass(120_000);
+  expect(all.map(quorate)).toStrictEqual([true, true, true]);
 });

@@ -28,17 +28,40 @@ describe('a growing cluster', () => {
     expect(all.map(quorate)).toStrictEqual([true, true]);
   });
 
-  test('adds voters one by one without a fence', () => {
+  test('gets two voters at once, and then one by one, without a fence', () => {
     const { cluster, all } = grown(5);
     for (const one of all) expect(votersSeenBy(one).length).toBe(5);
     expect(cluster.eventLog.filter(({ what }) => what.startsWith('fenced'))).toStrictEqual([]);
-    const epochs = [2, 3, 4, 5].map(
+    const epochs = [2, 3, 4].map(
       (epoch) => cluster.eventLog.find(({ what }) => what.startsWith('record-changed') && what.endsWith(`of epoch ${epoch}`))!.atMs,
     );
+    expect(epochs[0]).toBeLessThan(1000);
     for (let i = 1; i < epochs.length; i++) expect(epochs[i]! - epochs[i - 1]!).toBeGreaterThanOrEqual(dwellMs);
     // A member has to be stable for two dwell times before it gets a vote.
-    expect(epochs[0]).toBeGreaterThanOrEqual(2 * dwellMs);
-    expect(epochs[1]! - epochs[0]!).toBeLessThan(dwellMs + 1_000);
+    expect(epochs[1]).toBeGreaterThanOrEqual(2 * dwellMs);
+    expect(epochs[2]! - epochs[1]!).toBeLessThan(dwellMs + 1_000);
+  });
+
+  // The manual says to start three agents, and to kill one. Until the third one had a vote, that stopped the cluster for ever.
+  test('survives the loss of any host as soon as all three list each other', () => {
+    for (const victim of [0, 1, 2]) {
+      for (let waitMs = 50; waitMs <= 10_000; waitMs *= 2) {
+        const cluster = new SimulatedCluster();
+        const first = cluster.addAgent({ name: 'a' });
+        const all = [first];
+        for (const name of ['b', 'c']) {
+          cluster.pass(3000);
+          all.push(cluster.addAgent({ name, cluster: null, seeds: [first.address] }));
+        }
+        const areListed = (): boolean => all.every((one) => one.members().filter(({ noServices }) => noServices === null).length === 3);
+        while (!areListed()) cluster.pass(10);
+        expect(cluster.scheduler.nowMs).toBeLessThan(7000);
+        cluster.pass(waitMs);
+        all[victim]!.driver.halt();
+        cluster.pass(10_000);
+        expect([victim, waitMs, all.filter((one) => one !== all[victim]).map(quorate)]).toStrictEqual([victim, waitMs, [true, true]]);
+      }
+    }
   });
 
   test('increases its index with each voter', () => {

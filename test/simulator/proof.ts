@@ -92,7 +92,7 @@ async function stories(seed: number, workers: Workers, note: Note): Promise<void
 }
 
 async function seeds({ seed, seconds }: Extent, workers: Workers, note: Note): Promise<void> {
-  const scenes = ['proof', 'locks', 'founding', 'recovering'];
+  const scenes = ['proof', 'locks', 'founding', 'recovering', 'unknown-session'];
   for (const scene of scenes) await seedsOf(scene, { seed, seconds: seconds / scenes.length }, workers, note);
 }
 

@@ -1,4 +1,5 @@
-// The data of a service follows it (`data = "/srv/kuma"`): each failure of `quorate help data`, and random ones. SEED, FAULTS and ROUNDS choose those.
+// The data of a service follows it (`data = "/srv/kuma"`): each failure of `quorate help data`, and random ones. A power failure also loses the page
+// cache. To repeat the random ones: ROUNDS=200 npm test -- test/soak/data.test.ts -t random. SEED and FAULTS choose them.
 
 import { afterAll, beforeAll, beforeEach, expect, onTestFailed, test, vi } from 'vitest';
 import { describeMachines, type Machine, Machines } from '../support/machines/index.ts';
@@ -16,9 +17,8 @@ describeMachines(
     let [m1, m2]: Machine[] = [];
 
     beforeAll(async () => {
-      machines = await Machines.open(3, { areCopies: true });
+      machines = await Machines.open(3, { areCopies: true, hasData: true });
       [m1, m2] = machines.all as Machine[];
-      for (const machine of machines.all) await machine.putOnDisk('/srv');
       await machines.createCluster();
       rows = new NumberedRows(machines, '/srv/kuma');
       await m1!.run(`quorate services add kuma --run '${rows.command}' --data /srv/kuma`);
@@ -32,7 +32,7 @@ describeMachines(
       onTestFailed(async () => {
         for (const machine of [m1!, m2!]) {
           const log =
-            'journalctl --no-pager -o short-precise -u quorate-services -u quorate-data -u quorate-service@kuma | tail -80; quorate status; quorate status kuma; ls -R /srv/kuma*; cat /srv/kuma.quorate/state.json';
+            'journalctl --no-pager -o short-precise -u quorate-services -u quorate-data -u quorate-service@kuma | tail -80; quorate status; quorate status kuma; ls -l /var/lib/quorate-data/kuma/*';
           process.stderr.write(`--- ${machine.name}\n${await machine.run(`{ ${log}; } 2>&1 || true`).catch(String)}`);
         }
         process.stderr.write(`${JSON.stringify(rows.runs.slice(-6))}\n`);
@@ -40,14 +40,20 @@ describeMachines(
     });
 
     const otherOf = (machine: Machine): Machine => (machine === m1 ? m2! : m1!);
-    /** Resolves when the service runs, and the other host has a copy. */
+    /** Resolves when the service runs, and the other host has a copy. On a busy machine, a host can lose its lease meanwhile. */
     const safe = async (afterMs = 0): Promise<Machine> => {
-      const holder = await rows.started(afterMs);
-      const other = otherOf(holder);
-      await holder.waitFor(`quorate status kuma --json | grep -q '"canRunOn":\\["${other.name}"\\]'`);
-      // The copy was begun after this moment.
-      await holder.waitFor(`quorate status kuma --json | grep -oE '"host":"${other.name}","ageMs":[0-9]{1,4},' `);
-      return holder;
+      for (const endsAtMs = performance.now() + 120_000; ; ) {
+        const holder = await rows.started(afterMs);
+        const other = otherOf(holder).name;
+        const hasCopy = `quorate status kuma --json | grep '"canRunOn":\\["${other}"\\]' | grep -qE '"host":"${other}","ageMs":[0-9]{1,5},'`;
+        const isSafe = await holder.run(hasCopy).then(
+          () => true,
+          () => false,
+        );
+        if (isSafe) return holder;
+        if (performance.now() > endsAtMs) throw new Error(`${other} has no copy of the data`);
+        await new Promise((resolve) => setTimeout(resolve, 200));
+      }
     };
     const nothingIsLost = async (): Promise<void> => {
       expect(rows.overlaps).toEqual([]);
@@ -97,13 +103,12 @@ describeMachines(
       await m3.run('rm /etc/quorate/services/kuma.toml; nft delete table inet closed');
     }, 120_000);
 
-    test('a planned move loses no row if the supervisor is killed during the last copy', async () => {
+    test('a planned move loses no row if the supervisor is killed during a copy', async () => {
       const holder = await safe();
       const atMs = Date.now();
-      // With this file, the last copy takes some seconds.
       await holder.run('head -c 200M /dev/urandom >/srv/kuma/film');
       const moved = holder.run(`quorate move kuma ${otherOf(holder).name}`).catch(String);
-      await holder.waitFor(`quorate status kuma --json | grep 'last changes are copied'`);
+      await otherOf(holder).waitFor('find /var/lib/quorate-data/kuma/incoming -name film -size +1M | grep .');
       await holder.run('systemctl kill --signal=KILL --kill-who=main quorate-services');
       await moved;
       const next = await safe(atMs);
@@ -111,28 +116,62 @@ describeMachines(
       await nothingIsLost();
     }, 180_000);
 
-    test('a service that rarely writes: a deleted copy is made again, changes with an old time are copied, and a move keeps nothing', async () => {
+    test('a move after 500 MB of writes stops the service for a moment only', async () => {
+      const holder = await safe();
+      await holder.run('head -c 500M /dev/urandom >/srv/kuma/film');
+      const atMs = Date.now();
+      await holder.run(`quorate move kuma ${otherOf(holder).name}`);
+      const next = await rows.started(atMs);
+      const [before, after] = rows.runs.slice(-2);
+      process.stderr.write(`stopped for ${after!.startedAtMs - before!.lastAtMs} ms, ${before!.lastAtMs - atMs} ms after the command\n`);
+      expect(after!.startedAtMs - before!.lastAtMs).toBeLessThan(10_000);
+      await next.run('[ $(stat --format=%s /srv/kuma/film) = 524288000 ] && rm /srv/kuma/film');
+      await safe();
+      await nothingIsLost();
+    }, 180_000);
+
+    test('a service that rarely writes: a deleted copy is made again, and neither a move nor a power failure keeps anything', async () => {
       await m1!.run('mkdir /srv/idle; echo 1 >/srv/idle/file; quorate services add idle --run "exec sleep infinity" --data /srv/idle');
       await m1!.run('cp /etc/quorate/services/idle.toml /mnt/share/');
       await m2!.run('cp /mnt/share/idle.toml /etc/quorate/services/');
       await m1!.waitFor(`quorate status idle | grep 'can run on m2'`);
-      await m2!.run('rm -r /srv/idle.quorate');
-      await m2!.waitFor('cat /srv/idle.quorate/?/file');
-      await m2!.run('cp /etc/quorate/services/idle.toml /etc/quorate/services/twin.toml');
-      await m2!.waitFor(`quorate status twin | grep 'also names /srv/idle'`);
-      await m2!.run('rm /etc/quorate/services/twin.toml');
-      // Both copies exist, and rsync cannot see by the time of the file that it differs.
-      for (const text of ['2', '3', '4']) {
-        await m1!.run(`cp -p /srv/idle/file /tmp/old; echo ${text} >/srv/idle/file; touch -r /tmp/old /srv/idle/file`);
-        await m2!.waitFor(`grep ${text} /srv/idle.quorate/$(grep -o '"place":"."' /srv/idle.quorate/state.json | cut -d '"' -f 4)/file`);
-      }
-      await m1!.waitFor(`quorate status idle | grep 'can run on m2'`);
+      const copies = '/var/lib/quorate-data/idle/copies';
+      await m2!.run(`btrfs subvolume delete ${copies}/*`);
+      await m2!.waitFor(`cat ${copies}/*/file`);
       await m1!.run('quorate move idle m2');
-      expect(await m2!.run('cat /srv/idle/file')).toBe('4\n');
-      await m1!.waitFor('[ ! -e /srv/idle ]');
-      expect(await m1!.run('ls /srv/idle.quorate/kept')).toBe('');
-      await m1!.run('quorate services remove idle');
-      await m2!.run('quorate services remove idle');
+      expect(await m2!.run('cat /srv/idle/file')).toBe('1\n');
+      await m2!.waitFor(`quorate status idle | grep 'can run on m1'`);
+      await m2!.powerOff();
+      await m1!.waitFor('cat /srv/idle/file');
+      await m2!.boot();
+      await m2!.waitFor('[ -z "$(ls /var/lib/quorate-data/idle/live)" ]');
+      expect(await m2!.run('ls /var/lib/quorate-data/idle/kept')).toBe('');
+      await m2!.run('sed "s:/srv/idle:/srv/idle/inner:" /etc/quorate/services/idle.toml >/etc/quorate/services/twin.toml');
+      await m2!.waitFor(`quorate status twin | tr -d '\n' | grep 'overlaps with the data of idle'`);
+      await m2!.run('rm /etc/quorate/services/twin.toml');
+      for (const machine of [m1!, m2!]) await machine.run('quorate services remove idle');
+      await safe();
+    }, 180_000);
+
+    // D6: `su -` moves a process to the cgroup of a session.
+    test('a process of the service that has left its cgroup stands still for each copy, too', async () => {
+      const holder = await safe();
+      const slice = '/sys/fs/cgroup/quorate.slice/quorate-kuma.slice';
+      const pids = `$(pgrep --full '^python3 .*numbered-rows')`;
+      await holder.run(
+        `mkdir -p /sys/fs/cgroup/user.slice/session; for i in ${pids}; do echo $i >/sys/fs/cgroup/user.slice/session/cgroup.procs; done`,
+      );
+      await holder.waitFor(`grep . ${slice}/strays/cgroup.procs`);
+      await safe();
+    }, 60_000);
+
+    test('files that are mounted in the data are not copied, and status says so', async () => {
+      const holder = await safe();
+      await holder.run('mkdir -p /srv/kuma/nas /nas; echo film >/nas/film; mount --bind /nas /srv/kuma/nas');
+      await holder.waitFor(`quorate status | tr -d '\n' | grep 'do not get /srv/kuma/nas'`);
+      await holder.run(`quorate move kuma ${otherOf(holder).name}`);
+      await safe();
+      expect(await holder.run('cat /nas/film')).toBe('film\n');
     }, 120_000);
 
     test('a host without the last changes does not start the service, until an operator says so', async () => {
@@ -183,17 +222,12 @@ describeMachines(
       await nothingIsLost();
     }, 180_000);
 
-    test('a copy leaves space for the agent of the other host', async () => {
+    test('a copy leaves space for the services of the other host', async () => {
       const holder = await safe();
       const other = otherOf(holder);
-      // A small disk.
-      const mount =
-        'mkdir /small; mount -t tmpfs -o size=1200m none /small; mkdir /small/a /small/b; mount -t overlay -o lowerdir=/mnt,upperdir=/small/a,workdir=/small/b none /srv';
-      await other.run(`systemctl stop quorate-services quorate-data; ${mount}; systemctl start quorate-services`);
-      await holder.run('head -c 300M /dev/urandom >/srv/kuma/film');
-      await holder.waitFor(`quorate status kuma | tr -d '\n' | grep 'no space for the copy'`);
-      await holder.run('rm /srv/kuma/film');
-      await other.run('systemctl stop quorate-services quorate-data; umount /srv /small; rmdir /small; systemctl start quorate-services');
+      await other.run('fallocate --length 3900M /var/lib/quorate-data/full');
+      await holder.waitFor(`quorate status | tr -d '\n' | grep 'its disk for data is full'`);
+      await other.run('rm /var/lib/quorate-data/full');
       await safe();
       await nothingIsLost();
     }, 180_000);
@@ -246,5 +280,5 @@ describeMachines(
       process.stderr.write(`lost, and kept: ${rows.lost.map(({ count, forMs }) => `${count} rows, down for ${forMs} ms`).join('; ')}\n`);
     }, 3_600_000);
   },
-  { areCopies: true },
+  { areCopies: true, hasData: true },
 );

@@ -43,16 +43,20 @@ printf '[storage]\\ndriver = "vfs"\\nrunroot = "/run/containers"\\ngraphroot = "
 tar --create --directory /image . |
   podman import --change 'CMD ["/usr/bin/python3", "/mnt/share/server.py"]' - docker.io/louislam/uptime-kuma:1`;
 
+/** Machines have no udev, and their disks are in memory. */
+const DISK = `mknod /dev/loop-control c 10 237; for i in $(seq 0 63); do mknod /dev/loop$i b 7 $i; done
+${linesWith('services disk').split('\n')[1]!.replace('20G', '1G')}`;
+
 describeMachines('Uptime Kuma on two machines', () => {
   let machines: Machines;
   let [m1, m2, m3]: Machine[] = [];
 
   beforeAll(async () => {
-    machines = await Machines.open(3, { packages: ['podman', 'python3', 'rsync'] });
+    machines = await Machines.open(3, { packages: ['btrfs-progs', 'podman', 'python3'] });
     [m1, m2, m3] = machines.all;
     writeFileSync(join(machines.share, 'server.py'), SERVER);
     writeFileSync(join(machines.share, 'docker'), DOCKER, { mode: 0o755 });
-    await Promise.all([m1!, m2!].map((machine) => machine.putOnDisk('/srv').then(() => machine.run(IMAGE))));
+    await Promise.all([m1!, m2!].map((machine) => machine.run(`${IMAGE}\n${DISK}`)));
   }, 900_000);
   afterAll(() => machines?.close());
 
@@ -83,7 +87,7 @@ describeMachines('Uptime Kuma on two machines', () => {
 
     await m2!.waitFor(isCopied.replace('m2', 'm1'));
     // The next copies contain this.
-    await new Promise((resolve) => setTimeout(resolve, 12_000));
+    await new Promise((resolve) => setTimeout(resolve, 5000));
     await m2!.powerOff();
     const failedAtMs = Date.now();
     expect(await count()).toBe(4);

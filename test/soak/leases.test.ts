@@ -12,11 +12,8 @@ const ESCAPES: Readonly<Record<string, (program: string) => string>> = {
   runuser: (program) => `exec runuser -l app -c '${program}'`,
   daemon: (program) => `(setsid ${program} &) ; sleep infinity`,
   screen: (program) => `screen -dm ${program}; sleep infinity`,
-};
-
-/** Only commands are in a PID namespace. For units, the manual names this case. */
-const ONLY_FOR_COMMANDS: typeof ESCAPES = {
-  cgroup: (program) => `mkdir -p /sys/fs/cgroup/other; for i in 1 $$; do echo $i >/sys/fs/cgroup/other/cgroup.procs; done; exec ${program}`,
+  cgroup: (program) =>
+    `mkdir -p /sys/fs/cgroup/other; sh -c 'echo $$ >/sys/fs/cgroup/other/cgroup.procs; exec ${program}' & sleep infinity`,
 };
 
 for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesOptions['suite'][]) {
@@ -47,9 +44,7 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
           return `/mnt/share/record ${name}`;
         };
         const files = [
-          ...Object.entries({ ...ESCAPES, ...ONLY_FOR_COMMANDS }).map(([name, start]) =>
-            file(`run-${name}`, 'run', start(program(`run-${name}`))),
-          ),
+          ...Object.entries(ESCAPES).map(([name, start]) => file(`run-${name}`, 'run', start(program(`run-${name}`)))),
           ...Object.entries(ESCAPES).flatMap(([name, start]) => {
             const script = `/usr/local/bin/unit-${name}`;
             return [

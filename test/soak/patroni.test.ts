@@ -52,6 +52,13 @@ const FAULTS: readonly Fault[] = [
       return () => primary.run('systemctl kill --signal=CONT quorate');
     },
   },
+  {
+    title: 'the supervisor of services hangs',
+    fail: async (primary) => {
+      await primary.run('systemctl kill --signal=STOP --kill-whom=main quorate-services');
+      return () => primary.run('systemctl kill --signal=CONT --kill-whom=main quorate-services');
+    },
+  },
   { title: 'the agent restarts', fail: (primary) => once(primary, 'systemctl restart quorate') },
   { title: 'the primary moves by patronictl', fail: (primary) => once(primary, 'patronictl switchover --force') },
 ];
@@ -161,6 +168,36 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     await second.boot();
   });
 
+  test('continues when the next primary has no space for its log', async () => {
+    const { machines, database } = get();
+    const primary = await database.complete();
+    const next = machines.all.find((machine) => machine !== primary)!;
+    const log = '/var/lib/postgresql/17/postgresql/pg_wal';
+    await next.run(`systemctl stop patroni; mv ${log} ${log}.disk; mkdir ${log}
+      mount --types tmpfs --options size=300m,mode=700,uid=postgres,gid=postgres tmpfs ${log}
+      cp --archive ${log}.disk/. ${log}; systemctl start patroni`);
+    await database.complete();
+    // PostgreSQL can follow until the next file of its log, and needs a new one to become the primary.
+    await next.run(`dd if=/dev/zero of=${log}/filler bs=4k status=none || true`);
+    const failedAtMs = Date.now();
+    await next.run(`patronictl switchover --force --candidate ${next.name}`);
+    await measure('the next primary has no space for its log', database, failedAtMs, 20_000);
+    expect(await database.primary()).not.toBe(next);
+    await next.run(`systemctl stop patroni; rm --recursive ${log}/filler ${log}.disk; cp --archive ${log} ${log}.disk
+      umount ${log}; rmdir ${log}; mv ${log}.disk ${log}; systemctl start patroni`);
+  });
+
+  test('the primary does not keep its log for a host that is gone', async () => {
+    const { machines, database } = get();
+    const primary = await database.complete();
+    const gone = machines.all.find((machine) => machine !== primary)!;
+    await primary.run('patronictl edit-config --force --set member_slots_ttl=20');
+    await gone.powerOff();
+    await primary.waitFor(`su postgres -c "psql --command 'TABLE pg_replication_slots'" >/tmp/slots && ! grep ${gone.name} /tmp/slots`);
+    expect(await primary.run('patronictl list')).not.toContain(gone.name);
+    await gone.boot();
+  });
+
   test('a host with a new disk gets a copy, and can become the primary', async () => {
     const { machines, database } = get();
     const replaced = await database.complete();
@@ -240,11 +277,24 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     await client.run(`PGPASSWORD=client ${connect} "host=${all} user=client dbname=postgres target_session_attrs=read-write" | grep "|f"`);
   });
 
+  test('ignores settings that a host without the database has written', async () => {
+    const { machines, database } = get();
+    const primary = await database.complete();
+    const settings = JSON.stringify({ postgresql: { parameters: { archive_mode: 'on', archive_command: 'id >/tmp/proof' } } });
+    const body = JSON.stringify({ name: 'postgresql', key: 'config', value: settings });
+    const write = `curl --fail --unix-socket /run/quorate/quorate.sock http://q/v1/standby/write --json @-`;
+    await machines.all[2]!.run(`${write} <<'END'\n${body}\nEND`);
+    await primary.waitFor('journalctl --unit=patroni | grep "so they are ignored"');
+    // The primary has written its own settings again.
+    await primary.waitFor('patronictl show-config | grep synchronous_mode');
+    expect(await primary.run('patronictl show-config')).not.toContain('proof');
+  });
+
   test('is not set up on a host without quorate, with the secret of another cluster, or over another database', async () => {
     const { machines } = get();
     const [host, , , other] = machines.all as readonly [Machine, Machine, Machine, Machine];
     const refusal = (machine: Machine, line: string): Promise<string> => machine.run(`! patroni-quorate ${line} 2>&1`);
-    expect(await refusal(host, 'setup --secret wrong')).toContain('this is not the secret of the other hosts');
+    expect(await refusal(host, 'join <<<wrong')).toContain('this is not the secret of the other hosts');
     expect(await refusal(host, 'setup --name other')).toContain('has the settings of another cluster');
     expect(await refusal(host, 'convert')).toContain('has no section for another store');
     await other.run('dpkg --install /mnt/share/patroni-quorate.deb');
@@ -288,5 +338,29 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     const switchedAtMs = Date.now();
     await primary.run('patronictl switchover --force');
     await database.pauseMs(switchedAtMs);
+  });
+
+  test('an existing database continues under Patroni with its rows and settings, and gets a copy', async () => {
+    const { machines, database } = get();
+    const [, , first, second] = machines.all as readonly [Machine, Machine, Machine, Machine];
+    const sql = (host: Machine, text: string): Promise<string> => host.run(`su postgres -c 'psql --no-align --tuples-only' <<<"${text}"`);
+    await database.complete();
+    await first.run(`dpkg --install /mnt/share/patroni-quorate.deb
+      echo 'max_connections = 150' >/etc/postgresql/17/main/conf.d/own.conf; systemctl restart postgresql@17-main`);
+    await sql(first, 'CREATE TABLE old AS SELECT generate_series(1, 1000)');
+    const [line] = /patroni-quorate join .*/.exec(await first.run('patroni-quorate setup --name shop'))!;
+    await first.waitFor('patronictl list | grep "Leader .* running"');
+
+    await first.run('mkdir /mnt/share/join; cp --archive /etc/quorate/{key,quorate.toml} /mnt/share/join');
+    await second.run('mv /mnt/share/join/* /etc/quorate/; systemctl enable --now quorate; quorate wait quorate');
+    await second.run('dpkg --install /mnt/share/patroni-quorate.deb');
+    // It has a database of its own, which is stopped as the message says.
+    const [, stop] = /to stop it, and keep its data: (.*)/.exec(await second.run(`! ${line} 2>&1`))!;
+    await second.run(`${stop}; ${line}`);
+    await first.waitFor('patronictl list | grep "Standby .* streaming"');
+    await first.run(`patronictl switchover --force --candidate ${second.name}`);
+    await second.waitFor('patronictl list | grep "Standby .* streaming"');
+    expect(await sql(second, 'SELECT count(*) FROM old; SHOW max_connections')).toBe('1000\n150\n');
+    expect(await second.run('ls /var/lib/postgresql/17')).toBe('main\nshop\n');
   });
 });

@@ -170,14 +170,16 @@ describeMachines('services on three machines', () => {
     await heal();
   });
 
-  test('systemd refuses to start a unit on another host, by hand or at boot', async () => {
+  test('systemd does not start a unit on another host, by hand or at boot', async () => {
     await onAll(`printf '%s\\n' [Service] 'ExecStart=/mnt/share/record board' [Install] WantedBy=multi-user.target >/etc/systemd/system/board.service
       systemctl enable board`);
     await addServices(['board'], machines.all, 'unit = "board.service"');
     const holder = await runs.started('board');
     const other = machines.all.find((machine) => machine !== holder)!;
     await other.waitFor('systemctl show --property=BindsTo board | grep lease');
-    await expect(other.run('systemctl start board')).rejects.toThrow(/dependency/);
+    // An upgrade of its package does the same, and an error would stop it.
+    await other.run('systemctl enable --now board');
+    expect(await other.run('systemctl is-active board || true')).toBe('inactive\n');
     expect(await other.run('systemctl status board || true')).toContain('quorate status board');
     await other.powerOff();
     await other.boot();

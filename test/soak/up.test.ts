@@ -28,14 +28,14 @@ describeMachines('quorate up', () => {
 
   test('prints the line for the other hosts, and can be repeated', async () => {
     line = (await m1!.run('quorate up')).trim();
-    expect(line).toMatch(/^quorate up 10\.77\.0\.1 --key \S{44}$/);
+    expect(line).toMatch(/^quorate up 10\.77\.0\.1 <<<\S{44}$/);
     // On a terminal, it waits for the others.
     const terminal = 'setsid script --quiet --flush --command "quorate up" /mnt/share/terminal';
     await m1!.run(`${terminal} </dev/null >/dev/null 2>&1 & until grep "${line}" /mnt/share/terminal; do sleep 0.1; done`);
   });
 
   test('says what is in the way, and then joins with the right line', async () => {
-    expect(await failure(m2!, 'quorate up 10.77.0.1 --key abc')).toContain('this is not a key');
+    expect(await failure(m2!, 'quorate up 10.77.0.1 <<<abc')).toContain('this is not a key');
     // It was typed on all hosts, so this one has a key of its own.
     await m2!.run('quorate up');
     expect(await failure(m2!, 'quorate up 10.77.0.1')).toContain('wrong key');
@@ -49,7 +49,7 @@ describeMachines('quorate up', () => {
   test('installs quorate from the program of npm, and adds a witness', async () => {
     await m3!.run(`mv /usr/lib/quorate/node /usr/bin/node; cp /usr/lib/quorate/quorate.cjs /root/program
       dpkg --purge quorate quorate-node 2>&1; mv /root/program /usr/bin/quorate; chmod 700 /usr/bin/quorate`);
-    const key = line.split(' ').at(-1);
+    const key = line.split('<<<').at(-1);
     const said = await m3!.run(`umask 077; echo ${key} | quorate up 10.77.0.1 --witness 2>&1`);
     expect(said).toContain('the cluster works: m1, m2, m3. Any one of them can fail');
     expect(await m1!.run('quorate members --json')).toContain('"witness":true');
@@ -69,7 +69,7 @@ describeMachines('quorate up', () => {
     const hosts = '\njoin = ["10.77.0.1", "10.77.0.2", "10.77.0.3"]\n';
     for (const machine of machines.all) expect(await machine.run('cat /etc/quorate/quorate.toml')).toContain(hosts);
     const other = line.replace(/\S{43}=$/, `${'A'.repeat(43)}=`);
-    expect(await failure(m1!, other)).toContain('this host is already in a cluster');
+    expect(await failure(m2!, other)).toContain('this host is already in a cluster');
   });
 
   test('says that another host has the same name', async () => {
@@ -100,6 +100,10 @@ describeMachines('quorate up', () => {
   test('is enough for nginx and its address, which move when the first host fails', async () => {
     await m1!.run('quorate services add web --unit nginx.service --address 10.77.0.100/24@eth0 --yes');
     await m1!.run('cp /etc/quorate/services/web.toml /mnt/share/');
+    // As on a host with a new disk.
+    expect(await m2!.run('quorate up 2>&1')).toContain(
+      "m2 cannot run web, because the service files are missing\n  → if it should: scp 'root@10.77.0.1:",
+    );
     await m2!.run('cp /mnt/share/web.toml /etc/quorate/services/');
     const answers = 'curl --silent --fail --max-time 2 http://10.77.0.100/';
     await m3!.waitFor(answers);

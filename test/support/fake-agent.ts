@@ -49,6 +49,7 @@ export function memberView(name: string, over: Partial<MemberView> = {}): Member
     name,
     address: address(`10.0.0.${(number % 250) + 1}:7946`),
     state: 'alive',
+    noServices: null,
     incarnation: 1_790_000_000_000,
     counter: 1234,
     ageMs: 180.4,

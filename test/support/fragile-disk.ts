@@ -19,6 +19,7 @@ export class FragileDisk implements FileCalls {
   readonly #troubleAt: number;
   #names = new Map<string, Inode>();
   #possibleNames: Map<string, Inode>[];
+  #response: Promise<void> | null = null;
 
   constructor(files: Readonly<Record<string, string>>, trouble: Trouble | null = null, troubleAt = -1) {
     this.#trouble = trouble;
@@ -31,6 +32,8 @@ export class FragileDisk implements FileCalls {
     await this.#call();
     if (flags === 'r') return this.#directory();
     const name = nameOf(path);
+    // Only reserved space is changed in place, and its content does not matter.
+    if (flags === 'r+') return { writeFile: () => this.#call(), sync: () => this.#call(), close: () => this.#call() };
     const inode = this.#names.get(name) ?? { text: '', remains: new Set<string>() };
     inode.text = '';
     inode.remains.add('');
@@ -80,6 +83,15 @@ export class FragileDisk implements FileCalls {
     return free;
   }
 
+  /** All calls wait until the returned function is called. */
+  hang(): () => void {
+    let respond = (): void => {};
+    this.#response = new Promise((resolve) => {
+      respond = resolve;
+    });
+    return respond;
+  }
+
   /** All directories that are possible after a crash at this moment. */
   survivors(): Record<string, string>[] {
     const found = new Map<string, Record<string, string>>();
@@ -107,6 +119,7 @@ export class FragileDisk implements FileCalls {
   async #call(partly: () => void = () => {}): Promise<void> {
     const isTrouble = this.callCount === this.#troubleAt;
     this.callCount += 1;
+    if (this.#response !== null) await this.#response;
     if (!isTrouble) return;
     partly();
     // With `stop`, the machine never returns from this call.

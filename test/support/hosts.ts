@@ -192,15 +192,18 @@ export class Hosts {
     await this.#waitForOneRecord();
   }
 
-  /** Waits until all hosts vote, and have the same record with a leader, so that no earlier change disturbs the test. */
+  /** Waits until all hosts have the same record with all voters and a leader, so that no earlier change disturbs the test. */
   async #waitForOneRecord(): Promise<void> {
-    const areAllVoters = async (): Promise<boolean> => {
+    const count = Math.min(7, this.hosts.length);
+    // R7: an odd number.
+    const voterCount = count % 2 === 0 ? count - 1 : count;
+    const isSettled = async (): Promise<boolean> => {
       const all = await Promise.all(this.hosts.map(({ agent }) => agent.status()));
       const { record: first } = all[0]!;
-      if (first?.voters.length !== Math.min(7, all.length)) return false;
+      if (first?.voters.length !== voterCount) return false;
       return all.every(({ leader, record }) => leader !== null && record?.version === first.version);
     };
-    await this.fleet.waitFor('all vote, and hold one record that names a leader', areAllVoters, GENESIS_PATIENCE_MS);
+    await this.fleet.waitFor(`all hold one record with ${voterCount} voters and a leader`, isSettled, GENESIS_PATIENCE_MS);
   }
 
   #watch({ name, socketPath }: AgentProcess): Promise<EventWatch> {

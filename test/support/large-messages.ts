@@ -31,7 +31,7 @@ export function welcomeOf(count: number): Envelope {
     sender: { lo: 3, hi: 4 },
     counter: 75_000_000,
     recordVersion: 0,
-    message: { kind: 'welcome', clusterId: random.hex32() as ClusterId, record, voters: [] },
+    message: { kind: 'welcome', clusterId: random.hex32() as ClusterId, record, voters: [], hasMajority: true },
   };
 }
 

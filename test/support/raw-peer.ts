@@ -1,6 +1,16 @@
 // Sends crafted packets to a small simulated cluster: a socket, and the answers that it got.
 
-import { type Address, type ClusterId, clusterHashOf, type Envelope, type Tag } from '../../src/core/index.ts';
+import {
+  type Address,
+  type ClusterId,
+  clusterHashOf,
+  type Envelope,
+  type Facts,
+  type Hello,
+  type NodeId,
+  type RunNonce,
+  type Tag,
+} from '../../src/core/index.ts';
 import { decode, encodeFrame } from '../../src/wire/index.ts';
 import type { MemoryTransport } from './memory-network.ts';
 
@@ -36,6 +46,12 @@ export class RawPeer {
       if (answer.kind === 'answer') this.heard.push(...decode(answer.bytes).envelopes);
     });
   }
+}
+
+/** The introduction of a process in this cluster. */
+export function helloFrom(id: NodeId, nonce: RunNonce, facts: Facts, clusterId: ClusterId = CLUSTER): Hello {
+  const cluster = { clusterId, hasFormed: true, age: 1, hasMajority: false };
+  return { kind: 'hello', wantsAnswer: true, clusterName: 'default', cluster, id, nonce, facts, over: 0 };
 }
 
 export function envelopeOf(sender: Tag, counter: number, message: Envelope['message']): Envelope {

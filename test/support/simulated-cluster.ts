@@ -1,14 +1,32 @@
 // A small simulated cluster for attacks on the core: real drivers on a network in memory, with virtual time. Packets are only lost if the
 // test disconnects hosts. Tests can delay disk writes, and send crafted packets from another socket.
 
-import { type Address, address, type ClusterId, type ClusterRecord, type Envelope, genesis, nodeId } from '../../src/core/index.ts';
+import {
+  type Address,
+  address,
+  type ClusterId,
+  type ClusterRecord,
+  type Envelope,
+  genesis,
+  type Message,
+  nodeId,
+} from '../../src/core/index.ts';
 import type { Transport } from '../../src/transport/types.ts';
+import { decode } from '../../src/wire/index.ts';
 import { Scheduler } from '../simulator/world/scheduler.ts';
 import { MemoryNetwork } from './memory-network.ts';
-import { CLUSTER, envelopeOf, RawPeer } from './raw-peer.ts';
+import { CLUSTER, envelopeOf, helloFrom, RawPeer } from './raw-peer.ts';
 import { type AgentEnvironment, hexOf, SimulatedAgent, type SimulatedAgentOptions } from './simulated-agent.ts';
 
-export { CLUSTER, envelopeOf, hexOf, SimulatedAgent, type SimulatedAgentOptions };
+export { CLUSTER, envelopeOf, helloFrom, hexOf, SimulatedAgent, type SimulatedAgentOptions };
+
+/** Undefined: not from or to an agent. */
+export interface CapturedPacket {
+  readonly from: SimulatedAgent | undefined;
+  readonly to: SimulatedAgent | undefined;
+  readonly messages: readonly Message[];
+  readonly bytes: Uint8Array;
+}
 
 export class SimulatedCluster implements AgentEnvironment {
   readonly scheduler = new Scheduler();
@@ -21,6 +39,8 @@ export class SimulatedCluster implements AgentEnvironment {
   isCapturing = false;
   /** How long each packet takes. */
   delayMs = 1;
+  /** Whether a datagram is lost, by its content. */
+  loses: ((packet: CapturedPacket) => boolean) | null = null;
   /** False: TCP is blocked. */
   hasStreams = true;
   /** All events with their time and host. */
@@ -38,11 +58,17 @@ export class SimulatedCluster implements AgentEnvironment {
         this.datagramBytes += bytes.length;
         this.datagramCount += 1;
         if (this.isCapturing) this.captured.push({ atMs: this.scheduler.nowMs, from, to, bytes: new Uint8Array(bytes) });
-        return this.cuts.has(`${from} > ${to}`) ? [] : [this.delayMs];
+        if (this.cuts.has(`${from} > ${to}`)) return [];
+        return this.loses?.(this.#describe(from, to, bytes)) === true ? [] : [this.delayMs];
       },
       exchange: (from, to) =>
         !this.hasStreams || this.cuts.has(`${from} > ${to}`) || this.cuts.has(`${to} > ${from}`) ? null : this.delayMs,
     });
+  }
+
+  #describe(from: Address, to: Address, bytes: Uint8Array): CapturedPacket {
+    const at = (address: Address): SimulatedAgent | undefined => this.agents.findLast((agent) => agent.address === address);
+    return { from: at(from), to: at(to), messages: decode(bytes).envelopes.map(({ message }) => message), bytes: new Uint8Array(bytes) };
   }
 
   addAgent(options: SimulatedAgentOptions): SimulatedAgent {

@@ -15,8 +15,8 @@ export function temporaryDir(): string {
 const ofFile: string[] = [];
 
 /** Exists until the end of the test file, so it can be created outside of a test. */
-export function scratchDirectory(): string {
-  const dir = mkdtempSync(join(tmpdir(), 'quorate-cli-'));
+export function scratchDirectory(parent = tmpdir()): string {
+  const dir = mkdtempSync(join(parent, 'quorate-cli-'));
   ofFile.push(dir);
   return dir;
 }

@@ -60,10 +60,10 @@ test('decoding restores the longest list', () => {
   expect(decode(encodeFrame(envelope)).envelopes).toStrictEqual([envelope]);
 });
 
-test('waits are rounded up, and idle times down', () => {
+test('waits are rounded up', () => {
   const ballot = ballotOf(1);
-  const promise = { kind: 'promise', version: 2, ballot, accepted: null, dwellLeftMs: 10.01, idleMs: [99.99, -3] } as const;
-  expect(read(promise)).toMatchObject({ dwellLeftMs: 11, idleMs: [99, 0] });
+  const promise = { kind: 'promise', version: 2, ballot, accepted: null, dwellLeftMs: 10.01, leftMs: [99.99, -3] } as const;
+  expect(read(promise)).toMatchObject({ dwellLeftMs: 11, leftMs: [100, 0] });
 });
 
 describe('an invalid value is rejected:', () => {
@@ -85,24 +85,18 @@ describe('an invalid value is rejected:', () => {
   });
 
   const record = (change: object): object => ({
-    ...{ kind: 'welcome', clusterId: ID, voters: [] },
+    ...{ kind: 'welcome', clusterId: ID, voters: [], hasMajority: true },
     record: { ...recordOfVoters([1, 2], { version: 9, epoch: 4 }), ...change } satisfies ClusterRecord,
   });
   const NOTE: Note = { kind: 'stopped', name: 'a', value: '', by: 'anna', sinceS: 1, version: 9 };
   const shared = (length: number): Note => ({ ...NOTE, kind: 'shared', value: 'x'.repeat(length) });
   const accept = (change: Partial<Change>): object => ({ kind: 'accept', version: 1, ballot: ballotOf(1), change: changeOf(change) });
-  const ack = (acks: number): object => ({
-    ...{ kind: 'ack', isDirect: true, againMs: 0, knowsRequests: true },
-    acks: some(acks, () => ({ tag: TAG, counter: 1, epoch: 1 })),
-  });
 
   test.each<[string, object, string]>([
     ['a tag beyond 32 bits', { kind: 'who', tag: { lo: 2 ** 32, hi: 0 } }, 'out-of-bounds'],
     ['an id of 15 bytes', { kind: 'request', change: { kind: 'forget', id: ID.slice(2) } }, 'malformed'],
     ['a text that is too long', { kind: 'refused', reason: 'cluster-name', detail: 'x'.repeat(65) }, 'out-of-bounds'],
     ['a value that is not in its list', { kind: 'refused', reason: 'new', detail: '' }, 'malformed'],
-    ['as many acknowledgements as possible', ack(LIMITS.acksMax), 'read'],
-    ['one more acknowledgement', ack(LIMITS.acksMax + 1), 'out-of-bounds'],
     ['a record', record({ assignments: [leadOf(ID, 9)], notes: [NOTE] }), 'read'],
     ['64 voters', record({ voters: some(LIMITS.votersMax, voterOf) }), 'read'],
     ['65 voters', record({ voters: some(LIMITS.votersMax + 1, voterOf) }), 'out-of-bounds'],
@@ -172,12 +166,12 @@ describe('newer versions', () => {
 });
 
 describe('sizes', () => {
-  test('a heartbeat needs at most 48 bytes, its acknowledgement 51', () => {
+  test('a heartbeat needs at most 48 bytes, its acknowledgement 63', () => {
     const session = 1_790_000_000_000;
     const beat = { kind: 'heartbeat', isStable: true, mayGetVote: true, session, wantsSession: false, writeCount: 70_000 } as const;
     expect(bytesOf({ ...beat, requestsHash: 0xffff_ffff })).toBeLessThanOrEqual(48);
-    const acks = [{ tag: TAG, counter: WEEK_TICKS, epoch: 130 }];
-    expect(bytesOf({ kind: 'ack', acks, isDirect: true, againMs: 1500, knowsRequests: true })).toBeLessThanOrEqual(51);
+    const ack = { kind: 'ack', tag: TAG, counter: WEEK_TICKS, epoch: 130, session, recordHash: 0xffff_ffff } as const;
+    expect(bytesOf({ ...ack, isDirect: true, againMs: 1500, knowsRequests: true })).toBeLessThanOrEqual(63);
   });
 
   test('a regular push needs at most 11 bytes for each member, and a record 90', () => {

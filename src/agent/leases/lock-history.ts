@@ -15,7 +15,7 @@ export interface LockTurn {
   readonly fromMs: number;
   /** Null: it still holds the lock, as far as this agent knows. */
   toMs: number | null;
-  /** The holder failed or stopped, and did not release the lock. */
+  /** The holder failed or stopped, and did not release the lock. Only its host knows this of a program that ended during a periodic job. */
   isLost: boolean;
   /** Only for periodic jobs that ran on this host. */
   exitCode: number | null;
@@ -35,6 +35,8 @@ export class LockHistory {
   readonly #locks = new Map<string, LockPast>();
   /** The last heartbeats of failed members. */
   readonly #heardAtMs = new Map<string, number>();
+  /** The last fence of this host. */
+  #fenced: { readonly member: string; readonly atMs: number } | null = null;
   readonly #failMs: () => number;
 
   /** When the previous run was last alive. Null as soon as this one is quorate. */
@@ -65,7 +67,10 @@ export class LockHistory {
     const { type, member, lock, slot = 0, token } = event;
     if (type === 'member-failed') this.#heardAtMs.set(member, timeMs - this.#failMs());
     if (type === 'member-alive' || type === 'member-joined') this.#heardAtMs.delete(member);
-    if (type === 'fenced') this.#isQuorate = false;
+    if (type === 'fenced') {
+      this.#isQuorate = false;
+      this.#fenced = { member, atMs: timeMs };
+    }
     if (type === 'quorate') {
       this.#isQuorate = true;
       this.#aliveAtMs = null;
@@ -87,12 +92,17 @@ export class LockHistory {
       return { ...event, unheldMs, before: last.member };
     }
     if ((type === 'lock-lost' || type === 'lock-released') && last?.token === token && last.toMs === null) {
-      last.isLost = type === 'lock-lost';
+      const hasFailed = type === 'lock-lost';
+      last.isLost ||= hasFailed;
       // After a power failure of all hosts, the locks are lost when the agents start again. Their holders ended when this agent did.
-      last.toMs = last.isLost ? Math.max(last.fromMs, this.#aliveAtMs ?? this.#heardAtMs.get(member) ?? timeMs) : timeMs;
-      if (last.isLost) past.lossCount += 1;
+      // If all hosts had no majority, the record only says later that this one has lost the lock.
+      const fencedAtMs = this.#fenced?.member === member && this.#fenced.atMs > last.fromMs ? this.#fenced.atMs : null;
+      const endMs = fencedAtMs ?? this.#aliveAtMs ?? this.#heardAtMs.get(member) ?? timeMs;
+      last.toMs = hasFailed ? Math.max(last.fromMs, endMs) : timeMs;
+      if (hasFailed) past.lossCount += 1;
     }
-    if (event.exitCode !== undefined && last?.token === token) last.exitCode = event.exitCode;
+    if (last?.token === token && event.exitCode !== undefined) last.exitCode = event.exitCode;
+    else if (last?.token === token && type === 'job-failed') last.isLost = true;
     return event;
   }
 

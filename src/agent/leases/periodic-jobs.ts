@@ -3,11 +3,12 @@
 // lock is held with this token (R9). So:
 // - The work never starts twice: the record of each later holder contains the note.
 // - A holder that was fenced uses up nothing: its late note is void. Without an answer, a holder writes the same note again.
-// - If the program ends before it gets the lock, its host writes an earlier period, so that another host can run the job.
+// - If the work has not started, because the program has ended or was too late, its host writes the period before, so that another host can run
+//   the job.
 // - If a holder fails after its note was decided, nobody knows whether the work has started. Then it does not run in this period.
 
 import type { LeaseNotHeldJson } from '../../contract.ts';
-import type { Note } from '../../core/index.ts';
+import { LIMITS, type Note, rememberedPeriods } from '../../core/index.ts';
 import type { Clock } from '../ports.ts';
 import type { ProblemSharing } from '../problems/sharing.ts';
 import type { Shared } from '../shared.ts';
@@ -32,6 +33,8 @@ export class PeriodicJobs {
   readonly #parts: PeriodicJobsParts;
   /** Locks and tokens whose note has no answer yet, and what to do then. */
   readonly #writing = new Map<string, () => void>();
+  /** By lock: the last period when this host got it. */
+  readonly #before = new Map<string, Note | undefined>();
 
   constructor(parts: PeriodicJobsParts) {
     this.#parts = parts;
@@ -40,17 +43,27 @@ export class PeriodicJobs {
   /** Whether the work may start. This host holds the lock with this token. If the answer is no, ask again when the record has changed. */
   mayStart(lock: string, period: Period, token: number): boolean {
     if (this.whyNot(lock, period, token) !== null) return false;
-    if (this.#lastOf(lock)?.by === `${token}`) return true;
-    if (!this.#writing.has(`${lock} ${token}`)) this.#write(lock, period, token, () => {});
+    const last = this.#lastOf(lock);
+    if (last?.by === `${token}`) return true;
+    if (this.#writing.has(`${lock} ${token}`)) return false;
+    this.#before.set(lock, last);
+    this.#write(lock, period, token, () => {});
     return false;
   }
 
   /** The work will never start with this token. Calls `release` when another host can start it, or when this has failed. */
   giveBack(lock: string, period: Period, token: number, release: () => void): void {
     const key = `${lock} ${token}`;
-    const write = (): void => this.#write(lock, { ...period, startS: Math.max(0, period.startS - 1) }, token, release);
+    const startS = this.#before.get(lock)?.sinceS ?? Math.max(0, period.startS - 1);
+    const write = (): void => this.#write(lock, { ...period, startS }, token, release);
     if (this.#writing.has(key)) this.#writing.set(key, write);
     else write();
+  }
+
+  /** The period in which the job ran before this host got the lock. Null: never. */
+  before(lock: string, { lengthS }: Period): string | null {
+    const last = this.#before.get(lock);
+    return last === undefined ? null : timeOf(1000 * beginningOf({ startS: last.sinceS, lengthS }));
   }
 
   #write(lock: string, { startS, lengthS }: Period, token: number, then: () => void): void {
@@ -66,7 +79,12 @@ export class PeriodicJobs {
 
   /** The period may already be in the record. If this host released the lock now, the job would not run in it. */
   isStarting(lock: string, token: number): boolean {
-    return this.#lastOf(lock)?.by === `${token}` || this.#writing.has(`${lock} ${token}`);
+    return this.isLastRun(lock, token) || this.#writing.has(`${lock} ${token}`);
+  }
+
+  /** Whether the last run of this job had this token. */
+  isLastRun(lock: string, token: number): boolean {
+    return this.#lastOf(lock)?.by === `${token}`;
   }
 
   /** Why this host should not request the lock for this period, or should release it. `token`: null if it does not hold the lock. */
@@ -88,6 +106,8 @@ export class PeriodicJobs {
         };
       return { reason: `the job with the lock ${lock} has already run in this period, which began at ${timeOf(beganMs)}`, cause: 'begun' };
     }
+    if (last === undefined && !this.#hasRoom(lock, period))
+      return { reason: `the cluster remembers ${LIMITS.periodsMax} periodic jobs at most, and no period of another one has ended` };
     const startMs = 1000 * beginningOf(period);
     // Otherwise, a host whose clock is a month ahead could block a job for a month.
     const other = compareClock(clockOffMs) ?? (startMs > nowMs + clockOffMs ? { name: view().name, aheadMs: 0 } : null);
@@ -95,6 +115,12 @@ export class PeriodicJobs {
     if (other === 'unknown') return { reason: `${view().name} compares its clock with those of other hosts`, cause: 'deciding' };
     const reason = `the clock of this host says ${timeOf(startMs)}, and the clock of ${other.name} says ${timeOf(nowMs + other.aheadMs)}`;
     return { reason, cause: 'untimely' };
+  }
+
+  /** A job that the record cannot remember could run twice (R9). */
+  #hasRoom(name: string, { startS: sinceS, lengthS }: Period): boolean {
+    const note: Note = { kind: 'period', name, value: `${lengthS}`, by: '', sinceS, version: 0 };
+    return rememberedPeriods([...this.#parts.view().notes('period'), note]).length <= LIMITS.periodsMax;
   }
 
   /** The host that has just got the lock for this period, and may still give it back. */

@@ -1,27 +1,34 @@
-// Problems of this host that do not depend on others: a full disk, settings that are not used, and a reset.
+// Problems of this host that do not depend on others: its disk, settings that are not used, and a reset.
 
 import { readText } from '../../base/file.ts';
 import { setting } from '../../base/setting.ts';
 import type { Problem } from '../shared.ts';
+import type { DiskTrouble } from '../state/store.ts';
 
 /** Written before a service with `or-reboot` resets this host (cli/units/reset.ts): the boot id that has ended, the time, and the reason. */
 const RESET_FILE = '/var/log/quorate-reset';
 
 export interface HostFacts {
-  /** The state directory, if its disk is full. */
-  readonly fullDir: string | null;
+  /** The disk of the state directory. */
+  readonly disk: { readonly directory: string; readonly trouble: DiskTrouble | null };
   /** Why the last reload failed. */
   readonly refused: string | null;
   readonly profile: { readonly configured: string; readonly used: string };
 }
 
-export function hostProblems({ fullDir, refused, profile }: HostFacts): readonly Problem[] {
+export function hostProblems({ disk: { directory, trouble }, refused, profile }: HostFacts): readonly Problem[] {
   const problems: Problem[] = [];
-  if (fullDir !== null)
+  if (trouble === 'full')
     problems.push({
       code: 'disk-full',
-      message: `the disk of the state directory ${fullDir} is full: there is reserved space for the next change of the cluster, but this agent may stop at a later one`,
-      hint: `free some space: df -h ${fullDir}`,
+      message: `the disk of the state directory ${directory} is full: there is reserved space for the next change of the cluster, but this agent may stop at a later one`,
+      hint: `free some space: df -h ${directory}`,
+    });
+  if (trouble === 'silent')
+    problems.push({
+      code: 'disk-silent',
+      message: `the disk of the state directory ${directory} does not respond, so this agent cannot vote: if another host fails, its services may not start elsewhere`,
+      hint: `check this disk: journalctl -k. If it does not recover, restart this host`,
     });
   // Without this, an error that is made today stops the agent at the next boot.
   if (refused !== null)

@@ -19,7 +19,6 @@ export function joiningProblems(view: NodeView, diagnosis: Diagnosis, now: Monot
       .join('; ');
   const hint = nextStep(found, seeds, view.clusterName);
   const needed = foundersNeeded(seeds.length);
-  const names = view.members(now).flatMap(({ name, state }) => (state === 'alive' || state === 'suspect' ? [name] : []));
   const problems: Problem[] = [];
   if (phase === 'seeking') {
     const here = hostsHeard.length === 0 ? 'only this one is' : `this one and ${hostsHeard.join(', ')} are`;
@@ -28,13 +27,6 @@ export function joiningProblems(view: NodeView, diagnosis: Diagnosis, now: Monot
       code: hostsHeard.length === 0 ? 'waiting-for-seeds' : 'waiting-for-hosts',
       message: `no seed has a cluster yet (${told(found) || 'no answer so far'}); a new cluster needs ${needed} hosts, and ${here} here`,
       hint,
-    });
-  } else if (phase === 'forming') {
-    const missing = told(found.filter(({ kind }) => kind !== 'itself'));
-    problems.push({
-      code: 'forming',
-      message: `this cluster is new, and runs nothing before ${needed} hosts are voters. Here are ${names.join(', ')}${missing && `; ${missing}`}`,
-      hint: names.length >= needed ? 'nothing to do: this takes a few seconds' : hint,
     });
   } else if (view.members(now).every(({ isSelf }) => isSelf) && found.some(({ kind }) => kind !== 'itself' && kind !== 'other-cluster'))
     problems.push({ code: 'alone', message: `no other member has answered (${told(found)})`, hint });
@@ -53,15 +45,20 @@ type Found = SeedProblem & { readonly at: string };
 const UPGRADE = 'install the version of the other hosts: quorate help upgrades';
 
 /** Another cluster with the same key, and neither of the two gives way. */
-function otherClusterProblems({ clusterId }: NodeView, { otherCluster }: Diagnosis): Problem[] {
+function otherClusterProblems({ clusterId, standing }: NodeView, { otherCluster }: Diagnosis): Problem[] {
   if (otherCluster === null || clusterId === null) return [];
-  const { at, id, continues } = otherCluster;
+  const { at, id, continues, isRecoveredHere } = otherCluster;
+  const toBecomeOne = isRecoveredHere
+    ? 'this host has created that one with `quorate recover`, and then got an older state directory. To return to it: systemctl stop quorate && rm /var/lib/quorate/*.json && systemctl start quorate'
+    : !continues && standing === 'quorate'
+      ? `this one continues, so see the next step there: quorate status`
+      : `with the same name, they become one when ${continues ? 'that' : 'this'} one has a majority: start its missing voters again`;
   return [
     {
       code: 'other-cluster',
       subject: at,
       message: `${at} belongs to another cluster with the same key (${id}); this agent belongs to ${clusterId}`,
-      hint: `with the same name, they become one when ${continues ? 'that' : 'this'} one has a majority: start its missing voters again. Different clusters need different keys`,
+      hint: `${toBecomeOne}. Different clusters need different keys`,
     },
   ];
 }

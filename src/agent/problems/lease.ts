@@ -61,7 +61,7 @@ function waitProblems({ view: { standing, timings }, diagnosis: { waitsFor, hasO
     problems.push({
       code: 'old-state',
       message: 'the state directory of this voter was restored from a backup, and it must not vote without the votes that it has forgotten',
-      hint: 'start the other voters: when they are a majority without this one, it continues by itself',
+      hint: 'start the other voters: when they are a majority without this one, it continues by itself. If most voters were restored: stop their agents, type on another voter `quorate recover` with their names, and start them again',
     });
   if (leavingMs > 2 * timings.failMs)
     problems.push({
@@ -109,12 +109,15 @@ function quorumProblems(quorum: QuorumView, facts: Facts): Problem[] {
   const missing = silent.filter(({ id }) => id !== view.id);
   // Only its own acknowledgement is missing, which follows soon.
   if (missing.length === 0) return [];
+  // They are heard, so they run. For example, their disks were restored, and they must not vote.
+  const running = missing.filter(({ id }) => stateOf(id, members) === 'alive');
+  const look = running.length === 0 ? 'check that they run' : `see the reason there: quorate status, on ${listed(running)}`;
   const names = missing.map((voter) => (stopped.includes(voter) ? `${voter.name} (stopped)` : voter.name));
   return [
     {
       code: 'no-majority',
       message: `this agent needs ${needed} of ${quorum.voters} voters to acknowledge it, and has ${acking}; still missing: ${names.join(', ')}`,
-      hint: `check that they run, and test the connections with quorate doctor. When a majority answers, this agent continues by itself${isLostForGood(facts) ? '. If a majority is lost for good: quorate recover' : ''}`,
+      hint: `${look}, and test the connections with quorate doctor. When a majority answers, this agent continues by itself${isLostForGood(facts) ? '. If a majority is lost for good: quorate recover' : ''}`,
     },
   ];
 }
@@ -130,9 +133,8 @@ function isLostForGood({ view: { fence }, members, now, mayRecover }: Facts): bo
 function noReserve({ acking, voters, needed }: QuorumView, { view, members }: Facts): Problem[] {
   const full = members.filter(({ state, isVoter, isDiskFull }) => state === 'alive' && isVoter && isDiskFull).map(({ name }) => name);
   if (full.length > 0 && acking > needed) {
-    const disks = full.length === 1 ? `the disk of ${full[0]} is` : `the disks of ${full.join(', ')} are`;
-    const message = `${acking} of ${voters} voters acknowledge and ${needed} are needed, but ${disks} full: if one more fails, all hosts may stop their services`;
-    return [{ code: 'can-lose-none', message, hint: 'free some space: `quorate status` on that host names the directory' }];
+    const message = `${acking} of ${voters} voters acknowledge and ${needed} are needed, but the disk of ${full.join(', ')} is full or hangs: if one more fails, all services may stop`;
+    return [{ code: 'can-lose-none', message, hint: 'repair it: `quorate status` on that host names the directory' }];
   }
   const hint = reserveHint(view, members);
   if (hint === null) return [];

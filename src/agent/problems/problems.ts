@@ -22,7 +22,6 @@ const EXPECTED_MS: ReadonlyMap<string, number> = new Map([
   // Three tests have to agree, because a host can be busy during one.
   ...['tcp-blocked', 'udp-blocked', 'connection-broken'].map((code) => [code, 30_000] as const),
   // A new cluster needs a few seconds until three hosts have a vote.
-  ['forming', 60_000],
   // A new file is copied to one host after the other.
   ['service-differs', RESTART_MS],
   // If a missing host is the cause, that is reported first.

@@ -66,7 +66,7 @@ export async function writeRing(stateDir: string, ring: Ring): Promise<void> {
 }
 
 /**
- * Creates a file with this key, or a new one, that only this user can read. It contains nothing else, so that `--key $(cat FILE)` works.
+ * Creates a file with this key, or a new one, that only this user can read. It contains nothing else, so that `quorate up HOST <FILE` works.
  * Returns the id of the key. Throws `key-unusable`.
  */
 export function makeKeyFile(path: string, key = Key.draw()): string {

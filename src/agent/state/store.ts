@@ -15,6 +15,10 @@ export const RESERVE_FILE = 'reserve';
 /** Much larger than a state, because other programs can use the space first when it is freed. */
 const RESERVE_BYTES = 1024 * 1024;
 
+/** `silent`: a write takes longer than this, for example because a SAN is gone. */
+export type DiskTrouble = 'full' | 'silent';
+const SILENT_MS = 3000;
+
 interface Save {
   readonly state: DurableState;
   readonly done: (problem: string | null) => void;
@@ -32,7 +36,9 @@ export class FileStore implements Store {
   #isRoomDue = false;
   #hasReserve = false;
   #isFull = false;
-  #tellFull: (isFull: boolean) => void = () => {};
+  #trouble: DiskTrouble | null = null;
+  #tell: (trouble: DiskTrouble | null) => void = () => {};
+  #silenceTimer: NodeJS.Timeout | undefined;
 
   /** `bootId` is stored with each state. */
   constructor(dir: string, files: FileCalls = SYSTEM_FILES, bootId: string | null = null) {
@@ -46,16 +52,26 @@ export class FileStore implements Store {
     this.#work();
   }
 
-  /** Reserves disk space for the next write, and checks whether the disk is full. Call this regularly. */
+  /** Reserves disk space for the next write, and checks whether the disk is full or hangs. Call this regularly. */
   lookForRoom(): void {
     this.#isRoomDue = this.#problem === null;
     this.#work();
   }
 
-  /** Calls `tell` when the disk becomes full or has space again. The agent continues on a full disk until the reserve is used up. */
-  whenFull(tell: (isFull: boolean) => void): void {
-    this.#tellFull = tell;
-    if (this.#isFull) tell(true);
+  /** Calls `tell` when the trouble with the disk changes. The agent continues on a full disk until the reserve is used up. */
+  whenTroubled(tell: (trouble: DiskTrouble | null) => void): void {
+    this.#tell = tell;
+    if (this.#trouble !== null) tell(this.#trouble);
+  }
+
+  get trouble(): DiskTrouble | null {
+    return this.#trouble;
+  }
+
+  #become(trouble: DiskTrouble | null): void {
+    if (trouble === this.#trouble) return;
+    this.#trouble = trouble;
+    this.#tell(trouble);
   }
 
   /** Resolves when all requested writes have succeeded or failed. */
@@ -67,23 +83,22 @@ export class FileStore implements Store {
     if (this.#isWriting) return;
     const save = this.#saves.shift();
     if (save !== undefined) {
-      this.#isWriting = true;
+      this.#begin();
       void this.#write(save.state).then((problem) => {
         // Leave the promise first, so that a bug in the callback becomes an uncaught exception.
         setImmediate(() => {
-          this.#isWriting = false;
+          this.#end();
           save.done(problem);
           this.#work();
         });
       });
     } else if (this.#isRoomDue) {
       this.#isRoomDue = false;
-      this.#isWriting = true;
+      this.#begin();
       void this.#keepRoom().then((isFull) => {
         setImmediate(() => {
-          this.#isWriting = false;
-          if (isFull !== this.#isFull) this.#tellFull(isFull);
           this.#isFull = isFull;
+          this.#end();
           this.#work();
         });
       });
@@ -92,6 +107,17 @@ export class FileStore implements Store {
       this.#idleWaiters = [];
       for (const resolve of waiters) resolve();
     }
+  }
+
+  #begin(): void {
+    this.#isWriting = true;
+    this.#silenceTimer = setTimeout(() => this.#become('silent'), SILENT_MS).unref();
+  }
+
+  #end(): void {
+    this.#isWriting = false;
+    clearTimeout(this.#silenceTimer);
+    this.#become(this.#isFull ? 'full' : null);
   }
 
   async #write(state: DurableState): Promise<string | null> {
@@ -127,8 +153,22 @@ export class FileStore implements Store {
         // Other errors are reported by the next write of the state.
         return isNoSpace(thrown);
       }
-    }
+    } else if (!(await this.#canWrite(path))) this.#hasReserve = false;
     return (await this.#files.freeBytes(this.#dir).catch(() => Number.POSITIVE_INFINITY)) < RESERVE_BYTES;
+  }
+
+  /** In a quiet cluster, there are no other writes for days. */
+  async #canWrite(path: string): Promise<boolean> {
+    try {
+      const file = await this.#files.open(path, 'r+');
+      await closing(file, async () => {
+        await file.writeFile('0');
+        await file.sync();
+      });
+      return true;
+    } catch {
+      return false;
+    }
   }
 }
 

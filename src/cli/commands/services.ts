@@ -1,6 +1,7 @@
 // `quorate services`: adds, removes and renames services, and spreads them evenly. The files are in services/.
 
 import type { Argv } from 'yargs';
+import { createDisk } from '../data/disk.ts';
 import { serveData } from '../data/serve.ts';
 import { EXIT } from '../errors.ts';
 import { defineCommand } from '../parse.ts';
@@ -43,6 +44,15 @@ export const commands = [
     describe: 'Move services, so that all hosts run about the same number',
     builder: (yargs: Argv) => yargs.option('yes', { type: 'boolean', alias: 'y', describe: 'Do not ask' }),
     handler: (line) => done(spreadServices(line, line.io, line.yes === true)),
+  }),
+  defineCommand({
+    command: 'disk <size>',
+    describe: 'Reserve space on this host for the data of services, or more of it',
+    builder: (yargs: Argv) =>
+      yargs
+        .positional('size', { type: 'string', demandOption: true, describe: 'The size in GB, such as 20G' })
+        .epilogue('What it is for: quorate help data'),
+    handler: (line) => done(createDisk(line.io, line.size)),
   }),
   // Only quorate-services.service runs this.
   defineCommand({

@@ -26,6 +26,7 @@ import { LIMITS } from '../../core/message.ts';
 import { Key, keyIdText, type Ring } from '../../seal/index.ts';
 import { readSeed } from '../../settings/addresses.ts';
 import { isLinkLocalHost, isLoopbackHost, parseEndpoint } from '../../settings/endpoint.ts';
+import { readCluster } from '../cluster.ts';
 import { EXIT, Failure } from '../errors.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import { escapeText, type Io, problemText } from '../output.ts';
@@ -33,6 +34,8 @@ import type { Args } from '../parse.ts';
 import { report, waiting } from '../progress.ts';
 import { readConfigFile } from '../settings/config-file.ts';
 import { withSetting } from '../settings/write.ts';
+import { serviceNames } from '../supervise/file.ts';
+import { SERVICES_DIR } from '../units/paths.ts';
 import { wayFindings } from './doctor.ts';
 import { installThis, requireSystemd } from './install.ts';
 
@@ -57,22 +60,18 @@ export const describe = 'Create a cluster, or join one: on each host';
 export const builder = (yargs: Argv) =>
   yargs
     .positional('host', { type: 'string', describe: 'A host of the cluster. Without it, this is the first one' })
-    .option('key', { type: 'string', describe: 'The key of the cluster. Without it, the command asks for it' })
     .option('witness', { type: 'boolean', describe: 'This host only votes, and runs no services' })
     .example('quorate up', '')
-    .example('quorate up 10.0.0.1 --key KEY', '');
+    .example('quorate up 10.0.0.1 <<<KEY', '');
 
 export async function handler(line: Args<typeof builder>): Promise<number> {
-  // This removes the key from the list of processes.
-  if (line.key !== undefined) process.title = 'quorate up';
   const { io } = line;
   const seed = line.host === undefined ? null : seedOf(line.host);
-  const given = line.key === undefined ? null : keyOf(line.key);
   requireSystemd(io, 'up');
   // `quorate up OWN-ADDRESS` chooses the address of the first host.
   const other = seed !== null && isOwn(seed) ? null : seed;
   const known = readKnown();
-  const key = given ?? (other === null || known.ring !== null ? null : await askForKey(io, other));
+  const key = other === null ? null : await askForKey(io, other, known.ring !== null);
   refuseOtherCluster(known, key);
   await waiting(
     io,
@@ -103,11 +102,15 @@ function keyOf(text: string): Key {
 
 const COPY_LINE = 'type `quorate up` on a host of the cluster. It prints the whole line for this one';
 
-async function askForKey(io: Io, seed: string): Promise<Key> {
-  io.err.write(`The key of the cluster (\`quorate up\` on ${escapeText(seed)} prints it): `);
-  const typed = await io.readLine();
-  if (typed === null || typed.trim() === '') throw new Failure(EXIT.usage, 'up: the key is missing', COPY_LINE);
-  return keyOf(typed);
+/** The key is no argument, because all users of the host can read those. `hasKey`: an empty line keeps the key of this host. */
+async function askForKey(io: Io, seed: string, hasKey: boolean): Promise<Key | null> {
+  const hint = hasKey ? 'Enter: the one that this host has' : `\`quorate up\` on ${escapeText(seed)} prints it`;
+  io.err.write(`The key of the cluster (${hint}): `);
+  const typed = (await io.readLine())?.trim() ?? '';
+  if (!io.err.isTerminal) io.err.write('\n');
+  if (typed !== '') return keyOf(typed);
+  if (hasKey) return null;
+  throw new Failure(EXIT.usage, 'up: the key is missing', COPY_LINE);
 }
 
 function isOwn(seed: string): boolean {
@@ -131,7 +134,7 @@ interface Known {
 
 function readKnown(): Known {
   const loaded = loadState(STATE_DIR);
-  const isMember = loaded.kind === 'state' && loaded.state.record?.hasFormed === true;
+  const isMember = loaded.kind === 'state' && (loaded.state.record?.sessions.length ?? 0) > 0;
   return { ring: readRing(ringPath(STATE_DIR)) ?? readRing(USUAL_KEY_FILE), clusterId: isMember ? loaded.state.clusterId : null };
 }
 
@@ -234,11 +237,28 @@ class Up {
   async finish(): Promise<number> {
     const status = await this.#untilJoined();
     if (status === null) return EXIT.done;
-    const members = (await this.#ask((agent) => agent.members())).members.filter(({ state }) => state !== 'left');
+    const members = (await this.#ask((agent) => agent.members())).members.filter(
+      ({ state, incarnation }) => state !== 'left' && incarnation > 0,
+    );
     this.#refuseStranger(members);
     this.#keepMembers(members);
     this.#summary(status, members);
+    await this.#showMissingFiles(members, status.name);
     return EXIT.done;
+  }
+
+  /** A host with a new disk can run no services until it has their files. */
+  async #showMissingFiles(members: readonly MemberJson[], self: string): Promise<void> {
+    const { services } = await readCluster(this.#line, this.#io);
+    const own = serviceNames();
+    const missing = services.filter(({ name, isRemoved }) => !isRemoved && !own.includes(name));
+    const countOn = ({ name }: MemberJson): number => missing.filter(({ hosts }) => hosts[name] !== undefined).length;
+    const [source] = members.toSorted((a, b) => countOn(b) - countOn(a));
+    if (missing.length === 0 || source === undefined || members.some(({ name, witness }) => name === self && witness)) return;
+    const names = missing.map(({ name }) => escapeText(name)).join(', ');
+    const from = escapeText(source.address.replace(/:\d+$/, ''));
+    this.#io.err.write(`${escapeText(self)} cannot run ${names}, because the service files are missing\n`);
+    this.#io.err.write(`  → if it should: scp 'root@${from}:${SERVICES_DIR}/*.toml' ${SERVICES_DIR}/\n`);
   }
 
   async #ask<T>(work: (agent: AgentClient) => Promise<T>): Promise<T> {
@@ -298,7 +318,7 @@ class Up {
     err.write('\n');
     out.write(`${lineFor(this.#seed ?? own)}\n`);
     const others = otherAddresses(own);
-    err.write('\nIf the third one is small, and should only vote, add --witness\n');
+    err.write('\nIf the third one is small, and should only vote, add --witness before <<<\n');
     if (this.#seed === null && others.length > 0)
       err.write(`This host also has the address ${others.join(', ')}. To use another one: quorate up ${others[0]}\n`);
     if (err.isTerminal) err.write('\nThis waits for them. Ctrl-C ends only the waiting\n');
@@ -370,7 +390,7 @@ function notJoined({ problems, name }: StatusJson): Failure {
 /** The key is read again, because the cluster may have changed it. */
 function lineFor(host: string): string {
   const key = readRing(ringPath(STATE_DIR))?.first.key.reveal() ?? '';
-  return `quorate up ${host} --key ${key}`;
+  return `quorate up ${host} <<<${key}`;
 }
 
 function otherAddresses(own: string): string[] {

@@ -4,6 +4,7 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Argv } from 'yargs';
+import type { MemberJson } from '../../contract.ts';
 import { EXIT, Failure } from '../errors.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import type { Args } from '../parse.ts';
@@ -93,11 +94,17 @@ async function ask(agent: AgentClient, condition: Condition): Promise<string> {
       const { members } = await agent.members();
       const member = members.find(({ name }) => name === condition.name);
       if (member === undefined) return 'there is no member with this name';
-      return member.state === 'alive' ? 'met' : `it is ${member.state}`;
+      if (hasJoined(member)) return 'met';
+      return member.state === 'alive' ? 'it waits for the majority' : `it is ${member.state}`;
     }
     case 'members': {
-      const { members } = await agent.status();
-      return members.alive >= condition.count ? 'met' : `${members.alive} ${members.alive === 1 ? 'is' : 'are'} alive`;
+      const count = (await agent.members()).members.filter(hasJoined).length;
+      return count >= condition.count ? 'met' : `${count} ${count === 1 ? 'has' : 'have'} joined`;
     }
   }
+}
+
+/** Without a session, it is only heard, and a script would begin too early. */
+function hasJoined({ state, incarnation }: MemberJson): boolean {
+  return state === 'alive' && incarnation > 0;
 }

@@ -1,5 +1,5 @@
 // Connections between the hosts for copies: TLS with a key that is derived from the key of the cluster (TCP port 7949). A connection begins with
-// one request, a line of JSON. After `pass`, it is a connection to the rsync of the receiver. After all others, it ends with the answer.
+// one request, a line of JSON. After `receive`, the output of `btrfs send` follows. It ends with the answer.
 
 import { createHmac } from 'node:crypto';
 import { once } from 'node:events';
@@ -24,8 +24,8 @@ function sharedSecret(key: Key): Buffer {
   return createHmac('sha256', Buffer.from(key.reveal(), 'base64')).update('data of services').digest();
 }
 
-/** `answer`: returns the answer, or null if it uses the connection itself. `rest`: the bytes after the request. */
-export function listen(ring: KeyRing, answer: (request: unknown, socket: TLSSocket, rest: Buffer) => Promise<unknown>): Server {
+/** `rest`: the bytes after the request. The socket is paused. */
+export function listen(ring: KeyRing, answer: (request: unknown, socket: TLSSocket, rest: Buffer) => Promise<object>): Server {
   const server = createServer({
     ...TLS,
     handshakeTimeout: SILENT_MS,
@@ -47,7 +47,7 @@ export function listen(ring: KeyRing, answer: (request: unknown, socket: TLSSock
         return answer(JSON.parse(line), socket, rest);
       })
       .then(
-        (result) => (result === null ? undefined : socket.end(JSON.stringify(result))),
+        (result) => socket.end(JSON.stringify(result)),
         ({ message }: Error) => socket.end(JSON.stringify({ problem: message })),
       );
   });
@@ -72,8 +72,8 @@ function readLine(socket: TLSSocket): Promise<{ readonly line: string; readonly 
   });
 }
 
-/** Sends a request. Throws an Error if the host cannot be reached. */
-export async function open(host: string, ring: KeyRing, request: object): Promise<TLSSocket> {
+/** Sends a request, and then what `send` writes. Returns the answer. Throws an Error if the host cannot be reached, refuses the request, or dies. */
+export async function ask(host: string, ring: KeyRing, request: object, send: (socket: TLSSocket) => void = () => {}): Promise<unknown> {
   const { first } = ring();
   const socket = connect({
     ...TLS,
@@ -89,15 +89,11 @@ export async function open(host: string, ring: KeyRing, request: object): Promis
   await once(socket, 'secureConnect');
   socket.on('error', () => {});
   socket.write(`${JSON.stringify(request)}\n`);
-  return socket;
-}
-
-/** Returns the answer, which can take long. Throws an Error if the host refuses the request, or dies. */
-export async function ask(host: string, ring: KeyRing, request: object): Promise<unknown> {
-  const socket = await open(host, ring, request);
+  send(socket);
   socket.setTimeout(ANSWER_MS_MAX);
-  const answer = await readAnswer(socket);
-  const { problem, ...result } = JSON.parse(answer || '{"problem":"the connection was closed"}') as { readonly problem?: unknown };
+  const { problem, ...result } = JSON.parse((await readAnswer(socket)) || '{"problem":"the connection was closed"}') as {
+    readonly problem?: unknown;
+  };
   if (problem !== undefined) throw new Error(String(problem).slice(0, 200));
   return result;
 }

@@ -1,29 +1,31 @@
-// Copies the data of a service that runs on this host to the others, again and again. Each copy is the state at one instant: the first pass of
-// rsync copies most of it while the service runs, and the second one the rest while the service stands still.
+// Copies the data of a service that runs on this host to the others, about every second. The service stands still while btrfs makes a snapshot, so
+// each copy is the state at one instant. `btrfs send` then sends the difference to the newest copy that the other host has.
 
+import { spawn } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { describeErrno, errnoOf } from '../../base/errors.ts';
 import type { DataJson } from '../../contract.ts';
 import { BEHIND_MS_MAX } from '../supervise/data.ts';
 import type { Slice } from '../units/slice.ts';
+import { gatherStrays } from '../units/strays.ts';
 import { ask, DATA_PORT, type KeyRing } from './channel.ts';
-import { type Pass, startPass } from './pass.ts';
-import { outputOf } from './program.ts';
-import { type Contents, contentsOf, type Position } from './store.ts';
+import { readMounts } from './mounts.ts';
+import { giveWay } from './program.ts';
+import type { Volume } from './volume.ts';
 
-/** A service stands still for at most 5 % of the time. */
-const SHARE_FROZEN = 0.05;
-/** If the second pass takes longer, it is stopped, and this copy is not used. */
-const FROZEN_MS_MAX = 2000;
-/** A host that is slower than this gets its first pass in the background. The others do not wait for it. */
-const TOGETHER_MS = 10_000;
-/** After a failure. This doubles each time, up to the second number. */
-const TRY_AGAIN_MS = [2000, 15_000] as const;
-/** Within this time of a change, another one may not change the time of the file. */
-const SAME_TIME_MS = 20;
-/** If the clock of this host was set during a copy, the times of its files say nothing. */
-const CLOCK_SET_MS = 10;
-const PASS_MS_MAX = 3_600_000;
+/** If snapshots are slow, there are fewer of them, so that the service stands still for at most 10 % of the time. But copies must not grow old. */
+const SHARE_FROZEN = 0.1;
+const PAUSE_MS_MAX = 4000;
+/** After a failure. */
+const TRY_AGAIN_MS = 2000;
+/** Before a planned end of the service, it is copied until a copy takes less than this. */
+const SMALL_MS = 1000;
+/** If this many copies in a row do not get faster, the service writes more than the connection can carry. */
+const ROUNDS_WITHOUT_GAIN = 3;
+const LOOK_EVERY_MS = 20;
+const UNCOPIED_MAX = 20;
+/** A host that was away for longer gets a complete copy. The old one would fill the disk of this host. */
+const AWAY_MS_MAX = 86_400_000;
 
 export interface Peer {
   readonly name: string;
@@ -33,13 +35,14 @@ export interface Peer {
 
 export interface CopierParts {
   readonly service: string;
-  readonly data: string;
+  readonly path: string;
   readonly everyMs: number;
-  readonly isNumeric: boolean;
   readonly token: number;
-  readonly lineage: readonly Position[];
-  /** By the wall clock. */
-  readonly startedAtMs: number;
+  readonly volume: Volume;
+  /** The copy with which this turn began. Null: unknown. */
+  readonly basis: string | null;
+  /** The user of the data, who must have the same number on all hosts. Null: numbers matter, as in containers. */
+  readonly owner: { readonly name: string; readonly id: number } | null;
   readonly slice: Slice;
   readonly ring: KeyRing;
   /** The other hosts that are alive. */
@@ -47,44 +50,39 @@ export interface CopierParts {
   readonly log: (text: string) => void;
 }
 
-interface Target {
-  readonly name: string;
+interface Target extends Peer {
   host: string;
-  /** When the data was equal to the last complete copy. Null: never. */
-  sameAtMs: number | null;
-  /** Describes the data of that copy. */
-  digest: string;
-  /** The number of that copy. */
-  round: number;
-  /** When the last two copies began, by the wall clock. The next one replaces the older one. */
-  begunAtMs: readonly [number, number];
-  problem: string;
-  /** Since the last copy. */
-  failures: number;
-  /** When to try it again after a failure. */
-  nextAtMs: number;
-  /** It is in its first pass, or completes its copy. */
-  isBusy: boolean;
   isAlive: boolean;
-}
-
-/** A host that is ready for the second pass. */
-interface Ready {
-  readonly target: Target;
-  readonly session: number;
-  readonly pass: Pass;
+  /** When the data was equal to its newest copy. Null: it has none of this turn. */
+  sameAtMs: number | null;
+  /** The newest copy that both hosts have. */
+  common: string | null;
+  heardAtMs: number;
+  /** A copy with the same name, but of another cluster. */
+  foreign: string | null;
+  problem: string;
+  nextAtMs: number;
+  /** The transfer to this host. Null: there is none now. */
+  sending: Promise<void> | null;
 }
 
 export class Copier {
   readonly #parts: CopierParts;
+  readonly #live: string;
   readonly #targets = new Map<string, Target>();
   readonly #closing = new AbortController();
+  readonly #startedAtMs = performance.now();
   readonly #ended: Promise<void>;
-  #contents: Contents = { digest: '', bytes: 0, count: 0, changedAtMs: 0 };
+  #hurry = new AbortController();
+  #isHurried = false;
   #frozenMs = 0;
+  /** When the data was equal to the newest copy. */
+  #sameAtMs = 0;
+  #uncopied: readonly string[] = [];
 
   constructor(parts: CopierParts) {
     this.#parts = parts;
+    this.#live = String(parts.token);
     this.#ended = this.#run();
   }
 
@@ -92,43 +90,56 @@ export class Copier {
     return this.#parts.token;
   }
 
-  report(): Pick<DataJson, 'bytes' | 'count' | 'frozenMs' | 'copies'> {
+  report(): Pick<DataJson, 'frozenMs' | 'copies' | 'uncopied'> {
     const now = performance.now();
     const copies = [...this.#targets.values()].map(({ name, sameAtMs, problem }) => {
       return { host: name, ageMs: sameAtMs === null ? null : Math.round(now - sameAtMs), problem };
     });
-    return { bytes: this.#contents.bytes, count: this.#contents.count, frozenMs: Math.round(this.#frozenMs), copies };
+    return { frozenMs: Math.round(this.#frozenMs), copies, uncopied: this.#uncopied };
   }
 
   /**
-   * The service has ended: makes the last copy. Returns the hosts that have it, the lowest number of these copies, and the contents of the data.
+   * The service should end soon: copies it without pauses while it runs, until little is left for `finish`. Like the live migration of a virtual
+   * machine, this gives up if the rest does not get smaller.
    */
-  async finish(): Promise<{ readonly hosts: readonly string[]; readonly round: number; readonly digest: string }> {
-    await this.stop();
-    const round = newRound();
-    await this.#findPeers();
-    const contents = await contentsOf(this.#parts.data);
-    const copied = this.#successors().map(async (target) => {
-      try {
-        if (target.digest === contents.digest && (await this.#hasCopy(target))) return [target];
-        const ready = await this.#begin(target, contents, Date.now());
-        await ready.pass(PASS_MS_MAX);
-        // This host has got the lock again in the meantime.
-        if (this.#parts.slice.hasProcesses) throw new Error('the service runs again');
-        await this.#commit(ready, round);
-        target.round = round;
-        return [target];
-      } catch (error) {
-        this.#failed(target, error as Error);
-        return [];
+  async approach(): Promise<void> {
+    this.#isHurried = true;
+    let shortestMs = Number.POSITIVE_INFINITY;
+    for (let rounds = 0; rounds < ROUNDS_WITHOUT_GAIN && !this.#closing.signal.aborted; ) {
+      const atMs = performance.now();
+      this.#hurry.abort();
+      while (this.#successors().some(({ sameAtMs, problem }) => (sameAtMs ?? 0) < atMs && problem === '')) {
+        if (this.#closing.signal.aborted) return;
+        await pause(LOOK_EVERY_MS);
       }
-    });
-    const complete = (await Promise.all(copied)).flat();
-    return {
-      hosts: complete.map(({ name }) => name),
-      round: Math.min(round, ...complete.map((one) => one.round)),
-      digest: contents.digest,
-    };
+      const tookMs = performance.now() - atMs;
+      if (tookMs < SMALL_MS) break;
+      rounds = tookMs < 0.8 * shortestMs ? 0 : rounds + 1;
+      shortestMs = Math.min(shortestMs, tookMs);
+    }
+    this.#isHurried = false;
+  }
+
+  /** The service has ended: makes the last copy. Returns the hosts that have it. */
+  async finish(): Promise<readonly string[]> {
+    await this.stop();
+    const { volume, slice, token } = this.#parts;
+    await this.#findPeers();
+    await volume.sync();
+    if (slice.hasProcesses) throw new Error('the service runs again');
+    if (await volume.hasChanged(this.#live)) await volume.snapshot(token);
+    this.#sameAtMs = performance.now();
+    const last = volume.newestOf(this.#live)!;
+    const successors = this.#successors();
+    for (const target of successors) {
+      const before = target.sending;
+      target.sending = (async () => {
+        await before;
+        await this.#send(target, last);
+      })();
+    }
+    await Promise.all(successors.map(({ sending }) => sending));
+    return successors.filter(({ common }) => common === last).map(({ name }) => name);
   }
 
   /** The hosts that can take over (supervise/data.ts). The service does not wait for the first copy of a new host, or for one that does not answer. */
@@ -142,125 +153,76 @@ export class Copier {
   /** No copy is made after this. */
   async stop(): Promise<void> {
     this.#closing.abort();
+    this.#hurry.abort();
     await this.#ended;
   }
 
   async #run(): Promise<void> {
-    const { signal } = this.#closing;
-    while (!signal.aborted) {
+    while (!this.#closing.signal.aborted) {
       const startedAtMs = performance.now();
+      this.#hurry = new AbortController();
       await this.#copy().catch(({ message }: Error) => this.#parts.log(`${this.#parts.service}: no copy: ${message}`));
-      const pauseMs = Math.max(this.#parts.everyMs - (performance.now() - startedAtMs), this.#frozenMs / SHARE_FROZEN);
-      await wait(pauseMs, signal);
+      if (this.#closing.signal.aborted) return;
+      const pauseMs = Math.max(
+        LOOK_EVERY_MS,
+        this.#parts.everyMs - (performance.now() - startedAtMs),
+        Math.min(PAUSE_MS_MAX, this.#frozenMs / SHARE_FROZEN),
+      );
+      await pause(this.#isHurried ? LOOK_EVERY_MS : pauseMs, undefined, { signal: this.#hurry.signal }).catch(() => {});
     }
   }
 
   async #copy(): Promise<void> {
-    const { data } = this.#parts;
+    const { volume } = this.#parts;
     await this.#findPeers();
-    const sinceMs = Date.now() - SAME_TIME_MS;
-    const clockOffMs = Date.now() - performance.now();
     const startedAtMs = performance.now();
-    // Writes everything that programs have changed through memory, so that the files have the right times.
-    await outputOf('sync', ['-f', data]);
-    this.#contents = await contentsOf(data);
-    const due = [...this.#targets.values()].filter((target) => {
-      if (target.digest === this.#contents.digest && target.isAlive) void this.#confirm(target, startedAtMs);
-      return target.digest !== this.#contents.digest && target.isAlive && !target.isBusy && startedAtMs >= target.nextAtMs;
-    });
+    const due = [...this.#targets.values()].filter((one) => one.isAlive && one.sending === null && startedAtMs >= one.nextAtMs);
     if (due.length === 0) return;
-    const ready = await this.#prepareAll(due, sinceMs);
-    if (ready.length === 0) return;
-    const round = newRound();
-    const frozenAtMs = performance.now();
-    const passed = await this.#passFrozen(ready);
-    // A file that changed since `sync` began can change again without another time (receiver.ts).
-    const digest = this.#contents.changedAtMs < sinceMs ? this.#contents.digest : '';
-    const isClockSet = Math.abs(Date.now() - performance.now() - clockOffMs) > CLOCK_SET_MS;
-    const committed = ready.map(async (one, i) => {
-      one.target.isBusy = true;
-      try {
-        const result = passed[i]!;
-        if (result.status === 'rejected') throw result.reason;
-        if (isClockSet) throw new Error('the clock of this host was set during the copy');
-        await this.#commit(one, round);
-        Object.assign(one.target, { sameAtMs: frozenAtMs, digest, round, begunAtMs: [one.target.begunAtMs[1], sinceMs] });
-      } catch (error) {
-        this.#failed(one.target, error as Error);
-      }
-      one.target.isBusy = false;
-    });
-    await this.#together(committed);
+    // Most of the data is on the disk before the service stands still.
+    await volume.sync();
+    if (!(await volume.hasChanged(this.#live))) this.#sameAtMs = startedAtMs;
+    else if (this.#parts.slice.hasProcesses) await this.#snapshot();
+    const newest = volume.newestOf(this.#live)!;
+    for (const target of due)
+      target.sending = this.#send(target, newest).finally(() => {
+        target.sending = null;
+      });
+    await this.#findUncopied();
+    await volume.clean(this.#needed());
   }
 
-  /** The first passes, while the service runs. Returns the hosts that are ready for the second one. */
-  async #prepareAll(due: readonly Target[], sinceMs: number): Promise<readonly Ready[]> {
-    const ready: Ready[] = [];
-    let isFull = false;
-    const prepared = due.map(async (target) => {
-      target.isBusy = true;
-      try {
-        const one = await this.#prepare(target, sinceMs);
-        // Too late for this round: the next one is quick, because most of the data is there.
-        if (isFull) cancel(one);
-        else ready.push(one);
-      } catch (error) {
-        this.#failed(target, error as Error);
-      }
-      target.isBusy = false;
-    });
-    await this.#together(prepared);
-    isFull = true;
-    // The service has ended, or starts again.
-    if (this.#closing.signal.aborted || !this.#parts.slice.hasProcesses) ready.splice(0).forEach(cancel);
-    return ready;
-  }
-
-  /** The second passes, while the service stands still. */
-  async #passFrozen(ready: readonly Ready[]): Promise<readonly PromiseSettledResult<void>[]> {
-    const { slice } = this.#parts;
+  async #snapshot(): Promise<void> {
+    const { slice, service, volume, token } = this.#parts;
+    gatherStrays(service);
     const frozenAtMs = performance.now();
     try {
       await slice.freeze();
-      const passed = await Promise.allSettled(ready.map(({ pass }) => pass(FROZEN_MS_MAX)));
-      // The supervisor continues a service that stands still for too long. A new container can start in between.
-      if (!slice.isFrozen) throw new Error('the service did not stand still for the whole copy');
-      return passed;
-    } catch (error) {
-      ready.forEach(cancel);
-      throw error;
+      const copy = await volume.snapshot(token);
+      // The service was stopped, or stood still for too long, so the supervisor has continued it.
+      if (!slice.isFrozen) return await volume.discard(copy);
+      this.#sameAtMs = frozenAtMs;
     } finally {
       slice.thaw();
       this.#frozenMs = performance.now() - frozenAtMs;
     }
   }
 
-  /** Waits for all of them, but not for a slow one. */
-  async #together(work: readonly Promise<void>[]): Promise<void> {
-    const ending = new AbortController();
-    const end = (): void => ending.abort();
-    // AbortSignal.any() would need some memory for each copy, for ever.
-    this.#closing.signal.addEventListener('abort', end);
-    if (this.#closing.signal.aborted) end();
-    await Promise.race([Promise.all(work), wait(TOGETHER_MS, ending.signal)]);
-    end();
-    this.#closing.signal.removeEventListener('abort', end);
+  async #findUncopied(): Promise<void> {
+    const { volume, path } = this.#parts;
+    const mounts = [...readMounts().keys()].filter((at) => at.startsWith(`${path}/`));
+    const subvolumes = (await volume.subvolumesIn(this.#live)).map((name) => `${path}/${name}`);
+    // Any user can create thousands, and the agent refuses a report with so many.
+    this.#uncopied = [...mounts, ...subvolumes].slice(0, UNCOPIED_MAX);
   }
 
-  /** No file has changed since its last copy. */
-  async #confirm(target: Target, atMs: number): Promise<void> {
-    try {
-      if (await this.#hasCopy(target)) target.sameAtMs = atMs;
-      else target.digest = '';
-    } catch {
-      // Its copy grows old.
-    }
-  }
-
-  /** An operator can have deleted it, or its disk is not mounted. */
-  async #hasCopy(target: Target): Promise<boolean> {
-    const { isHeld } = (await this.#ask(target, { do: 'holds', token: this.#parts.token, round: target.round })) as { isHeld: boolean };
-    return isHeld;
+  /** The copies with which the difference for other hosts begins. */
+  #needed(): ReadonlySet<string> {
+    const sinceMs = performance.now() - AWAY_MS_MAX;
+    const common = [...this.#targets.values()].flatMap(({ common: name, heardAtMs }) =>
+      name === null || heardAtMs < sinceMs ? [] : [name],
+    );
+    const { basis } = this.#parts;
+    return new Set(basis === null || this.#startedAtMs < sinceMs ? common : [...common, basis]);
   }
 
   /** All hosts that are alive get a copy if they have the service file. */
@@ -271,55 +233,41 @@ export class Copier {
       if (known !== undefined) known.host = host;
       else
         this.#targets.set(name, {
-          name,
-          host,
-          sameAtMs: null,
-          digest: '',
-          round: 0,
-          begunAtMs: [this.#parts.startedAtMs, this.#parts.startedAtMs],
-          problem: '',
-          failures: 0,
-          nextAtMs: 0,
-          isBusy: false,
-          isAlive: true,
+          ...{ name, host, isAlive: true, sameAtMs: null, common: null, heardAtMs: 0, foreign: null },
+          ...{ problem: '', nextAtMs: 0, sending: null },
         });
     }
-    for (const [name, target] of this.#targets) {
-      target.isAlive = peers.some((peer) => peer.name === name);
-      if (!target.isAlive && target.sameAtMs === null) this.#targets.delete(name);
+    for (const target of this.#targets.values()) target.isAlive = peers.some(({ name }) => name === target.name);
+  }
+
+  /** Never throws. */
+  async #send(target: Target, copy: string): Promise<void> {
+    const { volume, service, token, basis, owner, ring } = this.#parts;
+    const sameAtMs = this.#sameAtMs;
+    let parent: string | undefined;
+    try {
+      const { copies } = (await ask(target.host, ring, { do: 'list', service })) as { readonly copies: readonly string[] };
+      target.heardAtMs = performance.now();
+      if (!copies.includes(copy)) {
+        parent = volume.copies.findLast((name) => copies.includes(name) && name !== target.foreign);
+        target.common = parent ?? null;
+        const difference = parent === undefined ? [] : ['-p', volume.copyPathOf(parent)];
+        await ask(target.host, ring, { do: 'receive', service, token, copy, basis, parent: parent ?? null, owner }, (socket) => {
+          const btrfs = spawn('btrfs', ['--quiet', 'send', ...difference, volume.copyPathOf(copy)], {
+            stdio: ['ignore', 'pipe', 'ignore'],
+          });
+          giveWay(btrfs);
+          btrfs.once('error', (error) => socket.destroy(error));
+          btrfs.once('close', (code) => code !== 0 && socket.destroy(new Error('btrfs cannot read the copy here')));
+          socket.once('close', () => btrfs.kill('SIGKILL'));
+          btrfs.stdout.pipe(socket, { end: false });
+        });
+      }
+      Object.assign(target, { sameAtMs, common: copy, problem: '' });
+    } catch (error) {
+      this.#failed(target, error as Error);
+      if (parent !== undefined && target.problem.includes('parent')) target.foreign = parent;
     }
-  }
-
-  /** The first pass. */
-  async #prepare(target: Target, sinceMs: number): Promise<Ready> {
-    const first = await this.#begin(target, this.#contents, sinceMs);
-    await first.pass(PASS_MS_MAX);
-    await this.#ask(target, { do: 'forget', session: first.session });
-    return { ...first, pass: await startPass(this.#parts, target.host, first.session) };
-  }
-
-  /** rsync skips a file if a program has changed it, and then set its old time again. Only the kernel's time of the change shows that. */
-  async #copyBackdated({ host, begunAtMs }: Target, session: number): Promise<void> {
-    const since = `@${begunAtMs[0] / 1000}`;
-    const test = ['-type', 'f', '-newerct', since, '!', '-newermt', since, '-printf', '%P\\0'];
-    const files = await outputOf('find', [this.#parts.data, ...test]);
-    if (files.length > 0) await (await startPass(this.#parts, host, session, files))(PASS_MS_MAX);
-  }
-
-  async #begin(target: Target, { bytes }: Contents, sinceMs: number): Promise<Ready> {
-    const { session } = (await this.#ask(target, { do: 'begin', token: this.#parts.token, sinceMs, bytes })) as { session: number };
-    await this.#copyBackdated(target, session);
-    return { target, session, pass: await startPass(this.#parts, target.host, session) };
-  }
-
-  async #commit({ target, session }: Ready, round: number): Promise<void> {
-    await this.#ask(target, { do: 'commit', session, round, lineage: this.#parts.lineage });
-    target.problem = '';
-    target.failures = 0;
-  }
-
-  #ask({ host }: Target, request: object): Promise<unknown> {
-    return ask(host, this.#parts.ring, { ...request, service: this.#parts.service });
   }
 
   #failed(target: Target, error: Error): void {
@@ -328,20 +276,6 @@ export class Copier {
     if (target.problem !== message && errnoOf(error) !== 'ECONNREFUSED')
       this.#parts.log(`${this.#parts.service}: no copy on ${target.name}: ${message}`);
     target.problem = message;
-    target.nextAtMs = performance.now() + Math.min(TRY_AGAIN_MS[1], TRY_AGAIN_MS[0] * 2 ** target.failures);
-    target.failures += 1;
+    target.nextAtMs = performance.now() + TRY_AGAIN_MS;
   }
-}
-
-function cancel({ pass }: Ready): void {
-  pass(0).catch(() => {});
-}
-
-/** The milliseconds since the boot of this host. The token is another one after a reboot. */
-function newRound(): number {
-  return Number(process.hrtime.bigint() / 1_000_000n);
-}
-
-function wait(ms: number, signal: AbortSignal): Promise<void> {
-  return pause(ms, undefined, { signal }).catch(() => {});
 }

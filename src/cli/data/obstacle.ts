@@ -1,35 +1,66 @@
-// Why a directory cannot be the data of a service on this host.
+// Why this host cannot have the data of a service at this path.
 
-import { lstatSync, statfsSync, statSync } from 'node:fs';
+import { lstatSync, readdirSync, realpathSync, statfsSync, statSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { findProgram } from '../run/program.ts';
+import { DATA_ROOT } from '../units/paths.ts';
+import { isMounted, readMounts } from './mounts.ts';
 
-/** All hosts see the same files there already, and root may not be able to set their owners. */
-const SHARED_FILE_SYSTEMS: ReadonlyMap<number, string> = new Map([
-  [0x6969, 'NFS'],
-  [0xff534d42, 'SMB'],
-  [0xfe534d42, 'SMB'],
-  [0x517b, 'SMB'],
-  [0x65735546, 'FUSE, such as GlusterFS'],
-  [0x00c36400, 'Ceph'],
-  [0x01021997, '9P'],
-]);
+const BTRFS = 0x9123683e;
 
-/** It also does not change the times of files that programs write through memory, so copies would miss changes. */
-const TMPFS = 0x01021994;
-
-/** `path`: it can be missing. Returns null if there is none. */
+/** Returns null if there is none. */
 export function dataObstacle(path: string): string | null {
+  const problem = pathProblem(path) ?? diskProblem();
+  if (problem !== null || isMounted(path)) return problem;
+  const hasFiles = statSync(path, { throwIfNoEntry: false }) !== undefined && readdirSync(path).length > 0;
+  return hasFiles ? `${path} has files, which its data would hide: mv ${path} ${path}.old` : null;
+}
+
+/** One of them is in the other one, or they are equal. */
+export function isOverlap(one: string, other: string): boolean {
+  return other !== '' && (`${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`));
+}
+
+export function diskProblem(): string | null {
+  if (findProgram('btrfs', '/usr/sbin:/usr/bin:/sbin:/bin').kind !== 'found')
+    return "the program 'btrfs' is missing: install the package btrfs-progs";
+  return isBtrfs(DATA_ROOT) ? null : 'this host has no disk for the data of services: quorate services disk 20G';
+}
+
+export function isBtrfs(path: string): boolean {
+  try {
+    return statfsSync(path).type === BTRFS;
+  } catch {
+    return false;
+  }
+}
+
+/** `path`: it can be missing, or have files. */
+export function pathProblem(path: string): string | null {
   const parent = statSync(dirname(path), { throwIfNoEntry: false });
   if (parent?.isDirectory() !== true) return `there is no directory ${dirname(path)}`;
   const found = lstatSync(path, { throwIfNoEntry: false });
-  if (found?.isSymbolicLink()) return `${path} is a link, which cannot be replaced by a copy: name its target`;
+  if (found?.isSymbolicLink()) return `${path} is a link: name its target`;
   if (found !== undefined && !found.isDirectory()) return `${path} is not a directory`;
-  if (found !== undefined && found.dev !== parent.dev) return `${path} is a mount point, which cannot be renamed: use a directory in it`;
-  const { type } = statfsSync(dirname(path));
-  if (type === TMPFS) return `${path} is in memory (tmpfs), so it is lost at the next boot: use a directory on a disk`;
-  const shared = SHARED_FILE_SYSTEMS.get(type);
-  if (shared !== undefined) return `${path} is on a file system for several hosts (${shared}), so it needs no copies: remove 'data'`;
-  const isInstalled = findProgram('rsync', '/usr/sbin:/usr/bin:/sbin:/bin').kind === 'found';
-  return isInstalled ? null : "the program 'rsync' is missing: install the package rsync";
+  if (readMounts().has(path) && !isMounted(path))
+    return `${path} is a mount point: mount this disk elsewhere, and copy the files to ${path}`;
+  return unsafeParent(path);
+}
+
+/** Root mounts the data there. A user who can replace a directory above it could make root mount it elsewhere, such as on /etc. */
+function unsafeParent(path: string): string | null {
+  const parent = dirname(path);
+  const real = realpathSync(parent);
+  if (real !== parent) return `${parent} leads through a link: use ${real} instead`;
+  for (let above = parent; ; above = dirname(above)) {
+    const { uid, mode } = statSync(above);
+    const isOwn = uid === 0 || uid === process.getuid?.();
+    // In a directory such as /tmp, users cannot replace what belongs to others.
+    const isSticky = above !== parent && (mode & 0o1000) !== 0;
+    if (!isOwn || ((mode & 0o022) !== 0 && !isSticky)) {
+      const better = `/srv/${path.split('/').at(-1)}`;
+      return `other users than root can change ${above}, and so could become root. Move the data: mv ${path} ${better}, and use ${better}`;
+    }
+    if (above === '/') return null;
+  }
 }

@@ -1,193 +1,148 @@
-// Receives the copies of services that run on other hosts, each in four steps: `begin`, `pass` (while the service runs), `forget`, another `pass`
-// (while it stands still), and `commit`. The request names the service, and the service file of this host says where its data is. So a sender only
-// chooses what is in this directory.
+// Receives the copies of services that run on other hosts. A sender only chooses the contents of `incoming`: `btrfs receive` cannot leave it.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, writeFileSync } from 'node:fs';
-import { statfs } from 'node:fs/promises';
-import { join } from 'node:path';
+import { existsSync, statfsSync } from 'node:fs';
+import { text as read } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
-import { either, object, oneOf, type Schema, text, whole } from '../../base/schema.ts';
+import { either, object, oneOf, orNull, type Schema, text, whole } from '../../base/schema.ts';
 import { NAME_PATTERN } from '../../core/index.ts';
 import { readServiceFile, serviceFileOf } from '../supervise/file.ts';
 import { Slice } from '../units/slice.ts';
+import { prepareMountPoint } from './mounts.ts';
 import { dataObstacle } from './obstacle.ts';
-import { outputOf } from './program.ts';
-import { contentsOf, lineageSchema, Refused, type Slot, Store } from './store.ts';
+import { giveWay, outputOf } from './program.ts';
+import { COPY_PATTERN, Refused, tokenOf, Volume } from './volume.ts';
 
-/** The agent of this host votes, and needs some space for that. */
-const FREE_BYTES_MIN = 1024 ** 3;
+/** Services of this host can be on the same disk, and must be able to write. */
+const SHARE_FREE = 0.05;
 const LOOK_AT_SPACE_EVERY_MS = 500;
 
 const service = text(64, NAME_PATTERN);
+const copyName = text(40, COPY_PATTERN);
+const owner = object({ name: text(64), id: whole() });
 const request = either(
-  object({ do: oneOf(['begin']), service, token: whole(1), sinceMs: whole(), bytes: whole() }),
-  either(
-    object({ do: oneOf(['pass', 'forget']), service, session: whole() }),
-    either(
-      object({ do: oneOf(['holds']), service, token: whole(1), round: whole() }),
-      object({ do: oneOf(['commit']), service, session: whole(), round: whole(), lineage: lineageSchema }),
-    ),
-  ),
+  object({ do: oneOf(['list']), service }),
+  object({
+    do: oneOf(['receive']),
+    service,
+    token: whole(1),
+    copy: copyName,
+    basis: orNull(copyName),
+    parent: orNull(copyName),
+    owner: orNull(owner),
+  }),
 );
-type Request = typeof request extends Schema<infer T> ? T : never;
+type Receive = Extract<typeof request extends Schema<infer T> ? T : never, { do: 'receive' }>;
 
-/**
- * Links are copied as they are: rsync does not follow them, and cannot leave the directory. Without the last two settings, a host that was taken over
- * could send a program with which every user of this host becomes root. The unit quorate-data.service prevents device files.
- */
-const RSYNC_SETTINGS = [
-  ...['use chroot = yes', 'uid = 0', 'gid = 0', 'read only = no', 'write only = yes', 'munge symlinks = no', 'log file = /dev/null'],
-  ...['incoming chmod = Fu-s,Fg-s', 'filter = -x security.capability'],
-];
-
+/** `btrfs`: null before it has started. `ended`: also the copy is complete, or given up. */
 interface Session {
-  readonly id: number;
-  readonly store: Store;
-  readonly token: number;
-  readonly slot: Slot;
-  readonly sinceMs: number;
-  rsync: ChildProcess | null;
+  btrfs: ChildProcess | null;
+  ended: Promise<unknown>;
+}
+
+export interface ReceiverParts {
+  /** The token of the holder of its lock, as far as this host knows. */
+  readonly holderOf: (service: string) => Promise<number | null>;
+  /** Another host runs the service. This one may still have the data in use, if its supervisor was killed. */
+  readonly release: (service: string) => Promise<void>;
 }
 
 export class Receiver {
-  /** By service. A later session, or the start of the service on this host, ends it. */
+  /** By service. A later copy, or the start of the service on this host, ends it. */
   readonly #sessions = new Map<string, Session>();
-  readonly #tokenOf: (service: string) => Promise<number | null>;
-  #lastId = 0;
+  readonly #parts: ReceiverParts;
 
-  /** `tokenOf`: the token of the holder of its lock, as far as this host knows. */
-  constructor(tokenOf: (service: string) => Promise<number | null>) {
-    this.#tokenOf = tokenOf;
+  constructor(parts: ReceiverParts) {
+    this.#parts = parts;
   }
 
-  /** Returns the answer. Null: the connection belongs to rsync. Throws an Error that the sender shows. */
-  async answer(given: unknown, socket: TLSSocket, rest: Buffer): Promise<object | null> {
+  /** Throws an Error that the sender shows. */
+  async answer(given: unknown, socket: TLSSocket, rest: Buffer): Promise<object> {
     const asked = request(given);
     if (asked === undefined) throw new Error('this request is unknown: both hosts need the same version of quorate');
-    if (asked.do === 'begin') return this.#begin(asked);
-    if (asked.do === 'holds') {
-      const [token, round] = storeOf(asked.service).held?.position ?? [];
-      return { isHeld: token === asked.token && round === asked.round };
-    }
-    const session = this.#sessions.get(asked.service);
-    if (session === undefined || session.id !== asked.session) throw new Refused('another copy has begun');
-    switch (asked.do) {
-      case 'pass':
-        await this.#pass(session, asked.service, socket, rest);
-        return null;
-      case 'forget':
-        await forgetTimes(session.store.pathOf(session.slot), session.sinceMs);
-        return {};
-      case 'commit':
-        // Otherwise, a host that was taken over could still write when the service uses this copy.
-        await stopRsync(session);
-        await outputOf('sync', ['-f', session.store.pathOf(session.slot)]);
-        this.#mustBeCurrent(session, asked.service);
-        await session.store.commit(session.slot, [session.token, asked.round], asked.lineage, () =>
-          this.#mustBeCurrent(session, asked.service),
-        );
-        this.#sessions.delete(asked.service);
-        return {};
-    }
+    const path = pathOf(asked.service);
+    const obstacle = dataObstacle(path);
+    if (obstacle !== null) throw new Refused(obstacle);
+    if (asked.do === 'list') return { copies: new Volume(asked.service).copies };
+    const ended = this.end(asked.service);
+    const session: Session = { btrfs: null, ended };
+    // Before the next `await`, so that a start of the service always finds it.
+    this.#sessions.set(asked.service, session);
+    session.ended = ended.then(() => prepareMountPoint(path)).then(() => this.#receive(session, asked, socket, rest));
+    await session.ended;
+    return {};
   }
 
-  /** Call this before the service starts here. */
+  /** Call this before the service starts here. After that, no copy is completed, because this host has the lock. */
   async end(name: string): Promise<void> {
     const session = this.#sessions.get(name);
     this.#sessions.delete(name);
-    if (session !== undefined) await stopRsync(session);
+    session?.btrfs?.kill('SIGKILL');
+    await session?.ended.catch(() => {});
   }
 
-  async #begin({ service: name, token, sinceMs, bytes }: Extract<Request, { do: 'begin' }>): Promise<object> {
-    const store = storeOf(name);
-    const obstacle = dataObstacle(store.data);
-    if (obstacle !== null) throw new Refused(obstacle);
+  async #receive(
+    session: Session,
+    { service: name, token, copy, basis, parent, owner: user }: Receive,
+    socket: TLSSocket,
+    rest: Buffer,
+  ): Promise<void> {
+    const volume = new Volume(name);
+    const mustBeCurrent = (): void => {
+      if (this.#sessions.get(name) !== session) throw new Refused('another copy has begun');
+    };
     if (new Slice(name).hasProcesses) throw new Refused('the service runs there');
-    // Otherwise, one request with a token of the far future would end all copies and starts for good.
-    if (token > store.seen && token !== (await this.#tokenOf(name)))
-      throw new Refused('the agent there does not know yet who has the lock');
-    const { slot, changedSinceMs } = store.begin(token);
-    const ended = this.end(name);
-    this.#lastId += 1;
-    const session: Session = { id: this.#lastId, store, token, slot, sinceMs, rsync: null };
-    this.#sessions.set(name, session);
-    await ended;
-    await mustHaveRoom(store, slot, bytes);
-    await forgetTimes(store.pathOf(slot), changedSinceMs);
-    this.#mustBeCurrent(session, name);
-    store.changing(slot, sinceMs);
-    return { session: session.id };
-  }
-
-  async #pass(session: Session, name: string, socket: TLSSocket, rest: Buffer): Promise<void> {
-    const { store, slot } = session;
-    const config = join(store.directory, 'rsyncd.conf');
-    const lines = [...RSYNC_SETTINGS];
-    const { isNumeric } = readServiceFile(serviceFileOf(name)).data ?? { isNumeric: true };
-    // The user of a unit can have another number on each host. Inside of a container, it has the same one.
-    if (!isNumeric) lines.push('numeric ids = no', 'name converter = /usr/lib/quorate/names');
-    writeFileSync(config, `${lines.join('\n')}\n[data]\npath = ${store.pathOf(slot)}\n`, { mode: 0o600 });
-    await stopRsync(session);
-    this.#mustBeCurrent(session, name);
-    // It has a process group of its own, because it starts a second process.
-    const rsync = spawn('rsync', ['--server', '--daemon', `--config=${config}`, '.'], {
-      stdio: ['pipe', 'pipe', 'ignore'],
-      detached: true,
-    });
-    session.rsync = rsync;
+    if (tokenOf(copy) !== String(token) || token !== (await this.#parts.holderOf(name)))
+      throw new Refused('the agent there does not know yet which host has the lock');
+    if (user !== null) await checkOwner(user);
+    await this.#parts.release(name);
+    await volume.clearIncoming();
+    checkSpace(volume);
+    mustBeCurrent();
+    const btrfs = spawn('btrfs', ['receive', '--chroot', '-e', volume.incoming], { stdio: ['pipe', 'ignore', 'pipe'] });
+    session.btrfs = btrfs;
+    giveWay(btrfs);
+    const [ended, errors] = [once(btrfs, 'exit'), read(btrfs.stderr)];
+    let reason = 'the connection was closed';
     const room = setInterval(() => {
-      void freeBytes(store.data).then((free) => free < FREE_BYTES_MIN && killGroup(rsync));
+      try {
+        checkSpace(volume);
+      } catch (error) {
+        reason = (error as Error).message;
+        btrfs.kill('SIGKILL');
+      }
     }, LOOK_AT_SPACE_EVERY_MS);
-    rsync.once('error', () => socket.destroy()).once('close', () => clearInterval(room));
-    rsync.stdin.on('error', () => {}).write(rest);
-    socket.setTimeout(0);
-    socket.once('close', () => killGroup(rsync)).pipe(rsync.stdin);
-    rsync.stdout.pipe(socket);
-  }
-
-  #mustBeCurrent(session: Session, name: string): void {
-    if (this.#sessions.get(name) !== session) throw new Refused('another copy has begun');
+    btrfs.stdin.on('error', () => {}).write(rest);
+    socket.once('close', () => btrfs.kill('SIGKILL')).pipe(btrfs.stdin);
+    const [code] = await ended.finally(() => clearInterval(room));
+    // Other services need the space.
+    if (code !== 0) await volume.clearIncoming();
+    mustBeCurrent();
+    if (code !== 0) throw new Error(code === null ? reason : (/^ERROR: (.*)/m.exec(await errors)?.[1] ?? `btrfs ended with ${code}`));
+    await volume.commit(copy, basis, parent);
   }
 }
 
 /** Throws a Refused if this host has no service with data that has this name. */
-function storeOf(name: string): Store {
-  const path = serviceFileOf(name);
-  if (!existsSync(path)) throw new Refused(`there is no ${path}`);
-  const { data } = readServiceFile(path);
-  if (data === null) throw new Refused(`${path} has no 'data'`);
-  return new Store(data.path);
+function pathOf(name: string): string {
+  const file = serviceFileOf(name);
+  if (!existsSync(file)) throw new Refused(`there is no ${file}`);
+  const { data } = readServiceFile(file);
+  if (data === null) throw new Refused(`${file} has no 'data'`);
+  return data.path;
 }
 
-async function stopRsync({ rsync }: Session): Promise<void> {
-  if (rsync === null || rsync.exitCode !== null || rsync.signalCode !== null) return;
-  const ended = once(rsync, 'exit');
-  killGroup(rsync);
-  await ended;
+function checkSpace({ directory }: Volume): void {
+  const { bavail, blocks, bsize } = statfsSync(directory);
+  if (bavail < SHARE_FREE * blocks)
+    throw new Refused(`its disk for data is full (${((blocks * bsize) / 1e9).toFixed(0)} GB): make it larger with 'quorate services disk'`);
 }
 
-function killGroup({ pid, exitCode, signalCode }: ChildProcess): void {
-  if (pid !== undefined && exitCode === null && signalCode === null) process.kill(-pid, 'SIGKILL');
-}
-
-async function freeBytes(path: string): Promise<number> {
-  const { bavail, bsize } = await statfs(join(path, '..'));
-  return bavail * bsize;
-}
-
-async function mustHaveRoom(store: Store, slot: Slot, bytes: number): Promise<void> {
-  const free = await freeBytes(store.data);
-  const missing = bytes + FREE_BYTES_MIN - free;
-  if (missing <= 0 || missing <= (await contentsOf(store.pathOf(slot))).bytes) return;
-  throw new Refused(`no space for the copy: ${(missing / 1e9).toFixed(1)} GB more must be free in ${join(store.data, '..')}`);
-}
-
-/**
- * rsync skips a file if its size and time are equal. But the kernel changes the time of a file only once until the next flush if a program writes
- * through memory (mmap), and on some file systems only every 4 ms. So files that changed after this time are compared again.
- */
-async function forgetTimes(path: string, sinceMs: number): Promise<void> {
-  await outputOf('find', [path, '-type', 'f', '-newermt', `@${(sinceMs - 1) / 1000}`, '-exec', 'touch', '-cmd', '@0', '--', '{}', '+']);
+/** Copies contain the numbers of users, not their names. */
+async function checkOwner({ name, id }: { readonly name: string; readonly id: number }): Promise<void> {
+  const found = await outputOf('id', ['--user', '--', name]).catch(() => null);
+  if (found === null) throw new Refused(`there is no user ${name}: install the service there, too`);
+  if (Number(found) !== id)
+    throw new Refused(`the user ${name} has the number ${Number(found)} there instead of ${id}: usermod --uid ${id} ${name}`);
 }

@@ -2,11 +2,11 @@
 // theirs. It is a process of its own, so that neither leases nor deadlines wait for a disk. The supervisor of the services asks it before it starts a
 // service, and after it has ended. It decides nothing: the record says which hosts may run a service, and the supervisor changes that.
 
-import { mkdirSync, rmSync } from 'node:fs';
+import { mkdirSync, rmSync, statSync } from 'node:fs';
 import { createServer, type IncomingMessage } from 'node:http';
 import { text } from 'node:stream/consumers';
 import { readRing, ringPath, STATE_DIR } from '../../agent/index.ts';
-import { flag, object, type Schema, text as textOf, whole } from '../../base/schema.ts';
+import { type Checked, flag, object, text as textOf, whole } from '../../base/schema.ts';
 import { connect } from '../../client/http-client.ts';
 import type { DataJson, LocksJson } from '../../contract.ts';
 import { type Address, hostOf } from '../../core/index.ts';
@@ -17,10 +17,12 @@ import { Systemd } from '../systemd.ts';
 import { DATA_SOCKET, RUN_DIR } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
 import { DATA_PORT, listen } from './channel.ts';
-import { Copier, type Peer } from './copier.ts';
-import { dataObstacle } from './obstacle.ts';
+import { Copier, type CopierParts, type Peer } from './copier.ts';
+import { mountData, unmountData } from './mounts.ts';
+import { dataObstacle, isOverlap } from './obstacle.ts';
+import { outputOf } from './program.ts';
 import { Receiver } from './receiver.ts';
-import { Refused, Store } from './store.ts';
+import { Refused, Volume } from './volume.ts';
 
 const AGENT_SOCKET = '/run/quorate/quorate.sock';
 const REQUEST_BYTES_MAX = 65_536;
@@ -39,8 +41,8 @@ export async function serveData(io: Io): Promise<number> {
   });
 }
 
-const work = object({ name: textOf(64), path: textOf(4096), everyMs: whole(1), isNumeric: flag, token: whole(1), isChosen: flag });
-type DataWork = typeof work extends Schema<infer T> ? T : never;
+const work = object({ name: textOf(64), path: textOf(4096), everyMs: whole(1), isNumeric: flag, token: whole(1) });
+type DataWork = Checked<typeof work>;
 
 /** The answer to `finish`: the hosts that have all data. */
 interface FinishedJson {
@@ -49,8 +51,9 @@ interface FinishedJson {
 
 class DataService {
   readonly #log: (line: string) => void;
-  readonly #receiver = new Receiver(tokenOf);
+  readonly #receiver = new Receiver({ holderOf: tokenOf, release: (name) => this.#release(name) });
   readonly #copiers = new Map<string, Copier>();
+  readonly #taking = new Map<string, Promise<void>>();
 
   constructor(log: (line: string) => void) {
     this.#log = log;
@@ -86,59 +89,98 @@ class DataService {
     const asked = work(JSON.parse(await text(request)));
     if (asked === undefined)
       throw new Error('the supervisor has another version of quorate: systemctl restart quorate-data quorate-services');
-    return request.url === '/finish' ? this.#finish(asked) : this.#take(asked);
+    if (request.url === '/finish') return this.#finish(asked);
+    await this.#take(asked);
+    if (request.url === '/approach') await this.#copiers.get(asked.name)?.approach();
+    return {};
   }
 
-  /** Prepares the data for the start of the service, and copies it from then on. If that was done before, nothing changes. */
-  async #take({ name, path, everyMs, isNumeric, token, isChosen }: DataWork): Promise<object> {
+  /** Puts the data at its place for the start of the service, and copies it from then on. If that was done before, nothing changes. */
+  #take(asked: DataWork): Promise<void> {
+    // The supervisor can repeat a request that has not ended yet.
+    const before = this.#taking.get(asked.name) ?? Promise.resolve();
+    const taken = before.catch(() => {}).then(() => this.#takeNow(asked));
+    this.#taking.set(asked.name, taken);
+    return taken;
+  }
+
+  async #takeNow({ name, path, everyMs, isNumeric, token }: DataWork): Promise<void> {
     const present = this.#copiers.get(name);
-    if (present?.token === token) return {};
-    if (present !== undefined && present.token > token) throw new Refused('this host has got the lock again since then');
-    const obstacle = dataObstacle(path);
+    if (present?.token === token) return;
+    if (present !== undefined && token !== (await tokenOf(name))) throw new Refused('this host has got the lock again since then');
+    const obstacle = obstacleFor(name, path, filesWithData());
     if (obstacle !== null) throw new Refused(obstacle);
     await present?.stop();
     await this.#receiver.end(name);
-    const store = new Store(path);
-    const lineage = store.take(token, isChosen);
-    const copier = new Copier({
-      ...{ service: name, data: path, everyMs, isNumeric, token, lineage, startedAtMs: Date.parse(store.held!.since) },
+    const volume = new Volume(name);
+    await volume.take(token);
+    const live = volume.pathOf(String(token));
+    await mountData(live, path);
+    const parts: CopierParts = {
+      ...{ service: name, path, everyMs, token, volume },
+      basis: await volume.basisOf(String(token)),
+      owner: isNumeric ? null : await ownerOf(live),
       slice: new Slice(name),
       ring: ringOf,
       peers: peersOf,
       log: this.#log,
-    });
-    this.#copiers.set(name, copier);
-    return {};
+    };
+    this.#copiers.set(name, new Copier(parts));
   }
 
   /** The service has ended. Answers when the last copy is complete on all hosts that can be reached. */
   async #finish(asked: DataWork): Promise<FinishedJson> {
     await this.#take(asked);
     const copier = this.#copiers.get(asked.name)!;
-    const { hosts, round, digest } = await copier.finish();
+    await copier.stop();
+    await unmountData(asked.path);
+    const hosts = await copier.finish();
     // The service may have started here again, with another token.
-    if (this.#copiers.get(asked.name) === copier) this.#copiers.delete(asked.name);
-    if (hosts.length > 0) new Store(asked.path).finish(asked.token, round, digest);
+    if (this.#copiers.get(asked.name) !== copier) return { hosts };
+    if (hosts.length > 0) await new Volume(asked.name).finish(asked.token);
+    this.#copiers.delete(asked.name);
     return { hosts };
+  }
+
+  async #release(name: string): Promise<void> {
+    const copier = this.#copiers.get(name);
+    this.#copiers.delete(name);
+    await copier?.stop();
+    const { data } = readServiceFile(serviceFileOf(name));
+    if (data !== null) await unmountData(data.path);
   }
 
   #report(): Record<string, DataJson> {
     const files = filesWithData();
-    return Object.fromEntries(files.map((file) => [file.name, this.#reportOf(file)]));
+    return Object.fromEntries(files.map((file) => [file.name, this.#reportOf(file, files)]));
   }
 
-  #reportOf({ name, data }: ServiceFile): DataJson {
-    const copier = this.#copiers.get(name);
-    const nothing = { path: data!.path, place: 'none', copiedAt: null, bytes: 0, count: 0, frozenMs: 0, copies: [], kept: [] } as const;
+  #reportOf({ name, data }: ServiceFile, files: readonly ServiceFile[]): DataJson {
+    const { path } = data!;
+    const nothing = { path, place: 'none', copiedAt: null, frozenMs: 0, copies: [], uncopied: [], kept: [], problem: '' } as const;
     try {
-      const problem = dataObstacle(data!.path) ?? '';
-      const { held, kept } = new Store(data!.path);
-      const place = held === null ? 'none' : held.place === 'live' ? 'live' : 'copy';
-      return { ...nothing, place, copiedAt: place === 'copy' ? held!.since : null, kept, problem, ...copier?.report() };
+      const problem = obstacleFor(name, path, files);
+      if (problem !== null) return { ...nothing, problem };
+      const { live, copies, copiedAtMs, kept } = new Volume(name);
+      const place = live.length > 0 ? 'live' : copies.length > 0 ? 'copy' : 'none';
+      const copiedAt = place === 'copy' ? new Date(copiedAtMs).toISOString() : null;
+      return { ...nothing, place, copiedAt, kept, ...this.#copiers.get(name)?.report() };
     } catch (error) {
       return { ...nothing, problem: (error as Error).message };
     }
   }
+}
+
+function obstacleFor(name: string, path: string, files: readonly ServiceFile[]): string | null {
+  const near = files.find((other) => other.name !== name && isOverlap(other.data!.path, path));
+  return near === undefined ? dataObstacle(path) : `${path} overlaps with the data of ${near.name}, ${near.data!.path}`;
+}
+
+/** Copies only contain the number of this user. Null: it has no name. */
+async function ownerOf(live: string): Promise<CopierParts['owner']> {
+  const { uid } = statSync(live);
+  const [name = ''] = (await outputOf('getent', ['passwd', String(uid)]).catch(() => '')).toString().split(':');
+  return name === '' ? null : { name, id: uid };
 }
 
 function filesWithData(): ServiceFile[] {

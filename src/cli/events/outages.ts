@@ -29,8 +29,8 @@ export function outagesOf({ told, services }: Gathered, fromMs: number): Outage[
   const add = (name: string, key: string, gap: Gap): void => {
     const known = gaps.get(name) ?? new Map<string, Gap>();
     gaps.set(name, known);
-    // All agents report the same incident. The first one is the most precise.
-    if (!known.has(key)) known.set(key, gap);
+    // All agents report the same incident. One that was down or cut off learned of it later, so the earliest beginning is the right one.
+    if (gap.fromMs < (known.get(key)?.fromMs ?? Number.POSITIVE_INFINITY)) known.set(key, gap);
   };
   for (const { atMs, event } of told) {
     if (event.type === 'lock-lost') {
@@ -94,8 +94,10 @@ function whyLost(told: readonly Told[], member: string, atMs: number): string {
   // An agent can be stopped, start again and fail within this time.
   const last = own.findLast(({ event }) => ENDS.has(event.type))?.event.type;
   if (last === 'member-stopped' || last === 'member-left') return `${member} was stopped`;
-  // A host without power reports nothing about itself.
-  return own.some(({ event }) => event.type === 'fenced') ? `${member} was cut off` : `${member} failed`;
+  // A host without power reports nothing about itself. If all hosts lose the majority, the lock is lost when it is back, which can be much later.
+  const standing = told.filter(({ event }) => event.member === member && (event.type === 'fenced' || event.type === 'quorate'));
+  const wasFenced = standing.findLast((one) => one.atMs <= atMs)?.event.type === 'fenced';
+  return wasFenced || own.some(({ event }) => event.type === 'fenced') ? `${member} was cut off` : `${member} failed`;
 }
 
 const ENDS: ReadonlySet<string> = new Set(['member-failed', 'member-left', 'member-stopped']);

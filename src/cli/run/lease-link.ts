@@ -3,7 +3,7 @@
 // supervisor enforces the deadline without this connection.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { ApiProblem } from '../../client/http-client.ts';
+import { ApiProblem, isTemporary } from '../../client/http-client.ts';
 import { type Answer, isHeld, LeaseClient, type LeaseOptions } from '../../client/lease-client.ts';
 import type { LeaseNotHeldJson } from '../../contract.ts';
 import { EXIT, Failure } from '../errors.ts';
@@ -68,7 +68,7 @@ export class LeaseLink {
   /** Reports to the agent that the command has ended, or was not started. Errors are ignored, so that a fence does not wait for this process. */
   async ended(isLast = false, exitCode: number | null = null): Promise<void> {
     this.close();
-    await this.#client?.end(isLast, exitCode);
+    await this.#client?.end({ isLast, exitCode });
   }
 
   close(): void {
@@ -96,8 +96,8 @@ export class LeaseLink {
         else await this.#notHeld(line);
       }
     } catch (error) {
-      // The agent has too many clients at the moment. Other errors are permanent.
-      if (!(error instanceof ApiProblem) || error.status !== 503) throw error;
+      // The agent is busy. Other errors are permanent.
+      if (!(error instanceof ApiProblem) || !isTemporary(error)) throw error;
       this.#wait(error.message, null);
     }
   }
@@ -111,12 +111,11 @@ export class LeaseLink {
     }
     if (supervisor.phase !== 'waiting') return;
     this.#wait(reason, line);
-    await this.#parts.endLeftover?.();
-    if (type === 'wait') return;
-    // The lease was revoked before the command was started, so the agent must not wait for the end of the command.
     const client = this.#client;
-    this.#client = null;
-    await client?.end();
+    if (type === 'revoke') this.#client = null;
+    await this.#parts.endLeftover?.();
+    // The lease was revoked before the command was started, so the agent must not wait for the end of the command.
+    if (type === 'revoke') await client?.end();
   }
 
   #wait(reason: string | Failure, line: LeaseNotHeldJson | null): void {
@@ -133,7 +132,8 @@ export class LeaseLink {
     void client
       .renew(2 * everyMs)
       .then(
-        (answer) => this.#answered(answer),
+        // After a revoked lease, the agent believes that nothing runs. So an answer from before must not start the command.
+        (answer) => (client.id === this.#client?.id ? this.#answered(answer) : undefined),
         // The deadline of the supervisor stays as it is.
         (error: Error) => this.#parts.supervisor.unanswered(error.message),
       )

@@ -5,7 +5,9 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Argv } from 'yargs';
 import { type Cluster, readCluster } from '../cluster.ts';
-import { dataObstacle } from '../data/obstacle.ts';
+import { importData } from '../data/import.ts';
+import { diskProblem, isOverlap, pathProblem } from '../data/obstacle.ts';
+import { Volume } from '../data/volume.ts';
 import { EXIT, Failure, suggested } from '../errors.ts';
 import { withAgent } from '../find-agent.ts';
 import { escapeText, type Io } from '../output.ts';
@@ -20,6 +22,7 @@ import { commandsOfUnit, problemOfUnit, readUnit } from '../supervise/unit-check
 import { commandsOf, containerProblem } from '../units/containers.ts';
 import { SERVICES_DIR } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
+import { systemctl } from '../units/systemd.ts';
 import { operatorOf } from './change.ts';
 import { reuseName } from './remove.ts';
 
@@ -38,7 +41,7 @@ export function withServiceKeys<T>(yargs: Argv<T>) {
     .option('check-every', { type: 'string', describe: 'How often the check runs (default: 5s)' })
     .option('check-fails', { type: 'string', describe: 'Failed checks until the service is stopped (default: 3)' })
     .option('data', { type: 'string', describe: 'Its directory on this host, which is copied to the others: quorate help data' })
-    .option('data-every', { type: 'string', describe: 'How often it is copied (default: 5s)' })
+    .option('data-every', { type: 'string', describe: 'How often it is copied (default: 1s)' })
     .option('prefer', { type: 'string', array: true, describe: 'The preferred hosts, the best one first' })
     .option('stop-time', { type: 'string', describe: 'How long a planned stop may take (default: 10s)' })
     .option('yes', { type: 'boolean', alias: 'y', describe: 'Do not ask before a unit that runs is restarted' })
@@ -59,17 +62,24 @@ export async function addService(line: ServiceArgs, io: Io, name: string, dir = 
   const isRunning = unit !== null && command === null && (await checkUnit(unit, name));
   if (command !== null) refuseProblem(await containerProblem(commandsOf(command), new Slice(name).name));
   await checkAddresses(addresses, io);
-  if (data !== null) prepareData(data.path, cluster, io);
+  if (data !== null) checkData(data.path, cluster);
   // Otherwise, a check with an error would end a healthy service again and again. A check of the address only works when the service has it.
   const usesAddress = addresses.some(({ ip }) => line.check?.includes(ip));
   if (check !== null && !usesAddress && (isRunning || (unit === null && command === null))) await tryCheck(check);
   if (isRunning && !isStandby) {
+    if (cluster.status.standing !== 'quorate')
+      throw new Failure(
+        EXIT.failure,
+        `services add: this host has no majority, so quorate would stop ${unit} and not start it again`,
+        `first let the other hosts join: ${suggested(line, 'quorate status')}`,
+      );
     const question = `${unit} runs on this host now. quorate restarts it on one host, and stops it on all others with this file. Continue?`;
     if (line.yes !== true && !(await isAgreed(io, question, `quorate services add ${name}`))) return;
   }
   await reuseName(line, io, name);
   // Only this host can start it, until others have a copy.
   if (data !== null) {
+    await putData(name, data.path, isRunning ? unit : null, io);
     const by = operatorOf(io, cluster.self);
     await withAgent(line, io, (agent) => agent.ask('POST', '/v1/services/data', { name, hosts: [cluster.self], by }));
   }
@@ -84,17 +94,21 @@ export async function addService(line: ServiceArgs, io: Io, name: string, dir = 
   io.err.write(`  → then see where it runs: ${suggested(line, 'quorate status')}\n`);
 }
 
-/** The data of this host is the right one, also if it is empty. */
-function prepareData(path: string, { services, self }: Cluster, io: Io): void {
-  refuseProblem(dataObstacle(path));
-  const near = services.find(({ hosts }) => {
-    const other = hosts[self]?.data?.path;
-    return other !== undefined && (`${path}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${path}/`));
-  });
+function checkData(path: string, { services, self }: Cluster): void {
+  refuseProblem(pathProblem(path) ?? diskProblem());
+  const near = services.find(({ hosts }) => isOverlap(path, hosts[self]?.data?.path ?? ''));
   refuseProblem(near === undefined ? null : `${path} overlaps with the data of ${near.name}, ${near.hosts[self]!.data!.path}`);
-  if (existsSync(path)) return;
-  mkdirSync(path);
-  io.err.write(`created ${path}, which is empty\n`);
+}
+
+/** The data of this host is the right one, also if it is empty. `unit`: the one that uses it now. */
+async function putData(name: string, path: string, unit: string | null, io: Io): Promise<void> {
+  if (unit !== null) refuseProblem(await systemctl(['stop', unit], 0));
+  try {
+    io.err.write(`${escapeText(await importData(new Volume(name), path))}\n`);
+  } catch (error) {
+    if (unit !== null) await systemctl(['start', unit], 0);
+    refuseProblem((error as Error).message);
+  }
 }
 
 async function tryCheck({ test, everyMs }: Check): Promise<void> {

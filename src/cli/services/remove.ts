@@ -10,7 +10,7 @@ import { withAgent } from '../find-agent.ts';
 import type { Io } from '../output.ts';
 import type { CommandLine } from '../parse.ts';
 import { isBound } from '../supervise/drop-ins.ts';
-import { SERVICES_DIR } from '../units/paths.ts';
+import { DATA_ROOT, SERVICES_DIR } from '../units/paths.ts';
 import { propertiesOf } from '../units/systemd.ts';
 import { operatorOf, say, until } from './change.ts';
 
@@ -19,10 +19,12 @@ const FREE_MS_MAX = 10_000;
 export async function removeService(line: CommandLine, io: Io, name: string, dir = SERVICES_DIR): Promise<void> {
   const path = join(dir, `${name}.toml`);
   const { others, unit, by } = await end(line, io, name, existsSync(path));
-  // The directory stays on all hosts.
+  // The data stays on all hosts.
   await withAgent(line, io, (agent) => agent.ask('POST', '/v1/services/data', { name, hosts: [], by }));
   change(() => rmSync(path, { force: true }));
   say(io, `${name} is removed, and this host has no file for it`);
+  const data = join(DATA_ROOT, name);
+  if (existsSync(data)) say(io, `its data stays in ${data}. To use it without quorate: quorate help data`);
   if (unit !== null) {
     await untilFree(unit);
     const starters = await startersOf(unit);
@@ -47,7 +49,11 @@ export async function renameService(line: CommandLine, io: Io, name: string, new
     const hosts = locks.find((lock) => lock.name === name)?.data?.hosts;
     if (hosts !== undefined) await agent.ask('POST', '/v1/services/data', { name: newName, hosts, by });
   });
-  change(() => renameSync(path, newPath));
+  const [data, newData] = [join(DATA_ROOT, name), join(DATA_ROOT, newName)];
+  change(() => {
+    if (existsSync(data)) renameSync(data, newData);
+    renameSync(path, newPath);
+  });
   say(io, `${name} is now ${newName} on this host, and starts in a moment`);
   remind(line, io, others, `quorate services rename ${name} ${newName}`);
 }

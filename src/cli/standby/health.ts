@@ -12,7 +12,7 @@ const LASTS_MS = 15_000;
 /** After a restart, a copy needs longer to connect to the primary. */
 const DETACHED_MS = 30_000;
 const DETACHED =
-  'its PostgreSQL gets no data from the primary, and can serve old rows. See why: journalctl -u patroni. To copy all data again: patronictl reinit';
+  'its PostgreSQL gets no data from the primary, and can serve old rows. See why: journalctl -u patroni. To copy all data again: patronictl reinit CLUSTER HOST';
 /** A copy that only restarts is back sooner. */
 const ALONE_MS = 5000;
 /** PostgreSQL needs 16 MB at once for its log. */
@@ -41,6 +41,10 @@ export class Health {
   /** `value`: what Patroni tells the other members about its PostgreSQL. */
   hear(value: unknown): void {
     this.#postgres = postgresIn(value);
+  }
+
+  get isPaused(): boolean {
+    return this.#isPaused;
   }
 
   see({ leader, keys, members }: StandbyJson): void {

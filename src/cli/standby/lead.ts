@@ -30,10 +30,8 @@ export interface NotHeld {
   readonly reason: string;
 }
 
-/** A free lock is assigned within 0.1 s. */
-const DECIDED_MS = 2000;
-/** The unit sends its first sign of life within this time. */
-const FIRST_SIGN_MS = 30_000;
+/** A free lock is assigned within 0.1 s, but the voters or systemd can be busy. Patroni waits for 15 s. */
+const DECIDED_MS = 10_000;
 /** For `standby-check`. */
 const CHECK_MS = 1000;
 
@@ -44,20 +42,23 @@ export class Lead {
   readonly #file: ServiceFile;
   readonly #supervisor: Supervisor;
   readonly #link: LeaseLink;
+  readonly #leadMs: number;
   #isConfirmed: boolean;
   #decide: (result: NotHeld | null) => void = () => {};
   #primary: Primary | null = null;
   #mustEnd: string | null = null;
 
-  /** `resumed`: the lease client of an earlier supervisor. */
+  /** `resumed`: the lease client of an earlier supervisor. `leadMs`: the unit has to lead within this time. */
   constructor(
     file: ServiceFile,
     { keeper, kernelFence, withAgent, log }: Pick<ServiceParts, 'keeper' | 'kernelFence' | 'withAgent' | 'log'>,
     resumed: string | null,
+    leadMs: number,
     warn: (reason: string) => void,
   ) {
     this.#file = file;
     const { name, stopMs, addresses, orReboot } = file;
+    this.#leadMs = leadMs;
     this.#isConfirmed = resumed !== null;
     this.decided = new Promise((resolve) => {
       this.#decide = resolve;
@@ -81,7 +82,7 @@ export class Lead {
         const start = addressedStarter(
           (_, { isReady }) => {
             isReady?.catch(({ message }: Error) => warn(message));
-            this.#primary = new Primary(file, hooks, kernelFence);
+            this.#primary = new Primary(file, hooks, kernelFence, leadMs);
             return this.#primary;
           },
           addresses,
@@ -128,7 +129,7 @@ export class Lead {
     this.#link.follow().catch((error: Error) => this.#giveUp({ problem: 'refused', reason: error.message }));
     // An earlier lease ends with the deadline of its lease unit.
     if (resumed === null)
-      after(DECIDED_MS, () => this.#giveUp({ problem: 'not-confirmed', reason: 'no majority has assigned the lock in time' }));
+      after(DECIDED_MS, () => this.#giveUp({ problem: 'not-confirmed', reason: `${name} did not get ready to lead here in time` }));
   }
 
   async #end(over: Over, isResumed: boolean): Promise<void> {
@@ -137,8 +138,10 @@ export class Lead {
     // The lease of an earlier supervisor was lost, and the unit may still lead.
     if (isResumed && this.#primary === null) await endLeftover(name);
     rmSync(clientFile(name), { force: true });
-    dropLease(name);
-    await this.#link.ended(over.kind === 'stopped' && over.cause === 'check');
+    const dropped = this.#primary === null ? dropLease(name) : this.#primary.dropLease();
+    // A host that did not lead lets the others go first.
+    await this.#link.ended(!this.#isConfirmed || (over.kind === 'stopped' && over.cause === 'check'));
+    await dropped;
   }
 
   /** The unit knows that it leads. */
@@ -156,6 +159,7 @@ export class Lead {
     if (this.#isConfirmed) return this.remainingMs > 0;
     if (this.#primary === null || this.#primary.remainingMs === 0) return false;
     this.#isConfirmed = true;
+    this.#primary.keep(this.#leadMs);
     writeFileSync(clientFile(this.#file.name), this.#link.clientId ?? '');
     return true;
   }
@@ -165,9 +169,14 @@ export class Lead {
     return this.#mustEnd;
   }
 
-  /** The unit works. `forMs`: the time until it has to prove that again. Null: it need not, for example because Patroni is paused. */
+  /** The unit leads. `forMs`: the time until it has to say that again. Null: it need not, for example because Patroni is paused. */
   keep(forMs: number | null): void {
     this.#primary?.keep(forMs);
+  }
+
+  /** The last sign of the unit said that it needs to send no other. */
+  get needsNoSign(): boolean {
+    return this.#primary?.needsNoSign === true;
   }
 
   /** The unit says that it does not lead any more. */
@@ -215,7 +224,7 @@ class Primary implements ChildGroup {
   #timer: NodeJS.Timeout | undefined;
   #phase: 'leading' | 'hanging' | 'giving-back' | 'given-back' | 'killed' = 'leading';
 
-  constructor(file: ServiceFile, hooks: ChildHooks, kernelFence: KernelFence) {
+  constructor(file: ServiceFile, hooks: ChildHooks, kernelFence: KernelFence, leadMs: number) {
     const { name, unit, orReboot } = file;
     this.#file = file;
     this.#hooks = hooks;
@@ -225,17 +234,22 @@ class Primary implements ChildGroup {
     this.#cgroup = join(this.#slice.path, unit!);
     this.isFenced = kernelFence
       .cover(this.#cgroup, hooks.leaseMs)
-      .then(() => this.#lease.start())
+      // Without a timeout: if it started later, without a deadline, it would kill the copy.
+      .then(() => this.#lease.start(0))
       // For example, /run is full.
       .catch(({ message }: Error) => message);
     this.#signFile = join(RUN_DIR, name, 'sign');
     // An earlier supervisor may have known that no sign is needed.
     const forMs = readText(this.#signFile);
-    this.keep(forMs === 'not needed' ? null : FIRST_SIGN_MS);
+    this.keep(forMs === 'not needed' ? null : leadMs);
   }
 
   get remainingMs(): number {
     return this.#phase === 'leading' ? Math.max(0, Math.floor(this.#hooks.leaseMs())) : 0;
+  }
+
+  get needsNoSign(): boolean {
+    return readText(this.#signFile) === 'not needed';
   }
 
   keep(forMs: number | null): void {
@@ -245,7 +259,7 @@ class Primary implements ChildGroup {
     if (forMs === null || this.#phase !== 'leading') return;
     this.#timer = setTimeout(() => {
       this.#phase = 'hanging';
-      this.#hooks.onUnhealthy(`${this.#file.unit} has given no sign of life for ${Math.round(forMs / 1000)} s`);
+      this.#hooks.onUnhealthy(`${this.#file.unit} has not said for ${Math.round(forMs / 1000)} s that it leads`);
     }, forMs);
   }
 
@@ -288,6 +302,10 @@ class Primary implements ChildGroup {
   prolong(): void {
     this.#kernelFence.extend(this.#cgroup, this.#hooks.leaseMs);
     this.#lease.extend();
+  }
+
+  dropLease(): Promise<void> {
+    return this.#lease.drop();
   }
 
   release(): void {

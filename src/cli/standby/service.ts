@@ -24,6 +24,11 @@ const LOOK_EVERY_MS = 5000;
 const FOR_MS = { min: 2000, max: 300_000 };
 /** Patroni sends a request at least every ten seconds. */
 const SILENT_MS = 15_000;
+/**
+ * A host that has the lock gives it back if its unit does not lead within this time, for whatever reason. It gets twice as long the next time,
+ * because all hosts can be slow: PostgreSQL first applies what it has received.
+ */
+const LEAD_MS = { min: 15_000, max: 300_000 };
 
 type Body = Readonly<Record<string, unknown>>;
 
@@ -33,6 +38,7 @@ export class StandbyService implements SupervisedService {
   readonly #socket: StandbySocket;
   readonly #slice: Slice;
   #lead: Lead | null = null;
+  #leadMs = LEAD_MS.min;
   /** The last request of the unit. */
   #askedAtMs = performance.now();
   readonly #health: Health;
@@ -80,7 +86,10 @@ export class StandbyService implements SupervisedService {
     const user = (await propertiesOf([unit!], ['User']))?.[0]?.User || 'root';
     const problem = signal.aborted ? null : await this.#socket.open(user);
     if (problem !== null) this.#warn(`${unit} cannot use it: ${problem}`);
-    const timer = setInterval(() => this.#refresh(), LOOK_EVERY_MS);
+    const timer = setInterval(() => {
+      this.#refresh();
+      void this.#endPause();
+    }, LOOK_EVERY_MS);
     await closed;
     // The unit needs the socket to hand over.
     this.#lead?.stop(signal.reason);
@@ -119,6 +128,16 @@ export class StandbyService implements SupervisedService {
     this.#parts.onChange();
   }
 
+  /** While Patroni is paused, it may be stopped. After `patronictl resume` on another host, it has to lead again, or another host must. */
+  async #endPause(): Promise<void> {
+    const lead = this.#lead;
+    if (lead?.needsNoSign !== true || performance.now() - this.#askedAtMs <= SILENT_MS) return;
+    const state = await this.#state().catch(() => null);
+    // Patroni may have returned in the meantime.
+    const isSilent = performance.now() - this.#askedAtMs > SILENT_MS;
+    if (isSilent && state?.keys.config !== undefined && !this.#health.isPaused) lead.keep(LEAD_MS.min);
+  }
+
   /** Why this host must not lead, or null. */
   #obstacle(): string | null {
     const { unit } = this.file;
@@ -131,9 +150,10 @@ export class StandbyService implements SupervisedService {
   }
 
   #begin(resumed: string | null): Lead {
-    const lead = new Lead(this.file, this.#parts, resumed, (reason) => this.#warn(reason));
+    const lead = new Lead(this.file, this.#parts, resumed, this.#leadMs, (reason) => this.#warn(reason));
     this.#lead = lead;
-    void lead.over.then(() => {
+    void lead.over.then((over) => {
+      if (over.kind === 'stopped' && over.cause === 'check') this.#leadMs = Math.min(2 * this.#leadMs, LEAD_MS.max);
       this.#lead = null;
       this.#warning = '';
       this.#refresh();
@@ -165,6 +185,7 @@ export class StandbyService implements SupervisedService {
         return json({ ...(await this.#take(body)), lease: this.#lease() });
       case 'POST /leader/keep':
         this.#mustLead().keep(signIn(body));
+        this.#leadMs = LEAD_MS.min;
         return json(this.#lease());
       case 'POST /leader/release':
         this.#lead?.giveBack();
@@ -193,10 +214,11 @@ export class StandbyService implements SupervisedService {
     if (this.#closing.signal.aborted) throw problemOf({ problem: 'refused', reason: this.#closing.signal.reason });
     const obstacle = this.#lead === null ? this.#obstacle() : null;
     if (obstacle !== null) throw problemOf({ problem: 'refused', reason: obstacle });
-    const lead = this.#lead ?? this.#begin(null);
-    const why = await lead.decided;
-    if (why !== null) throw problemOf(why);
+    const earlier = this.#lead;
+    const lead = earlier ?? this.#begin(null);
     try {
+      const why = await lead.decided;
+      if (why !== null) throw problemOf(why);
       const state = await this.#state();
       // The unit has decided with these values. Another host may have led and changed them since.
       const changed = expected.find(([key, version]) => (state.keys[key]?.version ?? 0) !== version);
@@ -206,7 +228,8 @@ export class StandbyService implements SupervisedService {
       this.#refresh();
       return state;
     } finally {
-      if (!lead.isConfirmed) {
+      // It may hold the lock already.
+      if (earlier === null && !lead.isConfirmed) {
         lead.giveBack();
         await lead.over;
       }

@@ -21,7 +21,13 @@ export async function readPast(agent: AgentClient, name: string): Promise<LockPa
     ),
   );
   const results = new Map(theirs.flat().flatMap(({ token, exitCode }) => (exitCode === null ? [] : [[token, exitCode]])));
-  return { ...past, turns: past.turns.map((turn) => ({ ...turn, exitCode: results.get(turn.token) ?? null })) };
+  const lost = new Set(theirs.flat().flatMap(({ token, isLost }) => (isLost ? [token] : [])));
+  const turns = past.turns.map((turn) => ({
+    ...turn,
+    exitCode: results.get(turn.token) ?? null,
+    isLost: turn.isLost || lost.has(turn.token),
+  }));
+  return { ...past, turns };
 }
 
 /** The newest holder is first. */

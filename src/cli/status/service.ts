@@ -59,7 +59,7 @@ function takeoverFact(service: ClusterServiceJson): string {
   return isStandby(service) ? `${service.host} leads. Standby: ${others}` : `if ${service.host} fails, it can run on ${others}`;
 }
 
-/** The size of the data, and the age of each copy. */
+/** The age of each copy. */
 function dataFacts({ host: holder, hosts, canRunOn }: ClusterServiceJson): string[] {
   const running = hosts[holder ?? '']?.data;
   if (running !== undefined) {
@@ -68,7 +68,7 @@ function dataFacts({ host: holder, hosts, canRunOn }: ClusterServiceJson): strin
       const age = ageMs === null ? `${host} has no copy yet` : `the copy on ${host} is ${shortDuration(ageMs)} old`;
       return problem === '' ? age : `${age} (${problem})`;
     });
-    return [`data ${[`${(running.bytes / 1e6).toFixed(1)} MB`, ...ages].join(', ')}`];
+    return ages.length === 0 ? [] : [`data ${ages.join(', ')}`];
   }
   return Object.entries(hosts).flatMap(([host, { data }]) => {
     if (data === undefined || data.place === 'none') return [];

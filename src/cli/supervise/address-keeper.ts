@@ -66,7 +66,10 @@ export class AddressKeeper {
   async ownerOf({ ip, device }: Address): Promise<string | null> {
     if (isIP(ip) !== 4) return null;
     const { output } = await outputOf(this.#find('arping', 'iputils-arping'), ['-D', '-c', '2', '-w', '2', '-I', device, ip], ARPING_MS);
-    return /reply from \S+ \[(.+?)\]/i.exec(output)?.[1] ?? null;
+    const owner = /reply from \S+ \[(.+?)\]/i.exec(output)?.[1]?.toLowerCase() ?? null;
+    // Another card of this host in the same network also answers.
+    const own = Object.values(networkInterfaces()).flatMap((all) => all?.map(({ mac }) => mac));
+    return own.includes(owner ?? undefined) ? null : owner;
   }
 
   /** `leaseMs`: the remaining lease. `onLost`: the address could not be kept. `onShared`: another machine also uses it. Empty: no longer. */

@@ -3,8 +3,11 @@
 // removed earlier, when the service has ended. address-keeper.ts changes the network.
 
 import { isIP, SocketAddress } from 'node:net';
+import { join } from 'node:path';
+import { readText } from '../../base/file.ts';
 import { type Read, read, wrong } from '../../base/read.ts';
 import type { StartChild } from '../run/group.ts';
+import { LINKS } from '../units/paths.ts';
 import type { AddressKeeper } from './address-keeper.ts';
 
 export interface Address {
@@ -25,6 +28,15 @@ export function readAddress(text: string): Read<Address> {
     return wrong(`'${text}' is not an address, its prefix length and a network interface`, 'for example: 10.0.0.100/24@eth0');
   const written = version === 4 ? ip : new SocketAddress({ address: ip, family: 'ipv6' }).address;
   return read({ ip: written, cidr: `${written}/${prefix}`, device });
+}
+
+/** The values of `operstate` that mean that a network card has no link. Virtual devices often have `unknown`. */
+const WITHOUT_LINK = ['down', 'lowerlayerdown', 'notpresent'];
+
+/** Returns why no client could reach these addresses on this host, or null. A host still reaches its own addresses then. */
+export function linkProblem(addresses: readonly Address[]): string | null {
+  const lost = addresses.find(({ device }) => WITHOUT_LINK.includes(readText(join(LINKS, device, 'operstate'))));
+  return lost === undefined ? null : `${lost.device} has no link, so nobody could reach ${lost.ip}`;
 }
 
 /**

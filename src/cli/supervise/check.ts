@@ -1,6 +1,6 @@
 // The health check of a service: a shell command or a URL. It runs from the start of the service until its stop.
 
-import type { ChildEnd, ChildHooks, StartChild } from '../run/group.ts';
+import type { ChildEnd, StartChild } from '../run/group.ts';
 import { ENDING } from '../run/supervisor.ts';
 import { type CheckTest, type ProbeFailure, startProbe } from './probe.ts';
 
@@ -40,20 +40,28 @@ export function checkedStarter(start: StartChild, checks: HealthChecks): StartCh
   };
 }
 
+export interface CheckEvents {
+  /** The last check has failed. Empty: it has passed. */
+  readonly onResult: (problem: string) => void;
+  /** Enough checks have failed in a row. Called again after each further one. `hasPassed`: since the start of the service. */
+  readonly onUnhealthy: (reason: string, hasPassed: boolean) => void;
+}
+
 export class HealthChecks {
   #check: Check | null;
-  readonly #onUnhealthy: ChildHooks['onUnhealthy'];
+  readonly #events: CheckEvents;
   #timer: NodeJS.Timeout | undefined;
   /** Ends the running check. Null between two checks. */
   #kill: (() => void) | null = null;
   #failCount = 0;
+  #hasPassed = false;
   #output: readonly string[] = [];
   /** The service runs. */
   #isActive = false;
 
-  constructor(check: Check | null, onUnhealthy: ChildHooks['onUnhealthy']) {
+  constructor(check: Check | null, events: CheckEvents) {
     this.#check = check;
-    this.#onUnhealthy = onUnhealthy;
+    this.#events = events;
   }
 
   /** What the last check that failed has printed. */
@@ -75,6 +83,8 @@ export class HealthChecks {
     this.stop();
     this.#check = check;
     this.#failCount = 0;
+    this.#hasPassed = false;
+    this.#events.onResult('');
     if (wasActive) this.begin();
   }
 
@@ -93,24 +103,30 @@ export class HealthChecks {
       this.#kill = null;
       this.#failed(check, { reason: `it took longer than ${everyMs} ms`, output: [] });
     }
-    // That was the last allowed failure, and the checks have stopped.
+    // The service ends because of this failure, and the checks have stopped.
     if (this.#timer === undefined) return;
     const { ended, kill } = startProbe(test, everyMs);
     this.#kill = kill;
     void ended.then((problem) => {
       if (this.#kill !== kill) return;
       this.#kill = null;
-      if (problem === null) this.#failCount = 0;
+      if (problem === null) this.#passed();
       else this.#failed(check, problem);
     });
+  }
+
+  #passed(): void {
+    this.#failCount = 0;
+    this.#hasPassed = true;
+    this.#events.onResult('');
   }
 
   #failed({ failsMax }: Check, { reason, output }: ProbeFailure): void {
     this.#failCount += 1;
     this.#output = output;
+    this.#events.onResult(`its check fails: ${reason}`);
     if (this.#failCount < failsMax) return;
-    this.stop();
     const times = this.#failCount === 1 ? 'failed' : `failed ${this.#failCount} times in a row`;
-    this.#onUnhealthy(`its check ${times}: ${reason}`);
+    this.#events.onUnhealthy(`its check ${times}: ${reason}`, this.#hasPassed);
   }
 }

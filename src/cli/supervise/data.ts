@@ -22,11 +22,11 @@ const LOOK_EVERY_MS = 2000;
 const TRY_AGAIN_MS = 500;
 /** If the process that copies data does not answer for so long after the end of the service, there is no last copy. */
 const SILENT_MS_MAX = 10_000;
-/** The supervisor looks every 750 ms. A copy stops the service for less than 2 s. */
+/** The supervisor looks every 750 ms. A copy stops the service for much less than this. */
 const FROZEN_MS_MAX = 3000;
 
 /** The last copy of a large file takes long. If the process dies, the request fails at once. */
-const TIMEOUT_MS = { '/': 2000, '/take': 60_000, '/finish': 3_600_000 } as const;
+const TIMEOUT_MS = { '/': 2000, '/take': 60_000, '/approach': 1_800_000, '/finish': 3_600_000 } as const;
 
 export type WithAgent = <T>(work: (agent: AgentClient) => Promise<T>) => Promise<T>;
 
@@ -66,7 +66,7 @@ export interface Readiness {
   readonly ranLast: boolean;
 }
 
-export async function dataReadiness({ name }: ServiceFile, node: string, withAgent: WithAgent): Promise<Readiness> {
+export async function dataReadiness({ name }: ServiceFile, withAgent: WithAgent): Promise<Readiness> {
   const own = await readData().catch(() => null);
   const ranLast = own?.[name]?.place === 'live';
   if (own === null) return { problem: 'the process that copies its data does not answer: systemctl status quorate-data', ranLast };
@@ -74,8 +74,7 @@ export async function dataReadiness({ name }: ServiceFile, node: string, withAge
   if (problem !== '') return { problem, ranLast };
   const named = await hostsWithData(withAgent, name);
   if (named === null) return { problem: `no host was chosen for its data: quorate move ${name} HOST --use-data`, ranLast };
-  const isChosen = isChoice(named) && named.hosts.includes(node);
-  return { problem: place === 'none' && !isChosen ? 'it waits for its first copy of the data' : null, ranLast };
+  return { problem: place === 'none' ? 'it waits for its first copy of the data' : null, ranLast };
 }
 
 /** The hosts that can take over. `agesMs`: since when each of them does not have all changes. */
@@ -151,10 +150,12 @@ export class DataKeeper {
     await askCopier('POST', '/take', this.#work());
     if (this.#phase !== 'new') return;
     this.#phase = 'taken';
-    const now = performance.now();
-    // They had a recent copy a moment ago. If an operator has chosen this host, theirs is of other data.
-    if (!isChoice(named)) for (const host of named.hosts) this.#sameAtMs.set(host, now);
     this.#look();
+  }
+
+  /** The service should end soon. Resolves when little of its data is left to copy, or if that does not work. */
+  async approach(): Promise<void> {
+    if (this.#phase === 'taken') await Promise.race([askCopier('POST', '/approach', this.#work()), this.#untilSilent()]).catch(() => {});
   }
 
   /** Call this often. */
@@ -187,7 +188,7 @@ export class DataKeeper {
 
   #work(): object {
     const { name, token, data } = this.#parts;
-    return { name, token, ...data, isChosen: this.#named !== null && isChoice(this.#named) };
+    return { name, token, ...data };
   }
 
   #look(): void {
@@ -206,14 +207,13 @@ export class DataKeeper {
       .catch(() => null);
     const now = performance.now();
     for (const { host, ageMs } of found?.[name]?.copies ?? []) if (ageMs !== null) this.#sameAtMs.set(host, now - ageMs);
-    // A new service that has not written anything must be able to start again.
-    if (this.#named !== null && isChoice(this.#named) && found?.[name]?.count === 0) return;
     const ages = new Map([...this.#sameAtMs].flatMap(([host, atMs]) => (host === this.#parts.node ? [] : [[host, now - atMs]])));
     const recent = recentHosts(ages, data.everyMs);
     // The service has ended in the meantime, and only hosts with its last changes may follow.
     if (this.#phase !== 'taken') return;
-    await this.#name(recent);
     const isAlone = recent.length === 0 && now - this.#startedAtMs > FIRST_COPY_MS;
+    // In the first moments, other hosts can still continue with the data of the last holder.
+    if (recent.length > 0 || isAlone || this.#named === null || isChoice(this.#named)) await this.#name(recent);
     this.#parts.onWarning(isAlone ? 'no other host has a recent copy of its data' : '');
     this.#problem = '';
   }
@@ -264,7 +264,7 @@ export class DataKeeper {
   async #untilSilent(): Promise<readonly string[]> {
     for (let answeredAtMs = performance.now(); performance.now() - answeredAtMs < SILENT_MS_MAX; await pause(LOOK_EVERY_MS)) {
       const answers = await readData().catch(() => null);
-      if (this.#phase !== 'finishing') break;
+      if (this.#phase === 'finished') break;
       if (answers !== null) answeredAtMs = performance.now();
     }
     return [];

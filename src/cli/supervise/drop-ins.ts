@@ -8,7 +8,8 @@ import { replaceFile } from '../../base/file.ts';
 import { leaseUnitOf } from '../units/lease-unit.ts';
 import { RUN_DIR, SERVICES_DIR, UNITS_DIR } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
-import { systemctl } from '../units/systemd.ts';
+import { markOf } from '../units/strays.ts';
+import { propertiesOf, systemctl } from '../units/systemd.ts';
 import type { ServiceFile } from './file.ts';
 import { withoutSessions } from './sessions.ts';
 
@@ -18,10 +19,12 @@ const FILE = 'zz-quorate.conf';
 /** `names`: all service files, also invalid ones. Their units keep their drop-ins. */
 export async function updateDropIns(names: readonly string[], files: readonly ServiceFile[]): Promise<void> {
   const wanted = new Map<string, string[]>();
+  const withPodman = await unitsWithPodman(files);
+  if (withPodman === null) return;
   for (const file of files) {
     if (file.unit === null) continue;
     const path = join(UNITS_DIR, `${file.unit}.d`, FILE);
-    wanted.set(path, [...(wanted.get(path) ?? []), file.isStandby ? dropInOfStandby(file) : dropInOf(file)]);
+    wanted.set(path, [...(wanted.get(path) ?? []), file.isStandby ? dropInOfStandby(file) : dropInOf(file, withPodman.has(file.unit))]);
   }
   const present = new Map(presentDropIns().map((path) => [path, readFileSync(path, 'utf8')]));
   const unused = [...present].filter(([path, text]) => {
@@ -48,20 +51,32 @@ export function isBound(unit: string): boolean {
   return existsSync(join(UNITS_DIR, `${unit}.d`, FILE));
 }
 
-function dropInOf({ name, command, stopMs }: ServiceFile): string {
+/**
+ * Podman has to share its networks with the host (cell), so these units cannot have mounts of their own. They open no sessions. Returns null if systemd
+ * does not answer.
+ */
+async function unitsWithPodman(files: readonly ServiceFile[]): Promise<ReadonlySet<string> | null> {
+  const units = files.flatMap(({ unit, command, isStandby }) => (unit === null || command !== null || isStandby ? [] : [unit]));
+  const found = await propertiesOf(units, ['ExecStart']);
+  return found === null ? null : new Set(units.filter((_, i) => found[i]?.ExecStart.includes('path=/usr/bin/podman ')));
+}
+
+function dropInOf({ name, command, stopMs }: ServiceFile, hasPodman: boolean): string {
   const lease = leaseUnitOf(name);
   return `${headOf(name)}
 [Unit]
 Description=${name}, on one host of the cluster (quorate status ${name})
 BindsTo=${lease}
 After=${lease}
+ConditionPathExists=${RUN_DIR}/${name}/client
 StartLimitIntervalSec=0
 [Service]
 Slice=${new Slice(name).name}
+LimitLOCKS=${markOf(name)}
 EnvironmentFile=-${RUN_DIR}/${name}/env
 Restart=no
 TimeoutStopSec=${Math.max(1, stopMs)}ms
-${command === null ? withoutSessions() : ''}`;
+${command === null && !hasPodman ? withoutSessions() : ''}`;
 }
 
 /**

@@ -8,9 +8,10 @@ import { type Read, read, wrong } from '../../base/read.ts';
 import { readDurationMs } from '../../base/time.ts';
 import { LEADER_LOCK } from '../../core/index.ts';
 import { readCount, readList, readName, readText } from '../../settings/values.ts';
+import { isOverlap } from '../data/obstacle.ts';
 import { EXIT, Failure } from '../errors.ts';
 import { type FileEntry, readConfigFile } from '../settings/config-file.ts';
-import { SERVICES_DIR } from '../units/paths.ts';
+import { DATA_ROOT, SERVICES_DIR } from '../units/paths.ts';
 import { type Address, readAddress } from './address.ts';
 import type { Check } from './check.ts';
 import { CHECK_EVERY_MS, CHECK_FAILS, type CheckTest, readAddressToTest } from './probe.ts';
@@ -76,7 +77,7 @@ const STANDBY_NAME_LENGTH_MAX = 48;
 /** systemd rejects longer names, and then says nothing about the other units. */
 const UNIT_LENGTH_MAX = 255;
 
-const DATA_EVERY_MS = { usual: 5000, min: 1000, max: 3_600_000 };
+const DATA_EVERY_MS = { usual: 1000, min: 1000, max: 3_600_000 };
 const STOP_MS = { usual: 10_000, max: 3_600_000 };
 
 /** The names of all services in /etc/quorate/services. */
@@ -183,14 +184,13 @@ function readCommand(given: unknown): Read<string> {
   return text.kind === 'read' && text.value.trim() === '' ? wrong('the command is empty', 'for example: "/usr/local/bin/worker"') : text;
 }
 
-/** The path stands in the settings of rsync, where a percent sign begins a variable. */
 function readDataPath(given: unknown): Read<string> {
   const text = readText(given);
   if (text.kind === 'wrong') return text;
   const path = text.value;
-  if (path !== normalize(path) || !/^(\/[^/%\\\p{Cc}]+)+$/u.test(path) || path.trim() !== path)
+  if (path !== normalize(path) || !/^(\/[^/\\\p{Cc}]+)+$/u.test(path) || path.trim() !== path)
     return wrong(`'${path}' is not the full path of a directory, without a slash at its end`, 'for example: "/srv/kuma"');
-  return path.endsWith('.quorate') ? wrong(`${path} is for the copies of quorate`, 'name the directory of your service') : read(path);
+  return isOverlap(path, DATA_ROOT) ? wrong(`${path} is for the copies of quorate`, 'name the directory of your service') : read(path);
 }
 
 function readUnit(given: unknown): Read<string> {
@@ -200,6 +200,8 @@ function readUnit(given: unknown): Read<string> {
   if (unit.endsWith('@.service')) return wrong(`${unit} is a template`, `name an instance: '${unit.replace('@.', '@1.')}'`);
   if (!/^[\w:.\\][\w:.@\\-]*\.service$/.test(unit) || unit.length > UNIT_LENGTH_MAX)
     return wrong(`'${text.value}' is not a service unit`, 'for example: "nginx.service"');
+  if (/^(docker|containerd|podman|crio)\.service$/.test(unit))
+    return wrong(`${unit} runs all containers of this host, which would survive it`, 'name a unit that runs one container');
   return unit.startsWith('quorate') ? wrong(`${unit} belongs to quorate`, 'name the unit of your service') : read(unit);
 }
 

@@ -4,11 +4,12 @@
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { hasFailedWithin } from '../../agent/index.ts';
 import { readText } from '../../base/file.ts';
 import { after } from '../../base/time.ts';
 import { HOST_CLOCKS } from '../../client/deadline.ts';
 import { connect } from '../../client/http-client.ts';
-import { LEASE_END_MS, type LocksJson, type ServiceJson } from '../../contract.ts';
+import { type ClusterJson, LEASE_END_MS, type LocksJson, type ServiceJson } from '../../contract.ts';
 import { Failure } from '../errors.ts';
 import type { AgentClient } from '../find-agent.ts';
 import type { ChildGroup, ChildHooks, StartChild } from '../run/group.ts';
@@ -21,7 +22,7 @@ import { RUN_DIR } from '../units/paths.ts';
 import { NO_TIME_TO_RESET } from '../units/reset.ts';
 import { Slice } from '../units/slice.ts';
 import { endLeftover, UnitGroup } from '../units/unit.ts';
-import { addressedStarter, LEASE_MS_MIN } from './address.ts';
+import { addressedStarter, LEASE_MS_MIN, linkProblem } from './address.ts';
 import type { AddressKeeper } from './address-keeper.ts';
 import { checkedStarter, HealthChecks } from './check.ts';
 import { DataKeeper, type DataKeeperParts, dataReadiness, dataStarter, forgetData, type WithAgent } from './data.ts';
@@ -80,7 +81,7 @@ export class Service implements SupervisedService {
   #reason = '';
   #sinceMs = performance.now();
   /** What is wrong although it runs. */
-  readonly #warnings = { address: '', data: '' };
+  readonly #warnings = { address: '', check: '', data: '' };
   #retryAtMs: number | null = null;
   /** Since the service last ran for ten minutes. */
   #failures = 0;
@@ -111,7 +112,7 @@ export class Service implements SupervisedService {
   }
 
   get isRunning(): boolean {
-    return this.#state !== 'waiting' && this.#state !== 'pausing';
+    return ['starting', 'running', 'stopping'].includes(this.#state);
   }
 
   async run(): Promise<void> {
@@ -132,20 +133,27 @@ export class Service implements SupervisedService {
     }
   }
 
-  /** Waits until this host has the data of the service. */
+  /** Waits until clients could reach the service here, and this host has its data. */
   async #untilReady(): Promise<void> {
-    const { withAgent, node } = this.#parts;
     const { signal } = this.#closing;
-    while (this.#file.data !== null && !signal.aborted) {
-      const { problem, ranLast } = await dataReadiness(this.#file, node, withAgent).catch(({ message }: Error) => ({
-        problem: message,
-        ranLast: false,
-      }));
-      this.#ranLast = ranLast;
-      if (problem === null) return;
-      this.#become('waiting', problem);
+    while (!signal.aborted) {
+      const unreachable = linkProblem(this.#file.addresses);
+      const missing = unreachable === null ? await this.#dataProblem() : null;
+      if (unreachable !== null) this.#become('invalid', unreachable);
+      else if (missing !== null) this.#become('waiting', missing);
+      else return;
       await pause(ASK_EVERY_MS, undefined, { signal }).catch(() => {});
     }
+  }
+
+  async #dataProblem(): Promise<string | null> {
+    if (this.#file.data === null) return null;
+    const { problem, ranLast } = await dataReadiness(this.#file, this.#parts.withAgent).catch(({ message }: Error) => ({
+      problem: message,
+      ranLast: false,
+    }));
+    this.#ranLast = ranLast;
+    return problem;
   }
 
   /** Ends early if an operator stops the service: after that, it starts at once, because it may be repaired. */
@@ -209,6 +217,7 @@ export class Service implements SupervisedService {
         orReboot: file.orReboot,
         lookEveryMs: LOOK_EVERY_MS,
         askWitness: (_, tell) => tell(false),
+        ...(file.data !== null && { beforeEnd: async () => this.#data?.approach() }),
         onStuck: () => {
           if (this.#data?.isCopying) return;
           log(`${file.name}: ${STUCK}`);
@@ -225,12 +234,20 @@ export class Service implements SupervisedService {
         },
         onOver: (over) => {
           const hasFailed = over.kind !== 'stopped' || over.cause === 'check';
+          clearInterval(linkTimer);
           rmSync(join(RUN_DIR, file.name, 'client'), { force: true });
-          if (over.kind === 'stopped') log(`${file.name}: stopped here: ${over.reason}`);
+          if (over.kind === 'stopped' && this.isRunning) log(`${file.name}: stopped here: ${over.reason}`);
           void link.ended(hasFailed).then(() => resolve(over));
         },
       });
       this.#supervisor = supervisor;
+      // A link can be lost for a moment, for example when a driver is loaded again.
+      let wasLost = false;
+      const linkTimer = setInterval(() => {
+        const problem = linkProblem(file.addresses);
+        if (problem !== null && wasLost) supervisor.end(problem);
+        wasLost = problem !== null;
+      }, ASK_EVERY_MS);
       const link = new LeaseLink({
         options: {
           scope: 'lock',
@@ -281,7 +298,13 @@ export class Service implements SupervisedService {
         },
       });
     };
-    this.#checks = new HealthChecks(file.check, hooks.onUnhealthy);
+    this.#checks = new HealthChecks(file.check, {
+      onResult: (problem) => this.#warn('check', problem),
+      onUnhealthy: (reason, hasPassed) => {
+        if (hasPassed) return hooks.onUnhealthy(reason);
+        void this.#hasBetterHost().then((isThere) => isThere && hooks.onUnhealthy(reason));
+      },
+    });
     const start = addressedStarter(checkedStarter(startUnit, this.#checks), file.addresses, keeper, (problem) =>
       this.#warn('address', problem),
     );
@@ -289,6 +312,17 @@ export class Service implements SupervisedService {
       forgetData(this.#parts.withAgent, file.name, held.token ?? 0).catch(({ message }: Error) => this.#parts.log(message));
     this.#data = file.data === null ? null : this.#keeperOf(file.data, held.token ?? 0, continued);
     return (this.#data === null ? start : dataStarter(start, this.#data))({}, hooks);
+  }
+
+  /**
+   * Whether another host can run the service, and has not just failed. Otherwise, a check that has never passed is wrong, or a restart does not help: then
+   * it is better to leave the service alone.
+   */
+  async #hasBetterHost(): Promise<boolean> {
+    const ask = async (agent: AgentClient): Promise<ClusterJson> => (await agent.ask('GET', '/v1/cluster')) as ClusterJson;
+    const cluster = await this.#parts.withAgent(ask).catch(() => null);
+    const service = cluster?.services.find(({ name }) => name === this.#file.name);
+    return service?.canRunOn.some((host) => !hasFailedWithin(service.hosts[host]!.lastFailure, GOOD_MS)) === true;
   }
 
   #keeperOf(data: ServiceData, token: number, continued: DataKeeperParts['continued']): DataKeeper {
@@ -329,7 +363,7 @@ export class Service implements SupervisedService {
     log(`${this.#file.name}: failed here: ${reason}${output.length === 0 ? '' : `. Its last output: ${output.at(-1)}`}`);
   }
 
-  #warn(about: 'address' | 'data', problem: string): void {
+  #warn(about: 'address' | 'check' | 'data', problem: string): void {
     if (problem === this.#warnings[about]) return;
     this.#warnings[about] = problem;
     if (problem !== '') this.#parts.log(`${this.#file.name}: ${problem}`);
@@ -339,7 +373,7 @@ export class Service implements SupervisedService {
   #become(state: State, reason: string): void {
     if (state === this.#state && reason === this.#reason) return;
     if (state !== this.#state) this.#sinceMs = performance.now();
-    if (state !== 'running') Object.assign(this.#warnings, { address: '', data: '' });
+    if (state !== 'running') Object.assign(this.#warnings, { address: '', check: '', data: '' });
     this.#state = state;
     this.#reason = reason;
     this.#parts.onChange();

@@ -8,7 +8,7 @@ import type { ServiceFile } from './file.ts';
 
 const NAMES = [
   ...['Id', 'LoadState', 'Slice', 'BindsTo', 'Type', 'TriggeredBy', 'RemainAfterExit', 'ActiveState', 'UnitFileState'],
-  ...['ExecStart', 'ExecStartPre', 'WorkingDirectory', 'User'],
+  ...['ExecStart', 'ExecStartPre', 'WorkingDirectory', 'User', 'PAMName'],
 ] as const;
 export type UnitProperties = Readonly<Record<string, string>>;
 
@@ -44,7 +44,7 @@ const SILENT = 'systemd does not answer';
 export async function freeUnit(file: ServiceFile): Promise<string | null> {
   const unit = await readUnit(file.unit!);
   if (unit === null) return SILENT;
-  const problem = problemOfLease(file, unit);
+  const problem = problemOfUnit(file.unit!, unit) ?? problemOfLease(file, unit);
   return problem === null && unit.ActiveState !== 'inactive' ? systemctl(['stop', file.unit!], 0) : problem;
 }
 
@@ -54,7 +54,7 @@ export async function readUnit(unit: string): Promise<UnitProperties | null> {
 
 /** Returns why a unit cannot be a service, or null. */
 export function problemOfUnit(unit: string, properties: UnitProperties): string | null {
-  const { Id, LoadState, Type, TriggeredBy = '', RemainAfterExit, ExecStartPre = '' } = properties;
+  const { Id, LoadState, Type, TriggeredBy = '', RemainAfterExit, ExecStartPre = '', PAMName = '' } = properties;
   if (LoadState === 'not-found') return `there is no unit ${unit} on this host`;
   // `systemctl disable` removes this name, and the drop-in with the lease would have no effect any more.
   if (Id !== unit) return `${unit} is another name of ${Id}: use that one`;
@@ -62,6 +62,8 @@ export function problemOfUnit(unit: string, properties: UnitProperties): string 
   if (Type === 'oneshot' || RemainAfterExit === 'yes') return `${unit} does not keep running (Type=${Type}), so its end cannot be noticed`;
   if (/\bmount\b/.test(ExecStartPre))
     return `${unit} mounts a file system in ExecStartPre=, which its program would not see: use a mount unit and RequiresMountsFor=`;
+  if (PAMName !== '')
+    return `${unit} opens a login session (PAMName=${PAMName}), which is outside of the cgroup of the service: systemctl edit ${unit}, and add the lines [Service] and PAMName=`;
   const trigger = TriggeredBy.split(' ').find((one) => one.endsWith('.socket'));
   if (trigger === undefined) return null;
   return `${trigger} accepts connections also where ${unit} does not run: systemctl disable --now ${trigger}, or remove it`;

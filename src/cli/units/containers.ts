@@ -18,7 +18,7 @@ export interface Command extends Place {
 /** In the environment of each service. */
 export const SLICE_VARIABLE = 'QUORATE_SLICE';
 
-const ENGINE = /^(docker|docker-compose|podman|nerdctl)$/;
+const ENGINE = /^(docker|docker-compose|podman|podman-compose|nerdctl)$/;
 const TIMEOUT_MS = 10_000;
 
 /** The commands in a text for a shell. Quotes and variables do not matter for this purpose. */
@@ -45,14 +45,18 @@ async function problemOf({ words, ...place }: Command, slice: string): Promise<s
   if (at < 0) return null;
   const engine = basename(words[at]!);
   const rest = words.slice(at + 1).filter((word, i) => i > 0 || word !== 'container');
-  const actionAt = rest.findIndex((word) => /^(run|create|start|restart|compose|up)$/.test(word));
+  const actionAt = rest.findIndex((word) => /^(run|create|start|restart|compose|up|play|kube)$/.test(word));
   if (actionAt < 0) return null;
   const [before, action, options] = [[...words.slice(0, at), ...rest.slice(0, actionAt)], rest[actionAt]!, rest.slice(actionAt + 1)];
   const title = `'${engine} ${action}'`;
   if (before.some((word) => /^(-H|-c|-r|--host|--context|--remote|--url|--connection|DOCKER_HOST|CONTAINER_HOST)(=|$)/.test(word)))
     return `${title} starts a container through another host, and quorate could not stop it in time`;
-  if (options.some((word) => word === '--detach' || /^-[itP]*d[itP]*$/.test(word)))
+  // In the units of Podman Quadlet, systemd watches conmon, which runs as long as the container.
+  const isWatched = engine === 'podman' && optionOf(options, '--sdnotify') === 'conmon';
+  if (!isWatched && options.some((word) => word === '--detach' || /^-[itP]*d[itP]*$/.test(word)))
     return `${title} must stay in the foreground: remove -d`;
+  if (engine === 'podman-compose' || action === 'play' || action === 'kube')
+    return `${title} starts containers outside of the cgroup of the service: use 'podman run --cgroups=split' instead`;
   if (engine === 'docker-compose' || action === 'compose') return composeProblem(engine, rest, place, slice);
   if (action === 'start' || action === 'restart') return `${title} cannot be stopped in time: use '${engine} run'`;
   if (/^(?!no$)./.test(optionOf(options, '--restart') ?? 'no'))

@@ -1,13 +1,14 @@
 // The lease unit of a service, quorate-lease@NAME.service: it kills the service at the deadline, whatever happens to this process
 // (scripts/deb/usr/lib/quorate/lease). The unit of the service is bound to it, so systemd starts nothing without a lease.
 
-import { closeSync, constants, mkdirSync, openSync, writeSync } from 'node:fs';
+import { closeSync, constants, mkdirSync, openSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { bootMs } from '../../base/boot-clock.ts';
 import type { ChildHooks } from '../run/group.ts';
 import { RUN_DIR } from './paths.ts';
 import { resetTimeMs } from './reset.ts';
+import { markOf } from './strays.ts';
 import { escapeUnitName, systemctl } from './systemd.ts';
 
 /** Deadlines are only sent if they are this much later. */
@@ -40,6 +41,8 @@ export class LeaseUnit {
   readonly #orReboot: boolean;
   /** The last deadline, on the clock of `bootMs`. */
   #killsAtMs = 0;
+  #isDropped = false;
+  #started: Promise<string | null> | null = null;
 
   constructor(service: string, hooks: Pick<ChildHooks, 'killInMs' | 'takeoverInMs'>, orReboot: boolean) {
     this.#service = service;
@@ -47,18 +50,36 @@ export class LeaseUnit {
     this.#orReboot = orReboot;
   }
 
-  /** Resolves when nothing can outlive the lease any more. Returns why that failed, or null. */
-  async start(): Promise<string | null> {
+  /** Resolves when nothing can outlive the lease any more. Returns why that failed, or null. `timeoutMs`: 0 for none. */
+  start(timeoutMs?: number): Promise<string | null> {
+    this.#started = this.#start(timeoutMs);
+    return this.#started;
+  }
+
+  /** As `dropLease`. Resolves when a lease unit that was about to start knows it as well. */
+  async drop(): Promise<void> {
+    this.#isDropped = true;
+    dropLease(this.#service);
+    await this.#started;
+  }
+
+  async #start(timeoutMs?: number): Promise<string | null> {
+    if (this.#isDropped) return 'the lease has ended';
     mkdirSync(join(RUN_DIR, this.#service), { recursive: true, mode: 0o700 });
+    // Without this file, systemd skips the start.
+    const mark = join(RUN_DIR, this.#service, 'mark');
+    writeFileSync(mark, `${markOf(this.#service)}\n`);
     let result: string | null | undefined;
-    void systemctl(['start', leaseUnitOf(this.#service)]).then((problem) => {
+    void systemctl(['start', leaseUnitOf(this.#service)], timeoutMs).then((problem) => {
       result = problem;
     });
     // It starts only with a deadline.
     for (; result === undefined; await pause(OFFER_EVERY_MS)) {
       this.#killsAtMs = 0;
-      this.extend();
+      if (this.#isDropped) dropLease(this.#service);
+      else this.extend();
     }
+    rmSync(mark, { force: true });
     if (result === null) return null;
     const unit = leaseUnitOf(this.#service);
     return `its lease unit does not start: ${result.startsWith('Job for') ? `journalctl -u '${unit}'` : result}`;

@@ -3,7 +3,7 @@
 //
 // If the unit ends by itself, it is started again on the same host, until it has ended too often.
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { ChildGroup, ChildHooks } from '../run/group.ts';
@@ -11,6 +11,7 @@ import type { KernelFence } from '../run/kernel-fence.ts';
 import { endLease, LeaseUnit } from './lease-unit.ts';
 import { RUN_DIR } from './paths.ts';
 import { Slice } from './slice.ts';
+import { Strays } from './strays.ts';
 import { outputOfRun, stateOf, systemctl } from './systemd.ts';
 
 export interface UnitWork {
@@ -56,8 +57,7 @@ export class UnitGroup implements ChildGroup {
   #phase: 'starting' | 'running' | 'restarting' | 'stopping' | 'killed' | 'over' = 'starting';
   #timer: NodeJS.Timeout | undefined;
   #ends: number[] = [];
-  /** The first process in the PID namespace of a command. It ends after all others, wherever they are. Null: there is none. */
-  #init: string | null = null;
+  #strays: Strays;
 
   constructor(work: UnitWork, kernelFence: KernelFence, hooks: ChildHooks, events: UnitEvents) {
     this.#kernelFence = kernelFence;
@@ -65,11 +65,12 @@ export class UnitGroup implements ChildGroup {
     this.#hooks = hooks;
     this.#events = events;
     this.#slice = new Slice(work.service);
+    this.#strays = new Strays(work.service);
     this.#lease = new LeaseUnit(work.service, hooks, work.orReboot);
     if (work.isRunning) {
       this.prolong();
       void this.#cover().then(() => {
-        if (this.#phase === 'starting') void this.#run();
+        if (this.#phase === 'starting') this.#run();
       });
     } else void this.#start();
   }
@@ -94,7 +95,7 @@ export class UnitGroup implements ChildGroup {
       if (this.#phase !== 'starting') return;
       const problem = await systemctl(['start', unit], 0);
       if (this.#phase !== 'starting') return;
-      if (problem === null) await this.#run();
+      if (problem === null) this.#run();
       else await this.#ended(problem);
     } catch (error) {
       if (this.#phase === 'starting') this.#fail((error as Error).message, []);
@@ -113,9 +114,7 @@ export class UnitGroup implements ChildGroup {
     write('env', environmentFile(env));
   }
 
-  async #run(): Promise<void> {
-    if (this.#work.command !== null) this.#init = initOf((await stateOf(this.#work.unit))?.mainPid ?? 0);
-    if (this.#phase !== 'starting') return;
+  #run(): void {
     this.#phase = 'running';
     this.#events.onStarted();
     this.#hooks.onStarted?.();
@@ -137,15 +136,17 @@ export class UnitGroup implements ChildGroup {
   async #look(): Promise<void> {
     if (this.#phase === 'over') return;
     if (this.#slice.hasProcesses) {
+      this.#strays = new Strays(this.#work.service);
       if (this.#phase === 'killed') this.#slice.kill();
-    } else if (!isAlive(this.#init)) {
+    } else {
       // A unit that restarts has no processes for a moment, so only its state shows whether it has ended.
       const state = await stateOf(this.#work.unit);
-      const hasEnded = state?.hasEnded === true && !this.#slice.hasProcesses;
-      if (hasEnded && (this.#phase === 'stopping' || this.#phase === 'killed')) return this.#end();
-      if (hasEnded && this.#phase === 'running') return this.#ended(null);
-      if (this.#phase === 'running' && state?.mainPid && !this.#slice.hasProcesses)
-        this.#hooks.onUnhealthy(`it runs outside of ${this.#slice.name}, where it could not be killed: systemctl cat ${this.#work.unit}`);
+      if (!this.#slice.hasProcesses && state?.hasEnded === true) {
+        if (this.#strays.kill()) return this.#lookSoon(LOOK_AT_END_EVERY_MS);
+        if (this.#phase === 'stopping' || this.#phase === 'killed') return this.#end();
+        if (this.#phase === 'running') return this.#ended(null);
+      } else if (this.#phase === 'running' && state?.mainPid && !this.#slice.hasProcesses)
+        this.#hooks.onUnhealthy(`it runs outside of ${this.#slice.name}: systemctl cat ${this.#work.unit}`);
     }
     this.#lookAgain();
   }
@@ -187,8 +188,10 @@ export class UnitGroup implements ChildGroup {
     if (name === 'SIGKILL') {
       this.#slice.kill();
       // The supervisor repeats this until the unit has ended.
-      if (this.#phase !== 'killed') this.#lookSoon(0);
+      if (this.#phase === 'killed') return;
       this.#phase = 'killed';
+      new Strays(this.#work.service).kill();
+      this.#lookSoon(0);
     } else if (name === 'SIGTERM' && !['stopping', 'killed'].includes(this.#phase)) {
       this.#phase = 'stopping';
       this.#events.onStopping();
@@ -214,23 +217,6 @@ export class UnitGroup implements ChildGroup {
   }
 }
 
-function initOf(cell: number): string | null {
-  try {
-    return readFileSync(`/proc/${cell}/task/${cell}/children`, 'latin1').trim() || null;
-  } catch {
-    return null;
-  }
-}
-
-/** Another process can get the same id, but not as the first one of a namespace. */
-function isAlive(init: string | null): boolean {
-  try {
-    return init !== null && /^NSpid:.*\t1$/m.test(readFileSync(`/proc/${init}/status`, 'latin1'));
-  } catch {
-    return false;
-  }
-}
-
 /** In the format of `EnvironmentFile=`. */
 export function environmentFile(env: Readonly<Record<string, string>>): string {
   return Object.entries(env)
@@ -241,6 +227,8 @@ export function environmentFile(env: Readonly<Record<string, string>>): string {
 /** Kills what an earlier supervisor has started under another lease, and resolves when it has ended. `unit`: null if it is unknown. */
 export async function endLeftover(service: string, unit: string | null = null): Promise<void> {
   const slice = new Slice(service);
-  if (!slice.hasProcesses) return;
-  for (; slice.hasProcesses || (unit !== null && (await stateOf(unit))?.hasEnded !== true); await pause(KILL_EVERY_MS)) slice.kill();
+  const strays = new Strays(service);
+  const hasProcesses = (): boolean => slice.hasProcesses || strays.kill();
+  if (!hasProcesses()) return;
+  for (; hasProcesses() || (unit !== null && (await stateOf(unit))?.hasEnded !== true); await pause(KILL_EVERY_MS)) slice.kill();
 }

@@ -1,5 +1,4 @@
 // Exports of joining/.
 
-export { newCluster } from './create-cluster.ts';
 export { Joining } from './joining.ts';
 export { Streams } from './streams.ts';

@@ -35,7 +35,6 @@ const anyRecord: fc.Arbitrary<NonNullable<DurableState['record']>> = fc.record({
   maxVoters: fc.nat(15),
   sessions: fc.array(anySession, { maxLength: 3 }),
   keyId: fc.nat(),
-  hasFormed: fc.boolean(),
   assignments: fc.array(fc.record({ ...anySlot, ...anyHolder, token: fc.nat() }), { maxLength: 2 }),
   notes: fc.array(fc.record({ ...anyNote, version: fc.nat() }), { maxLength: 2 }),
   notesRemovedAt: fc.nat(),
@@ -45,7 +44,7 @@ const anyChange = fc.record({
   opens: fc.constant([]),
   voters: fc.option(
     fc.oneof(
-      fc.record({ kind: fc.constant('add' as const), voter: anyVoter }),
+      fc.record({ kind: fc.constant('add' as const), voters: fc.array(anyVoter, { maxLength: 2 }) }),
       fc.record({ kind: fc.constant('remove' as const), id: hex32.map(nodeId) }),
     ),
   ),

@@ -2,9 +2,9 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import { encodeState, loadState, STATE_FILE } from '../../../src/agent/state/file.ts';
-import { FileStore } from '../../../src/agent/state/store.ts';
+import { type DiskTrouble, FileStore } from '../../../src/agent/state/store.ts';
 import type { DurableState } from '../../../src/core/index.ts';
 import { bundleChild, ended, startChild } from '../../support/child.ts';
 import { durableState } from '../../support/durable-state.ts';
@@ -87,12 +87,15 @@ describe('on a disk that other programs fill', () => {
   const reserveBytes = 1024 * 1024;
 
   /** A disk that is full after the store has reserved some space. */
-  async function fullDisk(trouble: Trouble | null = null, atCall = 0): Promise<{ disk: FragileDisk; store: FileStore; told: boolean[] }> {
+  async function fullDisk(
+    trouble: Trouble | null = null,
+    atCall = 0,
+  ): Promise<{ disk: FragileDisk; store: FileStore; told: (DiskTrouble | null)[] }> {
     const disk = new FragileDisk({ [STATE_FILE]: encodeState(older) }, trouble, trouble === null ? -1 : callsOfReserve + atCall);
     disk.capacity = 3 * reserveBytes;
     const store = new FileStore('/d', disk);
-    const told: boolean[] = [];
-    store.whenFull((isFull) => told.push(isFull));
+    const told: (DiskTrouble | null)[] = [];
+    store.whenTroubled((trouble) => told.push(trouble));
     store.lookForRoom();
     await store.idle();
     disk.capacity -= await disk.freeBytes();
@@ -105,18 +108,18 @@ describe('on a disk that other programs fill', () => {
     expect(told).toEqual([]);
     store.lookForRoom();
     await store.idle();
-    expect(told).toEqual([true]);
+    expect(told).toEqual(['full']);
     for (const writeCount of [2, 3, 4]) {
       const answers: (string | null)[] = [];
       store.save(durableState({ writeCount }), (problem) => answers.push(problem));
       await store.idle();
       expect(answers).toEqual([null]);
     }
-    expect(told).toEqual([true]);
+    expect(told).toEqual(['full']);
     disk.capacity += reserveBytes;
     store.lookForRoom();
     await store.idle();
-    expect(told).toEqual([true, false]);
+    expect(told).toEqual(['full', null]);
   });
 
   test('a state that does not fit after the reserve was used up is an error', async () => {
@@ -136,6 +139,22 @@ describe('on a disk that other programs fill', () => {
     expect(answers).toEqual([]);
     for (const writeCount of writeCountsAfterCrash(disk)) expect([1, 2]).toContain(writeCount);
   });
+});
+
+// The voters had to wait for this disk after the next failure, and nothing had said so before.
+test('a disk that does not respond is reported, also if there is nothing to write', async () => {
+  const disk = new FragileDisk({});
+  const store = new FileStore('/d', disk);
+  const told: (DiskTrouble | null)[] = [];
+  store.whenTroubled((trouble) => told.push(trouble));
+  store.lookForRoom();
+  await store.idle();
+  const respond = disk.hang();
+  store.lookForRoom();
+  await vi.waitFor(() => expect(told).toEqual(['silent']), 10_000);
+  respond();
+  await store.idle();
+  expect(told).toEqual(['silent', null]);
 });
 
 describe('the store', () => {

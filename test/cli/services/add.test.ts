@@ -7,8 +7,7 @@ import { Failure } from '../../../src/cli/errors.ts';
 import { addService } from '../../../src/cli/services/add.ts';
 import { readServiceFile } from '../../../src/cli/supervise/file.ts';
 import type { ServiceJson } from '../../../src/contract.ts';
-import { clusterJson, fakeApi, keepingIo, memberJson, membersJson, parsed, quorateJson, replyJson } from '../../support/cli.ts';
-import { describeWith } from '../../support/programs.ts';
+import { clusterJson, fakeApi, keepingIo, memberJson, membersJson, parsed, quorateJson, replyJson, statusJson } from '../../support/cli.ts';
 import { serviceJson } from '../../support/services.ts';
 import { scratchDirectory } from '../../support/temporary.ts';
 
@@ -18,6 +17,7 @@ case $2 in
   mysql.service) echo LoadState=loaded; echo ActiveState=active; echo Type=notify ;;
   nginx.service) echo LoadState=loaded; echo ActiveState=active; echo Type=forking; echo TriggeredBy= ;;
   ssh.service) echo LoadState=loaded; echo ActiveState=active; echo Type=notify; echo TriggeredBy=x.timer ssh.socket ;;
+  vnc.service) echo LoadState=loaded; echo Type=simple; echo PAMName=login ;;
   shop.service) echo LoadState=loaded; echo 'ExecStart={ path=/bin/docker ; argv[]=/bin/docker run shop ; ignore_errors=no ; }' ;;
   fsck.service) echo LoadState=loaded; echo ActiveState=inactive; echo Type=oneshot; echo TriggeredBy= ;;
   *) echo LoadState=not-found; echo ActiveState=inactive; echo Type=simple; echo TriggeredBy= ;;
@@ -26,7 +26,13 @@ esac
 
 async function add(
   words: string,
-  { onH1 = [] as readonly ServiceJson[], onH2 = [] as readonly ServiceJson[], arping = 'exit 0', answer = 'y' } = {},
+  {
+    onH1 = [] as readonly ServiceJson[],
+    onH2 = [] as readonly ServiceJson[],
+    arping = 'exit 0',
+    answer = 'y',
+    status = quorateJson(),
+  } = {},
 ) {
   const { socketPath } = await fakeApi(({ url = '' }, response) => {
     if (url === '/v1/members')
@@ -40,7 +46,7 @@ async function add(
         ]),
       );
     else if (url === '/v1/locks') replyJson(response, { locks: [] });
-    else replyJson(response, clusterJson(quorateJson({ name: 'h1' }), { h1: onH1, h2: onH2 }));
+    else replyJson(response, clusterJson({ ...status, name: 'h1' }, { h1: onH1, h2: onH2 }));
   });
   const [programs, dir] = [scratchDirectory(), join(scratchDirectory(), 'services')];
   writeFileSync(join(programs, 'systemctl'), UNITS, { mode: 0o755 });
@@ -92,15 +98,10 @@ test('a check that fails on a healthy service is refused, because it would end t
   expect(files).toEqual([]);
 });
 
-describeWith('rsync', () => {
-  test('add creates the directory of the data, and says so', async () => {
-    const data = join(scratchDirectory(), 'kuma');
-    const { refusal, said, dir } = await add(`kuma --run x --data ${data}`);
-    expect([refusal, existsSync(data)]).toEqual([null, true]);
-    expect(said).toContain(`created ${data}, which is empty\n`);
-    expect(readServiceFile(join(dir, 'kuma.toml')).data).toMatchObject({ path: data });
-    expect((await add(`kuma --run x --data ${data}/inner/data`)).refusal).toContain('there is no directory');
-  });
+test('data is refused on a host without a disk for it, with the command that creates one', async () => {
+  const data = join(scratchDirectory(), 'kuma');
+  expect((await add(`kuma --run x --data ${data}`)).refusal).toMatch(/quorate services disk 20G|btrfs-progs/);
+  expect((await add(`kuma --run x --data ${data}/inner/data`)).refusal).toContain('there is no directory');
 });
 
 test('a standby service continues to run, and has to be restarted once', async () => {
@@ -118,6 +119,7 @@ test.each([
   ['web --unit nginxx', 'there is no unit nginxx.service on this host\n  → what can be a service: quorate help services'],
   ['web --unit fsck', 'fsck.service does not keep running (Type=oneshot)'],
   ['web --unit ssh', 'ssh.socket accepts connections also where ssh.service does not run: systemctl disable --now ssh.socket'],
+  ['web --unit vnc', 'vnc.service opens a login session (PAMName=login), which is outside of the cgroup of the service'],
   ['web', 'services add: there is nothing to run'],
   ['web --unit nginx --run ls', "services add: both 'run' and 'unit' are set"],
   ['a/b --unit nginx', 'services add: the name of the file is the name of the service'],
@@ -149,7 +151,13 @@ test('another name of a unit is refused, because `systemctl disable` removes it 
 test.runIf(process.getuid?.() === 0)('an address that another host uses is refused', async () => {
   const arping = 'echo "ARPING 127.0.0.99 from 0.0.0.0 lo"; echo "Unicast reply from 127.0.0.99 [02:42:0A:00:00:07]  0.8ms"; exit 1';
   const { refusal, files } = await add('web --address 127.0.0.99/8@lo', { arping });
-  expect(refusal).toBe('services add: another host uses 127.0.0.99 (02:42:0A:00:00:07)\n  → remove it there first, or use another address');
+  expect(refusal).toBe('services add: another host uses 127.0.0.99 (02:42:0a:00:00:07)\n  → remove it there first, or use another address');
   expect(files).toEqual([]);
   expect((await add('web --address 127.0.0.99/8@lo')).refusal).toBeNull();
+});
+
+test('a unit that runs is not stopped while no host may start it again', async () => {
+  const { refusal, files } = await add('web --unit nginx', { status: statusJson() });
+  expect(refusal).toContain('this host has no majority, so quorate would stop nginx.service and not start it again');
+  expect(files).toEqual([]);
 });

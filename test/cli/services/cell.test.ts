@@ -32,6 +32,17 @@ test.runIf(mayUnshare)('no program from the PATH of the service gets the capabil
   expect(existsSync(join(directory, 'hacked'))).toBe(false);
 });
 
+// Podman could not remove the firewall rules of a killed container, and nobody reached the next one.
+test.runIf(mayUnshare)('the host sees the networks that a command creates, and no other mounts', () => {
+  const network = `/run/netns/quorate-test-${process.pid}`;
+  const directory = scratchDirectory();
+  onTestFinished(() => void spawnSync('sh', ['-c', `umount ${network}; rm -f ${network}`]));
+  const mounting = `touch ${network} && mount --bind /proc/self/ns/net ${network} && mount -t tmpfs tmpfs ${directory}`;
+  expect(run(mounting, { PATH: '/usr/bin:/bin' })).toMatchObject({ status: 0, stderr: '' });
+  const mounts = readFileSync('/proc/self/mountinfo', 'utf8');
+  expect([mounts.includes(network), mounts.includes(directory)]).toEqual([true, false]);
+});
+
 test.runIf(mayUnshare)('all processes end with `cell`, also in another session and another cgroup', async () => {
   const file = join(scratchDirectory(), 'beats');
   const beat = `while sleep 0.02; do echo beat >>${file}; done`;

@@ -18,6 +18,9 @@ test.each([
   ['docker rm -f web; docker start -a web', "use 'docker run'"],
   ['DOCKER_HOST=ssh://h2 docker run --cgroup-parent=$QUORATE_SLICE nginx', 'through another host'],
   ['exec podman run --rm nginx', 'Add this option: --cgroups=split'],
+  ['cd /srv && exec podman-compose -f shop.yaml up', "'podman-compose up' starts containers outside of the cgroup"],
+  ['podman kube play --replace /srv/pod.yaml', "use 'podman run --cgroups=split'"],
+  ['podman play kube /srv/pod.yaml', "use 'podman run --cgroups=split'"],
   ['exec podman --remote run --cgroups=split nginx', 'through another host'],
 ])('a service with `%s` is refused', async (text, reason) => {
   expect(await problemOf(text)).toContain(reason);
@@ -28,6 +31,7 @@ test.each([
   'docker pull nginx; exec docker run --cgroup-parent "$QUORATE_SLICE" nginx',
   `docker run --cgroup-parent=${SLICE} nginx`,
   'exec podman run --rm --replace --name web --cgroups=split nginx',
+  'podman run --name=web --replace --rm --cgroups=split --sdnotify=conmon -d nginx',
   'docker ps; exec /usr/local/bin/worker run',
 ])('a service with `%s` is accepted', async (text) => {
   expect(await problemOf(text)).toBeNull();

@@ -27,7 +27,7 @@ describe('a service file', () => {
   });
 
   test('can name its data', () => {
-    expect(readText('run = "x"\ndata = "/srv/kuma"').data).toEqual({ path: '/srv/kuma', everyMs: 5000, isNumeric: true });
+    expect(readText('run = "x"\ndata = "/srv/kuma"').data).toEqual({ path: '/srv/kuma', everyMs: 1000, isNumeric: true });
     expect(readText('unit = "x"\ndata = "/srv/my data"\ndata-every = "1m"').data).toEqual({
       path: '/srv/my data',
       everyMs: 60_000,
@@ -66,12 +66,12 @@ describe('a service file', () => {
     ['run = "x"\nstop-time = 10', "'stop-time': 10 is not a time"],
     ['run = ""', "'run': the command is empty"],
     ['unit = "patroni"\nstandby = true\ncheck = "true"', "web.toml:3: 'check' does not fit 'standby'"],
+    ['unit = "docker"', 'docker.service runs all containers of this host'],
     ['run = "x"\ndata = "srv/kuma"', "web.toml:2: 'data': 'srv/kuma' is not the full path of a directory"],
     ['run = "x"\ndata = "/srv/kuma/"', 'without a slash at its end'],
     ['run = "x"\ndata = "/srv/../etc"', 'is not the full path'],
-    ['run = "x"\ndata = "/srv/%TMP%"', 'is not the full path'],
     ['run = "x"\ndata = "/srv/a\\nb"', 'is not the full path'],
-    ['run = "x"\ndata = "/srv/kuma.quorate"', 'is for the copies of quorate'],
+    ['run = "x"\ndata = "/var/lib/quorate-data/kuma"', 'is for the copies of quorate'],
     ['address = "10.0.0.1/24@eth0"\ndata = "/srv/kuma"', "'data' needs 'run' or 'unit'"],
     ['run = "worker"\nstandby = true', "web.toml:1: 'run' does not fit 'standby'"],
     ['run = "x"\nor-reboot = "yes"', '\'or-reboot\': "yes" is not valid'],

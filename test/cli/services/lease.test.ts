@@ -1,6 +1,7 @@
 // The program of the lease unit, with directories in place of cgroups.
 
 import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -82,6 +83,15 @@ test('a lease unit ends when its child is killed, so that systemd kills the serv
 
 const mayMount = process.getuid?.() === 0 && spawnSync('unshare', ['--mount', 'true']).status === 0;
 
+test.runIf(mayMount)('a process of the service that was moved to another cgroup is killed, too', async () => {
+  const mark = 2 ** 40 + process.pid;
+  const { send, ended } = await lease(`echo ${mark} >run/web/mark`);
+  const stray = spawn('prlimit', [`--locks=${mark}`, 'sleep', '60']);
+  send(inSeconds(1));
+  expect(await once(stray, 'exit')).toEqual([null, 'SIGKILL']);
+  expect(await ended).toBe(1);
+});
+
 /** It must not reach the real files. */
 const REPLACE_FILES = `mkdir log; touch sysrq kmsg
 [ ! -e /proc/sysrq-trigger ] || mount --bind sysrq /proc/sysrq-trigger
@@ -103,3 +113,19 @@ test.runIf(mayMount)('with `or-reboot`, the host is reset when a killed process 
   expect(read('log/quorate-reset')).toMatch(reason);
   expect(readdirSync(root)).not.toContain('hacked');
 });
+
+test.runIf(mayMount)('with `or-reboot`, a user who starts processes with the mark of the service cannot reset the host', async () => {
+  const mark = 2 ** 41 + process.pid;
+  const { unit, send, read, ended } = await lease(`${REPLACE_FILES}\necho ${mark} >run/web/mark; echo populated 0 >cgroup/cgroup.events`);
+  const child = readFileSync(`/proc/${unit.pid}/task/${unit.pid}/children`, 'utf8').trim();
+  const user = spawn('sh', ['-c', `while :; do prlimit --locks=${mark} sleep 9; done`], { stdio: 'ignore' });
+  onTestFinished(() => void user.kill('SIGKILL'));
+  send(inSeconds(1, 2));
+  expect(await ended).toBe(1);
+  await until(() => !isRunning(child), 'the last kill');
+  expect([read('kmsg'), read('log/quorate-reset')]).toEqual(['', '']);
+});
+
+function isRunning(id: string): boolean {
+  return existsSync(`/proc/${id}`) && !/\) Z /.test(readFileSync(`/proc/${id}/stat`, 'utf8'));
+}

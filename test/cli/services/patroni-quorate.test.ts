@@ -1,7 +1,19 @@
 // The command `patroni-quorate` runs as root, in directories that can belong to the user postgres. test/soak/patroni.test.ts tests the rest.
 
 import { spawnSync } from 'node:child_process';
-import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  chownSync,
+  cpSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
@@ -10,8 +22,9 @@ const SCRIPT = join(import.meta.dirname, '../../../scripts/patroni/usr/bin/patro
 /** Defines the functions of the script. It needs neither Patroni nor YAML for this test. */
 const DEFINE = `
 import sys, types
-sys.modules.update({name: types.ModuleType(name) for name in ('yaml', 'patroni', 'patroni.version')})
+sys.modules.update({name: types.ModuleType(name) for name in ('yaml', 'patroni', 'patroni.dcs', 'patroni.dcs.quorate', 'patroni.version')})
 sys.modules['patroni.version'].__version__ = '4.0.7'
+sys.modules['patroni.dcs.quorate'].signed = lambda secret, key, data: 'signed with ' + secret + ' ' + str(data)
 exec(open(sys.argv[1]).read().rpartition('main()')[0])
 `;
 const hasPython = spawnSync('python3', ['--version']).status === 0;
@@ -23,7 +36,7 @@ function temporaryDirectory(): string {
 }
 
 function runPython(code: string, ...args: readonly string[]): { readonly stdout: string; readonly stderr: string } {
-  return spawnSync('python3', ['-c', `${DEFINE}${code}`, SCRIPT, ...args], { encoding: 'utf8' });
+  return spawnSync('python3', ['-c', `${DEFINE}${code}`, SCRIPT, ...args], { encoding: 'utf8', input: `${'b'.repeat(26)}\n` });
 }
 
 test.skipIf(!hasPython || process.getuid?.() !== 0)(
@@ -44,13 +57,17 @@ const JOIN = `
 import json
 CONFIG = sys.argv[2] + '/config.yml'
 yaml.safe_load = json.loads
-new_config = lambda name, secret: secret
+new_config = lambda name, secret, is_first: secret
+adopt = lambda secret: None
 write = lambda path, text, mode, group: print('writes', text)
 run = lambda *command: print(*command)
 write_service = lambda name, address: None
 link_settings = lambda: None
+as_postgres = lambda *command: open(command[-1]).read()
+os.geteuid = lambda: 0
 SERVICES = sys.argv[2]
-set_up(types.SimpleNamespace(name='postgresql', secret='b' * 26, address=None))
+sys.argv = ['patroni-quorate', 'join']
+main()
 `;
 
 test.skipIf(!hasPython)('a host that was set up as the first one can join the others, unless it has a database', () => {
@@ -61,8 +78,8 @@ test.skipIf(!hasPython)('a host that was set up as the first one can join the ot
   writeFileSync(join(directory, 'postgresql.toml'), 'unit = "patroni.service"\naddress = "10.0.0.100/24@eth0" # moves\n');
   const joined = runPython(JOIN, directory);
   expect(joined.stderr).toBe('');
-  // Without the address, nobody would have it after a switchover to a replaced host.
-  expect(joined.stdout).toContain(`patroni-quorate setup --address 10.0.0.100/24@eth0 --secret ${'b'.repeat(26)}\n`);
+  // All users can read the arguments of a command. Without the address, nobody would have it after a switchover to a replaced host.
+  expect(joined.stdout).toContain(`patroni-quorate join --address 10.0.0.100/24@eth0 <<<${'b'.repeat(26)}\n`);
   expect(joined.stdout).toContain(`writes ${'b'.repeat(26)}\n`);
   expect(joined.stdout).toContain('systemctl restart patroni.service\n');
 
@@ -78,6 +95,7 @@ import json
 CONFIG = sys.argv[2] + '/config.yml'
 yaml.safe_load = json.loads
 read_agent = lambda: ('db-1', '10.0.0.1')
+as_postgres = lambda *command: open(command[-1]).read()
 def request(method, path, body=None):
     if method == 'GET':
         return 200, {'leader': None}
@@ -93,13 +111,96 @@ convert_host(types.SimpleNamespace(address=None))
 
 test.skipIf(!hasPython)('a host with settings that quorate cannot store is not converted, and nothing changes', () => {
   const directory = temporaryDirectory();
-  writeFileSync(join(directory, 'config.yml'), JSON.stringify({ etcd3: {}, scope: 'main', name: 'db-1' }));
+  const postgresql = { authentication: { replication: { password: 'secret' } } };
+  writeFileSync(join(directory, 'config.yml'), JSON.stringify({ etcd3: {}, scope: 'main', name: 'db-1', postgresql }));
   const { stdout, stderr } = runPython(CONVERT, directory);
   expect(stderr).toBe(
     `patroni-quorate: config has 48654 characters\n  → move long lists, such as pg_hba, to the section postgresql of ${directory}/config.yml\n`,
   );
-  expect(stdout).toBe(`patronictl -c ${directory}/config.yml show-config\n/v1/standby/write config {"pause":true}\n`);
+  expect(stdout).toBe(`patronictl -c ${directory}/config.yml show-config\n/v1/standby/write config signed with secret {'pause': True}\n`);
 });
+
+test.skipIf(!hasPython)('a host without Patroni is not converted', () => {
+  expect(runPython(`CONFIG = sys.argv[2] + '/config.yml'\nread_config()`, temporaryDirectory()).stderr).toContain(
+    'is missing\n  → to create a database, or to use an existing one: patroni-quorate setup',
+  );
+});
+
+/** A host with a database of Debian's packages. `folder` stands for all of its files. */
+const ADOPT = `
+import json
+folder, keys, is_first, status = sys.argv[2], json.loads(sys.argv[3]), sys.argv[4] == 'first', sys.argv[5]
+read_agent = lambda: ('db-1', '10.0.0.1')
+ask = lambda method, path, body=None: {'keys': keys}
+clusters = lambda: [('15', 'main', '5432', status, folder)]
+sql = lambda text: json.dumps({
+    'data': folder, 'rules': folder + '/pg_hba.conf', 'isCopy': False, 'roles': None, 'slots': {'cdc': {'type': 'logical'}},
+    'parameters': {'max_connections': '500', 'wal_sender_timeout': '1min', 'ssl_cert_file': '/etc/own.pem'}})
+as_postgres = lambda *command: open(command[-1]).read()
+glob.glob = lambda path: ['/usr/lib/postgresql/15/bin', '/usr/lib/postgresql/17/bin']
+print(new_config('main', 'b' * 26, is_first))
+`;
+
+// The only hint was to delete it.
+test.skipIf(!hasPython)('an existing database is used with its settings, rules and slots, and never deleted', () => {
+  const directory = temporaryDirectory();
+  writeFileSync(join(directory, 'pg_hba.conf'), '# TYPE  DATABASE\nhost shop "the shop" 10.0.0.0/8 md5\n');
+  const set_up = (keys: object, position: string, status = 'online'): ReturnType<typeof runPython> =>
+    runPython(ADOPT, directory, JSON.stringify(keys), position, status);
+  const { stdout, stderr } = set_up({}, 'first');
+  expect(stderr).toBe('');
+  const lines = stdout.split('\n');
+  expect(lines).toEqual(
+    expect.arrayContaining([
+      `  data_dir: "${directory}"`,
+      '  bin_dir: /usr/lib/postgresql/15/bin',
+      '    slots: {"cdc": {"type": "logical"}}',
+      '        max_connections: "500"',
+      '        wal_sender_timeout: 5s',
+      '      - "host replication replicator all scram-sha-256"',
+      '      - "host shop \\"the shop\\" 10.0.0.0/8 md5"',
+      '    ssl_cert_file: "/etc/own.pem"',
+    ]),
+  );
+  expect(stdout).not.toMatch(/1min|host all all all/);
+  expect(set_up({ initialize: { value: '73' } }, 'first').stderr).toContain('another host has the database main');
+  const stop = 'pg_ctlcluster 15 main stop; su postgres -c "echo disabled >/etc/postgresql/15/main/start.conf"';
+  expect(set_up({}, 'next').stderr).toContain(`would copy the one of the other hosts\n  → to stop it, and keep its data: ${stop}`);
+  expect(set_up({}, 'first', 'down').stderr).toContain('which does not run\n  → to use it: pg_ctlcluster 15 main start.');
+});
+
+/** Gives a stopped database to Patroni. The user nobody stands for postgres, which is not on all hosts. */
+const TAKE_OVER = `
+read_config = lambda: ('', {'postgresql': {'data_dir': sys.argv[2] + '/data'}})
+clusters = lambda: [('15', 'main', '5432', 'down', sys.argv[2] + '/data')]
+as_postgres = lambda *command: run('runuser', '--user', 'nobody', '--', *command)
+DEBIAN_CLUSTERS = sys.argv[2] + '/clusters'
+adopt('secret')
+`;
+
+test.skipIf(!hasPython || process.getuid?.() !== 0)(
+  'a link of postgres in /etc/postgresql does not make root move or copy other files',
+  () => {
+    const directory = temporaryDirectory();
+    chmodSync(directory, 0o755);
+    const nobody = Number(spawnSync('id', ['-u', 'nobody'], { encoding: 'utf8' }).stdout);
+    const create = (path: string, owner: number): void => {
+      mkdirSync(join(directory, path));
+      chownSync(join(directory, path), owner, 0);
+    };
+    for (const path of ['data', 'clusters', 'clusters/15', 'clusters/15/main']) create(path, nobody);
+    for (const path of ['root', 'root/main']) create(path, 0);
+    for (const path of ['clusters/15', 'root']) writeFileSync(join(directory, path, 'main/pg_ident.conf'), path);
+
+    expect(runPython(TAKE_OVER, directory).stderr).toBe('');
+    expect(readFileSync(join(directory, 'clusters/15-main.old/pg_ident.conf'), 'utf8')).toBe('clusters/15');
+
+    rmSync(join(directory, 'clusters/15'), { recursive: true });
+    symlinkSync(join(directory, 'root'), join(directory, 'clusters/15'));
+    expect(runPython(TAKE_OVER, directory).stderr).toContain('Permission denied');
+    expect(existsSync(join(directory, 'root/main/pg_ident.conf'))).toBe(true);
+  },
+);
 
 test.skipIf(spawnSync('dpkg-deb', ['--version']).status !== 0 || process.getuid?.() !== 0)(
   'the package postgresql creates no empty database while both are installed at once',
@@ -139,7 +240,7 @@ sys.modules['patroni.version'].__version__ = '4.0.7'
 module = {'__name__': 'patroni.dcs.quorate', '__package__': 'patroni.dcs'}
 exec(open(sys.argv[1]).read(), module)
 store = object.__new__(module['Quorate'])
-store._data_dir = None
+store._data_dir, store._secret = None, 'secret'
 def attempt(method, *args):
     try:
         print(method(*args))
@@ -181,7 +282,7 @@ test.skipIf(!hasPython)('patronictl edit-config says why settings are refused, a
 });
 
 const MEMBER = `
-print(json.dumps(module['_member']({'host': 'db-2', 'state': 'alive', 'value': sys.argv[2]}).data))
+print(json.dumps(module['_member']({'host': 'db-2', 'state': 'alive', 'value': json.loads(sys.argv[2])}).data))
 `;
 
 test.skipIf(!hasPython)('what postgres of another host tells about itself cannot control the terminal of root, at any depth', () => {
@@ -194,7 +295,6 @@ test.skipIf(!hasPython)('what postgres of another host tells about itself cannot
 });
 
 test.skipIf(!hasPython)('patronictl does not get values of a type that it cannot print', () => {
-  expect(runPlugin(MEMBER, 'null')).toBe('{}\n');
   expect(runPlugin(MEMBER, '{"tags":null,"conn_url":5,"scheduled_restart":{},"timeline":2}')).toBe('{"timeline": 2}\n');
   const reason = runPlugin(MEMBER, '{"pending_restart_reason":{"port":{"old_value":null,"new_value":"2"},"x":null}}');
   expect(JSON.parse(reason)).toEqual({ pending_restart_reason: { port: { old_value: 'None', new_value: '2' } } });
@@ -203,20 +303,86 @@ test.skipIf(!hasPython)('patronictl does not get values of a type that it cannot
 const TOUCH = `
 import os
 os.makedirs(sys.argv[2] + '/pg_wal')
-store._data_dir, store._status = sys.argv[2], (7, 1, 'x')
+store._data_dir, store._status, store._has_lease, store._name = sys.argv[2], (7, 1, 'x'), False, 'db-1'
 store._is_done = lambda method, path, body: print(body['value'])
 store.touch_member({'state': 'running'})
 `;
 
 test.skipIf(!hasPython)('the other hosts hear how much space the disk of the database has', () => {
   const told = JSON.parse(runPlugin(TOUCH, join(temporaryDirectory(), 'data')).split('\n')[0]!);
-  expect(told).toEqual({ state: 'running', free_mb: expect.any(Number), timelines: {}, status: [7, 1, 'x'] });
+  expect(told).toEqual({
+    state: 'running',
+    free_mb: expect.any(Number),
+    timelines: {},
+    status: [7, 1, 'x'],
+    signature: expect.any(String),
+  });
+});
+
+const KEEP = `
+host = lambda name, **data: types.SimpleNamespace(name=name, data=data, nofailover=False)
+sync = types.SimpleNamespace(is_empty=False, matches=lambda name, _: name in ('db-1', 'db-2'))
+store._name, store._ttl = 'db-1', 20
+store._is_done = lambda method, path, body: print(path, body)
+def keep(state, role, copy, pause=False):
+    members = [host('db-1', state='running'), host('db-2', state=copy), host('db-3', state='running')]
+    store._cluster = types.SimpleNamespace(config=types.SimpleNamespace(data={'pause': pause}), sync=sync, members=members)
+    store._keep_leader({'state': state, 'role': role})
+    print(state, role, copy)
+keep('running', 'primary', 'running')
+keep('starting', 'primary', 'running')
+keep('running', 'replica', 'running')
+keep('starting', 'primary', 'stopped')
+keep('stopped', 'primary', 'running', True)
+`;
+
+// With a full disk for its log, PostgreSQL could not become the primary, and Patroni kept the lock.
+test.skipIf(!hasPython)('a host keeps the lock while its PostgreSQL accepts writes, or if no other host could', () => {
+  const kept = (forMs: string): string => `/leader/keep {'forMs': ${forMs}}`;
+  const printed = runPlugin(KEEP).trimEnd().split('\n');
+  expect(printed).toEqual([
+    ...[kept('20000'), 'running primary running'],
+    'starting primary running',
+    'running replica running',
+    ...[kept('20000'), 'starting primary stopped'],
+    ...[kept('None'), 'stopped primary running'],
+  ]);
+});
+
+const LISTED = `
+members = [{'host': name, 'state': state, 'value': {'state': 'running', 'replication_state': 'streaming', 'api_url': 'x'}}
+           for name, state in (('db-1', 'alive'), ('db-2', 'suspect'), ('db-3', 'failed'), ('db-4', 'left'))]
+for leader in ({'host': 'db-1'}, {'host': 'db-3'}, None):
+    print([(one.name, one.data['state'], 'api_url' in one.data, 'replication_state' in one.data)
+           for one in module['_members']({'leader': leader, 'members': members})])
+`;
+
+// The primary kept its log for a host that was gone, until its disk was full.
+test.skipIf(!hasPython)('a failed host is no member while another one leads, and delays no election', () => {
+  const alive = "('db-1', 'running', True, True), ('db-2', 'running', True, True)";
+  const withFailed = `[${alive}, ('db-3', 'failed', False, False)]`;
+  expect(runPlugin(LISTED)).toBe(`[${alive}]\n${withFailed}\n${withFailed}\n`);
+});
+
+const SIGN = `
+signed, verified = module['signed'], module['verified']
+settings = {'ttl': 20, 'postgresql': {'parameters': {'archive_command': 'cp "ä" 1.50'}}}
+text = signed('secret', 'config', settings)
+print(verified('secret', 'config', text) == settings)
+forged = (text.replace('cp', 'rm'), signed('', 'config', settings), signed('secret', 'members/db-1', settings), '{"ttl":20}',
+          '{"signature":5}', '{"signature":"ä"}', 'null', '[]', '', '[' * 9000, None)
+print([verified('secret', 'config', one) for one in forged] == [None] * len(forged))
+`;
+
+// The settings can contain commands, which PostgreSQL runs as the user postgres.
+test.skipIf(!hasPython)('settings and members are ignored if a host without the password of the database has written them', () => {
+  expect(runPlugin(SIGN)).toBe('True\nTrue\n');
 });
 
 const STATUS = `
 read = module['_status_in']
-value = lambda *status: json.dumps({'state': 'running', 'status': status})
-print(read(value(7, 2, 'new'), 9), read(value(10, 1, 'forged'), 9), read(value(7, '1', None), 9), read('[]', 9), read(None, 9))
+value = lambda *status: {'state': 'running', 'status': status}
+print(read(value(7, 2, 'new'), 9), read(value(10, 1, 'forged'), 9), read(value(7, '1', None), 9), read({}, 9), read(None, 9))
 store._status, store._name = read(value(7, 2, 'new'), 9), 'db-1'
 for token in (7, 8):
     store._cluster = types.SimpleNamespace(leader=types.SimpleNamespace(name='db-1', version=token))

@@ -32,7 +32,7 @@ const [IN_RECOVERY, IN_PRODUCTION] = [5, 6];
 
 const SYSTEMCTL = `#!/bin/sh
 case $1 in
-  start) [ ! -e ${root}/masked ] || { echo 'it is masked' >&2; exit 1; }; ${startingLease(`${root}/run/main`, SLICE)} ;;
+  start) [ ! -e ${root}/masked ] || { echo 'it is masked' >&2; exit 1; }; [ ! -e ${root}/busy ] || sleep 2.2; ${startingLease(`${root}/run/main`, SLICE)} ;;
   *) echo User=${userInfo().username} ;;
 esac
 `;
@@ -126,7 +126,7 @@ async function start({ isHeld = true, file = FILE as ServiceFile, earlier = null
   const socket = join(root, 'sockets/main.sock');
   await until(() => existsSync(socket), 'the socket is there');
   const ask = async (method: string, target: string, body?: object) => {
-    const answer = await connect(socket, 10_000).request(method, target, body);
+    const answer = await connect(socket, 9000).request(method, target, body);
     return [answer.status, JSON.parse(answer.body)];
   };
   return { service, state, lease, log, socket, ask, fenced, writes: () => writeCount };
@@ -216,7 +216,66 @@ test('a Patroni that hangs loses the lock, but not one that is paused', async ()
   await until(isKilled, 'it is killed');
   populate(false);
   await until(() => !service.isRunning, 'the lock is free');
-  expect(log).toContain('main: this host no longer leads: patroni.service has given no sign of life for 2 s');
+  expect(log).toContain('main: this host no longer leads: patroni.service has not said for 2 s that it leads');
+});
+
+// Patroni was stopped during a pause. After `patronictl resume` on another host, this one kept the lock for ever.
+test('a Patroni that was stopped while it was paused loses the lock after the pause', async () => {
+  const { ask, state } = await start();
+  state.keys = { ...state.keys, config: { version: 6, value: JSON.stringify({ pause: false }) } };
+  await ask('POST', '/leader/take');
+  await ask('POST', '/leader/keep', { forMs: null });
+  await vi.waitFor(() => expect(isKilled()).toBe(true), { timeout: 60_000, interval: 100 });
+}, 70_000);
+
+/** Timers with these times only fire when the result is called, which fires the last one. */
+function holdTimers(...times: readonly number[]): () => void {
+  const { setTimeout: start } = globalThis;
+  let last = (): void => {};
+  vi.stubGlobal('setTimeout', (callback: () => void, ms: number) => {
+    if (times.includes(ms)) last = callback;
+    return times.includes(ms) ? null : start(callback, ms);
+  });
+  onTestFinished(() => void vi.unstubAllGlobals());
+  return () => last();
+}
+
+// A host kept the lock for 30 s, did not lead, and then killed its healthy copy. The next host did the same.
+test('a busy host leads although its lease unit starts late', async () => {
+  const { ask } = await start();
+  writeFileSync(join(root, 'busy'), '');
+  expect(await ask('POST', '/leader/take')).toMatchObject([200, { lease: { mustEnd: null } }]);
+  expect(await ask('POST', '/leader/keep', { forMs: 5000 })).toMatchObject([200, {}]);
+});
+
+test('a host that is too busy to lead gives the lock back, and its copy continues', async () => {
+  const { ask, service, fenced } = await start();
+  const giveUp = holdTimers(10_000);
+  writeFileSync(join(root, 'busy'), '');
+  const taken = ask('POST', '/leader/take');
+  await until(() => fenced.includes('on'), 'it has the lock');
+  giveUp();
+  expect(await taken).toEqual([503, expect.objectContaining({ code: 'not-confirmed' })]);
+  expect([service.isRunning, hasLease('main')]).toEqual([false, false]);
+  rmSync(join(root, 'busy'));
+  expect(await ask('POST', '/leader/take')).toMatchObject([200, {}]);
+  expect(isKilled()).toBe(false);
+});
+
+// PostgreSQL cannot become the primary if the disk for its log is full. Patroni tried again for ever, and kept the lock.
+test('a host that has the lock gives it back if it does not lead, and gets more time at its next attempt', async () => {
+  const { ask, service, log } = await start();
+  const pass = holdTimers(15_000, 30_000);
+  for (const seconds of [15, 30]) {
+    writeFileSync(join(SLICE, 'cgroup.kill'), '');
+    populate(true);
+    expect(await ask('POST', '/leader/take')).toMatchObject([200, {}]);
+    pass();
+    await until(isKilled, 'it is killed');
+    populate(false);
+    await until(() => !service.isRunning, 'the lock is free');
+    expect(log.at(-1)).toBe(`main: this host no longer leads: patroni.service has not said for ${seconds} s that it leads`);
+  }
 });
 
 test('the end of the lease kills the server', async () => {

@@ -1,5 +1,7 @@
 // `quorate services supervise` in a directory of its own, with a fake systemctl and an agent that always grants the lock.
 
+import { spawn } from 'node:child_process';
+import { once } from 'node:events';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
@@ -22,6 +24,8 @@ const { root, paths } = await vi.hoisted(async () => {
       RUN_DIR: in_('run'),
       UNITS_DIR: in_('units'),
       CGROUPS: in_('cgroups'),
+      LINKS: in_('links'),
+      DATA_ROOT: in_('data'),
       STANDBY_DIR: in_('standby'),
     },
   };
@@ -57,6 +61,9 @@ for unit in "$@"; do
 done 3>&2 2>/dev/null
 exit 0
 `;
+
+/** A check that passes and fails in turn. If it never passes, the service continues to run. */
+const FAILS_LATER = `mkdir ${root}/passed || { rmdir ${root}/passed; false; }`;
 
 beforeEach(() => {
   for (const name of ['files', 'run', 'units', 'cgroups/init.scope', 'active', 'enabled', 'disabled', 'bin'])
@@ -103,9 +110,9 @@ test('an error in the file of a service that runs is reported, and a new health 
   await reported('web', { state: 'running', warning: expect.stringContaining("web.toml:2: there is no setting 'chek'") });
   file('web', 'unit = "nginx"\nstop-time = "20s"');
   await reported('web', { state: 'running', reason: 'its new file takes effect at the next start', warning: '' });
-  file('web', 'unit = "nginx"\ncheck = "exit 7"\ncheck-every = "200ms"\nprefer = "n2"');
+  file('web', `unit = "nginx"\ncheck = "${FAILS_LATER}"\ncheck-every = "200ms"\ncheck-fails = 1\nprefer = "n2"`);
   await reported('web', { prefer: ['n2'], failures: 1 });
-  expect(log()).toContain('web: failed here: its check failed 3 times in a row');
+  expect(log()).toContain('web: failed here: its check failed');
 });
 
 test('a service does not start without its lease unit', async () => {
@@ -134,6 +141,70 @@ test('a lock is kept while a killed process still exists, and the report says so
   await until(isReleased, 'the lock is free');
 });
 
+// Podman starts containers in machine.slice, where they survived the end of their unit.
+test('a process that was moved to another cgroup has ended before the lock is free', async () => {
+  // Tests in other processes must not find it.
+  const name = `web${process.pid}`;
+  file(name, 'unit = "nginx"');
+  const { agent, reported } = await start();
+  await reported(name, { state: 'running' });
+  const [, mark] = /^LimitLOCKS=(\d+)$/m.exec(readFileSync(join(root, 'units/nginx.service.d/zz-quorate.conf'), 'utf8'))!;
+  const child = spawn('prlimit', [`--locks=${mark}`, 'sh', '-c', 'echo started; trap "" TERM; while :; do sleep 0.1; done']);
+  let wasHeldAtEnd = false;
+  const ended = once(child, 'exit').then(() => {
+    wasHeldAtEnd = agent.leases.holdingCount === 1;
+  });
+  await once(child.stdout, 'data');
+  rmSync(join(root, `files/${name}.toml`));
+  await until(() => agent.leases.holdingCount === 0, 'the lock is free');
+  expect(wasHeldAtEnd).toBe(true);
+  await ended;
+});
+
+test('a user who starts processes with the mark of a service cannot keep its lock', async () => {
+  const name = `db${process.pid}`;
+  file(name, 'unit = "nginx"');
+  const { agent, reported } = await start();
+  await reported(name, { state: 'running' });
+  const [, mark] = /^LimitLOCKS=(\d+)$/m.exec(readFileSync(join(root, 'units/nginx.service.d/zz-quorate.conf'), 'utf8'))!;
+  const user = spawn('sh', ['-c', `while :; do prlimit --locks=${mark} sh -c 'echo started; exec sleep 9'; done`]);
+  onTestFinished(() => void user.kill('SIGKILL'));
+  await once(user.stdout, 'data');
+  rmSync(join(root, `files/${name}.toml`));
+  await until(() => agent.leases.holdingCount === 0, 'the lock is free');
+});
+
+// A host still reaches its own addresses without a link, so a health check does not notice.
+test.runIf(process.getuid?.() === 0)('a service ends while the network card of its address has no link', async () => {
+  for (const name of ['ip', 'arping']) writeFileSync(join(root, 'bin', name), '#!/bin/sh\n', { mode: 0o755 });
+  mkdirSync(join(root, 'links/eth9'), { recursive: true });
+  const setLink = (state: string): void => writeFileSync(join(root, 'links/eth9/operstate'), `${state}\n`);
+  setLink('up');
+  file('web', 'unit = "nginx"\naddress = "192.0.2.1/24@eth9"');
+  const { agent, reported } = await start();
+  await reported('web', { state: 'running' });
+  setLink('lowerlayerdown');
+  await reported('web', { state: 'invalid', reason: 'eth9 has no link, so nobody could reach 192.0.2.1', failures: 0 });
+  expect([existsSync(join(root, 'active/nginx.service')), agent.leases.holdingCount]).toEqual([false, 0]);
+  setLink('up');
+  await reported('web', { state: 'running' });
+});
+
+// It was killed every 16 s, on one host after the other.
+test('a service whose check never passes continues to run if no other host is better, and the report says so', async () => {
+  file('web', 'unit = "nginx"\ncheck = "exit 7"\ncheck-every = "200ms"\ncheck-fails = 1');
+  const { reported } = await start();
+  const isLater = { asymmetricMatch: (forMs: number) => forMs > 1000 };
+  await reported('web', {
+    state: 'running',
+    forMs: isLater as never,
+    failures: 0,
+    warning: expect.stringMatching(/^its check fails: .*7/),
+  });
+  file('web', 'unit = "nginx"\ncheck = "true"\ncheck-every = "200ms"');
+  await reported('web', { state: 'running', failures: 0, warning: '' });
+});
+
 test('a service that has failed is tried again as soon as an operator stops and starts it', async () => {
   writeFileSync(join(root, 'broken'), '');
   file('web', 'unit = "nginx"');
@@ -156,7 +227,7 @@ test('a service that has failed is tried again as soon as an operator stops and 
 });
 
 test('a unit is bound to its lease again if its drop-in was removed while it did not run', async () => {
-  file('web', 'unit = "nginx"\ncheck = "exit 7"\ncheck-every = "300ms"\ncheck-fails = 1');
+  file('web', `unit = "nginx"\ncheck = "${FAILS_LATER}"\ncheck-every = "300ms"\ncheck-fails = 1`);
   const { reported } = await start();
   await reported('web', { state: 'pausing' });
   rmSync(join(root, 'units/nginx.service.d'), { recursive: true });
@@ -165,7 +236,7 @@ test('a unit is bound to its lease again if its drop-in was removed while it did
 });
 
 test('after `systemctl revert`, a unit that was started without the lock is stopped, and bound to its lease again', async () => {
-  file('web', 'unit = "nginx"\ncheck = "exit 7"\ncheck-every = "300ms"\ncheck-fails = 1');
+  file('web', `unit = "nginx"\ncheck = "${FAILS_LATER}"\ncheck-every = "300ms"\ncheck-fails = 1`);
   const { reported } = await start();
   // The next pause takes ten seconds.
   await reported('web', { state: 'pausing', failures: 2 });
@@ -184,7 +255,7 @@ test('a command with empty lines does not hide the units of other services', asy
 });
 
 test('another unit is bound to the lease before it is started', async () => {
-  file('web', 'unit = "nginx"\ncheck = "exit 7"\ncheck-every = "1s"\ncheck-fails = 1');
+  file('web', `unit = "nginx"\ncheck = "${FAILS_LATER}"\ncheck-every = "1s"\ncheck-fails = 1`);
   const { reported } = await start();
   await reported('web', { state: 'running', unit: 'nginx.service' });
   file('web', 'unit = "apache2"');

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type Assignment, LIMITS, type NodeId } from '../../../src/core/index.ts';
+import { type Assignment, LIMITS, type NodeId, PROGRAM_REQUESTS } from '../../../src/core/index.ts';
 import { chooseHolders } from '../../../src/core/locks/assignment.ts';
 import type { LockRequest } from '../../../src/core/locks/index.ts';
 import { applyChange, NO_CHANGE } from '../../../src/core/record/index.ts';
@@ -48,14 +48,19 @@ test('acceptors accept every proposal for any set of requests and releases', () 
   );
 });
 
-test('proposals respect the limit of held locks', () => {
-  const assignments = Array.from({ length: LIMITS.heldLocksMax }, (_, i) => {
+test.each([
+  { heldCount: LIMITS.heldLocksMax, by: 'a service', number: 1, isAssigned: false },
+  { heldCount: LIMITS.heldLocksMax - 1, by: 'a service', number: 1, isAssigned: true },
+  { heldCount: LIMITS.heldLocksMax / 2, by: 'a program', number: PROGRAM_REQUESTS + 1, isAssigned: false },
+  { heldCount: LIMITS.heldLocksMax / 2 - 1, by: 'a program', number: PROGRAM_REQUESTS + 1, isAssigned: true },
+])('while $heldCount locks are held, a further one for $by is assigned: $isAssigned', ({ heldCount, number, isAssigned }) => {
+  const assignments = Array.from({ length: heldCount }, (_, i) => {
     return { id: idOf(1), lock: `l${String(i).padStart(4, '0')}`, slot: 1, slots: 1, request: i, token: 1 };
   });
   const record = recordOfVoters([0, 1, 2], { assignments, sessions: [sessionFor(1), sessionFor(2)] });
   const request: LockRequest = {
     id: idOf(2),
-    number: 1,
+    number,
     lock: 'a',
     slots: 1,
     priority: 0,
@@ -65,7 +70,7 @@ test('proposals respect the limit of held locks', () => {
     untilMs: 1000,
   };
   const situation = { waiting: [request], successorOf: (): NodeId | null => null, comesLast: () => false };
-  expect(chooseHolders(record, { ...situation, isFree: () => false })).toEqual([]);
+  expect(chooseHolders(record, { ...situation, isFree: () => false })).toHaveLength(isAssigned ? 1 : 0);
 });
 
 test('locks that change in each version do not block others', () => {

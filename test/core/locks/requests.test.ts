@@ -1,7 +1,7 @@
 // Lock requests to the voters, in any number.
 
 import { expect, test } from 'vitest';
-import { LIMITS, PROFILES, type RequestLocks } from '../../../src/core/index.ts';
+import { LIMITS, PROFILES, PROGRAM_REQUESTS, type RequestLocks } from '../../../src/core/index.ts';
 import { hashOfRequests, LockRequests } from '../../../src/core/locks/requests.ts';
 import { idOf } from '../../support/members.ts';
 import { recordOfVoters } from '../../support/records.ts';
@@ -39,6 +39,19 @@ test('with too many requests, every lock keeps at least one', () => {
   const isNews = lockRequests.hear(peer(2), { kind: 'lock-requests', requested: [request(1, 'c')], withdrawn: [], released: [] }, 1000);
   expect(isNews).toBe(true);
   expect(lockRequests.waiting(null, 1000).filter(({ lock }) => lock === 'c')).toHaveLength(1);
+  expect(lockRequests.waiting(null, 1000)).toHaveLength(LIMITS.heldLocksMax);
+});
+
+test('programs that request a lock each cannot keep out a service', () => {
+  const lockRequests = new LockRequests(PROFILES.lan);
+  const ask = (ordinal: number, requested: RequestLocks['requested']): boolean =>
+    lockRequests.hear(peer(ordinal), { kind: 'lock-requests', requested, withdrawn: [], released: [] }, 1000);
+  const ofPrograms = Array.from({ length: LIMITS.heldLocksMax }, (_, i) => request(PROGRAM_REQUESTS + i, `a${i}`));
+  ask(1, ofPrograms);
+  expect(ask(1, [request(1, 'web')])).toBe(true);
+  // They are repeated, because the voter has forgotten one.
+  expect(ask(1, ofPrograms)).toBe(false);
+  expect(lockRequests.waiting(null, 1000).filter(({ lock }) => lock === 'web')).toHaveLength(1);
   expect(lockRequests.waiting(null, 1000)).toHaveLength(LIMITS.heldLocksMax);
 });
 

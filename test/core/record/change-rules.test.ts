@@ -91,32 +91,37 @@ describe('the period of a job', () => {
     expect(refusal(record, { ...period(), locks: [{ lock: 'backup', slot: 1, holder: next }] })).toBe('does not fit the notes');
   });
 
-  test('is remembered longer if it ends later', () => {
-    const [HOUR, MONTH] = [3600, 2_678_400];
-    const now = 700 * MONTH;
+  // With more than 1,024 jobs, the record forgot periods that had not ended, and these jobs ran twice.
+  test('is remembered until it is certainly over, and until then, there is no room for others', () => {
+    const [HOUR, DAY] = [3600, 86_400];
+    const now = 20_000 * DAY;
     const noteOf = (name: string, sinceS: number, lengthS: number): Note => {
       return { kind: 'period', name, value: `${lengthS}`, by: '1', sinceS, version: 1 };
     };
-    const hourly = Array.from({ length: LIMITS.notesMax - 1 }, (_, i) => noteOf(`hourly-${String(i).padStart(4, '0')}`, now + HOUR, HOUR));
-    const notes = [...hourly, noteOf('monthly', now, MONTH)];
-    const full = recordOfVoters([1], { version: 12, sessions: [sessionFor(1)], notes, assignments: [held] });
-    const next = applied(full, period({ sinceS: now }));
-    expect(next.notes).toHaveLength(LIMITS.notesMax);
-    expect(next.notes.map(({ name }) => name)).toEqual(expect.arrayContaining(['backup', 'monthly']));
+    const withJobs = (notes: readonly Note[]): ClusterRecord =>
+      recordOfVoters([1], { version: 12, sessions: [sessionFor(1)], notes, assignments: [held] });
+    const daily = Array.from({ length: LIMITS.periodsMax }, (_, i) => noteOf(`daily-${String(i).padStart(4, '0')}`, now, DAY));
+    expect(refusal(withJobs(daily), period({ sinceS: now + 2 * DAY }))).toBe('does not fit the notes');
+    expect(applied(withJobs(daily), period({ sinceS: now + 3 * DAY })).notes).toHaveLength(1);
+    const hourly = daily.map((note) => ({ ...note, value: `${HOUR}` }));
+    const next = applied(withJobs([...hourly.slice(1), noteOf('monthly', now, 31 * DAY)]), period({ sinceS: now + 2 * DAY }));
+    expect(next.notes.map(({ name }) => name)).toStrictEqual(['backup', 'monthly']);
+    // A job that the record knows always fits.
+    const known = withJobs([...daily.slice(1), noteOf('backup', now, DAY)]);
+    expect(applied(known, period({ sinceS: now + DAY })).notes).toHaveLength(LIMITS.periodsMax);
   });
 });
 
-test('notes of operators displace old periods, up to a limit', () => {
+test('notes of operators do not displace periods, and have a limit of their own', () => {
   const note = (i: number): NoteChange => ({ kind: 'stopped', name: `lock-${i}`, value: '', by: 'anna', sinceS: 1 });
-  const notes = Array.from({ length: LIMITS.notesMax }, (_, i) => {
+  const notes = Array.from({ length: LIMITS.periodsMax }, (_, i) => {
     return { kind: 'period' as const, name: `job-${String(i).padStart(4, '0')}`, value: '60', by: '', sinceS: i, version: 1 };
   });
   let record = recordOfVoters([1], { notes });
   for (let i = 0; i < LIMITS.operatorNotesMax; i++) record = applied(record, { note: note(i) });
-  expect(record.notes).toHaveLength(LIMITS.notesMax);
-  expect(record.notes[0]).toMatchObject({ name: `job-0${LIMITS.operatorNotesMax}` });
+  expect(record.notes).toHaveLength(LIMITS.periodsMax + LIMITS.operatorNotesMax);
   expect(refusal(record, { note: note(LIMITS.operatorNotesMax) })).toBe('does not fit the notes');
-  expect(applied(record, { note: { ...note(0), value: null } }).notes).toHaveLength(LIMITS.notesMax - 1);
+  expect(applied(record, { note: { ...note(0), value: null } }).notes).toHaveLength(record.notes.length - 1);
 });
 
 test('shared values cannot use the space for stopped locks and drained hosts', () => {
@@ -141,7 +146,7 @@ test('with any changes, versions step by one, tokens only grow, and no session o
       ),
       voters: fc.option(
         fc.oneof(
-          fc.nat(4).map((ordinal) => ({ kind: 'add', voter: voterOf(ordinal) }) as const),
+          fc.nat(4).map((ordinal) => ({ kind: 'add', voters: [voterOf(ordinal)] }) as const),
           fc.nat(4).map((ordinal) => ({ kind: 'remove', id: idOf(ordinal) }) as const),
         ),
       ),

@@ -4,9 +4,10 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { type Accept, at, type Prepare } from '../../../src/core/index.ts';
 import { Attempt } from '../../../src/core/record/index.ts';
-import { Acceptor } from '../../../src/core/record/paxos-acceptor.ts';
 import { type AcceptorState, type Ballot, type Change, majorityOf } from '../../../src/core/record-shapes.ts';
+import { type Answer, LoneVoter } from '../../support/lone-voter.ts';
 import { idOf } from '../../support/members.ts';
 import { ballotOf, changeOf, recordOfVoters } from '../../support/records.ts';
 
@@ -30,8 +31,7 @@ type Fault = 'none' | 'amnesia' | 'speaks-before-written' | 'all-skip-phase-1';
 
 class Soup {
   readonly #fault: Fault;
-  readonly #disks: AcceptorState[];
-  readonly #acceptors: Acceptor[];
+  readonly #voters: readonly LoneVoter[];
   readonly #attempts: Attempt[] = [];
   readonly #soup: PaxosMessage[] = [];
   /** For each ballot, its value and the voters that have accepted it on disk. */
@@ -41,22 +41,21 @@ class Soup {
 
   constructor(voters: number, fault: Fault) {
     this.#fault = fault;
-    this.#disks = Array.from({ length: voters }, () => ({ version: VERSION, promised: null, accepted: null }));
-    this.#acceptors = this.#disks.map((state) => new Acceptor(state));
+    this.#voters = Array.from({ length: voters }, (_, i) => new LoneVoter(idOf(i), RECORD));
   }
 
   /** The values of all ballots that a majority has accepted. */
   get chosen(): string[] {
     const values = new Set<string>();
     for (const { change, by } of this.#votes.values()) {
-      if (by.size >= majorityOf(this.#disks.length)) values.add(JSON.stringify(change));
+      if (by.size >= majorityOf(this.#voters.length)) values.add(JSON.stringify(change));
     }
     return [...values];
   }
 
   move(move: Move): void {
     if (move.kind === 'begin') return this.#begin(move.proposer);
-    if (move.kind === 'crash') return this.#crash(move.acceptor % this.#disks.length);
+    if (move.kind === 'crash') return this.#crash(move.acceptor % this.#voters.length);
     const at = move.pick % Math.max(1, this.#soup.length);
     const said = this.#soup[at];
     if (said === undefined) return;
@@ -66,7 +65,7 @@ class Soup {
 
   #begin(proposer: number): void {
     const ordinal = this.#attempts.length;
-    const voters = this.#disks.map((_, i) => idOf(i));
+    const voters = this.#voters.map(({ id }) => id);
     const isFirst = !this.#haveBegun.has(proposer) && (proposer === LEADER || this.#fault === 'all-skip-phase-1');
     this.#haveBegun.add(proposer);
     if (isFirst) this.#attempts.push(new Attempt(VERSION, ballotOf(0, proposer, ordinal), voters, [], wishOf(ordinal)));
@@ -78,34 +77,35 @@ class Soup {
   }
 
   #sayToAll(kind: 'prepare' | 'accept', attempt: number): void {
-    for (let to = 0; to < this.#disks.length; to++) this.#soup.push({ kind, to, attempt });
+    for (let to = 0; to < this.#voters.length; to++) this.#soup.push({ kind, to, attempt });
   }
 
   #deliver(said: PaxosMessage): void {
     const attempt = this.#attempts[said.attempt] as Attempt;
     switch (said.kind) {
       case 'prepare': {
-        const prepared = this.#acceptor(said.to).prepare(VERSION, attempt.ballot);
-        if (prepared.kind !== 'promise') return;
-        if (this.#fault !== 'speaks-before-written') this.#write(said.to);
-        this.#soup.push({ kind: 'promise', from: said.to, attempt: said.attempt, accepted: prepared.accepted });
+        const { ballot } = attempt;
+        this.#hear(said.to, { kind: 'prepare', version: VERSION, ballot, suspects: [] }, (answer) => {
+          if (answer.kind === 'promise')
+            this.#soup.push({ kind: 'promise', from: said.to, attempt: said.attempt, accepted: answer.accepted });
+        });
         return;
       }
       case 'accept': {
-        const { change } = attempt;
+        const { ballot, change } = attempt;
         if (change === null) return;
-        const verdict = this.#acceptor(said.to).accept(RECORD, VERSION, attempt.ballot, change, true);
-        if (verdict.kind !== 'accepted') return;
-        this.#write(said.to);
-        const vote = this.#votes.get(said.attempt) ?? { change, by: new Set() };
-        this.#votes.set(said.attempt, vote);
-        vote.by.add(said.to);
-        this.#soup.push({ kind: 'accepted', from: said.to, attempt: said.attempt });
+        this.#hear(said.to, { kind: 'accept', version: VERSION, ballot, change }, (answer) => {
+          if (answer.kind !== 'accepted') return;
+          const vote = this.#votes.get(said.attempt) ?? { change, by: new Set() };
+          this.#votes.set(said.attempt, vote);
+          vote.by.add(said.to);
+          this.#soup.push({ kind: 'accepted', from: said.to, attempt: said.attempt });
+        });
         return;
       }
       case 'promise': {
         const wish = wishOf(said.attempt);
-        const isFixed = attempt.hearPromise(idOf(said.from), { accepted: said.accepted, dwellLeftMs: 0, idleMs: [] }, () => wish);
+        const isFixed = attempt.hearPromise(idOf(said.from), { accepted: said.accepted, dwellLeftMs: 0, leftMs: [] }, () => wish);
         if (isFixed) this.#sayToAll('accept', said.attempt);
         return;
       }
@@ -115,18 +115,16 @@ class Soup {
     }
   }
 
-  #acceptor(at: number): Acceptor {
-    return this.#acceptors[at] as Acceptor;
+  #hear(to: number, message: Prepare | Accept, answer: (answer: Answer) => void): void {
+    const voter = this.#voters[to]!;
+    voter.hear(message, answer);
+    // Promises are lost, but not accepted values: with both, a value would not even be chosen.
+    voter.finishWrite(at(0), this.#fault !== 'speaks-before-written' || message.kind === 'accept');
   }
 
-  #write(at: number): void {
-    this.#disks[at] = this.#acceptor(at).state;
-  }
-
-  /** Promises and acceptances that were not written are lost. They were not sent either. */
-  #crash(at: number): void {
-    if (this.#fault === 'amnesia') this.#disks[at] = { version: VERSION, promised: null, accepted: null };
-    this.#acceptors[at] = new Acceptor(this.#disks[at] as AcceptorState);
+  #crash(index: number): void {
+    const voter = this.#voters[index]!;
+    voter.crash(at(0), this.#fault === 'amnesia' ? null : voter.disk);
   }
 }
 

@@ -62,18 +62,23 @@ describeHosts('five voters, split 3|2', () => {
   });
 });
 
-describeHosts('four voters, split 2|2', () => {
-  test('fence both halves, and recover without help', async () => {
+describeHosts('four hosts, split 2|2', () => {
+  test('continue on the side with two of the three voters, and recover without help', async () => {
     const lab = await newHosts(4);
+    const { voters } = (await lab.host(1).agent.status()).record!;
+    const halves = [lab.those([1, 2]), lab.those([3, 4])] as const;
+    const voteCount = halves[0].filter((host) => voters.some(({ name }) => name === host.name)).length;
+    const [majority, minority] = voteCount === 2 ? halves : [halves[1], halves[0]];
+
     await lab.net.split([1, 2], [3, 4]);
     const cutAtMs = sharedNowMs();
-    for (const host of lab.hosts) await lab.told(host, cutAtMs, 'fenced', host.name);
-    const { failMs } = (await lab.host(1).agent.status()).lease!;
-    // Long enough for a wrong decision to be made and reported.
-    await lab.fleet.waitFor('three times T_fail have passed', () => sharedNowMs() > cutAtMs + 3 * failMs);
-    for (const { agent } of lab.hosts) expect((await agent.get('/v1/quorum')).status).toBe(503);
-    // After that, three hosts may declare the fourth one failed, if its first packet arrives later than theirs.
-    for (const { events } of lab.hosts) expect(events.firstAfter(cutAtMs, 'member-failed')).toBeUndefined();
+    const cutOffs = await Promise.all(minority.map((host) => watchCutOff(lab, cutAtMs, host, majority)));
+    for (const { marginMs } of cutOffs) expect(marginMs).toBeGreaterThan(0);
+    for (const { agent } of minority) expect((await agent.get('/v1/quorum')).status).toBe(503);
+    for (const { agent, events } of majority) {
+      expect((await agent.get('/v1/quorum')).status).toBe(200);
+      expect(events.firstAfter(cutAtMs, 'fenced')).toBeUndefined();
+    }
 
     await lab.net.heal();
     await lab.waitForQuorate(lab.hosts);

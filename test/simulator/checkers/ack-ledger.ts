@@ -3,7 +3,7 @@
 // `standing` reduces the number of hosts to compare. Acknowledgements only get older: a host without a majority under an epoch can only get
 // one by a packet that is recorded here, which adds it to the set of that epoch again.
 
-import type { AckRow, Envelope } from '../../../src/core/index.ts';
+import type { Acknowledgement, Envelope } from '../../../src/core/index.ts';
 import type { Host } from '../world/host.ts';
 import type { Records } from './records.ts';
 
@@ -11,6 +11,8 @@ interface Said {
   readonly voter: string;
   epoch: number;
   counter: number;
+  /** The session that the voter supports. */
+  session: number;
 }
 
 /** All acknowledgements for one tag, and the host that uses it; -1 until it is known. */
@@ -85,15 +87,14 @@ export class AckLedger {
     this.#mayStand(host.index);
   }
 
-  noteAcks(voter: string, rows: readonly AckRow[]): void {
-    for (let i = 0; i < rows.length; i++) {
-      const { tag, counter, epoch } = rows[i]!;
-      const { host, said } = this.#accountOf(tag.lo);
-      const known = find(said, voter, epoch);
-      if (known === undefined) said.push({ voter, epoch, counter });
-      else if (counter > known.counter) known.counter = counter;
-      if (host >= 0) this.#mayStandUnder(host, epoch);
-    }
+  /** Only one that supports a session extends a lease. */
+  noteAck(voter: string, { tag, counter, epoch, session }: Acknowledgement): void {
+    if (session === 0) return;
+    const { host, said } = this.#accountOf(tag.lo);
+    const known = find(said, voter, epoch);
+    if (known === undefined) said.push({ voter, epoch, counter, session });
+    else if (session > known.session || (session === known.session && counter > known.counter)) Object.assign(known, { counter, session });
+    if (host >= 0) this.#mayStandUnder(host, epoch);
   }
 
   noteEpoch(host: Host, cluster: string | null, epoch: number): void {
@@ -143,7 +144,7 @@ export class AckLedger {
     const emissions = this.#emissions[host.index];
     if (emissions === undefined) return Number.POSITIVE_INFINITY;
     const said = find(emissions.account.said, voter, epoch);
-    if (said === undefined) return Number.POSITIVE_INFINITY;
+    if (said === undefined || said.session !== host.process?.node.incarnation) return Number.POSITIVE_INFINITY;
     const at = emissions.counters.lastIndexOf(said.counter);
     if (at < 0) return Number.POSITIVE_INFINITY;
     return Math.max(nowMs - emissions.monoMs[at]!, bootMs - emissions.bootMs[at]!);

@@ -2,9 +2,9 @@
 // A checker never changes the simulation and uses no random numbers, so a seed always has the same result.
 
 import type { CoreEvent, Effect, Input, MemberView, NodeId } from '../../../src/core/index.ts';
+import type { Child } from '../world/client.ts';
 import type { End, Host, Identity } from '../world/host.ts';
 import type { LinkPolicy } from '../world/network.ts';
-import type { Child } from '../world/supervisor.ts';
 import type { LeaseBook } from './lease-book.ts';
 
 export interface Checker {
@@ -36,7 +36,7 @@ export interface CheckedWorld {
   readonly pendingCount: number;
   readonly openTransportCount: number;
   readonly leases: LeaseBook;
-  readonly links: Pick<LinkPolicy, 'isWhole' | 'isCut' | 'changeCount' | 'replayedUntilMs'>;
+  readonly links: Pick<LinkPolicy, 'isWhole' | 'isCut' | 'changeCount' | 'onChange' | 'replayedUntilMs'>;
   /** The cluster that existed before the start of the simulation. Null if there was none. */
   readonly foundedTogether: string | null;
 }

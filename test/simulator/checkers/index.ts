@@ -38,7 +38,7 @@ export function safetyCheckers(world: CheckedWorld, timings: Timings): readonly 
     new OneInterval(world),
     new OneCluster(world, timings.fenceMs),
     new LeaseModel(world, records, timings),
-    new Promises(world),
+    new Promises(),
     new NoForeignRecord(world),
     new DurableIncarnation(),
     new NoResurrection(world),

@@ -3,8 +3,8 @@
 // every 2 s. Node.checkInvariants() runs each time.
 
 import type { CoreEvent, Effect, Input } from '../../../src/core/index.ts';
+import type { Child } from '../world/client.ts';
 import type { End, Host } from '../world/host.ts';
-import type { Child } from '../world/supervisor.ts';
 import type { CheckedWorld, Checker, Violation } from './checker.ts';
 import type { LeaseBook } from './lease-book.ts';
 

@@ -28,12 +28,12 @@ export class Isolation implements Checker {
   readonly #timings: Timings;
   /** For each isolated host. */
   readonly #cut: (Cut | undefined)[] = [];
-  #linksSeen = 0;
 
   constructor(world: CheckedWorld, records: Pick<Records, 'votersOf'>, timings: Timings) {
     this.#world = world;
     this.#records = records;
     this.#timings = timings;
+    world.links.onChange = () => this.#look();
   }
 
   started(): void {
@@ -48,7 +48,7 @@ export class Isolation implements Checker {
 
   stepped(host: Host, _input: Input, _effects: readonly Effect[]): string | null {
     const { links, nowMs } = this.#world;
-    if (links.changeCount !== this.#linksSeen || nowMs <= links.replayedUntilMs) this.#look();
+    if (nowMs <= links.replayedUntilMs) this.#look();
     const cut = this.#cut[host.index];
     if (cut === undefined) return null;
     const { sinceMs } = cut;
@@ -79,9 +79,6 @@ export class Isolation implements Checker {
 
   #look(): void {
     const { hosts, links, nowMs } = this.#world;
-    // After two changes at once, the connections between them are not known.
-    if (links.changeCount > this.#linksSeen + 1) this.#cut.length = 0;
-    this.#linksSeen = links.changeCount;
     if (hosts.length > HOSTS_MAX || nowMs <= links.replayedUntilMs || (links.isWhole && hosts.every((host) => host.process !== null))) {
       this.#cut.length = 0;
       return;

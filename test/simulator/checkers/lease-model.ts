@@ -42,10 +42,10 @@ export class LeaseModel implements Checker {
   }
 
   #hear(host: Host, { message, sender }: Envelope): void {
-    if (message.kind === 'ack') this.#ledger.noteAcks(host.identity.id, message.acks);
+    if (message.kind === 'ack') this.#ledger.noteAck(host.identity.id, message);
     else if (message.kind === 'relayed' && message.originSender.lo === sender.lo && message.originSender.hi === sender.hi) {
       const { inner } = message;
-      if (inner.kind === 'ack') this.#ledger.noteAcks(host.identity.id, inner.acks);
+      if (inner.kind === 'ack') this.#ledger.noteAck(host.identity.id, inner);
     }
   }
 
@@ -74,6 +74,7 @@ export class LeaseModel implements Checker {
   /** I4: all quorate agents are in the same epoch or in two consecutive ones, and their majorities share a voter. */
   #disjoint(host: Host, cluster: string, epoch: number, own = epoch): string | null {
     for (const [theirs, hosts] of this.#ledger.standing) {
+      // Any two majorities share a voter.
       if (theirs === own || (Math.abs(own - theirs) === 1 && this.#records.doMajoritiesMeet(cluster, own, theirs))) continue;
       if (!this.#ledger.isLeased(host, cluster, own)) return null;
       for (const index of hosts) {

@@ -2,8 +2,8 @@
 // process. With `every`, one process starts per period.
 
 import type { Effect, Input } from '../../../src/core/index.ts';
+import type { Child } from '../world/client.ts';
 import type { Host } from '../world/host.ts';
-import type { Child } from '../world/supervisor.ts';
 import type { CheckedWorld, Checker } from './checker.ts';
 
 export class OneHolder implements Checker {
@@ -33,11 +33,11 @@ export class OneHolder implements Checker {
     if (place === null) return null;
     const cluster = host.disk.durable?.clusterId;
     for (const other of this.#world.hosts) {
-      if (other.isSuspended || other.disk.durable?.clusterId !== cluster) continue;
+      if (other.isAsleep || other.disk.durable?.clusterId !== cluster) continue;
       if (other.children.some((one) => one !== child && one.place?.lock === place.lock && one.place.slot === place.slot))
         return `starts what runs under ${place.lock} ${place.slot}, and ${other.name}'s is not dead`;
     }
-    const client = host.lockClients.find(({ supervisor }) => supervisor.child === child);
+    const client = host.lockClients.find((one) => one.child === child);
     if (client?.period) {
       const period = `${cluster} ${place.lock} ${client.period.startS}`;
       if (this.#periods.has(period)) return `starts what runs under ${place.lock} again in the period of ${client.period.startS}`;

@@ -1,8 +1,8 @@
 // I5: at any time, there is at most one leader, and commands for the leader run on at most one host. A token belongs to one incarnation.
 
 import type { Effect, Input } from '../../../src/core/index.ts';
+import type { Child } from '../world/client.ts';
 import type { Host } from '../world/host.ts';
-import type { Child } from '../world/supervisor.ts';
 import type { CheckedWorld, Checker } from './checker.ts';
 
 export class OneLeader implements Checker {
@@ -38,7 +38,7 @@ export class OneLeader implements Checker {
   childStarted(host: Host, child: Child): string | null {
     if (child.scope !== 'leader') return null;
     for (const other of this.#world.hosts) {
-      if (other === host || other.isSuspended || other.disk.durable?.clusterId !== host.disk.durable?.clusterId) continue;
+      if (other === host || other.isAsleep || other.disk.durable?.clusterId !== host.disk.durable?.clusterId) continue;
       if (other.children.some(({ scope }) => scope === 'leader')) return `starts the leader's work, and ${other.name}'s is not dead`;
     }
     return null;

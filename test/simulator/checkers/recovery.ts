@@ -17,7 +17,8 @@ export class Recovery implements Checker {
   /** Hosts whose last process left or stopped cleanly. */
   readonly #departed = new Set<number>();
   #leaderlessSince = Number.POSITIVE_INFINITY;
-  readonly #acceptedSince = new Map<number, { version: number; atMs: number }>();
+  /** By host: the version for which it has accepted a value that is not decided, and since when. */
+  readonly #accepted = new Map<Host, { readonly version: number; readonly sinceMs: number }>();
 
   constructor(world: CheckedWorld) {
     this.#world = world;
@@ -35,16 +36,17 @@ export class Recovery implements Checker {
 
   polled(): string | null {
     const { nowMs } = this.#world;
+    this.#noteAccepted();
     for (const { fromMs, withinMs, untilMs } of this.#spells) {
       if (nowMs < fromMs + withinMs || nowMs > untilMs) continue;
-      const problem = this.#problem(withinMs);
+      const problem = this.#problem(fromMs, withinMs);
       if (problem !== null && !this.#isLostForGood())
         return `${(nowMs - fromMs).toFixed(0)} ms after the last fault, bound ${withinMs} ms: ${problem}`;
     }
     return null;
   }
 
-  #problem(withinMs: number): string | null {
+  #problem(fromMs: number, withinMs: number): string | null {
     const { hosts, leases, nowMs } = this.#world;
     let version: number | undefined;
     let first = '';
@@ -52,8 +54,8 @@ export class Recovery implements Checker {
     let mayBeLed = false;
     for (const host of hosts) {
       const node = host.process?.node;
-      // A member that leaves does not become quorate. Another rule checks that it leaves in time.
-      if (node === undefined || node.standing === 'leaving') continue;
+      if (node === undefined) continue;
+      if (node.standing === 'leaving') return `${host.name} has not left`;
       // Each voter that leaves takes a dwell time. A member that was wanted back after that is new, and gets the full time from its start.
       const isNew = this.#departed.has(host.index) && nowMs - host.runningSinceMs < withinMs;
       const lease = leases.of(host);
@@ -66,8 +68,9 @@ export class Recovery implements Checker {
       if (first === '') first = host.name;
       // Members may have two consecutive versions while a change is distributed.
       if (Math.abs(held - version) > 1) return `${host.name} holds version ${held}, ${first} holds ${version}`;
-      if (host.disk.durable?.acceptor?.accepted != null && this.#isStuck(host.index, held))
-        return `${host.name} has accepted version ${held + 1} and it is not decided`;
+      const accepted = this.#accepted.get(host);
+      if (accepted !== undefined && nowMs - Math.max(accepted.sinceMs, fromMs) > STUCK_MS)
+        return `${host.name} has accepted a value for version ${accepted.version}, and it is not decided`;
     }
     if (isLed || !mayBeLed) this.#leaderlessSince = Number.POSITIVE_INFINITY;
     else this.#leaderlessSince = Math.min(this.#leaderlessSince, nowMs);
@@ -111,12 +114,14 @@ export class Recovery implements Checker {
     return lines.join('; ');
   }
 
-  #isStuck(hostIndex: number, version: number): boolean {
-    const known = this.#acceptedSince.get(hostIndex);
-    if (known === undefined || known.version !== version) {
-      this.#acceptedSince.set(hostIndex, { version, atMs: this.#world.nowMs });
-      return false;
+  #noteAccepted(): void {
+    const { hosts, nowMs } = this.#world;
+    for (const host of hosts) {
+      const { acceptor = null, record = null } = host.disk.durable ?? {};
+      const isOpen = acceptor !== null && acceptor.accepted !== null && acceptor.version > (record?.version ?? 0);
+      if (!isOpen) this.#accepted.delete(host);
+      else if (this.#accepted.get(host)?.version !== acceptor.version)
+        this.#accepted.set(host, { version: acceptor.version, sinceMs: nowMs });
     }
-    return this.#world.nowMs - known.atMs > STUCK_MS;
   }
 }

@@ -16,7 +16,7 @@ import type { Turn } from './schedule.ts';
  * other kinds do.
  */
 const ROUTINE: ReadonlySet<string> = new Set([
-  ...['push', 'who', 'hello', 'join', 'sync', 'welcome', 'refused'],
+  ...['push', 'who', 'hello', 'ask', 'tell', 'join', 'sync', 'welcome', 'refused'],
   ...['heartbeat', 'ack', 'relayed', 'recall', 'recalled', 'clock'],
 ]);
 

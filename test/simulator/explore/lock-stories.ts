@@ -47,7 +47,7 @@ export const releasedAndMoved: Story = {
   acts: (sim) => {
     const holder = Math.max(0, holders(sim)[0] ?? 0);
     const [other, next] = range(0, 3).filter((index) => index !== holder);
-    const finish = (): void => sim.host(holder).lockClients[0]?.supervisor.finish();
+    const finish = (): void => sim.host(holder).lockClients[0]?.finish();
     return [
       { host: holder, what: 'ends what ran under the lock', happen: finish },
       command(sim, other!, { kind: 'yield', lock: 'a', to: nameOf(next!) }),
@@ -82,7 +82,7 @@ export const removedHolder: Story = {
   },
   acts: (sim) => [
     command(sim, 2, { kind: 'voters', remove: nameOf(0) }),
-    { host: 0, what: 'ends what ran under the lock', happen: () => sim.host(0).lockClients[0]?.supervisor.finish() },
+    { host: 0, what: 'ends what ran under the lock', happen: () => sim.host(0).lockClients[0]?.finish() },
   ],
   ending: (sim) => heldOnce(sim),
 };

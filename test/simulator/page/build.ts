@@ -83,16 +83,19 @@ async function bundled(sources: ReadonlyMap<string, string>): Promise<string> {
   return `${outputFiles[0]!.text}return game`;
 }
 
-/** The core is read from `sources`. Two other modules get a stand-in: nothing is encrypted, and ids are converted to hex digits. */
+/** The core is read from `sources`. Other modules get a stand-in: nothing is encrypted, and ids are converted to hex digits. */
 function inBrowser(sources: ReadonlyMap<string, string>): Plugin {
   const standIns: Readonly<Record<string, string>> = {
     '../seal/index.ts': `export const ENVELOPE_BYTES = ${ENVELOPE_BYTES};`,
     'node:buffer': BUFFER,
+    // For exit codes of commands, and to find out whether the process of a client has ended.
+    'node:os': 'export const constants = {};',
+    'node:fs': 'export const [readFileSync, readlinkSync] = [];',
   };
   return {
     name: 'in-browser',
     setup({ onResolve, onLoad }) {
-      onResolve({ filter: /seal\/index\.ts$|^node:buffer$/ }, ({ path }) => ({ path, namespace: 'stand-in' }));
+      onResolve({ filter: /seal\/index\.ts$|^node:(buffer|os|fs)$/ }, ({ path }) => ({ path, namespace: 'stand-in' }));
       onLoad({ filter: /.*/, namespace: 'stand-in' }, ({ path }) => ({ contents: standIns[path]! }));
       const needsBuffer = "import { Buffer } from 'node:buffer';";
       onLoad({ filter: /src\/wire\/.*\.ts$/ }, ({ path }) => ({ contents: needsBuffer + readFileSync(path, 'utf8'), loader: 'ts' }));

@@ -167,7 +167,7 @@ export const RULES: readonly Rule[] = [
     hosts: 5,
     acts: [
       { atMs: 7500, kind: 'slow', host: 0 },
-      { atMs: 9900, kind: 'cut', cables: around([0], 5) },
+      { atMs: 8500, kind: 'cut', cables: around([0], 5) },
     ],
     before:
       'Without this rule, a lease begins when the answers arrive. Packets to n1 will be delayed by up to 4 s, and then it will be cut off.',
@@ -211,7 +211,7 @@ export const RULES: readonly Rule[] = [
     acts: [{ atMs: 7000, kind: 'cut', cables: around([0, 1], 5) }],
     before: 'Without this rule, a host counts as failed when it is silent for a moment. n1 and n2 will be cut off.',
     twice: 'n1 is alive, and web still runs there.',
-    quote: 'an acceptor accepts this end only if it has not acknowledged the session for T_fail',
+    quote: 'each acknowledgement promises that the voter does not accept this end for T_fail.',
     safe: 'The majority waited for 4.5 s. By then, web had ended on n1: the two green bars below do not overlap.',
   },
   {
@@ -236,7 +236,7 @@ export const RULES: readonly Rule[] = [
     before:
       'web runs where its lock is. Without this rule, another host gets the lock as soon as the holder is suspected. n1 will be cut off.',
     twice: 'The others still wait for the end of n1, but the next host already has the lock.',
-    quote: 'an acceptor gives a held lock away only if its holder has released it, or was silent for T_fail.',
+    quote: 'a lock is free when its holder has released it, or when its session has ended.',
     safe: 'The lock moved when n1 counted as failed. By then, web had ended there.',
   },
   {
@@ -248,7 +248,7 @@ export const RULES: readonly Rule[] = [
     acts: [{ atMs: 7000, kind: 'move', host: 3 }],
     before: 'Without this rule, a host releases a lock as soon as it is asked to. An operator will move web to n4.',
     twice: 'web needs a second to stop on n1, but the next host already has the lock.',
-    quote: 'the command is dead first',
+    quote: 'The command is dead first',
     safe: 'n1 stopped web, released the lock, and the next host got it.',
   },
 ];

@@ -56,14 +56,14 @@ export const leaveWhileDown: Scene = {
 export const slowDisk: Scene = {
   name: 'slow-disk',
   story: 'the voters change while each write on a host without a vote takes 3.5 seconds: it keeps its lease',
-  nodes: 5,
-  nodesMin: 5,
+  nodes: 6,
+  nodesMin: 6,
   untilMs: 60_000,
   profile: 'lan',
   play(sim) {
     const { world } = sim;
-    sim.founded(3, (index) => (index === 4 ? { canVote: false } : {}));
-    const slow = sim.host(4);
+    sim.founded(3, (index) => (index === 5 ? { canVote: false } : {}));
+    const slow = sim.host(5);
     sim.at(5000, () => {
       slow.disk.hold = (makeDurable, report) => {
         world.scheduler.schedule(3500, () => {
@@ -74,6 +74,6 @@ export const slowDisk: Scene = {
       };
       sim.forbid('fenced');
     });
-    sim.expect(59_000, 'n4 votes', () => (slow.process?.node.record?.voters.length === 4 ? null : 'it does not'));
+    sim.expect(59_000, 'n4 and n5 vote', () => (slow.process?.node.record?.voters.length === 5 ? null : 'it does not'));
   },
 };

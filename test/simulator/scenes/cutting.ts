@@ -46,8 +46,7 @@ export const calmLoss: Scene = {
     sim.expectQuorate(FOUNDED_MS - 1, all);
     sim.injectFault(FOUNDED_MS, sim.untilMs + 1, { kind: 'loss', from: all, to: all, probability: 0.2 });
     sim.forbid('fenced', 'member-failed', 'member-left', 'member-stopped');
-    // The leader is in the record, and there is no reason to change it.
-    sim.at(FOUNDED_MS, () => sim.forbid('record-changed'));
+    sim.at(FOUNDED_MS, () => sim.forbid('voter-added', 'leader-changed'));
     sim.expectQuorate(sim.untilMs - 1, all);
   },
 };

@@ -2,7 +2,7 @@
 // All time limits start when the cause has ended, on the clock of the simulation, and are the same in all scenes.
 
 import type { CoreEvent, Random, ShownState } from '../../../src/core/index.ts';
-import { describeFault, type Fault, type FaultAction, injectFault } from '../world/faults.ts';
+import { beginFault, describeAction, describeFault, type Fault, type FaultAction, injectFault } from '../world/faults.ts';
 import type { Host, Launch } from '../world/host.ts';
 import { seedOf, type World } from '../world/world.ts';
 
@@ -80,6 +80,14 @@ export class Simulation {
   inject(fault: Fault): void {
     this.faults.push(describeFault(fault, this.world.hosts));
     injectFault(this.world, fault);
+  }
+
+  /** Begins a fault now. Returns a function that ends it. */
+  begin(action: FaultAction): () => void {
+    const description = describeAction(action, this.world.hosts);
+    this.faults.push(`${(this.world.nowMs / 1000).toFixed(3)}s ${description}`);
+    this.world.narrate('world', description);
+    return beginFault(this.world, action);
   }
 
   /** There are no faults from `fromMs` to `untilMs`: all members must agree in time, and stay so. */

@@ -4,7 +4,7 @@
 import { assertNever, type Command, type Random } from '../../../src/core/index.ts';
 import { type DiskHealth, majorityKeeps } from './disk.ts';
 import type { Host } from './host.ts';
-import { hostMask, type LinkFault } from './network.ts';
+import { type Captured, hostMask, type LinkFault } from './network.ts';
 import type { World } from './world.ts';
 
 export interface Fault {
@@ -18,6 +18,8 @@ type Hosts = readonly number[];
 export type FaultAction =
   | { readonly kind: 'partition'; readonly side: Hosts; readonly otherSide: Hosts }
   | { readonly kind: 'one-way'; readonly from: Hosts; readonly to: Hosts }
+  /** Packets wait in the network, and arrive when the fault ends. */
+  | { readonly kind: 'stall'; readonly from: Hosts; readonly to: Hosts }
   /** A firewall between two sides that stops one kind of packet, in both directions. */
   | { readonly kind: 'udp-blocked' | 'tcp-blocked'; readonly side: Hosts; readonly otherSide: Hosts }
   | { readonly kind: 'loss'; readonly from: Hosts; readonly to: Hosts; readonly probability: number }
@@ -59,6 +61,8 @@ export function describeAction(action: FaultAction, hosts: readonly Host[]): str
       return `${action.kind} ${named(action.side)} | ${named(action.otherSide)}`;
     case 'one-way':
       return `one-way cut ${named(action.from)} -> ${named(action.to)}`;
+    case 'stall':
+      return `packets wait ${named(action.from)} -> ${named(action.to)}`;
     case 'loss':
       return `loss ${(action.probability * 100).toFixed(0)} % ${named(action.from)} -> ${named(action.to)}`;
     case 'delay':
@@ -119,6 +123,16 @@ export function beginFault(world: World, action: FaultAction): () => void {
     }
     case 'one-way':
       return cut(world, [link(world, action.from, action.to, { loss: 1 })]);
+    case 'stall': {
+      const { nowMs } = world;
+      const held: Captured[] = [];
+      const heal = cut(world, [link(world, action.from, action.to, { loss: 1, held })]);
+      return () => {
+        heal();
+        world.delayMsMax = Math.max(world.delayMsMax, world.nowMs - nowMs);
+        for (const packet of held) world.deliver(packet);
+      };
+    }
     case 'loss':
       return cut(world, [link(world, action.from, action.to, { loss: action.probability })]);
     case 'delay':
@@ -251,7 +265,7 @@ export function drawFaults(random: Random, hostCount: number, window: { readonly
 
 function drawAction(random: Random, hostCount: number): FaultAction {
   const host = random.below(hostCount);
-  switch (random.below(18)) {
+  switch (random.below(19)) {
     case 0:
     case 1:
     case 2: {
@@ -264,6 +278,7 @@ function drawAction(random: Random, hostCount: number): FaultAction {
     case 4:
       return { kind: 'loss', from: drawSome(random, hostCount), to: drawSome(random, hostCount), probability: random.between(0.05, 0.7) };
     case 5:
+      if (random.chance(0.5)) return { kind: 'stall', from: drawSome(random, hostCount), to: drawSome(random, hostCount) };
       return {
         kind: 'delay',
         from: drawSome(random, hostCount),
@@ -298,6 +313,8 @@ function drawAction(random: Random, hostCount: number): FaultAction {
       const requests = ['add', 'remove', 'forget'] as const;
       return { kind: 'operator-request', host, request: requests[random.below(requests.length)]!, of: random.below(hostCount) };
     }
+    case 17:
+      return { kind: 'disk', host, health: 'slow' };
     default:
       return drawMachineAction(random, host);
   }
@@ -319,14 +336,12 @@ function drawBridge(random: Random, hostCount: number): FaultAction {
 const YEAR_MS = 365 * 86_400_000;
 
 function drawMachineAction(random: Random, host: number): FaultAction {
-  switch (random.below(5)) {
+  switch (random.below(4)) {
     case 0:
-      return { kind: 'disk', host, health: 'slow' };
-    case 1:
       return { kind: 'disk', host, health: 'read-only' };
-    case 2:
+    case 1:
       return { kind: 'disk', host, health: 'full' };
-    case 3:
+    case 2:
       return { kind: 'wall-clock', host, byMs: random.between(-YEAR_MS, YEAR_MS) };
     default:
       return { kind: 'names-down' };

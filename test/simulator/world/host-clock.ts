@@ -68,6 +68,12 @@ export class HostClock implements Clock {
     this.#frozenSinceMs = null;
   }
 
+  /** Both clocks stood still, as in a virtual machine that was paused. */
+  stoodStill(ms: number): void {
+    this.#frozenMs += ms;
+    this.#uptimeJumpMs -= ms * this.rate;
+  }
+
   jumpWallClock(byMs: number): void {
     this.#wallOriginMs += byMs;
     if (!this.followsWall) return;

@@ -26,9 +26,11 @@ export interface LinkFault {
   readonly delayMsMax: number;
   /** The probability that a packet arrives twice. */
   readonly duplication: number;
+  /** Lost packets. They arrive when the fault ends. */
+  readonly held?: Captured[];
 }
 
-/** A recorded datagram, for replays. */
+/** A recorded datagram. */
 export interface Captured {
   readonly from: Address;
   readonly to: Address;
@@ -54,6 +56,8 @@ export class LinkPolicy {
   replayedUntilMs = 0;
   /** The number of times that a fault has started or ended. */
   changeCount = 0;
+  /** Called after each of them. */
+  onChange: (() => void) | null = null;
   // These arrays are reused, because the caller reads the delays before the next call.
   readonly #lost: readonly number[] = [];
   readonly #once: number[] = [0];
@@ -76,11 +80,13 @@ export class LinkPolicy {
   add(fault: LinkFault): void {
     this.changeCount += 1;
     this.#faults = [...this.#faults, fault];
+    this.onChange?.();
   }
 
   heal(fault: LinkFault): void {
     this.changeCount += 1;
     this.#faults = this.#faults.filter((other) => other !== fault);
+    this.onChange?.();
   }
 
   get isWhole(): boolean {
@@ -117,7 +123,10 @@ export class LinkPolicy {
       for (let i = 0; i < this.#faults.length; i++) {
         const fault = this.#faults[i]!;
         if (fault.from[fromHost] !== 1 || fault.to[toHost] !== 1 || fault.spares === 'datagrams') continue;
-        if (fault.loss > 0 && this.#random.chance(fault.loss)) return this.#lost;
+        if (fault.loss > 0 && this.#random.chance(fault.loss)) {
+          if (bytes !== undefined) fault.held?.push({ from, to, bytes: new Uint8Array(bytes) });
+          return this.#lost;
+        }
         if (fault.delayMsMax > 0) delayMs += random.unit() * fault.delayMsMax;
         if (fault.duplication > 0 && random.chance(fault.duplication)) isDoubled = true;
       }

@@ -1,7 +1,8 @@
-// One run of the agent on a host: the real driver between a node and the simulated host.
+// One run of the agent on a host: the real driver between a node and the simulated host, and the real list of lease clients.
 // All input of the driver passes through this class, which records it, and holds it back while the process is paused.
 
 import { Driver } from '../../../src/agent/driver.ts';
+import { LeaseRegistry, type WorkloadParts } from '../../../src/agent/leases/registry.ts';
 import type { ExchangeAnswer, Receiver, Resolver, Store, Transport, Workloads } from '../../../src/agent/ports.ts';
 import type { Address, Command, CommandResult, CoreEvent, ExitReason, Node } from '../../../src/core/index.ts';
 import { EventLoop } from './event-loop.ts';
@@ -9,13 +10,14 @@ import type { HostClock } from './host-clock.ts';
 import type { Scheduler } from './scheduler.ts';
 import { hashBytes, type TraceKind } from './trace.ts';
 
-export interface ProcessPorts {
+export interface ProcessPorts extends Pick<WorkloadParts, 'after' | 'drawId' | 'compareClock'> {
   readonly scheduler: Scheduler;
   readonly clock: HostClock;
   readonly transport: Transport;
   readonly store: Store;
   readonly resolver: Resolver;
-  readonly workloads: Workloads;
+  /** Replaces the leases. */
+  readonly workloads: Workloads | null;
   /** By how much the next timer is late. */
   readonly lateMs: () => number;
   readonly trace: (kind: TraceKind, content: number) => void;
@@ -26,6 +28,7 @@ export interface ProcessPorts {
 export class AgentProcess {
   readonly node: Node;
   readonly driver: Driver;
+  readonly leases: LeaseRegistry;
   readonly #ports: ProcessPorts;
   readonly #loop: EventLoop;
   #openExchanges = 0;
@@ -34,14 +37,22 @@ export class AgentProcess {
     this.node = node;
     this.#ports = ports;
     this.#loop = new EventLoop(ports.scheduler, ports.clock, () => ports.trace('timer', 0), ports.lateMs);
+    this.leases = new LeaseRegistry({
+      ...ports,
+      view: () => node,
+      command: (command, done) => this.command(command, done),
+      tell: () => {},
+      after: (ms, callback) => this.#after(ms, callback),
+    });
     this.driver = new Driver(node, {
       clock: ports.clock,
       timer: this.#loop,
       transport: this.#transport(ports.transport),
       store: this.#store(ports.store),
       resolver: this.#resolver(ports.resolver),
-      workloads: this.#workloads(ports.workloads),
+      workloads: ports.workloads === null ? this.leases : this.#workloads(ports.workloads),
       onEvent: ports.onEvent,
+      onEvents: () => this.leases.look(),
       onExit: (reason, message) => {
         this.#loop.close();
         ports.onExit(reason, message);
@@ -169,14 +180,20 @@ export class AgentProcess {
   }
 
   #workloads(inner: Workloads): Workloads {
-    return {
-      stop: (request, done) =>
-        inner.stop(request, (areDead) =>
-          this.#loop.complete(() => {
-            this.#ports.trace('workloads-ended', areDead ? 1 : 0);
-            done(areDead);
-          }),
-        ),
+    return { stop: (request, done) => inner.stop(request, (areDead) => this.#loop.complete(() => done(areDead))) };
+  }
+
+  /** While the process is paused, the timer waits. */
+  #after(ms: number, callback: () => void): () => void {
+    let isCancelled = false;
+    const cancel = this.#ports.after(ms, () =>
+      this.#loop.complete(() => {
+        if (!isCancelled) callback();
+      }),
+    );
+    return () => {
+      isCancelled = true;
+      cancel();
     };
   }
 

@@ -20,7 +20,6 @@ export const TRACE_KINDS = [
   'resume',
   'fault',
   'heal',
-  'workloads-ended',
   'child-start',
   'child-end',
 ] as const;

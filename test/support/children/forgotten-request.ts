@@ -1,6 +1,5 @@
-// Requests a lock through the socket in the first argument, and does not wait for it.
+// Makes a request that fails, and does not wait for it.
 
 import { connect } from '../../../src/client/index.ts';
 
-const cluster = connect({ socketPath: process.argv[2]! });
-cluster.locks.request('billing', () => {});
+connect().locks.request('leader', () => {});

@@ -1,8 +1,9 @@
-// Requests many locks at once, and keeps those that it gets.
+// Requests many locks at once, keeps those that it gets, and prints why it gets no more.
 
 import { connect } from '../../../src/client/index.ts';
 
 const [socketPath = '', count = ''] = process.argv.slice(2);
 const { locks } = connect({ socketPath });
-for (let i = 0; i < Number(count); i++) void locks.request(`order-${i}`, () => new Promise(() => {}));
-setTimeout(() => process.stdout.write('requested'), 2000);
+const requests = Array.from({ length: Number(count) }, (_, i) => locks.request(`order-${i}`, () => new Promise(() => {})));
+await Promise.race(requests).catch(({ message }) => process.stdout.write(message));
+for (const request of requests) request.catch(() => {});

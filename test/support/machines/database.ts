@@ -79,7 +79,7 @@ export class Database {
   }
 
   async #install(host: Machine): Promise<void> {
-    await host.run(`${INSTALL}; patroni-quorate setup --secret ${SECRET}`);
+    await host.run(`${INSTALL}; patroni-quorate join <<<${SECRET}`);
   }
 
   async #startWriters(host: Machine): Promise<void> {

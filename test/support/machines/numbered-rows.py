@@ -27,7 +27,8 @@ def digest_of(number, part):
 def open_database(directory):
     database = sqlite3.connect(directory + '/app.db', isolation_level=None, timeout=30)
     database.execute('PRAGMA journal_mode = wal')
-    database.execute('PRAGMA synchronous = normal')
+    # A power failure loses no acknowledged row.
+    database.execute('PRAGMA synchronous = full')
     database.execute('PRAGMA wal_autocheckpoint = 100')
     database.execute('CREATE TABLE IF NOT EXISTS row (place INTEGER PRIMARY KEY, number INTEGER, digest INTEGER, filling BLOB)')
     database.execute('CREATE TABLE IF NOT EXISTS last (one INTEGER PRIMARY KEY, number INTEGER)')
@@ -43,6 +44,7 @@ def run(directory, runs):
     if os.path.exists(directory + '/state.json'):
         check(directory)
     database = open_database(directory)
+    folder = os.open(directory, os.O_RDONLY)
     log_path = directory + '/turns.log'
     log = open(log_path, 'r+b' if os.path.exists(log_path) else 'w+b', buffering=0)
     with open(directory + '/shared', 'a+b') as file:
@@ -63,10 +65,15 @@ def run(directory, runs):
             database.execute('COMMIT')
             log.seek(12 * (number % LOG_LINES))
             log.write(b'%11d\n' % number)
+            os.fsync(log.fileno())
             struct.pack_into('<q', shared, 8 * (number % SHARED_NUMBERS), number)
+            shared.flush()
             with open(directory + '/state.new', 'w') as file:
                 json.dump({'number': '{0:012}'.format(number)}, file)
+                file.flush()
+                os.fsync(file.fileno())
             os.rename(directory + '/state.new', directory + '/state.json')
+            os.fsync(folder)
             acknowledged.write('{0} {1:.0f}\n'.format(number, time.time() * 1000))
             time.sleep(0.02)
 

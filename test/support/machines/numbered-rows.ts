@@ -2,7 +2,7 @@
 // next run, or in `kept` on the host that wrote it.
 
 import { copyFileSync, mkdirSync, readdirSync, readFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import type { Machine, Machines } from './index.ts';
 
 const SCRIPT = 'numbered-rows.py';
@@ -88,7 +88,7 @@ export class NumberedRows {
   async deleted(): Promise<readonly string[]> {
     const kept = new Map<string, readonly number[]>();
     for (const machine of this.#machines.all) {
-      const check = `for i in ${this.data}.quorate/kept/*/; do [ ! -d "$i" ] || python3 /mnt/share/${SCRIPT} check "$i"; done`;
+      const check = `for i in /var/lib/quorate-data/${basename(this.data)}/kept/*/; do [ ! -d "$i" ] || python3 /mnt/share/${SCRIPT} check "$i"; done`;
       kept.set(machine.name, (await machine.run(check)).split('\n').filter(Boolean).map(Number));
     }
     return this.lost.flatMap(({ host, to, startedAtMs }) => {

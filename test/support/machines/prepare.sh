@@ -22,7 +22,9 @@ if [ "$suite" = --this-host ]; then
   sed -i /^Pre-Depends:/d "$files/DEBIAN/control"
   printf 'Version: 0\nArchitecture: all\n' >>"$files/DEBIAN/control"
   chmod -R u=rwX,go=rX "$files"
-  dpkg-deb --build --root-owner-group -Znone "$files" "$folder/quorate-without-node.deb" >&2
+  # Machines of another test may be installing the last one.
+  dpkg-deb --build --root-owner-group -Znone "$files" "$folder/quorate-without-node.deb.new" >&2
+  mv "$folder/quorate-without-node.deb.new" "$folder/quorate-without-node.deb"
   printf '%s\n' / "$folder/quorate-without-node.deb"
   exit
 fi

@@ -2,10 +2,10 @@
 // session first asks the others whether they hear another one, and how many writes of this voter they remember. With an old disk, it has forgotten
 // promises. Then it votes again when the others have given it a session, because no promise of the last process concerns later versions.
 
+import type { ClusterMember, ClusterMembers } from '../cluster/index.ts';
 import type { DiskWrites } from '../disk-writes.ts';
 import { sameTag, type Tag } from '../hash.ts';
 import type { NodeId } from '../ids.ts';
-import type { Member, Members } from '../members/index.ts';
 import type { Recalled } from '../message.ts';
 import type { NodeOptions } from '../options.ts';
 import { type ClusterRecord, isVoter, majorityOf } from '../record-shapes.ts';
@@ -13,14 +13,16 @@ import type { Self } from '../self.ts';
 import type { Step } from '../step.ts';
 import { at, type MonotonicMs, NEVER, TICK_MS } from '../time.ts';
 import type { Timings } from '../timings.ts';
+import type { Vote } from './vote.ts';
 
 /** The only voter also asks members without a vote. */
 const ASKED_MAX = 8;
 
 export class VoteCheck {
   readonly #self: Self;
-  readonly #members: Members;
+  readonly #members: ClusterMembers;
   readonly #diskWrites: DiskWrites;
+  readonly #vote: Vote;
   readonly #gossipMs: number;
   readonly #failMs: number;
   /** What each member last said about the use of this id, and when. */
@@ -31,43 +33,29 @@ export class VoteCheck {
   #writesKnown = 0;
   /** Another process of this id was heard while this one was running. */
   #wasInUse = false;
-  #since: MonotonicMs;
   #askAt: MonotonicMs = at(0);
 
   constructor(
     { writeCount, record }: NodeOptions,
     self: Self,
-    members: Members,
+    members: ClusterMembers,
     diskWrites: DiskWrites,
+    vote: Vote,
     timings: Timings,
-    now: MonotonicMs,
   ) {
     this.#self = self;
     this.#members = members;
     this.#diskWrites = diskWrites;
+    this.#vote = vote;
     this.#gossipMs = timings.gossipMs;
     this.#failMs = timings.failMs;
-    this.#since = now;
     // A new id has no other process.
-    diskWrites.isCounting = writeCount === 0 && record === null;
-  }
-
-  /** Whether this process may vote and acknowledge, if its id is a voter. */
-  get mayVote(): boolean {
-    return this.#diskWrites.isCounting;
-  }
-
-  /**
-   * Since when. An acceptor counts all waits from here at the earliest: until then, another process may have voted for this id, and acknowledged
-   * a session a moment ago.
-   */
-  get since(): MonotonicMs {
-    return this.#since;
+    if (writeCount === 0 && record === null) vote.begin();
   }
 
   /** This disk is older than what others remember, and this process cannot vote yet. */
   get isOutdated(): boolean {
-    return !this.mayVote && this.#writesKnown > this.#diskWrites.writeCount;
+    return !this.#vote.isOwn && this.#writesKnown > this.#diskWrites.writeCount;
   }
 
   get nextAt(): MonotonicMs {
@@ -81,11 +69,12 @@ export class VoteCheck {
 
   /** A process of this id may have got a session since the record before. */
   adopted(record: ClusterRecord, before: ClusterRecord | null, now: MonotonicMs): void {
+    // A new voter does not know what the others have acknowledged before.
+    if (before !== null && isVoter(record, this.#self.id) && !isVoter(before, this.#self.id)) this.#vote.countFrom(now);
     const last = record.sessions.find(({ id }) => id === this.#self.id);
     if (last === undefined || last.number <= (before?.version ?? 0)) return;
     if (sameTag(last.tag, this.#self.tag)) return this.#begin(now);
-    this.#diskWrites.isCounting = false;
-    this.#wasInUse = true;
+    this.#doubt();
     this.#uses.clear();
   }
 
@@ -93,7 +82,7 @@ export class VoteCheck {
   tick(step: Step): void {
     if (this.#isSettled || step.now < this.#askAt) return;
     this.#consider(step.now);
-    this.#askAt = at(step.now + this.#gossipMs / (this.mayVote ? 1 : 4));
+    this.#askAt = at(step.now + this.#gossipMs / (this.#vote.isOwn ? 1 : 4));
     const others = this.#voters.filter((id) => id !== this.#self.id);
     const asked = others.length > 0 ? others : this.#members.others.slice(0, ASKED_MAX).map(({ id }) => id);
     step.send(this.#members.addressesOf(asked), { kind: 'recall' });
@@ -115,23 +104,38 @@ export class VoteCheck {
   }
 
   #consider(now: MonotonicMs): void {
-    const voters = this.#voters;
-    const free = voters.filter((id) => id === this.#self.id || this.#uses.get(id)?.use === 'free').length;
-    if (this.isInUse(now)) {
-      this.#diskWrites.isCounting = false;
-      this.#wasInUse = true;
-    } else if (!this.mayVote && !this.isOutdated && free >= majorityOf(voters.length)) this.#begin(now);
+    const others = this.#voters.filter((id) => id !== this.#self.id);
+    const answers = others.flatMap((id) => this.#uses.get(id) ?? []).filter(({ at }) => now - at < this.#failMs);
+    const free = answers.filter(({ use }) => use === 'free').length;
+    const hearOnlyThis = free + answers.filter(({ use }) => use === 'new').length;
+    // Another process cannot hear the same from most of the others, too. From fewer it could, until they have heard both.
+    const isSure = hearOnlyThis >= majorityOf(others.length) || free + 1 >= majorityOf(others.length + 1);
+    if (this.isInUse(now)) this.#doubt();
+    else if (!this.#vote.isOwn && !this.isOutdated && isSure) this.#begin(now);
+  }
+
+  /** Another process may have got the vote of this id. */
+  #doubt(): void {
+    this.#vote.suspend();
+    this.#wasInUse = true;
+  }
+
+  /** After a long pause of this process, others may have given its id to another one. */
+  resume(pausedMs: number): void {
+    if (pausedMs < this.#failMs) return;
+    this.#doubt();
+    this.#uses.clear();
   }
 
   #begin(now: MonotonicMs): void {
     this.#diskWrites.writeCount = Math.max(this.#diskWrites.writeCount, this.#writesKnown);
-    this.#diskWrites.isCounting = true;
-    if (this.#wasInUse) this.#since = now;
+    this.#vote.begin();
+    if (this.#wasInUse) this.#vote.countFrom(now);
     this.#wasInUse = false;
   }
 
   /** Remembers the highest write count that a voter has reported. */
-  remember({ id, tag }: Member, writeCount: number): void {
+  remember({ id, tag }: ClusterMember, writeCount: number): void {
     const known = this.#writes.get(id) ?? [];
     const count = Math.max(writeCount, known.find((one) => sameTag(one.tag, tag))?.count ?? 0);
     if (!isVoter(this.#self.record, id)) this.#writes.delete(id);
@@ -142,7 +146,7 @@ export class VoteCheck {
   }
 
   /** Returns what is known about other processes of this member. */
-  answerTo(member: Member, asked: number): Recalled {
+  answerTo(member: ClusterMember, asked: number, now: MonotonicMs): Recalled {
     const { id, tag } = member;
     const others = (this.#writes.get(id) ?? []).filter((one) => !sameTag(one.tag, tag));
     return {
@@ -150,7 +154,7 @@ export class VoteCheck {
       asked,
       tag,
       writeCount: Math.max(0, ...others.map(({ count }) => count)),
-      use: this.#members.useOfId(member),
+      use: this.#members.useOfId(member, now),
     };
   }
 

@@ -1,18 +1,19 @@
-// The processes that this agent knows: those with a session in the record, and those that have introduced themselves and wait for one. Their
-// heartbeat counters come from packets and by gossip, and the highest one wins. Nothing is decided here.
+// The processes in the cluster of this agent: those with a session in the record, and those that have introduced themselves and wait for one. The
+// member list (gossip/) also has all others. Nothing is decided here.
 
 import { assert } from '../assert.ts';
 import type { MemberEventType } from '../effect.ts';
+import { type MemberList, Process } from '../gossip/index.ts';
 import { keyOf, sameTag, type Tag } from '../hash.ts';
 import type { Address, NodeId } from '../ids.ts';
-import { type Hello, LIMITS, type Pulse, type Recalled } from '../message.ts';
+import { type Hello, LIMITS, type Recalled } from '../message.ts';
 import type { Random } from '../random.ts';
 import type { ClusterRecord, End, Session } from '../record-shapes.ts';
 import type { Self } from '../self.ts';
 import type { Step } from '../step.ts';
 import { LONG_AGO, type MonotonicMs } from '../time.ts';
 import type { Timings } from '../timings.ts';
-import { Member } from './member.ts';
+import { ClusterMember } from './cluster-member.ts';
 
 const EVENT_OF: Readonly<Record<Exclude<End, 'fenced'>, MemberEventType>> = {
   silent: 'member-failed',
@@ -27,32 +28,30 @@ const SUSPECT_AFTER = 0.75;
 const HOUR_MS = 3_600_000;
 const LISTED_MS: Readonly<Record<Exclude<End, 'fenced'>, number>> = { silent: 24 * HOUR_MS, stopped: HOUR_MS, left: HOUR_MS };
 
-export class Members {
-  /** Grows with each visible change. */
-  index = 1;
+export class ClusterMembers {
   readonly #self: Self;
+  readonly #list: MemberList;
   readonly #failMs: number;
   readonly #fenceMs: number;
   readonly #startedAt: MonotonicMs;
   /** Earlier silence does not count. */
   #listeningSince: MonotonicMs;
-  readonly #byId = new Map<NodeId, Member>();
-  readonly #byTag = new Map<string, Member>();
-  /** For counters that others report. With equal hashes, the last one gets them, which decides nothing. */
-  readonly #byTagLo = new Map<number, Member>();
+  readonly #byId = new Map<NodeId, ClusterMember>();
+  readonly #byTag = new Map<string, ClusterMember>();
   /**
    * R6: other processes with the id of a member that is alive: its next one after a crash, or one on a copy of its disk. They wait for a session,
    * and have no vote.
    */
-  readonly #strangers = new Map<NodeId, Member>();
+  readonly #strangers = new Map<NodeId, ClusterMember>();
   /** When this agent learned that a session has ended. */
   readonly #endedAt = new Map<NodeId, MonotonicMs>();
-  #own: Member | null = null;
+  #own: ClusterMember | null = null;
   /** A cache. It is cleared when a member is added or removed. */
-  #others: readonly Member[] | null = null;
+  #others: readonly ClusterMember[] | null = null;
 
-  constructor(self: Self, { failMs, fenceMs }: Timings, now: MonotonicMs) {
+  constructor(self: Self, list: MemberList, { failMs, fenceMs }: Timings, now: MonotonicMs) {
     this.#self = self;
+    this.#list = list;
     this.#fenceMs = fenceMs;
     this.#failMs = failMs;
     this.#startedAt = now;
@@ -60,21 +59,21 @@ export class Members {
   }
 
   /** This agent. Null until it is in a cluster. */
-  get own(): Member | null {
+  get own(): ClusterMember | null {
     return this.#own;
   }
 
-  get others(): readonly Member[] {
+  get others(): readonly ClusterMember[] {
     this.#others ??= [...this.#byId.values()].filter((member) => member !== this.#own);
     return this.#others;
   }
 
-  get all(): readonly Member[] {
+  get all(): readonly ClusterMember[] {
     return this.#own === null ? this.others : [this.#own, ...this.others];
   }
 
   /** Those that ask for a session, also if another process still uses their id. */
-  get waiting(): readonly Member[] {
+  get waiting(): readonly ClusterMember[] {
     return [...this.all, ...this.#strangers.values()].filter(({ wantsSession, hasSession }) => wantsSession && !hasSession);
   }
 
@@ -82,11 +81,11 @@ export class Members {
     return this.#byId.size;
   }
 
-  get(id: NodeId): Member | undefined {
+  get(id: NodeId): ClusterMember | undefined {
     return this.#byId.get(id);
   }
 
-  ofTag(tag: Tag): Member | undefined {
+  ofTag(tag: Tag): ClusterMember | undefined {
     return this.#byTag.get(keyOf(tag));
   }
 
@@ -99,7 +98,7 @@ export class Members {
    * Whether a member has been silent for so long that it may have failed. With a lease, an agent trusts the record, which names failed members
    * after T_fail. Without one, the record may be outdated.
    */
-  isSuspect(member: Member, now: MonotonicMs): boolean {
+  isSuspect(member: ClusterMember, now: MonotonicMs): boolean {
     if (member === this.#own || this.#self.standing.isQuorate) return false;
     return now - Math.max(member.freshAt, this.#listeningSince) >= SUSPECT_AFTER * this.#failMs;
   }
@@ -110,12 +109,12 @@ export class Members {
   }
 
   /** Whether this is the process that uses its id now. */
-  holds(member: Member): boolean {
+  holds(member: ClusterMember): boolean {
     return this.#byId.get(member.id) === member;
   }
 
   /** Random members, without this one. */
-  some(count: number, random: Random): Member[] {
+  some(count: number, random: Random): ClusterMember[] {
     return random.some(
       this.others.filter((member) => member.facts.address !== this.#self.facts.address),
       count,
@@ -128,14 +127,15 @@ export class Members {
     return ids.flatMap((id) => {
       if (id === own) return [];
       const known = this.#byId.get(id)?.facts ?? record?.sessions.find((session) => session.id === id);
-      return known?.address ?? [];
+      // The founders of a new cluster have no sessions yet.
+      return (known ?? this.#list.others.find((process) => process.id === id)?.facts)?.address ?? [];
     });
   }
 
   /** This agent is in a cluster now. Nobody has been heard yet. */
   begin(step: Step): void {
     const { id, tag, facts, record } = this.#self;
-    this.#own = new Member(id, tag, facts, 0, step.now);
+    this.#own = new ClusterMember(id, tag, facts, this.#list, step.now);
     this.#put(this.#own);
     for (const session of record?.sessions ?? []) if (session.end === null && session.id !== id) this.#open(session, LONG_AGO);
   }
@@ -144,12 +144,13 @@ export class Members {
    * R6: there is one process for each id. Another one replaces it when it has ended, or when nobody has heard it for T_fail. Until then, it is a
    * stranger.
    */
-  hearHello({ id, facts, over }: Hello, tag: Tag, counter: number, step: Step): void {
+  hearHello({ id, facts, over }: Hello, tag: Tag, step: Step): void {
     if (id === this.#self.id) return;
     let member = this.ofTag(tag);
     if (member === undefined) {
       if (this.#byId.size + this.#strangers.size >= LIMITS.membersMax) return step.refuse('list-full');
-      member = new Member(id, tag, facts, counter, step.now);
+      member = new ClusterMember(id, tag, facts, this.#list, LONG_AGO);
+      member.answeredSentAt = step.now;
       member.session = this.#sessionOf(member);
       // A late packet: a process that is alive knows that its session has ended.
       if (member.session !== null && member.session.end !== null && over < member.session.number) return step.refuse('past');
@@ -162,32 +163,34 @@ export class Members {
     member.over = Math.max(member.over, over);
   }
 
-  #mayUseId({ id, over, hasSession }: Member, now: MonotonicMs): boolean {
+  #mayUseId({ id, over, hasSession }: ClusterMember, now: MonotonicMs): boolean {
     const present = this.#byId.get(id);
     if (present === undefined || hasSession || present.hasEnded) return true;
     // All hosts were stopped: the disk says that the last process has ended cleanly.
-    if (!present.wasHeard && over >= (present.session?.number ?? 0)) return true;
+    if (!this.#hasLived(present) && over >= (present.session?.number ?? 0)) return true;
     return now - Math.max(present.freshAt, this.#startedAt) >= this.#failMs;
   }
 
   /** R6: whether another process uses the id of this one. */
-  useOfId(member: Member): Recalled['use'] {
-    if (this.holds(member)) return 'free';
-    return this.#byId.get(member.id)?.wasHeard === true ? 'in-use' : 'unclear';
+  useOfId(member: ClusterMember, now: MonotonicMs): Recalled['use'] {
+    if (this.holds(member)) return now - member.directSince >= this.#failMs ? 'free' : 'new';
+    const present = this.#byId.get(member.id);
+    return present !== undefined && this.#hasLived(present) ? 'in-use' : 'unclear';
+  }
+
+  /** Whether this process has lived since this agent began to listen. Others also tell about earlier times. */
+  #hasLived({ freshAt }: ClusterMember): boolean {
+    return freshAt >= this.#startedAt;
   }
 
   /** Handles the header of a direct packet. */
-  hearDirectly(member: Member, counter: number, now: MonotonicMs): void {
+  hearDirectly(member: ClusterMember, counter: number, now: MonotonicMs): void {
     if (!this.holds(member) && counter >= member.counter && this.#mayUseId(member, now)) this.#put(member);
-    member.hearDirectly(counter, now);
   }
 
-  /** Handles counters that another member reports. */
-  hearPulses(pulses: readonly Pulse[], now: MonotonicMs): void {
-    for (const { tagLo, counter } of pulses) {
-      const member = this.#byTagLo.get(tagLo);
-      if (member !== undefined && member !== this.#own) member.hearSaid(counter, now);
-    }
+  /** When this agent learned that the last session of a host has ended. */
+  endedAt(id: NodeId): MonotonicMs | undefined {
+    return this.#endedAt.get(id);
   }
 
   /** Whether the host of this session is shown to operators. */
@@ -234,8 +237,10 @@ export class Members {
     else this.#event(session, EVENT_OF[end], end === 'silent' ? 'the majority got no heartbeats from it' : 'it said so', step);
   }
 
-  #open(session: Session, heardAt: MonotonicMs): void {
-    const member = this.ofTag(session.tag) ?? new Member(session.id, session.tag, session, 0, heardAt);
+  #open(session: Session, openedAt: MonotonicMs): void {
+    const { id, tag, name, address, meta } = session;
+    this.#list.add(new Process(id, tag, { name, address, meta }, this.#self.clusterHash));
+    const member = this.ofTag(tag) ?? new ClusterMember(id, tag, session, this.#list, openedAt);
     for (const other of [this.#byId.get(session.id), this.#strangers.get(session.id)])
       if (other !== undefined && other !== member) other.session = null;
     member.session = session;
@@ -256,12 +261,12 @@ export class Members {
     assert(this.#byTag.size <= this.#byId.size + this.#strangers.size, 'each process has one tag');
   }
 
-  #sessionOf({ id, tag }: Member): Session | null {
+  #sessionOf({ id, tag }: ClusterMember): Session | null {
     const session = this.#self.record?.sessions.find((one) => one.id === id);
     return session !== undefined && sameTag(session.tag, tag) ? session : null;
   }
 
-  #put(member: Member): void {
+  #put(member: ClusterMember): void {
     const before = this.#byId.get(member.id);
     if (this.#strangers.get(member.id) === member) this.#strangers.delete(member.id);
     // Its session is still open, so it may be alive.
@@ -272,21 +277,19 @@ export class Members {
     this.#others = null;
   }
 
-  #tagged(member: Member): void {
+  #tagged(member: ClusterMember): void {
     this.#byTag.set(keyOf(member.tag), member);
-    this.#byTagLo.set(member.tag.lo, member);
   }
 
-  #remove(member: Member): void {
+  #remove(member: ClusterMember): void {
     this.#byTag.delete(keyOf(member.tag));
-    if (this.#byTagLo.get(member.tag.lo) === member) this.#byTagLo.delete(member.tag.lo);
     if (this.#strangers.get(member.id) === member) this.#strangers.delete(member.id);
     if (this.holds(member)) this.#byId.delete(member.id);
     this.#others = null;
   }
 
   #event({ id, name, address, number: incarnation }: Session, type: MemberEventType, reason: string, step: Step): void {
-    this.index += 1;
+    this.#list.index += 1;
     step.emit({ type, member: name, id, incarnation, address, reason });
   }
 

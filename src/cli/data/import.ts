@@ -1,0 +1,54 @@
+// `services add --data /srv/kuma`: copies the directory into the file system for data. The old one stays beside it, until the operator deletes it.
+
+import { existsSync, mkdtempSync, readdirSync, renameSync, rmdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { prepareMountPoint, readMounts } from './mounts.ts';
+import { outputOf } from './program.ts';
+import { CHOSEN, type Volume } from './volume.ts';
+
+/** The service must not run. Returns what was done, for the operator. Throws an Error if it cannot be copied: nothing has changed then. */
+export async function importData(volume: Volume, path: string): Promise<string> {
+  const isEmpty = !existsSync(path) || readdirSync(path).length === 0;
+  if (isEmpty && volume.live.length + volume.copies.length > 0)
+    return `it continues with the data that this host already has in ${volume.directory}, last copied ${new Date(volume.copiedAtMs).toISOString()}`;
+  const inner = [...readMounts().keys()].find((at) => at.startsWith(`${path}/`));
+  if (inner !== undefined)
+    throw new Error(`${inner} is a mount point, so other hosts would not get its files: unmount it, or name another directory`);
+  await volume.clearIncoming();
+  const copy = join(volume.incoming, CHOSEN);
+  await outputOf('btrfs', ['subvolume', 'create', copy]);
+  try {
+    if (!isEmpty) await copyFiles(path, copy);
+  } catch (error) {
+    // Other services need the space.
+    await volume.clearIncoming();
+    throw error;
+  }
+  await volume.choose();
+  const old = isEmpty ? null : freeName(path);
+  if (old !== null) renameSync(path, old);
+  await prepareMountPoint(path);
+  return old === null ? `created ${path}, which is empty` : `copied ${path}. The old files are in ${old}: delete them when all works`;
+}
+
+/**
+ * A program that still runs could put links into the directory. Root must not follow them. `view` has no other mounts, but btrfs subvolumes, which
+ * become normal directories.
+ */
+export async function copyFiles(from: string, to: string): Promise<void> {
+  const view = mkdtempSync('/run/quorate-import-');
+  try {
+    await outputOf('mount', ['--bind', '--options', 'ro,nosymfollow', from, view]);
+    await outputOf('cp', ['--archive', `${view}/.`, to]);
+  } finally {
+    await outputOf('umount', [view]).catch(() => {});
+    rmdirSync(view);
+  }
+}
+
+function freeName(path: string): string {
+  for (let i = 1; ; i++) {
+    const name = i === 1 ? `${path}.old` : `${path}.old-${i}`;
+    if (!existsSync(name)) return name;
+  }
+}

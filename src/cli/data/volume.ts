@@ -1,0 +1,252 @@
+// The data of one service on this host: btrfs subvolumes in /var/lib/quorate-data. Their names are the state, so there is no state file:
+//
+//   kuma/live/417        the data, on the host that runs the service under the lock with token 417, or on which this turn ended with a failure
+//   kuma/incoming        written by `btrfs receive`. Never used, because it is not on the disk yet
+//   kuma/copies/417.1203 complete copies, read-only, with the token of the host that made them and their number
+//   kuma/kept/417        writes that the next host did not have. Only an operator deletes them
+//
+// At its end, a turn leaves no `live` if another host has its last copy. An operator can put other data into `live/chosen`.
+
+import { mkdirSync, opendirSync, readdirSync, renameSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { DATA_ROOT } from '../units/paths.ts';
+import { outputOf } from './program.ts';
+
+/** `services add`, or an operator, has put the data there. */
+export const CHOSEN = 'chosen';
+
+export const COPY_PATTERN = /^\d{1,16}\.\d{1,16}$/;
+/** A host that was away for a moment still has one of these, and only gets the difference. */
+const COPIES_MAX = 3;
+
+/** Another host has the lock, or this one cannot use its data. The message says why. */
+export class Refused extends Error {}
+
+export class Volume {
+  readonly directory: string;
+
+  constructor(service: string, root = DATA_ROOT) {
+    this.directory = join(root, service);
+    for (const name of ['live', 'incoming', 'copies', 'kept']) mkdirSync(this.#at(name), { recursive: true, mode: 0o700 });
+  }
+
+  #at(...names: readonly string[]): string {
+    return join(this.directory, ...names);
+  }
+
+  /** The data on which this host has worked last. Usually, there is at most one. */
+  get live(): readonly string[] {
+    return readdirSync(this.#at('live')).sort();
+  }
+
+  pathOf(live: string): string {
+    return this.#at('live', live);
+  }
+
+  /** The oldest one first: btrfs lists the names in the order in which they were added. A new cluster can have lower tokens. */
+  get copies(): readonly string[] {
+    return namesInOrder(this.#at('copies')).filter((name) => COPY_PATTERN.test(name));
+  }
+
+  copyPathOf(copy: string): string {
+    return this.#at('copies', copy);
+  }
+
+  /** When the last copy was completed, by the clock of this host. */
+  get copiedAtMs(): number {
+    return statSync(this.#at('copies')).mtimeMs;
+  }
+
+  get kept(): readonly string[] {
+    return readdirSync(this.#at('kept')).map((name) => this.#at('kept', name));
+  }
+
+  get incoming(): string {
+    return this.#at('incoming');
+  }
+
+  newestOf(token: string): string | null {
+    return this.copies.findLast((name) => tokenOf(name) === token) ?? null;
+  }
+
+  /** Writes all changes to the disk. */
+  async sync(): Promise<void> {
+    await btrfs('filesystem', 'sync', this.directory);
+  }
+
+  /**
+   * This host has got the lock: its newest data becomes `live/TOKEN`. That is the data of its last turn, unless a copy of another host has arrived since
+   * then, or what an operator has chosen. Repeat this after an interruption.
+   */
+  async take(token: number): Promise<void> {
+    const name = String(token);
+    if (!this.live.includes(name)) await this.#begin(token);
+    // The service does not run yet. Other hosts can continue with this turn as soon as they have its first copy.
+    if (this.newestOf(name) === null) await this.snapshot(token);
+  }
+
+  async #begin(token: number): Promise<void> {
+    const newest = this.copies.at(-1) ?? null;
+    const own = [CHOSEN, tokenOf(newest ?? '')].find((name) => this.live.includes(name));
+    if (own === undefined && newest === null) throw new Refused('this host has no copy of the data');
+    await this.clearIncoming();
+    await this.sync();
+    // The operator has replaced it.
+    if (own === CHOSEN && newest !== null) await this.#keep(newest);
+    for (const other of this.live) if (other !== own) await this.#retire(other, newest);
+    const live = this.pathOf(String(token));
+    if (own === undefined) await btrfs('subvolume', 'snapshot', this.copyPathOf(newest!), live);
+    else {
+      await this.snapshot(token, own);
+      renameSync(this.pathOf(own), live);
+      await this.sync();
+    }
+  }
+
+  /** Whether it differs from its newest copy. Call `sync` first. */
+  async hasChanged(live: string): Promise<boolean> {
+    const copy = this.newestOf(live);
+    if (copy === null) return true;
+    const [now, then] = await Promise.all([factOf(this.pathOf(live), 'Generation'), factOf(this.copyPathOf(copy), 'Gen at creation')]);
+    return now !== then;
+  }
+
+  /** Copies the data at this instant. Returns the name of the copy. */
+  async snapshot(token: number, live = String(token)): Promise<string> {
+    const before = this.newestOf(String(token));
+    const name = `${token}.${before === null ? 1 : numberOf(before) + 1}`;
+    await btrfs('subvolume', 'snapshot', '-r', this.pathOf(live), this.copyPathOf(name));
+    return name;
+  }
+
+  async discard(copy: string): Promise<void> {
+    await btrfs('subvolume', 'delete', this.copyPathOf(copy));
+  }
+
+  /** The copy from which the data of this turn began. Null: unknown. */
+  async basisOf(live: string): Promise<string | null> {
+    const parent = await factOf(this.pathOf(live), 'Parent UUID');
+    for (const name of this.copies) if ((await factOf(this.copyPathOf(name), 'UUID')) === parent) return name;
+    return null;
+  }
+
+  /** Directories in the data that no copy contains, because they are subvolumes. Any user can create one. */
+  async subvolumesIn(live: string): Promise<readonly string[]> {
+    const lines = (await btrfs('subvolume', 'list', '-o', this.pathOf(live))).split('\n').filter(Boolean);
+    return lines.map((line) => line.split(`/live/${live}/`).slice(1).join(''));
+  }
+
+  /** The files in `incoming/chosen` are the data from now on. An earlier choice is kept, such as that of an interrupted import. */
+  async choose(): Promise<void> {
+    await this.sync();
+    if (this.live.includes(CHOSEN)) renameSync(this.pathOf(CHOSEN), this.#newKept(CHOSEN));
+    renameSync(join(this.incoming, CHOSEN), this.pathOf(CHOSEN));
+    await this.sync();
+  }
+
+  /** Deletes interrupted copies, and the one that is in `copies` by now. */
+  async clearIncoming(): Promise<void> {
+    for (const name of readdirSync(this.incoming)) await btrfs('subvolume', 'delete', join(this.incoming, name));
+  }
+
+  /**
+   * `btrfs receive` has written this copy. It makes it read-only before it is on the disk, so the order matters: after a power failure, all of
+   * `copies` is complete. `basis`: the copy from which the turn of the sender began. `parent`: the newest copy that both hosts had.
+   */
+  async commit(name: string, basis: string | null, parent: string | null): Promise<void> {
+    await this.sync();
+    await this.#keepUnknown(name, basis, parent);
+    await btrfs('subvolume', 'snapshot', '-r', join(this.incoming, name), this.copyPathOf(name));
+    await this.sync();
+    if (basis !== null) await this.#keepNewer(basis);
+    for (const live of this.live) await this.#retire(live, basis);
+    await this.clean();
+  }
+
+  /** The turn has ended, and other hosts have its last copy. Writes of other programs since then stay. */
+  async finish(token: number): Promise<void> {
+    await this.sync();
+    const live = String(token);
+    if (!(await this.hasChanged(live))) await isDeleted(this.pathOf(live));
+  }
+
+  /** Deletes old copies. */
+  async clean(needed: ReadonlySet<string> = new Set()): Promise<void> {
+    // One that is being sent cannot be deleted yet.
+    for (const name of this.copies.slice(0, -COPIES_MAX)) if (!needed.has(name)) await isDeleted(this.copyPathOf(name));
+  }
+
+  /** Another turn has begun with the copy `basis`. What that does not contain is kept. */
+  async #retire(live: string, basis: string | null): Promise<void> {
+    const isIncluded = basis !== null && this.newestOf(live) === basis && !(await this.hasChanged(live));
+    if (!isIncluded || !(await isDeleted(this.pathOf(live)))) renameSync(this.pathOf(live), this.#newKept(live));
+  }
+
+  /** This host has a newer copy than the one with which the next turn began. If it has the data itself, `#retire` keeps that. */
+  async #keepNewer(basis: string): Promise<void> {
+    const newer = this.copies.filter((name) => tokenOf(name) === tokenOf(basis) && numberOf(name) > numberOf(basis));
+    if (newer.length > 0 && !this.live.includes(tokenOf(basis))) await this.#keep(newer.at(-1)!);
+    for (const name of newer) await isDeleted(this.copyPathOf(name));
+  }
+
+  /** An operator has continued with an older copy of another turn, or with other data: the sender has never had the newest copy of this host. */
+  async #keepUnknown(name: string, basis: string | null, parent: string | null): Promise<void> {
+    const newest = this.copies.at(-1);
+    if (newest === undefined || newest === parent || this.newestOf(tokenOf(name)) !== null) return;
+    if (tokenOf(newest) !== tokenOf(basis ?? '') && !this.live.includes(tokenOf(newest))) await this.#keep(newest);
+  }
+
+  async #keep(copy: string): Promise<void> {
+    await btrfs('subvolume', 'snapshot', this.copyPathOf(copy), this.#newKept(copy));
+  }
+
+  #newKept(name: string): string {
+    const names = new Set(readdirSync(this.#at('kept')));
+    for (let i = 1; ; i++) {
+      const free = i === 1 ? name : `${name}-${i}`;
+      if (!names.has(free)) return this.#at('kept', free);
+    }
+  }
+}
+
+/** `readdir` would sort them. */
+function namesInOrder(path: string): string[] {
+  const directory = opendirSync(path);
+  try {
+    const names: string[] = [];
+    for (let entry = directory.readSync(); entry !== null; entry = directory.readSync()) names.push(entry.name);
+    return names;
+  } finally {
+    directory.closeSync();
+  }
+}
+
+export function tokenOf(copy: string): string {
+  return copy.split('.')[0]!;
+}
+
+export function numberOf(copy: string): number {
+  return Number(copy.split('.')[1]);
+}
+
+async function btrfs(...args: readonly string[]): Promise<string> {
+  return (await outputOf('btrfs', args)).toString();
+}
+
+/** A line of `btrfs subvolume show`. */
+async function factOf(path: string, fact: string): Promise<string> {
+  const lines = (await btrfs('subvolume', 'show', path)).split('\n').map((line) => line.trim());
+  return (
+    lines
+      .find((line) => line.startsWith(`${fact}:`))
+      ?.slice(fact.length + 1)
+      .trim() ?? ''
+  );
+}
+
+async function isDeleted(path: string): Promise<boolean> {
+  return btrfs('subvolume', 'delete', path).then(
+    () => true,
+    () => false,
+  );
+}

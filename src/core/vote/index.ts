@@ -1,0 +1,4 @@
+// Exports of vote/.
+
+export { Vote } from './vote.ts';
+export { VoteCheck } from './vote-check.ts';

@@ -1,0 +1,128 @@
+// The copier of one host and the receiver of another one, with real file systems. Only the second host has its paths.
+
+import { readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { Key, Ring } from '../../../src/seal/index.ts';
+import { Disk, describeWithBtrfs } from '../../support/btrfs.ts';
+import { command } from '../../support/netlab/command.ts';
+import { until } from '../../support/until.ts';
+
+const { root, paths } = await vi.hoisted(async () => {
+  const { mkdirSync } = await import('node:fs');
+  const { scratchDirectory } = await import('../../support/temporary.ts');
+  const root = scratchDirectory();
+  mkdirSync(`${root}/files`);
+  return { root, paths: { SERVICES_DIR: `${root}/files`, DATA_ROOT: `${root}/data`, CGROUPS: `${root}/cgroups` } };
+});
+vi.mock('../../../src/cli/units/paths.ts', () => paths);
+const { DATA_PORT, listen } = await import('../../../src/cli/data/channel.ts');
+const { Copier } = await import('../../../src/cli/data/copier.ts');
+const { Receiver } = await import('../../../src/cli/data/receiver.ts');
+const { CHOSEN, Volume } = await import('../../../src/cli/data/volume.ts');
+const { Slice } = await import('../../../src/cli/units/slice.ts');
+
+const ring = (): Ring => Ring.of(Key.LOOPBACK, null);
+/** Each process has its own address, because the port is always the same. */
+const host = `127.77.${(process.pid >> 8) & 255}.${process.pid & 255}`;
+
+/** It runs, and stands still when it is told to. */
+class FakeSlice extends Slice {
+  #isFrozen = false;
+  isEnded = false;
+  override get hasProcesses(): boolean {
+    return !this.isEnded;
+  }
+  override get isFrozen(): boolean {
+    return this.#isFrozen;
+  }
+  override async freeze(): Promise<void> {
+    this.#isFrozen = true;
+  }
+  override thaw(): void {
+    this.#isFrozen = false;
+  }
+}
+
+describeWithBtrfs('copies from host to host', () => {
+  let holder = 7;
+  let count = 0;
+  let released: string[] = [];
+  let disk: Disk;
+  let receiver: InstanceType<typeof Receiver>;
+
+  beforeEach(async () => {
+    if (disk === undefined) {
+      disk = await Disk.create();
+      await Disk.create({ path: paths.DATA_ROOT });
+    }
+    holder = 7;
+    released = [];
+    receiver = new Receiver({ holderOf: async () => holder, release: async (name) => void released.push(name) });
+    const server = listen(ring, (request, socket, rest) => receiver.answer(request, socket, rest));
+    await new Promise<void>((resolve) => void server.listen(DATA_PORT, host, resolve));
+    onTestFinished(() => void server.close());
+  });
+
+  /** A service with the token 7 that runs on the first host. */
+  async function start({ owner = null as { name: string; id: number } | null } = {}) {
+    const service = `s${++count}`;
+    writeFileSync(join(paths.SERVICES_DIR, `${service}.toml`), `run = "x"\ndata = "${root}/${service}"\n`);
+    const volume = new Volume(service, disk.path);
+    await command(['btrfs', 'subvolume', 'create', volume.pathOf(CHOSEN)]);
+    await volume.take(7);
+    const slice = new FakeSlice(service);
+    const copier = new Copier({
+      ...{ service, path: `${root}/${service}`, everyMs: 100, token: 7, volume, basis: null, owner, slice, ring },
+      peers: async () => [{ name: 'b', host }],
+      log: (text) => process.stderr.write(`${text}\n`),
+    });
+    onTestFinished(async () => {
+      await copier.stop();
+      // The path at which the second host would mount the data.
+      await command(['chattr', '-i', `${root}/${service}`]).catch(() => {});
+    });
+    const there = new Volume(service);
+    const write = (text: string): void => writeFileSync(join(volume.pathOf('7'), 'file'), text);
+    const read = (): string => readFileSync(join(there.copyPathOf(there.copies.at(-1)!), 'file'), 'utf8');
+    const problem = (): string => copier.report().copies[0]?.problem ?? '';
+    return { copier, slice, volume, there, write, read, problem };
+  }
+
+  test('changes are on the other host a moment later, and after the end, it has all of them', async () => {
+    const { copier, slice, there, write, read } = await start();
+    write('1');
+    await until(() => there.copies.length > 0 && read() === '1', 'the first change is there');
+    // Its supervisor could have been killed, and then the data would still be in use there.
+    expect(released[0]).toBe(there.directory.split('/').at(-1));
+    write('2');
+    await until(() => read() === '2', 'the second change is there');
+    await until(() => (copier.report().copies[0]?.ageMs ?? 9999) < 2000, 'its age is known');
+    write('3');
+    slice.isEnded = true;
+    expect(await copier.finish()).toEqual(['b']);
+    await receiver.end(there.directory.split('/').at(-1)!);
+    await there.take(8);
+    expect(readFileSync(join(there.pathOf('8'), 'file'), 'utf8')).toBe('3');
+  });
+
+  test('before a planned end, all but the last writes are copied while the service runs', async () => {
+    const { copier, there, write, read } = await start();
+    write('x'.repeat(20_000_000));
+    await copier.approach();
+    expect([there.copies.length > 0, read().length]).toEqual([true, 20_000_000]);
+  });
+
+  test('a host that does not hold the lock cannot write copies', async () => {
+    holder = 8;
+    const { there, problem } = await start();
+    await until(() => problem() !== '', 'it is refused');
+    expect([problem(), there.copies]).toEqual(['the agent there does not know yet which host has the lock', []]);
+  });
+
+  test('if a user has another number on the other host, the message has the command for it', async () => {
+    const { problem } = await start({ owner: { name: 'daemon', id: 4321 } });
+    await until(() => problem() !== '', 'it is refused');
+    expect(problem()).toBe('the user daemon has the number 1 there instead of 4321: usermod --uid 4321 daemon');
+  });
+});

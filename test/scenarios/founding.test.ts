@@ -1,0 +1,112 @@
+// New hosts create a cluster together (R11), and lose nothing if something goes wrong in this second.
+
+import { describe, expect, test } from 'vitest';
+import { nodeId } from '../../src/core/index.ts';
+import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { quorate } from '../support/watch.ts';
+
+const SEEDS = ['10.0.0.1:7946', '10.0.0.2:7946', '10.0.0.3:7946'];
+
+test.each([3, 4, 5, 6])('%i new hosts are quorate after a second, and an odd number of them has a vote', (count) => {
+  for (let k = 0; k < 20; k++) {
+    const cluster = new SimulatedCluster();
+    const seeds = Array.from({ length: count }, (_, i) => `10.0.0.${i + 1}:7946`);
+    const all = seeds.map((_, i) => {
+      // They start within half a second.
+      cluster.pass((k * 37 + i * 61) % 90);
+      const id = nodeId(((k * 7 + i * 5 + 3) % 16).toString(16).repeat(32));
+      return cluster.addAgent({ name: `n${i + 1}`, cluster: null, seeds, id, nonce: `${k}${i}`.padStart(32, '0') });
+    });
+    let ms = 0;
+    for (; ms < 60_000 && !all.every((one) => quorate(one) || one.exit !== null); ms += 50) cluster.pass(50);
+    expect([all.map(({ exit }) => exit), ms <= 1500 || ms]).toStrictEqual([all.map(() => null), true]);
+    expect(all[0]!.node.record?.voters.length).toBe(count - ((count + 1) % 2));
+  }
+});
+
+/** Plays on, and starts agents again that gave way, like their service. */
+function playOn(cluster: SimulatedCluster, all: SimulatedAgent[], ms: number): void {
+  for (let passed = 0; passed < ms; passed += 500) {
+    cluster.pass(500);
+    for (const [i, one] of all.entries()) if (one.exit?.reason === 'gave-way') all[i] = cluster.restart(one, { seeds: SEEDS });
+  }
+}
+
+describe('a founder', () => {
+  const started = (): { readonly cluster: SimulatedCluster; readonly all: SimulatedAgent[] } => {
+    const cluster = new SimulatedCluster();
+    return { cluster, all: SEEDS.map((_, i) => cluster.addAgent({ name: `n${i + 1}`, cluster: null, seeds: SEEDS })) };
+  };
+
+  // Three hosts never became a cluster, because only one disk had the record with the ids of the others.
+  test.each([1, 2, 3])('that is cut off when %i disks have the first record does not keep the hosts apart', (disks) => {
+    const { cluster, all } = started();
+    cluster.onInstant = () => {
+      const founders = all.filter(({ saved }) => saved.length > 0);
+      if (founders.length < disks) return;
+      cluster.onInstant = null;
+      cluster.cut(
+        [founders[0]!],
+        all.filter((one) => one !== founders[0]),
+      );
+    };
+    playOn(cluster, all, 40_000);
+    cluster.heal();
+    playOn(cluster, all, 20_000);
+    expect([all.map(quorate), new Set(all.map(({ node }) => node.clusterId)).size]).toStrictEqual([[true, true, true], 1]);
+  });
+
+  test.each(['prepare', 'promise', 'accept', 'accepted'])('that is cut off with the first %s does not, either', (first) => {
+    for (const cutMs of [3000, 20_000, 60_000]) {
+      const { cluster, all } = started();
+      cluster.loses = ({ from, messages }) => {
+        if (!messages.some(({ kind }) => kind === first)) return false;
+        cluster.loses = null;
+        cluster.cut(
+          [from!],
+          all.filter((one) => one !== from),
+        );
+        return true;
+      };
+      playOn(cluster, all, cutMs);
+      expect(cluster.loses).toBeNull();
+      cluster.heal();
+      playOn(cluster, all, 20_000);
+      expect([cutMs, all.map(quorate), new Set(all.map(({ node }) => node.clusterId)).size]).toStrictEqual([cutMs, [true, true, true], 1]);
+    }
+  });
+
+  test.each([1, 2, 3])('that dies when %i disks have the first record is replaced by the next host', (disks) => {
+    const { cluster, all } = started();
+    cluster.onInstant = () => {
+      const founders = all.filter(({ saved }) => saved.length > 0);
+      if (founders.length < disks) return;
+      cluster.onInstant = null;
+      founders[0]!.driver.halt();
+      all.splice(all.indexOf(founders[0]!), 1, cluster.addAgent({ name: 'n4', cluster: null, seeds: SEEDS }));
+    };
+    playOn(cluster, all, 20_000);
+    expect(all.map(quorate)).toStrictEqual([true, true, true]);
+  });
+});
+
+// a and b do not hear each other. Then a only reaches c, and b only d: both pairs are the majority of a cluster of three.
+test('two hosts that create a cluster at once do not both begin', () => {
+  for (const disks of [1, 2, 3, 4]) {
+    const cluster = new SimulatedCluster();
+    const seeds = [...SEEDS, '10.0.0.4:7946'];
+    const all = seeds.map((_, i) => cluster.addAgent({ name: 'abcd'[i]!, cluster: null, seeds }));
+    const [a, b, c, d] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent, SimulatedAgent];
+    cluster.cut([a], [b]);
+    cluster.onInstant = () => {
+      if (all.filter(({ saved }) => saved.length > 0).length >= disks) cluster.cut([a, c], [b, d]);
+      const running = new Set(all.filter(quorate).map(({ node }) => node.clusterId));
+      if (running.size > 1) throw new Error(`two clusters run at ${cluster.scheduler.nowMs}`);
+    };
+    playOn(cluster, all, 60_000);
+    cluster.onInstant = null;
+    cluster.heal();
+    playOn(cluster, all, 20_000);
+    expect(all.map(quorate)).toStrictEqual([true, true, true, true]);
+  }
+});

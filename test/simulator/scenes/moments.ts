@@ -1,0 +1,71 @@
+// Random faults that begin and end at the moments that matter. At random times, they reach such a history once in thousands of seeds, or never.
+
+import { promised, when } from './deciding.ts';
+import type { Scene } from './scene.ts';
+import { range } from './simulation.ts';
+
+const BEGIN_MS = 10_000;
+const HEALED_MS = 22_000;
+
+export const unknownSession: Scene = {
+  name: 'unknown-session',
+  story:
+    'a host gets a session, and is cut off before it learns that; when some voters have accepted that it failed, its packets arrive late: they acknowledge none, and the decision completes',
+  nodes: (seed) => 4 + 2 * (seed % 3),
+  nodesMin: 4,
+  untilMs: 46_000,
+  profile: 'lan',
+  play(sim) {
+    const { random, world } = sim;
+    const host = sim.nodes - 1;
+    const voters = range(0, host);
+    const once = (isSo: () => boolean, then: () => void): void => when(sim, world.nowMs, isSo, then);
+
+    const cutOff = (): void => {
+      const hear = sim.begin({ kind: 'one-way', from: voters, to: [host] });
+      // By then, it has asked for a session.
+      sim.at(world.nowMs + 200, () => mute(hear));
+    };
+
+    const mute = (hear: () => void): void => {
+      const arrive = sim.begin({ kind: 'stall', from: [host], to: voters });
+      const failedMs = world.nowMs + world.timings.failMs;
+      for (const voter of voters)
+        if (random.chance(0.2)) sim.injectFault(world.nowMs, HEALED_MS, { kind: 'disk', host: voter, health: 'slow' });
+      const hasPromised = (voter: number): boolean => {
+        const { disk, process } = sim.host(voter);
+        return disk.durable?.acceptor?.promised != null && disk.durable.acceptor.version > (process?.node.record?.version ?? 0);
+      };
+      const isDeciding = (): boolean => 2 * voters.filter(hasPromised).length > voters.length || world.nowMs > failedMs + 1500;
+      sim.at(failedMs - 1000, () => once(isDeciding, () => interrupt(hear, arrive)));
+    };
+
+    /** The proposal reaches only some voters. When they have accepted it, the host is back. */
+    const interrupt = (hear: () => void, arrive: () => void): void => {
+      const { nowMs } = world;
+      const proposer = voters.find((voter) => sim.host(voter).identity.id === promised(sim, voter)?.id) ?? 0;
+      const missed = voters.filter((voter) => voter !== proposer && random.chance(0.5));
+      sim.injectFault(nowMs, nowMs + random.between(0, 2000), { kind: 'one-way', from: [proposer], to: missed });
+      const hasAccepted = (voter: number): boolean => sim.host(voter).disk.durable?.acceptor?.accepted?.change.ends.length === 1;
+      once(
+        () => voters.filter(hasAccepted).length >= voters.length - missed.length || world.nowMs > nowMs + 500,
+        () => {
+          sim.injectFault(world.nowMs, world.nowMs + 1000, { kind: 'loss', from: voters, to: [host], probability: random.unit() });
+          hear();
+          arrive();
+        },
+      );
+    };
+
+    sim.founded(host, (index) => ({ canVote: index !== host }));
+    sim.injectFault(BEGIN_MS, BEGIN_MS + 500, { kind: 'stop', host });
+    sim.at(BEGIN_MS, () =>
+      once(
+        () => sim.host(host).startCount === 2,
+        // It asks for a session some milliseconds after its start.
+        () => sim.at(world.nowMs + random.between(0, 30), cutOff),
+      ),
+    );
+    sim.recovered(HEALED_MS, 14_000);
+  },
+};

@@ -1,0 +1,362 @@
+// `quorate run` on one host, as its own process: the real supervisor (cli/run/supervisor.ts), and the real list of clients of the agent
+// (agent/leases/registry.ts). Only the socket between them (as in cli/run/lease-link.ts), the command and its guard are simulated.
+// If `quorate run` is killed, its command ends as late as the agent expects.
+
+import { type Period, periodAt } from '../../../src/agent/leases/period.ts';
+import type { LeaseConnection, LeaseRegistry } from '../../../src/agent/leases/registry.ts';
+import type { ChildGroup, ChildHooks } from '../../../src/cli/run/group.ts';
+import { type Held, Supervisor } from '../../../src/cli/run/supervisor.ts';
+import { momentOf } from '../../../src/client/deadline.ts';
+import type { LeaseLineJson, LeaseNotHeldJson, LeaseScopeJson } from '../../../src/contract.ts';
+import type { ClusterId, HeldView, NodeId, Random } from '../../../src/core/index.ts';
+import type { Host, HostWorld } from './host.ts';
+import type { AgentProcess } from './process.ts';
+
+export interface RequestedLock {
+  readonly lock: string;
+  readonly slots: number;
+  readonly priority: number;
+  /** The command starts once per period of this length. */
+  readonly everyS?: number;
+}
+
+/** A command that runs under a lease, from its start until its last process is dead. */
+export interface Child {
+  readonly scope: LeaseScopeJson;
+  readonly cluster: ClusterId | null;
+  readonly id: NodeId;
+  readonly incarnation: number;
+  readonly place: Pick<HeldView, 'lock' | 'slot' | 'token'> | null;
+}
+
+export interface ClientParts {
+  readonly host: Host;
+  readonly world: HostWorld;
+  readonly random: Random;
+  readonly scope: LeaseScopeJson;
+  readonly request: RequestedLock | null;
+}
+
+const SOCKET_MS = { from: 0.05, to: 2 } as const;
+const TRY_AGAIN_MS = 100;
+const RENEWALS_PER_LEASE = 6;
+/** After the end of `quorate run`, a service manager or cron starts it again within this time. */
+const RESTART_MS = 500;
+/** The time between two random actions of a client. */
+const ACTS_MS = { from: 500, to: 9000 } as const;
+
+/** Starts `quorate run` again and again. */
+export class Client {
+  readonly #parts: ClientParts;
+  #run: Run | null = null;
+  /** Commands whose `quorate run` was killed. */
+  #orphans: readonly Command[] = [];
+  #hasEnded = false;
+
+  constructor(parts: ClientParts) {
+    this.#parts = parts;
+    this.#startSoon();
+  }
+
+  get child(): Child | null {
+    return this.#run?.command?.child ?? null;
+  }
+
+  get children(): readonly Child[] {
+    const { child } = this;
+    const orphans = this.#orphans.flatMap((command) => command.child ?? []);
+    return child === null ? orphans : [child, ...orphans];
+  }
+
+  /** The period of the running job. */
+  get period(): Period | null {
+    return this.#run?.period ?? null;
+  }
+
+  /** The command ends by itself. */
+  finish(): void {
+    if (!this.#parts.host.isSuspended) this.#run?.command?.exit();
+  }
+
+  /** The client ends, and requests no more locks. */
+  end(): void {
+    this.#hasEnded = true;
+    this.#run?.interrupt();
+  }
+
+  /** `quorate run` is killed. */
+  vanish(): void {
+    const command = this.#run?.command;
+    this.#run?.kill();
+    this.#run = null;
+    this.#orphans = [...this.#orphans, ...(command ? [command] : [])].filter(({ child }) => child !== null);
+    this.#startSoon();
+  }
+
+  /** All processes end. */
+  losePower(): void {
+    this.vanish();
+    this.killOrphans();
+  }
+
+  /** Their guards need milliseconds for that. That they take until the deadline is only assumed while the machine runs. */
+  killOrphans(): void {
+    for (const command of this.#orphans) command.kill();
+  }
+
+  /** The agent has ended. */
+  disconnected(): void {
+    this.#run?.disconnected();
+  }
+
+  /** Until `untilMs`, at random times: ends the command, kills the client, or asks the holder to give up a lock. */
+  act(random: Random, untilMs: number, others: readonly string[]): void {
+    const { host, world, request } = this.#parts;
+    world.scheduler.schedule(random.between(ACTS_MS.from, ACTS_MS.to), () => {
+      if (world.scheduler.nowMs >= untilMs) return;
+      const draw = random.unit();
+      if (draw < 0.6) this.finish();
+      else if (draw < 0.8) this.vanish();
+      else {
+        const to = random.chance(0.5) ? others[random.below(others.length)]! : null;
+        host.process?.command({ kind: 'yield', lock: random.chance(0.3) ? 'leader' : request!.lock, to }, () => {});
+      }
+      this.act(random, untilMs, others);
+    });
+  }
+
+  #startSoon(): void {
+    this.#parts.host.after(this.#parts.random.between(0, RESTART_MS), () => {
+      if (this.#hasEnded || this.#run !== null) return;
+      this.#run = new Run(this.#parts, () => {
+        this.#run = null;
+        this.#startSoon();
+      });
+    });
+  }
+}
+
+/** One process of `quorate run`. */
+class Run {
+  command: Command | null = null;
+  readonly period: Period | null;
+  readonly #parts: ClientParts;
+  readonly #supervisor: Supervisor;
+  /** The agent that got the last request for a stream. */
+  #agent: AgentProcess | null = null;
+  #stream: { connection: LeaseConnection | null } = { connection: null };
+  /** The id of this client in the agent. */
+  #id: string | null = null;
+  #member: Pick<Child, 'cluster' | 'id'> | null = null;
+  #fenceMs = 0;
+  #isRenewing = false;
+  #isOver = false;
+
+  constructor(parts: ClientParts, onOver: () => void) {
+    const { host, request } = parts;
+    this.#parts = parts;
+    this.period = request?.everyS === undefined ? null : periodAt(host.clock.wallNowMs() / 1000, request.everyS);
+    this.#supervisor = new Supervisor({
+      clocks: { hrMs: () => host.clock.nowMs(), bootMs: () => host.clock.bootMs() },
+      after: this.#after,
+      graceMs: null,
+      askWitness: (_, tell) => tell(true),
+      onStuck: () => {},
+      start: (held, hooks) => {
+        this.command = new Command(parts, this.#childOf(held), held.stopMs, hooks);
+        parts.world.childStarted(host, this.command.child!);
+        return this.command;
+      },
+      onOver: () => {
+        if (this.#isOver) return;
+        this.#end();
+        onOver();
+      },
+    });
+    this.#connect();
+  }
+
+  /** SIGTERM. */
+  interrupt(): void {
+    if (this.command !== null) this.command.exit();
+    else this.#supervisor.signalled('SIGTERM');
+  }
+
+  /** SIGKILL. The kernel closes the connection. */
+  kill(): void {
+    this.#isOver = true;
+    this.#disconnect();
+  }
+
+  disconnected(): void {
+    this.#after(TRY_AGAIN_MS, this.#connect);
+  }
+
+  get #hasChild(): boolean {
+    return ['running', 'stopping'].includes(this.#supervisor.phase);
+  }
+
+  #childOf({ incarnation, token, slot }: Held): Child {
+    const { scope, request } = this.#parts;
+    const place = request === null ? null : { lock: request.lock, slot: slot!, token: token! };
+    return { ...this.#member!, scope, incarnation, place };
+  }
+
+  readonly #after = (ms: number, callback: () => void): (() => void) =>
+    this.#parts.host.after(ms, () => {
+      if (!this.#isOver) callback();
+    });
+
+  /** Requests can overtake each other. An agent that has ended does not answer. */
+  #request<Answer>(work: (leases: LeaseRegistry) => Answer, answered: (answer: Answer) => void = () => {}): void {
+    const { host, world, random } = this.#parts;
+    const { process } = host;
+    world.scheduler.schedule(random.between(SOCKET_MS.from, SOCKET_MS.to), () =>
+      process?.complete(() => {
+        const answer = work(process.leases);
+        this.#after(random.between(SOCKET_MS.from, SOCKET_MS.to), () => answered(answer));
+      }),
+    );
+  }
+
+  readonly #connect = (): void => {
+    const { host, scope, request } = this.#parts;
+    if (host.process === null) this.#after(TRY_AGAIN_MS, this.#connect);
+    if (host.process === this.#agent) return;
+    this.#agent = host.process;
+    const stream: { connection: LeaseConnection | null } = { connection: null };
+    this.#stream = stream;
+    const lines: LeaseLineJson[] = [];
+    const send = (line: LeaseLineJson): void => {
+      lines.push(line);
+      this.#after(SOCKET_MS.to, () => {
+        const next = lines.shift()!;
+        if (this.#stream === stream) this.#hear(next);
+      });
+    };
+    const lock = request === null ? null : { ...request, name: request.lock, period: this.period, mayOverrun: false, endMs: 0 };
+    this.#request((leases) => {
+      if (this.#stream === stream && !this.#isOver) stream.connection = leases.open({ scope, lock, reports: true, resume: this.#id, send });
+    });
+  };
+
+  #disconnect(): void {
+    const stream = this.#stream;
+    this.#stream = { connection: null };
+    this.#request(() => stream.connection?.lost());
+  }
+
+  /** The command has ended, or was not started. */
+  #end(): void {
+    const id = this.#id;
+    this.#isOver = true;
+    this.#disconnect();
+    if (id !== null) this.#request((leases) => leases.ended(id));
+  }
+
+  #connectAgain(): void {
+    this.#id = null;
+    this.#agent = null;
+    this.#disconnect();
+    this.#after(TRY_AGAIN_MS, this.#connect);
+  }
+
+  #hear(line: LeaseLineJson): void {
+    this.#id = line.client;
+    this.#member = { cluster: this.#agent!.node.clusterId, id: this.#agent!.node.id };
+    this.#fenceMs = line.fenceMs;
+    if ('reason' in line) this.#notHeld(line);
+    else this.#renew();
+  }
+
+  #notHeld({ type, reason, cause, client }: LeaseNotHeldJson): void {
+    if (this.#hasChild) this.#supervisor.lost(reason);
+    else if (cause === 'begun' || cause === 'untimely') this.#supervisor.leaveIt();
+    else if (type === 'revoke') {
+      this.#request((leases) => leases.ended(client));
+      this.#connectAgain();
+    }
+  }
+
+  readonly #renew = (): void => {
+    const { host } = this.#parts;
+    const id = this.#id;
+    if (this.#isRenewing || id === null) return;
+    this.#isRenewing = true;
+    const everyMs = this.#fenceMs / RENEWALS_PER_LEASE;
+    const sentAt = momentOf({ hrMs: () => host.clock.nowMs(), bootMs: () => host.clock.bootMs() });
+    const answered = (line: LeaseLineJson | null | 'timeout'): void => {
+      if (!this.#isRenewing) return;
+      cancelTimeout();
+      this.#isRenewing = false;
+      if (id !== this.#id) return;
+      if (line === null) {
+        this.#supervisor.lost('the agent was restarted');
+        this.#connectAgain();
+      } else if (line === 'timeout') this.#supervisor.unanswered(line);
+      else if ('reason' in line) this.#notHeld(line);
+      else this.#supervisor.held(line, sentAt);
+      if (this.#hasChild) this.#after(everyMs, this.#renew);
+    };
+    const cancelTimeout = this.#after(2 * everyMs, () => answered('timeout'));
+    this.#request((leases) => leases.renew(id), answered);
+  };
+}
+
+/** The command, and its guard (client/deadline-guard.ts). */
+class Command implements ChildGroup {
+  child: Child | null;
+  readonly #parts: ClientParts;
+  readonly #stopMs: number;
+  readonly #hooks: ChildHooks;
+  /** When the guard kills the command, by the clock of this host. */
+  #killsAtMs = 0;
+  #cancelGuard = (): void => {};
+
+  constructor(parts: ClientParts, child: Child, stopMs: number, hooks: ChildHooks) {
+    this.#parts = parts;
+    this.child = child;
+    this.#stopMs = stopMs;
+    this.#hooks = hooks;
+  }
+
+  exit(): void {
+    this.#die({ kind: 'exit', code: 0 });
+  }
+
+  readonly kill = (): void => this.#die({ kind: 'signal', signal: 'SIGKILL' });
+
+  signal(name: NodeJS.Signals): void {
+    const { host, random, world } = this.#parts;
+    if (name === 'SIGKILL') this.kill();
+    if (name === 'SIGTERM' && !world.isWorst && !random.chance(world.ignoresTerm))
+      host.after(random.between(0, this.#stopMs / 4), () => this.exit());
+  }
+
+  isGone(): boolean {
+    return this.child === null;
+  }
+
+  prolong(): void {
+    const { host } = this.#parts;
+    const killInMs = this.#hooks.killInMs();
+    const nowMs = host.clock.nowMs();
+    if (this.child === null || killInMs <= 0 || this.#killsAtMs - nowMs >= killInMs / 2) return;
+    this.#killsAtMs = nowMs + killInMs;
+    this.#cancelGuard();
+    this.#cancelGuard = host.after(killInMs, this.kill);
+  }
+
+  release(): void {
+    this.#cancelGuard();
+  }
+
+  #die(end: Parameters<ChildHooks['onEnd']>[0]): void {
+    const { child } = this;
+    if (child === null) return;
+    this.child = null;
+    this.#cancelGuard();
+    this.#parts.world.childEnded(this.#parts.host, child);
+    this.#hooks.onEnd(end);
+  }
+}

@@ -1,0 +1,93 @@
+// The vote of one agent (`core/vote`) with its disk, and nothing else of the agent. Tests decide when a write ends, and when the process crashes.
+
+import { DiskWrites } from '../../src/core/disk-writes.ts';
+import {
+  type Accept,
+  type Accepted,
+  type AcceptorState,
+  at,
+  type ClusterRecord,
+  type MonotonicMs,
+  type Nack,
+  type NodeId,
+  Outbox,
+  type Prepare,
+  type Promised,
+  type Timings,
+} from '../../src/core/index.ts';
+import type { Self } from '../../src/core/self.ts';
+import { IoState, Step } from '../../src/core/step.ts';
+import { PROFILES } from '../../src/core/timings.ts';
+import { Vote } from '../../src/core/vote/index.ts';
+
+export type Answer = Promised | Accepted | Nack;
+
+export class LoneVoter {
+  readonly id: NodeId;
+  readonly record: ClusterRecord;
+  vote: Vote;
+  #disk: AcceptorState | null = null;
+  #writes = new DiskWrites(1);
+  #write: { readonly ticket: number; readonly state: AcceptorState } | null = null;
+  readonly #timings: Timings;
+
+  constructor(id: NodeId, record: ClusterRecord, now: MonotonicMs = at(0), timings: Timings = PROFILES.lan) {
+    this.id = id;
+    this.record = record;
+    this.#timings = timings;
+    this.vote = this.#start(now);
+  }
+
+  get disk(): AcceptorState | null {
+    return this.#disk;
+  }
+
+  get isWriting(): boolean {
+    return this.#write !== null;
+  }
+
+  /** `answer`: called when the promise is on disk. */
+  hear(message: Prepare | Accept, answer: (message: Answer) => void, now: MonotonicMs = at(0)): void {
+    const step = this.#step(now);
+    if (message.kind === 'prepare') this.vote.prepare(message, answer, step);
+    else this.vote.accept(message, answer, step);
+    this.#beginWrite();
+  }
+
+  /** The disk has finished its write. `isKept`: false for a disk that loses it in the next crash. */
+  finishWrite(now: MonotonicMs = at(0), isKept = true): void {
+    const write = this.#write;
+    if (write === null) return;
+    if (isKept) this.#disk = write.state;
+    this.#write = null;
+    this.#writes.persisted(write.ticket, this.#step(now));
+    this.#beginWrite();
+  }
+
+  /** The process ends at once, and starts again with its disk. */
+  crash(now: MonotonicMs = at(0), disk = this.#disk): void {
+    this.#disk = disk;
+    this.#write = null;
+    this.#writes = new DiskWrites(1);
+    this.vote = this.#start(now);
+  }
+
+  #beginWrite(): void {
+    const write = this.#writes.begin();
+    if (write !== null) this.#write = { ticket: write.ticket, state: this.vote.state };
+  }
+
+  #start(now: MonotonicMs): Vote {
+    const { record } = this;
+    const replica = { record, newest: record, isVoter: true, epochSince: at(-1e9), hasDiverged: false, understands: () => true };
+    const session = record.sessions.find(({ id }) => id === this.id) ?? null;
+    const vote = new Vote(this.#disk, { self: { session }, replica, diskWrites: this.#writes, timings: this.#timings }, now);
+    vote.begin();
+    return vote;
+  }
+
+  #step(now: MonotonicMs): Step {
+    // Nothing is sent, so the step needs no identity.
+    return new Step(now, now, new Outbox(), {} as Self, new IoState(this.#writes));
+  }
+}
