@@ -108,7 +108,8 @@ export class Volume {
     const copy = this.newestOf(live);
     if (copy === null) return true;
     const [now, then] = await Promise.all([factOf(this.pathOf(live), 'Generation'), factOf(this.copyPathOf(copy), 'Gen at creation')]);
-    return now !== then;
+    // Whether a snapshot raises the generation of its source depends on the kernel. A later write always has a later one.
+    return Number(now) > Number(then);
   }
 
   /** Copies the data at this instant. Returns the name of the copy. */
@@ -236,12 +237,9 @@ async function btrfs(...args: readonly string[]): Promise<string> {
 /** A line of `btrfs subvolume show`. */
 async function factOf(path: string, fact: string): Promise<string> {
   const lines = (await btrfs('subvolume', 'show', path)).split('\n').map((line) => line.trim());
-  return (
-    lines
-      .find((line) => line.startsWith(`${fact}:`))
-      ?.slice(fact.length + 1)
-      .trim() ?? ''
-  );
+  const line = lines.find((line) => line.startsWith(`${fact}:`));
+  if (line === undefined) throw new Error(`btrfs subvolume show ${path} has no line '${fact}'`);
+  return line.slice(fact.length + 1).trim();
 }
 
 async function isDeleted(path: string): Promise<boolean> {

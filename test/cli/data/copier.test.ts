@@ -55,6 +55,8 @@ describeWithBtrfs('copies from host to host', () => {
     if (disk === undefined) {
       disk = await Disk.create();
       await Disk.create({ path: paths.DATA_ROOT });
+      // The receiver makes its mount points immutable, so they can only be removed with their file system.
+      await Disk.create({ path: `${root}/srv` });
     }
     holder = 7;
     released = [];
@@ -67,21 +69,17 @@ describeWithBtrfs('copies from host to host', () => {
   /** A service with the token 7 that runs on the first host. */
   async function start({ owner = null as { name: string; id: number } | null } = {}) {
     const service = `s${++count}`;
-    writeFileSync(join(paths.SERVICES_DIR, `${service}.toml`), `run = "x"\ndata = "${root}/${service}"\n`);
+    writeFileSync(join(paths.SERVICES_DIR, `${service}.toml`), `run = "x"\ndata = "${root}/srv/${service}"\n`);
     const volume = new Volume(service, disk.path);
     await command(['btrfs', 'subvolume', 'create', volume.pathOf(CHOSEN)]);
     await volume.take(7);
     const slice = new FakeSlice(service);
     const copier = new Copier({
-      ...{ service, path: `${root}/${service}`, everyMs: 100, token: 7, volume, basis: null, owner, slice, ring },
+      ...{ service, path: `${root}/srv/${service}`, everyMs: 100, token: 7, volume, basis: null, owner, slice, ring },
       peers: async () => [{ name: 'b', host }],
       log: (text) => process.stderr.write(`${text}\n`),
     });
-    onTestFinished(async () => {
-      await copier.stop();
-      // The path at which the second host would mount the data.
-      await command(['chattr', '-i', `${root}/${service}`]).catch(() => {});
-    });
+    onTestFinished(() => copier.stop());
     const there = new Volume(service);
     const write = (text: string): void => writeFileSync(join(volume.pathOf('7'), 'file'), text);
     const read = (): string => readFileSync(join(there.copyPathOf(there.copies.at(-1)!), 'file'), 'utf8');
