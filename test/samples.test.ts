@@ -21,14 +21,14 @@ function clusterIn(network: string, count: number): { readonly cluster: Simulate
 
 /** What `quorate status` prints on a terminal of this host, up to the length of the sample. */
 async function shownOn(agent: SimulatedAgent, sample: string, services: readonly string[] = []): Promise<string> {
-  const body = JSON.stringify({ services: services.map((name) => serviceJson({ name, state: 'waiting' })) });
+  const waiting = services.map((name) => serviceJson({ name, state: 'waiting' }));
   const handle = fakeAgent({
     handle: {
       view: agent.node,
       nowMs: () => agent.nowMs(),
       bootMs: () => agent.nowMs(),
       problems: () => agent.problems().map((problem) => ({ host: null, ...problem })),
-      peers: { ask: async () => ({ status: 200, contentType: 'application/json', body }), answerBy: () => {} },
+      reports: { ...fakeAgent().reports, servicesOf: ({ state }) => (state === 'alive' ? waiting : null) },
     },
   });
   handle.services.report(services.map((name) => serviceJson({ name, forMs: 20_000 })));

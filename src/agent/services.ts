@@ -3,7 +3,6 @@
 
 import type { KernelFenceJson, ServiceJson } from '../contract.ts';
 import type { Clock } from './ports.ts';
-import type { Problem } from './shared.ts';
 
 /** The supervisor repeats its report every 10 s. */
 const REPORT_LASTS_MS = 30_000;
@@ -53,11 +52,7 @@ export class Services {
   list(): readonly ServiceJson[] {
     const ageMs = this.#ageMs;
     if (ageMs > REPORT_LASTS_MS) return [];
-    return this.#services.map((service) => ({
-      ...service,
-      forMs: Math.round(service.forMs + ageMs),
-      retryInMs: service.retryInMs === null ? null : Math.max(0, Math.round(service.retryInMs - ageMs)),
-    }));
+    return this.#services.map((service) => aged(service, ageMs));
   }
 
   get kernelFence(): KernelFenceJson | undefined {
@@ -69,33 +64,18 @@ export class Services {
     return this.#services.length > 0 && this.#ageMs > REPORT_LASTS_MS;
   }
 
-  problems(): readonly Problem[] {
-    return this.isSilent ? [SILENT] : serviceProblems(this.#services);
-  }
-
   get #ageMs(): number {
     return this.#clock.nowMs() - this.#reportedAtMs;
   }
 }
 
-/** The problems that one host reports. Failed services are in problems/cluster.ts, because another host may have taken them over. */
-export function serviceProblems(services: readonly ServiceJson[]): readonly Problem[] {
-  // Some reasons concern all services of a host, such as systemd not answering.
-  const names = new Map<string, string[]>();
-  for (const { name, state, reason, warning } of services) {
-    const text = state === 'invalid' ? `cannot run here: ${reason}` : warning === '' ? '' : `runs, but ${warning}`;
-    if (text !== '') names.set(text, [...(names.get(text) ?? []), name]);
-  }
-  return [...names].map(([text, [first = '', ...others]]) => ({
-    code: 'service-invalid',
-    subject: first,
-    message: `the service ${first}${others.length === 0 ? '' : ` (also ${others.join(', ')})`} ${text}`,
-    hint: 'correct this; it is checked again soon',
-  }));
+/** The service with the durations that it has this much later. */
+export function aged(service: ServiceJson, ageMs: number): ServiceJson {
+  const retryInMs = service.retryInMs === null ? null : Math.max(0, Math.round(service.retryInMs - ageMs));
+  return { ...service, forMs: Math.round(service.forMs + ageMs), retryInMs };
 }
 
-const SILENT: Problem = {
-  code: 'services-unsupervised',
-  message: 'the supervisor of the services on this host does not respond, so this host cannot run a service',
-  hint: 'see why: journalctl -u quorate-services. If it hangs, systemd restarts it within two minutes',
-};
+/** The output of a service can contain passwords. */
+export function withoutOutput({ lastFailure, ...service }: ServiceJson): ServiceJson {
+  return { ...service, lastFailure: lastFailure === null ? null : { ...lastFailure, output: [] } };
+}

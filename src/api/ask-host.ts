@@ -1,17 +1,15 @@
 // Sends an API read to another agent, for documents about the whole cluster.
 
-import type { AgentHandle } from '../agent/index.ts';
+import { type AgentHandle, VIEW_TIMEOUT_MS } from '../agent/index.ts';
 import type { MemberView } from '../core/index.ts';
 
-/** Hosts that do not answer must not delay the others for long. */
-const ANSWER_TIMEOUT_MS = 1500;
 const BODY_LENGTH_MAX = 1024 * 1024;
 
 /** Null: no valid answer in time. The fields can be anything, because the other agent can have another version. */
 export async function askHost(agent: AgentHandle, member: MemberView, target: string): Promise<Readonly<Record<string, unknown>> | null> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<string>((resolve) => {
-    timer = setTimeout(() => resolve('late'), ANSWER_TIMEOUT_MS);
+    timer = setTimeout(() => resolve('late'), VIEW_TIMEOUT_MS);
   });
   const answer = await Promise.race([agent.peers.ask(member, target), late]);
   clearTimeout(timer);

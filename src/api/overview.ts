@@ -1,7 +1,7 @@
 // GET /v1/overview and /v1/cluster: the cluster at a glance. The web page and the commands only show it, and do not decide what is wrong. It
-// asks all hosts for their services.
+// first gets new reports of all hosts.
 
-import { type AgentHandle, type Job, serviceProblems } from '../agent/index.ts';
+import { type AgentHandle, clusterServices, type Job } from '../agent/index.ts';
 import type {
   ClusterJson,
   ClusterServiceJson,
@@ -17,19 +17,15 @@ import type {
 } from '../contract.ts';
 import { LEADER_LOCK, type MemberView } from '../core/index.ts';
 import { askHost } from './ask-host.ts';
-import { type HostReport, mergeServices, servicesOf } from './cluster-services.ts';
 import { jobsOf } from './jobs.ts';
 import type { Host } from './routes.ts';
-import { failureProblems, fileProblems, unreadFiles } from './service-problems.ts';
 import { compareNames, listed, timelineOf } from './timeline.ts';
 import { ownTurn } from './turns.ts';
 import { words } from './validate.ts';
-import { locksJson, memberJson, servicesJson, statusJson } from './views.ts';
+import { locksJson, memberJson, statusJson } from './views.ts';
 
 /** All viewers share the answers of the other hosts for this time. */
 const REPORTS_LAST_MS = 3000;
-/** In larger clusters, the hosts that have locks are asked. */
-const ASKED_MAX = 100;
 /** A take-over of many locks has many events, which become a few lines. */
 const EVENTS_MAX = 500;
 /** Voters that answered within this time. */
@@ -39,9 +35,6 @@ const LOADED = { count: 4, share: 0.6 };
 
 interface Known {
   readonly jobs: readonly JobJson[];
-  /** The hosts that answered. */
-  readonly answering: readonly string[];
-  readonly ofServices: readonly HostProblemJson[];
   readonly locks: readonly LockJson[];
   readonly services: readonly ClusterServiceJson[];
   readonly silent: readonly string[];
@@ -61,17 +54,9 @@ async function lookAtAll({ agent, socketPath, isForAll }: Host): Promise<Known &
   // All readers that waited for the hosts continue in this turn of the event loop. With a thousand answers in it, the lease would expire.
   if (isForAll) await ownTurn();
   const status = statusJson(agent, agent.nowMs(), socketPath);
-  return { ...known, status: { ...status, problems: [...problemsOf(status, known), ...unreadFiles(agent, socketPath)] } };
+  // `service-failed` says the same for all hosts at once.
+  return { ...known, status: { ...status, problems: status.problems.filter(({ code }) => code !== 'service-failing') } };
 }
-
-/** Hosts share their problems some seconds later, so these are replaced by what they have just answered. */
-function problemsOf({ standing, problems }: StatusJson, { answering, ofServices }: Known): readonly HostProblemJson[] {
-  if (standing !== 'quorate') return problems;
-  const isOld = ({ code, host }: HostProblemJson): boolean => OF_SERVICES.has(code) && host !== null && answering.includes(host);
-  return [...problems.filter((problem) => !isOld(problem)), ...ofServices];
-}
-
-const OF_SERVICES: ReadonlySet<string> = new Set(['service-invalid', 'service-failing']);
 
 export async function clusterJson(host: Host): Promise<ClusterJson> {
   const { status, services } = await lookAtAll(host);
@@ -163,27 +148,13 @@ function rankOf({ code, host }: HostProblemJson): number {
 }
 
 async function askHosts(agent: AgentHandle): Promise<Known> {
-  const { view } = agent;
-  const all = view.members(agent.nowMs());
+  const all = agent.view.members(agent.nowMs());
   const members = all.filter(({ state }) => state === 'alive');
+  const refreshed = agent.reports.refresh();
   const locks = await locksOf(agent, members);
-  const busy = new Set(locks.flatMap(({ holders, waiting }) => [...holders.map(({ member }) => member), ...(waiting ?? [])]));
-  const asked = members.toSorted((a, b) => Number(busy.has(b.name)) - Number(busy.has(a.name))).slice(0, ASKED_MAX);
-  const silent = all.filter(({ state }) => state !== 'alive').map(({ name }) => name);
-  const unasked = silent.map((host) => ({ host, problem: 'no heartbeats', isDrained: false, services: [] }));
-  const [jobs, ...reports] = await Promise.all([jobsOf(agent, asked, locks), ...asked.map((member) => reportOf(agent, member))]);
-  // A fenced agent is still listed as the holder of its last locks, but has stopped these services.
-  const held = locks.map((lock) => ({ ...lock, holders: lock.holders.filter(({ member, isSelf }) => isSelf || member !== view.name) }));
-  const services = mergeServices([...reports, ...unasked], held);
-  const answering = reports.flatMap(({ host, problem }) => (problem === null ? [host] : []));
-  // After a power failure of all hosts, the member list does not contain those that did not return.
-  const expected = [...all.filter(({ state }) => state !== 'left'), ...(view.record?.voters ?? [])].map(({ name }) => name);
-  const hosts = { answering, silent: [...new Set(expected)].filter((name) => !answering.includes(name)) };
-  const ofServices = [
-    ...services.flatMap((service) => [...failureProblems(service), ...fileProblems(service, hosts)]),
-    ...reports.flatMap(({ host, services: own }) => serviceProblems(own).map((problem) => ({ ...problem, host }))),
-  ];
-  return { locks, services, silent, jobs, answering, ofServices };
+  const [jobs] = await Promise.all([jobsOf(agent, members, locks), refreshed]);
+  const { services } = clusterServices(agent, agent.nowMs(), agent.bootMs());
+  return { locks, services, jobs, silent: all.filter(({ state }) => state !== 'alive').map(({ name }) => name) };
 }
 
 /** Only voters know which hosts wait for a lock, so another agent asks one of them. */
@@ -193,24 +164,9 @@ async function locksOf(agent: AgentHandle, members: readonly MemberView[]): Prom
   if (record === null || record.voters.some((voter) => voter.id === id)) return locks;
   const answering = record.voters.find(({ ackAgeMs }) => ackAgeMs !== null && ackAgeMs < FRESH_MS);
   const voter = members.find((member) => member.id === answering?.id);
-  const told = voter === undefined ? null : await askList(agent, voter, 'locks');
-  const waiting = new Map((told ?? []).map((one) => [Object(one).name as unknown, words(Object(one).waiting)]));
+  const told = voter === undefined ? null : (await askHost(agent, voter, '/v1/locks'))?.locks;
+  const waiting = new Map((Array.isArray(told) ? told : []).map((one) => [Object(one).name as unknown, words(Object(one).waiting)]));
   return locks.map((lock) => ({ ...lock, waiting: waiting.get(lock.name) ?? null }));
-}
-
-async function reportOf(agent: AgentHandle, member: MemberView): Promise<HostReport> {
-  const services = member.isSelf ? servicesJson(agent).services : await askList(agent, member, 'services');
-  return {
-    host: member.name,
-    problem: services === null ? 'no answer' : null,
-    isDrained: member.drained !== null,
-    services: servicesOf(services, member.isSelf),
-  };
-}
-
-async function askList(agent: AgentHandle, member: MemberView, name: 'locks' | 'services'): Promise<readonly unknown[] | null> {
-  const list = (await askHost(agent, member, `/v1/${name}`))?.[name];
-  return Array.isArray(list) ? list : null;
 }
 
 function workOf({ locks, services, silent }: Known): WorkJson[] {

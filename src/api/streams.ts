@@ -2,11 +2,11 @@
 
 import type { ServerResponse } from 'node:http';
 import type { AgentHandle, LeaseRegistry, LeaseRequest } from '../agent/index.ts';
+import { rfc3339 } from '../base/time.ts';
 import type { EventJson, EventsJson } from '../contract.ts';
 import { Problem, surviveRead } from './problem.ts';
 import { ownTurn } from './turns.ts';
 import type { EventsQuery, LeaseQuery } from './validate.ts';
-import { rfc3339 } from './views.ts';
 
 export interface Stream {
   readonly contentType: string;

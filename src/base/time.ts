@@ -23,3 +23,11 @@ export function after(ms: number, callback: () => void): () => void {
   const timeout = setTimeout(callback, ms);
   return () => clearTimeout(timeout);
 }
+
+const YEAR_10000_MS = 253_402_300_800_000;
+
+/** Never throws. Times without a valid date become the nearest valid one. */
+export function rfc3339(wallClockMs: number): string {
+  const ms = Number.isNaN(wallClockMs) ? 0 : Math.min(Math.max(wallClockMs, 0), YEAR_10000_MS - 1);
+  return new Date(ms).toISOString();
+}

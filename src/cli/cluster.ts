@@ -1,6 +1,6 @@
 // The services of the whole cluster, as the agent sees them.
 
-import { servicesOf } from '../api/cluster-services.ts';
+import { serviceIn } from '../agent/peers/channels.ts';
 import type { ClusterJson, ClusterServiceJson, MemberJson, ServiceJson } from '../contract.ts';
 import { Failure } from './errors.ts';
 import { withAgent } from './find-agent.ts';
@@ -41,7 +41,7 @@ async function withOutput(line: CommandLine, io: Io, { socketPath }: Cluster, ho
   const path = `/at/${encodeURIComponent(host)}/v1/services/${service.name}`;
   try {
     const told = await withAgent(line, io, (agent) => agent.ask('GET', path), { only: socketPath });
-    return servicesOf([told], false).find(({ name }) => name === service.name) ?? service;
+    return { ...service, lastFailure: serviceIn(told)?.lastFailure ?? service.lastFailure };
   } catch (error) {
     if (error instanceof Failure) return service;
     throw error;

@@ -1,9 +1,11 @@
 // Problems of hosts, and how the agents tell them to each other, with a simulated network.
 
 import { expect, test } from 'vitest';
+import { clusterServices } from '../../src/agent/cluster-services.ts';
 import type { NewEvent } from '../../src/agent/events/event-log.ts';
+import { Reports } from '../../src/agent/peers/reports.ts';
 import { Problems } from '../../src/agent/problems/problems.ts';
-import { ProblemSharing } from '../../src/agent/problems/sharing.ts';
+import { serviceProblems } from '../../src/agent/problems/services.ts';
 import type { Problem } from '../../src/agent/shared.ts';
 import type { HostProblemJson, ServiceJson } from '../../src/contract.ts';
 import type { MemberView, NodeView } from '../../src/core/index.ts';
@@ -24,7 +26,7 @@ class Cluster {
   /** As `SECONDS HOST EVENT CODE: MESSAGE`, without the events of other hosts. */
   readonly told: string[] = [];
   readonly agents = new Map<string, Problems>();
-  readonly sharing = new Map<string, ProblemSharing>();
+  readonly reports = new Map<string, Reports>();
   /** How far the clock of a host is ahead. */
   readonly aheadMs = new Map<string, number>();
   /** The services of each host. */
@@ -48,7 +50,16 @@ class Cluster {
       const { id, incarnation } = own();
       const members = (): object[] => this.members.map((one) => ({ ...one, isSelf: one.name === name }));
       const isQuorate = (): boolean => this.isQuorate;
-      return { name, id, incarnation, members, isQuorate, record: { voters: this.members } } as unknown as NodeView;
+      return {
+        name,
+        id,
+        incarnation,
+        members,
+        isQuorate,
+        held: () => [],
+        locks: () => [],
+        record: { voters: this.members },
+      } as unknown as NodeView;
     };
     const transport = {
       respond: (_: string, onAsked: OnAsked) => this.#answers.set(address, onAsked),
@@ -62,24 +73,21 @@ class Cluster {
       bootMs: this.time.bootMs,
       wallClockMs: () => this.time.nowMs() + (this.aheadMs.get(name) ?? 0),
     };
-    const sharing = new ProblemSharing({
-      messages: messagesOver(transport),
-      view,
-      clock,
-      services: { list: () => this.services.get(name) ?? [] },
-    });
+    const services = { list: () => this.services.get(name) ?? [] };
+    const reports = new Reports({ messages: messagesOver(transport), view, clock, services });
     const agent = new Problems({
-      problems: () => [...(this.problems.get(name) ?? []), ...sharing.fileProblems(), ...sharing.clockProblems()],
+      problems: () => [...(this.problems.get(name) ?? []), ...reports.clockProblems()],
+      ofServices: () => serviceProblems(clusterServices({ view: view(), services, reports }, clock.nowMs(), 0), true),
       dropped: () => this.dropped,
       logger: { debug: (fields: object, event: string) => void this.#tell(`${name} ${event} ${JSON.stringify(fields)}`) },
       forget: () => false,
       after: this.time.after,
       tell: ({ type, member, code, reason }: NewEvent) => this.#tell(`${name} ${type} of ${member}: ${code}: ${reason}`),
-      ...{ sharing, view, clock },
+      ...{ reports, view, clock },
       kept: { earlier: this.#kept.get(name) ?? null, write: (problems) => void this.#kept.set(name, problems) },
     });
-    sharing.onChange = () => agent.update();
-    this.sharing.set(name, sharing);
+    reports.onChange = () => agent.update();
+    this.reports.set(name, reports);
     this.agents.get(name)?.end();
     agent.begin();
     this.agents.set(name, agent);
@@ -284,6 +292,24 @@ test('a service file that differs between hosts is a problem of the cluster unti
   for (const name of ['n1', 'n2', 'n3']) expect(cluster.shownBy(name)).toEqual([]);
 });
 
+test('a service whose file only one host has is an event on all hosts, and a view sees at once that it was copied', async () => {
+  const cluster = new Cluster('n1', 'n2');
+  cluster.services.set('n1', [serviceJson()]);
+  cluster.time.pass(6 * MINUTE_MS);
+  expect(cluster.told).toEqual(Array(2).fill(expect.stringContaining('web: only n1 has its file, so no other host can take over')));
+  cluster.services.set('n2', [serviceJson({ state: 'waiting' })]);
+  await cluster.reports.get('n1')!.refresh();
+  expect(cluster.shownBy('n1')).toEqual([]);
+});
+
+test('names that other hosts have chosen cannot put a command into a hint', () => {
+  const cluster = new Cluster('n1', 'n2');
+  cluster.services.set('n2', [serviceJson({ name: 'x$(reboot)', state: 'invalid' })]);
+  cluster.time.pass(MINUTE_MS);
+  expect(cluster.shownBy('n2')).toContain('n2 service-invalid');
+  expect(cluster.shownBy('n1')).toEqual([]);
+});
+
 test('hosts that all start at once soon know which services the others have', () => {
   const cluster = new Cluster('n1', 'n2');
   const all = cluster.members;
@@ -322,7 +348,7 @@ test('a host whose clock differs from the others by more than 2 s has a problem,
 
 test('for a periodic job, a host compares its clock immediately, and notices when it jumps', () => {
   const cluster = new Cluster('n1', 'n2', 'n3');
-  const compared = (name: string) => cluster.sharing.get(name)!.compareClock(60 * MINUTE_MS);
+  const compared = (name: string) => cluster.reports.get(name)!.compareClock(60 * MINUTE_MS);
   cluster.aheadMs.set('n3', 120 * MINUTE_MS);
   expect(['n1', 'n3'].map(compared)).toEqual(['unknown', 'unknown']);
   expect(['n1', 'n3'].map(compared)).toEqual([null, { name: 'n1', aheadMs: -120 * MINUTE_MS }]);

@@ -191,14 +191,14 @@ test('reads that users of other hosts ask for are answered one by one, so that l
 });
 
 test('readers that waited for other hosts together are answered one by one, too', async () => {
-  let tell = (_: string): void => {};
-  const told = new Promise<string>((resolve) => (tell = resolve));
-  const agent = fakeAgent({ handle: { peers: { ask: () => told, answerBy: () => {} } } });
+  let tell = (): void => {};
+  const told = new Promise<void>((resolve) => (tell = resolve));
+  const agent = fakeAgent({ handle: { reports: { ...fakeAgent().reports, refresh: () => told } } });
   let answeredCount = 0;
   const answers = Array.from({ length: 100 }, () => answerPeer(agent, '/v1/overview').then(() => answeredCount++));
   // Now all of them wait for the other host.
   await answerPeer(agent, '/v1/leader');
-  tell('no answer');
+  tell();
   for (let turn = 0; turn < 5; turn++) await setImmediate();
   expect(answeredCount).toBeLessThan(10);
   await Promise.all(answers);

@@ -1,9 +1,10 @@
 // GET /v1/overview: what runs where in the cluster.
 
 import { describe, expect, test } from 'vitest';
-import type { PeerReads } from '../../src/agent/index.ts';
-import type { ClusterJson, OverviewJson, ServiceJson } from '../../src/contract.ts';
-import { address, at, type LockView, type NodeView } from '../../src/core/index.ts';
+import { clusterServices, type PeerReads } from '../../src/agent/index.ts';
+import { serviceProblems } from '../../src/agent/problems/services.ts';
+import type { OverviewJson, ServiceJson } from '../../src/contract.ts';
+import { address, at, type LockView, type MemberView, type NodeView } from '../../src/core/index.ts';
 import { serve } from '../support/api-server.ts';
 import { fakeAgent, heldLease, leasedView, memberView } from '../support/fake-agent.ts';
 import { serviceJson } from '../support/services.ts';
@@ -14,12 +15,8 @@ function lock(name: string, holder: string | null, change: Partial<LockView> = {
   return { name, slots: 1, holders, begunS: null, data: null, stop: null, waiting: [], ...change };
 }
 
-test('the overview merges the services of all hosts with the locks, and does not wait for a host that is silent', async () => {
-  const ask: PeerReads['ask'] = (member, target) => {
-    if (member.id !== memberView('n2').id) return new Promise(() => {});
-    const services = target === '/v1/services' ? [serviceJson({ name: 'web', state: 'running', forMs: 7000 })] : [];
-    return Promise.resolve({ status: 200, contentType: 'application/json', body: JSON.stringify({ services }) });
-  };
+test('the overview merges the services of all hosts with the locks', async () => {
+  const servicesOf = ({ name }: MemberView) => (name === 'n2' ? [serviceJson({ name: 'web', state: 'running', forMs: 7000 })] : null);
   const agent = fakeAgent({
     members: [memberView('n1'), memberView('n2'), memberView('n3'), memberView('n4', { state: 'failed' })],
     view: {
@@ -31,7 +28,7 @@ test('the overview merges the services of all hosts with the locks, and does not
         lock('backup', null, { begunS: 1 }),
       ],
     },
-    handle: { peers: { ask, answerBy: () => {} } },
+    handle: { reports: { ...fakeAgent().reports, servicesOf } },
   });
   agent.services.report([
     serviceJson({ name: 'web', state: 'waiting' }),
@@ -48,7 +45,7 @@ test('the overview merges the services of all hosts with the locks, and does not
 });
 
 test('the overview groups problems, and survives a wrong answer of another host', async () => {
-  const answers = ['{', '{"services":[null,{"name":7}]}'];
+  const answers = ['{"locks":[null,{"name":7}]}'];
   const ask: PeerReads['ask'] = async () => ({ status: 200, contentType: 'application/json', body: answers.pop()! });
   const missing = (subject: string, minutes: number) => {
     return {
@@ -75,18 +72,7 @@ test('the overview groups problems, and survives a wrong answer of another host'
   });
 });
 
-test('a service whose file only one host has is a problem, as in the status', async () => {
-  const ask: PeerReads['ask'] = async () => ({ status: 200, contentType: 'application/json', body: '{"services":[]}' });
-  const handle = { peers: { ask, answerBy: () => {} }, problems: () => [] };
-  const agent = fakeAgent({ members: [memberView('n1'), memberView('n2')], view: leasedView(heldLease()), handle });
-  agent.services.report(['mail', 'web'].map((name) => serviceJson({ name })));
-  const { client } = await serve(agent);
-  const { problems, status } = JSON.parse((await client.request('GET', '/v1/overview')).body) as OverviewJson;
-  expect(problems).toMatchObject([{ message: 'mail: only n1 has its file, so no other host can take over; also web' }]);
-  expect(status.problems).toMatchObject([{ subject: 'mail' }, { subject: 'web' }]);
-});
-
-describe('GET /v1/cluster has the problems with service files', () => {
+describe('problems with service files', () => {
   const stop = { value: 'removed', by: 'anna on h1', sinceS: 0 };
   test.each<[string, Partial<ServiceJson>, readonly LockView[], readonly [string, string]]>([
     [
@@ -107,35 +93,12 @@ describe('GET /v1/cluster has the problems with service files', () => {
       [lock('web', null, { stop })],
       ['web was removed by anna on h1, but its file is still on n1', 'on n1: quorate services remove web'],
     ],
-  ])('%s', async (_, service, locks, [message, hint]) => {
+  ])('%s', (_, service, locks, [message, hint]) => {
     const view = { ...leasedView(heldLease()), locks: () => locks } as unknown as Partial<NodeView>;
-    const agent = fakeAgent({ members: [memberView('n1'), memberView('n2')], view, handle: { problems: () => [] } });
+    const agent = fakeAgent({ members: [memberView('n1'), memberView('n2')], view });
     agent.services.report([serviceJson(service)]);
-    const { client } = await serve(agent);
-    const { status } = JSON.parse((await client.request('GET', '/v1/cluster')).body) as ClusterJson;
-    expect(status.problems).toContainEqual(expect.objectContaining({ message, hint: expect.stringContaining(hint) }));
+    expect(serviceProblems(clusterServices(agent, agent.nowMs(), agent.bootMs()), true)).toContainEqual(
+      expect.objectContaining({ message, hint: expect.stringContaining(hint) }),
+    );
   });
-});
-
-test('a service file that differs between hosts is shown once', async () => {
-  const ask: PeerReads['ask'] = async () => {
-    return { status: 200, contentType: 'application/json', body: JSON.stringify({ services: [serviceJson({ fileHash: 'old' })] }) };
-  };
-  const differs = { code: 'service-differs', host: null, subject: 'web', message: 'the file differs', hint: 'copy it' };
-  const handle = { peers: { ask, answerBy: () => {} }, problems: () => [differs] };
-  const agent = fakeAgent({ members: [memberView('n1'), memberView('n2')], view: leasedView(heldLease()), handle });
-  agent.services.report([serviceJson({ state: 'waiting' })]);
-  const { client } = await serve(agent);
-  const { problems } = JSON.parse((await client.request('GET', '/v1/overview')).body) as OverviewJson;
-  expect(problems.map(({ message }) => message)).toEqual(['the file differs']);
-});
-
-test('names that other hosts have chosen cannot put a command into a hint', async () => {
-  const name = 'x$(reboot)';
-  const ask: PeerReads['ask'] = async () => {
-    return { status: 200, contentType: 'application/json', body: JSON.stringify({ services: [serviceJson({ name, state: 'invalid' })] }) };
-  };
-  const handle = { peers: { ask, answerBy: () => {} } };
-  const { client } = await serve(fakeAgent({ members: [memberView('n1'), memberView('n2')], view: leasedView(heldLease()), handle }));
-  expect((await client.request('GET', '/v1/overview')).body).not.toContain('reboot');
 });

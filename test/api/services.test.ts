@@ -1,9 +1,9 @@
 // The report of the supervisor of a host about its services.
 
 import { expect, test } from 'vitest';
+import { mergeServices } from '../../src/agent/cluster-services.ts';
+import { serviceProblems, supervisorProblems } from '../../src/agent/problems/services.ts';
 import { Services } from '../../src/agent/services.ts';
-import { mergeServices } from '../../src/api/cluster-services.ts';
-import { failureProblems, fileProblems } from '../../src/api/service-problems.ts';
 import { SERVICE_LIMITS, type ServiceJson } from '../../src/contract.ts';
 import { serve } from '../support/api-server.ts';
 import { fakeAgent } from '../support/fake-agent.ts';
@@ -46,13 +46,12 @@ test('a report counts for 30 seconds, and its durations continue', async () => {
   expect((await ask('GET', '/v1/services')).services).toMatchObject([{ forMs: 31_000, retryInMs: 10_000 }]);
   nowMs += 1;
   expect(await ask('GET', '/v1/services')).toEqual({ status: 200, services: [], isSilent: true });
-  expect(services.problems()).toMatchObject([{ code: 'services-unsupervised' }]);
+  expect(supervisorProblems(services, '')).toMatchObject([{ code: 'services-unsupervised' }]);
   await ask('PUT', '/v1/services', { services: [] });
-  expect(services.problems()).toEqual([]);
+  expect(supervisorProblems(services, '')).toEqual([]);
 });
 
 test('services that cannot run here, or continue with an earlier file, are problems of this host', () => {
-  const services = new Services({ clock: { nowMs: () => 0 as never } });
   const unguarded = { state: 'invalid', reason: 'its guard does not run' } as const;
   const reports = [
     { name: 'mail', ...unguarded },
@@ -60,8 +59,9 @@ test('services that cannot run here, or continue with an earlier file, are probl
     { warning: "its new file has an error: no 'chek'" },
     { name: 'www' },
   ];
-  services.report(reports.map(serviceJson));
-  expect(services.problems()).toMatchObject([
+  expect(
+    serviceProblems({ hosts: [{ host: 'n1', isDrained: false, services: reports.map(serviceJson) }], services: [] }, true),
+  ).toMatchObject([
     { code: 'service-invalid', subject: 'mail', message: 'the service mail (also wiki) cannot run here: its guard does not run' },
     { code: 'service-invalid', subject: 'web', message: "the service web runs, but its new file has an error: no 'chek'" },
   ]);
@@ -82,7 +82,7 @@ test('a host where a service has just failed three times is not one that can run
     h3: serviceJson({ state: 'waiting', failures: 3, lastFailure: failed(60) }),
     h4: serviceJson({ state: 'waiting', failures: 1, lastFailure: failed(1) }),
   };
-  const reports = Object.entries(services).map(([host, one]) => ({ host, problem: null, isDrained: false, services: [one] }));
+  const reports = Object.entries(services).map(([host, one]) => ({ host, isDrained: false, services: [one] }));
   expect(mergeServices(reports, [])[0]?.canRunOn).toEqual(['h3', 'h4']);
 });
 
@@ -90,7 +90,7 @@ test('a service that has failed on two hosts is starting until it has run for te
   const failed = { failures: 1, lastFailure: { time: new Date().toISOString(), reason: 'its check failed', output: [] } };
   const reportOf = (host: string, change: Partial<ServiceJson>) => ({
     host,
-    problem: null,
+
     isDrained: false,
     services: [serviceJson(change)],
   });
@@ -109,11 +109,9 @@ test('a failure is a problem until the service has run for ten seconds on the ne
   const lastFailure = { time: new Date().toISOString(), reason: 'its check failed', output: [] };
   const problemsAfter = (forMs: number): string[] => {
     const reports = [serviceJson({ state: 'waiting', lastFailure }), serviceJson({ forMs })].map((one, i) => {
-      return { host: `n${i + 1}`, problem: null, isDrained: false, services: [one] };
+      return { host: `n${i + 1}`, isDrained: false, services: [one] };
     });
-    return mergeServices(reports, [])
-      .flatMap(failureProblems)
-      .map(({ message }) => message);
+    return serviceProblems({ hosts: reports, services: mergeServices(reports, []) }, true).map(({ message }) => message);
   };
   expect(problemsAfter(9_000)).toEqual(['web failed on n1: its check failed']);
   expect(problemsAfter(10_000)).toEqual([]);
@@ -121,7 +119,7 @@ test('a failure is a problem until the service has run for ten seconds on the ne
 
 test('if the only host with the latest data of a service is drained, the reason says how to let it run again', () => {
   const reports = ['n1', 'n2'].map((host) => {
-    return { host, problem: null, isDrained: host === 'n1', services: [serviceJson({ state: 'waiting' })] };
+    return { host, isDrained: host === 'n1', services: [serviceJson({ state: 'waiting' })] };
   });
   const lock = { name: serviceJson().name, slots: 1, holders: [], lastPeriod: null, stopped: null, waiting: [] };
   const [merged] = mergeServices(reports, [{ ...lock, data: { hosts: ['n1'], by: '7' } }]);
@@ -164,12 +162,12 @@ test('a host that cannot be reached for copies of the data is reported with the 
   const data = { path: '/srv/a', place: 'live', copiedAt: null, frozenMs: 0, copies, uncopied: [], kept: [], problem: '' } as const;
   const none = { ...data, place: 'none', copies: [] } as const;
   const reports = [
-    { host: 'n1', problem: null, isDrained: false, services: [serviceJson({ data })] },
-    { host: 'n2', problem: null, isDrained: false, services: [serviceJson({ state: 'waiting', data: none })] },
+    { host: 'n1', isDrained: false, services: [serviceJson({ data })] },
+    { host: 'n2', isDrained: false, services: [serviceJson({ state: 'waiting', data: none })] },
   ];
   const holder = { member: 'n1', slot: 0, token: 1, ageMs: 0, sinceMs: 0, isSelf: true, mayOverrun: false };
   const lock = { name: serviceJson().name, slots: 1, holders: [holder], lastPeriod: null, stopped: null, waiting: [] };
   const [merged] = mergeServices(reports, [{ ...lock, data: { hosts: ['n1'], by: '7' } }]);
-  const [problem] = fileProblems(merged!, { answering: ['n1', 'n2'], silent: [] });
+  const [problem] = serviceProblems({ hosts: reports, services: [merged!] }, true);
   expect(problem?.hint).toContain('type on n2: systemctl status quorate-data');
 });

@@ -3,7 +3,7 @@
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
-import { mergeServices, servicesOf } from '../../src/api/cluster-services.ts';
+import { mergeServices } from '../../src/agent/cluster-services.ts';
 import { hostJson } from '../../src/api/overview.ts';
 import { memberJson as memberOf, statusJson as statusOf } from '../../src/api/views.ts';
 import { loadCommands } from '../../src/cli/commands.ts';
@@ -149,14 +149,7 @@ export function clusterJson(
   locks: readonly Partial<LockJson>[] = [],
   drained: readonly string[] = [],
 ): ClusterJson {
-  const told = Object.entries(reports).map(([host, services]) => {
-    return {
-      host,
-      problem: services === null ? 'no answer' : null,
-      isDrained: drained.includes(host),
-      services: servicesOf(services, host === status.name),
-    };
-  });
+  const told = Object.entries(reports).map(([host, services]) => ({ host, isDrained: drained.includes(host), services }));
   return {
     status,
     services: mergeServices(

@@ -145,7 +145,7 @@ export function fakeAgent(options: FakeOptions = {}): FakeAgent {
     peers: { ask: async () => 'no answer', answerBy: () => {} },
     jobs: { hasKey: false, report: async () => ({ kind: 'done' }), list: () => [] },
     services: new Services({ clock: { nowMs } }),
-    isServiceElsewhere: () => false,
+    reports: { refresh: async () => {}, servicesOf: () => null, hasService: () => false },
     standby: {
       keys: { read: () => ({ version: 1, leader: null, keys: {} }), write: async () => ({ kind: 'done', version: 2 }) },
       values: { read: () => [], tell: () => {} },

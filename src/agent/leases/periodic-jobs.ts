@@ -9,14 +9,14 @@
 
 import type { LeaseNotHeldJson } from '../../contract.ts';
 import { LIMITS, type Note, rememberedPeriods } from '../../core/index.ts';
+import type { Reports } from '../peers/reports.ts';
 import type { Clock } from '../ports.ts';
-import type { ProblemSharing } from '../problems/sharing.ts';
 import type { Shared } from '../shared.ts';
 import { beginningOf, hasBegun, type Period } from './period.ts';
 
 export interface PeriodicJobsParts extends Pick<Shared, 'view' | 'command'> {
   readonly clock: Pick<Clock, 'nowMs' | 'wallClockMs'>;
-  readonly compareClock: ProblemSharing['compareClock'];
+  readonly compareClock: Reports['compareClock'];
 }
 
 /**

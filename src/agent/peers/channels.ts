@@ -1,7 +1,8 @@
 // The JSON messages between agents: the request and the answer of each channel, with the maximum size of each field. messages.ts checks them
 // before any other part of the agent sees them.
 
-import { type Checked, either, finite, flag, list, object, oneOf, orNull, type Schema, text, tuple, whole } from '../../base/schema.ts';
+import { type Checked, either, finite, flag, list, object, oneOf, orNull, type Schema, text, whole } from '../../base/schema.ts';
+import { SERVICE_LIMITS, SERVICE_STATES, type ServiceJson } from '../../contract.ts';
 import { type Address, type ClusterId, LIMITS, NAME_PATTERN, type NodeId, VERSION_MAX } from '../../core/index.ts';
 import { EVENT_TYPES } from '../../event-types.ts';
 import { KEYS_MAX } from '../../seal/index.ts';
@@ -43,6 +44,63 @@ export const keptTasks = list(task, TASKS_KEPT_MAX);
 /** The problems that hooks were told. */
 export const keptProblems = list(hostProblem, 1000);
 
+/** Cuts long texts instead of rejecting them, because they contain the output of programs. */
+export const cutText: Schema<string> = (value) => {
+  if (typeof value !== 'string') return undefined;
+  return value.length <= SERVICE_LIMITS.textLength ? value : `${value.slice(0, SERVICE_LIMITS.textLength - 1)}…`;
+};
+const cuts = list(cutText, 1000);
+const lastCuts: Schema<readonly string[]> = (value) => cuts(Array.isArray(value) ? value.slice(-SERVICE_LIMITS.outputLines) : value);
+const amount: Schema<number> = (value) => (Number(finite(value)) >= 0 ? (value as number) : undefined);
+const serviceData = object({
+  ...{
+    path: cutText,
+    place: oneOf(['live', 'copy', 'none']),
+    frozenMs: amount,
+    uncopied: cuts,
+    kept: cuts,
+    problem: cutText,
+    copiedAt: orNull(cutText),
+  },
+  copies: list(object({ host: cutText, ageMs: orNull(amount), problem: cutText }), 64),
+});
+const service = object(
+  {
+    ...{
+      name: cutText,
+      state: oneOf(SERVICE_STATES),
+      forMs: amount,
+      reason: cutText,
+      unit: orNull(cutText),
+      addresses: cuts,
+      prefer: cuts,
+    },
+    ...{ stopMs: amount, fileHash: cutText, warning: cutText, failures: amount, retryInMs: orNull(amount) },
+    lastFailure: orNull(object({ time: cutText, reason: cutText, output: lastCuts })),
+  },
+  { isStandby: flag, data: serviceData },
+);
+
+/** Returns undefined if a field is missing or invalid. */
+export function serviceIn(value: unknown): ServiceJson | undefined {
+  const found = service(value);
+  // A file with a name that cannot be a lock is reported as invalid.
+  return found?.state === 'invalid' || NAME_PATTERN.test(found?.name ?? '') ? found : undefined;
+}
+
+/** What a host tells the others about itself (reports.ts). */
+const report = object({
+  by: life,
+  sequence: whole(),
+  timeMs: finite,
+  problems: list(problem, 16),
+  /** Hosts that are gone for good. */
+  forgotten: list(name, 16),
+  services: list(serviceIn, SERVICE_LIMITS.count),
+  /** Services whose last run on this host failed. */
+  failing: list(name, SERVICE_LIMITS.count),
+});
+
 export const CHANNELS = {
   keys: {
     request: object({
@@ -69,22 +127,7 @@ export const CHANNELS = {
     request: either(object({ arrived: text(64) }), object({ back: text<Address>(64) })),
     answer: either(object({ ...arrived, tcpMs: orNull(finite), problem: orNull(sentence) }), object(arrived)),
   },
-  problems: {
-    request: object(
-      {
-        to: life,
-        by: life,
-        problems: list(problem, 16),
-        /** Hosts that are gone for good. */
-        forgotten: list(name, 16),
-        /** The hash of the file of each service. */
-        files: list(tuple(name, text(64)), 256),
-      },
-      /** Services whose last run on this host failed. */
-      { failing: list(name, 256) },
-    ),
-    answer: object({ timeMs: finite }),
-  },
+  reports: { request: object({ to: life, report }), answer: report },
   standby: {
     request: object({
       to: life,

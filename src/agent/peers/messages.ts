@@ -13,7 +13,7 @@ import { type AnswerOn, CHANNELS, type PeerChannel, type RequestOn } from './cha
 export const UNREADABLE = 'its answer cannot be read';
 const LOG_EVERY_MS = 60_000;
 /** For all messages except the answers to reads. Parsing 4 MB takes so long that many of them could cost this host its lease. */
-const BYTES_MAX = 256 * 1024;
+const BYTES_MAX = 512 * 1024;
 /** Instead of an answer, an agent can send a text that says why there is none. */
 const refusal = text(300);
 

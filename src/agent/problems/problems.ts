@@ -1,15 +1,15 @@
 // Decides when a problem has begun and ended, and emits an event for both. Two consecutive checks have to agree, so that a problem that
-// solves itself, such as a take-over, is not reported. The interval between checks grows, to keep idle agents cheap. sharing.ts adds the
+// solves itself, such as a take-over, is not reported. The interval between checks grows, to keep idle agents cheap. peers/reports.ts adds the
 // problems of the other hosts. At the level `debug`, each check also logs what was dropped.
 
 import type { HostProblemJson } from '../../contract.ts';
 import type { NewEvent } from '../events/event-log.ts';
 import type { Logger } from '../log/log.ts';
 import { cutSentences } from '../peers/channels.ts';
+import type { Reports } from '../peers/reports.ts';
 import type { Clock } from '../ports.ts';
 import type { Problem, Shared } from '../shared.ts';
 import type { Kept } from '../state/kept.ts';
-import type { ProblemSharing } from './sharing.ts';
 
 const FIRST_LOOK_MS = 2000;
 const LOOK_EVERY_MAX_MS = 8000;
@@ -18,12 +18,13 @@ export const RESTART_MS = 5 * 60_000;
 /** An ordinary restart of a host, or another host that takes over, also causes these. So they are only reported if they last longer. */
 const EXPECTED_MS: ReadonlyMap<string, number> = new Map([
   ...['clock-wrong', 'runs-late', 'waiting-for-session'].map((code) => [code, RESTART_MS] as const),
-  ['service-failing', 60_000],
+  ...['service-failing', 'services-unsupervised'].map((code) => [code, 60_000] as const),
+  // If it lasts, `service-failing` or `service-down` is the event.
+  ['service-failed', Number.POSITIVE_INFINITY],
   // Three tests have to agree, because a host can be busy during one.
   ...['tcp-blocked', 'udp-blocked', 'connection-broken'].map((code) => [code, 30_000] as const),
-  // A new cluster needs a few seconds until three hosts have a vote.
-  // A new file is copied to one host after the other.
-  ['service-differs', RESTART_MS],
+  // A new file is copied to one host after the other, and then the data.
+  ...['service-differs', 'service-file', 'service-data'].map((code) => [code, RESTART_MS] as const),
   // If a missing host is the cause, that is reported first.
   ['can-lose-none', RESTART_MS + 60_000],
 ]);
@@ -37,7 +38,7 @@ const EXPLAINED_BY: ReadonlyMap<string, readonly string[]> = new Map([
 const SETTLED_MS = 60_000;
 /** Problems of the whole cluster. Several hosts notice them, and they are shown once. */
 const OF_CLUSTER: ReadonlySet<string> = new Set([
-  ...['can-lose-none', 'connection-broken', 'hook-failed', 'host-missing', 'lock-free', 'service-differs', 'service-down'],
+  ...['can-lose-none', 'connection-broken', 'hook-failed', 'host-missing', 'lock-free', 'service-down'],
   ...['job-late', 'job-failed'],
 ]);
 
@@ -45,7 +46,9 @@ export interface ProblemsParts extends Pick<Shared, 'after' | 'tell' | 'view'> {
   readonly clock: Pick<Clock, 'nowMs' | 'bootMs'>;
   /** The problems of this host at this moment. */
   readonly problems: () => readonly Problem[];
-  readonly sharing: Pick<ProblemSharing, 'share' | 'heard'>;
+  /** The problems that every agent finds in the reports of all hosts, so that none has to tell them. */
+  readonly ofServices: () => readonly HostProblemJson[];
+  readonly reports: Pick<Reports, 'share' | 'problems'>;
   /** Returns false if no such host was expected. */
   readonly forget: (name: string) => boolean;
   /** The problems that were told and not yet solved, also by the previous run. */
@@ -60,6 +63,7 @@ const TOLD_MAX = 1000;
 
 interface Own {
   problem: HostProblemJson;
+  readonly isShared: boolean;
   readonly sinceMs: number;
   isConfirmed: boolean;
   isMissing: boolean;
@@ -92,13 +96,13 @@ export class Problems {
 
   /** The problems of this host at this moment, then those that other hosts have reported. */
   list(): readonly HostProblemJson[] {
-    const { problems, sharing, view } = this.#parts;
+    const { problems, reports, view } = this.#parts;
     const all = new Map(problems().map((problem) => withKey(problem, view().name)));
-    for (const { host, ...problem } of sharing.heard()) {
+    for (const { host, ...problem } of reports.problems()) {
       const [key, shown] = withKey(problem, host);
       if (!all.has(key)) all.set(key, shown);
     }
-    return [...all.values()];
+    return [...all.values(), ...this.#parts.ofServices()];
   }
 
   /** A host is gone for good. Returns false if no such host was expected. */
@@ -108,9 +112,9 @@ export class Problems {
 
   /** Emits events for what has changed, here or on other hosts. */
   update(): void {
-    const { sharing, tell, view, kept } = this.#parts;
+    const { reports, tell, view, kept } = this.#parts;
     const confirmed = [...this.#own].filter(([, { isConfirmed }]) => isConfirmed).map(([key, { problem }]) => [key, problem] as const);
-    const present = new Map([...sharing.heard().map(({ host, ...problem }) => withKey(problem, host)), ...confirmed]);
+    const present = new Map([...reports.problems().map(({ host, ...problem }) => withKey(problem, host)), ...confirmed]);
     const before = this.#told;
     for (const [key, problem] of before) if (!present.has(key) && !this.#canBeSolved(problem)) present.set(key, problem);
     this.#told = present;
@@ -150,18 +154,20 @@ export class Problems {
   }
 
   #look(): void {
-    const { problems, sharing, view, clock } = this.#parts;
+    const { problems, reports, view, clock } = this.#parts;
     const nowMs = clock.nowMs();
     const found = problems();
+    const ofServices = new Map(this.#parts.ofServices().map((problem) => [keyOf(problem), problem]));
     const codes = new Set(found.map(({ code }) => code));
     const isExplained = ({ code }: Problem): boolean => EXPLAINED_BY.get(code)?.some((other) => codes.has(other)) === true;
     const all = found.map((problem) => [...withKey(problem, view().name), isExplained(problem)] as const);
     // A problem that was reported before its explanation is not solved by it.
     const reported = all.filter(([key, , hasExplanation]) => !hasExplanation || this.#own.get(key)?.isConfirmed === true);
-    const present = new Map(reported.map(([key, problem]) => [key, problem]));
+    const present = new Map([...reported.map(([key, problem]) => [key, problem] as const), ...ofServices]);
     for (const [key, problem] of present) {
       const known = this.#own.get(key);
-      if (known === undefined) this.#own.set(key, { problem, sinceMs: nowMs, isConfirmed: false, isMissing: false });
+      if (known === undefined)
+        this.#own.set(key, { problem, isShared: !ofServices.has(key), sinceMs: nowMs, isConfirmed: false, isMissing: false });
       else {
         known.problem = problem;
         known.isMissing = false;
@@ -175,8 +181,10 @@ export class Problems {
     }
     // In a large cluster, it is enough if the voters report a problem of the whole cluster.
     const isVoter = view().record?.voters.some(({ id }) => id === view().id) === true;
-    const shared = [...this.#own.values()].filter(({ isConfirmed, problem }) => isConfirmed && (isVoter || problem.host !== null));
-    sharing.share(shared.map(({ problem }) => problem));
+    const shared = [...this.#own.values()].filter(
+      ({ isShared, isConfirmed, problem }) => isShared && isConfirmed && (isVoter || problem.host !== null),
+    );
+    reports.share(shared.map(({ problem }) => problem));
     this.update();
     this.#lookAtDropped();
   }

@@ -102,14 +102,6 @@ test('a unit that another host reports cannot put a command into the next step',
   expect((await quorate('status web', { reports })).out).toContain("journalctl -u 'x; reboot'");
 });
 
-test('another host cannot put a command into the name of a service, or end a command with an invalid report', async () => {
-  const named = serviceJson({ name: 'x; reboot', addresses: ['10.0.0.7/24@eth0'] });
-  const invalid = { ...waits(), prefer: 5 } as unknown as ServiceJson;
-  const world = { reports: { h1: [serviceJson()], h2: [named, invalid] } };
-  expect(await quorate('status 10.0.0.7', world)).toMatchObject({ code: 1, out: '' });
-  expect((await quorate('status web', world)).out).toMatch(/^web runs on h1/);
-});
-
 test('the holder of the lock does not answer, so the state is unknown', async () => {
   const holder = { member: 'h2', slot: 1, token: 7, sinceMs: 5, isSelf: false, mayOverrun: false };
   const world = { reports: { h1: [waits()], h2: null }, locks: [{ name: 'web', holders: [holder] }] };

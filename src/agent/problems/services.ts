@@ -1,22 +1,39 @@
-// Problems with service files that only show when all hosts are compared, each with the next step. The agent of each host reports its own.
+// Problems of services and their files, each with the next step. Every agent finds them for all hosts, in their reports.
 
 import { readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { type AgentHandle, hasFailedWithin, STEADY_MS } from '../agent/index.ts';
-import type { ClusterServiceJson, HostProblemJson } from '../contract.ts';
-import { PROVEN_MS } from './cluster-services.ts';
+import type { ClusterServiceJson, HostProblemJson } from '../../contract.ts';
+import { type clusterServices, type HostServices, PROVEN_MS } from '../cluster-services.ts';
+import { hasFailedWithin, type Services, STEADY_MS } from '../services.ts';
+import type { Problem } from '../shared.ts';
 
 const DIRECTORY = '/etc/quorate/services';
 const CODE = 'service-file';
 
-export interface Hosts {
-  readonly answering: readonly string[];
-  /** Other hosts, which may have the file, too. */
-  readonly silent: readonly string[];
+/** Without a majority, the locks are not known. */
+export function serviceProblems({ hosts, services }: ReturnType<typeof clusterServices>, isQuorate: boolean): HostProblemJson[] {
+  const compared = isQuorate ? services.flatMap((one) => [...failureProblems(one), ...fileProblems(one, hosts)]) : [];
+  return [...hosts.flatMap(invalidFiles), ...compared];
+}
+
+function invalidFiles({ host, services }: HostServices): HostProblemJson[] {
+  // Some reasons concern all services of a host, such as systemd not answering.
+  const names = new Map<string, string[]>();
+  for (const { name, state, reason, warning } of services ?? []) {
+    const text = state === 'invalid' ? `cannot run here: ${reason}` : warning === '' ? '' : `runs, but ${warning}`;
+    if (text !== '') names.set(text, [...(names.get(text) ?? []), name]);
+  }
+  return [...names].map(([text, [first = '', ...others]]) => ({
+    code: 'service-invalid',
+    host,
+    subject: first,
+    message: `the service ${first}${others.length === 0 ? '' : ` (also ${others.join(', ')})`} ${text}`,
+    hint: 'correct this; it is checked again soon',
+  }));
 }
 
 /** It has failed on some host, and has not shown yet that it works on the next one. */
-export function failureProblems({ name, state, forMs, hosts }: ClusterServiceJson): HostProblemJson[] {
+function failureProblems({ name, state, forMs, hosts }: ClusterServiceJson): HostProblemJson[] {
   if (state === 'stopped' || (state === 'running' && (forMs ?? 0) >= PROVEN_MS)) return [];
   const failed = Object.entries(hosts).flatMap(([host, { lastFailure }]) =>
     lastFailure !== null && hasFailedWithin(lastFailure, (forMs ?? 0) + STEADY_MS) ? [{ host, ...lastFailure }] : [],
@@ -27,7 +44,7 @@ export function failureProblems({ name, state, forMs, hosts }: ClusterServiceJso
   return [{ code: 'service-failed', host: null, subject: name, message, hint: `see its last output: quorate status ${name}` }];
 }
 
-export function fileProblems(service: ClusterServiceJson, { answering, silent }: Hosts): HostProblemJson[] {
+function fileProblems(service: ClusterServiceJson, members: readonly HostServices[]): HostProblemJson[] {
   const { name, hosts, isRemoved, reason: why } = service;
   if (isRemoved) {
     const all = Object.keys(hosts).join(', ');
@@ -41,8 +58,15 @@ export function fileProblems(service: ClusterServiceJson, { answering, silent }:
   for (const [host, { state, reason }] of Object.entries(hosts))
     if (state === 'running' && reason !== '') report(`${reason} (${host})`, `restart it there, or move it: quorate move ${name} HOST`);
   problems.push(...dataProblems(service));
+  const [first, ...valid] = Object.entries(hosts).filter(([, { state }]) => state !== 'invalid');
+  const differing = valid.flatMap(([host, { fileHash }]) => (fileHash === first?.[1].fileHash ? [] : host));
+  if (differing.length > 0) {
+    const message = `the file of the service ${name} on ${first?.[0]} differs from that on ${differing.slice(0, 5).join(', ')}`;
+    problems.push({ code: 'service-differs', host: null, subject: name, message, hint: `copy the right one to the other hosts: ${copy}` });
+  }
   const [only, ...others] = Object.keys(hosts);
-  if (others.length > 0 || answering.length + silent.length < 2) return problems;
+  if (others.length > 0 || members.length < 2) return problems;
+  const silent = members.flatMap(({ host, services }) => (services === null ? host : []));
   if (silent.length > 0)
     report('no other host that answers has its file, so none can take over', `start ${silent.join(', ')}, or copy the file: ${copy}`);
   else
@@ -95,11 +119,20 @@ function hintForCopy(host: string, problem: string): string {
 }
 
 /** The supervisor starts when there is the first file. `socketPath`: other agents of this host have no supervisor. */
-export function unreadFiles({ services }: AgentHandle, socketPath: string): HostProblemJson[] {
-  if (dirname(socketPath) !== '/run/quorate' || services.isSilent || services.list().length > 0 || ageOfFilesMs() < READ_WITHIN_MS)
-    return [];
-  const message = 'the supervisor on this host does not run, so this host cannot run services';
-  return [{ code: 'services-unsupervised', host: null, message, hint: 'systemctl status quorate-services' }];
+export function supervisorProblems(services: Pick<Services, 'isSilent' | 'list'>, socketPath: string): Problem[] {
+  const code = 'services-unsupervised';
+  if (services.isSilent) {
+    const message = 'the supervisor of the services on this host does not respond, so this host cannot run a service';
+    return [{ code, message, hint: 'see why: journalctl -u quorate-services. If it hangs, systemd restarts it within two minutes' }];
+  }
+  if (dirname(socketPath) !== '/run/quorate' || services.list().length > 0 || ageOfFilesMs() < READ_WITHIN_MS) return [];
+  return [
+    {
+      code,
+      message: 'the supervisor on this host does not run, so this host cannot run services',
+      hint: 'systemctl status quorate-services',
+    },
+  ];
 }
 
 const READ_WITHIN_MS = 10_000;

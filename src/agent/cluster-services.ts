@@ -1,46 +1,69 @@
 // Merges the reports of all hosts about their services with the locks: what runs where, and what is failing.
 
-import { hasFailedWithin, hasKeptFailing, isLooping, STEADY_MS } from '../agent/index.ts';
-import type { ClusterServiceJson, LockJson, ServiceJson } from '../contract.ts';
-import { NAME_PATTERN } from '../core/index.ts';
-import { serviceIn } from './validate.ts';
+import { rfc3339 } from '../base/time.ts';
+import type { ClusterServiceJson, LockJson, ServiceJson, StoppedJson } from '../contract.ts';
+import type { LockView, MonotonicMs, NodeView } from '../core/index.ts';
+import type { Reports } from './peers/reports.ts';
+import { hasFailedWithin, hasKeptFailing, isLooping, type Services, STEADY_MS, withoutOutput } from './services.ts';
 
-export interface HostReport {
+export interface HostServices {
   readonly host: string;
-  /** Why the host did not answer. Null if it did. */
-  readonly problem: string | null;
   /** An operator drained this host, so it gets no services. */
   readonly isDrained: boolean;
-  readonly services: readonly ServiceJson[];
+  /** Null: the host does not answer. */
+  readonly services: readonly ServiceJson[] | null;
 }
+
+type ServiceLock = Pick<LockJson, 'name' | 'stopped' | 'data'> & { readonly holders: readonly { readonly member: string }[] };
 
 /** A service that has failed on so many hosts has to prove that it works on the next one. */
 const FAILED_HOSTS = 2;
 export const PROVEN_MS = 10_000;
 
-/** The valid services in the answer of a host. */
-export function servicesOf(told: unknown, isSelf: boolean): ServiceJson[] {
-  const services = Array.isArray(told) ? told.flatMap((one) => serviceIn(one) ?? []) : [];
-  // Only this host knows the names of its invalid files. Names of others stand in commands that operators copy.
-  return services.filter(({ name }) => isSelf || NAME_PATTERN.test(name));
+/** The services of all members and voters, by their last reports, and the same merged with the locks. */
+export function clusterServices(
+  { view, services, reports }: { view: NodeView; services: Pick<Services, 'list'>; reports: Pick<Reports, 'servicesOf'> },
+  now: MonotonicMs,
+  bootMs: number,
+): { readonly hosts: readonly HostServices[]; readonly services: readonly ClusterServiceJson[] } {
+  const members = view.members(now).filter(({ state }) => state !== 'left');
+  // After a power failure of all hosts, the member list does not contain those that did not return.
+  const missing = (view.record?.voters ?? []).filter(({ name }) => !members.some((member) => member.name === name));
+  const hosts = [
+    ...members.map((one) => ({
+      host: one.name,
+      isDrained: one.drained !== null,
+      services: one.isSelf ? services.list().map(withoutOutput) : reports.servicesOf(one),
+    })),
+    ...missing.map(({ name }) => ({ host: name, isDrained: false, services: null })),
+  ];
+  // A fenced agent is still listed as the holder of its last locks, but has stopped these services.
+  const held = new Set(view.held(now, bootMs).flatMap(({ lock, mustEnd }) => (mustEnd ? [] : lock)));
+  const locks = view.locks(now).map(({ name, holders, stop, data }) => ({
+    name,
+    holders: holders.flatMap((one) => (one.name !== view.name || held.has(name) ? { member: one.name } : [])),
+    stopped: stop && stoppedJson(stop),
+    ...(data && { data: { hosts: data.value.split(' '), by: data.by } }),
+  }));
+  return { hosts, services: mergeServices(hosts, locks) };
 }
 
-/** Sorted by name. */
-export function mergeServices(reports: readonly HostReport[], locks: readonly LockJson[]): ClusterServiceJson[] {
-  const names = [...new Set(reports.flatMap(({ services }) => services.map(({ name }) => name)))].sort();
-  return names.map((name) =>
-    merge(
-      name,
-      reports,
-      locks.find((lock) => lock.name === name),
-    ),
-  );
+export function stoppedJson({ by, sinceS, value }: NonNullable<LockView['stop']>): StoppedJson {
+  return { by, since: rfc3339(sinceS * 1000), isRemoved: value !== '' };
 }
 
 type OnHost = readonly [host: string, service: ServiceJson];
 
-function merge(name: string, reports: readonly HostReport[], lock: LockJson | undefined): ClusterServiceJson {
-  const all = reports.flatMap(({ host, services }) => services.filter((one) => one.name === name).map((one): OnHost => [host, one]));
+/** Sorted by name. */
+export function mergeServices(reports: readonly HostServices[], locks: readonly ServiceLock[]): ClusterServiceJson[] {
+  const byName = new Map<string, OnHost[]>();
+  for (const { host, services } of reports)
+    for (const one of services ?? []) byName.set(one.name, [...(byName.get(one.name) ?? []), [host, one]]);
+  const lockOf = new Map(locks.map((lock) => [lock.name, lock]));
+  return [...byName.keys()].sort().map((name) => merge(name, byName.get(name)!, reports, lockOf.get(name)));
+}
+
+function merge(name: string, all: readonly OnHost[], reports: readonly HostServices[], lock: ServiceLock | undefined): ClusterServiceJson {
   const drained = reports.filter(({ isDrained }) => isDrained).map(({ host }) => host);
   const named = lock?.data?.hosts ?? null;
   const hasData = (host: string): boolean => named?.includes(host) !== false;
@@ -73,7 +96,7 @@ function merge(name: string, reports: readonly HostReport[], lock: LockJson | un
     return { ...idle, state: 'stopped', forMs: Math.max(0, Date.now() - Date.parse(since)), reason };
   }
   const holder = lock?.holders[0]?.member;
-  if (holder !== undefined && reports.some(({ host, problem }) => host === holder && problem !== null))
+  if (holder !== undefined && reports.some(({ host, services }) => host === holder && services === null))
     return { ...idle, state: 'unknown', host: holder, reason: 'it holds the lock, and does not answer' };
   // Its supervisor reports this in a moment.
   if (holder !== undefined && ready.some(([host]) => host === holder))

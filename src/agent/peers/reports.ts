@@ -1,0 +1,237 @@
+// The only way in which problems and services of a host get to the others: two agents exchange their reports. An agent does that with all
+// others when its report changes, and every minute. Views such as `quorate status` do it first, so that they show this moment. Each report has
+// the time of day, so that a wrong clock is noticed.
+
+import type { ServiceJson } from '../../contract.ts';
+import { type MemberView, NAME_PATTERN, type NodeId } from '../../core/index.ts';
+import type { Clock } from '../ports.ts';
+import { aged, type Services, withoutOutput } from '../services.ts';
+import type { Problem, Shared } from '../shared.ts';
+import { type AnswerOn, cutSentences } from './channels.ts';
+import { isSameLife } from './life.ts';
+import type { PeerMessages } from './messages.ts';
+
+const REPEAT_MS = 55_000;
+/** Longer than two repetitions. */
+const LASTS_MS = 3 * 60_000;
+const TIMEOUT_MS = 3000;
+/** Hosts that do not answer must not delay a view for long. */
+export const VIEW_TIMEOUT_MS = 1500;
+/** In larger clusters, a view shows the last reports of the other hosts. */
+const REFRESHED_MAX = 100;
+const CHANGE_MS_MIN = 1000;
+/** A host without problems and services only contacts this many others, to compare the clocks. */
+const CLOCKS = 3;
+const CLOCK_OFF_MS = 2000;
+
+const PROBLEMS_MAX = 16;
+const FORGOTTEN_MAX = 16;
+
+type Report = AnswerOn<'reports'>;
+
+/** How far the clock of another host is ahead of that of this one. */
+export interface ComparedClock {
+  readonly name: string;
+  readonly aheadMs: number;
+}
+
+export interface ReportsParts extends Pick<Shared, 'view'> {
+  readonly messages: Pick<PeerMessages, 'request' | 'respond'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'wallClockMs'>;
+  readonly services: Pick<Services, 'list'>;
+}
+
+export class Reports {
+  /** Called when another host has sent a report. */
+  onChange: () => void = () => {};
+  /** `quorate leave` was called on another host. */
+  onForgotten: (name: string) => void = () => {};
+  /** The services whose last run on this host failed. */
+  failing: () => readonly string[] = () => [];
+  /** The names of members that did not answer the last request. */
+  readonly unanswered = new Set<string>();
+  readonly #parts: ReportsParts;
+  readonly #heard = new Map<NodeId, Report & { readonly atMs: number }>();
+  /** How far the wall clocks of others are ahead of the monotonic clock of this host. */
+  readonly #clocks = new Map<string, { readonly aheadMs: number; readonly atMs: number }>();
+  /** The last hosts that were forgotten here. */
+  #forgotten: readonly string[] = [];
+  #problems: readonly Problem[] = [];
+  #sequence = 0;
+  #shared = '';
+  #sharedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(parts: ReportsParts) {
+    this.#parts = parts;
+    parts.messages.respond('reports', ({ to, report }, reply) => {
+      const member = this.#others().find((one) => isSameLife(one, report.by));
+      if (member !== undefined && isSameLife(to, parts.view())) this.#hear(member, report);
+      reply(this.#own());
+    });
+  }
+
+  /** The other agents must not miss this host any more. */
+  forget(name: string): void {
+    this.#forgotten = [name, ...this.#forgotten].slice(0, FORGOTTEN_MAX);
+  }
+
+  /** Call this at least every 10 s. */
+  share(problems: readonly Problem[]): void {
+    this.#problems = problems.slice(0, PROBLEMS_MAX).map(cutSentences);
+    const nowMs = this.#parts.clock.nowMs();
+    const own = this.#own();
+    const shared = [
+      ...own.problems.map(({ code, subject }) => [code, subject]),
+      ...own.services.map(({ name, state, fileHash, warning, failures }) => [name, state, fileHash, warning, failures]),
+      ...own.forgotten,
+      ...own.failing,
+    ].join();
+    const hasChanged = shared !== this.#shared;
+    const isDue = hasChanged || nowMs - this.#sharedAtMs >= REPEAT_MS;
+    if (isDue) [this.#shared, this.#sharedAtMs] = [shared, nowMs];
+    const others = this.#others();
+    for (const name of this.unanswered) if (!others.some((one) => one.name === name)) this.unanswered.delete(name);
+    const isForAll = hasChanged || (isDue && own.problems.length + own.services.length > 0);
+    const next = isDue ? [...others.filter((one) => one.id > own.by.id), ...others].slice(0, CLOCKS) : [];
+    // Copies of a database only hear of the primary if its host knows that they have the service.
+    const started = own.services.length === 0 ? [] : others.filter((one) => this.#of(one) === undefined);
+    for (const to of isForAll ? others : new Set([...next, ...started])) void this.#exchange(to, own, TIMEOUT_MS);
+  }
+
+  /** Resolves when the other hosts have answered, or have not done so in time. */
+  async refresh(): Promise<void> {
+    const own = this.#own();
+    const alive = this.#others().filter(({ state }) => state === 'alive');
+    await Promise.all(alive.slice(0, REFRESHED_MAX).map((to) => this.#exchange(to, own, VIEW_TIMEOUT_MS)));
+  }
+
+  /** The problems of other hosts. */
+  problems(): readonly (Problem & { readonly host: string })[] {
+    return this.#others().flatMap((one) => (this.#of(one)?.problems ?? []).map((problem) => ({ ...problem, host: one.name })));
+  }
+
+  /** The services of another host. Null: it does not answer. */
+  servicesOf({ id, name, state }: MemberView): readonly ServiceJson[] | null {
+    if (state !== 'alive' || this.unanswered.has(name)) return null;
+    const { services = [], atMs = 0 } = this.#heard.get(id) ?? {};
+    const ageMs = this.#parts.clock.nowMs() - atMs;
+    return ageMs > LASTS_MS ? [] : services.map((service) => aged(service, ageMs));
+  }
+
+  /** Whether another host has a valid file of this service. Without `host`: any of them. */
+  hasService(service: string, host?: NodeId): boolean {
+    const reports = host === undefined ? [...this.#heard.values()] : [this.#heard.get(host)];
+    return reports.some((report) => report?.services.some(({ name, state }) => name === service && state !== 'invalid'));
+  }
+
+  /** Whether the last run of this service on another host failed. */
+  isFailingOn(host: string, service: string): boolean {
+    return this.#others().some((one) => one.name === host && this.#of(one)?.failing.includes(service));
+  }
+
+  /**
+   * Another clock, if that of this host differs by more than this from most others. `unknown`: there are too few comparisons. More of them have
+   * begun.
+   */
+  compareClock(offMs: number): ComparedClock | 'unknown' | null {
+    const reachable = this.#others().filter(({ name }) => !this.unanswered.has(name));
+    if (this.#compared().length >= Math.min(2, reachable.length)) return this.#otherClock(offMs);
+    if (this.#parts.clock.nowMs() - this.#sharedAtMs > CHANGE_MS_MIN) {
+      this.#sharedAtMs = Number.NEGATIVE_INFINITY;
+      this.share(this.#problems);
+    }
+    return 'unknown';
+  }
+
+  #otherClock(offMs: number): ComparedClock | null {
+    const compared = this.#compared();
+    const off = compared.filter(({ aheadMs }) => Math.abs(aheadMs) > offMs);
+    return 2 * off.length > compared.length ? off[0]! : null;
+  }
+
+  #compared(): readonly ComparedClock[] {
+    const nowMs = this.#parts.clock.nowMs();
+    return [...this.#clocks]
+      .filter(([, { atMs }]) => nowMs - atMs < LASTS_MS)
+      .map(([name, { aheadMs }]) => ({ name, aheadMs: nowMs + aheadMs - this.#wallClockMs() }));
+  }
+
+  /** The clock of this host is wrong if it differs from most others. */
+  clockProblems(): readonly Problem[] {
+    // With a single comparison, the other clock may be the wrong one.
+    if (this.#compared().length < Math.min(2, this.#others().length)) return [];
+    const other = this.#otherClock(CLOCK_OFF_MS);
+    if (other === null) return [];
+    const { name, aheadMs } = other;
+    const seconds = Math.round(Math.abs(aheadMs) / 1000);
+    return [
+      {
+        code: 'clock-wrong',
+        message: `the clock of this host is ${seconds} s ${aheadMs > 0 ? 'behind' : 'ahead of'} that of ${name}`,
+        hint: 'synchronize it with a time server: timedatectl set-ntp true. Locks are still safe, but cron jobs and logs need the right time',
+      },
+    ];
+  }
+
+  #own(): Report {
+    const { view, services } = this.#parts;
+    const { id, incarnation } = view();
+    return {
+      by: { id, incarnation },
+      sequence: ++this.#sequence,
+      timeMs: this.#wallClockMs(),
+      problems: this.#problems,
+      forgotten: this.#forgotten,
+      services: services.list().map(withoutOutput),
+      failing: this.failing(),
+    };
+  }
+
+  #exchange(to: MemberView, report: Report, timeoutMs: number): Promise<void> {
+    const { messages, clock } = this.#parts;
+    const sentMs = clock.nowMs();
+    return new Promise((resolve) =>
+      messages.request('reports', to.address, { to: { id: to.id, incarnation: to.incarnation }, report }, timeoutMs, (answer) => {
+        resolve();
+        // Another agent may have this address by now.
+        if (typeof answer === 'string' || answer.by.id !== to.id) return void this.unanswered.add(to.name);
+        this.unanswered.delete(to.name);
+        const atMs = clock.nowMs();
+        const tookMs = atMs - sentMs;
+        if (tookMs < CLOCK_OFF_MS) this.#clocks.set(to.name, { aheadMs: answer.timeMs + tookMs / 2 - atMs, atMs });
+        this.#hear(to, answer);
+      }),
+    );
+  }
+
+  #hear(member: MemberView, report: Report): void {
+    const atMs = this.#parts.clock.nowMs();
+    const last = this.#of(member);
+    const sinceLastMs = atMs - (last?.atMs ?? Number.NEGATIVE_INFINITY);
+    // A request and an answer can overtake each other.
+    if (last !== undefined && sinceLastMs < TIMEOUT_MS && report.sequence < last.sequence) return;
+    const known = new Set(this.#others().map((one) => one.id));
+    for (const other of this.#heard.keys()) if (!known.has(other)) this.#heard.delete(other);
+    // Names stand in commands that operators copy, so invalid ones are only shown on their own host.
+    this.#heard.set(member.id, { ...report, services: report.services.filter(({ name }) => NAME_PATTERN.test(name)), atMs });
+    for (const name of report.forgotten) this.onForgotten(name);
+    // Rate limit, because each change can run a hook. The next check of this agent finds the others.
+    if (sinceLastMs >= CHANGE_MS_MIN) this.onChange();
+  }
+
+  /** The last report of this run of another agent, unless it is too old. */
+  #of(member: MemberView): (Report & { readonly atMs: number }) | undefined {
+    const report = this.#heard.get(member.id);
+    return report && isSameLife(report.by, member) && this.#parts.clock.nowMs() - report.atMs <= LASTS_MS ? report : undefined;
+  }
+
+  #others(): readonly MemberView[] {
+    const { view, clock } = this.#parts;
+    const members = view().members(clock.nowMs());
+    return members.filter(({ isSelf, state }) => !isSelf && (state === 'alive' || state === 'suspect'));
+  }
+
+  #wallClockMs(): number {
+    return this.#parts.clock.wallClockMs(this.#parts.clock.nowMs());
+  }
+}
