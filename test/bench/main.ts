@@ -9,7 +9,6 @@ import { Hosts } from '../support/hosts.ts';
 import { netlabObstacle } from '../support/netlab/index.ts';
 import { cpuSeconds } from './cpu.ts';
 import { lockTimes } from './locks.ts';
-import { redlockTimes } from './redlock.ts';
 
 /** Wait this long after all agents are quorate, so that the cost of the start is not included. */
 const SETTLE_MS = 10_000;
@@ -17,14 +16,13 @@ const IDLE_MS = 20_000;
 const HOSTS = 5;
 
 type Build = readonly [name: string, path: string];
-const BENCHMARKS: Readonly<Record<string, (builds: readonly Build[]) => Promise<void>>> = { locks, redlock, idle };
+const BENCHMARKS: Readonly<Record<string, (builds: readonly Build[]) => Promise<void>>> = { locks, idle };
 const NAMES = Object.keys(BENCHMARKS);
 
 const HELP = `
 npm run bench -- [--only=${NAMES.join(',')}] [--beside=FILE]
 
 locks    how fast three hosts get locks, release them, and take them over from a failed host
-redlock  the same for redlock, if redis-server and the packages redlock and ioredis are installed
 idle     traffic and CPU of an agent in an idle cluster of five hosts. It needs root and nftables
 
 --beside  another build to compare with, such as the dist/quorate.cjs of the previous version
@@ -45,12 +43,6 @@ await program('bench', HELP, { options }, async ({ values: { only, beside } }) =
 async function locks(builds: readonly Build[]): Promise<void> {
   for (const { what, unit, values } of await lockTimes(builds.map(([, path]) => path)))
     for (const [i, value] of values.entries()) say(`${builds[i]![0]}: ${what}`, value, unit);
-}
-
-async function redlock(): Promise<void> {
-  const rows = await redlockTimes();
-  if (typeof rows === 'string') return void process.stdout.write(`redlock: not measured: ${rows}\n`);
-  for (const { what, unit, value } of rows) say(`redlock: ${what}`, value, unit);
 }
 
 /** All clusters are idle at the same time, so that a busy machine affects them equally. */

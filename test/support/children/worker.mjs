@@ -1,4 +1,4 @@
-// The workload of tests and of the demo: appends a line to a shared file every few milliseconds, and reports its start to the observer, who
+// The workload of tests: appends a line to a shared file every few milliseconds, and reports its start to the observer, who
 // notices its end by the closed connection.
 // node worker.mjs --report SOCKET --name NAME --file FILE [--stubborn]     (--stubborn: ignores TERM)
 
