@@ -37,14 +37,6 @@ export function list<T>(schema: Schema<T>, countMax: number): Schema<readonly T[
   };
 }
 
-export function tuple<const S extends readonly Schema<unknown>[]>(...schemas: S): Schema<{ readonly [I in keyof S]: Checked<S[I]> }> {
-  return (value) => {
-    if (!Array.isArray(value) || value.length !== schemas.length) return undefined;
-    const items = schemas.map((schema, place) => schema(value[place]));
-    return items.includes(undefined) ? undefined : (items as { readonly [I in keyof S]: Checked<S[I]> });
-  };
-}
-
 /** `optional`: fields that can be missing. */
 export function object<F extends Fields, O extends Fields = Record<never, never>>(
   required: F,

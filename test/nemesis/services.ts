@@ -73,7 +73,7 @@ export class Services {
     do {
       // Every second command ignores TERM, and has to be killed.
       const isStubborn = this.#runs.size % 2 === 0;
-      const running = this.#lab.run(host, need, { isStubborn, isLight: true, isOnce: false });
+      const running = this.#lab.run(host, need, { isStubborn, isOnce: false });
       this.#runs.set(`${host.name} ${need}`, running);
       if (need !== 'quorate') this.#noteClient(host.name, need === 'lock' ? 'job' : need, running);
     } while (await this.#hasToStart(host, `run --${need}`, this.run(host, need)));

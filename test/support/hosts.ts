@@ -9,7 +9,7 @@ import { EventWatch, type Stamped } from './event-watch.ts';
 import { command, Netlab } from './netlab/index.ts';
 import { sharedNowMs } from './one-clock.ts';
 import { SmallDisk } from './small-disk.ts';
-import { type Life, type Manner, WorkerWatch } from './worker-watch.ts';
+import { type Life, WorkerWatch } from './worker-watch.ts';
 
 const PORT = 7946;
 /** Many agents on a small machine need some time. */
@@ -86,10 +86,10 @@ export class Hosts {
   }
 
   /** Starts `quorate run` on a host, by default for one lease. The name of its worker is that of the host, followed by that of the lock. */
-  run(host: Host, need: Need, { isOnce = true, ...manner }: Manner & { readonly isOnce?: boolean }): Running {
+  run(host: Host, need: Need, { isOnce = true, isStubborn }: { readonly isOnce?: boolean; readonly isStubborn: boolean }): Running {
     const once = isOnce ? ['--once'] : [];
     const [name, lease] = need === 'lock' ? [`${host.name} job`, ['--lock', 'job']] : [host.name, [`--${need}`]];
-    const child = this.workers.command(name, manner);
+    const child = this.workers.command(name, isStubborn);
     return this.fleet.begin(['run', ...once, ...lease, '--socket', host.agent.socketPath, '--', ...child], this.net.onHost(host.number));
   }
 

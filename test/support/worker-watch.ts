@@ -1,12 +1,12 @@
-// Watches workers (children/worker.mjs): when each one started and ended, on a common clock. Uncertain times are the worst case: a worker
-// started with its process, and ended when its pid no longer existed.
+// Watches workers (children/worker.pl): when each one started and ended, on a common clock. A worker has ended when its pid no
+// longer exists.
 
 import { readFileSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { sharedNowMs } from './one-clock.ts';
 
-const worker = join(import.meta.dirname, '..', '..', 'test', 'support', 'children', 'worker');
+const worker = join(import.meta.dirname, '..', '..', 'test', 'support', 'children', 'worker.pl');
 
 export interface Life {
   readonly name: string;
@@ -17,32 +17,19 @@ export interface Life {
   endedAtMs: number | null;
 }
 
-export interface Manner {
-  readonly isStubborn: boolean;
-  /** Writes no file, and needs little CPU to start. */
-  readonly isLight?: boolean;
-}
-
 export class WorkerWatch {
   readonly lives: Life[] = [];
-  /** The file to which all workers write. */
-  readonly file: string;
   readonly #socketPath: string;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
 
-  readonly #onChange: (life: Life) => void;
-
-  private constructor(directory: string, onChange: (life: Life) => void) {
-    this.#onChange = onChange;
-    this.file = join(directory, 'shared-file');
+  private constructor(directory: string) {
     this.#socketPath = join(directory, 'workers.sock');
     this.#server = createServer((socket) => this.#listenTo(socket));
   }
 
-  /** `onChange` is called when a worker starts, and again when it has ended. */
-  static async open(directory: string, onChange: (life: Life) => void = () => {}): Promise<WorkerWatch> {
-    const watch = new WorkerWatch(directory, onChange);
+  static async open(directory: string): Promise<WorkerWatch> {
+    const watch = new WorkerWatch(directory);
     await new Promise<void>((resolve, reject) => {
       watch.#server.once('error', reject);
       watch.#server.listen(watch.#socketPath, resolve);
@@ -57,10 +44,8 @@ export class WorkerWatch {
   }
 
   /** The command line of a worker with this name. A stubborn one ignores TERM. */
-  command(name: string, { isStubborn, isLight = false }: Manner): string[] {
-    if (isLight) return ['perl', `${worker}.pl`, this.#socketPath, name, ...(isStubborn ? ['stubborn'] : [])];
-    const flags = ['--report', this.#socketPath, '--name', name, '--file', this.file];
-    return [process.execPath, `${worker}.mjs`, ...flags, ...(isStubborn ? ['--stubborn'] : [])];
+  command(name: string, isStubborn: boolean): string[] {
+    return ['perl', worker, this.#socketPath, name, ...(isStubborn ? ['stubborn'] : [])];
   }
 
   living(name: string): Life | undefined {
@@ -76,7 +61,6 @@ export class WorkerWatch {
       if (life !== null || !text.endsWith('\n')) return;
       life = { ...(JSON.parse(text) as Omit<Life, 'endedAtMs'>), endedAtMs: null };
       this.lives.push(life);
-      this.#onChange(life);
     });
     // An error also ends the connection, and `close` follows.
     socket.on('error', () => {});
@@ -90,7 +74,6 @@ export class WorkerWatch {
   async #seeEnd(life: Life): Promise<void> {
     while (isRunning(life.pid)) await new Promise((resolve) => setImmediate(resolve));
     life.endedAtMs = sharedNowMs();
-    this.#onChange(life);
   }
 }
 

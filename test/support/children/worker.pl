@@ -1,5 +1,5 @@
-# A small version of worker.mjs for tests with many hosts, where many workers start at the same time. Node needs 20 times the CPU to start.
-# It writes no file.
+# The workload of tests with many hosts. It reports its start to worker-watch.ts, which notices its end by the closed connection. It is
+# written in Perl, because many start at the same time, and Node needs 20 times the CPU for that.
 #
 #   perl worker.pl SOCKET NAME [stubborn]
 
