@@ -1,4 +1,4 @@
-// Exports of api/.
+// The HTTP servers of the agent. They check each request, and decide who may send it.
 
 export { openApi } from './open.ts';
 export { type ApiLimits, ApiServer, type ApiServerOptions, LIMITS } from './server.ts';

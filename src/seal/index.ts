@@ -1,4 +1,4 @@
-// Exports of seal/.
+// Keys, and the encryption of packets. It decides which packets are authentic and new (R12), without files or sockets.
 
 export {
   type Channel,

@@ -1,4 +1,4 @@
-// Exports of transport/.
+// Sends and receives encrypted packets over UDP and TCP. It does not read their content.
 
 export { canonicalAddress } from './address.ts';
 export { type OpenTransport, openTransport } from './open.ts';

@@ -1,4 +1,4 @@
-// Exports of wire/.
+// Encodes the messages of the core, and decides whether received bytes are a valid one.
 
 export { isMemberAddress } from './address.ts';
 export { type Decoded, decode, encode, encodeFrame } from './codec.ts';

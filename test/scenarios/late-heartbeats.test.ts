@@ -1,4 +1,4 @@
-// The last heartbeats of a host are late: they arrive when some voters have already accepted that its session ends for its silence (R2).
+// The last heartbeats of a host are late: they arrive when some voters have already accepted that its session ends for its silence (R2, R3).
 
 import { expect, test } from 'vitest';
 import { holds, request, timeUntil } from '../support/holders.ts';

@@ -1,4 +1,4 @@
-// Locks the state directory, so that only one agent uses it (R5). Node cannot lock files, so `flock(1)` locks a file descriptor that it
+// Locks the state directory, so that only one agent uses it (R6). Node cannot lock files, so `flock(1)` locks a file descriptor that it
 // inherits. The lock belongs to the open file, which stays with the agent, and the kernel releases it when the process ends. A stopped
 // process (SIGSTOP) keeps it.
 

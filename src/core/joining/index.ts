@@ -1,4 +1,4 @@
-// Exports of joining/.
+// Decides which cluster this agent belongs to: it joins one, creates one, or gives way to another one (R11).
 
 export { Joining } from './joining.ts';
 export { Streams } from './streams.ts';

@@ -1,4 +1,4 @@
-// Exports of vote/.
+// Decides what this agent promises to members and proposers (R2, R5), and whether it may vote (R6).
 
 export { Vote } from './vote.ts';
 export { VoteCheck } from './vote-check.ts';

@@ -1,4 +1,4 @@
-// Allowed and rejected changes of the record, rule by rule (R7).
+// Allowed and rejected changes of the record, rule by rule (R5, R7, R8, R9).
 
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';

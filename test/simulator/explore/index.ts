@@ -1,4 +1,4 @@
-// Exports of explore/.
+// Plays short stories in every order of packets, commands and disk writes, up to a limit.
 
 export { coverage, type Explored, explore } from './explore.ts';
 export { type PlayHooks, playSchedule } from './play.ts';

@@ -1,4 +1,4 @@
-// Exports of netlab/: simulated hosts on one machine, and faults of the network between them.
+// Simulated hosts on one machine, and faults of the network between them.
 
 export { command } from './command.ts';
 export { type Lift, Netlab, netlabObstacle, type Traffic } from './netlab.ts';

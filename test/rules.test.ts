@@ -1,0 +1,61 @@
+// The numbers of the rules that comments, mutants and the page of the simulator cite are those of src/core/RULES.md.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { MUTANTS } from './simulator/mutants.ts';
+import { RULES as SWITCHES } from './simulator/page/stories.ts';
+import { findScene } from './simulator/scenes/index.ts';
+import { root } from './support/source-copy.ts';
+
+/** The only names in RULES.md that look like a mutant or a scene, and are none. */
+const SETTINGS = ['or-reboot'];
+
+const read = (file: string): string => readFileSync(join(root, file), 'utf8');
+const citedIn = (text: string): string[] => text.match(/\bR\d+\b/g) ?? [];
+const quotedIn = (text: string): string[] => [...text.matchAll(/`([^`]+)`/g)].map(([, name]) => name!);
+
+const files = ['src', 'test', 'scripts/deb']
+  .flatMap((folder) => readdirSync(join(root, folder), { recursive: true, encoding: 'utf8' }).map((file) => join(folder, file)))
+  .filter((file) => /\.(ts|md)$|\/lib\/quorate\/./.test(file));
+const rules = [...read('src/core/RULES.md').matchAll(/^## (R\d+) (.*)\n([\s\S]*?)(?=^## )/gm)].map(
+  ([, number = '', title = '', text = '']) => {
+    return { number, places: quotedIn(title), names: quotedIn(text) };
+  },
+);
+
+/** RULES.md names a file or folder without the beginning of its path. */
+function filesAt(place: string): string[] {
+  return files.filter((file) => ['src/core', 'src', 'test'].some((folder) => file.startsWith(join(folder, place))));
+}
+
+test('each rule that is cited exists', () => {
+  const numbers = rules.map(({ number }) => number);
+  expect(files.flatMap((file) => citedIn(read(file)).flatMap((one) => (numbers.includes(one) ? [] : `${file}: ${one}`)))).toEqual([]);
+});
+
+test('the files and folders that a rule names cite this rule', () => {
+  const wrong = rules.flatMap(({ number, places, names }) =>
+    [...places, ...names.filter((name) => name.endsWith('.ts'))]
+      .filter((place) => !filesAt(place).some((file) => citedIn(read(file)).includes(number)))
+      .map((place) => `${place}: ${number}`),
+  );
+  expect(wrong).toEqual([]);
+});
+
+test('what shows that a rule is needed is a scene, or a mutant that removes this rule', () => {
+  const wrong = rules.flatMap(({ number, names }) =>
+    names
+      .filter((name) => /^[a-z]+(-[a-z]+)+$/.test(name) && !SETTINGS.includes(name))
+      .filter((name) => {
+        const rule = MUTANTS.find((mutant) => mutant.name === name)?.rule;
+        return rule === undefined ? findScene(name) === null : !rule.startsWith('none') && !citedIn(rule).includes(number);
+      })
+      .map((name) => `${name}: ${number}`),
+  );
+  expect(wrong).toEqual([]);
+});
+
+test('each switch of the page removes the rule that it names', () => {
+  for (const { rule, mutants } of SWITCHES) expect(citedIn(MUTANTS.find(({ name }) => name === mutants[0])!.rule)).toContain(rule);
+});
