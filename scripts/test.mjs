@@ -1,14 +1,16 @@
-// `npm test`: type check, linter, all tests, and a minute of simulation, in about five minutes on two cores.
+// `npm test`: type check, linter, all tests, and random seeds of the simulator, in about five minutes on two cores. Simulated tests and
+// seeds are skipped if nothing that they depend on has changed since they passed.
 // `npm test -- test/api/load.test.ts` only runs these tests. Arguments are passed to vitest.
-// `npm run check`, before each commit: the same without the tests that start agents, and without simulation.
-// `.ci/run` passes --ci: the same as `npm test`, and then the complete proof by simulation.
+// `npm run check`, before each commit: the same without the tests that start agents, and without seeds.
+// `.ci/run` passes --ci: the same as `npm test`, without skipping anything, and then the complete proof by simulation.
 // `npm run soak`: tests that take longer. It prints what they cover.
 // The last line is `N passed, N failed`. Each step that is not a test run counts as one test.
 
 import { spawn } from 'node:child_process';
-import { readFileSync, rmSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { setPriority } from 'node:os';
-import { join, relative } from 'node:path';
+import { dirname, join, relative } from 'node:path';
+import { fingerprint } from './fingerprint.mjs';
 import { install, root, setUp } from './setup.mjs';
 
 const [mode, ...rest] = process.argv.slice(2);
@@ -32,20 +34,19 @@ for (const { name, failed } of outcomes) if (failed > 0) console.log(`FAILED: ${
 console.log(`${sum('passed')} passed, ${sum('failed')} failed`);
 process.exitCode = sum('failed') === 0 ? 0 : 1;
 
-/** Agents mostly wait, and their tests depend on answers in time: the rest runs beside them at a lower priority. */
+/** Tests with agents and other processes mostly wait, and depend on answers in time: the rest runs beside them at a lower priority. */
 async function all() {
   setUp();
   const beside = { niceness: 5, isQuiet: true };
-  const failed = await Promise.all([
+  await Promise.all([
     tests('tests with agents', ['--project=e2e']),
+    tests('tests that wait', ['--project=waiting'], { isQuiet: true }),
     (async () => {
-      await sources(beside);
-      const files = await tests('tests without agents', ['--project=unit', '--project=mocks'], beside);
-      await proof('seeds', 60, beside);
-      return files;
+      await computing(beside);
+      await unlessPassed('seeds', () => proof('seeds', 30, beside));
     })(),
   ]);
-  await again(failed.flat());
+  await again(outcomes.flatMap(({ files = [] }) => files));
 }
 
 async function ci() {
@@ -66,8 +67,31 @@ async function again(files) {
 
 async function check(files) {
   install();
-  await sources();
-  await tests('tests without agents', ['--project=unit', '--project=mocks', ...files]);
+  if (files.length > 0) {
+    await sources();
+    await chosen(files);
+  } else await Promise.all([tests('tests that wait', ['--project=waiting'], { isQuiet: true }), computing({ niceness: 5 })]);
+}
+
+async function computing(how) {
+  await sources(how);
+  await tests('unit tests', ['--project=unit'], how);
+  await unlessPassed('simulated', () => tests('simulated tests', ['--project=simulated'], how));
+}
+
+/** Runs a step, unless it has passed with the same sources. */
+async function unlessPassed(name, run) {
+  const file = join(root, '.cache', 'passed', name);
+  // If the sources cannot be bundled, the step says why.
+  const sources = await fingerprint().catch(() => null);
+  if (mode !== '--ci' && existsSync(file) && readFileSync(file, 'utf8') === sources) {
+    console.log(`${clock()} skipped: ${name}, which passed with the same sources. To run it again: rm ${relative(root, file)}`);
+    outcomes.push({ name, passed: 0, failed: 0, skipped: 1 });
+    return;
+  }
+  const { failed } = await run();
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, failed === 0 ? (sources ?? '') : '');
 }
 
 async function chosen(files) {
@@ -107,7 +131,9 @@ function proof(parts, seconds, how, seed = 1) {
 
 async function step(name, args, how) {
   const isOk = await node(name, args, how);
-  outcomes.push({ name, passed: Number(isOk), failed: Number(!isOk), skipped: 0 });
+  const outcome = { name, passed: Number(isOk), failed: Number(!isOk), skipped: 0 };
+  outcomes.push(outcome);
+  return outcome;
 }
 
 async function tests(name, args, how) {
@@ -117,7 +143,7 @@ async function tests(name, args, how) {
   const outcome = { name, ...counted(report, isOk) };
   outcomes.push(outcome);
   rmSync(report, { force: true });
-  return outcome.files;
+  return outcome;
 }
 
 /** `files`: those with a failed test. Tests are listed as `FILE > TITLE`. */

@@ -1,6 +1,7 @@
-// Four projects:
+// Five projects:
 // - unit: tests that run inside one process
-// - mocks: unit tests that replace a module, which no other file may see
+// - simulated: tests of the core, which only compute. `npm test` skips them while their sources are the same (scripts/fingerprint.mjs)
+// - waiting: tests without agents that wait for real time, or replace a module. Each file has its own process, and several run at once
 // - e2e: tests that start real agents. They mostly wait, so several files run at once
 // - soak: tests that take minutes, for `npm run soak`
 
@@ -8,12 +9,14 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
+/** These wait for half a minute or more, mostly for leases to end. */
+const SLOW = ['client/locks', 'cli/services/standby', 'client/schedule', 'cli/services/supervise', 'client/guard', 'cli/run'];
+
 /** Files that take longest begin first, so that no worker ends long after the others. */
 const LONGEST = [
+  ...SLOW,
   'simulator/tests/scenes',
   'simulator/tests/large',
-  'cli/check',
-  'cli/run',
   'e2e/keys',
   'e2e/replay',
   'e2e/rotation',
@@ -24,6 +27,12 @@ const LONGEST = [
 const MOCKS = readdirSync('test', { recursive: true, encoding: 'utf8' })
   .map((path) => `test/${path}`)
   .filter((path) => path.endsWith('.test.ts') && readFileSync(path, 'utf8').includes('vi.mock('));
+
+const WAITING = [...new Set([...SLOW.map((name) => `test/${name}.test.ts`), ...MOCKS])];
+const SIMULATED = ['test/{core,scenarios,simulator}/**/*.test.ts'];
+
+/** Without `isolate`, modules are loaded once, which saves a third of the time. Two workers also on two cores, where the default is one. */
+const computing = { setupFiles: ['test/support/remove-scratch.ts'], isolate: false, maxWorkers: 2, testTimeout: 60_000 };
 
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
@@ -38,30 +47,10 @@ export default defineConfig({
     projects: [
       {
         root: '.',
-        test: {
-          name: 'unit',
-          include: ['test/**/*.test.ts'],
-          setupFiles: ['test/support/remove-scratch.ts'],
-          exclude: ['test/e2e/**', 'test/soak/**', ...MOCKS],
-          sequence: { groupOrder: 0 },
-          // Otherwise, each file would have its own process and load all modules again, which took a third of the time.
-          isolate: false,
-          // Two also where there are two cores, of which one would be left to the runner.
-          maxWorkers: 2,
-          testTimeout: 60_000,
-        },
+        test: { ...computing, name: 'unit', include: ['test/**/*.test.ts'], exclude: ['test/{e2e,soak}/**', ...SIMULATED, ...WAITING] },
       },
-      {
-        root: '.',
-        test: {
-          name: 'mocks',
-          include: MOCKS,
-          setupFiles: ['test/support/remove-scratch.ts'],
-          sequence: { groupOrder: 0 },
-          maxWorkers: 2,
-          testTimeout: 60_000,
-        },
-      },
+      { root: '.', test: { ...computing, name: 'simulated', include: SIMULATED, exclude: WAITING } },
+      { root: '.', test: { ...computing, name: 'waiting', include: WAITING, isolate: true, maxWorkers: 4, sequence: { groupOrder: 1 } } },
       {
         root: '.',
         test: {
