@@ -1,5 +1,6 @@
 // Prints data as a table (on a terminal), as tab-separated columns (otherwise) or as JSON. Texts from the network are escaped.
 
+import { styleText } from 'node:util';
 import { escapeText } from '../base/escape.ts';
 import type { HostProblemJson } from '../contract.ts';
 import { EXIT } from './errors.ts';
@@ -69,14 +70,6 @@ export function problemText({ host, message }: HostProblemJson, self: string): s
 
 export type Colour = 'red' | 'green' | 'yellow' | 'dim' | 'bold';
 
-const SGR: Readonly<Record<Colour, readonly [on: number, off: number]>> = {
-  red: [31, 39],
-  green: [32, 39],
-  yellow: [33, 39],
-  dim: [2, 22],
-  bold: [1, 22],
-};
-
 /** Colours are used on terminals unless NO_COLOR is set. They never carry information that the text does not have. */
 export function hasColour(io: Io): boolean {
   const noColour = io.env.NO_COLOR;
@@ -84,9 +77,7 @@ export function hasColour(io: Io): boolean {
 }
 
 export function paint(text: string, colour: Colour | null, isColoured: boolean): string {
-  if (colour === null || !isColoured) return text;
-  const [on, off] = SGR[colour];
-  return `\u001b[${on}m${text}\u001b[${off}m`;
+  return colour === null || !isColoured ? text : styleText(colour, text, { validateStream: false });
 }
 
 export interface Cell {
