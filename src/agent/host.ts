@@ -7,7 +7,6 @@ import { type AgentOptions, chooseStateDir } from '../settings/options.ts';
 import type { OpenTransport } from '../transport/index.ts';
 import { type ChosenKeys, chooseKeys } from './keys/index.ts';
 import type { Lifetime } from './lifetime.ts';
-import type { Logger } from './log/log.ts';
 import { type Advertised, type AdvertiseOptions, chooseAdvertised } from './network/advertise.ts';
 import { listen } from './network/listen.ts';
 import { HostResolver } from './network/resolver.ts';
@@ -28,7 +27,7 @@ export interface Host extends Decided {
 const RELEASE_TIMEOUT_MS = 2000;
 
 /** Throws an OperationalError. */
-export async function openHost(options: AgentOptions, logger: Logger, lifetime: Lifetime): Promise<Host> {
+export async function openHost(options: AgentOptions, lifetime: Lifetime): Promise<Host> {
   const { start, bind, seeds, advertise } = options;
   const state = await openState(chooseStateDir(options.stateDir, start.kind === 'dev', process.env, process.getuid?.() === 0));
   lifetime.onClose(() => Promise.race([state.close(), new Promise((resolve) => setTimeout(resolve, RELEASE_TIMEOUT_MS).unref())]));
@@ -39,7 +38,7 @@ export async function openHost(options: AgentOptions, logger: Logger, lifetime: 
   const isInCluster = decided.identity.clusterId !== null;
   const chosenKeys = await chooseKeys({ ...options, stateDir: state.dir, isExposed, isInCluster });
 
-  const opened = await listen(bind, logger);
+  const opened = await listen(bind);
   lifetime.onClose(() => opened.close());
   const resolver = new HostResolver();
   const addressOptions = { advertise, bound: { host: bind.host, port: portOf(opened.boundAddress) }, seeds, resolver };

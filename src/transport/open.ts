@@ -5,7 +5,6 @@ import { type Address, formatAddress, LIMITS } from '../core/index.ts';
 import { ENVELOPE_BYTES } from '../seal/index.ts';
 import { canonicalAddress } from './address.ts';
 import { Counters } from './counters.ts';
-import type { OnProblem } from './reopen.ts';
 import { StreamClient } from './stream-client.ts';
 import { type StreamLimits, StreamServer } from './stream-server.ts';
 import { TransportError } from './transport-error.ts';
@@ -38,28 +37,25 @@ const PORT_TRIES = 16;
 const NO_IPV6 = new Set(['EAFNOSUPPORT', 'EADDRNOTAVAIL', 'EINVAL', 'EPROTONOSUPPORT']);
 
 /** Throws a TransportError when the address cannot be bound. */
-export async function openTransport(
-  bind: { readonly host: string | null; readonly port: number },
-  onProblem: OnProblem,
-): Promise<OpenTransport> {
+export async function openTransport(bind: { readonly host: string | null; readonly port: number }): Promise<OpenTransport> {
   if (bind.host !== null) {
     if (isIP(bind.host) === 0) throw new TransportError('EINVAL', 'udp', formatAddress(bind.host, bind.port));
-    return openOn(bind.host, bind.port, onProblem);
+    return openOn(bind.host, bind.port);
   }
   try {
-    return await openOn('::', bind.port, onProblem);
+    return await openOn('::', bind.port);
   } catch (error) {
-    if (error instanceof TransportError && NO_IPV6.has(error.code)) return openOn('0.0.0.0', bind.port, onProblem);
+    if (error instanceof TransportError && NO_IPV6.has(error.code)) return openOn('0.0.0.0', bind.port);
     throw error;
   }
 }
 
-async function openOn(host: string, port: number, onProblem: OnProblem): Promise<OpenTransport> {
+async function openOn(host: string, port: number): Promise<OpenTransport> {
   const counters = new Counters();
   for (let tries = 1; ; tries++) {
-    const udp = new UdpSocket(host, port, counters, onProblem);
+    const udp = new UdpSocket(host, port, counters);
     await udp.bind();
-    const server = new StreamServer(host, udp.port, STREAM_LIMITS, counters, onProblem);
+    const server = new StreamServer(host, udp.port, STREAM_LIMITS, counters);
     try {
       await server.bind();
     } catch (error) {

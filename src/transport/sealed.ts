@@ -169,7 +169,7 @@ export class SealedTransport implements Transport {
     this.#inner.send(sent.to, bytes);
   }
 
-  /** The notice may come from another address than the packet was sent to, and a broadcast gets several. */
+  /** The notice may come from another address than the packet was sent to. */
   #sendAgain(from: Address, notice: Uint8Array, session: SessionId): void {
     const sent = this.#sessions.sent(Buffer.from(notice).toString('latin1'));
     if (sent === undefined) return;

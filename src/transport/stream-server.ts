@@ -6,7 +6,6 @@ import { type Address, formatAddress } from '../core/index.ts';
 import { fromSocket } from './address.ts';
 import type { Counters } from './counters.ts';
 import { FrameReader, prefixOf } from './frame-reader.ts';
-import { type OnProblem, Reopener } from './reopen.ts';
 import { codeOf, TransportError } from './transport-error.ts';
 
 export interface StreamLimits {
@@ -32,7 +31,6 @@ export class StreamServer {
   readonly #port: number;
   readonly #limits: StreamLimits;
   readonly #counters: Counters;
-  readonly #reopener: Reopener;
   /** In order of last activity, the longest idle first. */
   readonly #connections = new Set<Connection>();
   #heldBytes = 0;
@@ -41,12 +39,11 @@ export class StreamServer {
   #isClosed = false;
 
   /** Call `bind` to open the socket. */
-  constructor(host: string, port: number, limits: StreamLimits, counters: Counters, onProblem: OnProblem) {
+  constructor(host: string, port: number, limits: StreamLimits, counters: Counters) {
     this.#host = host;
     this.#port = port;
     this.#limits = limits;
     this.#counters = counters;
-    this.#reopener = new Reopener('tcp', () => this.bind(), onProblem);
   }
 
   get connectionCount(): number {
@@ -64,14 +61,9 @@ export class StreamServer {
         reject(new TransportError(codeOf(error), 'tcp', formatAddress(this.#host, this.#port), { cause: error }));
       });
       server.listen({ host: this.#host, port: this.#port, ipv6Only: false, exclusive: true }, () => {
-        if (this.#isClosed) {
-          server.close();
-          resolve();
-          return;
-        }
         this.#server = server;
         server.removeAllListeners('error');
-        server.on('error', (error) => this.#lost(server, codeOf(error)));
+        server.on('error', (error) => this.#counters.count(`tcp-accept-${codeOf(error)}`));
         resolve();
       });
     });
@@ -83,7 +75,6 @@ export class StreamServer {
 
   close(): Promise<void> {
     this.#isClosed = true;
-    this.#reopener.stop();
     for (const connection of this.#connections) connection.socket.destroy();
     const server = this.#server;
     this.#server = null;
@@ -155,13 +146,5 @@ export class StreamServer {
     if (!this.#connections.delete(connection)) return;
     this.#heldBytes -= connection.reader.heldBytes;
     if (connection.totalTimer !== null) clearTimeout(connection.totalTimer);
-  }
-
-  #lost(server: Server, code: string): void {
-    if (this.#server !== server) return;
-    this.#server = null;
-    server.close();
-    this.#counters.count(`tcp-lost-${code}`);
-    this.#reopener.lost(code);
   }
 }

@@ -1,12 +1,12 @@
-// The UDP socket of an agent. Sending never throws and never blocks: errors are counted by their code. A socket that fails is reopened.
-// reuseAddr is off, because with it two agents could bind the same port without an error.
+// The UDP socket of an agent. Sending never throws and never blocks: errors are counted by their code. It keeps working after an
+// error, and when its address returns to the host. reuseAddr is off, because with it two agents could bind the same port without an error.
+// Broadcasts are off, so that a malicious member cannot make this agent flood a network.
 
-import { createSocket, type Socket, type SocketType } from 'node:dgram';
+import { createSocket, type Socket } from 'node:dgram';
 import { isIPv4 } from 'node:net';
 import { type Address, formatAddress, hostOf, portOf } from '../core/index.ts';
 import { fromSocket, toIPv6Socket } from './address.ts';
 import type { Counters } from './counters.ts';
-import { type OnProblem, Reopener } from './reopen.ts';
 import { codeOf, TransportError } from './transport-error.ts';
 
 /** Datagrams that are queued while the buffer of the kernel is full. Further ones are dropped. */
@@ -18,30 +18,21 @@ const SCRATCH_BYTES = 2048;
 const answerAtOnce = (host: string, _options: unknown, done: (error: null, host: string, family: number) => void): void =>
   done(null, host, 0);
 
-type MakeSocket = (type: SocketType) => Socket;
-
-const makeSystemSocket: MakeSocket = (type) => createSocket({ type, reuseAddr: false, ipv6Only: false, lookup: answerAtOnce });
-
 export class UdpSocket {
   readonly #host: string;
   #port: number;
   readonly #counters: Counters;
-  readonly #makeSocket: MakeSocket;
   readonly #isIPv6: boolean;
-  readonly #reopener: Reopener;
   #onDatagram: (from: Address, bytes: Uint8Array) => void = () => {};
   #socket: Socket | null = null;
-  #isClosed = false;
   #scratch = new Uint8Array(SCRATCH_BYTES);
 
   /** Call `bind` to open the socket. With port 0 the system chooses a port. */
-  constructor(host: string, port: number, counters: Counters, onProblem: OnProblem, makeSocket: MakeSocket = makeSystemSocket) {
+  constructor(host: string, port: number, counters: Counters) {
     this.#host = host;
     this.#port = port;
     this.#counters = counters;
-    this.#makeSocket = makeSocket;
     this.#isIPv6 = !isIPv4(host);
-    this.#reopener = new Reopener('udp', () => this.bind(), onProblem);
   }
 
   get port(): number {
@@ -49,24 +40,17 @@ export class UdpSocket {
   }
 
   bind(): Promise<void> {
-    const socket = this.#makeSocket(this.#isIPv6 ? 'udp6' : 'udp4');
+    const socket = createSocket({ type: this.#isIPv6 ? 'udp6' : 'udp4', reuseAddr: false, ipv6Only: false, lookup: answerAtOnce });
     return new Promise((resolve, reject) => {
       socket.once('error', (error) => {
         socket.close();
         reject(new TransportError(codeOf(error), 'udp', formatAddress(this.#host, this.#port), { cause: error }));
       });
       socket.bind({ address: this.#host, port: this.#port, exclusive: true }, () => {
-        if (this.#isClosed) {
-          socket.close();
-          resolve();
-          return;
-        }
         this.#port = socket.address().port;
         this.#socket = socket;
-        // An agent that is to found a cluster looks for members on its networks first.
-        socket.setBroadcast(true);
         socket.removeAllListeners('error');
-        socket.on('error', (error) => this.#lost(socket, codeOf(error)));
+        socket.on('error', (error) => this.#counters.count(`udp-receive-${codeOf(error)}`));
         socket.on('message', (bytes, { address, port }) => this.#onDatagram(fromSocket(address, port), bytes));
         resolve();
       });
@@ -101,8 +85,6 @@ export class UdpSocket {
   }
 
   close(): Promise<void> {
-    this.#isClosed = true;
-    this.#reopener.stop();
     const socket = this.#socket;
     this.#socket = null;
     return socket === null ? Promise.resolve() : new Promise((resolve) => socket.close(() => resolve()));
@@ -111,12 +93,4 @@ export class UdpSocket {
   readonly #onSent = (error: Error | null): void => {
     if (error !== null) this.#counters.count(`udp-send-${codeOf(error)}`);
   };
-
-  #lost(socket: Socket, code: string): void {
-    if (this.#socket !== socket) return;
-    this.#socket = null;
-    socket.close();
-    this.#counters.count(`udp-lost-${code}`);
-    this.#reopener.lost(code);
-  }
 }

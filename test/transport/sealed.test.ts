@@ -69,22 +69,6 @@ test('a datagram arrives although the receiver answers from another address', ()
   expect(heard).toStrictEqual(['one', 'two']);
 });
 
-test('a broadcast reaches all agents', () => {
-  const a = open(network.open(A));
-  const everybody = network.open(B);
-  const others = [ELSEWHERE, address('10.0.0.4:7946')].map((at) => network.open(at));
-  for (const other of others) open(other);
-  everybody.listen({
-    datagram: (from, bytes) => {
-      for (const { receiver } of others) receiver!.datagram(from, bytes);
-    },
-    asked: () => {},
-  });
-  say(a, 'one');
-  say(a, 'two');
-  expect(heard).toStrictEqual(['one', 'one', 'two', 'two']);
-});
-
 test('a request is answered at the first contact, and after a restart of the receiver', () => {
   const a = open(network.open(A));
   const answers: ExchangeAnswer[] = [];

@@ -20,7 +20,7 @@ interface Arrival {
 
 /** Answers every request with `re: ` and the request. */
 async function openOne(host: string | null, port = 0): Promise<OpenTransport & { readonly arrivals: Arrival[] }> {
-  const open = await openTransport({ host, port }, () => {});
+  const open = await openTransport({ host, port });
   opened.push(open);
   const arrivals: Arrival[] = [];
   const receiver: Receiver = {
@@ -72,7 +72,7 @@ describe.each(families.filter(({ isThere }) => isThere))('$title', ({ host }) =>
 
   test('a request to a closed port fails', async () => {
     const one = await openOne(host);
-    const gone = await openTransport({ host, port: 0 }, () => {});
+    const gone = await openTransport({ host, port: 0 });
     await gone.close();
     expect(textOf(await ask(one, gone.boundAddress, Buffer.from('what?')))).toBe('failed: ECONNREFUSED');
   });
@@ -119,7 +119,7 @@ describe('a transport on all addresses', () => {
 
 describe('errors of `bind`', () => {
   async function errorOf(host: string, port: number): Promise<unknown> {
-    return openTransport({ host, port }, () => {}).then(
+    return openTransport({ host, port }).then(
       (open) => open.close().then(() => 'opened'),
       (error: unknown) => error,
     );
@@ -168,6 +168,12 @@ describe('errors of `send`', () => {
     one.transport.send('127.0.0.1:0' as Address, new Uint8Array(1));
     await until(() => counted('udp-send-EMSGSIZE') === 1, 'the error was counted');
     expect(counted('udp-send-unsuitable-address')).toBe(2);
+  });
+
+  test('include the broadcast address of a network, which a malicious member could name as its own', async () => {
+    const one = await openOne('127.0.0.1');
+    one.transport.send('127.255.255.255:9' as Address, new Uint8Array(1));
+    await until(() => one.counters.has('udp-send-EACCES'), 'the kernel has refused it');
   });
 
   test('are counted after closing', async () => {

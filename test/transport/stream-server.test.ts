@@ -17,7 +17,7 @@ const strangers: Socket[] = [];
 async function serve(limits: Partial<StreamLimits>): Promise<void> {
   counters = new Counters();
   port = await freePort();
-  server = new StreamServer('127.0.0.1', port, { ...roomy, ...limits }, counters, () => {});
+  server = new StreamServer('127.0.0.1', port, { ...roomy, ...limits }, counters);
   asked = 0;
   server.listen((_from, bytes, answer) => {
     asked += 1;

@@ -5,14 +5,13 @@ import { errnoOf, type OperationalCode, OperationalError } from '../../base/erro
 import { type Address, formatAddress } from '../../core/index.ts';
 import type { Bind } from '../../settings/options.ts';
 import { type OpenTransport, openTransport, TransportError } from '../../transport/index.ts';
-import type { Logger } from '../log/log.ts';
 
 type Advice = readonly [code: OperationalCode, reason: string, hint: string];
 
 /** Opens UDP and TCP for other agents. */
-export async function listen(bind: Bind, logger: Logger): Promise<OpenTransport> {
+export async function listen(bind: Bind): Promise<OpenTransport> {
   try {
-    return await openTransport(bind, (problem) => logger.warn(problem, problem.kind === 'lost' ? 'socket-lost' : 'socket-restored'));
+    return await openTransport(bind);
   } catch (thrown) {
     if (!(thrown instanceof TransportError)) throw thrown;
     const [code, reason, hint] = adviceFor(thrown.code, bind.port, '--bind');
