@@ -1,0 +1,256 @@
+// `npm start`: three real agents on this computer, a web server that runs on exactly one of them, and a prompt to break them.
+// It needs no root, and only uses loopback. Without a terminal, it cuts off one host by itself, and then runs until it gets a signal.
+
+import { EventEmitter, once } from 'node:events';
+import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
+import { createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { dirname, join } from 'node:path';
+import { clearLine, createInterface, cursorTo } from 'node:readline';
+import { Host } from './host.mjs';
+
+const NAMES = ['host-1', 'host-2', 'host-3'];
+const HELP = `  cut HOST        pull its network cable      heal         plug all cables in
+  kill HOST       switch it off               boot HOST    switch it on
+  members [HOST]  the list that it sees       move HOST    move web there
+  status [HOST]   the cluster that it sees    quit         or Ctrl-C`;
+
+const COMMANDS = {
+  async cut(name) {
+    const host = hostThatIsOn(name);
+    await host.cutOffFrom(NAMES.filter((other) => other !== name));
+    begin(`${name} is cut off from the others`);
+  },
+  async heal() {
+    for (const host of hosts) if (host.isCutOff) await host.cutOffFrom([]);
+    begin('the network works again');
+  },
+  async kill(name) {
+    const host = hostThatIsOn(name);
+    begin(`${name} loses power`);
+    await host.powerOff();
+  },
+  async boot(name) {
+    const host = hostNamed(name);
+    if (host.isOn) throw new Error(`${name} is already on`);
+    begin(`${name} boots`);
+    await host.startAgent();
+    host.requestWeb();
+  },
+  async move(name) {
+    hostThatIsOn(name);
+    begin(`quorate move web ${name}`);
+    await observer().type(['move', 'web', name]);
+  },
+  members: (name) => observer(name).type(['members']),
+  status: (name) => observer(name).type(['status']),
+  help: () => say(HELP),
+  quit: () => quit(0),
+};
+
+const directory = mkdtempSync(join(tmpdir(), 'quorate-'));
+/** An agent creates one of them for the usual socket. */
+const newDirectories = ['/run/quorate', `${process.env.XDG_RUNTIME_DIR}/quorate`, `/tmp/quorate-${process.getuid()}`].filter(
+  (path) => !existsSync(path),
+);
+const [webPort, ...ports] = await freePorts(NAMES.length + 1);
+const addresses = ports.map((port) => `127.0.0.1:${port}`);
+// Where quorate is installed, its real services would follow an agent at the usual socket.
+const usual = existsSync('/etc/quorate') ? null : NAMES.at(-1);
+const hosts = NAMES.map(
+  (name, i) => new Host(name, { directory, address: addresses[i], seed: addresses[0], webPort, hasUsualSocket: name === usual }),
+);
+/** Emits `started` when any host has started the service. */
+const web = new EventEmitter();
+/** Hosts that the majority has declared failed. Each agent reports that, but it is printed once. */
+const failed = new Set();
+let prompt = null;
+let beganAtMs = performance.now();
+let stoppedAtMs = null;
+let lastFault = 'kill';
+let isQuitting = false;
+
+for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => quit(0));
+// The reader of a pipe has ended, or the terminal was closed.
+process.stdout.on('error', () => quit(0));
+try {
+  await startCluster();
+  await readCommands();
+} catch (error) {
+  if (!isQuitting) process.stderr.write(`quorate: ${error.message}\n`);
+  await quit(1);
+}
+
+async function startCluster() {
+  const [first, ...others] = hosts;
+  say('Starting three agents on this computer. They find each other by gossip.\n');
+  await first.startAgent();
+  await Promise.all(others.map((host) => host.startAgent()));
+  if ((await first.type(['wait', 'can-lose=1'], ['ignore', 'ignore', 'inherit'])) !== 0) throw new Error('the agents have no cluster');
+  first.requestWeb();
+  await Promise.all([once(first, 'started'), first.type(['members'])]);
+  for (const host of others) host.requestWeb();
+  for (const host of hosts) narrate(host);
+  say(`
+The service web runs on exactly one of them, now on ${first.name}. In another terminal:
+
+  curl http://127.0.0.1:${webPort}/
+  curl --unix-socket ${hosts.at(-1).socket} http://q/v1/members
+
+Break something here, and watch:
+
+${HELP}`);
+}
+
+/** Prints what the agent and the service of this host report. */
+function narrate(host) {
+  host.on('stopped', () => {
+    stoppedAtMs = performance.now();
+    tell(`web has ended on ${host.name}`);
+  });
+  host.on('started', () => {
+    tell(`${host.name} starts web, after a gap of ${seconds(performance.now() - stoppedAtMs)}`);
+    web.emit('started');
+  });
+  host.on('log', ({ msg, member }) => {
+    if (msg === 'member-failed' && !failed.has(member)) {
+      failed.add(member);
+      tell(`the majority declares ${member} failed`);
+    }
+    if (msg === 'quorate') {
+      failed.delete(host.name);
+      tell(`${host.name} is quorate: it belongs to the majority, and may run services`);
+    }
+    if (msg === 'fenced') tell(`${host.name} hears no majority, and fences itself`);
+  });
+}
+
+async function readCommands() {
+  const isTerminal = process.stdin.isTTY === true && process.stdout.isTTY === true;
+  // A job in the background would be stopped when it reads from the terminal.
+  if (process.stdin.isTTY && !isInForeground()) return await playByItself();
+  const lines = createInterface({ input: process.stdin, output: isTerminal ? process.stdout : undefined, completer: complete });
+  let hasInput = false;
+  if (isTerminal) {
+    lines.on('SIGINT', () => quit(0));
+    say('');
+    showPrompt(lines);
+  }
+  for await (const line of lines) {
+    hasInput = true;
+    prompt = null;
+    await execute(line.trim() || suggestion());
+    if (isTerminal) showPrompt(lines);
+  }
+  if (isTerminal) await quit(0);
+  else if (!hasInput) await playByItself();
+}
+
+async function execute(line) {
+  const [command, name] = line.replace(/^quorate /, '').split(/\s+/);
+  try {
+    if (!Object.hasOwn(COMMANDS, command)) throw new Error(`there is no command '${command}' here. These exist:\n${HELP}`);
+    await COMMANDS[command](name);
+    if (command === 'cut' || command === 'kill') lastFault = command;
+  } catch (error) {
+    say(error.message);
+  }
+}
+
+async function playByItself() {
+  say('\nNobody can type here, so one host is cut off as an example.');
+  const [first] = hosts;
+  await Promise.all([once(web, 'started'), COMMANDS.cut(first.name)]);
+  await COMMANDS.heal();
+  await first.type(['wait', 'can-lose=1'], 'ignore');
+  say(`\nThe agents keep running. To end them: kill ${process.pid}`);
+}
+
+/** The command for an empty line: repair what is broken, or else break the host of the service. */
+function suggestion() {
+  if (hosts.some((host) => host.isCutOff)) return 'heal';
+  const off = hosts.find((host) => !host.isOn);
+  if (off !== undefined) return `boot ${off.name}`;
+  const holder = hosts.find((host) => host.runsWeb);
+  return holder === undefined ? 'status' : `${lastFault === 'cut' ? 'kill' : 'cut'} ${holder.name}`;
+}
+
+function showPrompt(lines) {
+  prompt = lines;
+  lines.setPrompt(`[Enter: ${suggestion()}] > `);
+  lines.prompt(true);
+}
+
+function complete(line) {
+  const all = Object.entries(COMMANDS).flatMap(([word, run]) => (run.length === 0 ? word : NAMES.map((name) => `${word} ${name}`)));
+  return [all.filter((one) => one.startsWith(line)), line];
+}
+
+function hostNamed(name) {
+  const host = hosts.find((one) => one.name === name);
+  if (host === undefined) throw new Error(`name one of these hosts: ${NAMES.join(', ')}`);
+  return host;
+}
+
+function hostThatIsOn(name) {
+  const host = hostNamed(name);
+  if (!host.isOn) throw new Error(`${name} is off. To switch it on: boot ${name}`);
+  return host;
+}
+
+/** The host on which a command is typed. By default, one that works. */
+function observer(name) {
+  const best = hosts.find((host) => host.isOn && !host.isCutOff) ?? hosts.find((host) => host.isOn) ?? hosts[0];
+  return hostThatIsOn(name ?? best.name);
+}
+
+/** Starts a new time line. */
+function begin(text) {
+  beganAtMs = performance.now();
+  say('');
+  tell(text);
+}
+
+function tell(text) {
+  say(`${seconds(performance.now() - beganAtMs).padStart(8)}  ${text}`);
+}
+
+/** Prints above the prompt. */
+function say(text) {
+  if (isQuitting) return;
+  if (prompt !== null) {
+    cursorTo(process.stdout, 0);
+    clearLine(process.stdout, 0);
+  }
+  process.stdout.write(`${text}\n`);
+  if (prompt !== null) showPrompt(prompt);
+}
+
+function seconds(ms) {
+  return `${(ms / 1000).toFixed(1)} s`;
+}
+
+// npm forwards a Ctrl-C that this process has already received.
+async function quit(exitCode) {
+  if (isQuitting) return;
+  if (prompt !== null) process.stdout.write('\n');
+  isQuitting = true;
+  await Promise.all(hosts.map((host) => host.powerOff()));
+  rmSync(directory, { recursive: true, force: true });
+  for (const path of newDirectories) if (path === dirname(hosts.at(-1).socket) && readdirSync(path).length === 0) rmdirSync(path);
+  if (exitCode === 0) process.stdout.write('All agents have ended, and their files are removed. On real hosts: README.md\n');
+  process.exit(exitCode);
+}
+
+function isInForeground() {
+  const [, , group, , , foregroundGroup] = readFileSync('/proc/self/stat', 'utf8').split(') ').at(-1).split(' ');
+  return group === foregroundGroup;
+}
+
+async function freePorts(count) {
+  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
+  await Promise.all(servers.map((server) => once(server, 'listening')));
+  const found = servers.map((server) => String(server.address().port));
+  await Promise.all(servers.map((server) => once(server.close(), 'close')));
+  return found;
+}
