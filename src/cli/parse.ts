@@ -172,7 +172,11 @@ function refusal(message: string, argv: readonly string[], help: string): Failur
   const hintForAction = `it is one of ${actions.join(', ')}: ${command} --help`;
   if (form.includes(' -- ') && !argv.includes('--')) return wrong('the command to run comes after two hyphens', `the form is: ${form}`);
 
-  const [, unknown] = /^Unknown arguments?: ([^,]*)/.exec(message) ?? [];
+  const [, list] = /^Unknown arguments?: (.*)/s.exec(message) ?? [];
+  // Yargs names options first. But after a mistyped command, all options are unknown.
+  const words = list?.split(', ') ?? [];
+  const mistyped = argv[command.split(' ').length - 1];
+  const unknown = actions.length > 0 && words.includes(mistyped ?? '') ? mistyped : words[0];
   if (unknown !== undefined) {
     const flag = argv.find((word) => word.startsWith('-') && word.replace(/^-+|=.*/gs, '') === unknown)?.replace(/=.*/s, '');
     if (flag !== undefined) {

@@ -36,6 +36,8 @@ describe('a wrong command line gets a suggestion', () => {
     ],
     ['services list', "there is no command 'list' → it is one of add, remove, rename, spread, disk: quorate services --help"],
     ['membrs', "there is no command 'membrs' → did you mean: quorate members"],
+    ['staus --socket X', "there is no command 'staus' → did you mean: quorate status"],
+    ['services ad web --unit a.service', "there is no command 'ad' → did you mean: quorate services add"],
     ['xyzzy', "there is no command 'xyzzy' → list the commands: quorate help"],
     ['version', "there is no command 'version' → did you mean: quorate --version"],
     ['key rotat', "there is no command 'rotat' → did you mean: quorate key rotate"],
