@@ -60,7 +60,7 @@ async function startServices(fleet: Fleet, agents: ReadonlyMap<string, AgentProc
       const { socketPath } = agents.get(name)!;
       fleet.begin(['run', '--lock', lock, '--socket', socketPath, '--', 'sleep', '600']);
       await fleet.waitFor(`${name} has the lock ${lock} or waits for it`, async () => {
-        const { stdout } = await fleet.run(['locks', lock, '--socket', socketPath]);
+        const { stdout } = await fleet.run(['status', lock, '--socket', socketPath]);
         return stdout.includes(name);
       });
     }
