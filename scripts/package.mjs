@@ -19,7 +19,8 @@ const { values, positionals } = parseArgs({ allowPositionals: true, options: { o
 setUp();
 // The default of Ubuntu is not supported by Debian 11.
 process.env.DPKG_DEB_COMPRESSOR_TYPE ??= 'xz';
-const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+const { version, author, repository } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+const homepage = repository.replace('github:', 'https://github.com/');
 mkdirSync(values.output, { recursive: true });
 // Not in the clone, because rpmbuild fails if a path contains a space.
 const scratch = mkdtempSync('/var/tmp/quorate-package-');
@@ -53,7 +54,9 @@ function buildDeb(one, path) {
   const [size] = run('du', '--summarize', '--apparent-size', '--block-size=1K', folder).split('\t');
   const controlPath = join(folder, 'DEBIAN/control');
   const control = readFileSync(controlPath, 'utf8').replace('VERSION', version);
-  writeFileSync(controlPath, `${control}Version: ${one.version}\nArchitecture: ${one.architecture}\nInstalled-Size: ${size}\n`);
+  const fields = { Maintainer: author, Homepage: homepage, Version: one.version, Architecture: one.architecture, 'Installed-Size': size };
+  const lines = Object.entries(fields).map(([name, value]) => `${name}: ${value}\n`);
+  writeFileSync(controlPath, control + lines.join(''));
   run(...(one.time ?? []), 'dpkg-deb', '--build', '--root-owner-group', folder, path);
 }
 
@@ -61,6 +64,7 @@ function buildRpm(one, path) {
   const tree = collected(one);
   rmSync(join(tree, 'DEBIAN'), { recursive: true });
   const macros = {
+    homepage,
     ...{ version: one.version, tree, _topdir: join(scratch, 'rpm'), _tmppath: scratch, _rpmdir: scratch, _rpmfilename: 'built.rpm' },
     // The same bytes on each machine: two threads also where there is one core.
     ...{

@@ -9,11 +9,17 @@ import { parseArgs } from 'node:util';
 import { root } from './setup.mjs';
 
 const { values } = parseArgs({ options: { 'dry-run': { type: 'boolean', default: false } } });
-const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+const { version, author, repository } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+if (!values['dry-run'] && /OWNER|EMAIL/.test(repository + author)) {
+  console.error(
+    'publish: package.json still has the placeholder OWNER or EMAIL\n  → see "Before the first release" in .github/CONTRIBUTING.md',
+  );
+  process.exit(1);
+}
 const tag = `v${version}`;
-// IMAGE_REGISTRY is for tests. GitHub sets the other one.
-const { GITHUB_REPOSITORY: repository = 'OWNER/quorate', IMAGE_REGISTRY: registry = 'ghcr.io' } = process.env;
-const image = `${registry}/${repository.toLowerCase()}`;
+// IMAGE_REGISTRY is for tests.
+const { IMAGE_REGISTRY: registry = 'ghcr.io' } = process.env;
+const image = `${registry}/${repository.replace('github:', '').toLowerCase()}`;
 const platforms = ['amd64', 'arm64'];
 
 const commands = [

@@ -1,9 +1,10 @@
-# Built by scripts/package.mjs, which defines `version` and `tree`, the folder with all files in the same places as on the host.
+# Built by scripts/package.mjs, which defines `version`, `homepage` and `tree`, the folder with all files in the same places as on the host.
 Name: quorate
 Version: %{version}
 Release: 1
 Summary: Your service runs on exactly one host, without a server
 License: MIT
+URL: %{homepage}
 BuildArch: noarch
 AutoReqProv: no
 # Fedora has several versions of Node.js, and only one is /usr/bin/node.

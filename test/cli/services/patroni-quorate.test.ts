@@ -209,7 +209,7 @@ test.skipIf(spawnSync('dpkg-deb', ['--version']).status !== 0 || process.getuid?
     const [folders, host] = [join(directory, 'folders'), join(directory, 'host')];
     cpSync(join(import.meta.dirname, '../../../scripts/patroni'), folders, { recursive: true });
     const control = join(folders, 'DEBIAN/control');
-    writeFileSync(control, `${readFileSync(control, 'utf8').replace('VERSION', '1')}Version: 1\nArchitecture: all\n`);
+    writeFileSync(control, `${readFileSync(control, 'utf8').replace('VERSION', '1')}Maintainer: test\nVersion: 1\nArchitecture: all\n`);
     const deb = join(directory, 'patroni.deb');
     expect(spawnSync('dpkg-deb', ['--build', folders, deb], { encoding: 'utf8' }).stderr).toBe('');
 

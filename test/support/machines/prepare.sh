@@ -20,7 +20,7 @@ if [ "$suite" = --this-host ]; then
   cp dist/quorate.cjs "$files/usr/lib/quorate/"
   ln -s "$(node -p process.execPath)" "$files/usr/lib/quorate/node"
   sed -i /^Pre-Depends:/d "$files/DEBIAN/control"
-  printf 'Version: 0\nArchitecture: all\n' >>"$files/DEBIAN/control"
+  printf 'Maintainer: test\nVersion: 0\nArchitecture: all\n' >>"$files/DEBIAN/control"
   chmod -R u=rwX,go=rX "$files"
   # Machines of another test may be installing the last one.
   dpkg-deb --build --root-owner-group -Znone "$files" "$folder/quorate-without-node.deb.new" >&2
