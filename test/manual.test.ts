@@ -82,7 +82,7 @@ describe('commands in the manual are valid', () => {
   });
 
   test('in service files', () => {
-    const files = ['services', 'recipes', 'postgresql', 'replace-keepalived', 'home-servers', 'data'].flatMap((topic) =>
+    const files = ['services', 'recipes', 'postgresql', 'replace-keepalived', 'home-servers', 'data', 'cloud-address'].flatMap((topic) =>
       page(topic).blocks.filter(({ language }) => language === 'toml'),
     );
     const services = files.map(({ text }) => {
@@ -185,7 +185,9 @@ describe('lists in the manual are complete', () => {
     const files = map.spans
       .filter((span) => /^[\w-]+\/[\w/.-]+$/.test(span))
       .map((span) => (/^(test|scripts)\//.test(span) ? span : `src/${span}`));
-    const links = page('README').links.filter((target) => !/^(#|https?:)/.test(target));
+    const links = page('README')
+      .links.filter((target) => !/^(#|https?:)/.test(target))
+      .map((target) => target.replace(/#.*/, ''));
     expect([...files, ...links].filter((target) => !existsSync(join(root, target)))).toEqual([]);
   });
 });

@@ -50,9 +50,9 @@ describe('the executable', () => {
     }
   });
 
-  test('runs the first example of the README: three agents, and two ways to ask for the members', async () => {
+  test('runs the example of the README: three agents, and two ways to ask for the members', async () => {
     const socket = join(directory, 'readme.sock');
-    const [example] = readPage(readFileSync(join(root, 'README.md'), 'utf8')).blocks;
+    const example = readPage(readFileSync(join(root, 'README.md'), 'utf8')).blocks.find(({ text }) => text.includes('--dev'));
     const [start, ask] = example!.text
       .replaceAll('127.0.0.1:7001', `127.0.0.1:${await freePort('127.0.0.1')}`)
       .replaceAll('/tmp/a.sock', socket)

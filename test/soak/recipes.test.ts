@@ -22,11 +22,6 @@ hostname >/image/www/index.html
 printf '[storage]\\ndriver = "vfs"\\nrunroot = "/run/containers"\\ngraphroot = "/var/lib/containers/storage"\\n' >/etc/containers/storage.conf
 tar --create --directory /image . | podman import --change 'CMD ["/bin/busybox", "httpd", "-f", "-h", "/www"]' - docker.io/library/nginx`;
 
-/** Instead of the cloud, the witness stores to which instance the address belongs. */
-const FAKE_AWS = `#!/bin/sh
-while [ "$1" != --instance-id ]; do shift; done
-redis-cli -h m3 set elastic-ip "$2"`;
-
 const CELERY_APP = `
 from celery import Celery
 app = Celery(broker='redis://m3')
@@ -49,12 +44,6 @@ const RECIPES: readonly Recipe[] = [
     whoServes: 'ip route replace default via 10.77.0.102; curl --silent --fail --max-time 2 http://192.0.2.14:8080/',
   },
   {
-    name: 'elastic-ip',
-    prepare:
-      'mkdir -p /var/lib/cloud/data; hostname >/var/lib/cloud/data/instance-id; install /mnt/share/aws /mnt/share/elastic-ip /usr/local/bin/',
-    whoServes: 'redis-cli get elastic-ip',
-  },
-  {
     name: 'beat',
     prepare: 'install -D /mnt/share/shop.py /srv/shop/shop.py',
     // The newest task.
@@ -71,8 +60,7 @@ describeMachines('on two hosts and a witness', () => {
     machines = await Machines.open(3, { packages: ['busybox-static', 'celery', 'jq', 'podman', 'python3-redis', 'redis-server'] });
     hosts = machines.all.slice(0, 2);
     witness = machines.all[2]!;
-    const files = { aws: FAKE_AWS, 'elastic-ip': exampleOf('/usr/local/bin/elastic-ip'), 'shop.py': CELERY_APP };
-    for (const [name, text] of Object.entries(files)) writeFileSync(join(machines.share, name), text);
+    writeFileSync(join(machines.share, 'shop.py'), CELERY_APP);
     await machines.createCluster();
     for (const host of hosts) await host.run(`echo '${witness.address} ${witness.name}' >>/etc/hosts`);
     await witness.run(`redis-cli config set protected-mode no && redis-cli config set bind '*'`);

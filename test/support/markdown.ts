@@ -38,5 +38,5 @@ export function readPage(markdown: string): Page {
 /** Splits a command line into words like a shell, with quotes. Redirections are no arguments. */
 export function shellWords(line: string): string[] {
   const words = line.match(/(?:'[^']*'|"[^"]*"|[^\s'"])+/g) ?? [];
-  return words.filter((word) => !word.startsWith('<')).map((word) => word.replace(/'([^']*)'|"([^"]*)"/g, '$1$2'));
+  return words.filter((word) => !/^[<>]/.test(word)).map((word) => word.replace(/'([^']*)'|"([^"]*)"/g, '$1$2'));
 }

@@ -1,0 +1,68 @@
+// `quorate help reboots`: unattended-upgrades installs an update on three machines, and they reboot one at a time.
+
+import { expect, onTestFailed, test, vi } from 'vitest';
+import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
+import { createExample, exampleOf, writeFile } from '../support/machines/pages.ts';
+
+/** Version 1 is installed, and a repository has version 2. Like a kernel, it calls the hook of unattended-upgrades that asks for a reboot. */
+const OFFER_UPDATE = `set -e
+mkdir -p /srv/updates/kernel/DEBIAN; cd /srv/updates
+build() {
+  printf 'Package: kernel\\nVersion: %s\\nArchitecture: all\\nMaintainer: test\\nDescription: test\\n' $1 >kernel/DEBIAN/control
+  dpkg-deb --build kernel kernel.deb
+}
+build 1; dpkg --install kernel.deb
+printf '#!/bin/sh\\n/etc/kernel/postinst.d/unattended-upgrades\\n' | install /dev/stdin kernel/DEBIAN/postinst
+build 2
+{ dpkg-deb --field kernel.deb; echo "Filename: ./kernel.deb"; echo "Size: $(stat --format=%s kernel.deb)"; echo "SHA256: $(sha256sum <kernel.deb | cut -c-64)"; } >Packages
+printf 'Origin: updates\\nSHA256:\\n %s %s Packages\\n' $(sha256sum <Packages | cut -c-64) $(stat --format=%s Packages) >Release
+echo 'deb [trusted=yes] file:/srv/updates ./' >/etc/apt/sources.list
+echo 'Unattended-Upgrade::Origins-Pattern { "origin=updates"; };' >/etc/apt/apt.conf.d/60updates
+apt-get update`;
+
+const PATIENTLY = { timeout: 180_000, interval: 500 };
+
+describeMachines('hosts with unattended-upgrades', () => {
+  test('reboot one at a time, and stay as they are while an updated host does not return', async () => {
+    const machines = await newMachines(3, { packages: ['unattended-upgrades'] });
+    const { all } = machines;
+    onTestFailed(async () => {
+      for (const host of all) process.stderr.write(await host.run('journalctl --unit=reboot-in-turn --lines=40').catch(String));
+    });
+    const update = async (host: Machine): Promise<void> => {
+      await createExample(host, 'reboots', '/usr/local/sbin/reboot-in-turn');
+      await createExample(host, 'reboots', '/etc/systemd/system/reboot-in-turn.service');
+      await writeFile(host, '/etc/systemd/system/reboot-in-turn.service.d/often.conf', '[Service]\nRestartSec=3s\n');
+      await host.run(OFFER_UPDATE);
+      await host.run('unattended-upgrade && test -e /run/reboot-required');
+    };
+    await Promise.all(all.map(update));
+    await machines.createCluster();
+    await Promise.all(all.map((host) => host.run(exampleOf('reboots', 'systemctl enable'))));
+
+    // A machine that reboots is off until the test boots it.
+    const isOn = async (host: Machine): Promise<boolean> => (await host.run('echo on').catch(() => null)) !== null;
+    const hostsThatAreOff = async (): Promise<Machine[]> => {
+      const areOn = await Promise.all(all.map(isOn));
+      return all.filter((_, i) => !areOn[i]);
+    };
+    const attemptsOf = async (host: Machine): Promise<number> =>
+      Number(await host.run('systemctl show --value --property=NRestarts reboot-in-turn'));
+    const rebooted: Machine[] = [];
+    while (rebooted.length < all.length) {
+      await vi.waitUntil(async () => (await hostsThatAreOff()).length > 0, PATIENTLY);
+      const [host] = (await hostsThatAreOff()) as [Machine];
+      for (const other of all.filter((one) => one !== host)) {
+        const before = await attemptsOf(other);
+        await vi.waitUntil(async () => (await attemptsOf(other)) >= before + 2, PATIENTLY);
+        expect(await other.run('quorate status reboot')).toContain(`was stopped by reboot-in-turn on ${host.name}\n`);
+      }
+      expect((await hostsThatAreOff()).map(({ name }) => name)).toEqual([host.name]);
+      rebooted.push(host);
+      await host.kill();
+      await host.boot();
+    }
+    expect(new Set(rebooted).size).toBe(all.length);
+    await all[0]!.waitFor(`quorate wait can-lose=1 && ! quorate status reboot | grep 'was stopped'`);
+  });
+});
