@@ -55,10 +55,8 @@ const newDirectories = ['/run/quorate', `${process.env.XDG_RUNTIME_DIR}/quorate`
 );
 const [webPort, ...ports] = await freePorts(NAMES.length + 1);
 const addresses = ports.map((port) => `127.0.0.1:${port}`);
-// Where quorate is installed, its real services would follow an agent at the usual socket.
-const usual = existsSync('/etc/quorate') ? null : NAMES.at(-1);
 const hosts = NAMES.map(
-  (name, i) => new Host(name, { directory, address: addresses[i], seed: addresses[0], webPort, hasUsualSocket: name === usual }),
+  (name, i) => new Host(name, { directory, address: addresses[i], seed: addresses[0], webPort, hasUsualSocket: name === NAMES.at(-1) }),
 );
 /** Emits `started` when any host has started the service. */
 const web = new EventEmitter();

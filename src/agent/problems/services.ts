@@ -7,7 +7,7 @@ import { type clusterServices, type HostServices, PROVEN_MS } from '../cluster-s
 import { hasFailedWithin, type Services, STEADY_MS } from '../services.ts';
 import type { Problem } from '../shared.ts';
 
-const DIRECTORY = '/etc/quorate/services';
+export const SERVICES_DIRECTORY = '/etc/quorate/services';
 const CODE = 'service-file';
 
 /** Without a majority, the locks are not known. */
@@ -51,7 +51,7 @@ function fileProblems(service: ClusterServiceJson, members: readonly HostService
     const message = `${name} was ${why}, but its file is still on ${all}`;
     return [{ code: CODE, host: null, subject: name, message, hint: `on ${all}: quorate services remove ${name}` }];
   }
-  const copy = `scp ${DIRECTORY}/${name}.toml root@HOST:${DIRECTORY}/`;
+  const copy = `scp ${SERVICES_DIRECTORY}/${name}.toml root@HOST:${SERVICES_DIRECTORY}/`;
   const problems: HostProblemJson[] = [];
   const report = (text: string, hint: string): void =>
     void problems.push({ code: CODE, host: null, subject: name, message: `${name}: ${text}`, hint });
@@ -139,8 +139,8 @@ const READ_WITHIN_MS = 10_000;
 
 function ageOfFilesMs(): number {
   try {
-    const files = readdirSync(DIRECTORY).filter((name) => name.endsWith('.toml'));
-    return Math.max(0, ...files.map((name) => Date.now() - statSync(join(DIRECTORY, name)).mtimeMs));
+    const files = readdirSync(SERVICES_DIRECTORY).filter((name) => name.endsWith('.toml'));
+    return Math.max(0, ...files.map((name) => Date.now() - statSync(join(SERVICES_DIRECTORY, name)).mtimeMs));
   } catch {
     return 0;
   }
