@@ -1,5 +1,5 @@
-// The table of all settings. Flags, environment, settings file, `Agent.start`, `quorate config`, help and completion use it. Every command
-// loads this file, so it only imports the files of the core that it needs.
+// The table of all settings. Flags, environment, settings file, `quorate config`, help and completion use it. Every command loads this file,
+// so it only imports the files of the core that it needs.
 
 import { hostname } from 'node:os';
 import type { Read } from '../base/read.ts';
@@ -48,7 +48,6 @@ const listener = (port: number): ValueOf<Bind | null> => ({
   show: (bind) => bind && bindText(bind),
 });
 
-/** By the names of the options of `Agent.start`. */
 export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<AgentSettings[Option]> } = {
   seeds: {
     name: 'join',

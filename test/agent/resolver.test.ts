@@ -24,7 +24,7 @@ describe('a seed', () => {
     ['[FD00::1]', '[fd00::1]:7946'],
     ['[::ffff:10.0.0.1]:5', '10.0.0.1:5'],
   ])('%s is %s without a name server, and not within the call', async (seed, address) => {
-    const resolver = new HostResolver({ lookup: noLookup });
+    const resolver = new HostResolver(noLookup);
     let isWithin = true;
     resolver.resolve(seed, () => expect(isWithin).toBe(false));
     isWithin = false;
@@ -44,7 +44,7 @@ describe('a seed', () => {
     ['1:2:3', 'too many colons'],
     ['[::1', 'brackets'],
   ])('%j is answered by what is wrong with it', async (seed, problem) => {
-    expect(await resolved(new HostResolver({ lookup: noLookup }), seed)).toEqual({
+    expect(await resolved(new HostResolver(noLookup), seed)).toEqual({
       addresses: [],
       problem: expect.stringContaining(problem),
     });
@@ -65,26 +65,26 @@ describe('a name', () => {
   });
 
   test('returns all its addresses in order, without duplicates', async () => {
-    const resolver = new HostResolver({ lookup: async () => ['fd00:0::2', '10.0.0.2', '::ffff:10.0.0.2', '10.0.0.1'] });
+    const resolver = new HostResolver(async () => ['fd00:0::2', '10.0.0.2', '::ffff:10.0.0.2', '10.0.0.1']);
     expect(await resolved(resolver, 'n:5')).toEqual({ addresses: ['[fd00::2]:5', '10.0.0.2:5', '10.0.0.1:5'], problem: null });
   });
 
   test('is resolved again at each attempt', async () => {
     let lookups = 0;
-    const resolver = new HostResolver({ lookup: async () => [`10.0.0.${++lookups}`] });
+    const resolver = new HostResolver(async () => [`10.0.0.${++lookups}`]);
     expect((await resolved(resolver, 'n')).addresses).toEqual(['10.0.0.1:7946']);
     expect((await resolved(resolver, 'n')).addresses).toEqual(['10.0.0.2:7946']);
   });
 
   test('that does not exist returns the reason', async () => {
     const lookup: Lookup = () => Promise.reject(Object.assign(new Error('x'), { code: 'ENOTFOUND' }));
-    const { problem } = await resolved(new HostResolver({ lookup }), 'n');
+    const { problem } = await resolved(new HostResolver(lookup), 'n');
     expect(problem).toBe('looking up n failed: the host name does not exist (ENOTFOUND)');
   });
 
   test('that hangs times out, and does not block others', async () => {
     const lookup: Lookup = (host) => (host === 'slow' ? new Promise(() => {}) : Promise.resolve(['10.0.0.1']));
-    const resolver = new HostResolver({ lookup });
+    const resolver = new HostResolver(lookup);
     const answers = [resolved(resolver, 'slow'), resolved(resolver, 'slow:5')];
     expect((await resolved(resolver, 'quick')).problem).toBeNull();
     vi.advanceTimersByTime(5000);
@@ -96,31 +96,14 @@ describe('a name', () => {
     expect(vi.getTimerCount()).toBe(0);
   });
 
-  test('times out without a lookup if all lookups hang', async () => {
-    const asked: string[] = [];
-    const lookup: Lookup = (host) => {
-      asked.push(host);
-      return new Promise(() => {});
-    };
-    const resolver = new HostResolver({ lookup, lookupsMax: 2 });
-    const answers = ['a', 'b', 'c', 'a'].map((seed) => resolved(resolver, seed));
-    expect(asked).toEqual(['a', 'b']);
-    vi.advanceTimersByTime(5000);
-    expect((await Promise.all(answers)).every(({ problem }) => problem !== null)).toBe(true);
-    expect(asked).toEqual(['a', 'b']);
-  });
-
-  test('is looked up when another lookup has ended', async () => {
-    const open = new Map<string, (hosts: string[]) => void>();
-    const lookup: Lookup = (host) => new Promise((resolve) => open.set(host, resolve));
-    const resolver = new HostResolver({ lookup, lookupsMax: 1 });
-    const first = resolved(resolver, 'a');
-    const second = resolved(resolver, 'b');
-    open.get('a')?.(['10.0.0.1']);
-    expect((await first).addresses).toEqual(['10.0.0.1:7946']);
-    await vi.waitUntil(() => open.has('b'));
-    open.get('b')?.(['10.0.0.2']);
-    expect((await second).addresses).toEqual(['10.0.0.2:7946']);
+  test('that hangs is only looked up once at a time', () => {
+    const lookup = vi.fn<Lookup>(() => new Promise(() => {}));
+    const resolver = new HostResolver(lookup);
+    for (const seed of ['a', 'b', 'a:5']) {
+      void resolved(resolver, seed);
+      vi.advanceTimersByTime(5000);
+    }
+    expect(lookup.mock.calls).toEqual([['a'], ['b']]);
   });
 });
 

@@ -1,6 +1,7 @@
 // Opens the ports of an agent, and explains errors.
 
-import type { Server } from 'node:net';
+import { once } from 'node:events';
+import type { AddressInfo, Server } from 'node:net';
 import { errnoOf, type OperationalCode, OperationalError } from '../../base/errors.ts';
 import { type Address, formatAddress } from '../../core/index.ts';
 import type { Bind } from '../../settings/options.ts';
@@ -21,19 +22,12 @@ export async function listen(bind: Bind): Promise<OpenTransport> {
 }
 
 /** Opens a TCP port for other programs. `flag`: the option that set it, for error messages. Returns the address with the actual port. */
-export function listenOnTcp(server: Server, { host, port }: Bind, flag: string): Promise<Address> {
-  return new Promise((resolve, reject) => {
-    const onError = (error: Error): void => {
-      const [code, reason, hint] = adviceFor(errnoOf(error), port, flag);
-      reject(new OperationalError(code, `${flag}: cannot listen on ${formatAddress(host ?? '', port)}: ${reason}`, hint, { cause: error }));
-    };
-    server.once('error', onError);
-    server.listen({ port, exclusive: true, ...(host !== null && { host }) }, () => {
-      server.off('error', onError);
-      const bound = server.address();
-      resolve(formatAddress(host ?? '', typeof bound === 'object' && bound !== null ? bound.port : port));
-    });
+export async function listenOnTcp(server: Server, { host, port }: Bind, flag: string): Promise<Address> {
+  await once(server.listen({ port, ...(host !== null && { host }) }), 'listening').catch((cause) => {
+    const [code, reason, hint] = adviceFor(errnoOf(cause), port, flag);
+    throw new OperationalError(code, `${flag}: cannot listen on ${formatAddress(host ?? '', port)}: ${reason}`, hint, { cause });
   });
+  return formatAddress(host ?? '', (server.address() as AddressInfo).port);
 }
 
 function adviceFor(errno: string, port: number, flag: string): Advice {

@@ -11,12 +11,7 @@ import type { Resolver } from '../ports.ts';
 /** Returns all addresses of a name in the order of the system. It may hang or throw. */
 export type Lookup = (host: string) => Promise<readonly string[]>;
 
-export interface ResolverOptions {
-  readonly lookup?: Lookup;
-  readonly timeoutMs?: number;
-  readonly lookupsMax?: number;
-}
-
+const TIMEOUT_MS = 5000;
 /** Per name, so that a misconfigured DNS zone cannot fill the list of seeds. */
 const ADDRESSES_MAX = 64;
 
@@ -24,25 +19,13 @@ const systemLookup: Lookup = async (host) => (await lookup(host, { all: true, ve
 
 type Answer = { readonly hosts: readonly string[]; readonly problem: string | null };
 
-/** A lookup, and all callers that wait for the same name. */
-interface Question {
-  readonly host: string;
-  readonly askers: Set<(answer: Answer) => void>;
-}
-
 export class HostResolver implements Resolver {
   readonly #lookup: Lookup;
-  readonly #timeoutMs: number;
-  // libuv uses at most two of its four threads for getaddrinfo, and a lookup cannot be cancelled. Counting lookups here prevents that
-  // retries of a hanging name are queued before other names.
-  readonly #lookupsMax: number;
-  readonly #running = new Map<string, Question>();
-  readonly #waiting = new Map<string, Question>();
+  /** A lookup cannot be cancelled, and libuv runs two at a time. So retries of a name that hangs share one, and do not queue before others. */
+  readonly #running = new Map<string, Promise<Answer>>();
 
-  constructor(options: ResolverOptions = {}) {
-    this.#lookup = options.lookup ?? systemLookup;
-    this.#timeoutMs = options.timeoutMs ?? 5000;
-    this.#lookupsMax = options.lookupsMax ?? 2;
+  constructor(lookup = systemLookup) {
+    this.#lookup = lookup;
   }
 
   resolve(seed: string, done: (addresses: readonly Address[], problem: string | null) => void): void {
@@ -56,45 +39,16 @@ export class HostResolver implements Resolver {
       queueMicrotask(() => done([formatAddress(endpoint.host, port)], null));
       return;
     }
-    this.#ask(endpoint.host, (answer) => done(addressesOf(answer.hosts, port), answer.problem));
+    void this.#ask(endpoint.host).then(({ hosts, problem }) => done(addressesOf(hosts, port), problem));
   }
 
-  #ask(host: string, answered: (answer: Answer) => void): void {
-    const question = this.#running.get(host) ?? this.#waiting.get(host) ?? this.#queue(host);
-    const asker = (answer: Answer): void => {
-      clearTimeout(timer);
-      question.askers.delete(asker);
-      answered(answer);
-    };
-    const timer = setTimeout(() => {
-      asker({ hosts: [], problem: `looking up ${host} took longer than ${this.#timeoutMs} ms` });
-      // No caller is left. A lookup that has not started is dropped. A running one cannot be cancelled.
-      if (question.askers.size === 0) this.#waiting.delete(host);
-    }, this.#timeoutMs);
-    question.askers.add(asker);
-    this.#startNext();
-  }
-
-  #queue(host: string): Question {
-    const question: Question = { host, askers: new Set() };
-    this.#waiting.set(host, question);
-    return question;
-  }
-
-  #startNext(): void {
-    for (const question of this.#waiting.values()) {
-      if (this.#running.size >= this.#lookupsMax) return;
-      this.#waiting.delete(question.host);
-      this.#running.set(question.host, question);
-      void this.#run(question);
-    }
-  }
-
-  async #run(question: Question): Promise<void> {
-    const answer = await this.#lookedUp(question.host);
-    this.#running.delete(question.host);
-    for (const asker of [...question.askers]) asker(answer);
-    this.#startNext();
+  #ask(host: string): Promise<Answer> {
+    const answer = this.#running.get(host) ?? this.#lookedUp(host).finally(() => this.#running.delete(host));
+    this.#running.set(host, answer);
+    return new Promise((resolve) => {
+      const timer = setTimeout(() => resolve({ hosts: [], problem: `looking up ${host} took longer than ${TIMEOUT_MS} ms` }), TIMEOUT_MS);
+      void answer.then(resolve).finally(() => clearTimeout(timer));
+    });
   }
 
   async #lookedUp(host: string): Promise<Answer> {

@@ -1,6 +1,7 @@
 // Listens on a Unix socket safely: the socket never has wrong permissions, not even for a moment, and it never replaces the socket of a
 // running agent or a file that is not a socket of quorate.
 
+import { once } from 'node:events';
 import { accessSync, constants, lstatSync, type Stats, unlinkSync } from 'node:fs';
 import { createConnection, type Server } from 'node:net';
 import { dirname } from 'node:path';
@@ -106,13 +107,7 @@ async function removeStale(path: string): Promise<void> {
   const now = statsOf(path);
   if (now === null) return;
   // Another agent may have created its socket in the meantime.
-  if (now.ino !== found.ino || now.ctimeMs !== found.ctimeMs) {
-    throw new OperationalError(
-      'socket-in-use',
-      `another agent has just started to listen on ${path}`,
-      'choose another path: --socket PATH',
-    );
-  }
+  if (now.ino !== found.ino || now.ctimeMs !== found.ctimeMs) throw justTaken(path);
   if (!isOurs(now.uid)) {
     const foreign = `${path} is left from an agent that has ended, and belongs to user ${now.uid}`;
     throw new OperationalError('socket-unusable', foreign, `remove it: rm ${path}`);
@@ -138,44 +133,21 @@ function probe(path: string): Promise<string> {
   });
 }
 
-function listenWithMode(server: Server, path: string, mode: number): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const onError = (error: NodeJS.ErrnoException): void => {
-      server.off('listening', onListening);
-      if (error.code === 'EADDRINUSE') {
-        reject(
-          new OperationalError(
-            'socket-in-use',
-            `another agent has just started to listen on ${path}`,
-            'choose another path: --socket PATH',
-          ),
-        );
-      } else reject(unusable(`the socket ${path} could not be created`, error));
-    };
-    const onListening = (): void => {
-      server.off('error', onError);
-      resolve();
-    };
-    server.once('error', onError);
-    server.once('listening', onListening);
-    // `listen` creates the file before it returns, so this umask applies only to this file. `exclusive`: otherwise the primary process of
-    // node:cluster would create it with its own umask.
-    const before = maskFor(mode);
-    try {
-      server.listen({ path, backlog: BACKLOG, exclusive: true });
-    } finally {
-      process.umask(before);
-    }
+async function listenWithMode(server: Server, path: string, mode: number): Promise<void> {
+  // `listen` creates the file before it returns, so this umask applies only to this file.
+  const before = process.umask(0o777 & ~mode);
+  try {
+    server.listen({ path, backlog: BACKLOG });
+  } finally {
+    process.umask(before);
+  }
+  await once(server, 'listening').catch((error) => {
+    throw errnoOf(error) === 'EADDRINUSE' ? justTaken(path) : unusable(`the socket ${path} could not be created`, error);
   });
 }
 
-function maskFor(mode: number): number {
-  try {
-    return process.umask(0o777 & ~mode);
-  } catch (cause) {
-    const reason = 'an agent cannot run in a worker thread, which cannot set file permissions';
-    throw new OperationalError('usage', reason, 'start it in the main thread; other threads can use connect()', { cause });
-  }
+function justTaken(path: string): OperationalError {
+  return new OperationalError('socket-in-use', `another agent has just started to listen on ${path}`, 'choose another path: --socket PATH');
 }
 
 function statsOf(path: string): Stats | null {
