@@ -1,6 +1,7 @@
 // Services with real agents. The reports are those of a supervisor.
 
 import { expect, test } from 'vitest';
+import type { ClusterJson } from '../../src/contract.ts';
 import { run } from '../support/cli.ts';
 import { newLab } from '../support/lab.ts';
 import { serviceJson } from '../support/services.ts';
@@ -26,4 +27,10 @@ test('each host shows the services of all hosts, with their output', async () =>
   await lab.waitFor('the lock can be given again', async () => !(await first.get('/v1/locks')).body.includes('on n1'));
   await second!.put('/v1/services', { services: [serviceJson()] });
   expect(await starting).toMatchObject({ code: 0, err: 'web runs on n2 now\n' });
+
+  // The last report of a host that does not answer is not shown.
+  second!.send('SIGSTOP');
+  const { services } = JSON.parse((await first.get('/v1/cluster')).body) as ClusterJson;
+  second!.send('SIGCONT');
+  expect(services.map(({ hosts }) => Object.keys(hosts))).toEqual([['n1']]);
 });

@@ -12,8 +12,8 @@ import { eventText } from '../../event-types.ts';
 import type { HookOptions } from '../../settings/options.ts';
 import type { LoggedEvent } from '../events/event-log.ts';
 import type { Logger } from '../log/log.ts';
+import { runOf, senderOf } from '../peers/addressing.ts';
 import { type AnswerOn, cutSentences, type HookTask, type RequestOn, TASKS_KEPT_MAX } from '../peers/channels.ts';
-import { isSameLife } from '../peers/life.ts';
 import type { PeerMessages } from '../peers/messages.ts';
 import type { Clock } from '../ports.ts';
 import type { Problem, Shared } from '../shared.ts';
@@ -232,24 +232,19 @@ export class Hooks {
   }
 
   /** `isDone`: the command has succeeded, so the others need not ask. Returns null if there is no answer. */
-  #ask(to: MemberView, { hook, subject, change, event }: HookTask, isDone = false): Promise<Answer | null> {
+  async #ask(to: MemberView, { hook, subject, change, event }: HookTask, isDone = false): Promise<Answer | null> {
     const { view, messages } = this.#parts;
-    const { id, incarnation } = view();
-    const task = { hook, subject, change, event };
-    const message = { to: { id: to.id, incarnation: to.incarnation }, by: { id, incarnation }, isDone, task };
-    return new Promise((resolve) =>
-      messages.request('alerts', to.address, message, ANSWER_MS, (answer) => resolve(typeof answer === 'object' ? answer.state : null)),
-    );
+    const message = { to: runOf(to), by: runOf(view()), isDone, task: { hook, subject, change, event } };
+    const answer = await messages.ask('alerts', to.address, message, ANSWER_MS);
+    return typeof answer === 'string' ? null : answer.state;
   }
 
   #hear({ to, by, isDone, task }: RequestOn<'alerts'>): Answer {
-    const { view, clock } = this.#parts;
-    // Without the life of the receiver, a recorded packet could cause an alert.
-    if (!isSameLife(to, view()) || !this.#members().some((one) => isSameLife(one, by))) return 'failed';
+    if (senderOf(this.#parts, to, by) === undefined) return 'failed';
     if (isDone) this.#finish(task);
     if (this.#done.get(`${task.hook} ${task.subject}`) === task.change) return 'done';
     const pending = this.#add(task);
-    return pending === null || clock.nowMs() - pending.failedAtMs < RETRY_MS ? 'failed' : 'busy';
+    return pending === null || this.#parts.clock.nowMs() - pending.failedAtMs < RETRY_MS ? 'failed' : 'busy';
   }
 
   /** The alive members in the order in which they run commands. */

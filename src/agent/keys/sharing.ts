@@ -5,6 +5,7 @@
 import type { Address, MemberView, NodeId, NodeView } from '../../core/index.ts';
 import { Key, keyIdText, NO_KEY, parseKeyId, Ring } from '../../seal/index.ts';
 import type { Logger } from '../log/log.ts';
+import { peersOf } from '../peers/addressing.ts';
 import type { AnswerOn, RequestOn } from '../peers/channels.ts';
 import type { PeerMessages } from '../peers/messages.ts';
 import type { Clock } from '../ports.ts';
@@ -36,13 +37,13 @@ export class KeySharing {
 
   /** Alive members that have not reported this key. */
   lackers(id: number): readonly MemberView[] {
-    const others = this.#others();
+    const others = peersOf(this.#parts);
     return this.#parts.keeper.ring.all.length === 1 ? [] : others.filter((member) => this.#holds.get(member.id)?.has(id) !== true);
   }
 
   /** Asks all alive members for their keys. Members that lack the key `offers` request it. */
   askAll(offers: number | null): Promise<void> {
-    const others = this.#others();
+    const others = peersOf(this.#parts);
     const known = new Set(others.map(({ id }) => id));
     for (const id of this.#holds.keys()) if (!known.has(id)) this.#holds.delete(id);
     return this.#ask(others, offers);
@@ -52,7 +53,7 @@ export class KeySharing {
     const { all } = this.#parts.keeper.ring;
     if (all.length === 1) return;
     await this.#ask(
-      this.#others().filter((member) => all.some((held) => this.#holds.get(member.id)?.has(held.id) !== true)),
+      peersOf(this.#parts).filter((member) => all.some((held) => this.#holds.get(member.id)?.has(held.id) !== true)),
       null,
     );
   }
@@ -67,7 +68,7 @@ export class KeySharing {
   }
 
   /** Requests a key from one member after the other. Returns false if no member sent it. */
-  async fetch(id: number, from: readonly Address[] = this.#others().map(({ address }) => address)): Promise<boolean> {
+  async fetch(id: number, from: readonly Address[] = peersOf(this.#parts).map(({ address }) => address)): Promise<boolean> {
     if (this.#isFetching) return false;
     this.#isFetching = true;
     try {
@@ -87,22 +88,14 @@ export class KeySharing {
     return false;
   }
 
-  #others(): MemberView[] {
-    const { view, clock } = this.#parts;
-    return view()
-      .members(clock.nowMs())
-      .filter(({ isSelf, state }) => !isSelf && (state === 'alive' || state === 'suspect'));
-  }
-
-  #askOne(to: Address, { offers, wants }: { readonly offers: number | null; readonly wants: number | null }): Promise<Answer | null> {
+  async #askOne(to: Address, { offers, wants }: { readonly offers: number | null; readonly wants: number | null }): Promise<Answer | null> {
     const { view, messages } = this.#parts;
     const { clusterId, id } = view();
-    if (clusterId === null) return Promise.resolve(null);
+    if (clusterId === null) return null;
     const textOf = (key: number | null): string | null => (key === null ? null : keyIdText(key));
     const question: Question = { cluster: clusterId, member: id, offers: textOf(offers), wants: textOf(wants) };
-    return new Promise((resolve) => {
-      messages.request('keys', to, question, ANSWER_TIMEOUT_MS, (answer) => resolve(typeof answer === 'string' ? null : answer));
-    });
+    const answer = await messages.ask('keys', to, question, ANSWER_TIMEOUT_MS);
+    return typeof answer === 'string' ? null : answer;
   }
 
   /** `keyId`: the key that encrypted the request. The answer uses it, too. */
@@ -113,7 +106,7 @@ export class KeySharing {
     const isSecret = keyId !== Key.LOOPBACK.id;
     const mayOffer = isSecret && keyId === keeper.ring.first.id;
     const offered = question.offers === null || !mayOffer ? null : parseKeyId(question.offers);
-    const asker = this.#others().find(({ id }) => id === question.member);
+    const asker = peersOf(this.#parts).find(({ id }) => id === question.member);
     if (offered !== null && keeper.ring.get(offered) === undefined && asker !== undefined) void this.fetch(offered, [asker.address]);
     const wanted = question.wants === null ? undefined : keeper.ring.get(parseKeyId(question.wants) ?? NO_KEY);
     const mayTell = isSecret && wanted?.isShared === true;

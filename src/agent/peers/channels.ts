@@ -15,8 +15,8 @@ const SENTENCE_LENGTH_MAX = 600;
 const sentence = text(SENTENCE_LENGTH_MAX);
 /** The status has the position of each permanent slot: with long names, 100 of them fit. */
 export const STANDBY_VALUE_LENGTH_MAX = 8192;
-/** A run of an agent. Requests name the run that they are for, so that a recorded one cannot be used again after a restart. */
-const life = object({ id: text<NodeId>(32, ID), incarnation: whole(0, VERSION_MAX) });
+/** A run of an agent (addressing.ts). */
+const run = object({ id: text<NodeId>(32, ID), incarnation: whole(0, VERSION_MAX) });
 
 const problem = object({ code: text(40, /^[a-z][a-z-]*$/), message: sentence, hint: sentence }, { subject: sentence });
 const hostProblem = object({ code: text(40), host: orNull(name), message: sentence, hint: sentence }, { subject: sentence });
@@ -90,7 +90,7 @@ export function serviceIn(value: unknown): ServiceJson | undefined {
 
 /** What a host tells the others about itself (reports.ts). */
 const report = object({
-  by: life,
+  by: run,
   sequence: whole(),
   timeMs: finite,
   problems: list(problem, 16),
@@ -127,18 +127,18 @@ export const CHANNELS = {
     request: either(object({ arrived: text(64) }), object({ back: text<Address>(64) })),
     answer: either(object({ ...arrived, tcpMs: orNull(finite), problem: orNull(sentence) }), object(arrived)),
   },
-  reports: { request: object({ to: life, report }), answer: report },
+  reports: { request: object({ to: run, report }), answer: report },
   standby: {
     request: object({
-      to: life,
-      by: life,
+      to: run,
+      by: run,
       service: name,
       value: text(STANDBY_VALUE_LENGTH_MAX),
     }),
     answer: flag,
   },
   alerts: {
-    request: object({ to: life, by: life, isDone: flag, task }),
+    request: object({ to: run, by: run, isDone: flag, task }),
     answer: object({ state: oneOf(['done', 'busy', 'failed']) }),
   },
 } satisfies Readonly<Record<string, { readonly request: Schema<unknown>; readonly answer: Schema<unknown> }>>;

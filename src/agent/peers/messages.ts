@@ -54,6 +54,11 @@ export class PeerMessages {
     );
   }
 
+  /** The same as a promise. */
+  ask<C extends PeerChannel>(channel: C, to: Address, message: RequestOn<C>, timeoutMs: number): Promise<AnswerOn<C> | string> {
+    return new Promise((resolve) => this.request(channel, to, message, timeoutMs, resolve));
+  }
+
   /** Calls `onRequest` for each valid request. It can reply later. `keyId`: the key that encrypted the request. */
   respond<C extends PeerChannel>(
     channel: C,

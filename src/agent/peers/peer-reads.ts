@@ -29,6 +29,6 @@ export class PeerReads {
   }
 
   ask({ id, address }: { readonly id: NodeId; readonly address: Address }, target: string): Promise<ReadAnswer | string> {
-    return new Promise((resolve) => this.#messages.request('reads', address, { member: id, target }, TIMEOUT_MS, resolve));
+    return this.#messages.ask('reads', address, { member: id, target }, TIMEOUT_MS);
   }
 }

@@ -9,7 +9,6 @@ import { type Address, hostOf, type MemberView } from '../../core/index.ts';
 import type { SealedTransport } from '../../transport/index.ts';
 import { isMemberAddress, PACKET_BYTES_MAX } from '../../wire/index.ts';
 import type { Resolver } from '../ports.ts';
-import type { AnswerOn, RequestOn } from './channels.ts';
 import type { PeerMessages } from './messages.ts';
 
 export interface ProbesParts {
@@ -23,8 +22,6 @@ export interface ProbesParts {
   readonly address: () => Address;
   readonly members: () => readonly MemberView[];
 }
-
-type Answer = AnswerOn<'probes'>;
 
 const EACH = 3;
 const SMALL_BYTES = 64;
@@ -95,20 +92,20 @@ export class Probes {
     const { transport, nowMs, drawId } = this.#parts;
     const id = drawId();
     const askedAt = nowMs();
-    const answer = await this.#ask(to, { arrived: id }, ASK_MS);
+    const answer = await this.#parts.messages.ask('probes', to, { arrived: id }, ASK_MS);
     const tcpMs = rounded(nowMs() - askedAt);
     // A host that is down gets no datagrams.
     if (typeof answer === 'string') return { ...NOT_REACHED, problem: answer };
     for (let i = 0; i < EACH; i++)
       for (const bytes of [SMALL_BYTES, PACKET_BYTES_MAX]) transport.sendProbe(to, Buffer.from(id.padEnd(bytes)));
     await new Promise((resolve) => setTimeout(resolve, ARRIVE_MS));
-    const arrived = await this.#ask(to, { arrived: id }, ASK_MS);
+    const arrived = await this.#parts.messages.ask('probes', to, { arrived: id }, ASK_MS);
     return { ...NOT_REACHED, ...(typeof arrived === 'string' ? {} : arrived), tcpMs, problem: null };
   }
 
   /** The results of the other agent. Null if it could not run the test. */
   async #back(from: Address): Promise<PassageJson | null> {
-    const answer = await this.#ask(from, { back: this.#parts.address() }, BACK_MS);
+    const answer = await this.#parts.messages.ask('probes', from, { back: this.#parts.address() }, BACK_MS);
     return typeof answer === 'string' || !('tcpMs' in answer) ? null : answer;
   }
 
@@ -125,11 +122,6 @@ export class Probes {
     this.#arrived.set(id, count);
     const [oldest] = this.#arrived.keys();
     if (this.#arrived.size > COUNTS_MAX) this.#arrived.delete(oldest!);
-  }
-
-  /** Returns a text if there is no valid answer. */
-  #ask(to: Address, message: RequestOn<'probes'>, timeoutMs: number): Promise<Answer | string> {
-    return new Promise((resolve) => this.#parts.messages.request('probes', to, message, timeoutMs, resolve));
   }
 }
 

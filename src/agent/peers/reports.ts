@@ -7,8 +7,8 @@ import { type MemberView, NAME_PATTERN, type NodeId } from '../../core/index.ts'
 import type { Clock } from '../ports.ts';
 import { aged, type Services, withoutOutput } from '../services.ts';
 import type { Problem, Shared } from '../shared.ts';
+import { isSameRun, peersOf, runOf, senderOf } from './addressing.ts';
 import { type AnswerOn, cutSentences } from './channels.ts';
-import { isSameLife } from './life.ts';
 import type { PeerMessages } from './messages.ts';
 
 const REPEAT_MS = 55_000;
@@ -64,8 +64,8 @@ export class Reports {
   constructor(parts: ReportsParts) {
     this.#parts = parts;
     parts.messages.respond('reports', ({ to, report }, reply) => {
-      const member = this.#others().find((one) => isSameLife(one, report.by));
-      if (member !== undefined && isSameLife(to, parts.view())) this.#hear(member, report);
+      const member = senderOf(parts, to, report.by);
+      if (member !== undefined) this.#hear(member, report);
       reply(this.#own());
     });
   }
@@ -89,7 +89,7 @@ export class Reports {
     const hasChanged = shared !== this.#shared;
     const isDue = hasChanged || nowMs - this.#sharedAtMs >= REPEAT_MS;
     if (isDue) [this.#shared, this.#sharedAtMs] = [shared, nowMs];
-    const others = this.#others();
+    const others = peersOf(this.#parts);
     for (const name of this.unanswered) if (!others.some((one) => one.name === name)) this.unanswered.delete(name);
     const isForAll = hasChanged || (isDue && own.problems.length + own.services.length > 0);
     const next = isDue ? [...others.filter((one) => one.id > own.by.id), ...others].slice(0, CLOCKS) : [];
@@ -101,13 +101,13 @@ export class Reports {
   /** Resolves when the other hosts have answered, or have not done so in time. */
   async refresh(): Promise<void> {
     const own = this.#own();
-    const alive = this.#others().filter(({ state }) => state === 'alive');
+    const alive = peersOf(this.#parts).filter(({ state }) => state === 'alive');
     await Promise.all(alive.slice(0, REFRESHED_MAX).map((to) => this.#exchange(to, own, VIEW_TIMEOUT_MS)));
   }
 
   /** The problems of other hosts. */
   problems(): readonly (Problem & { readonly host: string })[] {
-    return this.#others().flatMap((one) => (this.#of(one)?.problems ?? []).map((problem) => ({ ...problem, host: one.name })));
+    return peersOf(this.#parts).flatMap((one) => (this.#of(one)?.problems ?? []).map((problem) => ({ ...problem, host: one.name })));
   }
 
   /** The services of another host. Null: it does not answer. */
@@ -126,7 +126,7 @@ export class Reports {
 
   /** Whether the last run of this service on another host failed. */
   isFailingOn(host: string, service: string): boolean {
-    return this.#others().some((one) => one.name === host && this.#of(one)?.failing.includes(service));
+    return peersOf(this.#parts).some((one) => one.name === host && this.#of(one)?.failing.includes(service));
   }
 
   /**
@@ -134,7 +134,7 @@ export class Reports {
    * begun.
    */
   compareClock(offMs: number): ComparedClock | 'unknown' | null {
-    const reachable = this.#others().filter(({ name }) => !this.unanswered.has(name));
+    const reachable = peersOf(this.#parts).filter(({ name }) => !this.unanswered.has(name));
     if (this.#compared().length >= Math.min(2, reachable.length)) return this.#otherClock(offMs);
     if (this.#parts.clock.nowMs() - this.#sharedAtMs > CHANGE_MS_MIN) {
       this.#sharedAtMs = Number.NEGATIVE_INFINITY;
@@ -159,7 +159,7 @@ export class Reports {
   /** The clock of this host is wrong if it differs from most others. */
   clockProblems(): readonly Problem[] {
     // With a single comparison, the other clock may be the wrong one.
-    if (this.#compared().length < Math.min(2, this.#others().length)) return [];
+    if (this.#compared().length < Math.min(2, peersOf(this.#parts).length)) return [];
     const other = this.#otherClock(CLOCK_OFF_MS);
     if (other === null) return [];
     const { name, aheadMs } = other;
@@ -175,9 +175,8 @@ export class Reports {
 
   #own(): Report {
     const { view, services } = this.#parts;
-    const { id, incarnation } = view();
     return {
-      by: { id, incarnation },
+      by: runOf(view()),
       sequence: ++this.#sequence,
       timeMs: this.#wallClockMs(),
       problems: this.#problems,
@@ -191,7 +190,7 @@ export class Reports {
     const { messages, clock } = this.#parts;
     const sentMs = clock.nowMs();
     return new Promise((resolve) =>
-      messages.request('reports', to.address, { to: { id: to.id, incarnation: to.incarnation }, report }, timeoutMs, (answer) => {
+      messages.request('reports', to.address, { to: runOf(to), report }, timeoutMs, (answer) => {
         resolve();
         // Another agent may have this address by now.
         if (typeof answer === 'string' || answer.by.id !== to.id) return void this.unanswered.add(to.name);
@@ -210,7 +209,7 @@ export class Reports {
     const sinceLastMs = atMs - (last?.atMs ?? Number.NEGATIVE_INFINITY);
     // A request and an answer can overtake each other.
     if (last !== undefined && sinceLastMs < TIMEOUT_MS && report.sequence < last.sequence) return;
-    const known = new Set(this.#others().map((one) => one.id));
+    const known = new Set(peersOf(this.#parts).map((one) => one.id));
     for (const other of this.#heard.keys()) if (!known.has(other)) this.#heard.delete(other);
     // Names stand in commands that operators copy, so invalid ones are only shown on their own host.
     this.#heard.set(member.id, { ...report, services: report.services.filter(({ name }) => NAME_PATTERN.test(name)), atMs });
@@ -222,13 +221,7 @@ export class Reports {
   /** The last report of this run of another agent, unless it is too old. */
   #of(member: MemberView): (Report & { readonly atMs: number }) | undefined {
     const report = this.#heard.get(member.id);
-    return report && isSameLife(report.by, member) && this.#parts.clock.nowMs() - report.atMs <= LASTS_MS ? report : undefined;
-  }
-
-  #others(): readonly MemberView[] {
-    const { view, clock } = this.#parts;
-    const members = view().members(clock.nowMs());
-    return members.filter(({ isSelf, state }) => !isSelf && (state === 'alive' || state === 'suspect'));
+    return report && isSameRun(report.by, member) && this.#parts.clock.nowMs() - report.atMs <= LASTS_MS ? report : undefined;
   }
 
   #wallClockMs(): number {

@@ -2,8 +2,8 @@
 // it needs no voters, no disk and no events. Agents send it directly to the others that have the service.
 
 import type { MemberView, NodeId } from '../../core/index.ts';
+import { peersOf, runOf, senderOf } from '../peers/addressing.ts';
 import type { RequestOn } from '../peers/channels.ts';
-import { isSameLife, type Life } from '../peers/life.ts';
 import type { PeerMessages } from '../peers/messages.ts';
 import type { Clock } from '../ports.ts';
 import type { Shared } from '../shared.ts';
@@ -44,21 +44,17 @@ export class StandbyValues {
   /** Sets the value of this host, and sends it to the others. */
   tell(service: string, value: string): void {
     const { view, messages } = this.#parts;
-    const { id, incarnation } = view();
     const known = this.#of(service);
     if (known === null) return;
-    known.set(id, value);
-    for (const to of this.#members()) {
-      const isPeer = known.has(to.id) || this.#parts.hasService(to.id, service);
-      if (to.isSelf || !isPeer || (to.state !== 'alive' && to.state !== 'suspect')) continue;
-      const life = { id: to.id, incarnation: to.incarnation };
-      messages.request('standby', to.address, { to: life, by: { id, incarnation }, service, value }, TIMEOUT_MS, () => {});
-    }
+    known.set(view().id, value);
+    for (const to of peersOf(this.#parts))
+      if (known.has(to.id) || this.#parts.hasService(to.id, service))
+        messages.request('standby', to.address, { to: runOf(to), by: runOf(view()), service, value }, TIMEOUT_MS, () => {});
   }
 
   #hear({ to, by, service, value }: RequestOn<'standby'>): void {
+    if (senderOf(this.#parts, to, by) === undefined) return;
     const members = this.#members();
-    if (!isSameLife(to, this.#parts.view()) || !members.some((one: Life) => isSameLife(one, by))) return;
     const known = this.#of(service);
     if (known === null) return;
     for (const id of known.keys()) if (!members.some((one) => one.id === id)) known.delete(id);
