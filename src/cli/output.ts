@@ -1,4 +1,4 @@
-// Prints data as a table (on a terminal), as tab-separated columns (otherwise) or as JSON. Texts from the network are escaped.
+// The streams of a command, and what it prints there: JSON, colours, and texts of a known width. Texts from the network are escaped.
 
 import { styleText } from 'node:util';
 import { escapeText } from '../base/escape.ts';
@@ -83,22 +83,6 @@ export function paint(text: string, colour: Colour | null, isColoured: boolean):
 export interface Cell {
   readonly text: string;
   readonly colour?: Colour;
-}
-
-/** On a terminal: aligned, with a header. Otherwise: separated by tabs, without a header, and `-` for an empty cell. */
-export function table(io: Io, head: readonly string[], rows: readonly (readonly Cell[])[]): string {
-  const shown = rows.map((row) => row.map((cell) => ({ ...cell, text: cell.text === '' ? '-' : escapeText(cell.text) })));
-  if (!io.out.isTerminal) return shown.map((row) => `${row.map((cell) => cell.text).join('\t')}\n`).join('');
-  const isColoured = hasColour(io);
-  const widths = head.map((title, column) => Math.max(title.length, ...shown.map((row) => widthOf(row[column]?.text ?? ''))));
-  const lineOf = (cells: readonly Cell[]): string => {
-    const padded = cells.map((cell, column) => {
-      const padding = column === cells.length - 1 ? '' : ' '.repeat((widths[column] ?? 0) - widthOf(cell.text));
-      return paint(cell.text, cell.colour ?? null, isColoured) + padding;
-    });
-    return `${padded.join('  ')}\n`;
-  };
-  return lineOf(head.map((title): Cell => ({ text: title, colour: 'bold' }))) + shown.map(lineOf).join('');
 }
 
 // Chinese, Japanese and Korean characters use two columns. Emoji are surrogate pairs, so their length is already 2.

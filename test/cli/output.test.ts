@@ -3,7 +3,8 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { shortDuration } from '../../src/base/time.ts';
-import { escapeText, hasColour, jsonLine, table } from '../../src/cli/output.ts';
+import { table } from '../../src/cli/layout.ts';
+import { escapeText, hasColour, jsonLine } from '../../src/cli/output.ts';
 import { keepingIo } from '../support/cli.ts';
 
 describe('text from the network', () => {

@@ -5,7 +5,8 @@ import type { Argv } from 'yargs';
 import type { ConfigJson } from '../../contract.ts';
 import { EXIT } from '../errors.ts';
 import { withAgent } from '../find-agent.ts';
-import { escapeText, type Io, jsonLine, table } from '../output.ts';
+import { table } from '../layout.ts';
+import { escapeText, type Io, jsonLine } from '../output.ts';
 import { type CommandLine, defineCommand } from '../parse.ts';
 import { environmentWarnings, readAgentOptions, withSettings } from '../settings/index.ts';
 

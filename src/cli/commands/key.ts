@@ -8,7 +8,8 @@ import { shortDuration } from '../../base/time.ts';
 import type { DoneJson, KeyAddedJson, KeysJson } from '../../contract.ts';
 import { EXIT, Failure } from '../errors.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
-import { escapeText, type Io, jsonLine, table } from '../output.ts';
+import { table } from '../layout.ts';
+import { escapeText, type Io, jsonLine } from '../output.ts';
 import { type Args, type CommandLine, defineCommand } from '../parse.ts';
 import { waiting } from '../progress.ts';
 

@@ -4,7 +4,8 @@ import type { Argv } from 'yargs';
 import { shortDuration } from '../../base/time.ts';
 import { EXIT, suggested } from '../errors.ts';
 import { withAgent } from '../find-agent.ts';
-import { escapeText, type Io, jsonLine, table } from '../output.ts';
+import { table } from '../layout.ts';
+import { escapeText, type Io, jsonLine } from '../output.ts';
 import { type Args, type CommandLine, defineCommand } from '../parse.ts';
 
 const named = (yargs: Argv) => yargs.positional('name', { type: 'string', demandOption: true, describe: 'The name of a host' });

@@ -1,8 +1,8 @@
 // The answer of `quorate status NAME`, whatever the name is.
 
 import type { HostProblemJson, StatusJson } from '../../contract.ts';
+import { aligned, columnsOf, wrapped } from '../layout.ts';
 import { type Cell, escapeText, hasColour, type Io, paint, problemText } from '../output.ts';
-import { aligned, columnsOf, wrapped } from './layout.ts';
 
 export interface Description {
   /** One sentence: the state. */

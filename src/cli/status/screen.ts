@@ -2,8 +2,8 @@
 
 import { shortDuration } from '../../base/time.ts';
 import type { HostJson, JobJson, OverviewJson, ProblemGroupJson, ToneJson, WorkJson } from '../../contract.ts';
+import { aligned, columnsOf, wrapped } from '../layout.ts';
 import { type Cell, type Colour, escapeText, hasColour, type Io, paint } from '../output.ts';
-import { aligned, columnsOf, wrapped } from './layout.ts';
 
 /** In larger clusters, the hosts without a problem are only counted. */
 const HOSTS_MAX = 20;

@@ -1,12 +1,21 @@
 // Breaks texts and tables into lines that fit the terminal. Texts from the network are escaped.
 
-import { type Cell, escapeText, type Io, paint, widthOf } from '../output.ts';
+import { type Cell, escapeText, hasColour, type Io, paint, widthOf } from './output.ts';
 
 const COLUMNS_DEFAULT = 80;
 
 /** Some terminals report 0 columns. */
 export function columnsOf({ out }: Io): number {
   return out.columns || COLUMNS_DEFAULT;
+}
+
+/** On a terminal: aligned, with a header. Otherwise: separated by tabs, without a header. An empty cell is `-`. */
+export function table(io: Io, head: readonly string[], rows: readonly (readonly Cell[])[]): string {
+  const filled = rows.map((row) => row.map((cell) => ({ ...cell, text: cell.text || '-' })));
+  const lines = io.out.isTerminal
+    ? aligned(head, filled, Number.POSITIVE_INFINITY, hasColour(io))
+    : filled.map((row) => row.map(({ text }) => escapeText(text)).join('\t'));
+  return lines.map((line) => `${line}\n`).join('');
 }
 
 /** The last column is not wrapped into less than this. */
