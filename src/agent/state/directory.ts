@@ -42,6 +42,8 @@ const TOUCH_MS = 30_000;
 export async function openState(choice: StateDirChoice): Promise<OpenState> {
   const dir = choice.kind === 'temporary' ? makeTemporaryDir() : choice.path;
   const isTemporary = choice.kind === 'temporary';
+  const remove = (): void => removeTemporary(dir);
+  if (isTemporary) process.on('exit', remove);
   makeStateDir(dir);
   // No other agent knows the name of a temporary directory.
   const lock = isTemporary ? null : await acquireLock(dir);
@@ -61,8 +63,8 @@ export async function openState(choice: StateDirChoice): Promise<OpenState> {
       clearInterval(touch);
       await Promise.all([store.idle(), history.idle()]);
       lock?.release();
-      if (!isTemporary) return;
-      removeTemporary(dir);
+      process.off('exit', remove);
+      if (isTemporary) remove();
     };
     return { dir, lockWarning: lock?.warning ?? null, loaded, bootId, history, store, close };
   } catch (thrown) {
@@ -99,16 +101,10 @@ function probeStateDir(dir: string): void {
   }
 }
 
-/** All temporary directories share one exit listener. Otherwise Node warns of a leak if a program starts many agents. */
-const temporaryDirs = new Set<string>();
-
 function makeTemporaryDir(): string {
   const prefix = join(tmpdir(), 'quorate-dev-');
   try {
-    const dir = mkdtempSync(prefix);
-    if (temporaryDirs.size === 0) process.on('exit', removeAllTemporary);
-    temporaryDirs.add(dir);
-    return dir;
+    return mkdtempSync(prefix);
   } catch (thrown) {
     throw unwritable('made', `${prefix}*`, thrown);
   }
@@ -119,12 +115,6 @@ function removeTemporary(dir: string): void {
   try {
     rmSync(dir, { recursive: true, force: true });
   } catch {}
-  temporaryDirs.delete(dir);
-  if (temporaryDirs.size === 0) process.off('exit', removeAllTemporary);
-}
-
-function removeAllTemporary(): void {
-  for (const dir of temporaryDirs) removeTemporary(dir);
 }
 
 function syncDirectory(dir: string): void {
