@@ -5,7 +5,7 @@ import { EventEmitter, once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { clearLine, createInterface, cursorTo } from 'node:readline';
 import { Host } from './host.mjs';
 
@@ -70,7 +70,8 @@ let isQuitting = false;
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => quit(0));
 // The reader of a pipe has ended, or the terminal was closed.
-process.stdout.on('error', () => quit(0));
+for (const stream of [process.stdin, process.stdout, process.stderr]) stream.on('error', () => quit(0));
+process.on('exit', removeFiles);
 try {
   await startCluster();
   await readCommands();
@@ -234,10 +235,14 @@ async function quit(exitCode) {
   if (prompt !== null) process.stdout.write('\n');
   isQuitting = true;
   await Promise.all(hosts.map((host) => host.powerOff()));
-  rmSync(directory, { recursive: true, force: true });
-  for (const path of newDirectories) if (path === dirname(hosts.at(-1).socket) && readdirSync(path).length === 0) rmdirSync(path);
   if (exitCode === 0) process.stdout.write('All agents have ended, and their files are removed. On real hosts: README.md\n');
   process.exit(exitCode);
+}
+
+function removeFiles() {
+  rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
+  for (const path of newDirectories)
+    if (hosts.at(-1).socket.startsWith(`${path}/`) && existsSync(path) && readdirSync(path).length === 0) rmdirSync(path);
 }
 
 function isInForeground() {
