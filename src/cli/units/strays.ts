@@ -20,42 +20,31 @@ export function markOf(service: string): number {
 }
 
 /**
- * Every user can give this mark to processes of his own, again and again. So all marked processes are killed, but one only counts if it was seen in
- * the first looks. In these, the processes of the service are killed, also those that they start meanwhile.
+ * Every user can give this mark to new processes, and to one that survives SIGKILL because it waits for FUSE. So the wait for their end is limited to
+ * this number of looks. A killed process executes nothing any more, and later looks find the children that it has started just before.
  */
 const LOOKS = 5;
 
 export class Strays {
   readonly #service: string;
-  /** Since the last end of all. */
-  readonly #counted = new Set<string>();
   #looks = 0;
 
   constructor(service: string) {
     this.#service = service;
   }
 
-  /** Call this when the slice is empty, or has been killed. Returns false if no such process exists any more. */
+  /** Call this when the slice is empty, or has been killed. Returns true if it has to be called again. */
   kill(): boolean {
-    const living = markedProcesses(this.#service).flatMap((id) => this.#kill(id));
-    this.#looks += 1;
-    if (this.#looks <= LOOKS) for (const process of living) this.#counted.add(process);
-    if (living.some((process) => this.#counted.has(process))) return true;
-    this.#counted.clear();
-    this.#looks = 0;
-    return false;
-  }
-
-  /** Returns its id and start time if it still exists. */
-  #kill(id: number): string[] {
-    const [, state, startTime] = /\) (\S)(?: \S+){18} (\d+)/s.exec(readProc(id, 'stat')) ?? [];
-    try {
-      process.kill(id, 'SIGKILL');
-    } catch {
-      // It has just ended.
+    const found = markedProcesses(this.#service);
+    for (const id of found) {
+      try {
+        process.kill(id, 'SIGKILL');
+      } catch {
+        // It has just ended.
+      }
     }
-    // t: a debugger can hold a killed process before its end for ever. It executes nothing any more.
-    return state === undefined || 'ZXt'.includes(state) ? [] : [`${id} ${startTime}`];
+    this.#looks = found.length > 0 && this.#looks < LOOKS ? this.#looks + 1 : 0;
+    return this.#looks > 0;
   }
 }
 
@@ -87,8 +76,8 @@ function processIds(): number[] {
 
 const buffer = Buffer.alloc(4096);
 
-/** Faster than `readFileSync`, because a host can have thousands of processes. */
-function readProc(id: number, name: string): string {
+/** Faster than `readFileSync`, because a host can have thousands of processes. Other files, such as `stat`, can block as long as a user wants. */
+function readProc(id: number, name: 'limits' | 'comm' | 'cgroup'): string {
   try {
     const file = openSync(`/proc/${id}/${name}`, 'r');
     try {

@@ -32,6 +32,7 @@ const { root, paths } = await vi.hoisted(async () => {
 });
 vi.mock('../../../src/cli/units/paths.ts', () => paths);
 const { supervise } = await import('../../../src/cli/supervise/supervise.ts');
+const { markOf } = await import('../../../src/cli/units/strays.ts');
 
 const SYSTEMCTL = `#!/bin/sh
 cd ${root}
@@ -172,6 +173,23 @@ test('a user who starts processes with the mark of a service cannot keep its loc
   await once(user.stdout, 'data');
   rmSync(join(root, `files/${name}.toml`));
   await until(() => agent.leases.holdingCount === 0, 'the lock is free');
+});
+
+// Every user can create one with FUSE. The service stayed down, and no other host got its lock.
+test('a process with the mark of a service that survives SIGKILL prevents neither its start nor its end', async () => {
+  const name = `shop${process.pid}`;
+  const survivor = spawn('prlimit', [`--locks=${markOf(name)}`, 'sh', '-c', 'echo started; exec sleep 600']);
+  await once(survivor.stdout, 'data');
+  const kill = process.kill.bind(process);
+  const spy = vi.spyOn(process, 'kill').mockImplementation((id, signal) => id === survivor.pid || kill(id, signal));
+  onTestFinished(() => void survivor.kill('SIGKILL'));
+  onTestFinished(() => spy.mockRestore());
+  file(name, 'unit = "nginx"');
+  const { agent, reported } = await start();
+  await reported(name, { state: 'running' });
+  rmSync(join(root, `files/${name}.toml`));
+  await until(() => agent.leases.holdingCount === 0, 'the lock is free');
+  expect(spy).toHaveBeenCalledWith(survivor.pid, 'SIGKILL');
 });
 
 // A host still reaches its own addresses without a link, so a health check does not notice.
