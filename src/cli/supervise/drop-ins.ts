@@ -2,8 +2,10 @@
 // also at boot, before quorate runs, and if somebody starts it by hand. The supervisor writes them, so no other program has to read service
 // files.
 
+import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
+import { setTimeout as pause } from 'node:timers/promises';
 import { replaceFile } from '../../base/file.ts';
 import { leaseUnitOf } from '../units/lease-unit.ts';
 import { RUN_DIR, SERVICES_DIR, UNITS_DIR } from '../units/paths.ts';
@@ -15,6 +17,7 @@ import { withoutSessions } from './sessions.ts';
 
 /** systemd reads drop-ins in the order of their names, and the last one wins. */
 const FILE = 'zz-quorate.conf';
+const READ_SCRIPT_MS = 3000;
 
 /** `names`: all service files, also invalid ones. Their units keep their drop-ins. */
 export async function updateDropIns(names: readonly string[], files: readonly ServiceFile[]): Promise<void> {
@@ -58,7 +61,22 @@ export function isBound(unit: string): boolean {
 async function unitsWithPodman(files: readonly ServiceFile[]): Promise<ReadonlySet<string> | null> {
   const units = files.flatMap(({ unit, command, isStandby }) => (unit === null || command !== null || isStandby ? [] : [unit]));
   const found = await propertiesOf(units, ['ExecStart']);
-  return found === null ? null : new Set(units.filter((_, i) => found[i]?.ExecStart.includes('path=/usr/bin/podman ')));
+  if (found === null) return null;
+  const uses = await Promise.all(found.map(({ ExecStart }) => usesPodman(ExecStart)));
+  return new Set(units.filter((_, i) => uses[i]));
+}
+
+/** Also through a script: the program, or the first argument of its interpreter. Another process reads it, because its file system can hang. */
+async function usesPodman(execStart: string): Promise<boolean> {
+  if (/\bpodman\s/.test(execStart)) return true;
+  const [, ...words] = / argv\[\]=(\S+)(?: -\w+)* (\S+)/.exec(execStart) ?? [];
+  const paths = words.filter((word) => word.startsWith('/'));
+  if (paths.length === 0) return false;
+  const options = ['--quiet', '--devices=skip', '--binary-files=without-match', '--extended-regexp', '^[^#]*\\bpodman\\b'];
+  const found = new Promise<boolean>((resolve) => {
+    execFile('grep', [...options, ...paths], { timeout: READ_SCRIPT_MS }, (error) => resolve(error === null));
+  });
+  return Promise.race([found, pause(READ_SCRIPT_MS, false, { ref: false })]);
 }
 
 function dropInOf({ name, command, stopMs }: ServiceFile, hasPodman: boolean): string {

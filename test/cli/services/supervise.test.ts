@@ -31,6 +31,11 @@ const { root, paths } = await vi.hoisted(async () => {
   };
 });
 vi.mock('../../../src/cli/units/paths.ts', () => paths);
+// Whether this host has pam_systemd must not matter.
+vi.mock('../../../src/cli/supervise/sessions.ts', async (original) => ({
+  ...(await original<object>()),
+  withoutSessions: () => 'BindReadOnlyPaths=pam\n',
+}));
 const { supervise } = await import('../../../src/cli/supervise/supervise.ts');
 const { markOf } = await import('../../../src/cli/units/strays.ts');
 
@@ -54,6 +59,7 @@ for unit in "$@"; do
     disable\\ *) rm -f "enabled/$unit"; touch "disabled/$unit" ;;
     show\\ *)
       [ "$unit" != lines.service ] || printf 'ExecStart={ argv[]=/bin/sh -c echo\\n\\necho ; ignore_errors=no }\\n'
+      [ ! -e "$unit.command" ] || echo "ExecStart={ path=x ; argv[]=$(cat "$unit.command") ; ignore_errors=no }"
       echo "Id=$unit"; echo LoadState=loaded; echo Type=simple; echo MainPID=0; grep -hE '^(Slice|BindsTo)=' "$drop_in"
       [ -e "enabled/$unit" ] && echo UnitFileState=enabled
       [ -e "active/$unit" ] && echo ActiveState=active || echo ActiveState=inactive
@@ -270,6 +276,27 @@ test('a command with empty lines does not hide the units of other services', asy
   const { reported } = await start();
   await reported('lines', { state: 'running' });
   await reported('web', { state: 'running' });
+});
+
+// With mounts of its own, podman could not remove the firewall rules of the last container, and nobody reached the next one.
+test('a unit that starts podman, also through a script, shares the mounts of the host', async () => {
+  writeFileSync(join(root, 'container.sh'), '#!/bin/sh\nexec podman run --cgroups=split -p 80:80 nginx\n');
+  writeFileSync(join(root, 'plain.sh'), '#!/bin/sh\n# This needs no podman any more.\nexec nginx\n');
+  const commands = {
+    direct: 'podman run --cgroups=split nginx',
+    script: `${root}/container.sh`,
+    shell: `/bin/sh -e ${root}/container.sh`,
+    plain: `${root}/plain.sh`,
+  };
+  for (const [name, command] of Object.entries(commands)) {
+    writeFileSync(join(root, `${name}.service.command`), command);
+    file(name, `unit = "${name}"`);
+  }
+  const { reported } = await start();
+  await reported('plain', { state: 'running' });
+  const hasOwnMounts = (name: string): boolean =>
+    readFileSync(join(root, `units/${name}.service.d/zz-quorate.conf`), 'utf8').includes('BindReadOnlyPaths=');
+  expect(Object.keys(commands).filter(hasOwnMounts)).toEqual(['plain']);
 });
 
 test('another unit is bound to the lease before it is started', async () => {
