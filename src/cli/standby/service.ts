@@ -8,6 +8,7 @@ import { readText } from '../../base/file.ts';
 import { type ApiResponse, connect } from '../../client/http-client.ts';
 import type { ServiceJson, StandbyJson } from '../../contract.ts';
 import { Failure } from '../errors.ts';
+import { linkProblem } from '../supervise/address.ts';
 import type { ServiceFile } from '../supervise/file.ts';
 import { clientOf, type ServiceParts, type SupervisedService } from '../supervise/service.ts';
 import { dropLease, hasLease } from '../units/lease-unit.ts';
@@ -121,7 +122,10 @@ export class StandbyService implements SupervisedService {
   }
 
   #refresh(): void {
-    const shown = this.#health.shown(this.isRunning, this.#obstacle() ?? '');
+    const ofUnit = this.#health.shown(this.isRunning, this.#obstacle() ?? '');
+    // Clients may also use the address of the host, so it continues to lead.
+    const unreachable = ofUnit.state === 'running' ? linkProblem(this.file.addresses) : null;
+    const shown = unreachable === null ? ofUnit : { ...ofUnit, warning: `${unreachable}. To move it: quorate move ${this.file.name} HOST` };
     if (JSON.stringify(shown) === JSON.stringify(this.#shown)) return;
     if (shown.state !== this.#shown.state) this.#sinceMs = performance.now();
     this.#shown = shown;

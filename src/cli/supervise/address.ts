@@ -35,8 +35,12 @@ const WITHOUT_LINK = ['down', 'lowerlayerdown', 'notpresent'];
 
 /** Returns why no client could reach these addresses on this host, or null. A host still reaches its own addresses then. */
 export function linkProblem(addresses: readonly Address[]): string | null {
-  const lost = addresses.find(({ device }) => WITHOUT_LINK.includes(readText(join(LINKS, device, 'operstate'))));
-  return lost === undefined ? null : `${lost.device} has no link, so nobody could reach ${lost.ip}`;
+  for (const { ip, device } of addresses) {
+    const state = readText(join(LINKS, device, 'operstate'));
+    if (state === '') return `there is no network interface ${device} for ${ip}`;
+    if (WITHOUT_LINK.includes(state)) return `${device} has no link, so nobody could reach ${ip}`;
+  }
+  return null;
 }
 
 /**

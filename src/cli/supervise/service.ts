@@ -208,7 +208,8 @@ export class Service implements SupervisedService {
   #turn(resumed: string | null): Promise<Over> {
     const { withAgent, log, node } = this.#parts;
     const file = this.#file;
-    return new Promise((resolve) => {
+    let linkTimer: NodeJS.Timeout | undefined;
+    return new Promise<Over>((resolve) => {
       const supervisor: Supervisor = new Supervisor({
         clocks: HOST_CLOCKS,
         after,
@@ -234,7 +235,6 @@ export class Service implements SupervisedService {
         },
         onOver: (over) => {
           const hasFailed = over.kind !== 'stopped' || over.cause === 'check';
-          clearInterval(linkTimer);
           rmSync(join(RUN_DIR, file.name, 'client'), { force: true });
           if (over.kind === 'stopped' && this.isRunning) log(`${file.name}: stopped here: ${over.reason}`);
           void link.ended(hasFailed).then(() => resolve(over));
@@ -243,7 +243,7 @@ export class Service implements SupervisedService {
       this.#supervisor = supervisor;
       // A link can be lost for a moment, for example when a driver is loaded again.
       let wasLost = false;
-      const linkTimer = setInterval(() => {
+      linkTimer = setInterval(() => {
         const problem = linkProblem(file.addresses);
         if (problem !== null && wasLost) supervisor.end(problem);
         wasLost = problem !== null;
@@ -271,7 +271,7 @@ export class Service implements SupervisedService {
         if (supervisor.phase !== 'waiting') return;
         void link.ended().then(() => resolve({ kind: 'not-started', reason: error.message }));
       });
-    });
+    }).finally(() => clearInterval(linkTimer));
   }
 
   #start(held: Held, hooks: ChildHooks, continued: DataKeeperParts['continued']): ChildGroup {

@@ -21,7 +21,7 @@ const { root, paths } = await vi.hoisted(async () => {
   const { mkdtempSync } = await import('node:fs');
   const root = mkdtempSync('/tmp/quorate-patroni-');
   const in_ = (name: string): string => `${root}/${name}`;
-  return { root, paths: { RUN_DIR: in_('run'), STANDBY_DIR: in_('sockets'), CGROUPS: in_('cgroups') } };
+  return { root, paths: { RUN_DIR: in_('run'), STANDBY_DIR: in_('sockets'), CGROUPS: in_('cgroups'), LINKS: in_('links') } };
 });
 vi.mock('../../../src/cli/units/paths.ts', () => paths);
 const { StandbyService } = await import('../../../src/cli/standby/service.ts');
@@ -109,7 +109,7 @@ async function start({ isHeld = true, file = FILE as ServiceFile, earlier = null
     node: 'n1',
     socketPath: path,
     withAgent: (work) => work({ socketPath: path } as AgentClient),
-    keeper: null as never,
+    keeper: { hold: () => ({ added: Promise.resolve(), isDropped: true, drop: () => {} }) } as never,
     kernelFence,
     bindUnit: async () => null,
     log: (text) => log.push(text),
@@ -165,6 +165,18 @@ test('a host does not lead if `sync` has changed since Patroni has chosen it', a
   expect(await ask('POST', '/leader/take', { if: { sync: 5 } })).toEqual(conflict('changed'));
   expect(service.isRunning).toBe(false);
   expect(await ask('POST', '/leader/take', { if: { sync: 8 } })).toMatchObject([200, {}]);
+});
+
+test('a host that leads says that the network card of the address has no link', async () => {
+  mkdirSync(join(root, 'links/eth1'), { recursive: true });
+  writeFileSync(join(root, 'links/eth1/operstate'), 'down\n');
+  const addresses = [{ ip: '192.0.2.1', cidr: '192.0.2.1/24', device: 'eth1' }];
+  const { ask, service } = await start({ file: { ...FILE, addresses } as ServiceFile });
+  await ask('POST', '/leader/take');
+  expect(service.report()).toMatchObject({
+    state: 'running',
+    warning: 'eth1 has no link, so nobody could reach 192.0.2.1. To move it: quorate move main HOST',
+  });
 });
 
 test('a lock that another host holds is refused at once', async () => {

@@ -212,6 +212,9 @@ test.runIf(process.getuid?.() === 0)('a service ends while the network card of i
   expect([existsSync(join(root, 'active/nginx.service')), agent.leases.holdingCount]).toEqual([false, 0]);
   setLink('up');
   await reported('web', { state: 'running' });
+  // Such a host was listed as one that can run the service.
+  rmSync(join(root, 'links/eth9'), { recursive: true });
+  await reported('web', { state: 'invalid', reason: 'there is no network interface eth9 for 192.0.2.1' });
 });
 
 // It was killed every 16 s, on one host after the other.
