@@ -117,6 +117,18 @@ test('a failure is a problem until the service has run for ten seconds on the ne
   expect(problemsAfter(10_000)).toEqual([]);
 });
 
+// The status said that all is well, while no client got an answer.
+test.each([
+  [{ state: 'starting', forMs: 14_000 }, []],
+  [{ state: 'starting', forMs: 20_000 }, ['web has been starting on n1 for 20.0s']],
+  [{ state: 'stopping', forMs: 20_000, reason: 'it waits for a disk' }, ['web has been stopping on n1 for 20.0s: it waits for a disk']],
+] as const)('a start or a stop is a problem if it takes long: %j', (change, messages) => {
+  const reports = [serviceJson(change), serviceJson({ state: 'waiting' })].map((one, i) => {
+    return { host: `n${i + 1}`, isDrained: false, services: [one] };
+  });
+  expect(serviceProblems({ hosts: reports, services: mergeServices(reports, []) }, true).map(({ message }) => message)).toEqual(messages);
+});
+
 test('if the only host with the latest data of a service is drained, the reason says how to let it run again', () => {
   const reports = ['n1', 'n2'].map((host) => {
     return { host, isDrained: host === 'n1', services: [serviceJson({ state: 'waiting' })] };

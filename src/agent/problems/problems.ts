@@ -18,7 +18,7 @@ export const RESTART_MS = 5 * 60_000;
 /** An ordinary restart of a host, or another host that takes over, also causes these. So they are only reported if they last longer. */
 const EXPECTED_MS: ReadonlyMap<string, number> = new Map([
   ...['clock-wrong', 'runs-late', 'waiting-for-session'].map((code) => [code, RESTART_MS] as const),
-  ...['service-failing', 'services-unsupervised'].map((code) => [code, 60_000] as const),
+  ...['service-failing', 'service-slow', 'services-unsupervised'].map((code) => [code, 60_000] as const),
   // If it lasts, `service-failing` or `service-down` is the event.
   ['service-failed', Number.POSITIVE_INFINITY],
   // Three tests have to agree, because a host can be busy during one.

@@ -2,6 +2,8 @@
 
 import { readdirSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { shellWord } from '../../base/shell-word.ts';
+import { shortDuration } from '../../base/time.ts';
 import type { ClusterServiceJson, HostProblemJson } from '../../contract.ts';
 import { type clusterServices, type HostServices, PROVEN_MS } from '../cluster-services.ts';
 import { hasFailedWithin, type Services, STEADY_MS } from '../services.ts';
@@ -12,7 +14,7 @@ const CODE = 'service-file';
 
 /** Without a majority, the locks are not known. */
 export function serviceProblems({ hosts, services }: ReturnType<typeof clusterServices>, isQuorate: boolean): HostProblemJson[] {
-  const compared = isQuorate ? services.flatMap((one) => [...failureProblems(one), ...fileProblems(one, hosts)]) : [];
+  const compared = isQuorate ? services.flatMap((one) => [...failureProblems(one), ...slowProblems(one), ...fileProblems(one, hosts)]) : [];
   return [...hosts.flatMap(invalidFiles), ...compared];
 }
 
@@ -42,6 +44,19 @@ function failureProblems({ name, state, forMs, hosts }: ClusterServiceJson): Hos
   if (last === undefined) return [];
   const message = `${name} failed on ${failed.map(({ host }) => host).join(', ')}: ${last.reason}`;
   return [{ code: 'service-failed', host: null, subject: name, message, hint: `see its last output: quorate status ${name}` }];
+}
+
+/** Longer than a stop with the usual `stop-time`. */
+const SLOW_MS = 15_000;
+
+/** Its host has the lock, so no other one starts it, and its check does not run. */
+function slowProblems({ name, host, hosts }: ClusterServiceJson): HostProblemJson[] {
+  const there = hosts[host ?? ''];
+  if ((there?.state !== 'starting' && there?.state !== 'stopping') || there.forMs < SLOW_MS) return [];
+  const { state, forMs, reason, unit } = there;
+  const message = `${name} has been ${state} on ${host} for ${shortDuration(forMs)}${reason === '' ? '' : `: ${reason}`}`;
+  const hint = `see what it waits for, on ${host}: systemctl status ${shellWord(unit ?? 'quorate-services')}`;
+  return [{ code: 'service-slow', host: null, subject: name, message, hint }];
 }
 
 function fileProblems(service: ClusterServiceJson, members: readonly HostServices[]): HostProblemJson[] {
