@@ -23,6 +23,7 @@ class Host {
       ({
         name: 'n1',
         address: '10.0.0.1:7946',
+        timings: { failMs: 4500 },
         members: () => this.members,
         diagnosis: () => ({ seeds: ['n4.lan'] }),
       }) as unknown as NodeView,
@@ -76,6 +77,9 @@ test('a host that nobody hears is down, which is no problem of the connection', 
   const host = new Host();
   host.paths.set('n2', { address: '10.0.0.2:7946', there: NO_TCP, back: null });
   host.change('n2', { isHeardDirectly: false, state: 'suspect' });
+  expect(await host.after(1)).toEqual([]);
+  // The voters cannot declare it failed, because the disk of one hangs.
+  host.change('n2', { state: 'alive', ageMs: 12_000 });
   expect(await host.after(1)).toEqual([]);
 });
 

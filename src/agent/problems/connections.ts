@@ -77,7 +77,12 @@ export class Connections {
       // Each voter and each member regularly send packets to each other. Other members only do that by chance.
       return ((isVoter || member.isVoter) && !member.isHeardDirectly) || unanswered().has(member.name);
     });
-    return suspects.map(({ name, isHeardDirectly, state }) => ({ name, isHeardDirectly, isAlive: state === 'alive' }));
+    // A host that is off stays alive while the voters cannot decide, for example because a disk hangs.
+    return suspects.map(({ name, isHeardDirectly, state, ageMs }) => ({
+      name,
+      isHeardDirectly,
+      isAlive: state === 'alive' && ageMs < view().timings.failMs,
+    }));
   }
 
   #blocked({ name, isHeardDirectly, isAlive }: Suspect, { address, there, back }: WayJson): Problem[] {
