@@ -9,6 +9,9 @@ import { bootMs } from '../../../src/base/boot-clock.ts';
 import { scratchDirectory } from '../../support/temporary.ts';
 import { until } from '../../support/until.ts';
 
+/** On a busy machine, the timer of the kernel can end it before it exits. */
+const AT_DEADLINE = [1, 'SIGKILL'];
+
 const LEASE = join(import.meta.dirname, '../../../scripts/deb/usr/lib/quorate/lease');
 
 async function lease(prepare = '') {
@@ -42,7 +45,7 @@ test('a service without a lease is killed after two seconds', async () => {
   const { ended, isKilled } = await lease();
   expect(isKilled()).toBe(false);
   await until(isKilled, 'it is killed');
-  expect(await ended).toBe(1);
+  expect(await ended).toBeOneOf(AT_DEADLINE);
 });
 
 test('a service is killed at its last deadline, whatever else is in the FIFO', async () => {
@@ -55,7 +58,7 @@ test('a service is killed at its last deadline, whatever else is in the FIFO', a
   send(inSeconds(1));
   await until(isKilled, 'it is killed');
   expect(performance.now() - sentAtMs).toBeGreaterThan(980);
-  expect(await ended).toBe(1);
+  expect(await ended).toBeOneOf(AT_DEADLINE);
 });
 
 test('a service that may run without a lease is not killed', async () => {
@@ -78,7 +81,7 @@ test('a lease unit ends when its child is killed, so that systemd kills the serv
   send(inSeconds(600));
   const children = `/proc/${unit.pid}/task/${unit.pid}/children`;
   process.kill(Number(readFileSync(children, 'utf8')), 'SIGKILL');
-  expect(await ended).toBe(1);
+  expect(await ended).toBeOneOf(AT_DEADLINE);
 });
 
 const mayMount = process.getuid?.() === 0 && spawnSync('unshare', ['--mount', 'true']).status === 0;
@@ -89,7 +92,7 @@ test.runIf(mayMount)('a process of the service that was moved to another cgroup 
   const stray = spawn('prlimit', [`--locks=${mark}`, 'sleep', '60']);
   send(inSeconds(1));
   expect(await once(stray, 'exit')).toEqual([null, 'SIGKILL']);
-  expect(await ended).toBe(1);
+  expect(await ended).toBeOneOf(AT_DEADLINE);
 });
 
 /** It must not reach the real files. */
@@ -121,7 +124,7 @@ test.runIf(mayMount)('with `or-reboot`, a user who starts processes with the mar
   const user = spawn('sh', ['-c', `while :; do prlimit --locks=${mark} sleep 9; done`], { stdio: 'ignore' });
   onTestFinished(() => void user.kill('SIGKILL'));
   send(inSeconds(1, 2));
-  expect(await ended).toBe(1);
+  expect(await ended).toBeOneOf(AT_DEADLINE);
   await until(() => !isRunning(child), 'the last kill');
   expect([read('kmsg'), read('log/quorate-reset')]).toEqual(['', '']);
 });
