@@ -148,6 +148,14 @@ describe('a request that the agent rejects', () => {
     expect(JSON.parse(response.body)).toMatchObject({ status, code, detail: 'because of it' });
   });
 
+  // It said `quorate leave`, which cannot succeed without a majority.
+  test('to recover without a voter that answers says to stop it', async () => {
+    const refusal: CommandResult = { kind: 'refused', code: 'member-alive', message: 'n2 is not lost' };
+    const { client } = await serve(fakeAgent({ answer: () => refusal }));
+    const response = await client.request('POST', '/v1/recover', { lost: ['n2'] });
+    expect(JSON.parse(response.body)).toMatchObject({ status: 409, hint: expect.stringContaining('stop its agent') });
+  });
+
   test('to add too many voters gets a hint', async () => {
     const refusal: CommandResult = { kind: 'refused', code: 'voters-full', message: '3 vote already' };
     const { client } = await serve(fakeAgent({ answer: () => refusal }));

@@ -1,7 +1,8 @@
 // A state directory that was copied or restored from a backup: there is one session for each id, and forgotten votes do no harm (R6).
 
 import { describe, expect, test } from 'vitest';
-import type { Address } from '../../src/core/index.ts';
+import { type Address, newClusterId } from '../../src/core/index.ts';
+import { playOn, request } from '../support/holders.ts';
 import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
 import { atRest, leads, quorate, watched } from '../support/watch.ts';
 
@@ -85,5 +86,66 @@ describe('a restored backup', () => {
     const third = cluster.restart(all[1]!, { seeds: [all[0]!.address] });
     cluster.pass(10_000);
     expect([all[0]!, third, back].map(quorate)).toStrictEqual([true, true, true]);
+  });
+});
+
+describe('restored virtual machines', () => {
+  const tokenOf = (all: readonly SimulatedAgent[]): number =>
+    Math.max(...all.flatMap((one) => one.node.held(one.nowMs(), one.nowMs()).map(({ token }) => token)));
+  const hintsOf = (one: SimulatedAgent): string => one.problems().reduce((text, { hint }) => `${text}${hint}\n`, '');
+
+  /** Since the backups, the record has changed. All hosts but the first are off. */
+  function afterBackups() {
+    const cluster = new SimulatedCluster();
+    const wallMs = 1_790_000_000_000;
+    const all = cluster.addAgents(3, () => ({ wallMs, cluster: newClusterId(wallMs, 'abcdef0123') }));
+    cluster.pass(15_000);
+    const seeds = all.map(({ address }) => address as string);
+    const backups = all.map(({ saved }) => saved.at(-1)!);
+    for (const kind of ['remove', 'add'] as const) {
+      all[0]!.command({ kind: 'voters', [kind]: 'n2' });
+      cluster.pass(8_000);
+    }
+    request(all[0]!, 'web');
+    cluster.pass(2_000);
+    const token = tokenOf(all);
+    for (const one of all.slice(1)) one.driver.halt();
+    cluster.pass(10_000);
+    const restore = (i: number): SimulatedAgent => cluster.restart(all[i]!, { state: backups[i]!, seeds });
+    const recoverOn = (one: SimulatedAgent): SimulatedAgent[] => {
+      cluster.pass(10_000);
+      one.command({ kind: 'recover', lost: ['n2', 'n3'] });
+      const hosts = [one];
+      playOn(cluster, hosts, 20_000, { seeds });
+      hosts.push(restore(1), restore(2));
+      playOn(cluster, hosts, 30_000, { seeds });
+      return hosts;
+    };
+    return { cluster, first: all[0]!, token, restore, recoverOn };
+  }
+
+  test('two of three say how to continue, and that works', () => {
+    const { cluster, first, restore, recoverOn } = afterBackups();
+    const restored = [restore(1), restore(2)];
+    cluster.pass(20_000);
+    expect(restored.map(hintsOf).join()).toContain('stop their agents, type on another voter `quorate recover`');
+    for (const one of restored) one.driver.halt();
+    expect(recoverOn(first).map(quorate)).toStrictEqual([true, true, true]);
+  });
+
+  test('all of them use no token again if the first one recovers', () => {
+    const { first, token, restore, recoverOn } = afterBackups();
+    first.driver.halt();
+    const hosts = recoverOn(restore(0));
+    expect(hosts.map(quorate)).toStrictEqual([true, true, true]);
+    expect(tokenOf(hosts)).toBeGreaterThan(token);
+  });
+
+  test('a host with a disk from before its own `recover` says how it returns', () => {
+    const { cluster, first, restore, recoverOn } = afterBackups();
+    recoverOn(first)[0]!.driver.halt();
+    const back = restore(0);
+    cluster.pass(30_000);
+    expect(hintsOf(back)).toContain('To return to it: systemctl stop quorate && rm /var/lib/quorate/*.json');
   });
 });
