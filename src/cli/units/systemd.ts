@@ -8,6 +8,7 @@ const TIMEOUT_MS = 10_000;
 export interface UnitState {
   /** The unit has ended, and none of its commands runs any more. */
   readonly hasEnded: boolean;
+  readonly hasFailed: boolean;
   /** 0: none. */
   readonly mainPid: number;
   /** Its main process was never started, for example because a condition is not met. */
@@ -63,6 +64,7 @@ export async function stateOf(unit: string): Promise<UnitState | null> {
   const how = ExecMainCode === '1' ? `exit code ${ExecMainStatus}` : `signal ${ExecMainStatus}`;
   return {
     hasEnded: ActiveState === 'inactive' || ActiveState === 'failed',
+    hasFailed: ActiveState === 'failed',
     mainPid: Number(MainPID),
     isUnstarted: ExecMainCode === '0',
     reason: ['success', 'exit-code', 'signal', 'core-dump'].includes(Result) ? how : `${Result}, ${how}`,

@@ -143,7 +143,11 @@ export class UnitGroup implements ChildGroup {
       const state = await stateOf(this.#work.unit);
       if (!this.#slice.hasProcesses && state?.hasEnded === true) {
         if (this.#strays.kill()) return this.#lookSoon(LOOK_AT_END_EVERY_MS);
-        if (this.#phase === 'stopping' || this.#phase === 'killed') return this.#end();
+        if (this.#phase === 'stopping' || this.#phase === 'killed') {
+          // Otherwise, this host would be `degraded` because quorate has killed the unit.
+          if (state.hasFailed) void systemctl(['reset-failed', this.#work.unit]);
+          return this.#end();
+        }
         if (this.#phase === 'running') return this.#ended(null);
       } else if (this.#phase === 'running' && state?.mainPid && !this.#slice.hasProcesses)
         this.#hooks.onUnhealthy(`it runs outside of ${this.#slice.name}: systemctl cat ${this.#work.unit}`);

@@ -56,13 +56,14 @@ for unit in "$@"; do
       touch "active/$unit" "$slice/cgroup.kill"
       echo 'populated 1' >"$slice/cgroup.events" ;;
     stop\\ *) rm -f "active/$unit"; [ -e stuck ] || rm -f "$slice/cgroup.events" ;;
+    reset-failed\\ *) rm failed ;;
     disable\\ *) rm -f "enabled/$unit"; touch "disabled/$unit" ;;
     show\\ *)
       [ "$unit" != lines.service ] || printf 'ExecStart={ argv[]=/bin/sh -c echo\\n\\necho ; ignore_errors=no }\\n'
       [ ! -e "$unit.command" ] || echo "ExecStart={ path=x ; argv[]=$(cat "$unit.command") ; ignore_errors=no }"
       echo "Id=$unit"; echo LoadState=loaded; echo Type=simple; echo MainPID=0; grep -hE '^(Slice|BindsTo)=' "$drop_in"
       [ -e "enabled/$unit" ] && echo UnitFileState=enabled
-      [ -e "active/$unit" ] && echo ActiveState=active || echo ActiveState=inactive
+      [ -e "active/$unit" ] && echo ActiveState=active || { [ -e failed ] && echo ActiveState=failed || echo ActiveState=inactive; }
       echo ;;
   esac
 done 3>&2 2>/dev/null
@@ -146,6 +147,15 @@ test('a lock is kept while a killed process still exists, and the report says so
   expect(isReleased()).toBe(false);
   rmSync(join(root, 'cgroups/quorate.slice/quorate-web.slice/cgroup.events'));
   await until(isReleased, 'the lock is free');
+});
+
+test('a unit that has failed because it was stopped does not make its host `degraded`', async () => {
+  file('web', 'unit = "nginx"');
+  const { reported } = await start();
+  await reported('web', { state: 'running' });
+  writeFileSync(join(root, 'failed'), '');
+  rmSync(join(root, 'files/web.toml'));
+  await until(() => !existsSync(join(root, 'failed')), 'the failure is reset');
 });
 
 // Podman starts containers in machine.slice, where they survived the end of their unit.
