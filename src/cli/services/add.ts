@@ -53,11 +53,12 @@ type ServiceArgs = Args<typeof withServiceKeys>;
 export async function addService(line: ServiceArgs, io: Io, name: string, dir = SERVICES_DIR): Promise<void> {
   const path = join(dir, `${name}.toml`);
   const values = new Map(KEYS.filter((key) => line[key] !== undefined).map((key) => [key, { value: givenValue(line, key), line: 1 }]));
-  const { unit, command, isStandby, addresses, check, data } = readService(name, values, (_, { reason, hint }) => {
+  const { unit, command, isStandby, addresses, check, data, prefer } = readService(name, values, (_, { reason, hint }) => {
     throw new Failure(EXIT.usage, `services add: ${reason}`, hint);
   });
   const cluster = await readCluster(line, io);
   refuseExisting(cluster, name, path);
+  refuseStrangers(cluster, prefer);
   if (unit !== null) refuseTwin(cluster, unit);
   const isRunning = unit !== null && command === null && (await checkUnit(unit, name));
   if (command !== null) refuseProblem(await containerProblem(commandsOf(command), new Slice(name).name));
@@ -144,6 +145,13 @@ function refuseExisting({ services, members, self }: Cluster, name: string, path
     throw new Failure(EXIT.failure, `${host} still has the file of the old service ${name}`, `on ${host}: quorate services remove ${name}`);
   const address = members.find((member) => member.name === host)?.address.replace(/:\d+$/, '');
   throw new Failure(EXIT.failure, `${host} already has a service named ${name}`, `copy its file: scp root@${address}:${path} ${path}`);
+}
+
+function refuseStrangers({ members }: Cluster, prefer: readonly string[]): void {
+  const names = members.map(({ name }) => name);
+  const unknown = prefer.find((host) => !names.includes(host));
+  if (unknown === undefined) return;
+  throw new Failure(EXIT.usage, `services add: --prefer: no host is named '${unknown}'`, 'list the hosts: quorate members');
 }
 
 /** Two services with the same unit have different locks, so two hosts could run it. */

@@ -117,6 +117,7 @@ test('a command with quotes is written as it was typed', async () => {
 
 test.each([
   ['web --unit nginxx', 'there is no unit nginxx.service on this host\n  → what can be a service: quorate help services'],
+  ['web --run x --prefer h7', "--prefer: no host is named 'h7'"],
   ['web --unit fsck', 'fsck.service does not keep running (Type=oneshot)'],
   ['web --unit ssh', 'ssh.socket accepts connections also where ssh.service does not run: systemctl disable --now ssh.socket'],
   ['web --unit vnc', 'vnc.service opens a login session (PAMName=login), which is outside of the cgroup of the service'],
