@@ -29,7 +29,9 @@ export async function handler(line: Args<typeof builder>): Promise<number> {
   const { io, host } = line;
   if (host !== undefined) {
     await withAgent(line, io, (agent) => agent.ask('POST', '/v1/forget', { name: host }), { timeoutMs: FORGET_TIMEOUT_MS });
-    io.err.write(`removed ${escapeText(host)} from the cluster\n`);
+    io.err.write(
+      `removed ${escapeText(host)} from the cluster\n  → it joins again if its agent starts. To prevent that, type there: systemctl disable quorate\n`,
+    );
     return EXIT.done;
   }
   const { status, work } = await withAgent(line, io, (agent) => agent.ask('GET', '/v1/overview') as Promise<OverviewJson>);
