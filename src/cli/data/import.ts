@@ -3,13 +3,14 @@
 import { existsSync, mkdtempSync, readdirSync, renameSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { prepareMountPoint, readMounts } from './mounts.ts';
+import { hasFiles } from './obstacle.ts';
 import { outputOf } from './program.ts';
 import { CHOSEN, type Volume } from './volume.ts';
 
 /** The service must not run. Returns what was done, for the operator. Throws an Error if it cannot be copied: nothing has changed then. */
 export async function importData(volume: Volume, path: string): Promise<string> {
   const isEmpty = !existsSync(path) || readdirSync(path).length === 0;
-  if (isEmpty && volume.live.length + volume.copies.length > 0)
+  if ((isEmpty || !hasFiles(path)) && volume.live.length + volume.copies.length > 0)
     return `it continues with the data that this host already has in ${volume.directory}, last copied ${new Date(volume.copiedAtMs).toISOString()}`;
   const inner = [...readMounts().keys()].find((at) => at.startsWith(`${path}/`));
   if (inner !== undefined)

@@ -1,7 +1,7 @@
 // Why this host cannot have the data of a service at this path.
 
-import { lstatSync, readdirSync, realpathSync, statfsSync, statSync } from 'node:fs';
-import { dirname } from 'node:path';
+import { existsSync, lstatSync, readdirSync, realpathSync, statfsSync, statSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { findProgram } from '../run/program.ts';
 import { DATA_ROOT } from '../units/paths.ts';
 import { isMounted, readMounts } from './mounts.ts';
@@ -12,8 +12,12 @@ const BTRFS = 0x9123683e;
 export function dataObstacle(path: string): string | null {
   const problem = pathProblem(path) ?? diskProblem();
   if (problem !== null || isMounted(path)) return problem;
-  const hasFiles = statSync(path, { throwIfNoEntry: false }) !== undefined && readdirSync(path).length > 0;
-  return hasFiles ? `${path} has files, which its data would hide: mv ${path} ${path}.old` : null;
+  return existsSync(path) && hasFiles(path) ? `${path} has files, which its data would hide: mv ${path} ${path}.old` : null;
+}
+
+/** Empty directories do not count. Docker creates them for the volumes of a container, even if it then cannot start it. */
+export function hasFiles(directory: string): boolean {
+  return readdirSync(directory, { withFileTypes: true }).some((entry) => !entry.isDirectory() || hasFiles(join(directory, entry.name)));
 }
 
 /** One of them is in the other one, or they are equal. */

@@ -1,7 +1,7 @@
 import { chmodSync, chownSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { dataObstacle } from '../../../src/cli/data/obstacle.ts';
+import { dataObstacle, hasFiles } from '../../../src/cli/data/obstacle.ts';
 import { scratchDirectory } from '../../support/temporary.ts';
 
 test('a path at which the data cannot be mounted is refused, with what to do', () => {
@@ -14,6 +14,15 @@ test('a path at which the data cannot be mounted is refused, with what to do', (
   expect(dataObstacle(path('file'))).toContain('is not a directory');
   expect(dataObstacle(path('missing/data'))).toBe(`there is no directory ${path('missing')}`);
   expect(dataObstacle('/proc')).toContain('is a mount point');
+});
+
+// Docker created /srv/kuma/data on a host that waited, which then never took over.
+test('empty directories are no files that the data would hide', () => {
+  const directory = scratchDirectory();
+  mkdirSync(join(directory, 'data/inner'), { recursive: true });
+  expect(hasFiles(directory)).toBe(false);
+  writeFileSync(join(directory, 'data/inner/file'), '');
+  expect(hasFiles(directory)).toBe(true);
 });
 
 // As for Home Assistant in /home/app/data. Root followed the links and the files that this user put beside the data.
