@@ -6,6 +6,8 @@ import { describeMachines, type Machine, Machines } from '../support/machines/in
 import { NumberedRows } from '../support/machines/numbered-rows.ts';
 
 const ROUNDS = Number(process.env.ROUNDS ?? 20);
+/** A long run should not have to end before it shows a lost row. */
+const CHECK_EVERY = 25;
 const FAULTS = (process.env.FAULTS ?? 'move,move,power,cut,pause,restart,other,twice').split(',');
 const SEED = Number(process.env.SEED ?? Date.now() % 100_000);
 
@@ -153,7 +155,7 @@ describeMachines(
       await safe();
     }, 180_000);
 
-    // D6: `su -` moves a process to the cgroup of a session.
+    // `su -` moves a process to the cgroup of a session.
     test('a process of the service that has left its cgroup stands still for each copy, too', async () => {
       const holder = await safe();
       const slice = '/sys/fs/cgroup/quorate.slice/quorate-kuma.slice';
@@ -232,53 +234,59 @@ describeMachines(
       await nothingIsLost();
     }, 180_000);
 
-    test(`a service survives ${ROUNDS} random failures and moves`, async () => {
-      process.stderr.write(`SEED=${SEED}\n`);
-      let state = SEED;
-      const choose = <T>(of: readonly T[]): T => {
-        state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
-        return of[Math.floor((state / 2 ** 32) * of.length)]!;
-      };
-      for (let round = 1; round <= ROUNDS; round++) {
-        const holder = await safe();
-        await new Promise((resolve) => setTimeout(resolve, choose([0, 500, 1500, 3000, 4500])));
-        const atMs = Date.now();
-        const fault = choose(FAULTS);
-        process.stderr.write(`${round}: ${fault} on ${holder.name}\n`);
-        if (fault === 'move') await holder.run(`quorate move kuma ${otherOf(holder).name}`);
-        if (fault === 'restart') await holder.run('systemctl restart quorate-services quorate');
-        if (fault === 'power') await holder.powerOff();
-        // The host that only has a copy fails, perhaps in the middle of the next one.
-        if (fault === 'other') {
-          await otherOf(holder).powerOff();
-          await otherOf(holder).boot();
-          continue;
+    test(
+      `a service survives ${ROUNDS} random failures and moves`,
+      async () => {
+        process.stderr.write(`SEED=${SEED}\n`);
+        let state = SEED;
+        const choose = <T>(of: readonly T[]): T => {
+          state = (Math.imul(state, 1_103_515_245) + 12_345) >>> 0;
+          return of[Math.floor((state / 2 ** 32) * of.length)]!;
+        };
+        for (let round = 1; round <= ROUNDS; round++) {
+          const holder = await safe();
+          if (round % CHECK_EVERY === 0) await nothingIsLost();
+          await new Promise((resolve) => setTimeout(resolve, choose([0, 500, 1500, 3000, 4500])));
+          const atMs = Date.now();
+          const fault = choose(FAULTS);
+          process.stderr.write(`${round}: ${fault} on ${holder.name}\n`);
+          if (fault === 'move') await holder.run(`quorate move kuma ${otherOf(holder).name}`);
+          if (fault === 'restart') await holder.run('systemctl restart quorate-services quorate');
+          if (fault === 'power') await holder.powerOff();
+          // The host that only has a copy fails, perhaps in the middle of the next one.
+          if (fault === 'other') {
+            await otherOf(holder).powerOff();
+            await otherOf(holder).boot();
+            continue;
+          }
+          if (fault === 'twice') {
+            await holder.powerOff();
+            const next = await rows.started(atMs);
+            await holder.boot();
+            const againAtMs = Date.now();
+            await next.powerOff();
+            await rows.started(againAtMs);
+            await next.boot();
+            continue;
+          }
+          if (fault === 'pause') {
+            rows.ignorePause();
+            await holder.pause();
+          }
+          const heal = fault === 'cut' ? await holder.cut() : null;
+          await rows.started(atMs);
+          if (fault === 'power') await holder.boot();
+          if (fault === 'pause') await holder.resume();
+          await heal?.();
+          await safe(atMs);
+          expect(rows.overlaps).toEqual([]);
         }
-        if (fault === 'twice') {
-          await holder.powerOff();
-          const next = await rows.started(atMs);
-          await holder.boot();
-          const againAtMs = Date.now();
-          await next.powerOff();
-          await rows.started(againAtMs);
-          await next.boot();
-          continue;
-        }
-        if (fault === 'pause') {
-          rows.ignorePause();
-          await holder.pause();
-        }
-        const heal = fault === 'cut' ? await holder.cut() : null;
-        await rows.started(atMs);
-        if (fault === 'power') await holder.boot();
-        if (fault === 'pause') await holder.resume();
-        await heal?.();
-        await safe(atMs);
-        expect(rows.overlaps).toEqual([]);
-      }
-      await nothingIsLost();
-      process.stderr.write(`lost, and kept: ${rows.lost.map(({ count, forMs }) => `${count} rows, down for ${forMs} ms`).join('; ')}\n`);
-    }, 3_600_000);
+        await safe();
+        await nothingIsLost();
+        process.stderr.write(`lost, and kept: ${rows.lost.map(({ count, forMs }) => `${count} rows, down for ${forMs} ms`).join('; ')}\n`);
+      },
+      120_000 + ROUNDS * 60_000,
+    );
   },
   { areCopies: true, hasData: true },
 );

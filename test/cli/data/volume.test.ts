@@ -156,7 +156,7 @@ describeWithBtrfs('the data of a service', () => {
     expect(readFileSync(join(a.volume.kept[0]!, 'file'), 'utf8')).toBe('newer');
   });
 
-  // D1: `rm -r` emptied a NAS share that was mounted inside of the data.
+  // `rm -r` emptied a NAS share that was mounted inside of the data.
   test('a file system that is mounted in the data is neither copied nor emptied', async () => {
     const [a, b] = await hosts();
     const nas = scratchDirectory();
@@ -170,7 +170,7 @@ describeWithBtrfs('the data of a service', () => {
     expect([readdirSync(b.at('nas')), readdirSync(nas)]).toEqual([[], ['film']]);
   });
 
-  // D2: rsync wrote through the old link, so the new content was lost.
+  // rsync wrote through the old link, so the new content was lost.
   test('a file with a hard link that is replaced by rename has the new content', async () => {
     const [a, b] = await hosts();
     writeFileSync(a.at('config'), 'old');
@@ -183,7 +183,7 @@ describeWithBtrfs('the data of a service', () => {
     expect([b.read('config'), b.read('config.bak')]).toEqual(['new', 'old']);
   });
 
-  // D3: the copy was damaged for good, and was used.
+  // The copy was damaged for good, and was used.
   test('after a power failure of the receiver at any moment, each copy is complete', async () => {
     const [a] = await hosts();
     const disk = await Disk.create({ directory: disks[2]!.path, mb: 512 });
@@ -223,7 +223,7 @@ describeWithBtrfs('the data of a service', () => {
     expect(readdirSync(b.data)).toEqual([]);
   });
 
-  // D5: root followed a link that the service exchanged with a directory.
+  // Root followed a link that the service exchanged with a directory.
   test('links are copied as links, also while a program exchanges them with directories', async () => {
     const path = join(scratchDirectory(), 'data');
     const secret = scratchDirectory();
@@ -246,7 +246,7 @@ describeWithBtrfs('the data of a service', () => {
     }
   });
 
-  // D7: the second copy removed the ACL, and each change of a large file had to be searched for.
+  // The second copy removed the ACL, and each change of a large file had to be searched for.
   test('access rights are complete, and a small change of a large file is a small copy', async () => {
     const [a, b] = await hosts();
     writeFileSync(a.at('large'), Buffer.alloc(20_000_000, 'x'));
@@ -267,7 +267,7 @@ describeWithBtrfs('the data of a service', () => {
     expect(await access(b)).toBe(await access(a));
   });
 
-  // D8: after a new cluster, another host seemed to have the lock for ever.
+  // After a new cluster, another host seemed to have the lock for ever.
   test('tokens can be lower after a new cluster', async () => {
     const [a, b] = await hosts();
     writeFileSync(a.at('file'), 'old');
@@ -282,7 +282,7 @@ describeWithBtrfs('the data of a service', () => {
     expect([a.read('file'), a.read('count')]).toEqual(['new', '4']);
   });
 
-  // D9: rsync took them for comments.
+  // rsync took them for comments.
   test('names can contain everything', async () => {
     const [a, b] = await hosts();
     const names = ['#a', ';b', '-rf', ' c ', 'd\ne', '%f', 'ü'];
