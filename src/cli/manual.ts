@@ -12,6 +12,7 @@ const TOPICS = [
   'two-hosts',
   'services',
   'data',
+  'compose',
   'run',
   'recipes',
   'postgresql',

@@ -22,7 +22,12 @@ function invalidFiles({ host, services }: HostServices): HostProblemJson[] {
   // Some reasons concern all services of a host, such as systemd not answering.
   const names = new Map<string, string[]>();
   for (const { name, state, reason, warning } of services ?? []) {
-    const text = state === 'invalid' ? `cannot run here: ${reason}` : warning === '' ? '' : `runs, but ${warning}`;
+    const text =
+      state === 'invalid'
+        ? `cannot run here: ${reason}`
+        : warning === ''
+          ? ''
+          : `${state === 'waiting' ? 'waits' : 'runs'}, but ${warning}`;
     if (text !== '') names.set(text, [...(names.get(text) ?? []), name]);
   }
   return [...names].map(([text, [first = '', ...others]]) => ({

@@ -1,6 +1,7 @@
 // `quorate services`: adds, removes and renames services, and spreads them evenly. The files are in services/.
 
 import type { Argv } from 'yargs';
+import { runCompose } from '../compose/run.ts';
 import { createDisk } from '../data/disk.ts';
 import { serveData } from '../data/serve.ts';
 import { EXIT } from '../errors.ts';
@@ -60,6 +61,14 @@ export const commands = [
     describe: false,
     builder: (yargs: Argv) => yargs,
     handler: (line) => supervise(line, line.io),
+  }),
+  // Only the unit of a service with `compose` runs this.
+  defineCommand({
+    command: 'compose <name> <directory>',
+    describe: false,
+    builder: (yargs: Argv) =>
+      yargs.positional('name', { type: 'string', demandOption: true }).positional('directory', { type: 'string', demandOption: true }),
+    handler: (line) => runCompose(line.io, line.name, line.directory),
   }),
   // Only quorate-data.service runs this.
   defineCommand({

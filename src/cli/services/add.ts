@@ -5,6 +5,9 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Argv } from 'yargs';
 import { type Cluster, readCluster } from '../cluster.ts';
+import { type Adoption, planAdoption } from '../compose/adopt.ts';
+import { findEngine } from '../compose/engine.ts';
+import { describeError } from '../compose/run.ts';
 import { importData } from '../data/import.ts';
 import { diskProblem, isOverlap, pathProblem } from '../data/obstacle.ts';
 import { Volume } from '../data/volume.ts';
@@ -19,7 +22,7 @@ import type { Check } from '../supervise/check.ts';
 import { KEYS, readService } from '../supervise/file.ts';
 import { startProbe } from '../supervise/probe.ts';
 import { commandsOfUnit, problemOfUnit, readUnit } from '../supervise/unit-check.ts';
-import { commandsOf, containerProblem } from '../units/containers.ts';
+import { containerProblem } from '../units/containers.ts';
 import { SERVICES_DIR } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
 import { systemctl } from '../units/systemd.ts';
@@ -34,6 +37,7 @@ export function withServiceKeys<T>(yargs: Argv<T>) {
   return yargs
     .option('unit', { type: 'string', describe: 'An existing systemd unit, such as nginx.service' })
     .option('run', { type: 'string', describe: 'A shell command instead of a unit' })
+    .option('compose', { type: 'string', describe: 'A directory with a Compose file, which is also its data: quorate help compose' })
     .option('standby', { type: 'boolean', describe: 'The unit runs on all hosts, and one of them leads, as for a database' })
     .option('standby-check', { type: 'string', describe: 'A command that only succeeds on hosts that do not lead' })
     .option('address', { type: 'string', array: true, describe: 'An IP address that moves with the service, such as 10.0.0.100/24@eth0' })
@@ -44,7 +48,7 @@ export function withServiceKeys<T>(yargs: Argv<T>) {
     .option('data-every', { type: 'string', describe: 'How often it is copied (default: 1s)' })
     .option('prefer', { type: 'string', array: true, describe: 'The preferred hosts, the best one first' })
     .option('stop-time', { type: 'string', describe: 'How long a planned stop may take (default: 10s)' })
-    .option('yes', { type: 'boolean', alias: 'y', describe: 'Do not ask before a unit that runs is restarted' })
+    .option('yes', { type: 'boolean', alias: 'y', describe: 'Do not ask before a restart, or about volumes that stay behind' })
     .option('or-reboot', { type: 'boolean', describe: 'Reset this host if a process survives the end of the lease: quorate help lease' });
 }
 
@@ -53,34 +57,42 @@ type ServiceArgs = Args<typeof withServiceKeys>;
 export async function addService(line: ServiceArgs, io: Io, name: string, dir = SERVICES_DIR): Promise<void> {
   const path = join(dir, `${name}.toml`);
   const values = new Map(KEYS.filter((key) => line[key] !== undefined).map((key) => [key, { value: givenValue(line, key), line: 1 }]));
-  const { unit, command, isStandby, addresses, check, data, prefer } = readService(name, values, (_, { reason, hint }) => {
+  const { unit, command, compose, isStandby, addresses, check, data, prefer } = readService(name, values, (_, { reason, hint }) => {
     throw new Failure(EXIT.usage, `services add: ${reason}`, hint);
   });
   const cluster = await readCluster(line, io);
   refuseExisting(cluster, name, path);
   refuseStrangers(cluster, prefer);
   if (unit !== null) refuseTwin(cluster, unit);
-  const isRunning = unit !== null && command === null && (await checkUnit(unit, name));
-  if (command !== null) refuseProblem(await containerProblem(commandsOf(command), new Slice(name).name));
+  const isUnitRunning = unit !== null && command === null && (await checkUnit(unit, name));
+  if (command !== null) refuseProblem(containerProblem(command, new Slice(name).name));
   await checkAddresses(addresses, io);
   if (data !== null) checkData(data.path, cluster);
+  const containers = compose === null ? null : await checkCompose(compose, io);
+  const isRunning = isUnitRunning || containers?.isRunning === true;
+  const running = containers === null ? unit : `the Compose project ${containers.project.name}`;
   // Otherwise, a check with an error would end a healthy service again and again. A check of the address only works when the service has it.
   const usesAddress = addresses.some(({ ip }) => line.check?.includes(ip));
   if (check !== null && !usesAddress && (isRunning || (unit === null && command === null))) await tryCheck(check);
+  if (containers !== null && containers.warning !== '') {
+    io.err.write(`${containers.warning.split('\n').map(escapeText).join('\n')}\n`);
+    if (line.yes !== true && !(await isAgreed(io, 'Continue without this data?', `quorate services add ${name}`))) return;
+  }
   if (isRunning && !isStandby) {
     if (cluster.status.standing !== 'quorate')
       throw new Failure(
         EXIT.failure,
-        `services add: this host has no majority, so quorate would stop ${unit} and not start it again`,
+        `services add: this host has no majority, so quorate would stop ${running} and not start it again`,
         `first let the other hosts join: ${suggested(line, 'quorate status')}`,
       );
-    const question = `${unit} runs on this host now. quorate restarts it on one host, and stops it on all others with this file. Continue?`;
+    const question = `${running} runs on this host now. quorate restarts it on one host, and stops it on all others with this file. Continue?`;
     if (line.yes !== true && !(await isAgreed(io, question, `quorate services add ${name}`))) return;
   }
   await reuseName(line, io, name);
   // Only this host can start it, until others have a copy.
   if (data !== null) {
-    await putData(name, data.path, isRunning ? unit : null, io);
+    const put = (): Promise<void> => putData(name, data.path, isUnitRunning ? unit : null, io);
+    await (containers === null ? put() : containers.replace(put).catch(refuseCompose));
     const by = operatorOf(io, cluster.self);
     await withAgent(line, io, (agent) => agent.ask('POST', '/v1/services/data', { name, hosts: [cluster.self], by }));
   }
@@ -99,6 +111,18 @@ function checkData(path: string, { services, self }: Cluster): void {
   refuseProblem(pathProblem(path) ?? diskProblem());
   const near = services.find(({ hosts }) => isOverlap(path, hosts[self]?.data?.path ?? ''));
   refuseProblem(near === undefined ? null : `${path} overlaps with the data of ${near.name}, ${near.hosts[self]!.data!.path}`);
+}
+
+async function checkCompose(directory: string, io: Io): Promise<Adoption> {
+  const say = (text: string): void => void io.err.write(`${escapeText(text)}\n`);
+  return findEngine()
+    .then((engine) => planAdoption(engine, directory, say))
+    .catch(refuseCompose);
+}
+
+function refuseCompose(error: unknown): never {
+  if (error instanceof Failure) throw error;
+  throw new Failure(EXIT.failure, `services add: ${describeError(error)}`, 'what a Compose file needs: quorate help compose');
 }
 
 /** The data of this host is the right one, also if it is empty. `unit`: the one that uses it now. */
@@ -165,7 +189,7 @@ function refuseTwin({ services, self }: Cluster, unit: string): void {
 async function checkUnit(unit: string, name: string): Promise<boolean> {
   const found = await readUnit(unit);
   refuseProblem(found === null ? 'systemd does not answer' : problemOfUnit(unit, found));
-  refuseProblem(await containerProblem(commandsOfUnit(found!), new Slice(name).name));
+  refuseProblem(containerProblem(commandsOfUnit(found!), new Slice(name).name));
   return found?.ActiveState === 'active';
 }
 

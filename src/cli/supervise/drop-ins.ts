@@ -28,6 +28,8 @@ export async function updateDropIns(names: readonly string[], files: readonly Se
     if (file.unit === null) continue;
     const path = join(UNITS_DIR, `${file.unit}.d`, FILE);
     wanted.set(path, [...(wanted.get(path) ?? []), file.isStandby ? dropInOfStandby(file) : dropInOf(file, withPodman.has(file.unit))]);
+    if (file.compose !== null)
+      wanted.set(join(UNITS_DIR, `${new Slice(file.name, 'containers').name}.d`, FILE), [dropInOfContainers(file)]);
   }
   const present = new Map(presentDropIns().map((path) => [path, readFileSync(path, 'utf8')]));
   const unused = [...present].filter(([path, text]) => {
@@ -39,7 +41,9 @@ export async function updateDropIns(names: readonly string[], files: readonly Se
   const missing = [...wanted].filter(([path, texts]) => !texts.includes(present.get(path) ?? ''));
   if (unused.length === 0 && missing.length === 0) return;
   // Without its drop-in, an enabled unit would start on all hosts at the next boot.
-  const freed = unused.flatMap(([path, text]) => (text.includes('BindsTo=') ? [basename(dirname(path), '.d')] : []));
+  const freed = unused.flatMap(([path, text]) =>
+    text.includes('BindsTo=') && text.includes('[Service]') ? [basename(dirname(path), '.d')] : [],
+  );
   if (freed.length > 0) await systemctl(['disable', '--quiet', ...freed]);
   for (const [path] of unused) remove(path);
   for (const [path, [text = '']] of missing) {
@@ -79,7 +83,7 @@ async function usesPodman(execStart: string): Promise<boolean> {
   return Promise.race([found, pause(READ_SCRIPT_MS, false, { ref: false })]);
 }
 
-function dropInOf({ name, command, stopMs }: ServiceFile, hasPodman: boolean): string {
+function dropInOf({ name, command, compose, stopMs }: ServiceFile, hasPodman: boolean): string {
   const lease = leaseUnitOf(name);
   return `${headOf(name)}
 [Unit]
@@ -94,7 +98,32 @@ LimitLOCKS=${markOf(name)}
 EnvironmentFile=-${RUN_DIR}/${name}/env
 Restart=no
 TimeoutStopSec=${Math.max(1, stopMs)}ms
-${command === null && !hasPodman ? withoutSessions() : ''}`;
+${command === null && !hasPodman ? withoutSessions() : ''}${compose === null ? '' : forCompose(name)}`;
+}
+
+/** The service runs when its containers do, which can need a pull or a build. They end with the process that watches them. */
+function forCompose(name: string): string {
+  const kill = join(new Slice(name, 'containers').path, 'cgroup.kill').replaceAll('\\', '\\\\');
+  return `Type=notify
+NotifyAccess=all
+TimeoutStartSec=15min
+ExecStopPost=-/bin/sh -c 'echo 1 2>/dev/null >"$$0"' ${kill}
+[Unit]
+After=docker.service podman.service
+`;
+}
+
+/**
+ * A busy engine can start a container long after it was asked to, when the lease unit has already killed the service. But it needs systemd for the
+ * cgroup of the container, and systemd refuses that without a lease.
+ */
+function dropInOfContainers({ name }: ServiceFile): string {
+  const lease = leaseUnitOf(name);
+  return `${headOf(name)}
+[Unit]
+BindsTo=${lease}
+After=${lease}
+`;
 }
 
 /**
@@ -118,7 +147,7 @@ function headOf(name: string): string {
 }
 
 function presentDropIns(): string[] {
-  const directories = readdirSync(UNITS_DIR).filter((name) => name.endsWith('.service.d'));
+  const directories = readdirSync(UNITS_DIR).filter((name) => /\.(service|slice)\.d$/.test(name));
   return directories.map((name) => join(UNITS_DIR, name, FILE)).filter(existsSync);
 }
 

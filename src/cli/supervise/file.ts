@@ -5,6 +5,7 @@ import { readdirSync } from 'node:fs';
 import { basename, extname, join, normalize } from 'node:path';
 import { nearest } from '../../base/nearest.ts';
 import { type Read, read, wrong } from '../../base/read.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import { readDurationMs } from '../../base/time.ts';
 import { LEADER_LOCK } from '../../core/index.ts';
 import { readCount, readList, readName, readText } from '../../settings/values.ts';
@@ -23,6 +24,8 @@ export interface ServiceFile {
   readonly unit: string | null;
   /** The shell command for the unit quorate-service@NAME.service. Null for existing units. */
   readonly command: string | null;
+  /** The directory of its Compose file, which is also its data. `command` then starts the containers. */
+  readonly compose: string | null;
   /** The unit runs on all hosts, and the one that leads holds the lock. */
   readonly isStandby: boolean;
   /** A shell command that only succeeds on hosts that do not lead. */
@@ -53,6 +56,7 @@ export interface ServiceData {
 export const KEYS = [
   'run',
   'unit',
+  'compose',
   'standby',
   'standby-check',
   'address',
@@ -70,7 +74,16 @@ type Key = (typeof KEYS)[number];
 /** A change of these takes effect at once. */
 const LIVE_KEYS: ReadonlySet<string> = new Set<Key>(['check', 'check-every', 'check-fails', 'prefer']);
 
-const NOT_FOR_STANDBY = ['run', 'data', 'data-every', 'check', 'check-every', 'check-fails', 'prefer'] as const satisfies readonly Key[];
+const NOT_FOR_STANDBY = [
+  'run',
+  'compose',
+  'data',
+  'data-every',
+  'check',
+  'check-every',
+  'check-fails',
+  'prefer',
+] as const satisfies readonly Key[];
 /** Its shared values are notes with longer names. */
 const STANDBY_NAME_LENGTH_MAX = 48;
 
@@ -136,7 +149,14 @@ export function readService(
   if (ofName.kind === 'wrong') fail(1, { ...ofName, reason: `the name of the file is the name of the service, but ${ofName.reason}` });
   if (name === LEADER_LOCK) fail(1, wrong(`a service cannot be named '${LEADER_LOCK}'`, 'rename the file'));
 
-  const command = setting('run', readCommand);
+  const compose = setting('compose', readDataPath);
+  const rival = compose === null ? undefined : (['run', 'unit', 'data'] as const).find((key) => entries.has(key));
+  if (rival !== undefined)
+    fail(
+      entries.get(rival)!.line,
+      wrong(`both 'compose' and '${rival}' are set`, `remove '${rival}': the Compose file says what runs, and its directory is the data`),
+    );
+  const command = compose === null ? setting('run', readCommand) : `exec /usr/bin/quorate services compose ${name} ${shellWord(compose)}`;
   const unit = setting('unit', readUnit);
   const isStandby = setting('standby', readFlag) ?? false;
   const addresses = setting('address', readAddresses) ?? [];
@@ -149,7 +169,7 @@ export function readService(
     fail(1, wrong(`with 'standby', the name has at most ${STANDBY_NAME_LENGTH_MAX} characters`, 'rename the file'));
   if (command === null && unit === null && addresses.length === 0)
     fail(1, wrong('there is nothing to run', 'for example: unit = "nginx.service", or run = "/usr/local/bin/worker"'));
-  const path = setting('data', readDataPath);
+  const path = compose ?? setting('data', readDataPath);
   const dataEveryMs = setting('data-every', (given) => readTime(given, DATA_EVERY_MS)) ?? DATA_EVERY_MS.usual;
   if (path !== null && command === null && unit === null)
     fail(entries.get('data')!.line, wrong("'data' needs 'run' or 'unit'", 'name the program that uses the directory'));
@@ -160,6 +180,7 @@ export function readService(
     name,
     unit: command === null ? unit : `quorate-service@${name}.service`,
     command,
+    compose,
     isStandby,
     standbyCheck: setting('standby-check', readCommand),
     addresses,

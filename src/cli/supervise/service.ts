@@ -10,6 +10,7 @@ import { after } from '../../base/time.ts';
 import { HOST_CLOCKS } from '../../client/deadline.ts';
 import { connect } from '../../client/http-client.ts';
 import { type ClusterJson, LEASE_END_MS, type LocksJson, type ServiceJson } from '../../contract.ts';
+import { ComposeKeeper } from '../compose/keeper.ts';
 import { Failure } from '../errors.ts';
 import type { AgentClient } from '../find-agent.ts';
 import type { ChildGroup, ChildHooks, StartChild } from '../run/group.ts';
@@ -81,7 +82,7 @@ export class Service implements SupervisedService {
   #reason = '';
   #sinceMs = performance.now();
   /** What is wrong although it runs. */
-  readonly #warnings = { address: '', check: '', data: '' };
+  readonly #warnings = { address: '', check: '', data: '', compose: '' };
   #retryAtMs: number | null = null;
   /** Since the service last ran for ten minutes. */
   #failures = 0;
@@ -91,6 +92,7 @@ export class Service implements SupervisedService {
   #supervisor: Supervisor | null = null;
   #checks: HealthChecks | null = null;
   #data: DataKeeper | null = null;
+  readonly #compose: ComposeKeeper | null;
   /** This host ran it last, so it has the newest data. */
   #ranLast = false;
 
@@ -98,6 +100,10 @@ export class Service implements SupervisedService {
     this.#parts = parts;
     this.#file = parts.file;
     mkdirSync(join(RUN_DIR, parts.file.name), { recursive: true, mode: 0o700 });
+    const { name, compose: directory } = parts.file;
+    const isRunning = (): boolean => this.#state === 'running';
+    const onWarning = (problem: string): void => this.#warn('compose', problem);
+    this.#compose = directory === null ? null : new ComposeKeeper({ name, directory, isRunning, log: parts.log, onWarning });
   }
 
   get file(): ServiceFile {
@@ -117,6 +123,7 @@ export class Service implements SupervisedService {
 
   async run(): Promise<void> {
     const { signal } = this.#closing;
+    void this.#compose?.run(signal);
     for (let client = clientOf(this.file.name)?.id ?? null; !signal.aborted; client = null) {
       if (client === null) await this.#untilReady();
       if (signal.aborted) return;
@@ -133,12 +140,12 @@ export class Service implements SupervisedService {
     }
   }
 
-  /** Waits until clients could reach the service here, and this host has its data. */
+  /** Waits until clients could reach the service here, and this host has its data and its images. */
   async #untilReady(): Promise<void> {
     const { signal } = this.#closing;
     while (!signal.aborted) {
       const unreachable = linkProblem(this.#file.addresses);
-      const missing = unreachable === null ? await this.#dataProblem() : null;
+      const missing = unreachable === null ? ((await this.#dataProblem()) ?? this.#compose?.obstacle ?? null) : null;
       if (unreachable !== null) this.#become('invalid', unreachable);
       else if (missing !== null) this.#become('waiting', missing);
       else return;
@@ -363,7 +370,7 @@ export class Service implements SupervisedService {
     log(`${this.#file.name}: failed here: ${reason}${output.length === 0 ? '' : `. Its last output: ${output.at(-1)}`}`);
   }
 
-  #warn(about: 'address' | 'check' | 'data', problem: string): void {
+  #warn(about: 'address' | 'check' | 'data' | 'compose', problem: string): void {
     if (problem === this.#warnings[about]) return;
     this.#warnings[about] = problem;
     if (problem !== '') this.#parts.log(`${this.#file.name}: ${problem}`);

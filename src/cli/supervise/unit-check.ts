@@ -1,6 +1,6 @@
 // Checks that the units of services can run under their locks.
 
-import { type Command, commandsOf, containerProblem } from '../units/containers.ts';
+import { containerProblem } from '../units/containers.ts';
 import { leaseUnitOf } from '../units/lease-unit.ts';
 import { Slice } from '../units/slice.ts';
 import { propertiesOf, systemctl } from '../units/systemd.ts';
@@ -8,7 +8,7 @@ import type { ServiceFile } from './file.ts';
 
 const NAMES = [
   ...['Id', 'LoadState', 'Slice', 'BindsTo', 'Type', 'TriggeredBy', 'RemainAfterExit', 'ActiveState', 'UnitFileState'],
-  ...['ExecStart', 'ExecStartPre', 'WorkingDirectory', 'User', 'PAMName'],
+  ...['ExecStart', 'ExecStartPre', 'PAMName'],
 ] as const;
 export type UnitProperties = Readonly<Record<string, string>>;
 
@@ -27,15 +27,15 @@ export async function checkUnits(files: readonly ServiceFile[]): Promise<Readonl
     withUnits.map(({ unit }) => unit!),
     NAMES,
   );
-  const checked = withUnits.map(async (file, i): Promise<[string, CheckedUnit]> => {
+  const checked = withUnits.map((file, i): [string, CheckedUnit] => {
     const { name, unit, command } = file;
     const one = found?.[i];
     if (one === undefined) return [name, { problem: SILENT, isActive: false, isEnabled: false }];
-    const commands = command === null ? commandsOfUnit(one) : commandsOf(command, { user: one.User ?? '' });
-    const problem = problemOfUnit(unit!, one) ?? problemOfLease(file, one) ?? (await containerProblem(commands, new Slice(name).name));
+    const commands = command ?? commandsOfUnit(one);
+    const problem = problemOfUnit(unit!, one) ?? problemOfLease(file, one) ?? containerProblem(commands, new Slice(name).name);
     return [name, { problem, isActive: one.ActiveState === 'active', isEnabled: one.UnitFileState === 'enabled' }];
   });
-  return new Map(await Promise.all(checked));
+  return new Map(checked);
 }
 
 const SILENT = 'systemd does not answer';
@@ -69,9 +69,9 @@ export function problemOfUnit(unit: string, properties: UnitProperties): string 
   return `${trigger} accepts connections also where ${unit} does not run: systemctl disable --now ${trigger}, or remove it`;
 }
 
-export function commandsOfUnit({ ExecStart = '', WorkingDirectory, User = '' }: UnitProperties): Command[] {
+export function commandsOfUnit({ ExecStart = '' }: UnitProperties): string {
   const started = [...ExecStart.matchAll(/ argv\[\]=(.*?) ; ignore_errors=/g)].map(([, text = '']) => text);
-  return commandsOf(started.join('\n'), { directory: WorkingDirectory || '/', user: User });
+  return started.join('\n');
 }
 
 /** Returns why the unit could outlive its lease, or null. */

@@ -13,9 +13,14 @@ export class Slice {
   readonly name: string;
   readonly path: string;
 
-  constructor(service: string) {
-    this.name = `quorate-${escapeUnitName(service)}.slice`;
-    this.path = join(CGROUPS, 'quorate.slice', this.name);
+  /**
+   * `containers`: the slice inside of it for the containers of Compose. `freeze` then stops them through that slice. If it used their own cgroups, the
+   * engine would take them for paused, and refuse a start or a health check at that moment.
+   */
+  constructor(service: string, part?: 'containers') {
+    const whole = `quorate-${escapeUnitName(service)}`;
+    this.name = part === undefined ? `${whole}.slice` : `${whole}-${part}.slice`;
+    this.path = join(CGROUPS, 'quorate.slice', `${whole}.slice`, part === undefined ? '' : this.name);
   }
 
   get hasProcesses(): boolean {

@@ -66,6 +66,7 @@ describe('a service file', () => {
     ['run = "x"\nstop-time = 10', "'stop-time': 10 is not a time"],
     ['run = ""', "'run': the command is empty"],
     ['unit = "patroni"\nstandby = true\ncheck = "true"', "web.toml:3: 'check' does not fit 'standby'"],
+    ['compose = "/srv/kuma"\ndata = "/srv/kuma/data"', "web.toml:2: both 'compose' and 'data' are set"],
     ['unit = "docker"', 'docker.service runs all containers of this host'],
     ['run = "x"\ndata = "srv/kuma"', "web.toml:2: 'data': 'srv/kuma' is not the full path of a directory"],
     ['run = "x"\ndata = "/srv/kuma/"', 'without a slash at its end'],

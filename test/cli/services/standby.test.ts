@@ -61,7 +61,7 @@ function runPostgres(state: number): void {
 const IS_STANDBY = join(import.meta.dirname, '../../../scripts/patroni/usr/lib/patroni-quorate/is-standby');
 const FILE = {
   ...{ name: 'main', unit: 'patroni.service', command: null, isStandby: true, addresses: [], check: null, prefer: [], data: null },
-  ...{ stopMs: 3000, orReboot: false, standbyCheck: `perl ${IS_STANDBY} ${SLICE}`, hash: 'a', startHash: 'a' },
+  ...{ stopMs: 3000, orReboot: false, compose: null, standbyCheck: `perl ${IS_STANDBY} ${SLICE}`, hash: 'a', startHash: 'a' },
 };
 
 /** `earlier`: the lease of a supervisor that was killed. */

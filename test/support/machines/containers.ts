@@ -1,0 +1,52 @@
+// Machines with Docker or Podman, and an image that stands in for Uptime Kuma. They cannot pull images.
+
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import type { Machine, Machines, MachinesOptions } from './index.ts';
+
+export type EngineName = 'docker' | 'podman';
+
+export const WITH_ENGINES: MachinesOptions = {
+  suite: 'trixie',
+  packages: ['aardvark-dns', 'btrfs-progs', 'docker-cli', 'docker-compose', 'docker.io', 'podman', 'python3'],
+};
+
+export const IMAGE = 'louislam/uptime-kuma:2';
+
+/** `/count` stores a row, and answers with their number, like all other paths. `/greeting` shows a variable, and `/exit` ends it. */
+const SERVER = `import http.server, os, signal, sqlite3, sys
+signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+database = sqlite3.connect('/app/data/kuma.db', isolation_level=None)
+database.execute('PRAGMA journal_mode = wal')
+database.execute('CREATE TABLE IF NOT EXISTS beat (at TEXT)')
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        if self.path == '/exit':
+            os._exit(0)
+        if self.path == '/count':
+            database.execute("INSERT INTO beat VALUES (datetime('now'))")
+        count, = database.execute('SELECT count(*) FROM beat').fetchone()
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(os.environ.get('GREETING', '').encode() if self.path == '/greeting' else str(count).encode())
+http.server.HTTPServer.server_bind = http.server.socketserver.TCPServer.server_bind
+http.server.HTTPServer(('', 3001), Handler).serve_forever()
+`;
+
+/** The disks of machines are overlays themselves, so the engines need the storage driver vfs. Their cgroups may lack the controller `pids`. */
+const SET_UP: Readonly<Record<EngineName, string>> = {
+  docker: `mkdir -p /etc/docker; echo '{"storage-driver": "vfs"}' >/etc/docker/daemon.json
+systemctl stop docker; rm -rf /var/lib/docker; systemctl reset-failed; systemctl start docker`,
+  podman: `systemctl disable --now docker.socket docker containerd; rm /usr/sbin/dockerd; iptables --policy FORWARD ACCEPT
+printf '[containers]\\npids_limit = 0\\n' >/etc/containers/containers.conf
+printf '[storage]\\ndriver = "vfs"\\nrunroot = "/run/containers"\\ngraphroot = "/var/lib/containers/storage"\\n' >/etc/containers/storage.conf`,
+};
+
+/** Leaves only this engine on the machine, and gives it the image. */
+export async function installEngine(machines: Machines, machine: Machine, engine: EngineName): Promise<void> {
+  writeFileSync(join(machines.share, 'server.py'), SERVER);
+  const files = `/usr/bin/python3* /usr/lib/python3.* $(ldd /usr/bin/python3 /usr/lib/python3.*/lib-dynload/_sqlite3* | grep -o '[[:space:]]/lib[^ :]* ' | sort -u)`;
+  const image = `tar --create --dereference --hard-dereference ${files} /mnt/share/server.py --transform s,mnt/share,app, 2>/dev/null |
+  ${engine} import --change 'CMD ["/usr/bin/python3", "/app/server.py"]' - docker.io/${IMAGE}`;
+  await machine.run(`set -e\n${SET_UP[engine]}\n${image}`);
+}
