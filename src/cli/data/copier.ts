@@ -26,6 +26,8 @@ const LOOK_EVERY_MS = 20;
 const UNCOPIED_MAX = 20;
 /** A host that was away for longer gets a complete copy. The old one would fill the disk of this host. */
 const AWAY_MS_MAX = 86_400_000;
+/** Each new start on the same host would add some. */
+const EARLIER_MAX = 8;
 
 export interface Peer {
   readonly name: string;
@@ -72,6 +74,8 @@ export class Copier {
   readonly #targets = new Map<string, Target>();
   readonly #closing = new AbortController();
   readonly #startedAtMs = performance.now();
+  /** The copies from before the start. Only the last copier knew which of them the other hosts have. */
+  readonly #earlier: readonly string[];
   readonly #ended: Promise<void>;
   #hurry = new AbortController();
   #isHurried = false;
@@ -83,6 +87,7 @@ export class Copier {
   constructor(parts: CopierParts) {
     this.#parts = parts;
     this.#live = String(parts.token);
+    this.#earlier = [...parts.volume.copies.slice(-EARLIER_MAX), ...(parts.basis === null ? [] : [parts.basis])];
     this.#ended = this.#run();
   }
 
@@ -221,8 +226,7 @@ export class Copier {
     const common = [...this.#targets.values()].flatMap(({ common: name, heardAtMs }) =>
       name === null || heardAtMs < sinceMs ? [] : [name],
     );
-    const { basis } = this.#parts;
-    return new Set(basis === null || this.#startedAtMs < sinceMs ? common : [...common, basis]);
+    return new Set(this.#startedAtMs < sinceMs ? common : [...common, ...this.#earlier]);
   }
 
   /** All hosts that are alive get a copy if they have the service file. */

@@ -74,17 +74,21 @@ describeWithBtrfs('copies from host to host', () => {
     await command(['btrfs', 'subvolume', 'create', volume.pathOf(CHOSEN)]);
     await volume.take(7);
     const slice = new FakeSlice(service);
-    const copier = new Copier({
-      ...{ service, path: `${root}/srv/${service}`, everyMs: 100, token: 7, volume, basis: null, owner, slice, ring },
-      peers: async () => [{ name: 'b', host }],
-      log: (text) => process.stderr.write(`${text}\n`),
-    });
-    onTestFinished(() => copier.stop());
+    const copierFor = (token: number, peer = () => host) => {
+      const copier = new Copier({
+        ...{ service, path: `${root}/srv/${service}`, everyMs: 100, token, volume, basis: null, owner, slice, ring },
+        peers: async () => [{ name: 'b', host: peer() }],
+        log: (text) => process.stderr.write(`${text}\n`),
+      });
+      onTestFinished(() => copier.stop());
+      return copier;
+    };
+    const copier = copierFor(7);
     const there = new Volume(service);
     const write = (text: string): void => writeFileSync(join(volume.pathOf('7'), 'file'), text);
     const read = (): string => readFileSync(join(there.copyPathOf(there.copies.at(-1)!), 'file'), 'utf8');
     const problem = (): string => copier.report().copies[0]?.problem ?? '';
-    return { copier, slice, volume, there, write, read, problem };
+    return { copier, copierFor, slice, volume, there, write, read, problem };
   }
 
   test('changes are on the other host a moment later, and after the end, it has all of them', async () => {
@@ -109,6 +113,24 @@ describeWithBtrfs('copies from host to host', () => {
     write('x'.repeat(20_000_000));
     await copier.approach();
     expect([there.copies.length > 0, read().length]).toEqual([true, 20_000_000]);
+  });
+
+  test('nothing is kept if the service starts again on its host while the other one is away', async () => {
+    const { copier, copierFor, slice, volume, there, write } = await start();
+    write('1');
+    slice.isEnded = true;
+    await copier.finish();
+    for (let i = 0; i < 3; i++) await volume.snapshot(7);
+    await volume.take(8);
+    holder = 8;
+    let isAway = true;
+    const next = copierFor(8, () => (isAway ? '127.78.0.1' : host));
+    await until(() => (next.report().copies[0]?.problem ?? '') !== '', 'the other host is missed');
+    // This also waits until old copies are deleted.
+    await next.stop();
+    isAway = false;
+    expect(await next.finish()).toEqual(['b']);
+    expect(there.kept).toEqual([]);
   });
 
   test('a host that does not hold the lock cannot write copies', async () => {
