@@ -227,7 +227,10 @@ describeMachines(
     test('a copy leaves space for the services of the other host', async () => {
       const holder = await safe();
       const other = otherOf(holder);
-      await other.run('fallocate --length 3900M /var/lib/quorate-data/full');
+      // What earlier tests have deleted must not become free later.
+      await other.run(
+        'cd /var/lib/quorate-data; btrfs subvolume sync .; sync .; fallocate --length $(($(df --output=avail . | tail -1) - 100000))K full',
+      );
       await holder.waitFor(`quorate status | tr -d '\n' | grep 'its disk for data is full'`);
       await other.run('rm /var/lib/quorate-data/full');
       await safe();
