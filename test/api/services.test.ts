@@ -183,3 +183,22 @@ test('a host that cannot be reached for copies of the data is reported with the 
   const [problem] = serviceProblems({ hosts: reports, services: [merged!] }, true);
   expect(problem?.hint).toContain('type on n2: systemctl status quorate-data');
 });
+
+// The path of the data is empty on a host that waits, and a file there would prevent its take-over.
+test('to get a kept file back, the service first moves to the host that has it', () => {
+  const data = {
+    path: '/srv/a',
+    place: 'copy',
+    copiedAt: null,
+    frozenMs: 0,
+    copies: [],
+    uncopied: [],
+    kept: ['/kept/7'],
+    problem: '',
+  } as const;
+  const reports = [{ host: 'n2', isDrained: false, services: [serviceJson({ state: 'waiting', data })] }];
+  const problems = serviceProblems({ hosts: reports, services: mergeServices(reports, []) }, true);
+  expect(problems.find(({ code }) => code === 'service-data')?.hint).toContain(
+    `type on n2: quorate move ${serviceJson().name} n2 && cp --archive --remove-destination /kept/7/FILE /srv/a/ `,
+  );
+});

@@ -110,10 +110,12 @@ function dataProblems({ name, host: holder, hosts, canRunOn }: ClusterServiceJso
     if (data === undefined) continue;
     const { path, kept, problem, frozenMs, uncopied } = data;
     const [first] = kept;
+    // On other hosts, the path of the data is empty.
+    const move = host === holder ? '' : `quorate move ${name} ${host} && `;
     if (first !== undefined)
       report(
         `${host} has writes that the next host did not have`,
-        `on ${host}: take what you need from ${first}, then delete it: btrfs subvolume delete ${first}`,
+        `to get a file back, type on ${host}: ${move}cp --archive --remove-destination ${first}/FILE ${path}/ and then delete the rest: btrfs subvolume delete ${first}`,
       );
     if (problem !== '') report(`${host} cannot have its data: ${problem}`, `correct this on ${host}`);
     if (frozenMs > FROZEN_MS_MAX)
