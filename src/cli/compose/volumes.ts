@@ -34,7 +34,8 @@ export async function readSafeProject(engine: Engine, directory: string): Promis
   const project = await readProject(engine, directory);
   const binds = await safeBinds(project, directory, inputs);
   // Compose does not say which other files it has read, for `include`, `extends` or `env_file`. But the result shows whether it needs hidden ones.
-  const hidden = binds.filter((path) => !SYSTEM.test(path));
+  const hidden: string[] = [];
+  for (const path of binds) if (!SYSTEM.test(path) && (await lstat(path).catch(() => null)) !== null) hidden.push(path);
   if (hidden.length === 0) return project;
   const without = await readProject(engine, directory, ['unshare', '--mount', 'sh', '-ec', HIDE, 'sh', ...hidden, '--']).catch(() => null);
   if (JSON.stringify(without) === JSON.stringify(project)) return project;

@@ -145,7 +145,7 @@ test.each([
 test('add names the data that stays behind', async () => {
   const volumes = [
     { type: 'volume', source: 'media', target: '/media' },
-    bind('/mnt/photos'),
+    bind('/mnt/other-photos'),
     bind('/dev/null'),
     bind('.', { read_only: true }),
   ];
@@ -153,7 +153,7 @@ test('add names the data that stays behind', async () => {
   const { warning } = await (await host({ services, volumes: { media: { name: 'web_media' } } })).plan();
   expect(warning.split('\n').filter((line) => line.includes(' is in '))).toEqual([
     '  app: /media is in the volume web_media',
-    '  app: /data is in /mnt/photos',
+    '  app: /data is in /mnt/other-photos',
     '  cache: /data is in an anonymous volume',
   ]);
 });
