@@ -18,6 +18,8 @@ import { withoutSessions } from './sessions.ts';
 /** systemd reads drop-ins in the order of their names, and the last one wins. */
 const FILE = 'zz-quorate.conf';
 const READ_SCRIPT_MS = 3000;
+/** Not in a comment, and not as another user: that opens a session, and podman without root has mounts of its own anyway. */
+const STARTS_PODMAN = /^(?:(?!#|\b(?:su|runuser)\s).)*\bpodman\s/m;
 
 /** `names`: all service files, also invalid ones. Their units keep their drop-ins. */
 export async function updateDropIns(names: readonly string[], files: readonly ServiceFile[]): Promise<void> {
@@ -72,15 +74,14 @@ async function unitsWithPodman(files: readonly ServiceFile[]): Promise<ReadonlyS
 
 /** Also through a script: the program, or the first argument of its interpreter. Another process reads it, because its file system can hang. */
 async function usesPodman(execStart: string): Promise<boolean> {
-  if (/\bpodman\s/.test(execStart)) return true;
   const [, ...words] = / argv\[\]=(\S+)(?: -\w+)* (\S+)/.exec(execStart) ?? [];
   const paths = words.filter((word) => word.startsWith('/'));
-  if (paths.length === 0) return false;
-  const options = ['--quiet', '--devices=skip', '--binary-files=without-match', '--extended-regexp', '^[^#]*\\bpodman\\b'];
-  const found = new Promise<boolean>((resolve) => {
-    execFile('grep', [...options, ...paths], { timeout: READ_SCRIPT_MS }, (error) => resolve(error === null));
+  const options = ['--no-filename', '--devices=skip', '--binary-files=without-match', 'podman'];
+  const lines = new Promise<string>((resolve) => {
+    if (paths.length === 0) resolve('');
+    else execFile('grep', [...options, ...paths], { timeout: READ_SCRIPT_MS }, (_, stdout) => resolve(stdout));
   });
-  return Promise.race([found, pause(READ_SCRIPT_MS, false, { ref: false })]);
+  return STARTS_PODMAN.test(`${execStart}\n${await Promise.race([lines, pause(READ_SCRIPT_MS, '', { ref: false })])}`);
 }
 
 function dropInOf({ name, command, compose, stopMs }: ServiceFile, hasPodman: boolean): string {

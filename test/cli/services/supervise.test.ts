@@ -299,6 +299,7 @@ test('a unit that starts podman, also through a script, shares the mounts of the
     direct: 'podman run --cgroups=split nginx',
     script: `${root}/container.sh`,
     shell: `/bin/sh -e ${root}/container.sh`,
+    user: '/bin/su - app -c podman run --cgroups=split nginx',
     plain: `${root}/plain.sh`,
   };
   for (const [name, command] of Object.entries(commands)) {
@@ -309,7 +310,7 @@ test('a unit that starts podman, also through a script, shares the mounts of the
   await reported('plain', { state: 'running' });
   const hasOwnMounts = (name: string): boolean =>
     readFileSync(join(root, `units/${name}.service.d/zz-quorate.conf`), 'utf8').includes('BindReadOnlyPaths=');
-  expect(Object.keys(commands).filter(hasOwnMounts)).toEqual(['plain']);
+  expect(Object.keys(commands).filter(hasOwnMounts)).toEqual(['user', 'plain']);
 });
 
 test('another unit is bound to the lease before it is started', async () => {
