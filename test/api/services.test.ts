@@ -202,3 +202,21 @@ test('to get a kept file back, the service first moves to the host that has it',
     `type on n2: quorate move ${serviceJson().name} n2 && cp --archive --remove-destination /kept/7/FILE /srv/a/ `,
   );
 });
+
+// A host with a full disk could take over for five more minutes, and all seemed well.
+test('copies that fail are reported while their host can still take over', () => {
+  const messagesAt = (ageMs: number): string[] => {
+    const copies = [{ host: 'n2', ageMs, problem: 'its disk for data is full' }];
+    const data = { path: '/srv/a', place: 'live', copiedAt: null, frozenMs: 0, copies, uncopied: [], kept: [], problem: '' } as const;
+    const reports = [
+      { host: 'n1', isDrained: false, services: [serviceJson({ data })] },
+      { host: 'n2', isDrained: false, services: [serviceJson({ state: 'waiting', data: { ...data, place: 'copy', copies: [] } })] },
+    ];
+    const holder = { member: 'n1', slot: 0, token: 1, ageMs: 0, sinceMs: 0, isSelf: true, mayOverrun: false };
+    const lock = { name: serviceJson().name, slots: 1, holders: [holder], lastPeriod: null, stopped: null, waiting: [] };
+    const services = mergeServices(reports, [{ ...lock, data: { hosts: ['n1', 'n2'], by: '7' } }]);
+    return serviceProblems({ hosts: reports, services }, true).map(({ message }) => message);
+  };
+  expect(messagesAt(3000)).toEqual([]);
+  expect(messagesAt(30_000)).toEqual([expect.stringContaining('copies to n2 fail, so it would take over with old data: its disk')]);
+});

@@ -231,8 +231,9 @@ describeMachines(
       await other.run(
         'cd /var/lib/quorate-data; btrfs subvolume sync .; sync .; fallocate --length $(($(df --output=avail . | tail -1) - 100000))K full',
       );
-      await holder.waitFor(`quorate status | tr -d '\n' | grep 'its disk for data is full'`);
-      await other.run('rm /var/lib/quorate-data/full');
+      await holder
+        .waitFor(`quorate status | tr -s '\\n ' ' ' | grep 'its disk for data is full'`)
+        .finally(() => other.run('rm /var/lib/quorate-data/full'));
       await safe();
       await nothingIsLost();
     }, 180_000);

@@ -99,6 +99,8 @@ function fileProblems(service: ClusterServiceJson, members: readonly HostService
 
 /** A host that has just got the service file has no copy yet. */
 const FIRST_COPY_MS = 20_000;
+/** One copy can fail, for example during a move. */
+const FAILING_MS = 20_000;
 /** Each copy stops the service for longer than this. */
 const FROZEN_MS_MAX = 1000;
 
@@ -123,11 +125,14 @@ function dataProblems({ name, host: holder, hosts, canRunOn }: ClusterServiceJso
     if (uncopied.length > 0)
       report(`other hosts do not get ${uncopied.join(', ')}`, `use a normal directory in ${path}, without a mount or a subvolume`);
   }
-  for (const { host, problem } of hosts[holder ?? '']?.data?.copies ?? []) {
+  for (const { host, ageMs, problem } of hosts[holder ?? '']?.data?.copies ?? []) {
     const there = hosts[host];
-    if (there?.state !== 'waiting' || there.forMs < FIRST_COPY_MS || canRunOn.includes(host)) continue;
+    if (there?.state !== 'waiting' || there.forMs < FIRST_COPY_MS) continue;
     const why = problem === '' ? '' : `: ${problem}`;
-    report(`${host} has no recent copy of its data, so it cannot take over${why}`, hintForCopy(host, problem));
+    if (!canRunOn.includes(host))
+      report(`${host} has no recent copy of its data, so it cannot take over${why}`, hintForCopy(host, problem));
+    else if (problem !== '' && (ageMs ?? 0) > FAILING_MS)
+      report(`copies to ${host} fail, so it would take over with old data${why}`, hintForCopy(host, problem));
   }
   return problems;
 }
