@@ -70,8 +70,10 @@ export async function findCompose(): Promise<string> {
   let present = 'no Docker Compose';
   for (const path of paths.filter(existsSync)) {
     const version = await new Promise<string>((resolve) => execFile(path, ['version', '--short'], (_, stdout) => resolve(stdout.trim())));
-    if (Number.parseInt(version.replace(/^v/, ''), 10) >= 2) return path;
-    if (version !== '') present = `Compose ${version}`;
+    if (version === '') continue;
+    // Some builds of later ones only say `dev`.
+    if (!version.startsWith('1.')) return path;
+    present = `Compose ${version}`;
   }
   throw new Error(
     `this host has ${present}, and quorate needs Docker Compose 2 or later, also with Podman: install docker-compose-plugin from docker.com, or docker-compose from Debian 13`,

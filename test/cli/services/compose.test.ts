@@ -179,11 +179,13 @@ const hasPlugin = ['/usr/libexec', '/usr/lib', '/usr/local/lib', '/usr/local/lib
   existsSync(`${path}/docker/cli-plugins/docker-compose`),
 );
 
-test.skipIf(hasPlugin)('Compose 1 is refused, with what to install', async () => {
+test.skipIf(hasPlugin)('only Compose 1 is refused, with what to install', async () => {
   const programs = join(scratchDirectory(), 'bin');
   mkdirSync(programs);
   writeFileSync(join(programs, 'docker-compose'), '#!/bin/sh\necho 1.29.2', { mode: 0o755 });
   vi.stubEnv('PATH', programs);
   onTestFinished(() => void vi.unstubAllEnvs());
   await expect(findCompose()).rejects.toThrow('this host has Compose 1.29.2, and quorate needs Docker Compose 2 or later');
+  writeFileSync(join(programs, 'docker-compose'), '#!/bin/sh\necho dev');
+  expect(await findCompose()).toBe(join(programs, 'docker-compose'));
 });
