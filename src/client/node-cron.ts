@@ -1,6 +1,7 @@
 // `import { runCoordinator } from 'quorate/node-cron'`: tasks of the package node-cron that run on one host each time.
 
 import type { Cluster } from './cluster.ts';
+import { isError } from './same-error.ts';
 
 /** The interface of node-cron. */
 export interface RunCoordinator {
@@ -19,6 +20,10 @@ const RANDOM_NAME = /^[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/;
  * ```
  */
 export function runCoordinator({ locks }: Pick<Cluster, 'locks'>): RunCoordinator {
+  // This request is never sent. If this user may hold no locks, it ends the program now, instead of failing when the first task is due.
+  locks.acquire('node-cron', { signal: AbortSignal.abort() }).catch((error) => {
+    if (isError(error, 'ApiUnreachable')) throw error;
+  });
   return {
     async shouldRun(key, ttlMs) {
       const [, name = key, time = ''] = KEY.exec(key) ?? [];

@@ -6,7 +6,7 @@ import { Cron } from 'croner';
 import { LockError } from './cluster.ts';
 
 /** The agents keep the last time of each job in seconds. */
-const INTERVAL_MS_MIN = 1000;
+const INTERVAL_STEP_MS = 1000;
 const CATCH_UP_MS_MIN = 1000;
 /** How often to read the wall clock, which can change, while the next run is far away. */
 const CLOCK_MS = 10_000;
@@ -35,7 +35,8 @@ export class Timetable {
     this.#catchUpMs = catchUpMs;
     if (catchUpMs !== undefined && !(catchUpMs >= CATCH_UP_MS_MIN)) throw new RangeError(`catchUpMs is at least ${CATCH_UP_MS_MIN}`);
     if (typeof when === 'number') {
-      if (!(when >= INTERVAL_MS_MIN)) throw new RangeError(`the interval of a job is at least ${INTERVAL_MS_MIN} ms, not ${when}`);
+      if (!(when > 0 && when % INTERVAL_STEP_MS === 0))
+        throw new RangeError(`the interval of a job is a multiple of ${INTERVAL_STEP_MS} ms, not ${when}`);
       this.next = (ms) => (Math.floor(ms / when) + 1) * when;
       this.previous = (ms) => (Math.ceil(ms / when) - 1) * when;
     } else {
@@ -122,7 +123,8 @@ export async function runScheduled(parts: ScheduledParts): Promise<void> {
   const report = (tick: Date, reporting: Promise<void>): void => void reporting.catch((error) => !stop.aborted && onError(error, tick));
   const reportInterrupted = async (tick: Date): Promise<void> => {
     if (!(await wasInterrupted(stop))) return;
-    if ((await claimReport('failed', tick, stop)) < tick.getTime()) onError(interrupted(name, tick), tick);
+    if ((await claimReport('failed', tick, stop)) < tick.getTime())
+      onError(interrupted(name, tick, 'or did not start, because its program or host failed'), tick);
   };
   const reportMissed = async (ranMs: number, untilMs: number): Promise<void> => {
     if (timetable.next(ranMs) > untilMs) return;
@@ -187,8 +189,8 @@ function missed(name: string, firstMs: number, lastMs: number): LockError {
   return new LockError('missed', `the job ${name} did not run ${when}`, hint);
 }
 
-function interrupted(name: string, tick: Date): LockError {
-  const message = `the job ${name} of ${tick.toISOString()} was interrupted, or did not start, because its program or host failed`;
+export function interrupted(name: string, tick: Date, why: string): LockError {
+  const message = `the job ${name} of ${tick.toISOString()} was interrupted, ${why}`;
   return new LockError('missed', message, 'check how far it got. To run it again: run() of the scheduled job');
 }
 

@@ -63,6 +63,8 @@ export class MemoryLocks implements LockSource {
     for (const name of this.#granted) this.#serve(name);
   }
 
+  check(): void {}
+
   obtain(name: string, options: ObtainOptions, giveUp: AbortSignal): Promise<MemoryLock | Unavailable> {
     const { ifAvailable = false, tick = null, slots = 1, priority = 0, overrun, onWait } = options;
     return new Promise((resolve, reject) => {

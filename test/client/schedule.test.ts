@@ -47,8 +47,26 @@ test.each([
   ['clean-up', { timeZone: 'Europe/Berln' }, 'Invalid time zone specified: Europe/Berln'],
   // Otherwise, each host would use its own time zone, and the job could run twice.
   ['clean-up', { timeZone: '' }, 'Invalid time zone specified: '],
+  ['clean-up', { endMs: 7_200_000 }, 'endMs is a whole number from 0 to 3600000'],
+  ['clean-up', { onError: {} as never }, 'onError is not a function'],
+  ['x'.repeat(58), {}, 'is too long for the name of a job'],
 ])('a job that could never run correctly is rejected at once: %j %j', (name, options, reason) => {
   expect(() => connected('/nowhere/q.sock').schedule(name, '30 3 * * *', () => {}, options)).toThrow(reason);
+});
+
+test('an interval with a fraction of a second is rejected, because the agents could not remember its times', () => {
+  expect(() => connected('/nowhere/q.sock').schedule('poll', 1500, () => {})).toThrow('a multiple of 1000 ms, not 1500');
+});
+
+test('a job that must be killed if it overruns is rejected at once in the first process of a container', () => {
+  const pid = Object.getOwnPropertyDescriptor(process, 'pid')!;
+  const cluster = connected('/nowhere/q.sock');
+  Object.defineProperty(process, 'pid', { value: 1 });
+  try {
+    expect(() => cluster.schedule('clean-up', '30 3 * * *', () => {}, { overrun: 'kill' })).toThrow('first process of a container');
+  } finally {
+    Object.defineProperty(process, 'pid', pid);
+  }
 });
 
 test('a job on a host without an agent is a warning', async () => {

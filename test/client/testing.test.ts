@@ -54,6 +54,7 @@ test.each([
   ['request', ['billing', { mode: 'shared' }, () => {}], "there is no option 'mode'"],
   ['request', ['billing', { overrun: 'warn' }, () => {}], "overrun can be 'kill' or 'report'"],
   ['hold', ['billing', () => {}, { ifAvailable: true }], "there is no option 'ifAvailable'"],
+  ['request', ['billing', { tick: 1_800_000_000_000 }, () => {}], 'tick is not a valid Date'],
   // As for redlock.
   ['request', ['billing', 5000, () => {}], 'the options for the lock billing are not an object: use '],
   ['acquire', ['billing', 5000], 'the options for the lock billing are not an object: use '],
@@ -327,6 +328,20 @@ describe('a scheduled job', () => {
     await cluster.lose('clean-up');
     await cluster.grant('clean-up');
     expect({ hasEnded, errors }).toEqual({ hasEnded: true, errors: [] });
+  });
+
+  test('is reported if the program ends it before it is complete, for example for a new version', async () => {
+    const cluster = atNight();
+    const errors: Error[] = [];
+    const onError = (error: Error): number => errors.push(error);
+    cluster.schedule('clean-up', '0 3 * * *', ({ signal }) => once(new EventTarget(), 'never', { signal }), { onError });
+    cluster.schedule('completes', '0 3 * * *', ({ lost }) => lost, { onError });
+    cluster.schedule('waits', '0 3 * * *', () => {}, { onError });
+    await Promise.all([cluster.grant('clean-up'), cluster.grant('completes')]);
+    await vi.advanceTimersByTimeAsync(3_600_000);
+    await cluster.close();
+    const message = 'the job clean-up of 2027-01-01T03:00:00.000Z was interrupted, because its program has stopped it';
+    expect(errors).toMatchObject([{ code: 'missed', message }]);
   });
 
   test('can run now, and the caller gets its result', async () => {
