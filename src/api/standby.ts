@@ -12,6 +12,5 @@ export function standbyJson(agent: AgentHandle, name: string): StandbyJson {
   const found = standby.keys.read(name);
   if (found === null)
     throw new Problem(503, 'not-confirmed', 'a change of the last seconds is still undecided', 'try again: this lasts for some seconds');
-  const members = standby.values.read(name).map(([{ name: host, state }, value]) => ({ host, state, value }));
-  return { version: found.version, host: view.name, leader: found.leader, keys: found.keys, members };
+  return { version: found.version, host: view.name, leader: found.leader, keys: found.keys, members: standby.values.read(name) };
 }

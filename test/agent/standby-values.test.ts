@@ -13,6 +13,7 @@ function cluster(...names: readonly string[]) {
   const members = [...names, 'other'].map((name) => memberView(name, { isSelf: false }));
   const hearing = new Map<Address, (message: Message) => void>();
   const sent: string[] = [];
+  const time = { nowMs: 0 };
   const hosts = names.map((name) => {
     const own = members.find((one) => one.name === name)!;
     const seen = (): MemberView[] => members.map((one) => ({ ...one, isSelf: one === own }));
@@ -26,7 +27,7 @@ function cluster(...names: readonly string[]) {
       },
     };
     const hasService = (id: string): boolean => id !== members.at(-1)!.id;
-    return new StandbyValues({ view, messages: messages as never, clock: { nowMs: () => at(0) }, hasService });
+    return new StandbyValues({ view, messages: messages as never, clock: { nowMs: () => at(time.nowMs) }, hasService });
   });
   const fail = (name: string): void =>
     void members.splice(
@@ -34,10 +35,10 @@ function cluster(...names: readonly string[]) {
       1,
       { ...memberView(name), state: 'failed' },
     );
-  return { hosts, hearing, members, sent, fail };
+  return { hosts, hearing, members, sent, fail, time };
 }
 
-const valuesOf = (values: StandbyValues): unknown => values.read('main').map(([{ name, state }, value]) => [name, state, value]);
+const valuesOf = (values: StandbyValues): unknown => values.read('main').map(({ host, state, value }) => [host, state, value]);
 
 test('values reach the hosts with the service, and stay when their host fails', () => {
   const { hosts, sent, fail } = cluster('n1', 'n2', 'n3');
@@ -63,13 +64,22 @@ test('values reach the hosts with the service, and stay when their host fails', 
   ]);
 });
 
+test('a value has the age of its last repetition', () => {
+  const { hosts, time } = cluster('n1', 'n2', 'n3');
+  for (const host of hosts.slice(0, 2)) host.tell('main', 'a');
+  time.nowMs = 20_000;
+  hosts[1]!.tell('main', 'a');
+  time.nowMs = 21_000;
+  expect(hosts[1]!.read('main').map(({ ageMs }) => ageMs)).toEqual([21_000, 1000, null]);
+});
+
 test('strangers cannot fill the memory', () => {
   const { hosts, hearing, members } = cluster('n1', 'n2');
   const [{ address, id, incarnation }, by] = members as [MemberView, MemberView];
   const message = { to: { id, incarnation }, by: { id: by.id, incarnation: by.incarnation }, service: 'main', value: 'x' };
   for (let i = 0; i < 100; i++) hearing.get(address)!({ ...message, service: `s${i}` });
-  const known = Array.from({ length: 100 }, (_, i) => hosts[0]!.read(`s${i}`).some(([, value]) => value !== null));
+  const known = Array.from({ length: 100 }, (_, i) => hosts[0]!.read(`s${i}`).some(({ value }) => value !== null));
   expect(known.filter(Boolean).length).toBeLessThan(20);
   hearing.get(address)!({ ...message, by: { ...message.by, incarnation: 1 as never }, value: 'from an earlier run' });
-  expect(hosts[0]!.read('main').map(([, value]) => value)).not.toContain('from an earlier run');
+  expect(hosts[0]!.read('main').map(({ value }) => value)).not.toContain('from an earlier run');
 });

@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import type { SharedWrite } from '../../src/agent/index.ts';
 import { serve } from '../support/api-server.ts';
-import { fakeAgent, heldLease, leasedView, memberView } from '../support/fake-agent.ts';
+import { fakeAgent, heldLease, leasedView } from '../support/fake-agent.ts';
 
 async function served({ isUndecided = false } = {}) {
   const told: unknown[] = [];
@@ -25,7 +25,7 @@ async function served({ isUndecided = false } = {}) {
           },
         },
         values: {
-          read: () => [[memberView('n2', { state: 'failed' }), 'b']],
+          read: () => [{ host: 'n2', state: 'failed', value: 'b', ageMs: 5 }],
           tell: (...all: unknown[]) => void told.push(all),
         },
       },
@@ -43,7 +43,7 @@ test('a read has the leader and the keys of one version', async () => {
   const { ask, lease } = await served();
   const state = {
     ...{ version: 9, host: 'n1', leader: { host: 'n1', address: '10.0.0.1', token: 7 }, keys: { sync: { version: 5, value: 'a' } } },
-    ...{ members: [{ host: 'n2', state: 'failed', value: 'b' }] },
+    ...{ members: [{ host: 'n2', state: 'failed', value: 'b', ageMs: 5 }] },
   };
   expect(await ask('GET', '/v1/standby/main')).toEqual([200, state]);
   lease.remainingMs = 0;

@@ -187,15 +187,25 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
       umount ${log}; rmdir ${log}; mv ${log}.disk ${log}; systemctl start patroni`);
   });
 
-  test('the primary does not keep its log for a host that is gone', async () => {
+  test.each([
+    ['a host that is gone', (host: Machine) => host.powerOff().then(() => () => host.boot())],
+    [
+      'a Patroni that hangs on a host that is alive',
+      async (host: Machine) => {
+        await host.run('systemctl freeze patroni');
+        return () => host.run('systemctl thaw patroni');
+      },
+    ],
+  ])('the primary does not keep its log for %s', async (_, fail) => {
     const { machines, database } = get();
     const primary = await database.complete();
     const gone = machines.all.find((machine) => machine !== primary)!;
     await primary.run('patronictl edit-config --force --set member_slots_ttl=20');
-    await gone.powerOff();
-    await primary.waitFor(`su postgres -c "psql --command 'TABLE pg_replication_slots'" >/tmp/slots && ! grep ${gone.name} /tmp/slots`);
+    const repair = await fail(gone);
+    const slots = `su postgres -c "psql --command 'TABLE pg_replication_slots'" >/tmp/slots`;
+    await primary.waitFor(`${slots} && ! grep ${gone.name} /tmp/slots`, 120_000);
     expect(await primary.run('patronictl list')).not.toContain(gone.name);
-    await gone.boot();
+    await repair();
   });
 
   test('a host with a new disk gets a copy, and can become the primary', async () => {
@@ -290,6 +300,16 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     expect(await primary.run('patronictl show-config')).not.toContain('proof');
   });
 
+  test('the hosts know each other while the password for replication changes', async () => {
+    const { machines, database } = get();
+    const primary = await database.complete();
+    await primary.run(`su postgres -c psql <<<"ALTER ROLE replicator PASSWORD 'new'"`);
+    const change = `sed --in-place '/username: replicator/{n;s/password: .*/password: new/}' /etc/patroni/config.yml; systemctl reload patroni`;
+    for (const host of machines.all.slice(0, 2)) await host.run(change);
+    await machines.all.find((machine) => machine !== primary)!.run('systemctl restart patroni');
+    await primary.waitFor('patronictl list | grep "Standby .* streaming"');
+  });
+
   test('is not set up on a host without quorate, with the secret of another cluster, or over another database', async () => {
     const { machines } = get();
     const [host, , , other] = machines.all as readonly [Machine, Machine, Machine, Machine];
@@ -315,7 +335,7 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     await onAll('systemctl stop patroni');
     await old.run(`printf 'postgresql\\nYes I am aware\\n' | patronictl remove postgresql`);
     await onAll(`rm /etc/quorate/services/postgresql.toml; while [ -e /run/quorate-standby/postgresql.sock ]; do sleep 0.1; done
-      sed --in-place 's|^quorate: {}|etcd3:\\n  host: ${client.address}:2379|' /etc/patroni/config.yml`);
+      sed --in-place 's|^quorate: .*|etcd3:\\n  host: ${client.address}:2379|' /etc/patroni/config.yml`);
     await old.run('systemctl start patroni');
     await old.waitFor('patronictl list | grep "Leader .* running"');
     await onAll('systemctl start patroni');
@@ -346,7 +366,9 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     const sql = (host: Machine, text: string): Promise<string> => host.run(`su postgres -c 'psql --no-align --tuples-only' <<<"${text}"`);
     await database.complete();
     await first.run(`dpkg --install /mnt/share/patroni-quorate.deb
-      echo 'max_connections = 150' >/etc/postgresql/17/main/conf.d/own.conf; systemctl restart postgresql@17-main`);
+      cd /etc/postgresql/17/main; cp /etc/ssl/certs/ssl-cert-snakeoil.pem own.pem
+      printf '%s\\n' 'max_connections = 150' 'shop.tenant = one' "ssl_cert_file = '$PWD/own.pem'" >conf.d/own.conf
+      systemctl restart postgresql@17-main`);
     await sql(first, 'CREATE TABLE old AS SELECT generate_series(1, 1000)');
     const [line] = /patroni-quorate join .*/.exec(await first.run('patroni-quorate setup --name shop'))!;
     await first.waitFor('patronictl list | grep "Leader .* running"');
@@ -360,7 +382,7 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     await first.waitFor('patronictl list | grep "Standby .* streaming"');
     await first.run(`patronictl switchover --force --candidate ${second.name}`);
     await second.waitFor('patronictl list | grep "Standby .* streaming"');
-    expect(await sql(second, 'SELECT count(*) FROM old; SHOW max_connections')).toBe('1000\n150\n');
+    expect(await sql(second, 'SELECT count(*) FROM old; SHOW max_connections; SHOW shop.tenant')).toBe('1000\n150\none\n');
     expect(await second.run('ls /var/lib/postgresql/17')).toBe('main\nshop\n');
   });
 });

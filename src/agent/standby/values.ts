@@ -1,6 +1,7 @@
 // What the hosts of a standby service tell each other every few seconds, such as the state of each PostgreSQL. Nothing is decided with it, so
 // it needs no voters, no disk and no events. Agents send it directly to the others that have the service.
 
+import type { StandbyJson } from '../../contract.ts';
 import type { MemberView, NodeId } from '../../core/index.ts';
 import { peersOf, runOf, senderOf } from '../peers/addressing.ts';
 import type { RequestOn } from '../peers/channels.ts';
@@ -20,10 +21,15 @@ const TIMEOUT_MS = 1000;
 /** A malicious member could invent services. */
 const SERVICES_MAX = 16;
 
+interface Heard {
+  readonly value: string;
+  readonly atMs: number;
+}
+
 export class StandbyValues {
   readonly #parts: StandbyValuesParts;
   /** By the name of the service, and the id of the member. */
-  readonly #known = new Map<string, Map<NodeId, string>>();
+  readonly #known = new Map<string, Map<NodeId, Heard>>();
 
   constructor(parts: StandbyValuesParts) {
     this.#parts = parts;
@@ -34,19 +40,21 @@ export class StandbyValues {
   }
 
   /** The value of each member that has sent one or has the service, also of failed ones. */
-  read(service: string): readonly (readonly [MemberView, string | null])[] {
-    return this.#members().flatMap((member) => {
-      const value = this.#known.get(service)?.get(member.id) ?? null;
-      return value !== null || this.#parts.hasService(member.id, service) ? [[member, value] as const] : [];
+  read(service: string): StandbyJson['members'] {
+    const nowMs = this.#parts.clock.nowMs();
+    return this.#members().flatMap(({ id, name: host, state }) => {
+      const heard = this.#known.get(service)?.get(id);
+      if (heard === undefined && !this.#parts.hasService(id, service)) return [];
+      return [{ host, state, value: heard?.value ?? null, ageMs: heard === undefined ? null : Math.round(nowMs - heard.atMs) }];
     });
   }
 
   /** Sets the value of this host, and sends it to the others. */
   tell(service: string, value: string): void {
-    const { view, messages } = this.#parts;
+    const { view, messages, clock } = this.#parts;
     const known = this.#of(service);
     if (known === null) return;
-    known.set(view().id, value);
+    known.set(view().id, { value, atMs: clock.nowMs() });
     for (const to of peersOf(this.#parts))
       if (known.has(to.id) || this.#parts.hasService(to.id, service))
         messages.request('standby', to.address, { to: runOf(to), by: runOf(view()), service, value }, TIMEOUT_MS, () => {});
@@ -58,14 +66,14 @@ export class StandbyValues {
     const known = this.#of(service);
     if (known === null) return;
     for (const id of known.keys()) if (!members.some((one) => one.id === id)) known.delete(id);
-    known.set(by.id, value);
+    known.set(by.id, { value, atMs: this.#parts.clock.nowMs() });
   }
 
   /** Null: there are too many services. */
-  #of(service: string): Map<NodeId, string> | null {
+  #of(service: string): Map<NodeId, Heard> | null {
     const known = this.#known.get(service);
     if (known !== undefined || this.#known.size >= SERVICES_MAX) return known ?? null;
-    const added = new Map<NodeId, string>();
+    const added = new Map<NodeId, Heard>();
     this.#known.set(service, added);
     return added;
   }

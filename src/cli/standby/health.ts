@@ -13,6 +13,8 @@ const LASTS_MS = 15_000;
 const DETACHED_MS = 30_000;
 const DETACHED =
   'its PostgreSQL gets no data from the primary, and can serve old rows. See why: journalctl -u patroni. To copy all data again: patronictl reinit CLUSTER HOST';
+/** The default of `ttl`: a Patroni that has told nothing for so long does not run. */
+const SILENT_MS = 30_000;
 /** A copy that only restarts is back sooner. */
 const ALONE_MS = 5000;
 /** PostgreSQL needs 16 MB at once for its log. */
@@ -51,8 +53,13 @@ export class Health {
     const sync = objectIn(keys.sync?.value);
     const isCreated = keys.initialize !== undefined;
     const others = members.filter(({ host }) => host !== this.#host);
-    const running = members.filter(({ state, value }) => (state === 'alive' || state === 'suspect') && objectIn(value).state === 'running');
-    this.#isPaused = objectIn(keys.config?.value).pause === true;
+    const { pause, ttl } = objectIn(keys.config?.value);
+    const silentMs = typeof ttl === 'number' ? 1000 * ttl : SILENT_MS;
+    const running = members.filter(
+      ({ state, value, ageMs }) =>
+        (state === 'alive' || state === 'suspect') && (ageMs ?? 0) <= silentMs && objectIn(value).state === 'running',
+    );
+    this.#isPaused = pause === true;
     this.#missing = [sync.leader, sync.sync_standby]
       .flatMap((names) => (typeof names === 'string' ? names.split(',') : []))
       .filter((name) => NAME_PATTERN.test(name) && !running.some(({ host }) => host === name))

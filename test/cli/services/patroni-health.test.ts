@@ -109,6 +109,12 @@ test('a primary gets a warning a few seconds after all copies have stopped', () 
   expect(pass(5000, true).warning).toBe('no copy runs, so no other host could take over');
 });
 
+test('a primary gets a warning if the Patroni of its only copy has ended without a word', () => {
+  const { health, pass } = onHost('n1', 'running', 'primary');
+  health.see({ ...STATE, members: [{ host: 'n2', state: 'alive', value: '{"state":"running"}', ageMs: 31_000 }] });
+  expect(pass(5000, true).warning).toBe('no copy runs, so no other host could take over');
+});
+
 test('a database without settings is shown, because no other host takes over', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
   health.see({ ...STATE, keys: { initialize: { version: 1, value: '7301' } } });

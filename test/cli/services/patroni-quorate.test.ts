@@ -8,6 +8,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readdirSync,
   readFileSync,
   rmSync,
   statSync,
@@ -130,11 +131,13 @@ test.skipIf(!hasPython)('a host without Patroni is not converted', () => {
 const ADOPT = `
 import json
 folder, keys, is_first, status = sys.argv[2], json.loads(sys.argv[3]), sys.argv[4] == 'first', sys.argv[5]
+more = json.loads(sys.argv[6])
 read_agent = lambda: ('db-1', '10.0.0.1')
-ask = lambda method, path, body=None: {'keys': keys}
+ask = lambda method, path, body=None: {'keys': keys, 'standing': 'quorate', **more}
 clusters = lambda: [('15', 'main', '5432', status, folder)]
 sql = lambda text: json.dumps({
-    'data': folder, 'rules': folder + '/pg_hba.conf', 'isCopy': False, 'roles': None, 'slots': {'cdc': {'type': 'logical'}},
+    'data': folder, 'rules': folder + '/pg_hba.conf', 'users': folder + '/pg_ident.conf', 'isCopy': False, 'roles': None,
+    'slots': {'cdc': {'type': 'logical'}}, 'errors': more.get('errors'),
     'parameters': {'max_connections': '500', 'wal_sender_timeout': '1min', 'ssl_cert_file': '/etc/own.pem'}})
 as_postgres = lambda *command: open(command[-1]).read()
 glob.glob = lambda path: ['/usr/lib/postgresql/15/bin', '/usr/lib/postgresql/17/bin']
@@ -145,14 +148,16 @@ print(new_config('main', 'b' * 26, is_first))
 test.skipIf(!hasPython)('an existing database is used with its settings, rules and slots, and never deleted', () => {
   const directory = temporaryDirectory();
   writeFileSync(join(directory, 'pg_hba.conf'), '# TYPE  DATABASE\nhost shop "the shop" 10.0.0.0/8 md5\n');
+  writeFileSync(join(directory, 'pg_ident.conf'), '# include FILE\nmail anna@example.org "anna @home" # by @bob\n');
   const set_up = (keys: object, position: string, status = 'online'): ReturnType<typeof runPython> =>
-    runPython(ADOPT, directory, JSON.stringify(keys), position, status);
+    runPython(ADOPT, directory, JSON.stringify(keys), position, status, '{}');
   const { stdout, stderr } = set_up({}, 'first');
   expect(stderr).toBe('');
   const lines = stdout.split('\n');
   expect(lines).toEqual(
     expect.arrayContaining([
       `  data_dir: "${directory}"`,
+      `quorate: {secret: ${'b'.repeat(26)}}`,
       '  bin_dir: /usr/lib/postgresql/15/bin',
       '    slots: {"cdc": {"type": "logical"}}',
       '        max_connections: "500"',
@@ -167,6 +172,27 @@ test.skipIf(!hasPython)('an existing database is used with its settings, rules a
   const stop = 'pg_ctlcluster 15 main stop; su postgres -c "echo disabled >/etc/postgresql/15/main/start.conf"';
   expect(set_up({}, 'next').stderr).toContain(`would copy the one of the other hosts\n  → to stop it, and keep its data: ${stop}`);
   expect(set_up({}, 'first', 'down').stderr).toContain('which does not run\n  → to use it: pg_ctlcluster 15 main start.');
+});
+
+test.skipIf(!hasPython).each([
+  ['include shop.conf', {}, "uses another file, which the other hosts would not have: 'include shop.conf'"],
+  ['host all anna,@admins all md5', {}, 'uses another file'],
+  ['', { errors: ['line 7 of own.conf: setting could not be applied'] }, 'apply it: pg_ctlcluster 15 main restart'],
+  ['', { standing: 'joining' }, 'first type the line that `quorate up` prints on the other hosts'],
+])('an existing database is not stopped if it could not start under Patroni: %j %j', (rule, more, reason) => {
+  const directory = temporaryDirectory();
+  writeFileSync(join(directory, 'pg_hba.conf'), rule);
+  const { stdout, stderr } = runPython(ADOPT, directory, '{}', 'first', 'online', JSON.stringify(more));
+  expect([stdout, stderr]).toEqual(['', expect.stringContaining(reason)]);
+});
+
+// Such a host would create an empty database.
+test.skipIf(!hasPython)('there is no line for other hosts while the existing database does not run under Patroni', () => {
+  const directory = temporaryDirectory();
+  const failing = `adopt = lambda secret: True\nwait_for_patroni = lambda name: False\nsys.argv = ['patroni-quorate', 'setup']\nmain()`;
+  const { stdout, stderr } = runPython(JOIN.replace('main()', failing), directory);
+  expect(stdout).not.toContain('patroni-quorate join');
+  expect(stderr).toContain('the database does not run under Patroni yet');
 });
 
 /** Gives a stopped database to Patroni. The user nobody stands for postgres, which is not on all hosts. */
@@ -190,15 +216,17 @@ test.skipIf(!hasPython || process.getuid?.() !== 0)(
     };
     for (const path of ['data', 'clusters', 'clusters/15', 'clusters/15/main']) create(path, nobody);
     for (const path of ['root', 'root/main']) create(path, 0);
-    for (const path of ['clusters/15', 'root']) writeFileSync(join(directory, path, 'main/pg_ident.conf'), path);
+    for (const path of ['clusters/15', 'root'])
+      for (const name of ['pg_ident.conf', 'postgresql.conf']) writeFileSync(join(directory, path, 'main', name), path);
 
     expect(runPython(TAKE_OVER, directory).stderr).toBe('');
-    expect(readFileSync(join(directory, 'clusters/15-main.old/pg_ident.conf'), 'utf8')).toBe('clusters/15');
+    // The settings can name the other files of this directory, such as certificates.
+    expect(readdirSync(join(directory, 'clusters/15/main')).sort()).toEqual(['pg_ident.conf', 'postgresql.conf.old']);
 
     rmSync(join(directory, 'clusters/15'), { recursive: true });
     symlinkSync(join(directory, 'root'), join(directory, 'clusters/15'));
     expect(runPython(TAKE_OVER, directory).stderr).toContain('Permission denied');
-    expect(existsSync(join(directory, 'root/main/pg_ident.conf'))).toBe(true);
+    expect(existsSync(join(directory, 'root/main/postgresql.conf'))).toBe(true);
   },
 );
 
@@ -354,7 +382,7 @@ members = [{'host': name, 'state': state, 'value': {'state': 'running', 'replica
            for name, state in (('db-1', 'alive'), ('db-2', 'suspect'), ('db-3', 'failed'), ('db-4', 'left'))]
 for leader in ({'host': 'db-1'}, {'host': 'db-3'}, None):
     print([(one.name, one.data['state'], 'api_url' in one.data, 'replication_state' in one.data)
-           for one in module['_members']({'leader': leader, 'members': members})])
+           for one in module['_members']({'leader': leader, 'members': members}, 20)])
 `;
 
 // The primary kept its log for a host that was gone, until its disk was full.
@@ -362,6 +390,17 @@ test.skipIf(!hasPython)('a failed host is no member while another one leads, and
   const alive = "('db-1', 'running', True, True), ('db-2', 'running', True, True)";
   const withFailed = `[${alive}, ('db-3', 'failed', False, False)]`;
   expect(runPlugin(LISTED)).toBe(`[${alive}]\n${withFailed}\n${withFailed}\n`);
+});
+
+const SILENT = `
+members = [{'host': name, 'state': 'alive', 'value': {}, 'ageMs': ms} for name, ms in (('db-1', 90000), ('db-2', 20000), ('db-3', 20001))]
+for leader in ({'host': 'db-1'}, None):
+    print(*(one.name for one in module['_members']({'leader': leader, 'members': members}, 20)))
+`;
+
+// The primary kept its log for ever, and `patronictl list` showed the copy as streaming.
+test.skipIf(!hasPython)('a host whose Patroni has been silent for `ttl` is no member while another one leads', () => {
+  expect(runPlugin(SILENT)).toBe('db-1 db-2\ndb-1 db-2 db-3\n');
 });
 
 const SIGN = `
