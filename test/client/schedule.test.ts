@@ -95,7 +95,8 @@ describe('with real agents', () => {
           ticks.push(tick.getTime());
           await pause(2500);
         },
-        { onError: ({ message }) => errors.push(message) },
+        // A busy machine can also miss times before the first run.
+        { onError: ({ message }) => Date.parse(message.split(' ').at(-1)!) > ticks[0]! && errors.push(message) },
       );
     await until(() => errors.length >= 3, 'three times are reported', 30_000);
     const missed = ticks.flatMap((at, i) => (i === 0 || at === ticks[i - 1]! + 1000 ? [] : [[ticks[i - 1]! + 1000, at - 1000]]));

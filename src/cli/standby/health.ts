@@ -30,6 +30,8 @@ export class Health {
   /** Since when something has been wrong. */
   readonly #since = new Map<string, number>();
   #isPaused = false;
+  /** Without a copy, no commit returns. */
+  #isStrict = false;
   /** These hosts do not run, and can have writes that all others lack. */
   #missing: readonly string[] = [];
   /** Null: this is not Patroni, or it has not started yet. */
@@ -53,13 +55,14 @@ export class Health {
     const sync = objectIn(keys.sync?.value);
     const isCreated = keys.initialize !== undefined;
     const others = members.filter(({ host }) => host !== this.#host);
-    const { pause, ttl } = objectIn(keys.config?.value);
+    const { pause, ttl, synchronous_mode, synchronous_mode_strict } = objectIn(keys.config?.value);
     const silentMs = typeof ttl === 'number' ? 1000 * ttl : SILENT_MS;
     const running = members.filter(
       ({ state, value, ageMs }) =>
         (state === 'alive' || state === 'suspect') && (ageMs ?? 0) <= silentMs && objectIn(value).state === 'running',
     );
     this.#isPaused = pause === true;
+    this.#isStrict = synchronous_mode_strict === true && Boolean(synchronous_mode);
     this.#missing = [sync.leader, sync.sync_standby]
       .flatMap((names) => (typeof names === 'string' ? names.split(',') : []))
       .filter((name) => NAME_PATTERN.test(name) && !running.some(({ host }) => host === name))
@@ -105,7 +108,8 @@ export class Health {
   #whyAlone(): string {
     if (this.#isPaused) return 'Patroni is paused, so no other host takes over until: patronictl resume';
     if (this.#lasts('unset')) return 'its settings are missing, so no other host takes over. See why: journalctl -u patroni';
-    if (this.#lasts('alone', ALONE_MS)) return 'no copy runs, so no other host could take over';
+    const result = this.#isStrict ? 'all commits wait (synchronous_mode_strict)' : 'no other host could take over';
+    if (this.#lasts('alone', ALONE_MS)) return `no copy runs, so ${result}`;
     return this.#lasts('unsynced') ? 'no copy is synchronous, so no other host could take over' : '';
   }
 

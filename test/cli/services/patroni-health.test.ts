@@ -115,6 +115,13 @@ test('a primary gets a warning if the Patroni of its only copy has ended without
   expect(pass(5000, true).warning).toBe('no copy runs, so no other host could take over');
 });
 
+test('a primary without a copy says that commits wait in strict mode', () => {
+  const { health, pass } = onHost('n1', 'running', 'primary');
+  const config = { version: 1, value: '{"synchronous_mode":"quorum","synchronous_mode_strict":true}' };
+  health.see({ ...STATE, keys: { config }, members: [member('n2', 'failed')] });
+  expect(pass(5000, true).warning).toBe('no copy runs, so all commits wait (synchronous_mode_strict)');
+});
+
 test('a database without settings is shown, because no other host takes over', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
   health.see({ ...STATE, keys: { initialize: { version: 1, value: '7301' } } });
