@@ -28,11 +28,11 @@ export class Timetable {
   readonly next: (ms: number) => number;
   /** The last time before this one. */
   readonly previous: (ms: number) => number;
-  readonly #catchUpMs: number | undefined;
+  readonly catchUpMs: number | undefined;
 
   /** Throws a TypeError or RangeError. */
   constructor(when: string | number, timeZone: string, catchUpMs: number | undefined) {
-    this.#catchUpMs = catchUpMs;
+    this.catchUpMs = catchUpMs;
     if (catchUpMs !== undefined && !(catchUpMs >= CATCH_UP_MS_MIN)) throw new RangeError(`catchUpMs is at least ${CATCH_UP_MS_MIN}`);
     if (typeof when === 'number') {
       if (!(when > 0 && when % INTERVAL_STEP_MS === 0))
@@ -65,14 +65,14 @@ export class Timetable {
 
   /** The last time that is too late to run, if `catchUpMs` limits that. Otherwise, the next run reports it. */
   tooLate(nowMs: number): number {
-    return this.#catchUpMs === undefined ? Number.NEGATIVE_INFINITY : this.previous(nowMs - this.#catchUpMs + 1);
+    return this.catchUpMs === undefined ? Number.NEGATIVE_INFINITY : this.previous(nowMs - this.catchUpMs + 1);
   }
 
   #after(lastMs: number, nowMs: number): DueRun | null {
-    const tooLateMs = this.#catchUpMs === undefined ? this.previous(nowMs + 1) - 1 : nowMs - this.#catchUpMs;
+    const tooLateMs = this.catchUpMs === undefined ? this.previous(nowMs + 1) - 1 : nowMs - this.catchUpMs;
     const atMs = this.next(Math.max(lastMs, tooLateMs));
     if (atMs === Number.POSITIVE_INFINITY) return null;
-    return { atMs, untilMs: this.#catchUpMs === undefined ? this.next(atMs) : atMs + this.#catchUpMs };
+    return { atMs, untilMs: this.catchUpMs === undefined ? this.next(atMs) : atMs + this.catchUpMs };
   }
 }
 
@@ -129,7 +129,9 @@ export async function runScheduled(parts: ScheduledParts): Promise<void> {
   const reportMissed = async (ranMs: number, untilMs: number): Promise<void> => {
     if (timetable.next(ranMs) > untilMs) return;
     const tick = new Date(untilMs);
-    const firstMs = timetable.next(Math.max(ranMs, await claimReport('missed', tick, stop)));
+    // Without `catchUpMs`, only the next run notices these times. Its report must not wait for the agent: the program may end before that.
+    const reportedMs = timetable.catchUpMs === undefined ? ranMs : await claimReport('missed', tick, stop);
+    const firstMs = timetable.next(Math.max(ranMs, reportedMs));
     if (firstMs <= untilMs) onError(missed(name, firstMs, untilMs), tick);
   };
   let isLooking = false;

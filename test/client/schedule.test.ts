@@ -78,7 +78,10 @@ test('a job on a host without an agent is a warning', async () => {
 describe('with real agents', () => {
   test('a job runs once at each time, on one of three hosts', async () => {
     const runs: number[] = [];
-    const jobs = (await three()).map((cluster) => cluster.schedule('clean-up', 1000, ({ tick }) => void runs.push(tick.getTime())));
+    // Without `catchUpMs`, a busy machine would miss times.
+    const jobs = (await three()).map((cluster) =>
+      cluster.schedule('clean-up', 1000, ({ tick }) => void runs.push(tick.getTime()), { catchUpMs: 60_000 }),
+    );
     await until(() => runs.length >= 4, 'it ran four times', 20_000);
     await Promise.all(jobs.map((job) => job.stop()));
     expect(runs).toEqual(runs.map((_, i) => runs[0]! + 1000 * i));
@@ -181,6 +184,15 @@ describe('with real agents', () => {
     for (const name of ['new', 'old']) cluster.schedule(name, hour, ({ tick }) => void runs.push([name, Number(tick) - Number(last)]));
     await until(() => runs.length > 0, 'one of them has run');
     expect(runs).toEqual([['old', hour]]);
+  });
+
+  test('times without a run are reported, although the program ends during the next one', async () => {
+    const cluster = connected((await startedAgent({ name: 'n1', socketPath: join(temporaryDir(), 'q.sock') })).socketPath);
+    await cluster.locks.request('old', { tick: new Date(Date.now() - 5 * 3_600_000) }, () => {});
+    const errors: Error[] = [];
+    await new Promise((resolve) => cluster.schedule('old', 3_600_000, resolve, { onError: (error) => errors.push(error) }));
+    await cluster.close();
+    expect(errors).toMatchObject([{ code: 'missed', message: expect.stringContaining('the job old did not run from') }]);
   });
 
   test('a job that throws is a warning, its result is shown, and it runs again', async () => {
