@@ -14,13 +14,16 @@ export interface Cluster extends ClusterJson {
   readonly socketPath: string;
   /** The members that are not known to have failed or left. */
   readonly members: readonly MemberJson[];
+  /** The names of those that have failed or were stopped. */
+  readonly down: readonly string[];
 }
 
 export async function readCluster(line: CommandLine, io: Io): Promise<Cluster> {
   return withAgent(line, io, async (agent) => {
     const [cluster, { members }] = await Promise.all([agent.ask('GET', '/v1/cluster') as Promise<ClusterJson>, agent.members()]);
     const present = members.filter(({ state }) => state === 'alive' || state === 'suspect');
-    return { ...cluster, self: cluster.status.name, socketPath: agent.socketPath, members: present };
+    const down = members.flatMap(({ name, state }) => (state === 'failed' || state === 'stopped' ? name : []));
+    return { ...cluster, self: cluster.status.name, socketPath: agent.socketPath, members: present, down };
   });
 }
 

@@ -171,8 +171,8 @@ function refuseExisting({ services, members, self }: Cluster, name: string, path
   throw new Failure(EXIT.failure, `${host} already has a service named ${name}`, `copy its file: scp root@${address}:${path} ${path}`);
 }
 
-function refuseStrangers({ members }: Cluster, prefer: readonly string[]): void {
-  const names = members.map(({ name }) => name);
+function refuseStrangers({ members, down }: Cluster, prefer: readonly string[]): void {
+  const names = [...members.map(({ name }) => name), ...down];
   const unknown = prefer.find((host) => !names.includes(host));
   if (unknown === undefined) return;
   throw new Failure(EXIT.usage, `services add: --prefer: no host is named '${unknown}'`, 'list the hosts: quorate members');

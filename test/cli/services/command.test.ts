@@ -168,6 +168,11 @@ describe('move', () => {
     expect([code, err]).toEqual([1, 'quorate: web failed on h2: exited with code 1\n  → quorate status web\n']);
   });
 
+  test('says that a host is down, and not that it does not exist', async () => {
+    const { code, err } = await quorate('move web h4', { ...mixed, members: [{ name: 'h1' }, { name: 'h4', state: 'failed' }] });
+    expect([code, err]).toEqual([1, 'quorate: h4 is down, so it cannot run web\n  → see why: quorate status h4\n']);
+  });
+
   test.each([
     ['move web h1', 0, 'web already runs on h1\n'],
     ['move web h22', 64, "quorate: there is no host named 'h22'\n  → did you mean h2?\n"],
