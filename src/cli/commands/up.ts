@@ -26,7 +26,7 @@ import { LIMITS } from '../../core/message.ts';
 import { Key, keyIdText, type Ring } from '../../seal/index.ts';
 import { readSeed } from '../../settings/addresses.ts';
 import { isLinkLocalHost, isLoopbackHost, parseEndpoint } from '../../settings/endpoint.ts';
-import { readCluster } from '../cluster.ts';
+import { type Cluster, readCluster } from '../cluster.ts';
 import { EXIT, Failure } from '../errors.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import { escapeText, type Io, problemText } from '../output.ts';
@@ -242,14 +242,15 @@ class Up {
     );
     this.#refuseStranger(members);
     this.#keepMembers(members);
-    this.#summary(status, members);
-    await this.#showMissingFiles(members, status.name);
+    // An agent that has just started does not know yet which hosts have which service files. This asks them.
+    const cluster = await readCluster(this.#line, this.#io);
+    this.#summary({ ...status, problems: cluster.status.problems }, members);
+    this.#showMissingFiles(members, cluster);
     return EXIT.done;
   }
 
   /** A host with a new disk can run no services until it has their files. */
-  async #showMissingFiles(members: readonly MemberJson[], self: string): Promise<void> {
-    const { services } = await readCluster(this.#line, this.#io);
+  #showMissingFiles(members: readonly MemberJson[], { services, self }: Cluster): void {
     const own = serviceNames();
     const missing = services.filter(({ name, isRemoved }) => !isRemoved && !own.includes(name));
     const countOn = ({ name }: MemberJson): number => missing.filter(({ hosts }) => hosts[name] !== undefined).length;
