@@ -151,11 +151,10 @@ describe('lists in the manual are complete', () => {
   });
 
   test('timings', () => {
-    const ms = (text: string): number => Number.parseFloat(text) * (text.endsWith('ms') ? 1 : 1000);
-    const rows = page('partitions').rows('Profile');
-    expect(rows.map(([name, ...timings]) => [name, ...timings.map(ms)])).toEqual(
-      Object.values(PROFILES).map((of) => [of.profile, of.gossipMs, of.fenceMs, of.lagMs, of.stopMs, of.failMs]),
-    );
+    const described = page('settings')
+      .rows('Flag')
+      .find(([name]) => name === '--profile')?.[1];
+    for (const { profile, fenceMs } of Object.values(PROFILES)) expect(described).toContain(`${fenceMs / 1000} s with ${profile}`);
   });
 
   test('routes, with valid bodies', async () => {

@@ -2,6 +2,7 @@
 // first gets new reports of all hosts.
 
 import { type AgentHandle, clusterServices, type Job } from '../agent/index.ts';
+import { timeOfDay } from '../base/time.ts';
 import type {
   ClusterJson,
   ClusterServiceJson,
@@ -83,7 +84,7 @@ export async function overviewJson(host: Host): Promise<OverviewJson> {
 }
 
 function headOf(
-  { name, standing, quorum }: StatusJson,
+  { name, standing, quorum, patience }: StatusJson,
   problemCount: number,
   work: readonly WorkJson[],
   failed: readonly string[],
@@ -95,10 +96,18 @@ function headOf(
     return { tone: 'alarm', title: `${name} is fenced`, summary: `${runs}: ${counted}, and ${quorum?.needed} are needed.` };
   }
   if (standing !== 'quorate' || quorum === null) return { tone: '', title: `${name} is ${standing}`, summary: counted };
+  if (patience?.servicesStopAt)
+    return {
+      tone: 'alarm',
+      title: `${name} has no majority`,
+      summary: `${counted}, and ${quorum.needed} are needed. Its services continue until ${timeOfDay(patience.servicesStopAt)}.`,
+    };
   const more = quorum.acking < quorum.voters ? ' more' : '';
   const summary = `Seen from ${name}: ${counted}, ${quorum.canLose === 0 ? 'and none can fail' : `and ${quorum.canLose}${more} can fail`}.`;
   const failing = work.flatMap((one) => (one.state === 'failing' ? [one.name] : []));
   if (failing.length > 0) return { tone: 'alarm', title: `${listed(failing)} ${failing.length === 1 ? 'does' : 'do'} not run`, summary };
+  const silent = patience?.silent.map(({ host }) => host) ?? [];
+  if (silent.length > 0) return { tone: 'alarm', title: `${listed(silent)} ${silent.length === 1 ? 'does' : 'do'} not answer`, summary };
   if (failed.length > 0) return { tone: 'doubt', title: `${listed(failed)} ${failed.length === 1 ? 'has' : 'have'} failed`, summary };
   const jobsIn = (wanted: JobJson['state']): string[] => jobs.flatMap(({ name, state }) => (state === wanted ? [name] : []));
   const [failedJobs, lateJobs] = [jobsIn('failed'), jobsIn('late')];

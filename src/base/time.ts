@@ -31,3 +31,19 @@ export function rfc3339(wallClockMs: number): string {
   const ms = Number.isNaN(wallClockMs) ? 0 : Math.min(Math.max(wallClockMs, 0), YEAR_10000_MS - 1);
   return new Date(ms).toISOString();
 }
+
+/** Without rounding to one unit: `20s`, `1m 30s`, `1h`. */
+export function exactDuration(ms: number): string {
+  const seconds = Math.ceil(ms / 1000);
+  const parts = { h: Math.floor(seconds / 3600), m: Math.floor(seconds / 60) % 60, s: seconds % 60 };
+  return (
+    Object.entries(parts)
+      .flatMap(([unit, count]) => (count === 0 ? [] : `${count}${unit}`))
+      .join(' ') || '0s'
+  );
+}
+
+/** `14:03:20`, in the time zone of this host. */
+export function timeOfDay(time: number | string): string {
+  return new Date(time).toTimeString().slice(0, 8);
+}

@@ -16,6 +16,7 @@ export const COMMANDS = [
   'doctor',
   'agent',
   'undrain',
+  'patience',
   'ui',
   'wait',
   'beat',

@@ -30,6 +30,7 @@ const TOPICS = [
   'cron-job',
   'heartbeats',
   'partitions',
+  'patience',
   'lease',
   'tests',
   'voters',

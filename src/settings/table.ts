@@ -132,7 +132,7 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
     choices: Object.keys(PROFILES),
     default: 'lan',
     read: (given) => readChoice(given, Object.keys(PROFILES) as ProfileName[]),
-    describe: 'Timings of a new cluster (default: lan)',
+    describe: 'For tests: the timings of a new cluster (default: lan)',
   },
   maxVoters: {
     name: 'max-voters',

@@ -10,7 +10,7 @@ import { MUTANTS } from './mutants.ts';
 import { buildPage, buildSimulation } from './page/build.ts';
 import { PARTS, prove } from './proof.ts';
 import { narration, run, type Settings, settingsText, told } from './run.ts';
-import { SCENES } from './scenes/index.ts';
+import { PATIENT_SCENES, SCENES } from './scenes/index.ts';
 import { serve, Workers } from './workers.ts';
 
 const HELP = `
@@ -25,6 +25,8 @@ N to N+K-1. --mutate takes a rule out of the core: some checker must notice. --e
 received first, what is lost, and which host crashes; with --schedule it plays one of them and prints what happens. --proof is what CI plays:
 every mutant is caught, in all 4,096 graphs of four voters a connected majority is quorate, and no schedule of a story and no seed breaks a
 rule.
+
+--scene=NAME+patience plays a scene while operators change the patience at random.
 
 --page writes the simulation as a web page: break a cluster in the browser, and switch rules off. It is a single file that works offline.
 
@@ -100,7 +102,7 @@ async function play(given: Given, workers: Workers): Promise<boolean> {
   const [scene] = chosen(
     'scene',
     given.scene ?? 'chaos',
-    SCENES.map(({ name }) => name),
+    [...SCENES, ...PATIENT_SCENES].map(({ name }) => name),
   );
   const settings = { seed, scene: scene!, nodes, untilMs: given.until === undefined ? null : duration(given.until) };
   say(`sim ${settingsText(settings)}${runs === null ? '' : ` --runs=${runs}`} (Node ${process.versions.node})`);

@@ -4,6 +4,7 @@
 import { coverage, PLANTED, STORIES } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
 import type { Settings } from './run.ts';
+import { findScene, SCENES } from './scenes/index.ts';
 import type { Workers } from './workers.ts';
 
 type Say = (line: string) => void;
@@ -14,6 +15,7 @@ interface Extent {
 }
 
 const GRAPHS = 4096;
+const PATIENT_MS_MAX = 600_000;
 const SEEDS_MAX = 10_000;
 
 /** For each story. This is enough for every schedule with one deviation, and some with two. */
@@ -27,7 +29,7 @@ export const LONG_SCENES: ReadonlyMap<string, Pick<Settings, 'nodes' | 'untilMs'
   ['forgotten-holder', { nodes: null, untilMs: null }],
 ]);
 
-export const PARTS = ['scenes', 'mutants', 'graphs', 'stories', 'seeds'] as const;
+export const PARTS = ['scenes', 'patience', 'mutants', 'graphs', 'stories', 'seeds'] as const;
 
 /** Returns whether everything was correct. The last line shows the numbers. */
 export async function prove(parts: readonly string[], extent: Extent, workers: Workers, say: Say): Promise<boolean> {
@@ -37,6 +39,7 @@ export async function prove(parts: readonly string[], extent: Extent, workers: W
     say(`${isOk ? 'ok' : 'FAILED'}: ${words.join('\n  ')}`);
   };
   if (parts.includes('scenes')) await scenes(extent.seed, workers, note);
+  if (parts.includes('patience')) await patience(extent.seed, workers, note);
   if (parts.includes('mutants')) await mutants(workers, note);
   if (parts.includes('graphs')) await graphs(workers, note);
   if (parts.includes('stories')) await stories(extent.seed, workers, note);
@@ -60,6 +63,19 @@ async function scenes(seed: number, workers: Workers, note: Note): Promise<void>
       note(problem.length === 0, [`scene ${scene}`, ...problem]);
     }),
   );
+}
+
+/** Each scene that does not take long, while the patience changes at random. */
+async function patience(seed: number, workers: Workers, note: Note): Promise<void> {
+  const short = SCENES.filter(({ name, untilMs }) => untilMs <= PATIENT_MS_MAX && findScene(`${name}+patience`) !== null);
+  const sums = await Promise.all(
+    short.map(({ name }) => {
+      const settings = { seed, scene: `${name}+patience`, nodes: null, untilMs: null };
+      return workers.do({ kind: 'seeds', settings, count: 1, untilMs: Number.POSITIVE_INFINITY });
+    }),
+  );
+  const problems = sums.flatMap(({ problem }) => problem);
+  note(problems.length === 0, [`${short.length} scenes with a random patience`, ...problems]);
 }
 
 async function mutants(workers: Workers, note: Note): Promise<void> {
@@ -92,7 +108,7 @@ async function stories(seed: number, workers: Workers, note: Note): Promise<void
 }
 
 async function seeds({ seed, seconds }: Extent, workers: Workers, note: Note): Promise<void> {
-  const scenes = ['proof', 'locks', 'founding', 'recovering', 'unknown-session'];
+  const scenes = ['proof', 'locks', 'founding', 'recovering', 'unknown-session', 'proof+patience', 'locks+patience', 'recovering+patience'];
   for (const scene of scenes) await seedsOf(scene, { seed, seconds: seconds / scenes.length }, workers, note);
 }
 

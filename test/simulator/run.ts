@@ -40,7 +40,7 @@ export function run(settings: Settings, hooks: RunHooks = {}): Report {
   });
   const sim = new Simulation(world, nodes, untilMs, settings.seed);
   scene.play(sim);
-  world.run(untilMs);
+  world.run(untilMs + sim.extraMs);
   return {
     settings,
     nodes,

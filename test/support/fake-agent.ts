@@ -92,6 +92,7 @@ export function fakeAgent(options: FakeOptions = {}): FakeAgent {
     isQuorate: () => false,
     leaseRemainingMs: () => 0,
     quorum: () => null,
+    patience: () => null,
     leader: () => null,
     notes: () => [],
     locks: () => [],

@@ -79,9 +79,17 @@ export class LoneVoter {
 
   #start(now: MonotonicMs): Vote {
     const { record } = this;
-    const replica = { record, newest: record, isVoter: true, epochSince: at(-1e9), hasDiverged: false, understands: () => true };
+    const replica = {
+      record,
+      newest: record,
+      isVoter: true,
+      epochSince: at(-1e9),
+      patienceSince: at(-1e9),
+      hasDiverged: false,
+      understands: () => true,
+    };
     const session = record.sessions.find(({ id }) => id === this.id) ?? null;
-    const vote = new Vote(this.#disk, { self: { session }, replica, diskWrites: this.#writes, timings: this.#timings }, now);
+    const vote = new Vote(this.#disk, { self: { session, isHeard: true }, replica, diskWrites: this.#writes, timings: this.#timings }, now);
     vote.begin();
     return vote;
   }

@@ -171,7 +171,7 @@ describe('sizes', () => {
     const beat = { kind: 'heartbeat', isStable: true, mayGetVote: true, session, wantsSession: false, writeCount: 70_000 } as const;
     expect(bytesOf({ ...beat, requestsHash: 0xffff_ffff })).toBeLessThanOrEqual(48);
     const ack = { kind: 'ack', tag: TAG, counter: WEEK_TICKS, epoch: 130, session, recordHash: 0xffff_ffff } as const;
-    expect(bytesOf({ ...ack, isDirect: true, againMs: 1500, knowsRequests: true })).toBeLessThanOrEqual(63);
+    expect(bytesOf({ ...ack, isDirect: true, againMs: 1500, waitsMs: 0, knowsRequests: true })).toBeLessThanOrEqual(64);
   });
 
   test('a regular push needs at most 11 bytes for each member, and a record 90', () => {

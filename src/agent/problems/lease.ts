@@ -3,6 +3,7 @@
 import type { Diagnosis, MemberView, MonotonicMs, NodeView, QuorumView } from '../../core/index.ts';
 import type { Problem } from '../shared.ts';
 import { joiningProblems } from './joining.ts';
+import { patienceProblems } from './patience.ts';
 
 /** Hosts that restart are back before this. */
 const RECOVER_AFTER_MS = 5 * 60_000;
@@ -12,6 +13,7 @@ interface Facts {
   readonly view: NodeView;
   readonly diagnosis: Diagnosis;
   readonly members: readonly MemberView[];
+  readonly failoverMs: number;
   readonly now: MonotonicMs;
   /** Whether `quorate recover` can be suggested. */
   readonly mayRecover: boolean;
@@ -22,13 +24,22 @@ type Voter = NonNullable<NodeView['record']>['voters'][number];
 /** The problems of this agent at this moment. `mayRecover`: there is no other explanation for missing voters. */
 export function ownProblems(view: NodeView, now: MonotonicMs, bootMs: number, mayRecover = true): Problem[] {
   const diagnosis = view.diagnosis(now);
-  const facts = { view, diagnosis, members: view.members(now), now, mayRecover: mayRecover && diagnosis.otherCluster === null };
+  const patience = view.patience(now, bootMs);
+  const failoverMs = patience?.failoverMs ?? view.timings.failMs;
+  const facts = { view, diagnosis, failoverMs, members: view.members(now), now, mayRecover: mayRecover && diagnosis.otherCluster === null };
   const quorum = view.quorum(now, bootMs);
   // Before its first session, the quorum is not the problem.
-  const ofQuorum = quorum === null || facts.members.length === 0 ? [] : quorumProblems(quorum, facts);
+  const ofQuorum = quorum === null || facts.members.length === 0 || patience?.isCutOff ? [] : quorumProblems(quorum, facts);
   // Lost votes explain why voters are missing, so the network of this host is not the cause.
   const ofNetwork = ofQuorum[0]?.code === 'votes-lost' ? [] : networkProblems(facts);
-  return [...joiningProblems(view, diagnosis, now), ...lateProblems(facts), ...waitProblems(facts), ...ofQuorum, ...ofNetwork];
+  return [
+    ...joiningProblems(view, diagnosis, now),
+    ...lateProblems(facts),
+    ...waitProblems(facts),
+    ...patienceProblems(patience),
+    ...ofQuorum,
+    ...ofNetwork,
+  ];
 }
 
 function lateProblems({ diagnosis: { lagMs }, view: { timings } }: Facts): Problem[] {
@@ -43,7 +54,7 @@ function lateProblems({ diagnosis: { lagMs }, view: { timings } }: Facts): Probl
 }
 
 /** What this agent waits for before it can have a lease (R7, R5), or before it can leave (R4). */
-function waitProblems({ view: { standing, timings }, diagnosis: { waitsFor, hasOldState, leavingMs } }: Facts): Problem[] {
+function waitProblems({ view: { standing, timings }, failoverMs, diagnosis: { waitsFor, hasOldState, leavingMs } }: Facts): Problem[] {
   const problems: Problem[] = [];
   if (standing === 'fence-failed')
     problems.push({
@@ -54,7 +65,7 @@ function waitProblems({ view: { standing, timings }, diagnosis: { waitsFor, hasO
   else if (waitsFor !== null)
     problems.push({
       code: 'waiting-for-session',
-      message: `the last session of ${waitsFor} has not ended, and its commands may still run: this agent can run nothing before the voters have not heard that one for ${timings.failMs / 1000} s`,
+      message: `the last session of ${waitsFor} has not ended, and its commands may still run: this agent can run nothing before the voters have not heard that one for ${Number((failoverMs / 1000).toFixed(1))} s`,
       hint: 'nothing to do after a crash; otherwise, another running host has the same name, or a copy of this state directory',
     });
   if (hasOldState)
@@ -130,20 +141,20 @@ function isLostForGood({ view: { fence }, members, now, mayRecover }: Facts): bo
 }
 
 /** This agent is quorate, but loses its lease if one more voter fails. */
-function noReserve({ acking, voters, needed }: QuorumView, { view, members }: Facts): Problem[] {
+function noReserve({ acking, voters, needed }: QuorumView, { view, members, failoverMs }: Facts): Problem[] {
   const full = members.filter(({ state, isVoter, isDiskFull }) => state === 'alive' && isVoter && isDiskFull).map(({ name }) => name);
   if (full.length > 0 && acking > needed) {
     const message = `${acking} of ${voters} voters acknowledge and ${needed} are needed, but the disk of ${full.join(', ')} is full or hangs: if one more fails, all services may stop`;
     return [{ code: 'can-lose-none', message, hint: 'repair it: `quorate status` on that host names the directory' }];
   }
-  const hint = reserveHint(view, members);
+  const hint = reserveHint(view, members, failoverMs);
   if (hint === null) return [];
   const message = `${acking} of ${voters} voters acknowledge and ${needed} are needed: if one more fails, all hosts stop their services`;
   return [{ code: 'can-lose-none', message, hint }];
 }
 
 /** Null: the cluster is new. Either this is its first host, or the others become voters when they have been stable for some seconds. */
-function reserveHint({ record, timings }: NodeView, members: readonly MemberView[]): string | null {
+function reserveHint({ record }: NodeView, members: readonly MemberView[], failoverMs: number): string | null {
   if (members.length === 1) return null;
   const voters = record?.voters ?? [];
   const stopped = voters.filter(({ id }) => stateOf(id, members) === 'stopped');
@@ -152,7 +163,7 @@ function reserveHint({ record, timings }: NodeView, members: readonly MemberView
   const failed = voters.filter(({ id }) => stateOf(id, members) === 'failed');
   if (failed.length > 0) return `start the hosts that failed: ${listed(failed)}. If one is gone for good: quorate leave ${failed[0]?.name}`;
   if (voters.length >= 3)
-    return `see whose acknowledgement is missing: quorate voters. A voter whose agent was killed acknowledges the others again after ${timings.failMs / 1000} s`;
+    return `see whose acknowledgement is missing: quorate voters. A voter whose agent was killed acknowledges the others again after ${Number((failoverMs / 1000).toFixed(1))} s`;
   const able = members.filter(({ state, canVote }) => canVote && (state === 'alive' || state === 'suspect'));
   if (able.length < 3)
     return 'run at least three agents that may vote; a small third one that only votes is enough: quorate help two-hosts';

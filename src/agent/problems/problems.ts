@@ -38,7 +38,7 @@ const EXPLAINED_BY: ReadonlyMap<string, readonly string[]> = new Map([
 const SETTLED_MS = 60_000;
 /** Problems of the whole cluster. Several hosts notice them, and they are shown once. */
 const OF_CLUSTER: ReadonlySet<string> = new Set([
-  ...['can-lose-none', 'connection-broken', 'hook-failed', 'host-missing', 'lock-free', 'service-down'],
+  ...['can-lose-none', 'connection-broken', 'hook-failed', 'host-missing', 'host-silent', 'lock-free', 'service-down'],
   ...['job-late', 'job-failed'],
 ]);
 

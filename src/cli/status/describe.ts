@@ -104,7 +104,7 @@ function hostDescription(typed: string, { status, members, locks }: Seen): Descr
 
 type Text = Pick<Description, 'title' | 'facts' | 'next'>;
 
-function ownFacts({ quorum, lease, kernelFence, fence, standing, uptimeMs, profile, socket, newVoters, time }: StatusJson): string[] {
+function ownFacts({ quorum, lease, kernelFence, fence, standing, uptimeMs, socket, newVoters, time }: StatusJson): string[] {
   const ago = (since: string): string => shortDuration(Math.max(0, Date.parse(time) - Date.parse(since)));
   return [
     ...(quorum === null ? [] : [`${quorum.acking} of ${quorum.voters} voters acknowledge it, and a majority is ${quorum.needed}`]),
@@ -116,7 +116,7 @@ function ownFacts({ quorum, lease, kernelFence, fence, standing, uptimeMs, profi
       ? [`it was fenced ${fence.since ?? 'before its agent was started'}: ${fence.message}`]
       : []),
     ...(newVoters.length === 0 ? [] : [`new voters: ${newVoters.map((one) => `${one.name} ${ago(one.time)} ago`).join(', ')}`]),
-    `its agent has run for ${shortDuration(uptimeMs)}, with profile ${profile} and the socket ${socket}`,
+    `its agent has run for ${shortDuration(uptimeMs)}, with the socket ${socket}`,
   ];
 }
 

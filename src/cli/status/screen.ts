@@ -4,6 +4,7 @@ import { shortDuration } from '../../base/time.ts';
 import type { HostJson, JobJson, OverviewJson, ProblemGroupJson, ToneJson, WorkJson } from '../../contract.ts';
 import { aligned, columnsOf, wrapped } from '../layout.ts';
 import { type Cell, type Colour, escapeText, hasColour, type Io, paint } from '../output.ts';
+import { patienceText } from './patience.ts';
 
 /** In larger clusters, the hosts without a problem are only counted. */
 const HOSTS_MAX = 20;
@@ -24,6 +25,7 @@ export function statusScreen(io: Io, overview: OverviewJson, next: (hint: string
   const lines = [
     paint(escapeText(title), TONES[tone], isColoured),
     ...(summary === '' ? [] : wrapped(summary, columns)),
+    ...(status.patience === undefined ? [] : wrapped(patienceText(status), columns)),
     ...problems.flatMap((problem) => ['', ...problemLines(problem, columns, next)]),
     ...table(['HOST', 'STATE', 'ROLE', 'RUNS', 'ADDRESS'], hostRows(overview)),
     ...table([`SERVICE${known}`, 'RUNS ON', 'SINCE', 'CAN RUN ON'], services.map(workRow)),

@@ -36,6 +36,8 @@ export class ClusterMember {
   candidacy: { readonly mayGetVote: boolean; readonly isStable: boolean } | null = null;
   /** If it is a voter: the time until it acknowledges a heartbeat, smoothed. */
   roundTripMs: number | null = null;
+  /** If it is a voter: until then, it ends no session. */
+  waitsUntil: number = LONG_AGO;
   /** It asks for a session. */
   wantsSession = false;
   /** It said that it exits. */

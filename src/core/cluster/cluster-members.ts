@@ -8,7 +8,7 @@ import { keyOf, sameTag, type Tag } from '../hash.ts';
 import type { Address, NodeId } from '../ids.ts';
 import { type Hello, LIMITS, type Recalled } from '../message.ts';
 import type { Random } from '../random.ts';
-import type { ClusterRecord, End, Session } from '../record-shapes.ts';
+import { type ClusterRecord, type End, isVoter, type Session } from '../record-shapes.ts';
 import type { Self } from '../self.ts';
 import type { Step } from '../step.ts';
 import { LONG_AGO, type MonotonicMs } from '../time.ts';
@@ -96,10 +96,13 @@ export class ClusterMembers {
 
   /**
    * Whether a member has been silent for so long that it may have failed. With a lease, an agent trusts the record, which names failed members
-   * after T_fail. Without one, the record may be outdated.
+   * after T_fail. Without one, the record may be outdated, and with a patience, it is late (R13).
    */
   isSuspect(member: ClusterMember, now: MonotonicMs): boolean {
-    if (member === this.#own || this.#self.standing.isQuorate) return false;
+    const { id, record, standing, hasMajority } = this.#self;
+    // Two members without a vote only hear each other by gossip, which is slow in a calm cluster.
+    const isTrusted = record?.patience.longestMs === 0 || (hasMajority && !isVoter(record, id) && !isVoter(record, member.id));
+    if (member === this.#own || (standing.isQuorate && isTrusted)) return false;
     return now - Math.max(member.freshAt, this.#listeningSince) >= SUSPECT_AFTER * this.#failMs;
   }
 
@@ -163,9 +166,10 @@ export class ClusterMembers {
     member.over = Math.max(member.over, over);
   }
 
-  #mayUseId({ id, over, hasSession }: ClusterMember, now: MonotonicMs): boolean {
+  /** An open session is no reason: with a patience, it lasts for long after another process has begun to vote for this id (R13). */
+  #mayUseId({ id, over }: ClusterMember, now: MonotonicMs): boolean {
     const present = this.#byId.get(id);
-    if (present === undefined || hasSession || present.hasEnded) return true;
+    if (present === undefined || present.hasEnded) return true;
     // All hosts were stopped: the disk says that the last process has ended cleanly.
     if (!this.#hasLived(present) && over >= (present.session?.number ?? 0)) return true;
     return now - Math.max(present.freshAt, this.#startedAt) >= this.#failMs;

@@ -15,6 +15,7 @@ import {
   type Change,
   type ClusterRecord,
   compareBallots,
+  extraWaitOf,
   levelOf,
   runningSessionOf,
   type Session,
@@ -34,8 +35,8 @@ interface Process {
 }
 
 interface Dependencies {
-  readonly self: Pick<Self, 'session'>;
-  readonly replica: Pick<Replica, 'record' | 'newest' | 'isVoter' | 'epochSince' | 'hasDiverged' | 'understands'>;
+  readonly self: Pick<Self, 'session' | 'isHeard'>;
+  readonly replica: Pick<Replica, 'record' | 'newest' | 'isVoter' | 'epochSince' | 'patienceSince' | 'hasDiverged' | 'understands'>;
   readonly diskWrites: DiskWrites;
   readonly timings: Timings;
 }
@@ -45,8 +46,10 @@ type Answer<Of> = (message: Of, later: Step) => void;
 
 export class Vote {
   readonly #parts: Dependencies;
-  /** By process: its newest acknowledged counter, and until when this voter does not end its session for silence. */
-  readonly #acknowledged = new Map<string, { readonly counter: number; readonly until: MonotonicMs }>();
+  /** By process: its newest acknowledged counter, when that arrived, and when the last one arrived for which its lease was supported. */
+  readonly #acknowledged = new Map<string, { counter: number; heardAt: number; supportedAt: number }>();
+  /** R13: the last support that this voter has forgotten. The patience may already be longer than this voter knows. */
+  #forgottenAt: number = LONG_AGO;
   /** What a proposer was promised. It is on disk. */
   #state: AcceptorState;
   /** Sessions that a proposer wanted to end too early for this voter. Another voter may have accepted that. */
@@ -88,7 +91,10 @@ export class Vote {
   /** R2: a pause of this process is not a silence of the others, so all waits last longer. */
   resume(pausedMs: number): void {
     this.#since = at(this.#since + pausedMs);
-    for (const [key, { counter, until }] of this.#acknowledged) this.#acknowledged.set(key, { counter, until: at(until + pausedMs) });
+    for (const known of this.#acknowledged.values()) {
+      known.heardAt += pausedMs;
+      known.supportedAt += pausedMs;
+    }
   }
 
   // ── members ──
@@ -98,7 +104,7 @@ export class Vote {
    * `session`: the one that the heartbeat names.
    */
   acknowledge({ id, tag, level }: Process, session: number, counter: number, now: MonotonicMs): Acknowledgement | null {
-    const { self, replica, timings } = this.#parts;
+    const { self, replica } = this.#parts;
     const { record, newest } = replica;
     if (!this.isValid || record === null || newest === null) return null;
     // R10: it could not read the record, so it must not run anything.
@@ -108,24 +114,44 @@ export class Vote {
     const answer = { tag, counter, epoch: record.epoch };
     // R2: it may not know yet that its session is open, and support for it would count later. So it gets none, whatever it names.
     if (isOpen && this.#isEnding(id)) return { ...answer, session: 0 };
-    const last = this.#acknowledged.get(keyOf(tag));
-    if (last === undefined) this.#forget(now);
+    const last = this.#acknowledged.get(keyOf(tag)) ?? this.#add(tag, now);
     // Older counters extend no lease beyond that of the newest one.
-    if (counter > (last?.counter ?? 0)) this.#acknowledged.set(keyOf(tag), { counter, until: at(now + timings.failMs) });
+    if (counter > last.counter) Object.assign(last, { counter, heardAt: now });
     // This record may be older than the session.
     const mayBeOpen = session > newest.version || (isOpen && known.number === session);
-    // R3: another process may run on a copy of this disk. It has no session, and supports none.
-    return { ...answer, session: mayBeOpen && self.session !== null ? session : 0 };
+    // R3: another process may run on a copy of this disk, and get the vote when the others no longer hear this one.
+    if (!mayBeOpen || self.session === null || !self.isHeard) return { ...answer, session: 0 };
+    last.supportedAt = last.heardAt;
+    return { ...answer, session };
   }
 
   /** For how long this voter does not accept that a session ends for its silence. */
   promisedForMs({ tag }: Pick<Session, 'tag'>, now: MonotonicMs): number {
-    const until = this.#acknowledged.get(keyOf(tag))?.until ?? LONG_AGO;
-    return Math.max(0, until - now, this.#since + this.#parts.timings.failMs - now);
+    const { heardAt = LONG_AGO, supportedAt = this.#forgottenAt } = this.#acknowledged.get(keyOf(tag)) ?? {};
+    return Math.max(this.waitsMs(now), heardAt + this.#parts.timings.failMs - now, supportedAt + this.#silenceMs - now);
   }
 
-  #forget(now: MonotonicMs): void {
-    for (const [key, { until }] of this.#acknowledged) if (now - until > this.#parts.timings.failMs) this.#acknowledged.delete(key);
+  /** The same for all sessions. R13: a host may have lost its lease just now, because it has heard of a shorter patience. */
+  waitsMs(now: MonotonicMs): number {
+    const { replica, timings } = this.#parts;
+    return Math.max(0, this.#since + this.#silenceMs - now, replica.patienceSince + timings.failMs - now);
+  }
+
+  /** After this time, a lease that this voter has supported is over, and its commands are dead. */
+  get #silenceMs(): number {
+    return this.#parts.timings.failMs + extraWaitOf(this.#parts.replica.record);
+  }
+
+  /** Also forgets promises that are over. */
+  #add(tag: Tag, now: MonotonicMs) {
+    for (const [key, { heardAt, supportedAt }] of this.#acknowledged) {
+      if (now - heardAt <= 2 * this.#silenceMs) continue;
+      this.#acknowledged.delete(key);
+      this.#forgottenAt = Math.max(this.#forgottenAt, supportedAt);
+    }
+    const added = { counter: 0, heardAt: LONG_AGO as number, supportedAt: this.#forgottenAt };
+    this.#acknowledged.set(keyOf(tag), added);
+    return added;
   }
 
   /** Whether this voter has accepted that a session ends for its silence in the next version, or was asked to. */
@@ -148,7 +174,7 @@ export class Vote {
     const { replica, timings } = this.#parts;
     // A lease of an earlier epoch also needed the only voter, which has moved on.
     if (replica.newest?.voters.length === 1) return 0;
-    return Math.max(0, timings.dwellMs - (now - Math.max(replica.epochSince, this.#since)));
+    return Math.max(0, timings.dwellMs + extraWaitOf(replica.record) - (now - Math.max(replica.epochSince, this.#since)));
   }
 
   /** Phase 1 of Paxos. Returns whether it promises. */

@@ -7,6 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { decodeState, encodeState, loadState, STATE_FILE } from '../../../src/agent/state/file.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { address, clusterId, type DurableState, ENDS, NOTE_KINDS, nodeId, RECORD_LEVEL } from '../../../src/core/index.ts';
+import { somePatience, somePatienceChange } from '../../support/arbitraries.ts';
 import { durableState } from '../../support/durable-state.ts';
 import { recordOfVoters, sessionFor } from '../../support/records.ts';
 import { temporaryDir } from '../../support/temporary.ts';
@@ -35,6 +36,7 @@ const anyRecord: fc.Arbitrary<NonNullable<DurableState['record']>> = fc.record({
   maxVoters: fc.nat(15),
   sessions: fc.array(anySession, { maxLength: 3 }),
   keyId: fc.nat(),
+  patience: somePatience(1),
   assignments: fc.array(fc.record({ ...anySlot, ...anyHolder, token: fc.nat() }), { maxLength: 2 }),
   notes: fc.array(fc.record({ ...anyNote, version: fc.nat() }), { maxLength: 2 }),
   notesRemovedAt: fc.nat(),
@@ -49,6 +51,7 @@ const anyChange = fc.record({
     ),
   ),
   keyId: fc.option(fc.nat()),
+  patience: somePatienceChange,
   note: fc.option(fc.record({ ...anyNote, value: fc.option(fc.string()) })),
   locks: fc.array(
     fc.record({

@@ -15,6 +15,7 @@ import {
   type Note,
   type NoteChange,
 } from '../../../src/core/record-shapes.ts';
+import { somePatienceChange } from '../../support/arbitraries.ts';
 import { idOf, plainTag } from '../../support/members.ts';
 import { changeOf, recordOfVoters, sessionFor, voterOf } from '../../support/records.ts';
 
@@ -151,6 +152,7 @@ test('with any changes, versions step by one, tokens only grow, and no session o
         ),
       ),
       keyId: fc.option(fc.nat(2)),
+      patience: somePatienceChange,
       note: fc.option(
         fc.record({
           kind: fc.constantFrom(...NOTE_KINDS),

@@ -42,7 +42,7 @@ const EMISSIONS_MAX = 600;
 
 export class AckLedger {
   readonly #records: Records;
-  readonly #fenceMs: number;
+  readonly #leaseMsOf: (host: Host) => number;
   readonly #emissions: (Emissions | undefined)[] = [];
   readonly #accounts = new Map<number, Account>();
   /** When each host started to use its current epoch. */
@@ -51,9 +51,9 @@ export class AckLedger {
   readonly #standing = new Map<number, Set<number>>();
   readonly #ages: number[] = [];
 
-  constructor(records: Records, fenceMs: number) {
+  constructor(records: Records, leaseMsOf: (host: Host) => number) {
     this.#records = records;
-    this.#fenceMs = fenceMs;
+    this.#leaseMsOf = leaseMsOf;
   }
 
   /** By epoch: every host that may have a majority of acknowledgements, and some that do not. */
@@ -108,7 +108,7 @@ export class AckLedger {
   }
 
   isLeased(host: Host, cluster: string, epoch: number): boolean {
-    return this.majorityAgeMs(host, cluster, epoch) < this.#fenceMs;
+    return this.majorityAgeMs(host, cluster, epoch) < this.#leaseMsOf(host);
   }
 
   /** The age of the newest counter that a majority of the voters of this epoch has acknowledged, on the clocks of the host. */
@@ -134,7 +134,7 @@ export class AckLedger {
     const nowMs = host.clock.nowMs();
     const bootMs = host.clock.bootMs();
     const voters = this.#records.votersOf(cluster, epoch) ?? [];
-    return voters.filter((voter) => this.#ackAgeMs(host, voter, epoch, nowMs, bootMs) <= this.#fenceMs);
+    return voters.filter((voter) => this.#ackAgeMs(host, voter, epoch, nowMs, bootMs) <= this.#leaseMsOf(host));
   }
 
   #ackAgeMs(host: Host, voter: string, epoch: number, nowMs: number, bootMs: number): number {

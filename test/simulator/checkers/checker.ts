@@ -33,6 +33,8 @@ export interface CheckedWorld {
   readonly failMsMax: number;
   /** The longest delay of any packet so far. */
   readonly delayMsMax: number;
+  /** The longest patience that an operator has asked for so far. */
+  readonly patienceMsMax: number;
   readonly pendingCount: number;
   readonly openTransportCount: number;
   readonly leases: LeaseBook;

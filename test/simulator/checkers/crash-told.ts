@@ -2,7 +2,7 @@
 // fault at that time: all connections work, all other members run and are quorate with one record that contains a majority of them, and
 // know the dead member. Several crashes at the same time count as one.
 
-import type { CoreEvent, NodeId } from '../../../src/core/index.ts';
+import { CLOCK_RATE_ERROR, type CoreEvent, extraWaitMs, type NodeId } from '../../../src/core/index.ts';
 import type { End, Host } from '../world/host.ts';
 import type { CheckedWorld, Checker } from './checker.ts';
 
@@ -16,7 +16,7 @@ interface Crash {
   readonly id: NodeId;
   readonly name: string;
   readonly incarnation: number;
-  readonly atMs: number;
+  atMs: number;
   readonly waiting: Set<Host>;
 }
 
@@ -53,6 +53,9 @@ export class CrashTold implements Checker {
   told(host: Host, event: CoreEvent): string | null {
     // A host whose clocks jump fences itself. That is correct.
     if (event.type === 'fenced') this.#excuse();
+    // R13: the voters wait again.
+    if (event.type === 'record-changed' && event.reason.includes('patience'))
+      for (const crash of this.#crashes) crash.atMs = this.#world.nowMs;
     if (event.type === 'member-failed')
       for (const crash of this.#crashes) if (crash.id === event.id && event.incarnation >= crash.incarnation) crash.waiting.delete(host);
     return null;
@@ -68,7 +71,7 @@ export class CrashTold implements Checker {
     if (isWrong) this.#excuse();
     for (const { name, atMs, waiting } of this.#crashes) {
       const [first] = waiting;
-      if (first !== undefined && nowMs > atMs + this.#withinMs)
+      if (first !== undefined && nowMs > atMs + this.#withinMs + extraWaitMs(this.#world.patienceMsMax) / (1 - CLOCK_RATE_ERROR))
         return `${first.name} has not told that ${name} failed, ${(nowMs - atMs).toFixed(0)} ms after it was killed, bound ${this.#withinMs.toFixed(0)} ms`;
     }
     this.#crashes = this.#crashes.filter(({ waiting }) => waiting.size > 0);

@@ -53,7 +53,7 @@ export class Isolation implements Checker {
     if (cut === undefined) return null;
     const { sinceMs } = cut;
     const { untilMs } = this.#world.leases.of(host);
-    const tooLongMs = untilMs - sinceMs - this.#timings.fenceMs / host.clock.rate;
+    const tooLongMs = untilMs - sinceMs - (this.#timings.fenceMs + this.#world.patienceMsMax) / host.clock.rate;
     // The record, and therefore the majority, may have changed in this step.
     return tooLongMs > ROUNDING_MS && !this.#reachesMajority(host, cut.open)
       ? `is isolated, and its lease ends ${tooLongMs.toFixed(1)} ms after T_fence`
@@ -63,7 +63,8 @@ export class Isolation implements Checker {
   polled(): string | null {
     this.#look();
     const { hosts, nowMs } = this.#world;
-    const { fenceMs, lagMs, stopMs } = this.#timings;
+    const { lagMs, stopMs } = this.#timings;
+    const fenceMs = this.#timings.fenceMs + this.#world.patienceMsMax;
     for (const host of hosts) {
       const sinceMs = this.#cut[host.index]?.sinceMs;
       if (sinceMs === undefined || host.isSuspended) continue;

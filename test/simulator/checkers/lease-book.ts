@@ -14,6 +14,8 @@ export interface Lease {
   untilMs: number;
   /** As read after the last step. */
   remainingMs: number;
+  /** The patience in the record of the host. */
+  patienceMs: number;
   isLeader: boolean;
   /** The last step moved its end to later. */
   isRenewed: boolean;
@@ -24,6 +26,7 @@ export interface Lease {
 export interface ClockedWorld {
   readonly nowMs: number;
   readonly hosts: readonly Host[];
+  readonly patienceMsMax: number;
 }
 
 export class LeaseBook {
@@ -46,6 +49,7 @@ export class LeaseBook {
         run: 0,
         untilMs: Number.NEGATIVE_INFINITY,
         remainingMs: 0,
+        patienceMs: 0,
         isLeader: false,
         isRenewed: false,
         epoch: 0,
@@ -67,7 +71,11 @@ export class LeaseBook {
     if (node === undefined) return;
     const now = host.clock.nowMs();
     const bootMs = host.clock.bootMs();
-    const remainingMs = node.leaseRemainingMs(now, bootMs);
+    const patience = this.#world.patienceMsMax > 0 ? node.patience(now, bootMs) : null;
+    // Commands get no more than T_fence of it at a time.
+    const grantedMs = node.leaseRemainingMs(now, bootMs);
+    const remainingMs = grantedMs > 0 && patience !== null ? patience.leaseMs : grantedMs;
+    lease.patienceMs = patience?.ms ?? 0;
     const untilMs = remainingMs > 0 ? this.#world.nowMs + remainingMs / host.clock.rate : Number.NEGATIVE_INFINITY;
     const isSame = lease.id === node.id && lease.incarnation === node.incarnation && lease.run === host.startCount;
     if (input.kind === 'persisted' || !isSame) lease.epoch = node.record?.epoch ?? 0;

@@ -24,7 +24,7 @@ export class LeaseModel implements Checker {
     this.#world = world;
     this.#records = records;
     this.#timings = timings;
-    this.#ledger = new AckLedger(records, timings.fenceMs);
+    this.#ledger = new AckLedger(records, (host) => this.#leaseMsOf(host));
   }
 
   stepped(host: Host, _input: Input, effects: readonly Effect[]): string | null {
@@ -68,7 +68,11 @@ export class LeaseModel implements Checker {
   }
 
   #allowedMs(host: Host, cluster: string, epoch: number): number {
-    return this.#timings.fenceMs - this.#ledger.majorityAgeMs(host, cluster, epoch);
+    return this.#leaseMsOf(host) - this.#ledger.majorityAgeMs(host, cluster, epoch);
+  }
+
+  #leaseMsOf(host: Host): number {
+    return this.#timings.fenceMs + this.#world.leases.of(host).patienceMs;
   }
 
   /** I4: all quorate agents are in the same epoch or in two consecutive ones, and their majorities share a voter. */

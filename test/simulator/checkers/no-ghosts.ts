@@ -28,7 +28,8 @@ export class NoGhosts implements Checker {
     const isTrusting = host.process?.node.standing === 'quorate';
     if (isTrusting) this.#trustingMs.set(host.index, this.#world.nowMs);
     const trustingMs = isTrusting ? Number.NEGATIVE_INFINITY : (this.#trustingMs.get(host.index) ?? Number.NEGATIVE_INFINITY);
-    const boundMs = (isTrusting ? UNHURRIED : 2) * this.#world.failMsMax + this.#world.delayMsMax + SLACK_MS;
+    const boundMs =
+      (isTrusting ? UNHURRIED : 2) * this.#world.failMsMax + 3 * this.#world.patienceMsMax + this.#world.delayMsMax + SLACK_MS;
     for (let i = 0; i < members.length; i++) {
       const member = members[i]!;
       if (member.state !== 'alive') continue;

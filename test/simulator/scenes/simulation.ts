@@ -2,6 +2,7 @@
 // All time limits start when the cause has ended, on the clock of the simulation, and are the same in all scenes.
 
 import type { CoreEvent, Random, ShownState } from '../../../src/core/index.ts';
+import type { CalmSpell } from '../checkers/index.ts';
 import { beginFault, describeAction, describeFault, type Fault, type FaultAction, injectFault } from '../world/faults.ts';
 import type { Host, Launch } from '../world/host.ts';
 import { seedOf, type World } from '../world/world.ts';
@@ -18,6 +19,8 @@ export class Simulation {
   readonly untilMs: number;
   readonly random: Random;
   readonly faults: string[] = [];
+  /** How long the simulation continues after `untilMs`. */
+  extraMs = 0;
 
   constructor(world: World, nodes: number, untilMs: number, seed = 0) {
     this.world = world;
@@ -92,12 +95,19 @@ export class Simulation {
 
   /** There are no faults from `fromMs` to `untilMs`: all members must agree in time, and stay so. */
   calm(fromMs: number, untilMs = this.untilMs): void {
-    this.world.announceCalm({ fromMs, withinMs: this.calmMs, untilMs });
+    this.world.announceCalm(this.#spell(fromMs, this.calmMs, untilMs));
   }
 
   /** There are no faults from `fromMs` on: within this time, all members are quorate again, with one leader and one record. */
   recovered(fromMs: number, withinMs: number, untilMs = this.untilMs): void {
-    this.world.announceRecovery({ fromMs, withinMs, untilMs });
+    this.world.announceRecovery(this.#spell(fromMs, withinMs, untilMs));
+  }
+
+  /** With a random patience, only the last calm period counts. It is longer, and so is the time that the members get. */
+  #spell(fromMs: number, withinMs: number, untilMs: number): CalmSpell {
+    if (this.world.randomPatienceMs === 0) return { fromMs, withinMs, untilMs };
+    this.extraMs = 3 * this.world.randomPatienceMs + 2 * this.world.failMsMax;
+    return { fromMs, withinMs: untilMs - fromMs + this.extraMs - 2000, untilMs: untilMs < this.untilMs ? untilMs : untilMs + this.extraMs };
   }
 
   /** No event of these types may occur from now on. */
@@ -107,7 +117,7 @@ export class Simulation {
 
   /** The hosts start in order within a second. From ten seconds later on, all member lists must agree. */
   joined(untilMs: number): void {
-    this.world.announceCalm({ fromMs: 1000, withinMs: JOIN_MS, untilMs });
+    this.world.announceCalm(this.#spell(1000, JOIN_MS, untilMs));
   }
 
   /** `check` returns null, or what is wrong. */

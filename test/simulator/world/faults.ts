@@ -42,6 +42,8 @@ export type FaultAction =
   | { readonly kind: 'join'; readonly host: number }
   /** An operator on this host changes the voters, or removes a member. */
   | { readonly kind: 'operator-request'; readonly host: number; readonly request: 'add' | 'remove' | 'forget'; readonly of: number }
+  /** An operator on this host sets the patience. `forMs`: null for good. */
+  | { readonly kind: 'patience'; readonly host: number; readonly ms: number; readonly forMs: number | null }
   | { readonly kind: 'disk'; readonly host: number; readonly health: DiskHealth }
   | { readonly kind: 'names-down' };
 
@@ -84,6 +86,8 @@ export function describeAction(action: FaultAction, hosts: readonly Host[]): str
       return `replay of ${action.count} packets`;
     case 'operator-request':
       return `${named([action.host])} requests: ${action.request} ${named([action.of])}`;
+    case 'patience':
+      return `${named([action.host])} sets a patience of ${action.ms} ms${action.forMs === null ? '' : ` for ${action.forMs} ms`}`;
     case 'crash':
       return `crash ${named([action.host])}${action.isWiped ? ', disk lost' : ''}${action.isMoved ? ', new address' : ''}`;
     case 'disk':
@@ -176,6 +180,10 @@ function beginAtHost(world: World, host: Host, action: Extract<FaultAction, { re
         host.isWantedUp = true;
         startIfDown(host);
       };
+    case 'patience':
+      world.patienceMsMax = Math.max(world.patienceMsMax, action.ms);
+      host.process?.command({ kind: 'patience', ms: action.ms, forMs: action.forMs }, () => {});
+      return () => {};
     case 'join':
       startIfDown(host);
       return () => {};

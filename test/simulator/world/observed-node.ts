@@ -106,6 +106,10 @@ export class ObservedNode implements Node {
     return this.#inner.leaseRemainingMs(nowMs, bootMs);
   }
 
+  patience(nowMs: MonotonicMs, bootMs: number): ReturnType<Node['patience']> {
+    return this.#inner.patience(nowMs, bootMs);
+  }
+
   quorum(nowMs: MonotonicMs, bootMs: number): ReturnType<Node['quorum']> {
     return this.#inner.quorum(nowMs, bootMs);
   }

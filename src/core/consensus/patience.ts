@@ -1,0 +1,30 @@
+// Decides when the patience changes (R13): at the request of an operator, at the end of its time, and when all sessions know a shorter one.
+
+import type { ClusterMembers } from '../cluster/index.ts';
+import type { ChangeRequest } from '../message.ts';
+import type { Change, ClusterRecord } from '../record-shapes.ts';
+import type { Self } from '../self.ts';
+import type { MonotonicMs } from '../time.ts';
+import { isSettled } from './change-requests.ts';
+
+export function patienceChange(
+  record: ClusterRecord,
+  requests: readonly ChangeRequest[],
+  self: Self,
+  members: ClusterMembers,
+  now: MonotonicMs,
+): Change['patience'] {
+  for (const request of requests)
+    if (request.kind === 'patience' && !isSettled(request, record))
+      return { kind: 'set', ms: request.ms, untilS: request.untilS, thenMs: request.thenMs };
+  const { ms, longestMs, untilS, thenMs, version } = record.patience;
+  // A wrong clock ends it early or late. Both are safe.
+  if (untilS > 0 && self.clockS(now) >= untilS) return { kind: 'set', ms: thenMs, untilS: 0, thenMs };
+  if (longestMs === ms) return null;
+  // Safety depends on this, and the acceptors cannot check it. It stays true, because the record of a process never gets older.
+  const isKnown = record.sessions.every(({ tag, end }) => {
+    const member = members.ofTag(tag);
+    return end !== null || member === members.own || (member?.recordVersion ?? 0) >= version;
+  });
+  return isKnown ? { kind: 'known' } : null;
+}

@@ -1,0 +1,39 @@
+// Creates the view of the patience for the API: what it costs, and what waits because of it (R13). It only reads.
+
+import type { Parts } from '../life/index.ts';
+import { type ClusterRecord, extraWaitOf, majorityOf } from '../record-shapes.ts';
+import { LONG_AGO, type MonotonicMs } from '../time.ts';
+import type { PatienceView } from '../view.ts';
+
+export function patienceOf(parts: Parts, now: MonotonicMs, bootMs: number): PatienceView | null {
+  const { self, replica, vote, heartbeats, nextChange, timings } = parts;
+  const { record } = replica;
+  if (record === null) return null;
+  const majorityMs = heartbeats.remainingMs(now, bootMs);
+  const leaseMs = self.standing.isQuorate && self.session !== null ? Math.max(0, majorityMs + record.patience.ms) : 0;
+  return {
+    ...record.patience,
+    failoverMs: timings.failMs + extraWaitOf(record),
+    leaseMs,
+    isCutOff: leaseMs > 0 && majorityMs <= 0,
+    silent: record.patience.longestMs > 0 && heartbeats.isHeard({ now, bootMs }) ? silentOf(record, parts, now) : [],
+    dwellLeftMs: replica.isVoter ? vote.dwellLeftMs(now) : 0,
+    recoversInMs: nextChange.waitsAfterRecoveryMs(now),
+  };
+}
+
+/** A session ends when the waits of a majority are over. A voter that has restarted waits for longer than the others. */
+function silentOf(record: ClusterRecord, { self, members, vote, timings }: Parts, now: MonotonicMs): PatienceView['silent'] {
+  const waits = record.voters.flatMap(({ id }) => {
+    if (id === self.id) return vote.waitsMs(now);
+    const voter = members.get(id);
+    return voter === undefined || members.isSuspect(voter, now) ? [] : voter.waitsUntil - now;
+  });
+  const waitMs = waits.sort((a, b) => a - b)[majorityOf(record.voters.length) - 1] ?? 0;
+  return record.sessions.flatMap(({ tag, name, end }) => {
+    const member = members.ofTag(tag);
+    if (end !== null || (member !== undefined && !members.isSuspect(member, now))) return [];
+    const endsAt = (member?.freshAt ?? LONG_AGO) + timings.failMs + extraWaitOf(record);
+    return { name, endsInMs: Math.max(0, waitMs, endsAt - now) };
+  });
+}

@@ -1,0 +1,191 @@
+// The patience (R13): services survive an outage of the network, and a failover takes that much longer.
+
+import { expect, test } from 'vitest';
+import { at } from '../../src/core/index.ts';
+import { holds, playOn, request, timeUntil } from '../support/holders.ts';
+import { LoneVoter } from '../support/lone-voter.ts';
+import { idOf, plainTag } from '../support/members.ts';
+import { recordOfVoters, sessionFor } from '../support/records.ts';
+import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { quorate, watched } from '../support/watch.ts';
+
+const holdsWeb = holds('web');
+const patienceOf = (agent: SimulatedAgent) => agent.node.patience(agent.nowMs(), agent.nowMs())!;
+const codesOf = (agent: SimulatedAgent): string[] => agent.problems().map(({ code }) => code);
+
+/** The last host holds the lock `web`, and the others wait for it. */
+function withPatience(ms: number, { forMs = null as number | null, count = 3 } = {}) {
+  const cluster = watched(new SimulatedCluster());
+  const all = cluster.addAgents(count, () => ({ maxVoters: 3 }));
+  const [n1, n2] = all as [SimulatedAgent, SimulatedAgent];
+  const holder = all.at(-1)!;
+  cluster.pass(15_000);
+  request(holder, 'web');
+  const set = n1.command({ kind: 'patience', ms, forMs });
+  cluster.pass(3000);
+  for (const one of all.slice(0, -1)) request(one, 'web');
+  cluster.pass(1000);
+  expect([set.result, holdsWeb(holder)]).toStrictEqual([{ kind: 'done' }, true]);
+  const switchOff = (): void => {
+    for (const one of all)
+      cluster.cut(
+        [one],
+        all.filter((other) => other !== one),
+      );
+  };
+  return { cluster, all, n1, n2, holder, switchOff };
+}
+
+test.each([0, 330, 670])('with 20 s, no host is fenced when the switch is off for 20 s (%i ms after a heartbeat)', (laterMs) => {
+  const { cluster, all, switchOff } = withPatience(20_000, { count: 4 });
+  cluster.pass(laterMs);
+  switchOff();
+  cluster.pass(20_000);
+  cluster.heal();
+  cluster.pass(30_000);
+  expect(all.flatMap((one) => cluster.told(one, 'fenced'))).toStrictEqual([]);
+  expect(all.map(codesOf)).toStrictEqual([[], [], [], []]);
+});
+
+test.each([0, 20_000])('with %i ms, a host that is cut off stops its services at the moment that it has named', (ms) => {
+  const { cluster, holder, switchOff } = withPatience(ms);
+  switchOff();
+  cluster.pass(1500);
+  const { leaseMs } = patienceOf(holder);
+  expect(leaseMs).toBeLessThanOrEqual(ms + 1500);
+  expect(Math.abs(timeUntil(cluster, () => !quorate(holder), 60_000) - leaseMs)).toBeLessThanOrEqual(100);
+});
+
+test('without a majority, a host says that its services continue, and refuses changes at once', () => {
+  const { cluster, n1, switchOff } = withPatience(20_000);
+  switchOff();
+  cluster.pass(6000);
+  expect(n1.problems()[0]?.message).toMatch(
+    /^no majority of the voters answers: the services of this host continue, and stop at .*, in 1[67]s$/,
+  );
+  expect(n1.shown()).toContain('suspect');
+  const stop = n1.command({ kind: 'note', note: { kind: 'stopped', name: 'web', value: '', by: 'anna' } });
+  expect([stop, n1.command({ kind: 'patience', ms: 0, forMs: null })].map(({ result }) => result)).toMatchObject(
+    Array(2).fill({ code: 'not-quorate' }),
+  );
+});
+
+test.each(['nothing else happens', 'a voter restarts', 'the patience is withdrawn'] as const)(
+  'a host that loses power is replaced at the moment that the others have named, if %s',
+  (what) => {
+    const { cluster, n1, n2, holder } = withPatience(300_000);
+    holder.driver.halt();
+    cluster.pass(60_000);
+    if (what === 'the patience is withdrawn') n1.command({ kind: 'patience', ms: 0, forMs: null });
+    if (what === 'a voter restarts') n2.command({ kind: 'stop' });
+    cluster.pass(2000);
+    const others = [n1, what === 'a voter restarts' ? cluster.restart(n2) : n2];
+    cluster.pass(10_000);
+    expect(codesOf(n1)).toContain('host-silent');
+    const named = others.map((one) => patienceOf(one).silent[0]!.endsInMs);
+    const tookMs = timeUntil(cluster, () => others.some(holdsWeb), 400_000);
+    expect(Math.round(tookMs / 10_000)).toBe(what === 'a voter restarts' ? 30 : 24);
+    for (const ms of named) expect(Math.abs(tookMs - ms)).toBeLessThan(1500);
+  },
+);
+
+test('a host that is stopped is replaced at once', () => {
+  const { cluster, n1, n2, holder } = withPatience(1_800_000);
+  holder.command({ kind: 'stop' });
+  expect(timeUntil(cluster, () => [n1, n2].some(holdsWeb), 10_000)).toBeLessThan(1500);
+});
+
+test('a shorter patience applies within seconds if all hosts answer', () => {
+  const { cluster, n1, n2, holder } = withPatience(1_800_000);
+  n1.command({ kind: 'patience', ms: 0, forMs: null });
+  cluster.pass(3000);
+  holder.driver.halt();
+  expect(timeUntil(cluster, () => [n1, n2].some(holdsWeb), 10_000)).toBeLessThan(5500);
+});
+
+test('after its time, the last permanent value returns, also if the time was extended', () => {
+  const { cluster, all, n1 } = withPatience(20_000);
+  for (const forMs of [30_000, 60_000]) {
+    n1.command({ kind: 'patience', ms: 1_800_000, forMs });
+    cluster.pass(10_000);
+  }
+  cluster.pass(45_000);
+  expect(patienceOf(n1).ms).toBe(1_800_000);
+  cluster.pass(10_000);
+  expect(all.map(patienceOf)).toMatchObject(Array(3).fill({ ms: 20_000, longestMs: 20_000, untilS: 0 }));
+});
+
+test('after an outage that was longer than the patience, services start again at once', () => {
+  const { cluster, all, switchOff } = withPatience(60_000);
+  switchOff();
+  cluster.pass(70_000);
+  cluster.heal();
+  expect(timeUntil(cluster, () => all.every(quorate) && all.some(holdsWeb), 60_000)).toBeLessThan(5000);
+});
+
+test('a voter cannot leave during a long patience, and can when it is withdrawn', () => {
+  const { cluster, n1 } = withPatience(1_800_000, { count: 4 });
+  expect(n1.command({ kind: 'leave' }).result).toMatchObject({ code: 'patience' });
+  n1.command({ kind: 'patience', ms: 0, forMs: null });
+  cluster.pass(3000);
+  n1.command({ kind: 'leave' });
+  cluster.pass(10_000);
+  expect(n1.exit?.reason).toBe('left');
+});
+
+test('a host with a new disk waits for the session with its name, and does not exit', () => {
+  const { cluster, n1, holder } = withPatience(60_000, { count: 4 });
+  holder.driver.halt();
+  const again = cluster.addAgent({ name: 'n4', cluster: null, seeds: [n1.address] });
+  cluster.pass(75_000);
+  expect([again.exit, quorate(again)]).toStrictEqual([null, true]);
+});
+
+test('a voter that was paused gets a new session, and votes again', () => {
+  const { cluster, n1, n2, holder } = withPatience(20_000);
+  n1.pause();
+  cluster.pass(8000);
+  n1.resume();
+  cluster.pass(5000);
+  holder.driver.halt();
+  expect(timeUntil(cluster, () => [n1, n2].some(holdsWeb), 60_000)).toBeLessThan(27_000);
+});
+
+test('a voter that has forgotten a silent host still waits for it when it learns of a longer patience', () => {
+  const voter = new LoneVoter(
+    idOf(0),
+    recordOfVoters([0, 1, 2], { version: 5, sessions: [sessionFor(0), sessionFor(3, { number: 4 })] }),
+    at(-1e6),
+  );
+  voter.vote.acknowledge({ id: idOf(3), tag: plainTag(3), level: 1 }, 4, 1, at(0));
+  voter.vote.acknowledge({ id: idOf(4), tag: plainTag(4), level: 1 }, 0, 1, at(30_000));
+  Object.assign(voter.record, { patience: { ...voter.record.patience, ms: 60_000, longestMs: 60_000 } });
+  expect(voter.vote.promisedForMs({ tag: plainTag(3) }, at(40_000))).toBeGreaterThan(24_500);
+});
+
+// n4 only reaches n1 and n2, and n1 only n4. A copy of the disk of n1 gets its vote, and ends the session of n4 together with n3.
+test('a voter that no majority hears supports no lease, although its own one continues', () => {
+  const { cluster, all, n1, n2, holder } = withPatience(60_000, { count: 4 });
+  cluster.loses = ({ from, to, messages }) => {
+    const isApart = (one: SimulatedAgent, other: SimulatedAgent): boolean => [from, to].includes(one) && [from, to].includes(other);
+    return messages.some(({ kind }) => kind === 'relayed') || isApart(n1, n2) || isApart(n1, all[2]!) || isApart(holder, all[2]!);
+  };
+  expect(timeUntil(cluster, () => !quorate(holder), 200_000)).toBeLessThan(67_000);
+});
+
+// n1 was cut off when n2 and n3 were destroyed. The operator continued with n1, while the lease of n4 was still valid.
+test('a recovered cluster runs nothing before the patience of the last generation is over', () => {
+  const { cluster, all, n1, holder } = withPatience(60_000, { count: 4 });
+  cluster.onInstant = null;
+  cluster.cut([n1], all.slice(1));
+  cluster.pass(10_000);
+  expect(n1.command({ kind: 'recover', lost: ['n2', 'n3'] }).result).toMatchObject({ message: expect.stringContaining('patience') });
+  cluster.pass(60_000);
+  for (const lost of all.slice(1, 3)) lost.driver.halt();
+  const recovered = [n1];
+  n1.command({ kind: 'recover', lost: ['n2', 'n3'] });
+  playOn(cluster, recovered, 5000);
+  expect(codesOf(recovered[0]!)).toContain('waiting-for-session');
+  expect(timeUntil(cluster, () => quorate(recovered[0]!), 100_000)).toBeLessThan(70_000);
+  expect(quorate(holder)).toBe(false);
+});

@@ -1,0 +1,82 @@
+// Scenes with a patience (R13): random changes of it in any other scene, and the worst cases of its rules.
+
+import { when } from './deciding.ts';
+import type { Scene } from './scene.ts';
+import { range, type Simulation } from './simulation.ts';
+
+const PATIENCES_MS = [0, 0, 1500, 6000, 20_000];
+const EVERY_MS = 8000;
+
+/** All invariants hold. What the scene itself expects is not checked, except that all members recover in the end. */
+export function withRandomPatience(scene: Scene): Scene {
+  return {
+    ...scene,
+    name: `${scene.name}+patience`,
+    play(sim) {
+      const { world, untilMs } = sim;
+      const random = world.chance('patience');
+      const longestMs = PATIENCES_MS[2 + random.below(3)]!;
+      world.randomPatienceMs = longestMs;
+      scene.play(sim);
+      const everyMs = Math.max(EVERY_MS, untilMs / 40);
+      for (let atMs = random.between(1500, 4000); atMs < 0.6 * untilMs; atMs += random.between(0, everyMs)) {
+        const ms = random.chance(0.5) ? longestMs : Math.min(longestMs, PATIENCES_MS[random.below(PATIENCES_MS.length)]!);
+        const forMs = random.chance(0.3) ? Math.round(random.between(1000, everyMs)) : null;
+        sim.injectFault(atMs, atMs, { kind: 'patience', host: random.below(world.hosts.length), ms, forMs });
+      }
+    },
+  };
+}
+
+const SET_MS = 8000;
+const CUT_MS = 12_000;
+const VOTERS = [0, 1, 2];
+const SLOW = 3;
+
+export const patientWorstCase: Scene = {
+  name: 'patient-worst-case',
+  story:
+    'the host with the slowest clock is cut off during a long patience, which is then withdrawn, and its commands end as late as allowed: always before it is declared failed',
+  nodes: 4,
+  nodesMin: 4,
+  untilMs: 160_000,
+  profile: 'lan',
+  play(sim) {
+    const { world, random } = sim;
+    world.isWorst = true;
+    world.rateOf = (index) => (index === SLOW ? 0.99 : 1.01);
+    sim.founded(3, (index) => ({ canVote: index !== SLOW }));
+    set(sim, SET_MS, 120_000);
+    const cutOff = (): void => sim.injectFault(CUT_MS, sim.untilMs, { kind: 'partition', side: [SLOW], otherSide: VOTERS });
+    const knows = (): boolean => {
+      const { process, clock } = sim.host(SLOW);
+      return process?.node.patience(clock.nowMs(), clock.bootMs())?.ms === 0;
+    };
+    const stories = [
+      cutOff,
+      // It never hears that the patience is over.
+      () => {
+        cutOff();
+        set(sim, 20_000, 0);
+      },
+      // It hears that, and stops its commands. The voters learn that it knows, and have not supported it for a long time.
+      () =>
+        sim.at(CUT_MS, () => {
+          const heal = sim.begin({ kind: 'one-way', from: [SLOW], to: VOTERS });
+          set(sim, 20_000, 0);
+          when(sim, 20_000, knows, heal);
+        }),
+      // It says that it knows, and then its agent hangs. Its commands only have their own deadlines.
+      () => {
+        set(sim, 20_000, 0);
+        when(sim, 20_000, knows, () => sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW).pause()));
+      },
+    ];
+    stories[sim.seed % stories.length]!();
+    sim.expectQuorate(sim.untilMs - 1, range(0, SLOW));
+  },
+};
+
+function set(sim: Simulation, atMs: number, ms: number): void {
+  sim.injectFault(atMs, atMs, { kind: 'patience', host: 0, ms, forMs: null });
+}
