@@ -60,10 +60,13 @@ export class Founding {
   /** Updates `createAt`. */
   look(now: MonotonicMs): void {
     const { gossipMs } = this.#basis.list.timings;
-    const { id, seeds, facts } = this.#options;
+    const { id, seeds, facts, maxVoters } = this.#options;
     const voters = this.#voters(now);
     const founders = [facts, ...this.others(now).map((one) => one.facts)].filter(({ meta }) => meta.canVote);
-    const isEnough = facts.meta.canVote && founders.length >= foundersNeeded(seeds.length) && voters.length >= FOUNDERS_MIN;
+    const needed = foundersNeeded(seeds.length);
+    // Only voters have to join, so another host could help to create a second cluster.
+    const votersNeeded = Math.max(FOUNDERS_MIN, Math.min(needed, maxVoters - 1));
+    const isEnough = facts.meta.canVote && founders.length >= needed && voters.length >= votersNeeded;
     this.#enoughSince = isEnough ? (this.#enoughSince ?? now) : null;
     const turn = voters.filter((voter) => voter.id < id).length;
     this.createAt = this.#enoughSince === null ? NEVER : at(this.#enoughSince + (LISTEN + turn * TURN) * gossipMs);
