@@ -41,6 +41,9 @@ interface Dependencies {
   readonly timings: Timings;
 }
 
+/** In T_fail: a proposer repeats the end of a session within this time, if any voter has accepted it. */
+const DISPUTED_FAILS = 4;
+
 /** Sends the answer. `later`: the step in which the promise is on disk. */
 type Answer<Of> = (message: Of, later: Step) => void;
 
@@ -53,7 +56,7 @@ export class Vote {
   /** What a proposer was promised. It is on disk. */
   #state: AcceptorState;
   /** Sessions that a proposer wanted to end too early for this voter. Another voter may have accepted that. */
-  #disputed: { readonly version: number; readonly ids: readonly NodeId[] } = { version: 0, ids: [] };
+  #disputed: { readonly version: number; readonly ids: readonly NodeId[]; readonly until: number } = { version: 0, ids: [], until: 0 };
   /** All waits begin then at the earliest. */
   #since: MonotonicMs;
 
@@ -113,7 +116,7 @@ export class Vote {
     const isOpen = known !== null && sameTag(known.tag, tag);
     const answer = { tag, counter, epoch: record.epoch };
     // R2: it may not know yet that its session is open, and support for it would count later. So it gets none, whatever it names.
-    if (isOpen && this.#isEnding(id)) return { ...answer, session: 0 };
+    if (isOpen && this.#isEnding(id, now)) return { ...answer, session: 0 };
     const last = this.#acknowledged.get(keyOf(tag)) ?? this.#add(tag, now);
     // Older counters extend no lease beyond that of the newest one.
     if (counter > last.counter) Object.assign(last, { counter, heardAt: now });
@@ -155,9 +158,9 @@ export class Vote {
   }
 
   /** Whether this voter has accepted that a session ends for its silence in the next version, or was asked to. */
-  #isEnding(id: NodeId): boolean {
+  #isEnding(id: NodeId, now: MonotonicMs): boolean {
     const { version, accepted } = this.state;
-    if (this.#disputed.version === version && this.#disputed.ids.includes(id)) return true;
+    if (this.#disputed.version === version && now < this.#disputed.until && this.#disputed.ids.includes(id)) return true;
     return accepted !== null && silentIn(accepted.change).includes(id);
   }
 
@@ -213,7 +216,7 @@ export class Vote {
     const silent = silentIn(change);
     const isEarly = silent.some((id) => this.#isPromised(id, record, step.now));
     // R2: another voter may have accepted this, and then nothing else can be decided. So the promises are not renewed, and this succeeds soon.
-    if (isEarly) this.#disputed = { version, ids: silent };
+    if (isEarly) this.#disputed = { version, ids: silent, until: step.now + DISPUTED_FAILS * this.#parts.timings.failMs };
     if (isEarly || (change.voters !== null && this.dwellLeftMs(step.now) > 0)) return false;
     this.#state = { version, promised: ballot, accepted: { ballot, change } };
     this.#persist((later) => answer({ kind: 'accepted', version, ballot }, later), step);
