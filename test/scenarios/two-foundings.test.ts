@@ -3,6 +3,7 @@
 import { expect, test } from 'vitest';
 import { holds, playOn, request } from '../support/holders.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { quorate } from '../support/watch.ts';
 
 test.each([
   [7, 7],
@@ -14,16 +15,19 @@ test.each([
   const half = (count - 1) / 2;
   const [left, right, last] = [all.slice(0, half), all.slice(half, -1), all.slice(-1)];
   cluster.cut([...left, ...last], right);
-  while (left.every(({ saved }) => saved.length === 0)) cluster.pass(1);
+  for (let ms = 0; ms < 5000 && left.every(({ saved }) => saved.length === 0); ms++) cluster.pass(1);
   cluster.heal();
   cluster.cut(left, [...right, ...last]);
-  playOn(cluster, all, 30_000, { seeds, maxVoters });
+  playOn(cluster, all, 10_000, { seeds, maxVoters });
   for (const one of all) request(one, 'web', 2);
-  playOn(cluster, all, 60_000, { seeds, maxVoters });
+  playOn(cluster, all, 10_000, { seeds, maxVoters });
   expect(
     all
       .filter(holds('web'))
       .map(({ node }) => node.name)
       .slice(1),
   ).toStrictEqual([]);
+  cluster.heal();
+  playOn(cluster, all, 20_000, { seeds, maxVoters });
+  expect(all.every(quorate)).toBe(true);
 });

@@ -60,12 +60,14 @@ export const patientWorstCase: Scene = {
         set(sim, 20_000, 0);
       },
       // It hears that, and stops its commands. The voters learn that it knows, and have not supported it for a long time.
-      () =>
-        sim.at(CUT_MS, () => {
-          const heal = sim.begin({ kind: 'one-way', from: [SLOW], to: VOTERS });
-          set(sim, 20_000, 0);
-          when(sim, 20_000, knows, heal);
-        }),
+      () => {
+        for (let atMs = CUT_MS; atMs < sim.untilMs - 20_000; atMs += random.between(14_000, 15_000)) {
+          const shortMs = atMs + 6000;
+          sim.at(atMs, () => when(sim, shortMs, knows, sim.begin({ kind: 'one-way', from: [SLOW], to: VOTERS })));
+          set(sim, shortMs, 0);
+          set(sim, atMs + 12_000, 120_000);
+        }
+      },
       // It says that it knows, and then its agent hangs. Its commands only have their own deadlines.
       () => {
         set(sim, 20_000, 0);
