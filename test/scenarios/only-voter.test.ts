@@ -1,4 +1,4 @@
-// A cluster of two hosts has one voter.
+// A cluster of two hosts has one voter (R6).
 
 import { expect, test } from 'vitest';
 import type { Address } from '../../src/core/index.ts';
