@@ -237,7 +237,8 @@ export class Service implements SupervisedService {
           const isContinued = client === clientOf(file.name)?.line;
           const isRunning = isContinued && hasLease(file.name) && new Slice(file.name).hasProcesses;
           log(`${file.name}: ${isRunning ? 'continues' : 'starts'} here, with token ${held.token}`);
-          writeFileSync(join(RUN_DIR, file.name, 'client'), client);
+          // A kill during the write would leave an empty file, and the next supervisor would stop the service.
+          if (!isContinued) writeFileSync(join(RUN_DIR, file.name, 'client'), client);
           return this.#start(held, hooks, isRunning ? 'running' : isContinued ? 'copying' : null);
         },
         onOver: (over) => {
