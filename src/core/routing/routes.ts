@@ -18,7 +18,7 @@ const REMEMBERED_MAX = 512;
 /** Rate limit for each member and kind of message, in gossip intervals: with many requests, forwarding does more harm than good. */
 const TURN = 0.7;
 
-export class Relays {
+export class Routes {
   /** No majority of the voters acknowledges this agent directly, so its messages must also be forwarded by others. */
   isNeeded = false;
   /** The member that last forwarded an acknowledgement to this agent. */

@@ -1,0 +1,3 @@
+// Finds a way to a member: directly, or through another one.
+
+export { Routes } from './routes.ts';
