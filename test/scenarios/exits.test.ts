@@ -42,7 +42,7 @@ function ended({ cluster, one, fencedAtMs }: Fencing, reason: string): void {
 
 /** Whether its disk says that its last session is over. Then the next one can begin immediately. */
 function isOver({ saved, node }: SimulatedAgent): boolean {
-  return saved.at(-1)!.over >= node.incarnation;
+  return saved.at(-1)!.endedSession >= node.incarnation;
 }
 
 describe.each([

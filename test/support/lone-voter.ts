@@ -89,7 +89,11 @@ export class LoneVoter {
       understands: () => true,
     };
     const session = record.sessions.find(({ id }) => id === this.id) ?? null;
-    const vote = new Vote(this.#disk, { self: { session, isHeard: true }, replica, diskWrites: this.#writes, timings: this.#timings }, now);
+    const vote = new Vote(
+      this.#disk,
+      { self: { session, isHeardByMajority: true }, replica, diskWrites: this.#writes, timings: this.#timings },
+      now,
+    );
     vote.begin();
     return vote;
   }

@@ -43,7 +43,7 @@ export class ClusterMember {
   /** It said that it exits. */
   hasEnded = false;
   /** It said that sessions of its id up to this number are over. */
-  over = 0;
+  endedSession = 0;
   /** If it is a voter: when the newest counter was sent that it acknowledged directly. A new voter starts with a clean slate. */
   answeredSentAt: number;
 
@@ -70,7 +70,7 @@ export class ClusterMember {
   }
 
   /** Whether anybody has heard it since this agent knows it. */
-  get wasHeard(): boolean {
+  get wasEverAlive(): boolean {
     return this.freshAt !== LONG_AGO;
   }
 

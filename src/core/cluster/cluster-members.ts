@@ -107,7 +107,7 @@ export class ClusterMembers {
   }
 
   /** Whether a member that is not suspect has this address. */
-  isHeardAt(address: Address, now: MonotonicMs): boolean {
+  isAliveAt(address: Address, now: MonotonicMs): boolean {
     return this.others.some((member) => member.facts.address === address && !this.isSuspect(member, now));
   }
 
@@ -147,7 +147,7 @@ export class ClusterMembers {
    * R6: there is one process for each id. Another one replaces it when it has ended, or when nobody has heard it for T_fail. Until then, it is a
    * stranger.
    */
-  hearHello({ id, facts, over }: Hello, tag: Tag, step: Step): void {
+  hearHello({ id, facts, endedSession }: Hello, tag: Tag, step: Step): void {
     if (id === this.#self.id) return;
     let member = this.ofTag(tag);
     if (member === undefined) {
@@ -156,22 +156,22 @@ export class ClusterMembers {
       member.answeredSentAt = step.now;
       member.session = this.#sessionOf(member);
       // A late packet: a process that is alive knows that its session has ended.
-      if (member.session !== null && member.session.end !== null && over < member.session.number) return step.refuse('past');
+      if (member.session !== null && member.session.end !== null && endedSession < member.session.number) return step.refuse('past');
       const stranger = this.#strangers.get(id);
       if (stranger !== undefined) this.#remove(stranger);
       this.#tagged(member);
       this.#strangers.set(id, member);
     }
     if (facts.meta.version > member.facts.meta.version) member.facts = facts;
-    member.over = Math.max(member.over, over);
+    member.endedSession = Math.max(member.endedSession, endedSession);
   }
 
   /** An open session is no reason: with a patience, it lasts for long after another process has begun to vote for this id (R13). */
-  #mayUseId({ id, over }: ClusterMember, now: MonotonicMs): boolean {
+  #mayUseId({ id, endedSession }: ClusterMember, now: MonotonicMs): boolean {
     const present = this.#byId.get(id);
     if (present === undefined || present.hasEnded) return true;
     // All hosts were stopped: the disk says that the last process has ended cleanly.
-    if (!this.#hasLived(present) && over >= (present.session?.number ?? 0)) return true;
+    if (!this.#hasLived(present) && endedSession >= (present.session?.number ?? 0)) return true;
     return now - Math.max(present.freshAt, this.#startedAt) >= this.#failMs;
   }
 

@@ -46,7 +46,7 @@ export class MemberList {
   }
 
   /** Whether it was alive within T_fail. */
-  isHeard({ freshAt, isReplaced }: Process, now: MonotonicMs): boolean {
+  isAlive({ freshAt, isReplaced }: Process, now: MonotonicMs): boolean {
     return !isReplaced && now - freshAt < this.timings.failMs;
   }
 
@@ -113,7 +113,7 @@ export class MemberList {
   about(tagLos: readonly number[], now: MonotonicMs): Hearsay[] {
     return tagLos.flatMap((tagLo) => {
       const process = this.#byTagLo.get(tagLo);
-      if (process === undefined || !this.isHeard(process, now) || process.heardAt < this.#awakeSince) return [];
+      if (process === undefined || !this.isAlive(process, now) || process.heardAt < this.#awakeSince) return [];
       const { id, tag, facts, clusterHash, counter, freshAt } = process;
       return { id, tag, ...facts, clusterHash, counter, ageMs: Math.max(0, now - freshAt) };
     });

@@ -38,7 +38,7 @@ export class Founding {
   /** The other hosts without a cluster whose packets arrive. None if somebody hears a host that has one, because this host can join that. */
   others(now: MonotonicMs): readonly Process[] {
     const { list } = this.#basis;
-    const alive = list.others.filter((process) => list.isHeard(process, now));
+    const alive = list.others.filter((process) => list.isAlive(process, now));
     return alive.every(({ clusterHash }) => clusterHash === 0) ? alive.filter((process) => list.isHeardDirectly(process, now)) : [];
   }
 
@@ -102,7 +102,7 @@ export class Founding {
    */
   #missing({ version, voters }: ClusterRecord, { members, vote }: Parts, now: MonotonicMs): readonly string[] {
     const { self, list } = this.#basis;
-    const alive = list.others.filter((process) => list.isHeard(process, now));
+    const alive = list.others.filter((process) => list.isAlive(process, now));
     const isHere = ({ id }: Voter): boolean => id === self.id || alive.some((one) => one.id === id && one.clusterHash === self.clusterHash);
     const absent = voters.filter((voter) => !isHere(voter));
     const elsewhere = absent.filter(({ name }) => alive.some(({ facts }) => facts.name === name));

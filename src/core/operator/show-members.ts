@@ -62,7 +62,7 @@ export class ShownMembers {
     for (const process of list.others) {
       const { name } = process.facts;
       const known = rows.get(name);
-      const isNext = known === undefined || (list.isHeard(process, now) && !this.#isAlive(known, now));
+      const isNext = known === undefined || (list.isAlive(process, now) && !this.#isAlive(known, now));
       if (!ended.has(process) && process.heardAt !== LONG_AGO && isNext) rows.set(name, { session: null, process, isSelf: false });
     }
     const own = rows.get(self.facts.name);
@@ -86,7 +86,7 @@ export class ShownMembers {
     const member = session === null ? undefined : parts?.members.ofTag(session.tag);
     // With a lease, the record says which hosts have failed.
     if (member?.hasSession && parts?.members.holds(member)) return parts.members.isSuspect(member, now) ? 'suspect' : 'alive';
-    return process !== undefined && list.isHeard(process, now) ? 'alive' : 'suspect';
+    return process !== undefined && list.isAlive(process, now) ? 'alive' : 'suspect';
   }
 
   /** Why it may run no services. */

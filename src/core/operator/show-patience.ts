@@ -16,7 +16,7 @@ export function patienceOf(parts: Parts, now: MonotonicMs, bootMs: number): Pati
     failoverMs: timings.failMs + extraWaitOf(record),
     leaseMs,
     isCutOff: leaseMs > 0 && majorityMs <= 0,
-    silent: record.patience.longestMs > 0 && heartbeats.isHeard({ now, bootMs }) ? silentOf(record, parts, now) : [],
+    silent: record.patience.longestMs > 0 && heartbeats.isHeardByMajority({ now, bootMs }) ? silentOf(record, parts, now) : [],
     dwellLeftMs: replica.isVoter ? vote.dwellLeftMs(now) : 0,
     recoversInMs: nextChange.waitsAfterRecoveryMs(now),
   };

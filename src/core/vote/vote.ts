@@ -35,7 +35,7 @@ interface Process {
 }
 
 interface Dependencies {
-  readonly self: Pick<Self, 'session' | 'isHeard'>;
+  readonly self: Pick<Self, 'session' | 'isHeardByMajority'>;
   readonly replica: Pick<Replica, 'record' | 'newest' | 'isVoter' | 'epochSince' | 'patienceSince' | 'hasDiverged' | 'understands'>;
   readonly diskWrites: DiskWrites;
   readonly timings: Timings;
@@ -123,7 +123,7 @@ export class Vote {
     // This record may be older than the session.
     const mayBeOpen = session > newest.version || (isOpen && known.number === session);
     // R3: another process may run on a copy of this disk, and get the vote when the others no longer hear this one.
-    if (!mayBeOpen || self.session === null || !self.isHeard) return { ...answer, session: 0 };
+    if (!mayBeOpen || self.session === null || !self.isHeardByMajority) return { ...answer, session: 0 };
     last.supportedAt = last.heardAt;
     return { ...answer, session };
   }

@@ -77,7 +77,7 @@ const anyState: fc.Arbitrary<DurableState> = fc.record({
   clusterName: fc.string({ unit: 'binary' }),
   clusterId: fc.option(hex32.map(clusterId)),
   profile: fc.constantFrom('local' as const, 'fast' as const, 'lan' as const, 'wan' as const),
-  over: fc.nat(),
+  endedSession: fc.nat(),
   writeCount: fc.nat(),
   record: fc.option(anyRecord),
   acceptor: fc.option(anyAcceptor),

@@ -49,7 +49,7 @@ describe('a first start', () => {
         clusterId: null,
         profile: 'lan',
         writeCount: 0,
-        over: 0,
+        endedSession: 0,
         record: null,
         acceptor: null,
         lastFence: null,
@@ -102,7 +102,7 @@ describe('a later start', () => {
   test('without a cluster gets a new id, because this host may have given way to another cluster', () => {
     const { identity } = decided({ clusterName: 'other' }, strayed);
     expect(identity.id).not.toBe(durableState().id);
-    expect(identity).toMatchObject({ clusterName: 'other', writeCount: 0, over: 0 });
+    expect(identity).toMatchObject({ clusterName: 'other', writeCount: 0, endedSession: 0 });
   });
 });
 
