@@ -13,7 +13,7 @@ import { HostResolver } from './network/resolver.ts';
 import { type OpenState, openState } from './state/directory.ts';
 import { type Decided, decideIdentity, SYSTEM_RANDOM } from './state/identity.ts';
 
-export interface Host extends Decided {
+export interface OpenedHost extends Decided {
   readonly state: OpenState;
   /** Other hosts can reach this agent. */
   readonly isExposed: boolean;
@@ -27,7 +27,7 @@ export interface Host extends Decided {
 const RELEASE_TIMEOUT_MS = 2000;
 
 /** Throws an OperationalError. */
-export async function openHost(options: AgentOptions, lifetime: Lifetime): Promise<Host> {
+export async function openHost(options: AgentOptions, lifetime: Lifetime): Promise<OpenedHost> {
   const { start, bind, seeds, advertise } = options;
   const state = await openState(chooseStateDir(options.stateDir, start.kind === 'dev', process.env, process.getuid?.() === 0));
   lifetime.onClose(() => Promise.race([state.close(), new Promise((resolve) => setTimeout(resolve, RELEASE_TIMEOUT_MS).unref())]));

@@ -11,7 +11,7 @@ interface Connection {
   isStream: boolean;
 }
 
-export class Connections {
+export class ConnectionLimits {
   readonly #max: number;
   /** In order of last activity, the most recent last. */
   readonly #all = new Map<Socket, Connection>();

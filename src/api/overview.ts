@@ -19,7 +19,7 @@ import type {
 import { LEADER_LOCK, type MemberView } from '../core/index.ts';
 import { askHost } from './ask-host.ts';
 import { jobsOf } from './jobs.ts';
-import type { Host } from './routes.ts';
+import type { RouteContext } from './routes.ts';
 import { compareNames, listed, timelineOf } from './timeline.ts';
 import { ownTurn } from './turns.ts';
 import { words } from './validate.ts';
@@ -44,7 +44,7 @@ interface Known {
 const lastKnown = new WeakMap<AgentHandle, { readonly atMs: number; readonly known: Promise<Known> }>();
 
 /** The status of this agent, and what the other hosts have told. */
-async function lookAtAll({ agent, socketPath, isForAll }: Host): Promise<Known & { readonly status: StatusJson }> {
+async function lookAtAll({ agent, socketPath, isForAll }: RouteContext): Promise<Known & { readonly status: StatusJson }> {
   const atMs = agent.nowMs();
   let last = lastKnown.get(agent);
   if (last === undefined || !isForAll || atMs - last.atMs >= REPORTS_LAST_MS) {
@@ -59,12 +59,12 @@ async function lookAtAll({ agent, socketPath, isForAll }: Host): Promise<Known &
   return { ...known, status: { ...status, problems: status.problems.filter(({ code }) => code !== 'service-failing') } };
 }
 
-export async function clusterJson(host: Host): Promise<ClusterJson> {
+export async function clusterJson(host: RouteContext): Promise<ClusterJson> {
   const { status, services } = await lookAtAll(host);
   return { status, services };
 }
 
-export async function overviewJson(host: Host): Promise<OverviewJson> {
+export async function overviewJson(host: RouteContext): Promise<OverviewJson> {
   const { agent } = host;
   const { status, ...known } = await lookAtAll(host);
   const locks = status.standing === 'quorate' ? workOf(known) : locksJson(agent).locks.filter(isShown).map(lastKnownWork);

@@ -7,7 +7,7 @@ import type { ProblemJson } from '../contract.ts';
 import { AssertionError } from '../core/index.ts';
 import type { Reply } from './routes.ts';
 
-export class Problem extends Error {
+export class HttpError extends Error {
   override readonly name = 'Problem';
   readonly status: number;
   readonly code: string;
@@ -40,10 +40,10 @@ export function surviveRead(agent: Pick<AgentHandle, 'logMistake'>, error: unkno
 }
 
 export function readErrorReply(agent: Pick<AgentHandle, 'logMistake'>, error: unknown): Reply {
-  if (error instanceof Problem || error instanceof OperationalError) return errorReply(error);
+  if (error instanceof HttpError || error instanceof OperationalError) return errorReply(error);
   surviveRead(agent, error);
   const detail = `internal error: ${error instanceof Error ? error.message : String(error)}`;
-  return errorReply(new Problem(500, 'internal-error', detail, 'the agent keeps running; please report the log entry answer-failed'));
+  return errorReply(new HttpError(500, 'internal-error', detail, 'the agent keeps running; please report the log entry answer-failed'));
 }
 
 /** The client can avoid these. */
@@ -52,8 +52,8 @@ const CONFLICTS: ReadonlySet<string> = new Set(['key-refused', 'lock-slots-diffe
 /** Converts an expected error to a response. Other exceptions are bugs, and are thrown again. */
 export function errorReply(error: unknown): Reply {
   if (error instanceof OperationalError)
-    return errorReply(new Problem(CONFLICTS.has(error.code) ? 409 : 500, error.code, error.message, error.hint));
-  if (!(error instanceof Problem)) throw error;
+    return errorReply(new HttpError(CONFLICTS.has(error.code) ? 409 : 500, error.code, error.message, error.hint));
+  if (!(error instanceof HttpError)) throw error;
   const headers = { 'Content-Type': 'application/problem+json; charset=utf-8', ...error.headers };
   return { status: error.status, headers, body: `${JSON.stringify(error)}\n` };
 }

@@ -2,15 +2,15 @@
 
 import type { AgentHandle } from '../agent/index.ts';
 import type { StandbyJson } from '../contract.ts';
-import { Problem } from './problem.ts';
+import { HttpError } from './problem.ts';
 import { isQuorate } from './views.ts';
 
 export function standbyJson(agent: AgentHandle, name: string): StandbyJson {
   const { standby, view } = agent;
   // A host in a minority could decide with an old value.
-  if (!isQuorate(agent)) throw new Problem(503, 'not-quorate', `${view.name} is not quorate`, 'see: quorate status');
+  if (!isQuorate(agent)) throw new HttpError(503, 'not-quorate', `${view.name} is not quorate`, 'see: quorate status');
   const found = standby.keys.read(name);
   if (found === null)
-    throw new Problem(503, 'not-confirmed', 'a change of the last seconds is still undecided', 'try again: this lasts for some seconds');
+    throw new HttpError(503, 'not-confirmed', 'a change of the last seconds is still undecided', 'try again: this lasts for some seconds');
   return { version: found.version, host: view.name, leader: found.leader, keys: found.keys, members: standby.values.read(name) };
 }

@@ -4,13 +4,13 @@ import type { ServerResponse } from 'node:http';
 import type { AgentHandle, LeaseRegistry, LeaseRequest } from '../agent/index.ts';
 import { rfc3339 } from '../base/time.ts';
 import type { EventJson, EventsJson } from '../contract.ts';
-import { Problem, surviveRead } from './problem.ts';
+import { HttpError, surviveRead } from './problem.ts';
 import { ownTurn } from './turns.ts';
 import type { EventsQuery, LeaseQuery } from './validate.ts';
 
 export interface Stream {
   readonly contentType: string;
-  /** Called once, before the headers are sent. Throws a Problem if there are too many clients. */
+  /** Called once, before the headers are sent. Throws an HttpError if there are too many clients. */
   start(response: ServerResponse): void;
   /** The agent is stopping: sends the remaining lines, and ends the stream. */
   finish(): void;
@@ -157,7 +157,7 @@ export class LeaseStream implements Stream {
     });
     if (connection === null) {
       const why = this.#leases.whyFull(this.#query) ?? '';
-      throw new Problem(503, 'too-many-leases', why, 'request fewer locks at once, or run several tasks under one lock');
+      throw new HttpError(503, 'too-many-leases', why, 'request fewer locks at once, or run several tasks under one lock');
     }
     this.#end = () => {
       connection.lost();

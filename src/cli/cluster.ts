@@ -7,7 +7,7 @@ import { withAgent } from './find-agent.ts';
 import type { Io } from './output.ts';
 import type { CommandLine } from './parse.ts';
 
-export interface Cluster extends ClusterJson {
+export interface SeenCluster extends ClusterJson {
   /** The name of this host. */
   readonly self: string;
   /** The socket of the agent that answered. */
@@ -18,7 +18,7 @@ export interface Cluster extends ClusterJson {
   readonly down: readonly string[];
 }
 
-export async function readCluster(line: CommandLine, io: Io): Promise<Cluster> {
+export async function readCluster(line: CommandLine, io: Io): Promise<SeenCluster> {
   return withAgent(line, io, async (agent) => {
     const [cluster, { members }] = await Promise.all([agent.ask('GET', '/v1/cluster') as Promise<ClusterJson>, agent.members()]);
     const present = members.filter(({ state }) => state === 'alive' || state === 'suspect');
@@ -31,7 +31,7 @@ export async function readCluster(line: CommandLine, io: Io): Promise<Cluster> {
 export async function readOutputs(
   line: CommandLine,
   io: Io,
-  cluster: Cluster,
+  cluster: SeenCluster,
   { hosts }: ClusterServiceJson,
 ): Promise<ClusterServiceJson['hosts']> {
   const entries = Object.entries(hosts).map(async ([host, one]) => [host, await withOutput(line, io, cluster, host, one)] as const);
@@ -39,7 +39,13 @@ export async function readOutputs(
 }
 
 /** Only admins can read the output of a service. Others see the rest. */
-async function withOutput(line: CommandLine, io: Io, { socketPath }: Cluster, host: string, service: ServiceJson): Promise<ServiceJson> {
+async function withOutput(
+  line: CommandLine,
+  io: Io,
+  { socketPath }: SeenCluster,
+  host: string,
+  service: ServiceJson,
+): Promise<ServiceJson> {
   if (service.lastFailure === null) return service;
   const path = `/at/${encodeURIComponent(host)}/v1/services/${service.name}`;
   try {

@@ -1,6 +1,6 @@
 // The commands, in the order of the help. Each is a file in commands/, which is loaded when it is needed.
 
-import type { Command } from './parse.ts';
+import type { CommandModule } from './parse.ts';
 
 export const COMMANDS = [
   'status',
@@ -33,10 +33,10 @@ export const COMMANDS = [
 /** The first ones are what most people need. */
 export const COMMON_COUNT = 11;
 
-async function loadCommand(name: string): Promise<Command> {
+async function loadCommand(name: string): Promise<CommandModule> {
   return await import(`./commands/${name}.ts`);
 }
 
-export function loadCommands(names: readonly string[] = COMMANDS): Promise<Command[]> {
+export function loadCommands(names: readonly string[] = COMMANDS): Promise<CommandModule[]> {
   return Promise.all(names.map(loadCommand));
 }

@@ -5,7 +5,7 @@ import { namesFor } from './complete-names.ts';
 import { internalError } from './crash.ts';
 import { EXIT, failureOf, suggested } from './errors.ts';
 import { escapeText, type Io } from './output.ts';
-import { type Command, type CommandLine, parse } from './parse.ts';
+import { type CommandLine, type CommandModule, parse } from './parse.ts';
 
 export { internalError } from './crash.ts';
 export { type Io, processIo } from './output.ts';
@@ -33,7 +33,7 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
 }
 
 /** Only loads the command that is called, to start fast. The list of commands begins with those that most people need. */
-async function commandsFor([first = 'help', second = '--help']: readonly string[]): Promise<Command[]> {
+async function commandsFor([first = 'help', second = '--help']: readonly string[]): Promise<CommandModule[]> {
   const isList = ['help', '--help', '-h'].includes(first) && ['--help', '-h', '--all'].includes(second);
   if (!isList) return loadCommands(COMMANDS.includes(first) ? [first] : COMMANDS);
   const all = await loadCommands();

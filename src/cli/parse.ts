@@ -38,12 +38,12 @@ export function splitList(values: readonly string[] = []): string[] {
   return values.flatMap((value) => value.split(',')).filter((part) => part !== '');
 }
 
-export interface Command {
+export interface CommandModule {
   readonly command: string;
   /** `false` hides the command in the help. */
   readonly describe: string | false;
   /** Commands below this one, such as `quorate key rotate`. */
-  readonly commands?: readonly Command[];
+  readonly commands?: readonly CommandModule[];
   readonly builder: (yargs: Argv) => unknown;
   /** Returns the exit code. */
   readonly handler: (args: never) => Promise<number>;
@@ -51,8 +51,11 @@ export interface Command {
 
 /** For commands below another one: checks their types. */
 export function defineCommand<Builder extends (yargs: Argv) => unknown>(
-  one: Omit<Command, 'builder' | 'handler'> & { readonly builder: Builder; readonly handler: (args: Args<Builder>) => Promise<number> },
-): Command {
+  one: Omit<CommandModule, 'builder' | 'handler'> & {
+    readonly builder: Builder;
+    readonly handler: (args: Args<Builder>) => Promise<number>;
+  },
+): CommandModule {
   return one;
 }
 
@@ -65,7 +68,7 @@ export interface Parsed {
 }
 
 /** Throws a Failure with exit code 64 if the line is wrong. */
-export function parse(argv: readonly string[], commands: readonly Command[], io: Io): Parsed {
+export function parse(argv: readonly string[], commands: readonly CommandModule[], io: Io): Parsed {
   let [output, run] = ['', async (): Promise<number> => EXIT.done];
   const parser = parserOf(commands, argv, io, (work) => {
     run = work;
@@ -91,7 +94,7 @@ To try it out: quorate agent --dev`;
 /** Longer lines are hard to read. */
 const COLUMNS = { default: 80, max: 100 };
 
-function parserOf(commands: readonly Command[], argv: readonly string[], io: Io, choose: (run: () => Promise<number>) => void): Argv {
+function parserOf(commands: readonly CommandModule[], argv: readonly string[], io: Io, choose: (run: () => Promise<number>) => void): Argv {
   const parser = yargs() as Argv & MissingTypes;
   parser.usageConfiguration({ 'hide-types': true });
   parser.global(['help', 'version'], false);
@@ -127,7 +130,7 @@ function parserOf(commands: readonly Command[], argv: readonly string[], io: Io,
   return parser;
 }
 
-function add(one: Command, parser: Argv, choose: (run: () => Promise<number>) => void): void {
+function add(one: CommandModule, parser: Argv, choose: (run: () => Promise<number>) => void): void {
   const { command, describe, commands = [], builder, handler } = one;
   parser.command({
     command,

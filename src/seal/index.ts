@@ -13,4 +13,4 @@ export {
   sealNumberOf,
 } from './envelope.ts';
 export { Key, keyIdText, NO_KEY, parseKeyId } from './key.ts';
-export { type Held, KEPT_MS, KEYS_MAX, Ring } from './ring.ts';
+export { KEPT_MS, KEYS_MAX, Ring, type RingKey } from './ring.ts';

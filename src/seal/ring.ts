@@ -7,7 +7,7 @@
 
 import { Key, keyIdText } from './key.ts';
 
-export interface Held {
+export interface RingKey {
   readonly id: number;
   readonly key: Key;
   /** When the key was added, in wall-clock time; only shown to users. Null if unknown. */
@@ -30,9 +30,9 @@ const OFFERED_MS = 10 * 60 * 1000;
 type RingText = { readonly kind: 'ring'; readonly ring: Ring } | { readonly kind: 'unreadable'; readonly reason: string };
 
 export class Ring {
-  readonly all: readonly Held[];
+  readonly all: readonly RingKey[];
 
-  constructor(all: readonly Held[]) {
+  constructor(all: readonly RingKey[]) {
     this.all = all;
   }
 
@@ -44,12 +44,12 @@ export class Ring {
    * A key that a member made for a rotation. It expires unless the cluster chooses it, because an attacker with a leaked key can offer one,
    * too.
    */
-  static offer(key: Key, nowMs: number): Held {
+  static offer(key: Key, nowMs: number): RingKey {
     return { id: key.id, key, sinceMs: nowMs, dropAtMs: nowMs + OFFERED_MS, isShared: true };
   }
 
   static parse(text: string): RingText {
-    const all: Held[] = [];
+    const all: RingKey[] = [];
     for (const [i, line] of text.split('\n').entries()) {
       const [word = '', ...notes] = line.trim().split(/\s+/);
       if (word === '' || word.startsWith('#')) continue;
@@ -80,11 +80,11 @@ export class Ring {
     return `${lines.join('\n')}\n`;
   }
 
-  get first(): Held {
+  get first(): RingKey {
     return this.all[0]!;
   }
 
-  get(id: number): Held | undefined {
+  get(id: number): RingKey | undefined {
     return this.all.find((held) => held.id === id);
   }
 
@@ -92,7 +92,7 @@ export class Ring {
    * A key that was copied by hand replaces one with the same id. A full ring drops the key that expires first. Returns null if none
    * expires.
    */
-  add(held: Held): Ring | null {
+  add(held: RingKey): Ring | null {
     const known = this.get(held.id);
     if (known !== undefined) return held.isShared ? this : new Ring(this.all.map((one) => (one === known ? held : one)));
     if (this.all.length < KEYS_MAX) return new Ring([...this.all, held]);
@@ -123,7 +123,7 @@ export class Ring {
   }
 
   /** Keys that members offered and the cluster has not chosen. */
-  get offered(): readonly Held[] {
+  get offered(): readonly RingKey[] {
     return this.all.slice(1).filter(({ isShared, sinceMs, dropAtMs }) => isShared && dropAtMs! <= (sinceMs ?? 0) + OFFERED_MS);
   }
 

@@ -11,13 +11,13 @@ import { type Address, LIMITS } from '../core/index.ts';
 import {
   type Channel,
   type Envelopes,
-  type Held,
   NO_KEY,
   NO_SESSION,
   PROTOCOL_VERSION,
   REFUSED_REASONS,
   type RefusedReason,
   type Ring,
+  type RingKey,
   type SessionId,
   sealNumberOf,
 } from '../seal/index.ts';
@@ -63,7 +63,7 @@ interface SealedParts {
 /** Answers requests that are not for the core, immediately or later. The request and its answer use the key `keyId`. */
 export type OnRequest = (packet: Uint8Array, reply: (packet: Uint8Array) => void, keyId: number, from: Address) => void;
 /** A part of the agent that asks the same part of other agents. */
-export type PeerChannel = Exclude<Channel, 'core'>;
+export type RequestChannel = Exclude<Channel, 'core'>;
 
 interface Asked extends Sent {
   readonly keyId: number;
@@ -80,7 +80,7 @@ export class SealedTransport implements Transport {
   /** The key that packets are encrypted with, and since when. */
   #sealing = { id: NO_KEY, sinceMs: Number.NEGATIVE_INFINITY };
   readonly #sessions = new Sessions();
-  readonly #onRequest = new Map<PeerChannel, OnRequest>();
+  readonly #onRequest = new Map<RequestChannel, OnRequest>();
   #onProbe: (packet: Uint8Array) => void = () => {};
   #refusalsFrom = Number.NEGATIVE_INFINITY;
   #refusalCount = 0;
@@ -103,7 +103,7 @@ export class SealedTransport implements Transport {
     this.#ask({ channel, to, packet, keyId: this.#keyFor(to).id, timeoutMs, done, retriesLeft: RETRIES });
   }
 
-  respond(channel: PeerChannel, onRequest: OnRequest): void {
+  respond(channel: RequestChannel, onRequest: OnRequest): void {
     this.#onRequest.set(channel, onRequest);
   }
 
@@ -210,7 +210,7 @@ export class SealedTransport implements Transport {
   }
 
   /** A peer that recently used an older key gets packets with that key. */
-  #keyFor(to: Address): Held {
+  #keyFor(to: Address): RingKey {
     const ring = this.#parts.ring();
     if (this.#heard?.from === to) return ring.get(this.#heard.keyId) ?? ring.first;
     const older = this.#older.get(to);

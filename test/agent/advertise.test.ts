@@ -1,7 +1,13 @@
 // The advertised address: the rules as a pure function, and detection on loopback.
 
 import { describe, expect, test } from 'vitest';
-import { advertisedByOption, advertisedByRoute, chooseAdvertised, type Routes, routeSource } from '../../src/agent/network/advertise.ts';
+import {
+  advertisedByOption,
+  advertisedByRoute,
+  chooseAdvertised,
+  type HostRoutes,
+  routeSource,
+} from '../../src/agent/network/advertise.ts';
 import { HostResolver } from '../../src/agent/network/resolver.ts';
 import { OperationalError } from '../../src/base/errors.ts';
 import { address } from '../../src/core/index.ts';
@@ -78,7 +84,7 @@ describe('the configured address', () => {
 });
 
 describe('the detected address', () => {
-  const none: Routes = { bound: everywhere, seedRoutes: [], defaultSources: [], interfaces: [] };
+  const none: HostRoutes = { bound: everywhere, seedRoutes: [], defaultSources: [], interfaces: [] };
 
   test('is the source address of the route to the first seed', () => {
     const seedRoutes = [

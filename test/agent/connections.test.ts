@@ -1,7 +1,7 @@
 // Firewalls that block only UDP or only TCP: how the agent finds them, with simulated connections.
 
 import { expect, test } from 'vitest';
-import { Connections } from '../../src/agent/problems/connections.ts';
+import { ConnectionProblems } from '../../src/agent/problems/connections.ts';
 import type { PassageJson, WayJson } from '../../src/contract.ts';
 import type { MemberView, NodeView } from '../../src/core/index.ts';
 import { memberView } from '../support/fake-agent.ts';
@@ -17,7 +17,7 @@ class Host {
   readonly unanswered = new Set<string>();
   readonly paths = new Map<string, WayJson>();
   members: readonly MemberView[] = [memberView('n1'), ...['n2', 'n3'].map((name) => memberView(name, { isVoter: true }))];
-  readonly #connections = new Connections({
+  readonly #connections = new ConnectionProblems({
     ...{ after: this.time.after, clock: this.time, unanswered: () => this.unanswered },
     view: () =>
       ({

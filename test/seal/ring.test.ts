@@ -3,7 +3,7 @@
 import { randomBytes } from 'node:crypto';
 import { inspect } from 'node:util';
 import { describe, expect, test } from 'vitest';
-import { type Held, KEPT_MS, KEYS_MAX, Key, keyIdText, parseKeyId, Ring } from '../../src/seal/index.ts';
+import { KEPT_MS, KEYS_MAX, Key, keyIdText, parseKeyId, Ring, type RingKey } from '../../src/seal/index.ts';
 
 function ringOf(text: string): Ring {
   const read = Ring.parse(text);
@@ -37,7 +37,7 @@ describe('a key file', () => {
 
 describe('a key ring', () => {
   const [old, next] = [Key.draw(), Key.draw()];
-  const heldOf = (key: Key, isShared: boolean): Held => ({ id: key.id, key, sinceMs: 2000, dropAtMs: null, isShared });
+  const heldOf = (key: Key, isShared: boolean): RingKey => ({ id: key.id, key, sinceMs: 2000, dropAtMs: null, isShared });
   const both = Ring.of(old, 1000).add(heldOf(next, true))!;
 
   test('can be read again', () => {

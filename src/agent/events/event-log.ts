@@ -17,7 +17,7 @@ export interface LoggedEvent extends EventJson {
 export type NewEvent = Omit<LoggedEvent, 'id' | 'time'>;
 
 /** Events in order, and how many the reader missed because they were overwritten. Null: unknown, for example after a restart. */
-export interface Slice {
+export interface EventPage {
   readonly lost: number | null;
   readonly events: readonly LoggedEvent[];
 }
@@ -62,7 +62,7 @@ export class EventLog {
    * Like `after`, but includes previous runs. This is for history, and for readers that continue after a restart. A reader that only wants
    * the current state must not take the last event of a previous run, such as "this host leads", for it.
    */
-  look(sinceId: number, limit: number): Slice {
+  look(sinceId: number, limit: number): EventPage {
     const events = this.#earlier.filter(({ id }) => id > sinceId).slice(0, limit);
     const [oldest] = this.#earlier;
     if (events.length > 0) return { lost: sinceId === 0 || sinceId >= (oldest?.id ?? 0) - 1 ? 0 : null, events };
@@ -84,7 +84,7 @@ export class EventLog {
   }
 
   /** Returns at most `limit` events of this run with an id above `sinceId`. */
-  after(sinceId: number, limit: number): Slice {
+  after(sinceId: number, limit: number): EventPage {
     const oldestId = Math.max(this.#firstId, this.#nextId - this.#ring.length);
     let fromId = sinceId + 1;
     let lost: number | null = 0;

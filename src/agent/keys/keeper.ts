@@ -1,7 +1,7 @@
 // The key ring of a running agent. Each change is written to disk before it takes effect.
 
 import { OperationalError } from '../../base/errors.ts';
-import { type Held, KEYS_MAX, keyIdText, parseKeyId, type Ring } from '../../seal/index.ts';
+import { KEYS_MAX, keyIdText, parseKeyId, type Ring, type RingKey } from '../../seal/index.ts';
 import type { Logger } from '../log/log.ts';
 import { writeRing } from '../state/ring-file.ts';
 
@@ -37,7 +37,7 @@ export class KeyKeeper {
       await this.#turnTo((ring) => ring.at(Date.now()), 'an old key has been replaced for a day').catch(() => {});
   }
 
-  async add(held: Held): Promise<void> {
+  async add(held: RingKey): Promise<void> {
     await this.#turnTo((ring) => {
       const next = ring.add(held);
       if (next !== null) return next;
@@ -100,7 +100,7 @@ export function refusal(message: string, hint: string): OperationalError {
   return new OperationalError('key-refused', message, hint);
 }
 
-function find(ring: Ring, id: number): Held {
+function find(ring: Ring, id: number): RingKey {
   const held = ring.get(id);
   if (held !== undefined) return held;
   throw refusal(`this agent does not have the key ${keyIdText(id)}`, 'list its keys: quorate key; add one: quorate key add FILE');

@@ -62,7 +62,7 @@ export function advertisedByOption(advertise: string | null, bound: Bound, inter
   return { address: formatAddress(host, bound.port), reason: '--bind names it' };
 }
 
-export interface Routes {
+export interface HostRoutes {
   readonly bound: Bound;
   /** In the order of the seeds and their addresses. */
   readonly seedRoutes: readonly SeedRoute[];
@@ -71,7 +71,7 @@ export interface Routes {
   readonly interfaces: readonly InterfaceAddress[];
 }
 
-export function advertisedByRoute(routes: Routes): Advertised {
+export function advertisedByRoute(routes: HostRoutes): Advertised {
   const { bound, seedRoutes, defaultSources, interfaces } = routes;
   const isUsable = (host: string | null): host is string => host !== null && isReachableVia(bound, host) && !isLinkLocalHost(host);
   // The name of a host often resolves to 127.0.1.1 on that host. The cluster is only on loopback if all seeds are.

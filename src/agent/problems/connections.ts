@@ -25,7 +25,7 @@ interface Suspect {
   readonly isAlive: boolean;
 }
 
-export class Connections {
+export class ConnectionProblems {
   readonly #parts: ConnectionsParts;
   /** The last result for each host. The oldest is first. */
   readonly #results = new Map<string, WayJson>();

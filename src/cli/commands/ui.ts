@@ -7,7 +7,7 @@ import { createServer, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Argv } from 'yargs';
 import { refuseStrangePages } from '../../api/browsers.ts';
-import { errorReply, Problem } from '../../api/problem.ts';
+import { errorReply, HttpError } from '../../api/problem.ts';
 import { openSocket, readOnlyPath } from '../../client/sockets.ts';
 import type { ConfigJson } from '../../contract.ts';
 import { EXIT, Failure } from '../errors.ts';
@@ -44,7 +44,7 @@ export async function handler(line: Args<typeof builder>): Promise<number> {
         return;
       }
       if (asked.headers.cookie?.split('; ').includes(cookie) !== true)
-        throw new Problem(403, 'no-key', 'this address is incomplete', 'open the whole address that `quorate ui` has printed');
+        throw new HttpError(403, 'no-key', 'this address is incomplete', 'open the whole address that `quorate ui` has printed');
     } catch (error) {
       const { status, headers, body } = errorReply(error);
       answer.writeHead(status, headers).end(body);

@@ -26,7 +26,7 @@ import { LIMITS } from '../../core/message.ts';
 import { Key, keyIdText, type Ring } from '../../seal/index.ts';
 import { readSeed } from '../../settings/addresses.ts';
 import { isLinkLocalHost, isLoopbackHost, parseEndpoint } from '../../settings/endpoint.ts';
-import { type Cluster, readCluster } from '../cluster.ts';
+import { readCluster, type SeenCluster } from '../cluster.ts';
 import { EXIT, Failure } from '../errors.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import { escapeText, type Io, problemText } from '../output.ts';
@@ -250,7 +250,7 @@ class Up {
   }
 
   /** A host with a new disk can run no services until it has their files. */
-  #showMissingFiles(members: readonly MemberJson[], { services, self }: Cluster): void {
+  #showMissingFiles(members: readonly MemberJson[], { services, self }: SeenCluster): void {
     const own = serviceNames();
     const missing = services.filter(({ name, isRemoved }) => !isRemoved && !own.includes(name));
     const countOn = ({ name }: MemberJson): number => missing.filter(({ hosts }) => hosts[name] !== undefined).length;

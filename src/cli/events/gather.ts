@@ -13,7 +13,7 @@ export interface Told {
   readonly event: EventJson;
 }
 
-export interface Gathered {
+export interface GatheredEvents {
   /** Sorted by time. */
   readonly told: readonly Told[];
   /** The names of all services. */
@@ -40,9 +40,9 @@ const event = object(
   },
 );
 
-export async function gather(agent: AgentClient): Promise<Gathered> {
+export async function gather(agent: AgentClient): Promise<GatheredEvents> {
   const { members } = await agent.members();
-  const [told, silent]: [Told[], Gathered['silent'][number][]] = [[], []];
+  const [told, silent]: [Told[], GatheredEvents['silent'][number][]] = [[], []];
   const known = new Set<string>();
   const askOne = async ({ name }: MemberJson): Promise<void> => {
     try {

@@ -1,7 +1,7 @@
 // How long each lock had no holder, and why: the first lines of `quorate events --since 2h`. For a service, this is the time that it was down.
 
 import type { EventJson } from '../../contract.ts';
-import type { Gathered, Told } from './gather.ts';
+import type { GatheredEvents, Told } from './gather.ts';
 
 export interface Outage {
   /** When it began. */
@@ -24,7 +24,7 @@ const CAUSE_MS = 15_000;
 const MOMENT_MS = 60_000;
 
 /** One for each lock that lost its holder, and for each service that failed on all hosts. `services`: the names of all services. */
-export function outagesOf({ told, services }: Gathered, fromMs: number): Outage[] {
+export function outagesOf({ told, services }: GatheredEvents, fromMs: number): Outage[] {
   const gaps = new Map<string, Map<string, Gap>>();
   const add = (name: string, key: string, gap: Gap): void => {
     const known = gaps.get(name) ?? new Map<string, Gap>();

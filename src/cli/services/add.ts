@@ -4,7 +4,7 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Argv } from 'yargs';
-import { type Cluster, readCluster } from '../cluster.ts';
+import { readCluster, type SeenCluster } from '../cluster.ts';
 import { type Adoption, planAdoption } from '../compose/adopt.ts';
 import { findEngine } from '../compose/engine.ts';
 import { describeError } from '../compose/run.ts';
@@ -107,7 +107,7 @@ export async function addService(line: ServiceArgs, io: Io, name: string, dir = 
   io.err.write(`  → then see where it runs: ${suggested(line, 'quorate status')}\n`);
 }
 
-function checkData(path: string, { services, self }: Cluster): void {
+function checkData(path: string, { services, self }: SeenCluster): void {
   refuseProblem(pathProblem(path) ?? diskProblem());
   const near = services.find(({ hosts }) => isOverlap(path, hosts[self]?.data?.path ?? ''));
   refuseProblem(near === undefined ? null : `${path} overlaps with the data of ${near.name}, ${near.hosts[self]!.data!.path}`);
@@ -160,7 +160,7 @@ function givenValue(line: ServiceArgs, key: (typeof KEYS)[number]): unknown {
   return key === 'check-fails' && /^\d+$/.test(given) ? Number(given) : given;
 }
 
-function refuseExisting({ services, members, self }: Cluster, name: string, path: string): void {
+function refuseExisting({ services, members, self }: SeenCluster, name: string, path: string): void {
   if (existsSync(path))
     throw new Failure(EXIT.failure, `${path} already exists`, 'edit it, and copy it to the other hosts; or delete it first');
   const [host] = Object.keys(services.find((one) => one.name === name)?.hosts ?? {});
@@ -171,7 +171,7 @@ function refuseExisting({ services, members, self }: Cluster, name: string, path
   throw new Failure(EXIT.failure, `${host} already has a service named ${name}`, `copy its file: scp root@${address}:${path} ${path}`);
 }
 
-function refuseStrangers({ members, down }: Cluster, prefer: readonly string[]): void {
+function refuseStrangers({ members, down }: SeenCluster, prefer: readonly string[]): void {
   const names = [...members.map(({ name }) => name), ...down];
   const unknown = prefer.find((host) => !names.includes(host));
   if (unknown === undefined) return;
@@ -179,7 +179,7 @@ function refuseStrangers({ members, down }: Cluster, prefer: readonly string[]):
 }
 
 /** Two services with the same unit have different locks, so two hosts could run it. */
-function refuseTwin({ services, self }: Cluster, unit: string): void {
+function refuseTwin({ services, self }: SeenCluster, unit: string): void {
   const twin = services.find(({ hosts }) => hosts[self]?.unit === unit);
   if (twin === undefined) return;
   throw new Failure(EXIT.failure, `services add: the service ${twin.name} already runs ${unit}`, `see where: quorate status ${twin.name}`);

@@ -3,7 +3,7 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { Problem } from '../../api/problem.ts';
+import { HttpError } from '../../api/problem.ts';
 import { readText } from '../../base/file.ts';
 import { type ApiResponse, connect } from '../../client/http-client.ts';
 import type { ServiceJson, StandbyJson } from '../../contract.ts';
@@ -196,7 +196,7 @@ export class StandbyService implements SupervisedService {
         await this.#lead?.over;
         return json({ done: true });
       default:
-        throw new Problem(404, 'no-such-route', `there is no ${method} ${path}`, 'see: quorate help services');
+        throw new HttpError(404, 'no-such-route', `there is no ${method} ${path}`, 'see: quorate help services');
     }
   }
 
@@ -207,14 +207,14 @@ export class StandbyService implements SupervisedService {
 
   #mustLead(): Lead {
     if (this.#lead !== null && this.#lead.remainingMs > 0) return this.#lead;
-    throw new Problem(409, 'not-leader', `this host does not hold the lock ${this.file.name}`, 'see which host does: GET /state');
+    throw new HttpError(409, 'not-leader', `this host does not hold the lock ${this.file.name}`, 'see which host does: GET /state');
   }
 
-  /** Gets the lock now, or throws a Problem. */
+  /** Gets the lock now, or throws an HttpError. */
   async #take({ if: versions = {} }: Body): Promise<StandbyJson> {
     const expected = Object.entries(Object(versions));
     if (!expected.every(([, version]) => Number.isSafeInteger(version)))
-      throw new Problem(400, 'invalid-body', '`if` has a wrong value', 'for example: {"if":{"sync":812}}, or 0 if there is no such key');
+      throw new HttpError(400, 'invalid-body', '`if` has a wrong value', 'for example: {"if":{"sync":812}}, or 0 if there is no such key');
     if (this.#closing.signal.aborted) throw problemOf({ problem: 'refused', reason: this.#closing.signal.reason });
     const obstacle = this.#lead === null ? this.#obstacle() : null;
     if (obstacle !== null) throw problemOf({ problem: 'refused', reason: obstacle });
@@ -227,7 +227,12 @@ export class StandbyService implements SupervisedService {
       // The unit has decided with these values. Another host may have led and changed them since.
       const changed = expected.find(([key, version]) => (state.keys[key]?.version ?? 0) !== version);
       if (changed !== undefined && !lead.isConfirmed)
-        throw new Problem(409, 'changed', `another host has changed '${changed[0]}' in the meantime`, 'read GET /state, and decide again');
+        throw new HttpError(
+          409,
+          'changed',
+          `another host has changed '${changed[0]}' in the meantime`,
+          'read GET /state, and decide again',
+        );
       if (!lead.confirm()) throw problemOf({ problem: 'refused', reason: 'the last lease of this host ends at this moment' });
       this.#refresh();
       return state;
@@ -248,7 +253,7 @@ export class StandbyService implements SupervisedService {
       return state;
     }
     const { code, detail, hint } = type.includes('json') ? JSON.parse(body) : { code: 'invalid', detail: body, hint: '' };
-    throw new Problem(status, code, detail, hint);
+    throw new HttpError(status, code, detail, hint);
   }
 
   /** Returns the answer of the agent, also if it is an error. */
@@ -262,7 +267,7 @@ export class StandbyService implements SupervisedService {
       return { status, type: headers.get('content-type') ?? 'text/plain', body: text };
     } catch (error) {
       if (!(error instanceof Failure)) throw error;
-      throw new Problem(503, 'unreachable', error.message, error.hint);
+      throw new HttpError(503, 'unreachable', error.message, error.hint);
     }
   }
 }
@@ -270,7 +275,7 @@ export class StandbyService implements SupervisedService {
 /** How long the unit needs no other sign of life. Null: never. */
 function signIn({ forMs }: Body): number | null {
   if (forMs === null || (typeof forMs === 'number' && forMs >= FOR_MS.min && forMs <= FOR_MS.max)) return forMs;
-  throw new Problem(400, 'invalid-body', `forMs is not a number from ${FOR_MS.min} to ${FOR_MS.max}`, 'for example: {"forMs":20000}');
+  throw new HttpError(400, 'invalid-body', `forMs is not a number from ${FOR_MS.min} to ${FOR_MS.max}`, 'for example: {"forMs":20000}');
 }
 
 const HINTS: Readonly<Record<NotHeld['problem'], string>> = {
@@ -280,8 +285,8 @@ const HINTS: Readonly<Record<NotHeld['problem'], string>> = {
   'not-confirmed': 'try again',
 };
 
-function problemOf({ problem, reason }: NotHeld): Problem {
-  return new Problem(problem === 'taken' || problem === 'refused' ? 409 : 503, problem, reason, HINTS[problem]);
+function problemOf({ problem, reason }: NotHeld): HttpError {
+  return new HttpError(problem === 'taken' || problem === 'refused' ? 409 : 503, problem, reason, HINTS[problem]);
 }
 
 function json(value: unknown): Answer {

@@ -7,7 +7,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { listenOnUnixSocket } from '../../agent/index.ts';
-import { errorReply, Problem } from '../../api/problem.ts';
+import { errorReply, HttpError } from '../../api/problem.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { STANDBY_DIR } from '../units/paths.ts';
 
@@ -17,7 +17,7 @@ export interface Answer {
   readonly body: string;
 }
 
-/** `body`: a JSON object. Throws a Problem. */
+/** `body`: a JSON object. Throws an HttpError. */
 export type Answerer = (method: string, path: string, body: Readonly<Record<string, unknown>>) => Promise<Answer>;
 
 /** Patroni needs two or three. Each one can keep this process busy for 60 ms with the requests of a single packet. */
@@ -95,9 +95,9 @@ export class StandbySocket {
 }
 
 /** This process also supervises other services, so a request must not end it. */
-function expected(error: unknown): Problem | OperationalError {
-  if (error instanceof Problem || error instanceof OperationalError) return error;
-  return new Problem(500, 'internal-error', `internal error: ${String(error)}`, 'please report this');
+function expected(error: unknown): HttpError | OperationalError {
+  if (error instanceof HttpError || error instanceof OperationalError) return error;
+  return new HttpError(500, 'internal-error', `internal error: ${String(error)}`, 'please report this');
 }
 
 /** Allows some requests at once, and then one after each interval. */
@@ -124,7 +124,7 @@ async function readBody(request: IncomingMessage): Promise<Readonly<Record<strin
   for await (const piece of request) {
     bytes += piece.length;
     if (bytes > BODY_BYTES_MAX)
-      throw new Problem(413, 'body-too-large', `the body is larger than ${BODY_BYTES_MAX} bytes`, 'send less', { Connection: 'close' });
+      throw new HttpError(413, 'body-too-large', `the body is larger than ${BODY_BYTES_MAX} bytes`, 'send less', { Connection: 'close' });
     pieces.push(piece);
   }
   const text = Buffer.concat(pieces).toString();
@@ -132,5 +132,5 @@ async function readBody(request: IncomingMessage): Promise<Readonly<Record<strin
     const parsed: unknown = text === '' ? {} : JSON.parse(text);
     if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed)) return parsed as Readonly<Record<string, unknown>>;
   } catch {}
-  throw new Problem(400, 'invalid-body', 'the body is not a JSON object', 'for example: {"value":"text"}');
+  throw new HttpError(400, 'invalid-body', 'the body is not a JSON object', 'for example: {"value":"text"}');
 }

@@ -3,7 +3,7 @@
 import { shellWord } from '../../base/shell-word.ts';
 import { shortDuration } from '../../base/time.ts';
 import type { ClusterServiceJson, LockPastJson, ServiceJson } from '../../contract.ts';
-import type { Cluster } from '../cluster.ts';
+import type { SeenCluster } from '../cluster.ts';
 
 import { isStandby } from '../services/change.ts';
 import { type Description, problemsAbout, type Table } from './description.ts';
@@ -11,7 +11,7 @@ import { pastTable, takeoverText } from './past.ts';
 
 /** `hosts`: with the output of the last failure, if this user can read it. */
 export function serviceDescription(
-  cluster: Cluster,
+  cluster: SeenCluster,
   service: ClusterServiceJson,
   hosts: ClusterServiceJson['hosts'],
   past: LockPastJson,
