@@ -3,8 +3,8 @@
 import { rfc3339 } from '../base/time.ts';
 import type { ClusterServiceJson, LockJson, ServiceJson, StoppedJson } from '../contract.ts';
 import type { LockView, MonotonicMs, NodeView } from '../core/index.ts';
+import { hasFailedWithin, hasKeptFailing, isLooping, type Services, STEADY_MS, withoutOutput } from './own-services.ts';
 import type { Reports } from './peers/reports.ts';
-import { hasFailedWithin, hasKeptFailing, isLooping, type Services, STEADY_MS, withoutOutput } from './services.ts';
 
 export interface HostServices {
   readonly host: string;

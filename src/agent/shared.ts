@@ -1,4 +1,4 @@
-// What most parts of an agent need. start.ts creates the functions. Tests pass only those that a part uses.
+// What most parts of an agent need. start-agent.ts creates the functions. Tests pass only those that a part uses.
 
 import type { HostProblemJson } from '../contract.ts';
 import type { Command, CommandResult, NodeView } from '../core/index.ts';

@@ -7,8 +7,8 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { type AgentHandle, listenOnTcp } from '../agent/index.ts';
 import type { Address } from '../core/index.ts';
 import { LEADER_LOCK } from '../core/index.ts';
-import type { Bind } from '../settings/options.ts';
-import { surviveRead } from './problem.ts';
+import type { Bind } from '../settings/agent-options.ts';
+import { surviveRead } from './http-error.ts';
 import { isQuorate } from './views.ts';
 
 /** HAProxy sends its line immediately after connecting, so this short timeout is sufficient. */

@@ -18,7 +18,7 @@ import type {
 } from '../contract.ts';
 import { LEADER_LOCK, type MemberView } from '../core/index.ts';
 import { askHost } from './ask-host.ts';
-import { jobsOf } from './jobs.ts';
+import { jobsOf } from './cluster-jobs.ts';
 import type { RouteContext } from './routes.ts';
 import { compareNames, listed, timelineOf } from './timeline.ts';
 import { ownTurn } from './turns.ts';

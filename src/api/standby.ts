@@ -2,7 +2,7 @@
 
 import type { AgentHandle } from '../agent/index.ts';
 import type { StandbyJson } from '../contract.ts';
-import { HttpError } from './problem.ts';
+import { HttpError } from './http-error.ts';
 import { isQuorate } from './views.ts';
 
 export function standbyJson(agent: AgentHandle, name: string): StandbyJson {

@@ -1,5 +1,6 @@
 // Keys, and the encryption of packets. It decides which packets are authentic and new (R12), without files or sockets.
 
+export { Key, keyIdText, NO_KEY, parseKeyId } from './cluster-key.ts';
 export {
   type Channel,
   ENVELOPE_BYTES,
@@ -12,5 +13,4 @@ export {
   type SessionId,
   sealNumberOf,
 } from './envelope.ts';
-export { Key, keyIdText, NO_KEY, parseKeyId } from './key.ts';
 export { KEPT_MS, KEYS_MAX, Ring, type RingKey } from './ring.ts';

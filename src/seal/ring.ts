@@ -5,7 +5,7 @@
 //
 // A key ring is immutable; each change returns a new one.
 
-import { Key, keyIdText } from './key.ts';
+import { Key, keyIdText } from './cluster-key.ts';
 
 export interface RingKey {
   readonly id: number;

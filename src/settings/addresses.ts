@@ -3,8 +3,8 @@
 import { type Read, read, wrong } from '../base/read.ts';
 import { PORTS } from '../contract.ts';
 import { formatAddress } from '../core/ids.ts';
+import type { Bind } from './agent-options.ts';
 import { canonicalHost, isUnspecifiedHost, parseEndpoint, splitPort } from './endpoint.ts';
-import type { Bind } from './options.ts';
 import { readList, readText, shown } from './values.ts';
 
 /** Each text can name several hosts, separated by commas. */

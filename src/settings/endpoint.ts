@@ -2,7 +2,7 @@
 
 import { type Read, read, type Wrong, wrong } from '../base/read.ts';
 import { hostOf } from '../core/ids.ts';
-import { canonicalAddress } from '../transport/address.ts';
+import { canonicalAddress } from '../transport/socket-address.ts';
 
 export type Endpoint =
   /** The `host` of an address is canonical. `port` is null if the text has none. */

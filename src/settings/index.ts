@@ -2,7 +2,7 @@
 // between settings are checked.
 
 import { OperationalError } from '../base/errors.ts';
-import type { AgentOptions, AgentSettings, Start } from './options.ts';
+import type { AgentOptions, AgentSettings, Start } from './agent-options.ts';
 import { SETTINGS, type Setting } from './table.ts';
 
 type Option = keyof AgentSettings;

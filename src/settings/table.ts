@@ -6,8 +6,8 @@ import type { Read } from '../base/read.ts';
 import { LOG_LEVELS, type LogLevel, PORTS } from '../contract.ts';
 import { PROFILES, type ProfileName } from '../core/timings.ts';
 import { bindText, readAdvertise, readBind, readSeeds } from './addresses.ts';
-import { hookText, readHook } from './hooks.ts';
-import { type AgentSettings, type Bind, MAX_VOTERS_DEFAULT, MAX_VOTERS_MAX, nameFromHost } from './options.ts';
+import { type AgentSettings, type Bind, MAX_VOTERS_DEFAULT, MAX_VOTERS_MAX, nameFromHost } from './agent-options.ts';
+import { hookText, readHook } from './hook-settings.ts';
 import { readChoice, readCount, readFlag, readList, readName, readPath, readSocketPath, readText, readZone } from './values.ts';
 
 export interface OptionSpec {

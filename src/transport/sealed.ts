@@ -21,7 +21,7 @@ import {
   type SessionId,
   sealNumberOf,
 } from '../seal/index.ts';
-import { RETRIES, type Sent, Sessions } from './sessions.ts';
+import { RETRIES, type Sent, Sessions } from './peer-sessions.ts';
 import type { ExchangeAnswer, Receiver, Transport } from './types.ts';
 
 const NOTHING = new Uint8Array(0);

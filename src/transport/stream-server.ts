@@ -3,9 +3,9 @@
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { type Address, formatAddress } from '../core/index.ts';
-import { fromSocket } from './address.ts';
 import type { Counters } from './counters.ts';
 import { FrameReader, prefixOf } from './frame-reader.ts';
+import { fromSocket } from './socket-address.ts';
 import { codeOf, TransportError } from './transport-error.ts';
 
 export interface StreamLimits {

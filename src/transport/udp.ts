@@ -5,8 +5,8 @@
 import { createSocket, type Socket } from 'node:dgram';
 import { isIPv4 } from 'node:net';
 import { type Address, formatAddress, hostOf, portOf } from '../core/index.ts';
-import { fromSocket, toIPv6Socket } from './address.ts';
 import type { Counters } from './counters.ts';
+import { fromSocket, toIPv6Socket } from './socket-address.ts';
 import { codeOf, TransportError } from './transport-error.ts';
 
 /** Datagrams that are queued while the buffer of the kernel is full. Further ones are dropped. */

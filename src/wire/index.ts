@@ -1,5 +1,5 @@
 // Encodes the messages of the core, and decides whether received bytes are a valid one.
 
-export { isMemberAddress } from './address.ts';
 export { type Decoded, decode, encode, encodeFrame } from './codec.ts';
 export { PACKET_BYTES_MAX, sendMessages } from './datagrams.ts';
+export { isMemberAddress } from './member-address.ts';

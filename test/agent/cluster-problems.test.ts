@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import type { LoggedEvent } from '../../src/agent/events/event-log.ts';
 import { LockHistory } from '../../src/agent/leases/lock-history.ts';
-import { ClusterProblems } from '../../src/agent/problems/cluster.ts';
+import { ClusterProblems } from '../../src/agent/problems/cluster-problems.ts';
 import type { ServiceJson } from '../../src/contract.ts';
 import { type LockView, type NodeView, PROFILES } from '../../src/core/index.ts';
 import { memberView } from '../support/fake-agent.ts';

@@ -1,7 +1,7 @@
 // Firewalls that block only UDP or only TCP: how the agent finds them, with simulated connections.
 
 import { expect, test } from 'vitest';
-import { ConnectionProblems } from '../../src/agent/problems/connections.ts';
+import { ConnectionProblems } from '../../src/agent/problems/connection-problems.ts';
 import type { PassageJson, WayJson } from '../../src/contract.ts';
 import type { MemberView, NodeView } from '../../src/core/index.ts';
 import { memberView } from '../support/fake-agent.ts';

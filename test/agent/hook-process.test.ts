@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { type HookCommand, type HookRunOptions, startHook } from '../../src/agent/hooks/process.ts';
+import { type HookCommand, type HookRunOptions, startHook } from '../../src/agent/hooks/hook-process.ts';
 import { until } from '../support/until.ts';
 
 const OPTIONS: HookRunOptions = { env: {}, stdin: '', timeoutMs: 10_000, graceMs: 10_000 };

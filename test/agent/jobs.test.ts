@@ -1,7 +1,7 @@
 // Monitored jobs in a simulated cluster: reports to one host, and what the others say about them.
 
 import { expect, test } from 'vitest';
-import { Jobs } from '../../src/agent/jobs.ts';
+import { Jobs } from '../../src/agent/monitored-jobs.ts';
 import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
 
 const MINUTE_MS = 60_000;

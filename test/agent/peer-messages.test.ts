@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { CHANNELS, type PeerChannel } from '../../src/agent/peers/channels.ts';
-import { PeerMessages } from '../../src/agent/peers/messages.ts';
+import { PeerMessages } from '../../src/agent/peers/peer-messages.ts';
 import { address, at } from '../../src/core/index.ts';
 import type { OnRequest, SealedTransport } from '../../src/transport/index.ts';
 

@@ -1,7 +1,7 @@
 // Answers of other members, which the agent forwards to HTTP clients and browsers.
 
 import { expect, test } from 'vitest';
-import { PeerMessages } from '../../src/agent/peers/messages.ts';
+import { PeerMessages } from '../../src/agent/peers/peer-messages.ts';
 import { PeerReads, type ReadAnswer } from '../../src/agent/peers/peer-reads.ts';
 import { at } from '../../src/core/index.ts';
 import type { SealedTransport } from '../../src/transport/index.ts';

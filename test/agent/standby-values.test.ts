@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import type { RequestOn } from '../../src/agent/peers/channels.ts';
-import { StandbyValues } from '../../src/agent/standby/values.ts';
+import { StandbyValues } from '../../src/agent/standby/standby-values.ts';
 import { type Address, at, type MemberView, type NodeView } from '../../src/core/index.ts';
 import { memberView } from '../support/fake-agent.ts';
 

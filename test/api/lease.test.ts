@@ -1,7 +1,7 @@
 // Leases over a real socket: the stream, confirmations, and reports that a command has ended.
 
 import { describe, expect, test } from 'vitest';
-import { Services } from '../../src/agent/services.ts';
+import { Services } from '../../src/agent/own-services.ts';
 import type { LeaseLineJson, ProblemJson } from '../../src/contract.ts';
 import { type Note, PROGRAM_REQUESTS } from '../../src/core/index.ts';
 import { eventually, raw, serve } from '../support/api-server.ts';

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { clusterServices, type PeerReads } from '../../src/agent/index.ts';
-import { serviceProblems } from '../../src/agent/problems/services.ts';
+import { serviceProblems } from '../../src/agent/problems/service-problems.ts';
 import type { OverviewJson, ServiceJson } from '../../src/contract.ts';
 import { address, at, type LockView, type MemberView, type NodeView } from '../../src/core/index.ts';
 import { serve } from '../support/api-server.ts';

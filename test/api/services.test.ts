@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest';
 import { mergeServices } from '../../src/agent/cluster-services.ts';
-import { serviceProblems, supervisorProblems } from '../../src/agent/problems/services.ts';
-import { Services } from '../../src/agent/services.ts';
+import { Services } from '../../src/agent/own-services.ts';
+import { serviceProblems, supervisorProblems } from '../../src/agent/problems/service-problems.ts';
 import { SERVICE_LIMITS, type ServiceJson } from '../../src/contract.ts';
 import { serve } from '../support/api-server.ts';
 import { fakeAgent } from '../support/fake-agent.ts';

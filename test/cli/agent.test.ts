@@ -2,8 +2,8 @@
 
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import type { RunningAgent, StartDependencies } from '../../src/agent/index.ts';
-import { devGreeting, StopSignals } from '../../src/cli/agent.ts';
-import type { AgentOptions } from '../../src/settings/options.ts';
+import { devGreeting, StopSignals } from '../../src/cli/run-agent.ts';
+import type { AgentOptions } from '../../src/settings/agent-options.ts';
 import { keepingIo, run } from '../support/cli.ts';
 
 const startAgent = vi.hoisted(() => vi.fn<(options: AgentOptions, dependencies: StartDependencies) => Promise<RunningAgent>>());

@@ -3,7 +3,7 @@
 import { chmodSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
-import { findProgram } from '../../src/cli/run/program.ts';
+import { findProgram } from '../../src/cli/run/find-program.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 
 vi.mock('node:fs', async (importOriginal) => {

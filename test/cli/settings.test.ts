@@ -6,7 +6,7 @@ import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { failureOf } from '../../src/cli/errors.ts';
 import { readAgentOptions } from '../../src/cli/settings/index.ts';
-import { nameFromHost } from '../../src/settings/options.ts';
+import { nameFromHost } from '../../src/settings/agent-options.ts';
 import { parsed, run } from '../support/cli.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 

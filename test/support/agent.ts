@@ -3,8 +3,8 @@
 import { onTestFinished } from 'vitest';
 import { startAgent } from '../../src/agent/index.ts';
 import { openApi } from '../../src/api/index.ts';
+import type { AgentOptions } from '../../src/settings/agent-options.ts';
 import { readOptions } from '../../src/settings/index.ts';
-import type { AgentOptions } from '../../src/settings/options.ts';
 import { until } from './until.ts';
 
 export interface TestAgent {

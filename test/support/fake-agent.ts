@@ -4,7 +4,7 @@ import { EventLog, type LoggedEvent } from '../../src/agent/events/event-log.ts'
 import type { AgentHandle } from '../../src/agent/handle.ts';
 import { LockHistory } from '../../src/agent/leases/lock-history.ts';
 import { LeaseRegistry } from '../../src/agent/leases/registry.ts';
-import { Services } from '../../src/agent/services.ts';
+import { Services } from '../../src/agent/own-services.ts';
 import type {
   Address,
   Command,

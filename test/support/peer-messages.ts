@@ -1,6 +1,6 @@
 // The messages between agents, over the transport of a test.
 
-import { PeerMessages } from '../../src/agent/peers/messages.ts';
+import { PeerMessages } from '../../src/agent/peers/peer-messages.ts';
 import type { SealedTransport } from '../../src/transport/index.ts';
 
 export function messagesOver(transport: object): PeerMessages {

@@ -1,8 +1,8 @@
 // Each address has exactly one text form.
 
 import { expect, test } from 'vitest';
-import { fromSocket } from '../../src/transport/address.ts';
 import { canonicalAddress } from '../../src/transport/index.ts';
+import { fromSocket } from '../../src/transport/socket-address.ts';
 
 test.each([
   ['10.0.0.1', '10.0.0.1:7946'],

@@ -3,7 +3,7 @@
 import { SocketAddress } from 'node:net';
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { isMemberAddress } from '../../src/wire/address.ts';
+import { isMemberAddress } from '../../src/wire/member-address.ts';
 
 test.each([
   '10.0.0.1:1',

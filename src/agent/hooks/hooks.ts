@@ -9,16 +9,16 @@ import { basename } from 'node:path';
 import type { HostProblemJson } from '../../contract.ts';
 import type { MemberView } from '../../core/index.ts';
 import { eventText } from '../../event-types.ts';
-import type { HookOptions } from '../../settings/options.ts';
+import type { HookOptions } from '../../settings/agent-options.ts';
 import type { LoggedEvent } from '../events/event-log.ts';
 import type { Logger } from '../log/log.ts';
 import { runOf, senderOf } from '../peers/addressing.ts';
 import { type AnswerOn, cutSentences, type HookTask, type RequestOn, TASKS_KEPT_MAX } from '../peers/channels.ts';
-import type { PeerMessages } from '../peers/messages.ts';
+import type { PeerMessages } from '../peers/peer-messages.ts';
 import type { Clock } from '../ports.ts';
 import type { Problem, Shared } from '../shared.ts';
 import type { Kept } from '../state/kept.ts';
-import type { HookEnd, HookRun, startHook } from './process.ts';
+import type { HookEnd, HookRun, startHook } from './hook-process.ts';
 
 /** After the failure of a leader, all hosts know the next one within this time. */
 const FIRST_MS = 3000;

@@ -7,9 +7,9 @@ import { Key, keyIdText, NO_KEY, parseKeyId, Ring } from '../../seal/index.ts';
 import type { Logger } from '../log/log.ts';
 import { peersOf } from '../peers/addressing.ts';
 import type { AnswerOn, RequestOn } from '../peers/channels.ts';
-import type { PeerMessages } from '../peers/messages.ts';
+import type { PeerMessages } from '../peers/peer-messages.ts';
 import type { Clock } from '../ports.ts';
-import type { KeyKeeper } from './keeper.ts';
+import type { KeyKeeper } from './key-keeper.ts';
 
 const ANSWER_TIMEOUT_MS = 3000;
 

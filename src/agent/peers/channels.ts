@@ -1,4 +1,4 @@
-// The JSON messages between agents: the request and the answer of each channel, with the maximum size of each field. messages.ts checks them
+// The JSON messages between agents: the request and the answer of each channel, with the maximum size of each field. peer-messages.ts checks them
 // before any other part of the agent sees them.
 
 import { type Checked, either, finite, flag, list, object, oneOf, orNull, type Schema, text, whole } from '../../base/schema.ts';

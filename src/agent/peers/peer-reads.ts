@@ -3,7 +3,7 @@
 
 import type { Address, NodeId, NodeView } from '../../core/index.ts';
 import type { AnswerOn } from './channels.ts';
-import type { PeerMessages } from './messages.ts';
+import type { PeerMessages } from './peer-messages.ts';
 
 export type ReadAnswer = AnswerOn<'reads'>;
 

@@ -9,7 +9,7 @@ import { type Address, hostOf, type MemberView } from '../../core/index.ts';
 import type { SealedTransport } from '../../transport/index.ts';
 import { isMemberAddress, PACKET_BYTES_MAX } from '../../wire/index.ts';
 import type { Resolver } from '../ports.ts';
-import type { PeerMessages } from './messages.ts';
+import type { PeerMessages } from './peer-messages.ts';
 
 export interface ProbesParts {
   readonly stateDir: string;

@@ -4,12 +4,12 @@
 
 import type { ServiceJson } from '../../contract.ts';
 import { type MemberView, NAME_PATTERN, type NodeId } from '../../core/index.ts';
+import { aged, type Services, withoutOutput } from '../own-services.ts';
 import type { Clock } from '../ports.ts';
-import { aged, type Services, withoutOutput } from '../services.ts';
 import type { Problem, Shared } from '../shared.ts';
 import { isSameRun, peersOf, runOf, senderOf } from './addressing.ts';
 import { type AnswerOn, cutSentences } from './channels.ts';
-import type { PeerMessages } from './messages.ts';
+import type { PeerMessages } from './peer-messages.ts';
 
 const REPEAT_MS = 55_000;
 /** Longer than two repetitions. */

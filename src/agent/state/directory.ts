@@ -17,10 +17,10 @@ import {
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
-import type { StateDirChoice } from '../../settings/options.ts';
-import { type LoadedState, loadState, STATE_FILE } from './file.ts';
+import type { StateDirChoice } from '../../settings/agent-options.ts';
+import { acquireLock } from './directory-lock.ts';
 import { History } from './history.ts';
-import { acquireLock } from './lock.ts';
+import { type LoadedState, loadState, STATE_FILE } from './state-file.ts';
 import { FileStore, RESERVE_FILE, SYSTEM_FILES, temporaryOf } from './store.ts';
 
 export interface OpenState {

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { describeErrno, errnoOf } from '../../base/errors.ts';
 import type { DurableState } from '../../core/index.ts';
 import type { Store } from '../ports.ts';
-import { encodeState, STATE_FILE } from './file.ts';
+import { encodeState, STATE_FILE } from './state-file.ts';
 
 /** A file that reserves disk space for the next write, in case something else fills the disk. */
 export const RESERVE_FILE = 'reserve';

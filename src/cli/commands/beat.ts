@@ -7,10 +7,10 @@ import type { Argv } from 'yargs';
 import { readName } from '../../settings/values.ts';
 import { EXIT, Failure } from '../errors.ts';
 import { withAgent } from '../find-agent.ts';
+import { durationOf, valid } from '../option-values.ts';
 import { escapeText, type Io } from '../output.ts';
 import { type Args, commandAfter } from '../parse.ts';
-import { findProgram } from '../run/program.ts';
-import { durationOf, valid } from '../values.ts';
+import { findProgram } from '../run/find-program.ts';
 
 /** The voters decide within a second. */
 const TIMEOUT_MS = 5000;

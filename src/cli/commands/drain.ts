@@ -5,13 +5,13 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Argv } from 'yargs';
 import type { ClusterServiceJson, LocksJson } from '../../contract.ts';
-import { readCluster } from '../cluster.ts';
 import { EXIT, Failure, suggested } from '../errors.ts';
 import { withAgent } from '../find-agent.ts';
 import type { Io } from '../output.ts';
 import type { Args, CommandLine } from '../parse.ts';
 import { report, waiting } from '../progress.ts';
 import { isAgreed } from '../question.ts';
+import { readCluster } from '../read-cluster.ts';
 import { operatorOf } from '../services/change.ts';
 
 const ASK_EVERY_MS = 300;

@@ -8,9 +8,9 @@ import { PATIENCE_FOR_MS } from '../../contract.ts';
 import { LIMITS } from '../../core/index.ts';
 import { EXIT, Failure } from '../errors.ts';
 import { withAgent } from '../find-agent.ts';
+import { durationOf, valid } from '../option-values.ts';
 import type { Args } from '../parse.ts';
 import { patienceText } from '../status/patience.ts';
-import { durationOf, valid } from '../values.ts';
 
 export const command = 'patience [time]';
 export const describe = 'Let services survive a network outage';

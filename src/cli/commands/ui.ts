@@ -7,7 +7,7 @@ import { createServer, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Argv } from 'yargs';
 import { refuseStrangePages } from '../../api/browsers.ts';
-import { errorReply, HttpError } from '../../api/problem.ts';
+import { errorReply, HttpError } from '../../api/http-error.ts';
 import { openSocket, readOnlyPath } from '../../client/sockets.ts';
 import type { ConfigJson } from '../../contract.ts';
 import { EXIT, Failure } from '../errors.ts';

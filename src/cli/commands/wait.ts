@@ -7,9 +7,9 @@ import type { Argv } from 'yargs';
 import type { MemberJson } from '../../contract.ts';
 import { EXIT, Failure } from '../errors.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
+import { durationOf } from '../option-values.ts';
 import type { Args } from '../parse.ts';
 import { waiting } from '../progress.ts';
-import { durationOf } from '../values.ts';
 
 type Condition =
   | { readonly kind: 'quorate' }

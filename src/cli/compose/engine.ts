@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import { request } from 'node:http';
 import { text } from 'node:stream/consumers';
-import { findProgram } from '../run/program.ts';
+import { findProgram } from '../run/find-program.ts';
 import { systemctl } from '../units/systemd.ts';
 
 const SOCKETS = { docker: '/run/docker.sock', podman: '/run/podman/podman.sock' } as const;

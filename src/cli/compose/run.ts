@@ -4,7 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { EXIT } from '../errors.ts';
 import { escapeText, type Io } from '../output.ts';
-import { Systemd } from '../systemd.ts';
+import { Systemd } from '../systemd-notify.ts';
 import { Slice } from '../units/slice.ts';
 import { ComposeFailed, type Container, type Engine, findEngine } from './engine.ts';
 import { composeWith, confined, ownContainers, type Project, runsForever, saveProject } from './project.ts';

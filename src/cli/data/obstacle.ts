@@ -2,7 +2,7 @@
 
 import { existsSync, lstatSync, readdirSync, realpathSync, statfsSync, statSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { findProgram } from '../run/program.ts';
+import { findProgram } from '../run/find-program.ts';
 import { DATA_ROOT } from '../units/paths.ts';
 import { isMounted, readMounts } from './mounts.ts';
 

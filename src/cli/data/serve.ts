@@ -13,7 +13,7 @@ import { type Address, hostOf } from '../../core/index.ts';
 import { EXIT, Failure } from '../errors.ts';
 import { escapeText, type Io } from '../output.ts';
 import { readServiceFile, type ServiceFile, serviceFileOf, serviceNames } from '../supervise/file.ts';
-import { Systemd } from '../systemd.ts';
+import { Systemd } from '../systemd-notify.ts';
 import { DATA_SOCKET, RUN_DIR } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
 import { DATA_PORT, listen } from './channel.ts';

@@ -1,7 +1,7 @@
 // How long each lock had no holder, and why: the first lines of `quorate events --since 2h`. For a service, this is the time that it was down.
 
 import type { EventJson } from '../../contract.ts';
-import type { GatheredEvents, Told } from './gather.ts';
+import type { GatheredEvents, Told } from './gather-events.ts';
 
 export interface Outage {
   /** When it began. */

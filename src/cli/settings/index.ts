@@ -1,14 +1,14 @@
 // Turns command line, environment and settings file into the options of an agent.
 
 import type { Argv } from 'yargs';
+import type { AgentOptions } from '../../settings/agent-options.ts';
+import { chooseStateDir } from '../../settings/agent-options.ts';
 import { readOptions, type Source } from '../../settings/index.ts';
-import type { AgentOptions } from '../../settings/options.ts';
-import { chooseStateDir } from '../../settings/options.ts';
 import { SETTING_OPTIONS, SETTINGS } from '../../settings/table.ts';
 import { EXIT, Failure } from '../errors.ts';
-import { type Environment, gatherSettings, type SettingArgs } from './gather.ts';
+import { type Environment, gatherSettings, type SettingArgs } from './gather-settings.ts';
 
-export { environmentWarnings, type SettingArgs } from './gather.ts';
+export { environmentWarnings, type SettingArgs } from './gather-settings.ts';
 
 /** All settings as options of the command line. */
 export function withSettings(yargs: Argv) {

@@ -3,7 +3,7 @@
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { HttpError } from '../../api/problem.ts';
+import { HttpError } from '../../api/http-error.ts';
 import { readText } from '../../base/file.ts';
 import { type ApiResponse, connect } from '../../client/http-client.ts';
 import type { ServiceJson, StandbyJson } from '../../contract.ts';

@@ -7,7 +7,7 @@ import { createServer, type IncomingMessage, type Server, type ServerResponse } 
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { listenOnUnixSocket } from '../../agent/index.ts';
-import { errorReply, HttpError } from '../../api/problem.ts';
+import { errorReply, HttpError } from '../../api/http-error.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { STANDBY_DIR } from '../units/paths.ts';
 

@@ -5,15 +5,15 @@ import { nearest } from '../../base/nearest.ts';
 import { shortDuration } from '../../base/time.ts';
 import type { FenceJson, KernelFenceJson, LocksJson, MemberJson, StatusJson } from '../../contract.ts';
 import { LEADER_LOCK } from '../../core/record-shapes.ts';
-import { readCluster, readOutputs } from '../cluster.ts';
 import { EXIT, Failure, suggested } from '../errors.ts';
 import { withAgent } from '../find-agent.ts';
 import { type Io, jsonLine } from '../output.ts';
 import type { CommandLine } from '../parse.ts';
+import { readCluster, readOutputs } from '../read-cluster.ts';
+import { lockDescription } from './describe-lock.ts';
+import { serviceDescription } from './describe-service.ts';
 import { type Description, descriptionText, problemLine, problemsAbout } from './description.ts';
-import { lockDescription } from './lock.ts';
 import { readPast } from './past.ts';
-import { serviceDescription } from './service.ts';
 
 export async function describe(line: CommandLine, io: Io, name: string, isJson: boolean): Promise<number> {
   const seen = await withAgent(line, io, async (agent) => ({

@@ -11,7 +11,7 @@ import { BlockList, isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { shellWord } from '../../base/shell-word.ts';
 import { EXIT, Failure } from '../errors.ts';
-import { findProgram } from '../run/program.ts';
+import { findProgram } from '../run/find-program.ts';
 import type { Address } from './address.ts';
 
 export interface HeldAddress {

@@ -12,7 +12,7 @@ import type { CommandLine } from '../parse.ts';
 import { KernelFence } from '../run/kernel-fence.ts';
 import { ANSWER_TIMEOUT_MS } from '../run/lease-link.ts';
 import { StandbyService } from '../standby/service.ts';
-import { Systemd } from '../systemd.ts';
+import { Systemd } from '../systemd-notify.ts';
 import { CGROUPS, RUN_DIR } from '../units/paths.ts';
 import { resetObstacle } from '../units/reset.ts';
 import { systemctl } from '../units/systemd.ts';

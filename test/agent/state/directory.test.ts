@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { makeDirectories, openState, readBootId } from '../../../src/agent/state/directory.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
-import { chooseStateDir } from '../../../src/settings/options.ts';
+import { chooseStateDir } from '../../../src/settings/agent-options.ts';
 import { bundleChild, startChild } from '../../support/child.ts';
 import { durableState } from '../../support/durable-state.ts';
 import { temporaryDir } from '../../support/temporary.ts';

@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { decodeState, encodeState, loadState, STATE_FILE } from '../../../src/agent/state/file.ts';
+import { decodeState, encodeState, loadState, STATE_FILE } from '../../../src/agent/state/state-file.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { address, clusterId, type DurableState, ENDS, NOTE_KINDS, nodeId, RECORD_LEVEL } from '../../../src/core/index.ts';
 import { somePatience, somePatienceChange } from '../../support/arbitraries.ts';

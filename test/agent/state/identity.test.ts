@@ -1,8 +1,8 @@
 // The identity of an agent, for each start option and each kind of stored state.
 
 import { describe, expect, test } from 'vitest';
-import type { LoadedState } from '../../../src/agent/state/file.ts';
 import { decideIdentity, type IdentityOptions, type RandomSource, SYSTEM_RANDOM } from '../../../src/agent/state/identity.ts';
+import type { LoadedState } from '../../../src/agent/state/state-file.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { genesis } from '../../../src/core/index.ts';
 import { durableState } from '../../support/durable-state.ts';

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { acquireLock } from '../../../src/agent/state/lock.ts';
+import { acquireLock } from '../../../src/agent/state/directory-lock.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { bundleChild, ended, startChild } from '../../support/child.ts';
 import { temporaryDir } from '../../support/temporary.ts';

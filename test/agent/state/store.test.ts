@@ -3,7 +3,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
-import { encodeState, loadState, STATE_FILE } from '../../../src/agent/state/file.ts';
+import { encodeState, loadState, STATE_FILE } from '../../../src/agent/state/state-file.ts';
 import { type DiskTrouble, FileStore } from '../../../src/agent/state/store.ts';
 import type { DurableState } from '../../../src/core/index.ts';
 import { bundleChild, ended, startChild } from '../../support/child.ts';

@@ -1,6 +1,6 @@
 // Requests a lock when the parent process says so, and reports the result.
 
-import { acquireLock, type StateLock } from '../../../src/agent/state/lock.ts';
+import { acquireLock, type StateLock } from '../../../src/agent/state/directory-lock.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 
 let lock: StateLock | null = null;

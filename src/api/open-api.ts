@@ -5,7 +5,7 @@ import { type AgentHandle, type OpenedApi, SERVICES_DIRECTORY, type SocketFile }
 import { OperationalError } from '../base/errors.ts';
 import { locksPath, readOnlyPath, usualSockets } from '../client/sockets.ts';
 import type { Address } from '../core/index.ts';
-import type { AgentOptions, Bind } from '../settings/options.ts';
+import type { AgentOptions, Bind } from '../settings/agent-options.ts';
 import { AgentCheck } from './agent-check.ts';
 import { answerPeer } from './routes.ts';
 import { ApiServer, type NetworkOptions } from './server.ts';

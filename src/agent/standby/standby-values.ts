@@ -5,7 +5,7 @@ import type { StandbyJson } from '../../contract.ts';
 import type { MemberView, NodeId } from '../../core/index.ts';
 import { peersOf, runOf, senderOf } from '../peers/addressing.ts';
 import type { RequestOn } from '../peers/channels.ts';
-import type { PeerMessages } from '../peers/messages.ts';
+import type { PeerMessages } from '../peers/peer-messages.ts';
 import type { Clock } from '../ports.ts';
 import type { Shared } from '../shared.ts';
 

@@ -11,7 +11,7 @@ import { isFoundPlainly } from './find-agent.ts';
 import { escapeText, type Io } from './output.ts';
 import type { CommandLine } from './parse.ts';
 import { environmentWarnings, readAgentOptions, type SettingArgs } from './settings/index.ts';
-import { Systemd } from './systemd.ts';
+import { Systemd } from './systemd-notify.ts';
 
 const SETTLE_TIMEOUT_MS = 2000;
 /** The timeout for cleaning up after a bug, when all commands are dead. */

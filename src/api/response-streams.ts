@@ -4,7 +4,7 @@ import type { ServerResponse } from 'node:http';
 import type { AgentHandle, LeaseRegistry, LeaseRequest } from '../agent/index.ts';
 import { rfc3339 } from '../base/time.ts';
 import type { EventJson, EventsJson } from '../contract.ts';
-import { HttpError, surviveRead } from './problem.ts';
+import { HttpError, surviveRead } from './http-error.ts';
 import { ownTurn } from './turns.ts';
 import type { EventsQuery, LeaseQuery } from './validate.ts';
 

@@ -2,8 +2,8 @@
 // that errors do no harm.
 
 import { portOf } from '../core/index.ts';
+import { type AgentOptions, chooseStateDir } from '../settings/agent-options.ts';
 import { canonicalHost, isLoopbackHost } from '../settings/endpoint.ts';
-import { type AgentOptions, chooseStateDir } from '../settings/options.ts';
 import type { OpenTransport } from '../transport/index.ts';
 import { type ChosenKeys, chooseKeys } from './keys/index.ts';
 import type { Lifetime } from './lifetime.ts';

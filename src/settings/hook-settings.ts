@@ -5,7 +5,7 @@ import { nearest } from '../base/nearest.ts';
 import { type Read, wrong } from '../base/read.ts';
 import { readDurationMs } from '../base/time.ts';
 import { EVENT_TYPES } from '../event-types.ts';
-import { HOOK_TIMEOUT_MS_MAX, type HookOptions } from './options.ts';
+import { HOOK_TIMEOUT_MS_MAX, type HookOptions } from './agent-options.ts';
 import { shown } from './values.ts';
 
 const TIMEOUT_DEFAULT_MS = 30_000;

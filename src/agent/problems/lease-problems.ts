@@ -2,8 +2,8 @@
 
 import type { Diagnosis, MemberView, MonotonicMs, NodeView, QuorumView } from '../../core/index.ts';
 import type { Problem } from '../shared.ts';
-import { joiningProblems } from './joining.ts';
-import { patienceProblems } from './patience.ts';
+import { joiningProblems } from './joining-problems.ts';
+import { patienceProblems } from './patience-problems.ts';
 
 /** Hosts that restart are back before this. */
 const RECOVER_AFTER_MS = 5 * 60_000;

@@ -6,8 +6,8 @@ import type { ServiceJson } from '../../contract.ts';
 import type { LockView, MonotonicMs } from '../../core/index.ts';
 import type { LoggedEvent } from '../events/event-log.ts';
 import type { LockHistory, LockTurn } from '../leases/lock-history.ts';
+import { FAILURE_COUNTS_MS, hasFailedWithin, isLooping, type Services, STEADY_MS } from '../own-services.ts';
 import type { Clock } from '../ports.ts';
-import { FAILURE_COUNTS_MS, hasFailedWithin, isLooping, type Services, STEADY_MS } from '../services.ts';
 import type { Problem, Shared } from '../shared.ts';
 import { RESTART_MS } from './problems.ts';
 

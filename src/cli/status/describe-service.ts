@@ -3,7 +3,7 @@
 import { shellWord } from '../../base/shell-word.ts';
 import { shortDuration } from '../../base/time.ts';
 import type { ClusterServiceJson, LockPastJson, ServiceJson } from '../../contract.ts';
-import type { SeenCluster } from '../cluster.ts';
+import type { SeenCluster } from '../read-cluster.ts';
 
 import { isStandby } from '../services/change.ts';
 import { type Description, problemsAbout, type Table } from './description.ts';

@@ -3,7 +3,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { describeErrno } from '../../base/errors.ts';
-import type { HookOptions } from '../../settings/options.ts';
+import type { HookOptions } from '../../settings/agent-options.ts';
 
 export type HookCommand = HookOptions['command'];
 

@@ -3,8 +3,8 @@
 import { isIP } from 'node:net';
 import { type Address, formatAddress, LIMITS } from '../core/index.ts';
 import { ENVELOPE_BYTES } from '../seal/index.ts';
-import { canonicalAddress } from './address.ts';
 import { Counters } from './counters.ts';
+import { canonicalAddress } from './socket-address.ts';
 import { StreamClient } from './stream-client.ts';
 import { type StreamLimits, StreamServer } from './stream-server.ts';
 import { TransportError } from './transport-error.ts';
