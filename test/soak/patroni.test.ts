@@ -161,10 +161,10 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     const before = await startOf(primary);
     await primary.run(`quorate patience ${patienceS}s`);
     const offAtMs = Date.now();
-    const heals = await Promise.all(machines.all.slice(0, 3).map((host) => host.cut()));
+    const heal = await machines.net.split([1], [2], [3], [4]);
     await primary.waitFor(`quorate status | grep '${patienceS > 0 ? 'Its services continue until' : 'is fenced'}'`);
     await sleep(offAtMs + 15_000 - Date.now());
-    await Promise.all(heals.map((heal) => heal()));
+    await heal();
     await measure(`the switch is off for 15 s, with a patience of ${patienceS} s`, database, offAtMs, 25_000);
     expect((await startOf(await database.complete())) === before).toBe(patienceS > 0);
     await primary.run('quorate patience 0s');
