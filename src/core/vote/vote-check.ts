@@ -129,8 +129,10 @@ export class VoteCheck {
 
   #begin(now: MonotonicMs): void {
     this.#diskWrites.writeCount = Math.max(this.#diskWrites.writeCount, this.#writesKnown);
-    this.#vote.begin();
     if (this.#wasInUse) this.#vote.countFrom(now);
+    // R13: another process that nobody has heard for T_fail may have supported leases until then.
+    else if (!this.#vote.isOwn) this.#vote.countFrom(at(now - this.#failMs));
+    this.#vote.begin();
     this.#wasInUse = false;
   }
 

@@ -86,9 +86,9 @@ export class Vote {
     this.#parts.diskWrites.isCounting = true;
   }
 
-  /** All waits begin now: this vote is new, or another process has used it. */
-  countFrom(now: MonotonicMs): void {
-    this.#since = now;
+  /** All waits begin then at the earliest: this vote is new, or another process has used it. */
+  countFrom(since: MonotonicMs): void {
+    this.#since = at(Math.max(this.#since, since));
   }
 
   /** R2: a pause of this process is not a silence of the others, so all waits last longer. */
