@@ -8,7 +8,7 @@ import { keyOf, sameTag, type Tag } from '../hash.ts';
 import type { Address, NodeId } from '../ids.ts';
 import { type Hello, LIMITS, type Recalled } from '../message.ts';
 import type { Random } from '../random.ts';
-import { type ClusterRecord, type End, isVoter, type Session } from '../record-shapes.ts';
+import { type ClusterRecord, type End, extraWaitOf, isVoter, type Session } from '../record-shapes.ts';
 import type { Self } from '../self.ts';
 import type { Step } from '../step.ts';
 import { LONG_AGO, type MonotonicMs } from '../time.ts';
@@ -104,6 +104,14 @@ export class ClusterMembers {
     const isTrusted = record?.patience.longestMs === 0 || (hasMajority && !isVoter(record, id) && !isVoter(record, member.id));
     if (member === this.#own || (standing.isQuorate && isTrusted)) return false;
     return now - Math.max(member.freshAt, this.#listeningSince) >= SUSPECT_AFTER * this.#failMs;
+  }
+
+  /** R13: whether the patience of a silent member lasts. */
+  maySilentRun(now: MonotonicMs): boolean {
+    const extraMs = extraWaitOf(this.#self.record);
+    const mayRun = (member: ClusterMember): boolean =>
+      member.hasSession && this.isSuspect(member, now) && now - Math.max(member.freshAt, this.#startedAt) < this.#failMs + extraMs;
+    return extraMs > 0 && [...this.others, ...this.#strangers.values()].some(mayRun);
   }
 
   /** Whether a member that is not suspect has this address. */
