@@ -7,7 +7,8 @@ export function patienceText({ patience, lease, time }: StatusJson): string {
   if (lease === null) return 'This agent is not in a cluster yet.';
   const { ms = 0, until = null, thenMs = 0, isKnown = true, failoverMs = lease.failMs } = patience ?? {};
   const leftMs = Math.max(0, Date.parse(until ?? time) - Date.parse(time));
-  const end = until === null ? '' : ` for another ${exactDuration(leftMs)} (until ${timeOfDay(until)}), then ${exactDuration(thenMs)}`;
+  const lasts = leftMs === 0 ? 'until all hosts answer' : `for another ${exactDuration(leftMs)} (until ${timeOfDay(until ?? time)})`;
+  const end = until === null ? '' : ` ${lasts}, then ${exactDuration(thenMs)}`;
   const why = isKnown ? '' : ', until all hosts know that the patience is shorter now';
   const stops = `Without a majority, services stop after ${exactDuration(lease.fenceMs + ms)}.`;
   return `Patience ${exactDuration(ms)}${end}. ${stops} If a host fails, they start elsewhere after ${exactDuration(failoverMs)}${why}.`;

@@ -32,6 +32,8 @@ export class ClusterMember {
   // lease/
   /** The newest heartbeat that arrived here, directly or forwarded. */
   heartbeat: { readonly counter: number; readonly at: MonotonicMs } = { counter: 0, at: LONG_AGO };
+  /** Since when they arrive without a long gap. */
+  steadySince: MonotonicMs = NEVER;
   /** What it said. */
   candidacy: { readonly mayGetVote: boolean; readonly isStable: boolean } | null = null;
   /** If it is a voter: the time until it acknowledges a heartbeat, smoothed. */

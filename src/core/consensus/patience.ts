@@ -2,9 +2,10 @@
 
 import type { ClusterMembers } from '../cluster/index.ts';
 import type { ChangeRequest } from '../message.ts';
-import type { Change, ClusterRecord } from '../record-shapes.ts';
+import type { Change, ClusterRecord, Session } from '../record-shapes.ts';
 import type { Self } from '../self.ts';
 import type { MonotonicMs } from '../time.ts';
+import type { Timings } from '../timings.ts';
 import { isSettled } from './change-requests.ts';
 
 export function patienceChange(
@@ -12,14 +13,21 @@ export function patienceChange(
   requests: readonly ChangeRequest[],
   self: Self,
   members: ClusterMembers,
+  { fenceMs }: Timings,
   now: MonotonicMs,
 ): Change['patience'] {
   for (const request of requests)
     if (request.kind === 'patience' && !isSettled(request, record))
       return { kind: 'set', ms: request.ms, untilS: request.untilS, thenMs: request.thenMs };
   const { ms, longestMs, untilS, thenMs, version } = record.patience;
+  // The work may take longer than planned. A host that heard of the end before its lease is renewed would stop its services.
+  const isBack = ({ tag, end }: Session): boolean => {
+    const member = members.ofTag(tag);
+    return end !== null || (member !== undefined && now - member.heartbeat.at < fenceMs / 2 && now - member.steadySince >= fenceMs);
+  };
   // A wrong clock ends it early or late. Both are safe.
-  if (untilS > 0 && self.clockS(now) >= untilS) return { kind: 'set', ms: thenMs, untilS: 0, thenMs };
+  if (untilS > 0 && self.clockS(now) >= untilS && self.hasMajority && record.sessions.every(isBack))
+    return { kind: 'set', ms: thenMs, untilS: 0, thenMs };
   if (longestMs === ms) return null;
   // Safety depends on this, and the acceptors cannot check it. It stays true, because the record of a process never gets older.
   const isKnown = record.sessions.every(({ tag, end }) => {
