@@ -89,6 +89,19 @@ test.each(['nothing else happens', 'a voter restarts', 'the patience is withdraw
   },
 );
 
+test('after a power failure of the two other voters, a host says why its services will stop, and they start again', () => {
+  const { cluster, n1, n2, holder } = withPatience(60_000);
+  for (const one of [n1, n2]) one.driver.halt();
+  cluster.pass(20_000);
+  for (const one of [n1, n2]) cluster.restart(one);
+  cluster.pass(20_000);
+  expect(holder.problems().map(({ message }) => message)).toContainEqual(
+    expect.stringContaining('most voters answer, but confirm no lease'),
+  );
+  cluster.pass(65_000);
+  expect(holdsWeb(holder)).toBe(true);
+});
+
 test('a host that is stopped is replaced at once', () => {
   const { cluster, n1, n2, holder } = withPatience(1_800_000);
   holder.command({ kind: 'stop' });

@@ -6,14 +6,20 @@ import type { Problem } from '../shared.ts';
 
 export function patienceProblems(patience: PatienceView | null): Problem[] {
   if (patience === null || patience.longestMs === 0) return [];
-  const { isCutOff, leaseMs, silent, recoversInMs } = patience;
+  const { isCutOff, isHeardByMajority, leaseMs, silent, recoversInMs } = patience;
   const problems: Problem[] = silent.map(({ name, endsInMs }) => ({
     code: 'host-silent',
     subject: name,
     message: `${name} may still run its services, because of the patience: they can start again ${moment(endsInMs)}`,
     hint: 'if that host is only cut off, repair its network. A shorter patience cannot end this wait, because the host would not hear of it',
   }));
-  if (isCutOff)
+  if (isCutOff && isHeardByMajority)
+    problems.push({
+      code: 'no-majority',
+      message: `most voters answer, but confirm no lease before they have a session themselves: the services of this host continue, and stop ${moment(leaseMs)}`,
+      hint: 'after a crash or a power failure of these voters, wait: services start again when their last sessions have ended',
+    });
+  else if (isCutOff)
     problems.push({
       code: 'no-majority',
       message: `no majority of the voters answers: the services of this host continue, and stop ${moment(leaseMs)}`,

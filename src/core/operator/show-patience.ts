@@ -11,12 +11,14 @@ export function patienceOf(parts: Parts, now: MonotonicMs, bootMs: number): Pati
   if (record === null) return null;
   const majorityMs = heartbeats.remainingMs(now, bootMs);
   const leaseMs = self.standing.isQuorate && self.session !== null ? Math.max(0, majorityMs + record.patience.ms) : 0;
+  const isHeardByMajority = heartbeats.isHeardByMajority({ now, bootMs });
   return {
     ...record.patience,
+    isHeardByMajority,
     failoverMs: timings.failMs + extraWaitOf(record),
     leaseMs,
     isCutOff: leaseMs > 0 && majorityMs <= 0,
-    silent: record.patience.longestMs > 0 && heartbeats.isHeardByMajority({ now, bootMs }) ? silentOf(record, parts, now) : [],
+    silent: record.patience.longestMs > 0 && isHeardByMajority ? silentOf(record, parts, now) : [],
     dwellLeftMs: replica.isVoter ? vote.dwellLeftMs(now) : 0,
     recoversInMs: nextChange.waitsAfterRecoveryMs(now),
   };
