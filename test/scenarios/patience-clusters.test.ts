@@ -45,7 +45,7 @@ test('a host that only has its patience left stops its services when it hears an
   const young = cluster.addAgents(3, (i) => ({
     wallMs: WALL_MS,
     cluster: newClusterId(WALL_MS + 1e7, 'fedcba0123'),
-    ...(i === 3 && { seeds: [old[0]!.address] }),
+    ...(i === 3 && { seeds: [old[0]!.address, '10.0.0.4:7946'] }),
   }));
   cluster.cut(old, young);
   cluster.pass(10_000);
