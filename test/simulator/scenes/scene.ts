@@ -12,6 +12,8 @@ export interface Scene {
   readonly nodes: number | null | ((seed: number) => number);
   readonly nodesMin: number;
   readonly untilMs: number;
+  /** With a random patience: when operators stop changing it. Default: after 60 % of the scene. */
+  readonly patienceUntilMs?: number;
   readonly profile: ProfileName;
   play(sim: Simulation): void;
 }
