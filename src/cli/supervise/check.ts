@@ -43,6 +43,8 @@ export function checkedStarter(start: StartChild, checks: HealthChecks): StartCh
 export interface CheckEvents {
   /** The last check has failed. Empty: it has passed. */
   readonly onResult: (problem: string) => void;
+  /** Failures do not count during an outage of the network, which may be their cause. */
+  readonly isCutOff: () => Promise<boolean>;
   /** Enough checks have failed in a row. Called again after each further one. `hasPassed`: since the start of the service. */
   readonly onUnhealthy: (reason: string, hasPassed: boolean) => void;
 }
@@ -101,17 +103,15 @@ export class HealthChecks {
     if (this.#kill !== null) {
       this.#kill();
       this.#kill = null;
-      this.#failed(check, { reason: `it took longer than ${everyMs} ms`, output: [] });
+      void this.#failed(check, { reason: `it took longer than ${everyMs} ms`, output: [] });
     }
-    // The service ends because of this failure, and the checks have stopped.
-    if (this.#timer === undefined) return;
     const { ended, kill } = startProbe(test, everyMs);
     this.#kill = kill;
     void ended.then((problem) => {
       if (this.#kill !== kill) return;
       this.#kill = null;
       if (problem === null) this.#passed();
-      else this.#failed(check, problem);
+      else void this.#failed(check, problem);
     });
   }
 
@@ -121,11 +121,12 @@ export class HealthChecks {
     this.#events.onResult('');
   }
 
-  #failed({ failsMax }: Check, { reason, output }: ProbeFailure): void {
+  async #failed({ failsMax }: Check, { reason, output }: ProbeFailure): Promise<void> {
     this.#failCount += 1;
     this.#output = output;
     this.#events.onResult(`its check fails: ${reason}`);
-    if (this.#failCount < failsMax) return;
+    if (await this.#events.isCutOff()) this.#failCount = 0;
+    if (!this.#isActive || this.#failCount < failsMax) return;
     const times = this.#failCount === 1 ? 'failed' : `failed ${this.#failCount} times in a row`;
     this.#events.onUnhealthy(`its check ${times}: ${reason}`, this.#hasPassed);
   }

@@ -9,7 +9,7 @@ import { readText } from '../../base/file.ts';
 import { after } from '../../base/time.ts';
 import { HOST_CLOCKS } from '../../client/deadline.ts';
 import { connect } from '../../client/http-client.ts';
-import { type ClusterJson, LEASE_END_MS, type LocksJson, type ServiceJson } from '../../contract.ts';
+import { type ClusterJson, LEASE_END_MS, type LocksJson, type ServiceJson, type StatusJson } from '../../contract.ts';
 import { ComposeKeeper } from '../compose/keeper.ts';
 import { Failure } from '../errors.ts';
 import type { AgentClient } from '../find-agent.ts';
@@ -249,13 +249,7 @@ export class Service implements SupervisedService {
         },
       });
       this.#supervisor = supervisor;
-      // A link can be lost for a moment, for example when a driver is loaded again.
-      let wasLost = false;
-      linkTimer = setInterval(() => {
-        const problem = linkProblem(file.addresses);
-        if (problem !== null && wasLost) supervisor.end(problem);
-        wasLost = problem !== null;
-      }, ASK_EVERY_MS);
+      linkTimer = this.#watchLinks(file, supervisor);
       const link = new LeaseLink({
         options: {
           scope: 'lock',
@@ -280,6 +274,33 @@ export class Service implements SupervisedService {
         void link.ended().then(() => resolve({ kind: 'not-started', reason: error.message }));
       });
     }).finally(() => clearInterval(linkTimer));
+  }
+
+  /** Ends this turn if no client can reach the addresses here. */
+  #watchLinks({ addresses }: ServiceFile, supervisor: Supervisor): NodeJS.Timeout {
+    let lostAtMs: number | null = null;
+    const look = async (): Promise<void> => {
+      if (linkProblem(addresses) === null) lostAtMs = null;
+      // A link can be lost for a moment, for example when a driver is loaded again.
+      else if (lostAtMs === null) lostAtMs = performance.now();
+      else if (supervisor.phase === 'waiting' || !(await this.#isCutOff(performance.now() - lostAtMs))) {
+        const problem = linkProblem(addresses);
+        if (problem !== null) supervisor.end(problem);
+      }
+    };
+    return setInterval(() => void look(), ASK_EVERY_MS);
+  }
+
+  /**
+   * Whether no majority has answered for `forMs`, or for half of a lease. Then no other host could take over, and this one could not start the
+   * service again. So it continues for as long as its lease does, which can be the whole outage (R13).
+   */
+  async #isCutOff(forMs?: number): Promise<boolean> {
+    const status = await this.#parts.withAgent(async (agent) => (await agent.ask('GET', '/v1/status')) as StatusJson).catch(() => null);
+    if (status === null || status.record === null || status.lease === null) return false;
+    const { voters } = status.record;
+    const ageMsMax = forMs ?? status.lease.fenceMs / 2;
+    return 2 * voters.filter(({ ackAgeMs }) => ackAgeMs !== null && ackAgeMs < ageMsMax).length <= voters.length;
   }
 
   #start(held: Held, hooks: ChildHooks, continued: DataKeeperParts['continued']): ChildGroup {
@@ -308,6 +329,7 @@ export class Service implements SupervisedService {
     };
     this.#checks = new HealthChecks(file.check, {
       onResult: (problem) => this.#warn('check', problem),
+      isCutOff: () => this.#isCutOff(),
       onUnhealthy: (reason, hasPassed) => {
         if (hasPassed) return hooks.onUnhealthy(reason);
         void this.#hasBetterHost().then((isThere) => isThere && hooks.onUnhealthy(reason));

@@ -84,7 +84,9 @@ beforeEach(() => {
 async function start({ name = 'n1', hasAgent = true } = {}) {
   const held = Array.from({ length: 99 }, (_, i) => ({ request: i + 1, lock: 'web', slot: 1, token: 7, mustEnd: false }));
   const locks: LockView[] = [];
-  const agent = fakeAgent({ view: { ...leasedView(heldLease({ remainingMs: 60_000 })), held: () => held, locks: () => locks, name } });
+  const view = leasedView(heldLease({ remainingMs: 60_000 }));
+  const voter = { ...view.record!.voters[0]! };
+  const agent = fakeAgent({ view: { ...view, record: { ...view.record!, voters: [voter] }, held: () => held, locks: () => locks, name } });
   const { path, client } = await serve(agent);
   vi.stubEnv('PATH', `${root}/bin:${process.env.PATH}`);
   const { io, written } = keepingIo({ env: { PATH: process.env.PATH ?? '', QUORATE_SOCKET: hasAgent ? path : `${path}.gone` } });
@@ -101,7 +103,7 @@ async function start({ name = 'n1', hasAgent = true } = {}) {
     await vi.waitFor(async () => expect(await find()).toMatchObject(expected), { timeout: 20_000, interval: 50 });
     return (await find())!;
   };
-  return { agent, locks, reported, log: () => written().err };
+  return { agent, locks, voter, reported, log: () => written().err };
 }
 
 function file(name: string, text: string, mode = 0o644): void {
@@ -226,6 +228,28 @@ test.runIf(process.getuid?.() === 0)('a service ends while the network card of i
   rmSync(join(root, 'links/eth9'), { recursive: true });
   await reported('web', { state: 'invalid', reason: 'there is no network interface eth9 for 192.0.2.1' });
 });
+
+// A switch that restarts takes the links of all hosts with it. Services with an address stopped after two seconds, in spite of a patience.
+test.runIf(process.getuid?.() === 0)(
+  'while no majority answers, a service continues without a link, and with a check that fails',
+  async () => {
+    for (const name of ['ip', 'arping']) writeFileSync(join(root, 'bin', name), '#!/bin/sh\n', { mode: 0o755 });
+    mkdirSync(join(root, 'links/eth9'), { recursive: true });
+    writeFileSync(join(root, 'links/eth9/operstate'), 'up\n');
+    const check = `echo >>${root}/checks; grep -q up ${root}/links/eth9/operstate`;
+    file('web', `unit = "nginx"\naddress = "192.0.2.1/24@eth9"\ncheck = "${check}"\ncheck-every = "200ms"`);
+    const { voter, reported } = await start();
+    const checkCount = (): number => statSync(join(root, 'checks'), { throwIfNoEntry: false })?.size ?? 0;
+    await until(() => checkCount() >= 2, 'the check has passed');
+    voter.ackAgeMs = 50_000;
+    writeFileSync(join(root, 'links/eth9/operstate'), 'down\n');
+    const countAtEnd = checkCount() + 12;
+    await until(() => checkCount() >= countAtEnd, 'the link was tested twice');
+    await reported('web', { state: 'running', failures: 0, warning: expect.stringContaining('its check fails') });
+    voter.ackAgeMs = 3;
+    await reported('web', { state: 'invalid', reason: 'eth9 has no link, so nobody could reach 192.0.2.1' });
+  },
+);
 
 // It was killed every 16 s, on one host after the other.
 test('a service whose check never passes continues to run if no other host is better, and the report says so', async () => {
