@@ -9,6 +9,8 @@ export interface UnitState {
   /** The unit has ended, and none of its commands runs any more. */
   readonly hasEnded: boolean;
   readonly hasFailed: boolean;
+  /** It has started, and does not stop or reload. */
+  readonly isActive: boolean;
   /** 0: none. */
   readonly mainPid: number;
   /** Its main process was never started, for example because a condition is not met. */
@@ -65,6 +67,7 @@ export async function stateOf(unit: string): Promise<UnitState | null> {
   return {
     hasEnded: ActiveState === 'inactive' || ActiveState === 'failed',
     hasFailed: ActiveState === 'failed',
+    isActive: ActiveState === 'active',
     mainPid: Number(MainPID),
     isUnstarted: ExecMainCode === '0',
     reason: ['success', 'exit-code', 'signal', 'core-dump'].includes(Result) ? how : `${Result}, ${how}`,

@@ -3,7 +3,7 @@
 //
 // If the unit ends by itself, it is started again on the same host, until it has ended too often.
 
-import { writeFileSync } from 'node:fs';
+import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { ChildGroup, ChildHooks } from '../run/group.ts';
@@ -58,6 +58,8 @@ export class UnitGroup implements ChildGroup {
   #timer: NodeJS.Timeout | undefined;
   #ends: number[] = [];
   #strays: Strays;
+  /** Null: systemd has to be asked. 0: the unit has none, and ends with its last process. */
+  #mainPid: number | null = null;
 
   constructor(work: UnitWork, kernelFence: KernelFence, hooks: ChildHooks, events: UnitEvents) {
     this.#kernelFence = kernelFence;
@@ -116,6 +118,7 @@ export class UnitGroup implements ChildGroup {
 
   #run(): void {
     this.#phase = 'running';
+    this.#mainPid = null;
     this.#events.onStarted();
     this.#hooks.onStarted?.();
     this.#lookAgain();
@@ -138,6 +141,7 @@ export class UnitGroup implements ChildGroup {
     if (this.#slice.hasProcesses) {
       this.#strays = new Strays(this.#work.service);
       if (this.#phase === 'killed') this.#slice.kill();
+      else if (this.#phase === 'running') await this.#killOrphans();
     } else {
       // A unit that restarts has no processes for a moment, so only its state shows whether it has ended.
       const state = await stateOf(this.#work.unit);
@@ -153,6 +157,14 @@ export class UnitGroup implements ChildGroup {
         this.#hooks.onUnhealthy(`it runs outside of ${this.#slice.name}: systemctl cat ${this.#work.unit}`);
     }
     this.#lookAgain();
+  }
+
+  /** Processes can outlive their unit, for example with `KillMode=process`. Then the service would seem to run for ever. */
+  async #killOrphans(): Promise<void> {
+    if (this.#mainPid === 0 || (this.#mainPid !== null && existsSync(`/proc/${this.#mainPid}`))) return;
+    const state = await stateOf(this.#work.unit);
+    this.#mainPid = state?.isActive === true ? state.mainPid : null;
+    if (this.#phase === 'running' && state?.hasEnded === true) this.#slice.kill();
   }
 
   /** The unit has ended by itself. `problem`: why it could not be started. */

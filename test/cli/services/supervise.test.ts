@@ -61,7 +61,7 @@ for unit in "$@"; do
     show\\ *)
       [ "$unit" != lines.service ] || printf 'ExecStart={ argv[]=/bin/sh -c echo\\n\\necho ; ignore_errors=no }\\n'
       [ ! -e "$unit.command" ] || echo "ExecStart={ path=x ; argv[]=$(cat "$unit.command") ; ignore_errors=no }"
-      echo "Id=$unit"; echo LoadState=loaded; echo Type=simple; echo MainPID=0; grep -hE '^(Slice|BindsTo)=' "$drop_in"
+      echo "Id=$unit"; echo LoadState=loaded; echo Type=simple; echo MainPID=$(cat main-pid || echo 0); grep -hE '^(Slice|BindsTo)=' "$drop_in"
       [ -e "enabled/$unit" ] && echo UnitFileState=enabled
       [ -e "active/$unit" ] && echo ActiveState=active || { [ -e failed ] && echo ActiveState=failed || echo ActiveState=inactive; }
       echo ;;
@@ -158,6 +158,22 @@ test('a unit that has failed because it was stopped does not make its host `degr
   writeFileSync(join(root, 'failed'), '');
   rmSync(join(root, 'files/web.toml'));
   await until(() => !existsSync(join(root, 'failed')), 'the failure is reset');
+});
+
+// With KillMode=process, the service was down for ever, and all was well.
+test('a unit is started again if it has ended, and has left a process behind', async () => {
+  const main = spawn('sleep', ['600']);
+  onTestFinished(() => void main.kill());
+  writeFileSync(join(root, 'main-pid'), String(main.pid));
+  file('web', 'unit = "nginx"');
+  const { reported } = await start();
+  await reported('web', { state: 'running' });
+  rmSync(join(root, 'active/nginx.service'));
+  main.kill();
+  const slice = join(root, 'cgroups/quorate.slice/quorate-web.slice');
+  await until(() => readFileSync(join(slice, 'cgroup.kill'), 'utf8') === '1', 'the other process is killed');
+  rmSync(join(slice, 'cgroup.events'));
+  await reported('web', { state: 'running', failures: 1 });
 });
 
 // Podman starts containers in machine.slice, where they survived the end of their unit.
