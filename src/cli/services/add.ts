@@ -16,7 +16,7 @@ import { escapeText, type Io } from '../output.ts';
 import { type Args, type CommandLine, splitList } from '../parse.ts';
 import { isAgreed } from '../question.ts';
 import { readCluster, type SeenCluster } from '../read-cluster.ts';
-import type { Address } from '../supervise/address.ts';
+import { type Address, exclusiveIps } from '../supervise/address.ts';
 import { AddressKeeper } from '../supervise/address-keeper.ts';
 import type { Check } from '../supervise/check.ts';
 import { KEYS, readService } from '../supervise/file.ts';
@@ -64,6 +64,7 @@ export async function addService(line: ServiceArgs, io: Io, name: string, dir = 
   refuseExisting(cluster, name, path);
   refuseStrangers(cluster, prefer);
   if (unit !== null) refuseTwin(cluster, unit);
+  refuseSharedAddress(cluster, addresses);
   const isUnitRunning = unit !== null && command === null && (await checkUnit(unit, name));
   if (command !== null) refuseProblem(containerProblem(command, new Slice(name).name));
   await checkAddresses(addresses, io);
@@ -183,6 +184,16 @@ function refuseTwin({ services, self }: SeenCluster, unit: string): void {
   const twin = services.find(({ hosts }) => hosts[self]?.unit === unit);
   if (twin === undefined) return;
   throw new Failure(EXIT.failure, `services add: the service ${twin.name} already runs ${unit}`, `see where: quorate status ${twin.name}`);
+}
+
+/** No other host answers for the address if the other service runs here, or is stopped. */
+function refuseSharedAddress({ services }: SeenCluster, addresses: readonly Address[]): void {
+  for (const ip of exclusiveIps(addresses)) {
+    const twin = services.find((one) => !one.isRemoved && one.addresses.includes(ip));
+    if (twin === undefined) continue;
+    const reason = `services add: the service ${twin.name} already has the address ${ip}, and the two could run on different hosts`;
+    throw new Failure(EXIT.failure, reason, 'use another address');
+  }
 }
 
 /** Returns whether the unit runs now. Throws a Failure if it cannot be a service. */

@@ -30,6 +30,11 @@ export function readAddress(text: string): Read<Address> {
   return read({ ip: written, cidr: `${written}/${prefix}`, device });
 }
 
+/** The IP addresses that only one service may have. Each network has link-local addresses of its own, such as fe80::1. */
+export function exclusiveIps(addresses: readonly Address[]): readonly string[] {
+  return addresses.map(({ ip, device }) => (ip.startsWith('fe80:') ? `${ip}%${device}` : ip));
+}
+
 /** The values of `operstate` that mean that a network card has no link. Virtual devices often have `unknown`. */
 const WITHOUT_LINK = ['down', 'lowerlayerdown', 'notpresent'];
 

@@ -17,6 +17,7 @@ import { CGROUPS, RUN_DIR } from '../units/paths.ts';
 import { resetObstacle } from '../units/reset.ts';
 import { systemctl } from '../units/systemd.ts';
 import { endLeftover } from '../units/unit.ts';
+import { exclusiveIps } from './address.ts';
 import { AddressKeeper } from './address-keeper.ts';
 import { readData } from './data.ts';
 import { isBound, updateDropIns } from './drop-ins.ts';
@@ -206,13 +207,16 @@ class ServiceSupervisor {
     }
   }
 
-  /** Returns the files that name the unit or the data of another file. Their locks differ, so two hosts could use it. If it already runs, it continues. */
+  /**
+   * Returns the files that name the unit, the data or an address of another file. Their locks differ, so two hosts could use it. If it already
+   * runs, it continues.
+   */
   #refuseTwins(names: readonly string[]): ReadonlySet<string> {
     const twins = new Set<string>();
     const namesByThing = new Map<string, string[]>();
     for (const name of names) {
-      const { unit = null, data = null } = this.#entries.get(name)?.file ?? {};
-      for (const thing of [unit, data?.path ?? null])
+      const { unit = null, data = null, addresses = [] } = this.#entries.get(name)?.file ?? {};
+      for (const thing of new Set([unit, data?.path ?? null, ...exclusiveIps(addresses)]))
         if (thing !== null) namesByThing.set(thing, [...(namesByThing.get(thing) ?? []), name]);
     }
     for (const [thing, all] of namesByThing) {

@@ -144,6 +144,14 @@ test('a unit of another service is refused, because two hosts could run it', asy
   expect(files).toEqual([]);
 });
 
+test('an address of another service is refused, because two hosts could have it', async () => {
+  const { refusal, files } = await add('mail --run true --address 10.0.0.100/24@eth0', {
+    onH2: [serviceJson({ addresses: ['10.0.0.100'] })],
+  });
+  expect(refusal).toContain('the service web already has the address 10.0.0.100');
+  expect(files).toEqual([]);
+});
+
 test('another name of a unit is refused, because `systemctl disable` removes it together with the lease', async () => {
   const { refusal } = await add('db --unit mysql');
   expect(refusal).toContain('mysql.service is another name of mariadb.service: use that one');

@@ -125,6 +125,14 @@ test('an error in the file of a service that runs is reported, and a new health 
   expect(log()).toContain('web: failed here: its check failed');
 });
 
+test('two files with the same address start nothing, because two hosts could have it', async () => {
+  file('mail', 'unit = "postfix"\naddress = "192.0.2.1/24@eth9"');
+  file('web', 'address = ["192.0.2.2/24@eth9", "192.0.2.1/32@eth8"]');
+  const { reported } = await start();
+  await reported('mail', { state: 'invalid', reason: expect.stringContaining('web.toml also names 192.0.2.1') });
+  await reported('web', { state: 'invalid', reason: expect.stringContaining('mail.toml also names 192.0.2.1') });
+});
+
 test('a service does not start without its lease unit', async () => {
   writeFileSync(join(root, 'broken'), '');
   file('web', 'unit = "nginx"');
