@@ -347,6 +347,8 @@ class ServiceSupervisor {
   }
 
   async #report(): Promise<void> {
+    // Set the timer first: a change during this report replaces it with a shorter one.
+    if (!this.#closing.signal.aborted) this.#reportTimer = setTimeout(() => void this.#report(), REPORT_EVERY_MS);
     // Files that are still being checked are missing.
     const known = [...this.#entries].filter(([, { service, problem }]) => service !== null || problem !== null);
     const hasData = known.some(([, { file }]) => file !== null && file.data !== null);
@@ -357,9 +359,6 @@ class ServiceSupervisor {
     await this.#ask((agent) => agent.ask('PUT', '/v1/services', { services, ...(kernelFence === undefined ? {} : { kernelFence }) })).catch(
       () => {},
     );
-    if (this.#closing.signal.aborted) return;
-    clearTimeout(this.#reportTimer);
-    this.#reportTimer = setTimeout(() => void this.#report(), REPORT_EVERY_MS);
   }
 }
 
