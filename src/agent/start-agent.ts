@@ -311,7 +311,8 @@ function openProblems(
   ];
   const ofServices = (): readonly HostProblemJson[] => {
     const [now, bootMs] = [clock.nowMs(), clock.bootMs()];
-    return serviceProblems(clusterServices({ view: view(), services, reports }, now, bootMs), view().isQuorate(now, bootMs));
+    const hasMajority = view().isQuorate(now, bootMs) && view().patience(now, bootMs)?.isCutOff !== true;
+    return serviceProblems(clusterServices({ view: view(), services, reports }, now, bootMs), hasMajority);
   };
   const forget = (name: string): boolean => {
     reports.forget(name);

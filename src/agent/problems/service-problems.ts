@@ -13,8 +13,10 @@ export const SERVICES_DIRECTORY = '/etc/quorate/services';
 const CODE = 'service-file';
 
 /** Without a majority, the locks are not known. */
-export function serviceProblems({ hosts, services }: ReturnType<typeof clusterServices>, isQuorate: boolean): HostProblemJson[] {
-  const compared = isQuorate ? services.flatMap((one) => [...failureProblems(one), ...slowProblems(one), ...fileProblems(one, hosts)]) : [];
+export function serviceProblems({ hosts, services }: ReturnType<typeof clusterServices>, hasMajority: boolean): HostProblemJson[] {
+  const compared = hasMajority
+    ? services.flatMap((one) => [...failureProblems(one), ...slowProblems(one), ...fileProblems(one, hosts)])
+    : [];
   return [...hosts.flatMap(invalidFiles), ...compared];
 }
 
