@@ -1,7 +1,7 @@
-// The folders of src only use those that src/ARCHITECTURE.md allows.
+// The folders of src only use those that src/ARCHITECTURE.md allows, and each name of a type or a file has one meaning.
 
 import { readdirSync, readFileSync } from 'node:fs';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { expect, test } from 'vitest';
 
 const root = join(import.meta.dirname, '..');
@@ -46,4 +46,23 @@ test('what programs and all folders load needs no package, and encryption no fil
   expect(packages).toEqual([]);
   const system = imports.filter(({ file, imported }) => file.startsWith('src/seal/') && /^node:(fs|net|dgram)/.test(imported));
   expect(system).toEqual([]);
+});
+
+/** The names that occur more than once. */
+function repeated(names: readonly string[]): string[] {
+  return names.filter((name, i) => names.indexOf(name) !== i);
+}
+
+const outsideCore = files.filter((file) => !file.startsWith('core/'));
+
+test('a type that is exported outside of the core, or by the core, has one meaning', () => {
+  const namesIn = (file: string, pattern: RegExp): string[] => readFileSync(join(root, 'src', file), 'utf8').match(pattern) ?? [];
+  const own = outsideCore.flatMap((file) => namesIn(file, /(?<=^export (?:interface|type|class) )\w+/gm));
+  const ofCore = new Set(namesIn('core/index.ts', /\b[A-Z]\w+(?=,| \})/g));
+  expect(repeated([...own, ...ofCore])).toEqual([]);
+});
+
+test('outside of the core, no two files have the same name, except for those of commands', () => {
+  const names = outsideCore.filter((file) => !file.startsWith('cli/commands/')).map((file) => basename(file));
+  expect(repeated(names).filter((name) => name !== 'index.ts')).toEqual([]);
 });

@@ -1,7 +1,7 @@
 // Completes the names of services, locks and hosts at TAB. Yargs completes commands and options.
 
 import type { LocksJson } from '../contract.ts';
-import { Failure } from './errors.ts';
+import { Failure } from './failure.ts';
 import { withAgent } from './find-agent.ts';
 import { escapeText, type Io } from './output.ts';
 

@@ -2,7 +2,7 @@
 
 import { spawn } from 'node:child_process';
 import { constants } from 'node:os';
-import { EXIT, Failure } from './errors.ts';
+import { EXIT, Failure } from './failure.ts';
 import type { CommandLine } from './parse.ts';
 
 export interface DevCommand {

@@ -3,7 +3,7 @@
 import { COMMANDS, COMMON_COUNT, loadCommands } from './commands.ts';
 import { namesFor } from './complete-names.ts';
 import { internalError } from './crash.ts';
-import { EXIT, failureOf, suggested } from './errors.ts';
+import { EXIT, failureOf, suggested } from './failure.ts';
 import { escapeText, type Io } from './output.ts';
 import { type CommandLine, type CommandModule, parse } from './parse.ts';
 

@@ -2,7 +2,7 @@
 
 import { type Read, read, wrong } from '../base/read.ts';
 import { readDurationMs, shortDuration } from '../base/time.ts';
-import { EXIT, Failure } from './errors.ts';
+import { EXIT, Failure } from './failure.ts';
 
 import type { CommandLine } from './parse.ts';
 

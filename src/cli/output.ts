@@ -3,7 +3,7 @@
 import { styleText } from 'node:util';
 import { escapeText } from '../base/escape.ts';
 import type { HostProblemJson } from '../contract.ts';
-import { EXIT } from './errors.ts';
+import { EXIT } from './failure.ts';
 
 export { escapeText } from '../base/escape.ts';
 

@@ -4,7 +4,7 @@ import yargs, { type Argv } from 'yargs';
 import { nearest } from '../base/nearest.ts';
 import { VERSION } from '../base/version.ts';
 import { readChoice } from '../settings/values.ts';
-import { EXIT, Failure } from './errors.ts';
+import { EXIT, Failure } from './failure.ts';
 import { manualPages } from './manual.ts';
 import type { Io } from './output.ts';
 

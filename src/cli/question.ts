@@ -1,6 +1,6 @@
 // The question before a change that can do harm, with `--yes` for scripts.
 
-import { EXIT, Failure } from './errors.ts';
+import { EXIT, Failure } from './failure.ts';
 import { escapeText, type Io } from './output.ts';
 
 /** `command`: the one that asks. Throws a Failure if nobody can answer. */

@@ -2,7 +2,7 @@
 
 import { serviceIn } from '../agent/peers/channels.ts';
 import type { ClusterJson, ClusterServiceJson, MemberJson, ServiceJson } from '../contract.ts';
-import { Failure } from './errors.ts';
+import { Failure } from './failure.ts';
 import { withAgent } from './find-agent.ts';
 import type { Io } from './output.ts';
 import type { CommandLine } from './parse.ts';

@@ -6,7 +6,7 @@ import { type RunningAgent, startAgent } from '../agent/index.ts';
 import { openApi } from '../api/index.ts';
 import { internalError, placesOf } from './crash.ts';
 import { devCommandOf, startDevCommand } from './dev-command.ts';
-import { addressed, EXIT, failureOf } from './errors.ts';
+import { addressed, EXIT, failureOf } from './failure.ts';
 import { isFoundPlainly } from './find-agent.ts';
 import { escapeText, type Io } from './output.ts';
 import type { CommandLine } from './parse.ts';

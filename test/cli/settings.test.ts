@@ -4,7 +4,7 @@ import { chmodSync, chownSync, writeFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { failureOf } from '../../src/cli/errors.ts';
+import { failureOf } from '../../src/cli/failure.ts';
 import { readAgentOptions } from '../../src/cli/settings/index.ts';
 import { nameFromHost } from '../../src/settings/agent-options.ts';
 import { parsed, run } from '../support/cli.ts';

@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { addressed } from '../../src/cli/errors.ts';
+import { addressed } from '../../src/cli/failure.ts';
 import { isFoundPlainly } from '../../src/cli/find-agent.ts';
 import { type Answer, answering, clusterAnswer, fakeApi, membersJson, quorateJson, type Ran, replyJson, run } from '../support/cli.ts';
 import { scratchDirectory } from '../support/temporary.ts';

@@ -2,11 +2,11 @@
 
 import { describe, expect, test } from 'vitest';
 import type { ChildHooks } from '../../src/cli/run/group.ts';
-import { exitCodeOfEnd, type Held, type Over, Supervisor } from '../../src/cli/run/supervisor.ts';
+import { exitCodeOfEnd, type GrantedLease, type Over, Supervisor } from '../../src/cli/run/supervisor.ts';
 import { type Moment, momentOf } from '../../src/client/deadline.ts';
 import { ManualTime } from '../support/manual-time.ts';
 
-const LEASE: Held = { remainingMs: 3000, stopMs: 1000, node: 'n1', incarnation: 7, token: 12 };
+const LEASE: GrantedLease = { remainingMs: 3000, stopMs: 1000, node: 'n1', incarnation: 7, token: 12 };
 
 /** A process group that records its signals. Unless a test changes this, only KILL ends it. */
 class PretendedGroup {

@@ -4,7 +4,7 @@ import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { parse } from 'smol-toml';
 import { expect, test } from 'vitest';
-import { replaceFile } from '../../src/base/file.ts';
+import { replaceFile } from '../../src/base/text-file.ts';
 import { withSetting } from '../../src/cli/settings/write.ts';
 import { run } from '../support/cli.ts';
 import { scratchDirectory } from '../support/temporary.ts';

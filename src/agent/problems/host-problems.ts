@@ -1,7 +1,7 @@
 // Problems of this host that do not depend on others: its disk, settings that are not used, and a reset.
 
-import { readText } from '../../base/file.ts';
 import { setting } from '../../base/setting.ts';
+import { readText } from '../../base/text-file.ts';
 import type { Problem } from '../shared.ts';
 import type { DiskTrouble } from '../state/store.ts';
 

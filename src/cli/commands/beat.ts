@@ -5,7 +5,7 @@ import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Argv } from 'yargs';
 import { readName } from '../../settings/values.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import { durationOf, valid } from '../option-values.ts';
 import { escapeText, type Io } from '../output.ts';

@@ -1,7 +1,7 @@
 // `quorate completion`: prints the completion script of yargs. At each TAB, the shell runs `quorate --get-yargs-completions …`.
 
 import yargs, { type Argv } from 'yargs';
-import { EXIT } from '../errors.ts';
+import { EXIT } from '../failure.ts';
 import type { Args } from '../parse.ts';
 
 export const command = 'completion [shell]';

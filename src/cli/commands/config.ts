@@ -3,7 +3,7 @@
 
 import type { Argv } from 'yargs';
 import type { ConfigJson } from '../../contract.ts';
-import { EXIT } from '../errors.ts';
+import { EXIT } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import { table } from '../layout.ts';
 import { escapeText, type Io, jsonLine } from '../output.ts';

@@ -8,7 +8,7 @@ import type { Argv } from 'yargs';
 import { type Checked, finite, flag, list, object, orNull, type Schema, text } from '../../base/schema.ts';
 import { setting } from '../../base/setting.ts';
 import type { ConfigJson, KernelFenceJson, MemberJson, PassageJson, StatusJson, WayJson } from '../../contract.ts';
-import { EXIT, Failure, suggested } from '../errors.ts';
+import { EXIT, Failure, suggested } from '../failure.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import { escapeText, hasColour, jsonLine, paint } from '../output.ts';
 import type { Args } from '../parse.ts';

@@ -5,7 +5,7 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Argv } from 'yargs';
 import type { ClusterServiceJson, LocksJson } from '../../contract.ts';
-import { EXIT, Failure, suggested } from '../errors.ts';
+import { EXIT, Failure, suggested } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import type { Io } from '../output.ts';
 import type { Args, CommandLine } from '../parse.ts';

@@ -16,7 +16,7 @@ import {
 } from 'node:fs';
 import { dirname, join } from 'node:path';
 import type { Argv } from 'yargs';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import type { Io } from '../output.ts';
 import type { Args } from '../parse.ts';
 import { isAgreed } from '../question.ts';

@@ -6,7 +6,7 @@ import { errnoOf, OperationalError } from '../../base/errors.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import { shortDuration } from '../../base/time.ts';
 import type { DoneJson, KeyAddedJson, KeysJson } from '../../contract.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import { table } from '../layout.ts';
 import { escapeText, type Io, jsonLine } from '../output.ts';

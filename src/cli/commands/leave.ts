@@ -3,7 +3,7 @@
 
 import type { Argv } from 'yargs';
 import { LEASE_END_MS, type OverviewJson } from '../../contract.ts';
-import { EXIT } from '../errors.ts';
+import { EXIT } from '../failure.ts';
 import { type AgentClient, isService, withAgent } from '../find-agent.ts';
 import { escapeText } from '../output.ts';
 import type { Args } from '../parse.ts';

@@ -1,7 +1,7 @@
 // `quorate move NAME HOST`: moves a service or a lock to another host.
 
 import type { Argv } from 'yargs';
-import { EXIT } from '../errors.ts';
+import { EXIT } from '../failure.ts';
 import type { Args } from '../parse.ts';
 import { move, moveToData } from '../services/change.ts';
 

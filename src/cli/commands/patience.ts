@@ -6,7 +6,7 @@ import { read, wrong } from '../../base/read.ts';
 import { exactDuration, readDurationMs } from '../../base/time.ts';
 import { PATIENCE_FOR_MS } from '../../contract.ts';
 import { LIMITS } from '../../core/index.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import { durationOf, valid } from '../option-values.ts';
 import type { Args } from '../parse.ts';

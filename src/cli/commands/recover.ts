@@ -2,7 +2,7 @@
 // which voters do not answer.
 
 import type { Argv } from 'yargs';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import { escapeText } from '../output.ts';
 import type { Args } from '../parse.ts';

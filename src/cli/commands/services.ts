@@ -4,7 +4,7 @@ import type { Argv } from 'yargs';
 import { runCompose } from '../compose/run.ts';
 import { createDisk } from '../data/disk.ts';
 import { serveData } from '../data/serve.ts';
-import { EXIT } from '../errors.ts';
+import { EXIT } from '../failure.ts';
 import { defineCommand } from '../parse.ts';
 import { addService, withServiceKeys } from '../services/add.ts';
 import { spreadServices } from '../services/change.ts';

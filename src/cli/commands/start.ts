@@ -1,7 +1,7 @@
 // `quorate start NAME`: starts a service or a lock that was stopped.
 
 import type { Argv } from 'yargs';
-import { EXIT } from '../errors.ts';
+import { EXIT } from '../failure.ts';
 import type { Args } from '../parse.ts';
 import { start } from '../services/change.ts';
 

@@ -1,7 +1,7 @@
 // `quorate stop NAME`: stops a service or a lock in the whole cluster.
 
 import type { Argv } from 'yargs';
-import { EXIT } from '../errors.ts';
+import { EXIT } from '../failure.ts';
 import type { Args } from '../parse.ts';
 import { stop } from '../services/change.ts';
 

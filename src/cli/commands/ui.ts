@@ -10,7 +10,7 @@ import { refuseStrangePages } from '../../api/browsers.ts';
 import { errorReply, HttpError } from '../../api/http-error.ts';
 import { openSocket, readOnlyPath } from '../../client/sockets.ts';
 import type { ConfigJson } from '../../contract.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import type { Io } from '../output.ts';
 import type { Args } from '../parse.ts';

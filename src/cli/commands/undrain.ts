@@ -1,7 +1,7 @@
 // `quorate undrain [HOST]`: lets a host get services and locks again. Running services do not move back by themselves.
 
 import type { Argv } from 'yargs';
-import { EXIT, suggested } from '../errors.ts';
+import { EXIT, suggested } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import { escapeText } from '../output.ts';
 import type { Args } from '../parse.ts';

@@ -20,13 +20,13 @@ import {
   USUAL_KEY_FILE,
 } from '../../agent/index.ts';
 import { errnoOf, OperationalError } from '../../base/errors.ts';
-import { replaceFile } from '../../base/file.ts';
+import { replaceFile } from '../../base/text-file.ts';
 import { type MemberJson, PORTS, type StatusJson, type WayJson } from '../../contract.ts';
 import { LIMITS } from '../../core/message.ts';
 import { Key, keyIdText, type Ring } from '../../seal/index.ts';
 import { readSeed } from '../../settings/addresses.ts';
 import { isLinkLocalHost, isLoopbackHost, parseEndpoint } from '../../settings/endpoint.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import { escapeText, type Io, problemText } from '../output.ts';
 import type { Args } from '../parse.ts';
@@ -34,7 +34,7 @@ import { report, waiting } from '../progress.ts';
 import { readCluster, type SeenCluster } from '../read-cluster.ts';
 import { readConfigFile } from '../settings/config-file.ts';
 import { withSetting } from '../settings/write.ts';
-import { serviceNames } from '../supervise/file.ts';
+import { serviceNames } from '../supervise/service-file.ts';
 import { SERVICES_DIR } from '../units/paths.ts';
 import { wayFindings } from './doctor.ts';
 import { installThis, requireSystemd } from './install.ts';

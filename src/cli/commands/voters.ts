@@ -2,7 +2,7 @@
 
 import type { Argv } from 'yargs';
 import { shortDuration } from '../../base/time.ts';
-import { EXIT, suggested } from '../errors.ts';
+import { EXIT, suggested } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import { table } from '../layout.ts';
 import { escapeText, type Io, jsonLine } from '../output.ts';

@@ -5,7 +5,7 @@ import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Argv } from 'yargs';
 import type { MemberJson } from '../../contract.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import { durationOf } from '../option-values.ts';
 import type { Args } from '../parse.ts';

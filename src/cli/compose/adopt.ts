@@ -4,7 +4,7 @@ import type { Container, Engine } from './engine.ts';
 import { ownContainers, type Project, pullImages } from './project.ts';
 import { leftBehind, readSafeProject } from './volumes.ts';
 
-export interface Adoption {
+export interface AdoptedProject {
   readonly project: Project;
   /** Whether one of its containers runs now. */
   readonly isRunning: boolean;
@@ -15,7 +15,7 @@ export interface Adoption {
 }
 
 /** Changes nothing, except that it pulls missing images. Throws an Error if the file cannot be a service. */
-export async function planAdoption(engine: Engine, directory: string, say: (line: string) => void): Promise<Adoption> {
+export async function planAdoption(engine: Engine, directory: string, say: (line: string) => void): Promise<AdoptedProject> {
   const project = await readSafeProject(engine, directory);
   const containers = await ownContainers(engine, project, directory);
   await pullImages(engine, project, (image) => {

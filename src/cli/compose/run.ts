@@ -2,7 +2,7 @@
 // end, and stops them at TERM. It is not needed to kill them: the lease unit does that, and systemd starts none without a lease (supervise/drop-ins.ts).
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { EXIT } from '../errors.ts';
+import { EXIT } from '../failure.ts';
 import { escapeText, type Io } from '../output.ts';
 import { Systemd } from '../systemd-notify.ts';
 import { Slice } from '../units/slice.ts';

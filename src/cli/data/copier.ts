@@ -10,7 +10,7 @@ import type { Slice } from '../units/slice.ts';
 import { gatherStrays } from '../units/strays.ts';
 import { ask, DATA_PORT, type KeyRing } from './channel.ts';
 import { readMounts } from './mounts.ts';
-import { giveWay } from './program.ts';
+import { giveWay } from './run-program.ts';
 import type { Volume } from './volume.ts';
 
 /** If snapshots are slow, there are fewer of them, so that the service stands still for at most 10 % of the time. But copies must not grow old. */

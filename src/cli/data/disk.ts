@@ -2,12 +2,12 @@
 // mounts a btrfs file system on /var/lib/quorate-data instead.
 
 import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import type { Io } from '../output.ts';
 import { DATA_ROOT, UNITS_DIR } from '../units/paths.ts';
 import { systemctl } from '../units/systemd.ts';
 import { isBtrfs } from './obstacle.ts';
-import { outputOf } from './program.ts';
+import { outputOf } from './run-program.ts';
 
 const FILE = `${DATA_ROOT}.btrfs`;
 const UNIT = 'var-lib-quorate\\x2ddata.mount';

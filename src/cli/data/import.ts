@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, renameSync, rmdirSync } from 'nod
 import { join } from 'node:path';
 import { prepareMountPoint, readMounts } from './mounts.ts';
 import { hasFiles } from './obstacle.ts';
-import { outputOf } from './program.ts';
+import { outputOf } from './run-program.ts';
 import { CHOSEN, type Volume } from './volume.ts';
 
 /** The service must not run. Returns what was done, for the operator. Throws an Error if it cannot be copied: nothing has changed then. */

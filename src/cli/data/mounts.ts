@@ -3,7 +3,7 @@
 
 import { mkdirSync, readFileSync } from 'node:fs';
 import { DATA_ROOT } from '../units/paths.ts';
-import { outputOf } from './program.ts';
+import { outputOf } from './run-program.ts';
 
 /** The paths at which something is mounted, and which directory of its file system that is. The last mount on a path hides the others. */
 export function readMounts(): ReadonlyMap<string, string> {

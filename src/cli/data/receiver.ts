@@ -7,12 +7,12 @@ import { text as read } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
 import { either, object, oneOf, orNull, type Schema, text, whole } from '../../base/schema.ts';
 import { NAME_PATTERN } from '../../core/index.ts';
-import { readServiceFile, serviceFileOf } from '../supervise/file.ts';
+import { readServiceFile, serviceFileOf } from '../supervise/service-file.ts';
 import { Slice } from '../units/slice.ts';
 import { prepareMountPoint } from './mounts.ts';
 import { dataObstacle } from './obstacle.ts';
-import { giveWay, outputOf } from './program.ts';
-import { COPY_PATTERN, Refused, tokenOf, Volume } from './volume.ts';
+import { giveWay, outputOf } from './run-program.ts';
+import { COPY_PATTERN, CopyRefused, tokenOf, Volume } from './volume.ts';
 
 /** Services of this host can be on the same disk, and must be able to write. */
 const SHARE_FREE = 0.05;
@@ -48,7 +48,7 @@ export interface ReceiverParts {
   readonly release: (service: string) => Promise<void>;
 }
 
-export class Receiver {
+export class CopyReceiver {
   /** By service. A later copy, or the start of the service on this host, ends it. */
   readonly #sessions = new Map<string, Session>();
   readonly #parts: ReceiverParts;
@@ -63,7 +63,7 @@ export class Receiver {
     if (asked === undefined) throw new Error('this request is unknown: both hosts need the same version of quorate');
     const path = pathOf(asked.service);
     const obstacle = dataObstacle(path);
-    if (obstacle !== null) throw new Refused(obstacle);
+    if (obstacle !== null) throw new CopyRefused(obstacle);
     if (asked.do === 'list') return { copies: new Volume(asked.service).copies };
     const ended = this.end(asked.service);
     const session: Session = { btrfs: null, ended };
@@ -90,11 +90,11 @@ export class Receiver {
   ): Promise<void> {
     const volume = new Volume(name);
     const mustBeCurrent = (): void => {
-      if (this.#sessions.get(name) !== session) throw new Refused('another copy has begun');
+      if (this.#sessions.get(name) !== session) throw new CopyRefused('another copy has begun');
     };
-    if (new Slice(name).hasProcesses) throw new Refused('the service runs there');
+    if (new Slice(name).hasProcesses) throw new CopyRefused('the service runs there');
     if (tokenOf(copy) !== String(token) || token !== (await this.#parts.holderOf(name)))
-      throw new Refused('the agent there does not know yet which host has the lock');
+      throw new CopyRefused('the agent there does not know yet which host has the lock');
     if (user !== null) await checkOwner(user);
     await this.#parts.release(name);
     await volume.clearIncoming();
@@ -127,22 +127,24 @@ export class Receiver {
 /** Throws a Refused if this host has no service with data that has this name. */
 function pathOf(name: string): string {
   const file = serviceFileOf(name);
-  if (!existsSync(file)) throw new Refused(`there is no ${file}`);
+  if (!existsSync(file)) throw new CopyRefused(`there is no ${file}`);
   const { data } = readServiceFile(file);
-  if (data === null) throw new Refused(`${file} has no 'data'`);
+  if (data === null) throw new CopyRefused(`${file} has no 'data'`);
   return data.path;
 }
 
 function checkSpace({ directory }: Volume): void {
   const { bavail, blocks, bsize } = statfsSync(directory);
   if (bavail < SHARE_FREE * blocks)
-    throw new Refused(`its disk for data is full (${((blocks * bsize) / 1e9).toFixed(0)} GB): make it larger with 'quorate services disk'`);
+    throw new CopyRefused(
+      `its disk for data is full (${((blocks * bsize) / 1e9).toFixed(0)} GB): make it larger with 'quorate services disk'`,
+    );
 }
 
 /** Copies contain the numbers of users, not their names. */
 async function checkOwner({ name, id }: { readonly name: string; readonly id: number }): Promise<void> {
   const found = await outputOf('id', ['--user', '--', name]).catch(() => null);
-  if (found === null) throw new Refused(`there is no user ${name}: install the service there, too`);
+  if (found === null) throw new CopyRefused(`there is no user ${name}: install the service there, too`);
   if (Number(found) !== id)
-    throw new Refused(`the user ${name} has the number ${Number(found)} there instead of ${id}: usermod --uid ${id} ${name}`);
+    throw new CopyRefused(`the user ${name} has the number ${Number(found)} there instead of ${id}: usermod --uid ${id} ${name}`);
 }

@@ -10,9 +10,9 @@ import { type Checked, flag, object, text as textOf, whole } from '../../base/sc
 import { connect } from '../../client/http-client.ts';
 import type { DataJson, LocksJson } from '../../contract.ts';
 import { type Address, hostOf } from '../../core/index.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { escapeText, type Io } from '../output.ts';
-import { readServiceFile, type ServiceFile, serviceFileOf, serviceNames } from '../supervise/file.ts';
+import { readServiceFile, type ServiceFile, serviceFileOf, serviceNames } from '../supervise/service-file.ts';
 import { Systemd } from '../systemd-notify.ts';
 import { DATA_SOCKET, RUN_DIR } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
@@ -20,9 +20,9 @@ import { DATA_PORT, listen } from './channel.ts';
 import { Copier, type CopierParts, type Peer } from './copier.ts';
 import { mountData, unmountData } from './mounts.ts';
 import { dataObstacle, isOverlap } from './obstacle.ts';
-import { outputOf } from './program.ts';
-import { Receiver } from './receiver.ts';
-import { Refused, Volume } from './volume.ts';
+import { CopyReceiver } from './receiver.ts';
+import { outputOf } from './run-program.ts';
+import { CopyRefused, Volume } from './volume.ts';
 
 const AGENT_SOCKET = '/run/quorate/quorate.sock';
 const REQUEST_BYTES_MAX = 65_536;
@@ -51,7 +51,7 @@ interface FinishedJson {
 
 class DataService {
   readonly #log: (line: string) => void;
-  readonly #receiver = new Receiver({ holderOf: tokenOf, release: (name) => this.#release(name) });
+  readonly #receiver = new CopyReceiver({ holderOf: tokenOf, release: (name) => this.#release(name) });
   readonly #copiers = new Map<string, Copier>();
   readonly #taking = new Map<string, Promise<void>>();
 
@@ -72,7 +72,7 @@ class DataService {
       this.#answer(request).then(
         (answer) => response.end(JSON.stringify(answer)),
         (error: Error) => {
-          if (!(error instanceof Refused)) this.#log(`${request.url}: ${error.message}`);
+          if (!(error instanceof CopyRefused)) this.#log(`${request.url}: ${error.message}`);
           response.writeHead(409).end(JSON.stringify({ problem: error.message }));
         },
       );
@@ -107,9 +107,9 @@ class DataService {
   async #takeNow({ name, path, everyMs, isNumeric, token }: DataWork): Promise<void> {
     const present = this.#copiers.get(name);
     if (present?.token === token) return;
-    if (present !== undefined && token !== (await tokenOf(name))) throw new Refused('this host has got the lock again since then');
+    if (present !== undefined && token !== (await tokenOf(name))) throw new CopyRefused('this host has got the lock again since then');
     const obstacle = obstacleFor(name, path, filesWithData());
-    if (obstacle !== null) throw new Refused(obstacle);
+    if (obstacle !== null) throw new CopyRefused(obstacle);
     await present?.stop();
     await this.#receiver.end(name);
     const volume = new Volume(name);

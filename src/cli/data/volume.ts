@@ -10,7 +10,7 @@
 import { mkdirSync, opendirSync, readdirSync, renameSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { DATA_ROOT } from '../units/paths.ts';
-import { outputOf } from './program.ts';
+import { outputOf } from './run-program.ts';
 
 /** `services add`, or an operator, has put the data there. */
 export const CHOSEN = 'chosen';
@@ -20,7 +20,7 @@ export const COPY_PATTERN = /^\d{1,16}\.\d{1,16}$/;
 const COPIES_MAX = 3;
 
 /** Another host has the lock, or this one cannot use its data. The message says why. */
-export class Refused extends Error {}
+export class CopyRefused extends Error {}
 
 export class Volume {
   readonly directory: string;
@@ -88,7 +88,7 @@ export class Volume {
   async #begin(token: number): Promise<void> {
     const newest = this.copies.at(-1) ?? null;
     const own = [CHOSEN, tokenOf(newest ?? '')].find((name) => this.live.includes(name));
-    if (own === undefined && newest === null) throw new Refused('this host has no copy of the data');
+    if (own === undefined && newest === null) throw new CopyRefused('this host has no copy of the data');
     await this.clearIncoming();
     await this.sync();
     // The operator has replaced it.

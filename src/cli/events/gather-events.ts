@@ -4,7 +4,7 @@
 import { finite, list, object, orNull, text, whole } from '../../base/schema.ts';
 import type { EventJson, MemberJson } from '../../contract.ts';
 import { LIMITS, NAME_PATTERN } from '../../core/index.ts';
-import { Failure } from '../errors.ts';
+import { Failure } from '../failure.ts';
 import type { AgentClient } from '../find-agent.ts';
 
 export interface Told {

@@ -4,9 +4,9 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { ApiProblem, isTemporary } from '../../client/http-client.ts';
-import { type Answer, isHeld, LeaseClient, type LeaseOptions } from '../../client/lease-client.ts';
+import { isHeld, type LeaseAnswer, LeaseClient, type LeaseOptions } from '../../client/lease-client.ts';
 import type { LeaseNotHeldJson } from '../../contract.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import type { Supervisor } from './supervisor.ts';
 
 export interface LinkParts {
@@ -143,7 +143,7 @@ export class LeaseLink {
       });
   }
 
-  #answered(answer: Answer | null): void | Promise<void> {
+  #answered(answer: LeaseAnswer | null): void | Promise<void> {
     if (this.#closing.signal.aborted) return;
     if (answer === null) {
       this.#parts.supervisor.lost('the agent no longer knows this lease: it was restarted');

@@ -7,7 +7,7 @@ import { type Clocks, Deadline, elapsedMs, type Moment, momentOf } from '../../c
 import type { ChildEnd, ChildGroup, ChildHooks } from './group.ts';
 
 /** The relevant part of an answer from the agent. */
-export interface Held {
+export interface GrantedLease {
   readonly remainingMs: number;
   readonly stopMs: number;
   readonly node: string;
@@ -32,7 +32,7 @@ export interface SupervisorParts {
   readonly clocks: Clocks;
   /** A timer that never fires early by `hrMs`. Returns a function that cancels it. */
   readonly after: (ms: number, callback: () => void) => () => void;
-  readonly start: (held: Held, hooks: ChildHooks) => ChildGroup;
+  readonly start: (held: GrantedLease, hooks: ChildHooks) => ChildGroup;
   /** The time from TERM to KILL, if the lease allows it. Null: ENDING_MS. */
   readonly graceMs: number | null;
   /** The part of T_stop that is reserved for killing the processes (R4). */
@@ -71,7 +71,7 @@ export class Supervisor {
   readonly #parts: SupervisorParts;
   readonly #deadline: Deadline;
   #phase: Phase = 'waiting';
-  #held: Held | null = null;
+  #held: GrantedLease | null = null;
   #group: ChildGroup | null = null;
   #end: ChildEnd | null = null;
   #endedAt: Moment | null = null;
@@ -105,7 +105,7 @@ export class Supervisor {
   }
 
   /** `sentAt`: taken before the request was sent. */
-  held(line: Held, sentAt: Moment): void {
+  held(line: GrantedLease, sentAt: Moment): void {
     if (this.#phase === 'over' || this.#lostAt !== null) return;
     if (this.#held !== null && !isSameLease(this.#held, line)) {
       this.lost('its lease is over, and another one has begun');
@@ -171,7 +171,7 @@ export class Supervisor {
     }
   }
 
-  #start(line: Held): void {
+  #start(line: GrantedLease): void {
     if (this.#deadline.leftMs <= 0) return;
     this.#phase = 'running';
     this.#held = line;
@@ -260,7 +260,7 @@ function outdated(unseenMs: number): string {
 }
 
 /** The command must not continue under a lease of another incarnation, or with another token. */
-function isSameLease(one: Held, other: Held): boolean {
+function isSameLease(one: GrantedLease, other: GrantedLease): boolean {
   return one.incarnation === other.incarnation && one.token === other.token;
 }
 

@@ -4,24 +4,24 @@ import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { Argv } from 'yargs';
-import { type Adoption, planAdoption } from '../compose/adopt.ts';
+import { type AdoptedProject, planAdoption } from '../compose/adopt.ts';
 import { findEngine } from '../compose/engine.ts';
 import { describeError } from '../compose/run.ts';
 import { importData } from '../data/import.ts';
 import { diskProblem, isOverlap, pathProblem } from '../data/obstacle.ts';
 import { Volume } from '../data/volume.ts';
-import { EXIT, Failure, suggested } from '../errors.ts';
+import { EXIT, Failure, suggested } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import { escapeText, type Io } from '../output.ts';
 import { type Args, type CommandLine, splitList } from '../parse.ts';
 import { isAgreed } from '../question.ts';
 import { readCluster, type SeenCluster } from '../read-cluster.ts';
-import { type Address, exclusiveIps } from '../supervise/address.ts';
 import { AddressKeeper } from '../supervise/address-keeper.ts';
 import type { Check } from '../supervise/check.ts';
-import { KEYS, readService } from '../supervise/file.ts';
 import { startProbe } from '../supervise/probe.ts';
+import { KEYS, readService } from '../supervise/service-file.ts';
 import { commandsOfUnit, problemOfUnit, readUnit } from '../supervise/unit-check.ts';
+import { exclusiveIps, type VirtualAddress } from '../supervise/virtual-address.ts';
 import { containerProblem } from '../units/containers.ts';
 import { SERVICES_DIR } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
@@ -114,7 +114,7 @@ function checkData(path: string, { services, self }: SeenCluster): void {
   refuseProblem(near === undefined ? null : `${path} overlaps with the data of ${near.name}, ${near.hosts[self]!.data!.path}`);
 }
 
-async function checkCompose(directory: string, io: Io): Promise<Adoption> {
+async function checkCompose(directory: string, io: Io): Promise<AdoptedProject> {
   const say = (text: string): void => void io.err.write(`${escapeText(text)}\n`);
   return findEngine()
     .then((engine) => planAdoption(engine, directory, say))
@@ -187,7 +187,7 @@ function refuseTwin({ services, self }: SeenCluster, unit: string): void {
 }
 
 /** No other host answers for the address if the other service runs here, or is stopped. */
-function refuseSharedAddress({ services }: SeenCluster, addresses: readonly Address[]): void {
+function refuseSharedAddress({ services }: SeenCluster, addresses: readonly VirtualAddress[]): void {
   for (const ip of exclusiveIps(addresses)) {
     const twin = services.find((one) => !one.isRemoved && one.addresses.includes(ip));
     if (twin === undefined) continue;
@@ -209,7 +209,7 @@ function refuseProblem(problem: string | null): void {
 }
 
 /** Checks that this host can add the addresses, and that no other host has them. */
-async function checkAddresses(addresses: readonly Address[], { env }: Io): Promise<void> {
+async function checkAddresses(addresses: readonly VirtualAddress[], { env }: Io): Promise<void> {
   const keeper = new AddressKeeper(env.PATH);
   for (const address of addresses) await keeper.check(address);
   for (const address of addresses) {

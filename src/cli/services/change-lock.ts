@@ -2,7 +2,7 @@
 
 import { nearest } from '../../base/nearest.ts';
 import type { LocksJson } from '../../contract.ts';
-import { EXIT, Failure, suggested } from '../errors.ts';
+import { EXIT, Failure, suggested } from '../failure.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import { escapeText, type Io } from '../output.ts';
 import type { CommandLine } from '../parse.ts';
@@ -10,7 +10,7 @@ import type { CommandLine } from '../parse.ts';
 /** The voters decide within a second. Without a majority, the agent says so when its lease ends. */
 const DECISION_TIMEOUT_MS = 15_000;
 
-export type LockChange =
+export type LockOperation =
   | { readonly verb: 'move'; readonly to: string }
   | { readonly verb: 'stop'; readonly by: string }
   | { readonly verb: 'start' };
@@ -20,7 +20,7 @@ export async function changeLock(
   line: CommandLine,
   io: Io,
   name: string,
-  { verb, ...details }: LockChange,
+  { verb, ...details }: LockOperation,
   services: readonly string[],
 ): Promise<void> {
   const change = async (agent: AgentClient): Promise<void> => {
@@ -37,7 +37,7 @@ export async function changeLock(
     await agent.ask('POST', `/v1/locks/${verb}`, { name, ...details });
   };
   await withAgent(line, io, change, { timeoutMs: DECISION_TIMEOUT_MS });
-  const said: Readonly<Record<LockChange['verb'], string>> = {
+  const said: Readonly<Record<LockOperation['verb'], string>> = {
     move: `the holder of ${name} stops its command, then ${'to' in details ? details.to : ''} gets the lock. To see when: quorate status ${name}`,
     stop: `the holder of ${name} stops its command, and no host gets the lock until: quorate start ${name}`,
     start: `${name} is given to one of the waiting hosts again`,

@@ -4,7 +4,7 @@ import { existsSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { LocksJson } from '../../contract.ts';
-import { EXIT, Failure, suggested } from '../errors.ts';
+import { EXIT, Failure, suggested } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import type { Io } from '../output.ts';
 import type { CommandLine } from '../parse.ts';

@@ -4,7 +4,7 @@
 import { nearest } from '../../base/nearest.ts';
 import type { Source } from '../../settings/index.ts';
 import { type OptionSpec, SETTING_OPTIONS } from '../../settings/table.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import type { CommandLine } from '../parse.ts';
 import { type ConfigFile, readConfigFile } from './config-file.ts';
 

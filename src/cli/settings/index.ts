@@ -5,7 +5,7 @@ import type { AgentOptions } from '../../settings/agent-options.ts';
 import { chooseStateDir } from '../../settings/agent-options.ts';
 import { readOptions, type Source } from '../../settings/index.ts';
 import { SETTING_OPTIONS, SETTINGS } from '../../settings/table.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { type Environment, gatherSettings, type SettingArgs } from './gather-settings.ts';
 
 export { environmentWarnings, type SettingArgs } from './gather-settings.ts';

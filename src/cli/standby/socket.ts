@@ -1,5 +1,5 @@
 // The HTTP server for the unit of one service. Its user, such as `postgres`, must not use the socket of the agent: any superuser of the database
-// could stop other services then. Here, he can only do what the unit does. The answers are those of service.ts.
+// could stop other services then. Here, he can only do what the unit does. The answers are those of standby-service.ts.
 
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdirSync } from 'node:fs';
@@ -11,14 +11,14 @@ import { errorReply, HttpError } from '../../api/http-error.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { STANDBY_DIR } from '../units/paths.ts';
 
-export interface Answer {
+export interface StandbyAnswer {
   readonly status: number;
   readonly type: string;
   readonly body: string;
 }
 
 /** `body`: a JSON object. Throws an HttpError. */
-export type Answerer = (method: string, path: string, body: Readonly<Record<string, unknown>>) => Promise<Answer>;
+export type Answerer = (method: string, path: string, body: Readonly<Record<string, unknown>>) => Promise<StandbyAnswer>;
 
 /** Patroni needs two or three. Each one can keep this process busy for 60 ms with the requests of a single packet. */
 const CONNECTIONS_MAX = 8;
@@ -86,7 +86,7 @@ export class StandbySocket {
     response.end(body);
   }
 
-  async #answerTo(request: IncomingMessage): Promise<Answer> {
+  async #answerTo(request: IncomingMessage): Promise<StandbyAnswer> {
     const { method = '', url = '' } = request;
     await this.#requests.turn();
     if (method === 'PUT' || url === '/leader/take') await this.#changes.turn();

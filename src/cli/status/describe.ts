@@ -5,7 +5,7 @@ import { nearest } from '../../base/nearest.ts';
 import { shortDuration } from '../../base/time.ts';
 import type { FenceJson, KernelFenceJson, LocksJson, MemberJson, StatusJson } from '../../contract.ts';
 import { LEADER_LOCK } from '../../core/record-shapes.ts';
-import { EXIT, Failure, suggested } from '../errors.ts';
+import { EXIT, Failure, suggested } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import { type Io, jsonLine } from '../output.ts';
 import type { CommandLine } from '../parse.ts';

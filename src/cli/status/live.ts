@@ -3,7 +3,7 @@
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { shortDuration } from '../../base/time.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { hasColour, type Io, jsonLine, paint } from '../output.ts';
 
 export interface Picture {

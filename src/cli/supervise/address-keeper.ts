@@ -10,9 +10,9 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { BlockList, isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { shellWord } from '../../base/shell-word.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { findProgram } from '../run/find-program.ts';
-import type { Address } from './address.ts';
+import type { VirtualAddress } from './virtual-address.ts';
 
 export interface HeldAddress {
   /** Resolves when this host has the address. Rejects if that fails. */
@@ -42,7 +42,7 @@ export class AddressKeeper {
   }
 
   /** Checks whether this process can add the address. Throws a Failure otherwise. */
-  async check({ ip, cidr, device }: Address): Promise<void> {
+  async check({ ip, cidr, device }: VirtualAddress): Promise<void> {
     const ipTool = this.#find('ip', 'iproute2');
     if (isIP(ip) === 4) this.#find('arping', 'iputils-arping');
     if (!mayChangeNetwork())
@@ -63,7 +63,7 @@ export class AddressKeeper {
   }
 
   /** Returns the hardware address of another host that uses this IP address, or null. The kernel checks IPv6 addresses when they are added. */
-  async ownerOf({ ip, device }: Address): Promise<string | null> {
+  async ownerOf({ ip, device }: VirtualAddress): Promise<string | null> {
     if (isIP(ip) !== 4) return null;
     const { output } = await outputOf(this.#find('arping', 'iputils-arping'), ['-D', '-c', '2', '-w', '2', '-I', device, ip], ARPING_MS);
     const owner = /reply from \S+ \[(.+?)\]/i.exec(output)?.[1]?.toLowerCase() ?? null;
@@ -73,7 +73,7 @@ export class AddressKeeper {
   }
 
   /** `leaseMs`: the remaining lease. `onLost`: the address could not be kept. `onShared`: another machine also uses it. Empty: no longer. */
-  hold(address: Address, leaseMs: () => number, onLost: (reason: string) => void, onShared: (problem: string) => void): HeldAddress {
+  hold(address: VirtualAddress, leaseMs: () => number, onLost: (reason: string) => void, onShared: (problem: string) => void): HeldAddress {
     const held = new Held(address, leaseMs, onLost, () => this.#soon(0));
     let lastOwner: string | null = null;
     const look = (): void => {
@@ -142,14 +142,14 @@ export class AddressKeeper {
   }
 
   /** Announces the address to the network. Otherwise neighbours would send packets to the old host until their ARP entry expires. */
-  #announce({ ip, device }: Address): void {
+  #announce({ ip, device }: VirtualAddress): void {
     if (isIP(ip) !== 4) return;
     spawn(this.#find('arping', 'iputils-arping'), ['-q', '-U', '-c', '1', '-I', device, ip], { stdio: 'ignore' }).on('error', () => {});
   }
 }
 
 class Held implements HeldAddress {
-  readonly address: Address;
+  readonly address: VirtualAddress;
   #cidr: string;
   readonly added: Promise<void>;
   readonly #leaseMs: () => number;
@@ -159,7 +159,7 @@ class Held implements HeldAddress {
   #phase: 'checking' | 'adding' | 'added' | 'dropping' | 'dropped' = 'checking';
   #announcedCount = 0;
 
-  constructor(address: Address, leaseMs: () => number, onLost: (reason: string) => void, changed: () => void) {
+  constructor(address: VirtualAddress, leaseMs: () => number, onLost: (reason: string) => void, changed: () => void) {
     this.address = address;
     this.#cidr = address.cidr;
     this.#leaseMs = leaseMs;
@@ -237,7 +237,7 @@ class Held implements HeldAddress {
  * If the host has an address in the same subnet, this one gets the prefix length 32. With the same one, the later address of both would be a
  * secondary one. After a restart of the network, that can be the address of the host, and the kernel deletes it together with the first one.
  */
-function besideOthers({ ip, cidr, device }: Address): string {
+function besideOthers({ ip, cidr, device }: VirtualAddress): string {
   const prefix = Number(cidr.split('/')[1]);
   const subnet = new BlockList();
   if (isIP(ip) === 4) subnet.addSubnet(ip, prefix);

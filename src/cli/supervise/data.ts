@@ -8,7 +8,7 @@ import { LIMITS } from '../../core/index.ts';
 import type { AgentClient } from '../find-agent.ts';
 import type { ChildGroup, StartChild } from '../run/group.ts';
 import { DATA_SOCKET } from '../units/paths.ts';
-import type { ServiceData, ServiceFile } from './file.ts';
+import type { ServiceData, ServiceFile } from './service-file.ts';
 
 /** A host with an older copy does not start the service. */
 const AGE_MS_MAX = 300_000;

@@ -6,14 +6,14 @@ import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { replaceFile } from '../../base/file.ts';
+import { replaceFile } from '../../base/text-file.ts';
 import { leaseUnitOf } from '../units/lease-unit.ts';
 import { RUN_DIR, SERVICES_DIR, UNITS_DIR } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
 import { markOf } from '../units/strays.ts';
 import { propertiesOf, systemctl } from '../units/systemd.ts';
-import type { ServiceFile } from './file.ts';
-import { withoutSessions } from './sessions.ts';
+import { withoutSessions } from './login-sessions.ts';
+import type { ServiceFile } from './service-file.ts';
 
 /** systemd reads drop-ins in the order of their names, and the last one wins. */
 const FILE = 'zz-quorate.conf';

@@ -5,29 +5,29 @@ import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { hasFailedWithin } from '../../agent/index.ts';
-import { readText } from '../../base/file.ts';
+import { readText } from '../../base/text-file.ts';
 import { after } from '../../base/time.ts';
 import { HOST_CLOCKS } from '../../client/deadline.ts';
 import { connect } from '../../client/http-client.ts';
 import { type ClusterJson, LEASE_END_MS, type LocksJson, type ServiceJson, type StatusJson } from '../../contract.ts';
 import { ComposeKeeper } from '../compose/keeper.ts';
-import { Failure } from '../errors.ts';
+import { Failure } from '../failure.ts';
 import type { AgentClient } from '../find-agent.ts';
 import type { ChildGroup, ChildHooks, StartChild } from '../run/group.ts';
 import type { KernelFence } from '../run/kernel-fence.ts';
 import { LeaseLink } from '../run/lease-link.ts';
-import { type Held, type Over, Supervisor } from '../run/supervisor.ts';
+import { type GrantedLease, type Over, Supervisor } from '../run/supervisor.ts';
 import { SLICE_VARIABLE } from '../units/containers.ts';
 import { hasLease } from '../units/lease-unit.ts';
 import { RUN_DIR } from '../units/paths.ts';
 import { NO_TIME_TO_RESET } from '../units/reset.ts';
 import { Slice } from '../units/slice.ts';
 import { endLeftover, UnitGroup } from '../units/unit.ts';
-import { addressedStarter, LEASE_MS_MIN, linkProblem } from './address.ts';
 import type { AddressKeeper } from './address-keeper.ts';
 import { checkedStarter, HealthChecks } from './check.ts';
 import { DataKeeper, type DataKeeperParts, dataReadiness, dataStarter, forgetData, type WithAgent } from './data.ts';
-import type { ServiceData, ServiceFile } from './file.ts';
+import type { ServiceData, ServiceFile } from './service-file.ts';
+import { addressedStarter, LEASE_MS_MIN, linkProblem } from './virtual-address.ts';
 
 export interface ServiceParts {
   readonly file: ServiceFile;
@@ -60,7 +60,7 @@ const STUCK =
 
 type State = ServiceJson['state'];
 
-/** What the supervisor does with each service, also with those that run on all hosts (standby/service.ts). */
+/** What the supervisor does with each service, also with those that run on all hosts (standby/standby-service.ts). */
 export interface SupervisedService {
   readonly file: ServiceFile;
   /** This host holds its lock. */
@@ -303,7 +303,7 @@ export class Service implements SupervisedService {
     return 2 * voters.filter(({ ackAgeMs }) => ackAgeMs !== null && ackAgeMs < ageMsMax).length <= voters.length;
   }
 
-  #start(held: Held, hooks: ChildHooks, continued: DataKeeperParts['continued']): ChildGroup {
+  #start(held: GrantedLease, hooks: ChildHooks, continued: DataKeeperParts['continued']): ChildGroup {
     const { keeper, kernelFence, bindUnit } = this.#parts;
     const file = this.#file;
     const startUnit: StartChild = (_, inner) => {

@@ -4,7 +4,7 @@ import { containerProblem } from '../units/containers.ts';
 import { leaseUnitOf } from '../units/lease-unit.ts';
 import { Slice } from '../units/slice.ts';
 import { propertiesOf, systemctl } from '../units/systemd.ts';
-import type { ServiceFile } from './file.ts';
+import type { ServiceFile } from './service-file.ts';
 
 const NAMES = [
   ...['Id', 'LoadState', 'Slice', 'BindsTo', 'Type', 'TriggeredBy', 'RemainAfterExit', 'ActiveState', 'UnitFileState'],

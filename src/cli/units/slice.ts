@@ -3,7 +3,7 @@
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { readText } from '../../base/file.ts';
+import { readText } from '../../base/text-file.ts';
 import { CGROUPS } from './paths.ts';
 import { escapeUnitName } from './systemd.ts';
 

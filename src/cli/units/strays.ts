@@ -7,7 +7,7 @@
 import { createHash } from 'node:crypto';
 import { closeSync, mkdirSync, openSync, readdirSync, readSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { readText } from '../../base/file.ts';
+import { readText } from '../../base/text-file.ts';
 import { Slice } from './slice.ts';
 
 /** Podman starts it for the first container with a network, and all other containers of the host use it, too. */

@@ -18,7 +18,7 @@ const { root, paths } = await vi.hoisted(async () => {
 vi.mock('../../../src/cli/units/paths.ts', () => paths);
 const { DATA_PORT, listen } = await import('../../../src/cli/data/channel.ts');
 const { Copier } = await import('../../../src/cli/data/copier.ts');
-const { Receiver } = await import('../../../src/cli/data/receiver.ts');
+const { CopyReceiver } = await import('../../../src/cli/data/receiver.ts');
 const { CHOSEN, Volume } = await import('../../../src/cli/data/volume.ts');
 const { Slice } = await import('../../../src/cli/units/slice.ts');
 
@@ -49,7 +49,7 @@ describeWithBtrfs('copies from host to host', () => {
   let count = 0;
   let released: string[] = [];
   let disk: Disk;
-  let receiver: InstanceType<typeof Receiver>;
+  let receiver: InstanceType<typeof CopyReceiver>;
 
   beforeEach(async () => {
     if (disk === undefined) {
@@ -60,7 +60,7 @@ describeWithBtrfs('copies from host to host', () => {
     }
     holder = 7;
     released = [];
-    receiver = new Receiver({ holderOf: async () => holder, release: async (name) => void released.push(name) });
+    receiver = new CopyReceiver({ holderOf: async () => holder, release: async (name) => void released.push(name) });
     const server = listen(ring, (request, socket, rest) => receiver.answer(request, socket, rest));
     await new Promise<void>((resolve) => void server.listen(DATA_PORT, host, resolve));
     onTestFinished(() => void server.close());

@@ -3,9 +3,9 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Failure } from '../../../src/cli/errors.ts';
+import { Failure } from '../../../src/cli/failure.ts';
 import { addService } from '../../../src/cli/services/add.ts';
-import { readServiceFile } from '../../../src/cli/supervise/file.ts';
+import { readServiceFile } from '../../../src/cli/supervise/service-file.ts';
 import type { ServiceJson } from '../../../src/contract.ts';
 import { clusterJson, fakeApi, keepingIo, memberJson, membersJson, parsed, quorateJson, replyJson, statusJson } from '../../support/cli.ts';
 import { serviceJson } from '../../support/services.ts';

@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { readServiceFile, type ServiceFile } from '../../../src/cli/supervise/file.ts';
+import { readServiceFile, type ServiceFile } from '../../../src/cli/supervise/service-file.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 
 function readText(text: string, name = 'web'): ServiceFile {

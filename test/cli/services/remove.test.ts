@@ -3,7 +3,7 @@
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Failure } from '../../../src/cli/errors.ts';
+import { Failure } from '../../../src/cli/failure.ts';
 import { removeService, renameService } from '../../../src/cli/services/remove.ts';
 import type { ServiceJson, StoppedJson } from '../../../src/contract.ts';
 import { clusterJson, fakeApi, keepingIo, memberJson, membersJson, quorateJson, replyJson } from '../../support/cli.ts';

@@ -3,7 +3,7 @@
 import { existsSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { SessionGuard, withoutSessions } from '../../../src/cli/supervise/sessions.ts';
+import { SessionGuard, withoutSessions } from '../../../src/cli/supervise/login-sessions.ts';
 import { scratchDirectory } from '../../support/temporary.ts';
 
 const hasModule = withoutSessions() !== '';

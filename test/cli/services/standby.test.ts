@@ -8,7 +8,7 @@ import { userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import type { AgentClient } from '../../../src/cli/find-agent.ts';
-import type { ServiceFile } from '../../../src/cli/supervise/file.ts';
+import type { ServiceFile } from '../../../src/cli/supervise/service-file.ts';
 import { connect } from '../../../src/client/http-client.ts';
 import type { StandbyJson } from '../../../src/contract.ts';
 import type { HeldView } from '../../../src/core/index.ts';
@@ -24,7 +24,7 @@ const { root, paths } = await vi.hoisted(async () => {
   return { root, paths: { RUN_DIR: in_('run'), STANDBY_DIR: in_('sockets'), CGROUPS: in_('cgroups'), LINKS: in_('links') } };
 });
 vi.mock('../../../src/cli/units/paths.ts', () => paths);
-const { StandbyService } = await import('../../../src/cli/standby/service.ts');
+const { StandbyService } = await import('../../../src/cli/standby/standby-service.ts');
 const { hasLease, LeaseUnit } = await import('../../../src/cli/units/lease-unit.ts');
 
 const SLICE = join(root, 'cgroups/quorate.slice/quorate-main.slice');

@@ -32,7 +32,7 @@ const { root, paths } = await vi.hoisted(async () => {
 });
 vi.mock('../../../src/cli/units/paths.ts', () => paths);
 // Whether this host has pam_systemd must not matter.
-vi.mock('../../../src/cli/supervise/sessions.ts', async (original) => ({
+vi.mock('../../../src/cli/supervise/login-sessions.ts', async (original) => ({
   ...(await original<object>()),
   withoutSessions: () => 'BindReadOnlyPaths=pam\n',
 }));

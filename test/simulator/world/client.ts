@@ -5,7 +5,7 @@
 import { type Period, periodAt } from '../../../src/agent/leases/period.ts';
 import type { LeaseConnection, LeaseRegistry } from '../../../src/agent/leases/registry.ts';
 import type { ChildGroup, ChildHooks } from '../../../src/cli/run/group.ts';
-import { type Held, Supervisor } from '../../../src/cli/run/supervisor.ts';
+import { type GrantedLease, Supervisor } from '../../../src/cli/run/supervisor.ts';
 import { momentOf } from '../../../src/client/deadline.ts';
 import type { LeaseLineJson, LeaseNotHeldJson, LeaseScopeJson } from '../../../src/contract.ts';
 import type { ClusterId, HeldView, NodeId, Random } from '../../../src/core/index.ts';
@@ -196,7 +196,7 @@ class Run {
     return ['running', 'stopping'].includes(this.#supervisor.phase);
   }
 
-  #childOf({ incarnation, token, slot }: Held): Child {
+  #childOf({ incarnation, token, slot }: GrantedLease): Child {
     const { scope, request } = this.#parts;
     const place = request === null ? null : { lock: request.lock, slot: slot!, token: token! };
     return { ...this.#member!, scope, incarnation, place };

@@ -4,13 +4,13 @@
 
 import { isIP, SocketAddress } from 'node:net';
 import { join } from 'node:path';
-import { readText } from '../../base/file.ts';
 import { type Read, read, wrong } from '../../base/read.ts';
+import { readText } from '../../base/text-file.ts';
 import type { StartChild } from '../run/group.ts';
 import { LINKS } from '../units/paths.ts';
 import type { AddressKeeper } from './address-keeper.ts';
 
-export interface Address {
+export interface VirtualAddress {
   /** In the notation of the kernel. */
   readonly ip: string;
   /** The address with its prefix length. */
@@ -21,7 +21,7 @@ export interface Address {
 /** With this lease, at least one whole second is left between two renewals. */
 export const LEASE_MS_MIN = 2000;
 
-export function readAddress(text: string): Read<Address> {
+export function readAddress(text: string): Read<VirtualAddress> {
   const [, ip = '', prefix = '', device = ''] = /^([^/@]+)\/(\d{1,3})@([^/@\s]+)$/.exec(text) ?? [];
   const version = isIP(ip);
   if (version === 0 || Number(prefix) > (version === 4 ? 32 : 128))
@@ -31,7 +31,7 @@ export function readAddress(text: string): Read<Address> {
 }
 
 /** The IP addresses that only one service may have. Each network has link-local addresses of its own, such as fe80::1. */
-export function exclusiveIps(addresses: readonly Address[]): readonly string[] {
+export function exclusiveIps(addresses: readonly VirtualAddress[]): readonly string[] {
   return addresses.map(({ ip, device }) => (ip.startsWith('fe80:') ? `${ip}%${device}` : ip));
 }
 
@@ -39,7 +39,7 @@ export function exclusiveIps(addresses: readonly Address[]): readonly string[] {
 const WITHOUT_LINK = ['down', 'lowerlayerdown', 'notpresent'];
 
 /** Returns why no client could reach these addresses on this host, or null. A host still reaches its own addresses then. */
-export function linkProblem(addresses: readonly Address[]): string | null {
+export function linkProblem(addresses: readonly VirtualAddress[]): string | null {
   for (const { ip, device } of addresses) {
     const state = readText(join(LINKS, device, 'operstate'));
     if (state === '') return `there is no network interface ${device} for ${ip}`;
@@ -54,7 +54,7 @@ export function linkProblem(addresses: readonly Address[]): string | null {
  */
 export function addressedStarter(
   start: StartChild,
-  addresses: readonly Address[],
+  addresses: readonly VirtualAddress[],
   keeper: AddressKeeper,
   onShared: (problem: string) => void,
 ): StartChild {

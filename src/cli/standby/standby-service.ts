@@ -4,20 +4,20 @@
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { HttpError } from '../../api/http-error.ts';
-import { readText } from '../../base/file.ts';
+import { readText } from '../../base/text-file.ts';
 import { type ApiResponse, connect } from '../../client/http-client.ts';
 import type { ServiceJson, StandbyJson } from '../../contract.ts';
-import { Failure } from '../errors.ts';
-import { linkProblem } from '../supervise/address.ts';
-import type { ServiceFile } from '../supervise/file.ts';
+import { Failure } from '../failure.ts';
 import { clientOf, type ServiceParts, type SupervisedService } from '../supervise/service.ts';
+import type { ServiceFile } from '../supervise/service-file.ts';
+import { linkProblem } from '../supervise/virtual-address.ts';
 import { dropLease, hasLease } from '../units/lease-unit.ts';
 import { CGROUPS } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
 import { propertiesOf } from '../units/systemd.ts';
 import { Health, type Shown } from './health.ts';
 import { clientFile, Lead, type NotHeld } from './lead.ts';
-import { type Answer, StandbySocket } from './socket.ts';
+import { type StandbyAnswer, StandbySocket } from './socket.ts';
 
 /** Longer than the agent waits for the voters. */
 const ANSWER_MS = 20_000;
@@ -173,7 +173,7 @@ export class StandbyService implements SupervisedService {
   }
 
   /** Answers a request of the unit. */
-  async #answer(method: string, path: string, body: Body): Promise<Answer> {
+  async #answer(method: string, path: string, body: Body): Promise<StandbyAnswer> {
     this.#askedAtMs = performance.now();
     const { name } = this.file;
     const [, key] = /^\/keys\/([a-z]+)$/.exec(path) ?? [];
@@ -257,7 +257,7 @@ export class StandbyService implements SupervisedService {
   }
 
   /** Returns the answer of the agent, also if it is an error. */
-  async #ask(method: 'GET' | 'POST', target: string, body?: Body): Promise<Answer> {
+  async #ask(method: 'GET' | 'POST', target: string, body?: Body): Promise<StandbyAnswer> {
     try {
       let answer: ApiResponse | undefined;
       await this.#parts.withAgent(async ({ socketPath }) => {
@@ -289,6 +289,6 @@ function problemOf({ problem, reason }: NotHeld): HttpError {
   return new HttpError(problem === 'taken' || problem === 'refused' ? 409 : 503, problem, reason, HINTS[problem]);
 }
 
-function json(value: unknown): Answer {
+function json(value: unknown): StandbyAnswer {
   return { status: 200, type: 'application/json; charset=utf-8', body: `${JSON.stringify(value)}\n` };
 }

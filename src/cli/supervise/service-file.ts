@@ -10,12 +10,12 @@ import { readDurationMs } from '../../base/time.ts';
 import { LEADER_LOCK } from '../../core/index.ts';
 import { readCount, readList, readName, readText } from '../../settings/values.ts';
 import { isOverlap } from '../data/obstacle.ts';
-import { EXIT, Failure } from '../errors.ts';
+import { EXIT, Failure } from '../failure.ts';
 import { type FileEntry, readConfigFile } from '../settings/config-file.ts';
 import { DATA_ROOT, SERVICES_DIR } from '../units/paths.ts';
-import { type Address, readAddress } from './address.ts';
 import type { Check } from './check.ts';
 import { CHECK_EVERY_MS, CHECK_FAILS, type CheckTest, readAddressToTest } from './probe.ts';
+import { readAddress, type VirtualAddress } from './virtual-address.ts';
 
 export interface ServiceFile {
   /** Also the name of the lock. */
@@ -30,7 +30,7 @@ export interface ServiceFile {
   readonly isStandby: boolean;
   /** A shell command that only succeeds on hosts that do not lead. */
   readonly standbyCheck: string | null;
-  readonly addresses: readonly Address[];
+  readonly addresses: readonly VirtualAddress[];
   readonly check: Check | null;
   /** Host names. The first one that can run the service gets it. */
   readonly prefer: readonly string[];
@@ -226,7 +226,7 @@ function readUnit(given: unknown): Read<string> {
   return unit.startsWith('quorate') ? wrong(`${unit} belongs to quorate`, 'name the unit of your service') : read(unit);
 }
 
-function readAddresses(given: unknown): Read<readonly Address[]> {
+function readAddresses(given: unknown): Read<readonly VirtualAddress[]> {
   return readList(typeof given === 'string' ? [given] : given, (one) => {
     const text = readText(one);
     return text.kind === 'read' ? readAddress(text.value) : text;
