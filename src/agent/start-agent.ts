@@ -141,7 +141,7 @@ async function assemble(options: AgentOptions, dependencies: StartDependencies, 
   const jobs = new Jobs({ ...shared, key: options.beatsKeyFile === null ? null : readBeatsKey(options.beatsKeyFile) });
   const dropped = () => new Map([...opened.counters, ...keys.unopened, ...keys.messages.dropped, ...driver.unreadable, ...node.refusals]);
   const network = watchNetwork(host, () => api.sockets, shared);
-  const lockHistory = new LockHistory(state.history, () => node.timings.failMs);
+  const lockHistory = new LockHistory(state.history, () => node.patience(clock.nowMs(), clock.bootMs())?.failoverMs ?? node.timings.failMs);
   const [told, tasks] = [new Kept(state.dir, 'problems.json', keptProblems), new Kept(state.dir, 'alerts.json', keptTasks)];
   lifetime.onClose(() => Promise.all([told.idle(), tasks.idle()]));
   const hooks = new Hooks(options.hooks, told.earlier ?? [], {

@@ -1,6 +1,8 @@
 // `quorate patience` with real agents: what it prints, and what `quorate status` says while a host is cut off.
 
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
+import { connect } from '../../src/client/index.ts';
+import type { EventJson } from '../../src/contract.ts';
 import { newLab } from '../support/lab.ts';
 
 test('status says when a silent host is replaced, and until when a host without a majority continues', async () => {
@@ -21,4 +23,20 @@ test('status says when a silent host is replaced, and until when a host without 
   await lab.waitFor('n1 has no majority', async () => Boolean((await n1.status()).patience?.servicesStopAt));
   expect((await typed(n1, 'status')).stdout).toMatch(/^n1 has no majority\n.*Its services continue until [\d:]{8}/);
   expect((await n1.status()).standing).toBe('quorate');
+});
+
+test('the time for which a lock had no holder includes the patience', async () => {
+  const lab = newLab();
+  const [n1, , n3] = await lab.cluster(3);
+  await lab.waitFor('all three vote', async () => (await n1.status()).quorum?.canLose === 1);
+  await lab.run(['patience', '4s', '--socket', n1.socketPath]);
+  const [first, second] = [connect({ socketPath: n3!.socketPath }), connect({ socketPath: n1.socketPath })];
+  onTestFinished(() => second.close());
+  const { eventId } = await second.members();
+  const held = await first.locks.acquire('web');
+  await n3!.kill();
+  await held.release();
+  await second.locks.request('web', () => {});
+  for await (const { before, unheldMs } of second.changes({ types: ['lock-acquired'], since: eventId }) as AsyncIterable<EventJson>)
+    if (before === 'n3') return expect(unheldMs).toBeGreaterThan((await n1.status()).lease!.failMs + 1000);
 });

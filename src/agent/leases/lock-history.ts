@@ -43,7 +43,7 @@ export class LockHistory {
   #aliveAtMs: number | null = null;
   #isQuorate = false;
 
-  /** `failMs`: for how long a member was silent when it is declared failed. */
+  /** `failMs`: for how long a member was silent when it is declared failed, including the patience. */
   constructor({ earlier, aliveAtMs }: Pick<History, 'earlier' | 'aliveAtMs'>, failMs: () => number) {
     this.#failMs = failMs;
     for (const event of earlier) {
@@ -94,6 +94,8 @@ export class LockHistory {
     if ((type === 'lock-lost' || type === 'lock-released') && last?.token === token && last.toMs === null) {
       const hasFailed = type === 'lock-lost';
       last.isLost ||= hasFailed;
+      // For an event from before a restart, the patience may have changed since.
+      if (last.isLost) last.toMs = Math.max(last.fromMs, timeMs - unheldMs);
       // After a power failure of all hosts, the locks are lost when the agents start again. Their holders ended when this agent did.
       // If all hosts had no majority, the record only says later that this one has lost the lock.
       const fencedAtMs = this.#fenced?.member === member && this.#fenced.atMs > last.fromMs ? this.#fenced.atMs : null;
