@@ -104,7 +104,11 @@ async function assemble(options: AgentOptions, dependencies: StartDependencies, 
   // After it has joined another cluster (R11), this agent has a new id, but its history continues.
   const run = Math.floor((earlier.at(-1)?.id ?? -1) / IDS_PER_RUN) + 1;
   const events = new EventLog(run, undefined, earlier);
-  const leases = new LeaseRegistry({ ...shared, compareClock: (offMs) => reports.compareClock(offMs) });
+  const leases = new LeaseRegistry({
+    ...shared,
+    compareClock: (offMs) => reports.compareClock(offMs),
+    isReleasingJob: () => lockHistory.isReleasingJob(),
+  });
   const keys = new AgentKeys({
     ...shared,
     chosen: host.chosenKeys,

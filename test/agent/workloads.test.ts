@@ -46,6 +46,7 @@ function setup(over: Partial<FakeLease> = {}, shown: Partial<NodeView> = {}) {
     tell: (event) => events.push(event),
     after: time.after,
     compareClock: () => null,
+    isReleasingJob: () => false,
   });
   const open = (request: Partial<LeaseRequest> = {}) => {
     const lines: LeaseLineJson[] = [];

@@ -5,7 +5,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import * as cron from 'node-cron';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { connect as ask } from '../../src/client/http-client.ts';
-import { type Cluster, connect } from '../../src/client/index.ts';
+import { type Cluster, connect, type ScheduledRun } from '../../src/client/index.ts';
 import { runCoordinator } from '../../src/client/node-cron.ts';
 import { Timetable } from '../../src/client/schedule.ts';
 import type { LockPastJson } from '../../src/contract.ts';
@@ -162,6 +162,23 @@ describe('with real agents', () => {
     },
     60_000,
   );
+
+  test('a run that a stopping agent interrupts is reported once', async () => {
+    const agents = await threeAgents();
+    const errors: Error[] = [];
+    const ran: TestAgent[] = [];
+    for (const agent of agents) {
+      const job = ({ signal }: ScheduledRun): unknown => (ran.push(agent) === 1 ? pause(1e9, null, { signal }) : null);
+      connected(agent.socketPath).schedule('backup', 3000, job, { onError: (error) => errors.push(error) });
+    }
+    await until(() => ran.length === 1, 'it runs', 20_000);
+    await ran[0]!.stop();
+    await until(() => ran.length === 3, 'it has run twice more', 20_000);
+    // A busy machine can also miss times.
+    expect(errors.filter(({ message }) => /lost|interrupted/.test(message))).toMatchObject([
+      { code: 'missed', message: expect.stringMatching(/^the job backup of .* was interrupted, because .*n\d stops$/) },
+    ]);
+  }, 60_000);
 
   test('the lock is given once for a tick, and not for earlier ones', async () => {
     const [here, there] = (await three()) as [Cluster, Cluster];

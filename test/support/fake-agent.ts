@@ -112,6 +112,7 @@ export function fakeAgent(options: FakeOptions = {}): FakeAgent {
     return () => clearTimeout(timeout);
   };
   const leases = new LeaseRegistry({
+    isReleasingJob: () => false,
     clock: { nowMs, bootMs, wallClockMs: () => Date.now() },
     view: () => view,
     command: () => {},

@@ -62,6 +62,11 @@ export class LockHistory {
     return Date.now() - (this.#locks.get(lock)?.turns.at(-1)?.toMs ?? Number.NEGATIVE_INFINITY);
   }
 
+  /** Whether a periodic job has ended on this host, and its lock is not free yet. */
+  isReleasingJob(): boolean {
+    return [...this.#locks.values()].some(({ turns }) => turns.slice(-1).some(({ exitCode, toMs }) => exitCode !== null && toMs === null));
+  }
+
   /** Returns the event. If a lock has a holder again, it contains the last holder, and how long there was none if this agent knows it. */
   follow(event: NewEvent, timeMs: number): NewEvent {
     const { type, member, lock, slot = 0, token } = event;
@@ -89,13 +94,13 @@ export class LockHistory {
       const unheldMs = event.unheldMs ?? (this.#isQuorate ? Math.max(0, timeMs - last.toMs) : undefined);
       if (unheldMs === undefined) return { ...event, before: last.member };
       past.unheldMs += unheldMs;
+      // For an event from before a restart, the patience may have changed since.
+      if (last.isLost) last.toMs = Math.max(last.fromMs, timeMs - unheldMs);
       return { ...event, unheldMs, before: last.member };
     }
     if ((type === 'lock-lost' || type === 'lock-released') && last?.token === token && last.toMs === null) {
       const hasFailed = type === 'lock-lost';
       last.isLost ||= hasFailed;
-      // For an event from before a restart, the patience may have changed since.
-      if (last.isLost) last.toMs = Math.max(last.fromMs, timeMs - unheldMs);
       // After a power failure of all hosts, the locks are lost when the agents start again. Their holders ended when this agent did.
       // If all hosts had no majority, the record only says later that this one has lost the lock.
       const fencedAtMs = this.#fenced?.member === member && this.#fenced.atMs > last.fromMs ? this.#fenced.atMs : null;

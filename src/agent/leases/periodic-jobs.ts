@@ -14,9 +14,11 @@ import type { Clock } from '../ports.ts';
 import type { Shared } from '../shared.ts';
 import { beginningOf, hasBegun, type Period } from './period.ts';
 
-export interface PeriodicJobsParts extends Pick<Shared, 'view' | 'command'> {
+export interface PeriodicJobsParts extends Pick<Shared, 'view' | 'command' | 'after'> {
   readonly clock: Pick<Clock, 'nowMs' | 'wallClockMs'>;
   readonly compareClock: Reports['compareClock'];
+  /** Whether a job has ended on this host, and the record still names it as the holder. */
+  readonly isReleasingJob: () => boolean;
 }
 
 /**
@@ -26,6 +28,9 @@ export interface PeriodicJobsParts extends Pick<Shared, 'view' | 'command'> {
 const CLOCK_OFF_MS_MIN = 60_000;
 /** If a program ends while it gets the lock, its host notices that within this time, and gives the period back. */
 const STARTS_MS = 1000;
+/** How long an agent that stops waits for the voters to decide that its jobs have released their locks. */
+const RELEASE_MS_MAX = 2000;
+const RELEASE_LOOK_MS = 20;
 /** The limit of Date. */
 const DATE_MS_MAX = 8.64e15;
 
@@ -58,6 +63,16 @@ export class PeriodicJobs {
     const write = (): void => this.#write(lock, { ...period, startS }, token, release);
     if (this.#writing.has(key)) this.#writing.set(key, write);
     else write();
+  }
+
+  /**
+   * Call this before the agent stops. If the lock of a job ended together with the session, the other hosts would report that the job has failed
+   * with its host.
+   */
+  whenReleased(done: () => void, untilMs = this.#parts.clock.nowMs() + RELEASE_MS_MAX): void {
+    const { clock, isReleasingJob, after } = this.#parts;
+    if (isReleasingJob() && clock.nowMs() < untilMs) after(RELEASE_LOOK_MS, () => this.whenReleased(done, untilMs));
+    else done();
   }
 
   /** The period in which the job ran before this host got the lock. Null: never. */

@@ -38,6 +38,7 @@ export class AgentProcess {
     this.#ports = ports;
     this.#loop = new EventLoop(ports.scheduler, ports.clock, () => ports.trace('timer', 0), ports.lateMs);
     this.leases = new LeaseRegistry({
+      isReleasingJob: () => false,
       ...ports,
       view: () => node,
       command: (command, done) => this.command(command, done),
