@@ -1,6 +1,7 @@
 // GET /v1/overview: what runs where in the cluster.
 
 import { describe, expect, test } from 'vitest';
+import { mergeServices } from '../../src/agent/cluster-services.ts';
 import { clusterServices, type PeerReads } from '../../src/agent/index.ts';
 import { serviceProblems } from '../../src/agent/problems/service-problems.ts';
 import type { OverviewJson, ServiceJson } from '../../src/contract.ts';
@@ -100,5 +101,15 @@ describe('problems with service files', () => {
     expect(serviceProblems(clusterServices(agent, agent.nowMs(), agent.bootMs()), true)).toContainEqual(
       expect.objectContaining({ message, hint: expect.stringContaining(hint) }),
     );
+  });
+
+  test('a database on one host needs more than a copy of its file', () => {
+    const hosts = [
+      { host: 'n1', isDrained: false, services: [serviceJson({ unit: 'patroni.service', isStandby: true })] },
+      { host: 'n2', isDrained: false, services: [] },
+    ];
+    expect(serviceProblems({ hosts, services: mergeServices(hosts, []) }, true)).toMatchObject([
+      { hint: expect.stringContaining('patroni-quorate join') },
+    ]);
   });
 });

@@ -11,6 +11,7 @@ import type { Problem } from '../shared.ts';
 
 export const SERVICES_DIRECTORY = '/etc/quorate/services';
 const CODE = 'service-file';
+export const JOIN_PATRONI = 'type the line with `patroni-quorate join` that the setup has printed: quorate help postgresql';
 
 /** Without a majority, the locks are not known. */
 export function serviceProblems({ hosts, services }: ReturnType<typeof clusterServices>, hasMajority: boolean): HostProblemJson[] {
@@ -91,12 +92,18 @@ function fileProblems(service: ClusterServiceJson, members: readonly HostService
   const silent = members.flatMap(({ host, services }) => (services === null ? host : []));
   if (silent.length > 0)
     report('no other host that answers has its file, so none can take over', `start ${silent.join(', ')}, or copy the file: ${copy}`);
+  else if (isPatroni(service)) report(`only ${only} has this database, so no other host can take over`, `on the others, ${JOIN_PATRONI}`);
   else
     report(
       `only ${only} has its file, so no other host can take over`,
       `delete it there if ${name} was removed. Otherwise, copy it: ${copy}`,
     );
   return problems;
+}
+
+/** A copy of its service file is not enough: Patroni also needs its settings and passwords. */
+export function isPatroni({ hosts }: ClusterServiceJson): boolean {
+  return Object.values(hosts).some(({ unit, isStandby }) => isStandby && unit === 'patroni.service');
 }
 
 /** A host that has just got the service file has no copy yet. */

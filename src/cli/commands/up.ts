@@ -10,6 +10,8 @@ import type { Argv } from 'yargs';
 import {
   chooseAdvertised,
   HostResolver,
+  isPatroni,
+  JOIN_PATRONI,
   listInterfaces,
   loadState,
   makeKeyFile,
@@ -259,7 +261,8 @@ class Up {
     const names = missing.map(({ name }) => escapeText(name)).join(', ');
     const from = escapeText(source.address.replace(/:\d+$/, ''));
     this.#io.err.write(`${escapeText(self)} cannot run ${names}, because the service files are missing\n`);
-    this.#io.err.write(`  → if it should: scp 'root@${from}:${SERVICES_DIR}/*.toml' ${SERVICES_DIR}/\n`);
+    if (missing.some(isPatroni)) this.#io.err.write(`  → if it should have the database, ${JOIN_PATRONI}\n`);
+    if (!missing.every(isPatroni)) this.#io.err.write(`  → if it should: scp 'root@${from}:${SERVICES_DIR}/*.toml' ${SERVICES_DIR}/\n`);
   }
 
   async #ask<T>(work: (agent: AgentClient) => Promise<T>): Promise<T> {
