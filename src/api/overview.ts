@@ -91,16 +91,17 @@ function headOf(
   jobs: readonly JobJson[],
 ): Pick<OverviewJson, 'tone' | 'title' | 'summary'> {
   const counted = quorum === null ? '' : `${quorum.acking} of ${quorum.voters} voters answer`;
+  const needed = quorum?.needed === 1 ? '1 is needed' : `${quorum?.needed} are needed`;
   if (standing === 'fenced' || standing === 'fence-failed') {
     const runs = standing === 'fenced' ? 'Nothing runs here under a lease' : 'A command still runs here';
-    return { tone: 'alarm', title: `${name} is fenced`, summary: `${runs}: ${counted}, and ${quorum?.needed} are needed.` };
+    return { tone: 'alarm', title: `${name} is fenced`, summary: `${runs}: ${counted}, and ${needed}.` };
   }
   if (standing !== 'quorate' || quorum === null) return { tone: '', title: `${name} is ${standing}`, summary: counted };
   if (patience?.servicesStopAt)
     return {
       tone: 'alarm',
       title: `${name} has no majority`,
-      summary: `${counted}, and ${quorum.needed} are needed. Its services continue until ${timeOfDay(patience.servicesStopAt)}.`,
+      summary: `${counted}, and ${needed}. Its services continue until ${timeOfDay(patience.servicesStopAt)}.`,
     };
   const more = quorum.acking < quorum.voters ? ' more' : '';
   const summary = `Seen from ${name}: ${counted}, ${quorum.canLose === 0 ? 'and none can fail' : `and ${quorum.canLose}${more} can fail`}.`;

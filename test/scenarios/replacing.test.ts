@@ -165,6 +165,17 @@ test('duplicate names in a new cluster do not cause a hint to use `recover`', ()
   expect([kept, ...renamed].map(quorate)).toStrictEqual([true, true, true]);
 });
 
+test('a cluster with a single voter says that it depends on this host', () => {
+  const { cluster, all } = atRest(3);
+  for (const remove of ['n3', 'n2']) {
+    all[0]!.command({ kind: 'voters', remove });
+    cluster.pass(60_000);
+  }
+  expect(problemsOf(all[0]!)).toStrictEqual([
+    expect.stringContaining('there is only one voter: if it fails, all hosts stop their services'),
+  ]);
+});
+
 test('a vote that an operator removed is only given back by an operator', () => {
   const { cluster, all } = atRest(3);
   all[0]!.command({ kind: 'voters', remove: 'n3' });

@@ -147,14 +147,18 @@ function noReserve({ acking, voters, needed }: QuorumView, { view, members, fail
     const message = `${acking} of ${voters} voters acknowledge and ${needed} are needed, but the disk of ${full.join(', ')} is full or hangs: if one more fails, all services may stop`;
     return [{ code: 'can-lose-none', message, hint: 'repair it: `quorate status` on that host names the directory' }];
   }
-  const hint = reserveHint(view, members, failoverMs);
+  const hint = reserveHint(view, members, failoverMs, voters);
   if (hint === null) return [];
-  const message = `${acking} of ${voters} voters acknowledge and ${needed} are needed: if one more fails, all hosts stop their services`;
+  const risk =
+    voters === 1
+      ? 'there is only one voter: if it fails'
+      : `${acking} of ${voters} voters acknowledge and ${needed} are needed: if one more fails`;
+  const message = `${risk}, all hosts stop their services`;
   return [{ code: 'can-lose-none', message, hint }];
 }
 
 /** Null: the cluster is new. Either this is its first host, or the others become voters when they have been stable for some seconds. */
-function reserveHint({ record }: NodeView, members: readonly MemberView[], failoverMs: number): string | null {
+function reserveHint({ record }: NodeView, members: readonly MemberView[], failoverMs: number, countedVoters: number): string | null {
   if (members.length === 1) return null;
   const voters = record?.voters ?? [];
   const stopped = voters.filter(({ id }) => stateOf(id, members) === 'stopped');
@@ -162,6 +166,8 @@ function reserveHint({ record }: NodeView, members: readonly MemberView[], failo
     return `start the agents that were stopped: ${listed(stopped)}. If one is gone for good: quorate leave ${stopped[0]?.name}`;
   const failed = voters.filter(({ id }) => stateOf(id, members) === 'failed');
   if (failed.length > 0) return `start the hosts that failed: ${listed(failed)}. If one is gone for good: quorate leave ${failed[0]?.name}`;
+  // The lease is still that of the first host alone, until the new voters have acknowledged this agent.
+  if (voters.length >= 3 && countedVoters === 1) return null;
   if (voters.length >= 3)
     return `see whose acknowledgement is missing: quorate voters. A voter whose agent was killed acknowledges the others again after ${Number((failoverMs / 1000).toFixed(1))} s`;
   const able = members.filter(({ state, canVote }) => canVote && (state === 'alive' || state === 'suspect'));

@@ -122,7 +122,7 @@ function ownFacts({ quorum, lease, kernelFence, fence, standing, uptimeMs, socke
 
 function kernelFenceText({ isActive, reason }: KernelFenceJson): string {
   if (isActive) return 'the kernel drops the packets of services when their lease has ended';
-  return `the kernel cannot drop the packets of services when their lease has ended: ${reason} (quorate help services)`;
+  return `the kernel cannot drop the packets of services when their lease has ended: ${reason} (quorate help lease)`;
 }
 
 function absentDescription(name: string, { name: self, uptimeMs }: StatusJson): Description {
@@ -182,7 +182,7 @@ const TITLES: Readonly<Record<MemberJson['state'], (name: string, duration: stri
 
 const MEANING: Readonly<Record<MemberJson['state'], string>> = {
   alive: 'this agent gets its heartbeats',
-  suspect: 'this agent has not got its heartbeats for too long; this alone has no consequences',
+  suspect: 'this agent has not got its heartbeats for too long; it keeps its locks until a majority declares it failed',
   failed: 'a majority of the voters declared it failed, after its lease had certainly expired',
   left: 'it left the cluster permanently',
   stopped: 'its agent was stopped; it is still a voter',
