@@ -236,9 +236,9 @@ export class Driver {
         return;
       }
       case 'stop-workloads': {
-        const { incarnation } = effect;
+        const { sessionNumber } = effect;
         workloads.stop(effect, (areDead) => {
-          if (!this.#isStopped) this.#feed({ kind: 'workloads-ended', incarnation, areDead });
+          if (!this.#isStopped) this.#feed({ kind: 'workloads-ended', sessionNumber, areDead });
         });
         return;
       }

@@ -36,7 +36,7 @@ export interface Workloads {
   stop(request: StopRequest, ended: (areDead: boolean) => void): void;
 }
 
-export type StopRequest = Pick<Extract<Effect, { kind: 'stop-workloads' }>, 'incarnation' | 'deadMs'>;
+export type StopRequest = Pick<Extract<Effect, { kind: 'stop-workloads' }>, 'sessionNumber' | 'deadMs'>;
 
 /** Resolves names. Results are not cached. */
 export interface Resolver {

@@ -346,8 +346,11 @@ function endingOf({ driver, leases, shared, lifetime }: EndingParts): Pick<Runni
       hasCrashed = true;
       const message = `internal error: ${thrown instanceof Error ? thrown.message : String(thrown)}`;
       driver.abandon(message);
-      shared.tell({ type: 'fenced', member: node.name, incarnation: node.incarnation, reason: message });
-      leases.stop({ incarnation: node.incarnation, deadMs: node.timings.stopMs }, () => void lifetime.end({ code: 1, message, hint: '' }));
+      shared.tell({ type: 'fenced', member: node.name, sessionNumber: node.sessionNumber, reason: message });
+      leases.stop(
+        { sessionNumber: node.sessionNumber, deadMs: node.timings.stopMs },
+        () => void lifetime.end({ code: 1, message, hint: '' }),
+      );
     },
     stop: async () => {
       const isIdle = new Promise<void>((resolve) => leases.windDown(resolve));

@@ -48,7 +48,7 @@ function setup(effectsOf: (input: Input) => readonly Effect[]) {
       exchange: (to, bytes, _timeoutMs, done) => streams.push({ to, bytes, done }),
       close: () => {},
     },
-    workloads: { stop: ({ incarnation, deadMs }, ended) => stops.push({ request: { incarnation, deadMs }, ended }) },
+    workloads: { stop: ({ sessionNumber, deadMs }, ended) => stops.push({ request: { sessionNumber, deadMs }, ended }) },
     onExit: () => {},
     onEvent: () => calls.push('event'),
     onEvents: () => calls.push('events'),
@@ -60,7 +60,7 @@ function setup(effectsOf: (input: Input) => readonly Effect[]) {
   return { driver, inputs, stops, sent, streams, calls, hear, hearStream };
 }
 
-const STOP: Effect = { kind: 'stop-workloads', incarnation: LIFE, deadMs: 1000 };
+const STOP: Effect = { kind: 'stop-workloads', sessionNumber: LIFE, deadMs: 1000 };
 
 test('each step gets both clocks', () => {
   const { driver, inputs } = setup(() => []);
@@ -68,15 +68,15 @@ test('each step gets both clocks', () => {
   expect(inputs).toEqual([[{ kind: 'tick' }, 100, 9000]]);
 });
 
-test('stopped workloads are reported for the right incarnation', () => {
+test('stopped workloads are reported for the right session', () => {
   const { driver, inputs, stops } = setup(({ kind }) => (kind === 'tick' ? [STOP] : []));
   driver.start();
-  expect(stops.map(({ request }) => request)).toEqual([{ incarnation: LIFE, deadMs: 1000 }]);
+  expect(stops.map(({ request }) => request)).toEqual([{ sessionNumber: LIFE, deadMs: 1000 }]);
   stops[0]?.ended(false);
   stops[0]?.ended(true);
   expect(inputs.slice(1).map(([input]) => input)).toEqual([
-    { kind: 'workloads-ended', incarnation: LIFE, areDead: false },
-    { kind: 'workloads-ended', incarnation: LIFE, areDead: true },
+    { kind: 'workloads-ended', sessionNumber: LIFE, areDead: false },
+    { kind: 'workloads-ended', sessionNumber: LIFE, areDead: true },
   ]);
 });
 

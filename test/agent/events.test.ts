@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { EventLog, IDS_PER_RUN, type LoggedEvent, type NewEvent } from '../../src/agent/events/event-log.ts';
 
 function event(member: string): NewEvent {
-  return { type: 'member-joined', member, incarnation: 1, address: '127.0.0.1:7946', reason: '' };
+  return { type: 'member-joined', member, sessionNumber: 1, address: '127.0.0.1:7946', reason: '' };
 }
 
 function filled(count: number, capacity: number, runOrdinal = 3): EventLog {

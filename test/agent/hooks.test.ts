@@ -23,7 +23,7 @@ const mail: HookOptions = {
   command: { kind: 'program', words: ['/usr/bin/mail', '--password=SECRET'] },
   timeoutMs: 30_000,
 };
-const failed = (member: string): Told => ({ type: 'member-failed', member, incarnation: 1 });
+const failed = (member: string): Told => ({ type: 'member-failed', member, sessionNumber: 1 });
 const full = (host: string): Told => ({ type: 'problem', code: 'disk-full', host });
 
 /** n1 is the leader. */
@@ -54,11 +54,11 @@ class Cluster {
 
   /** `told`: the problems that it reported before it was restarted. */
   start(name: string, hooks: readonly HookOptions[] = [mail], told: readonly HostProblemJson[] = []): void {
-    const { id, incarnation, address } = memberView(name);
+    const { id, sessionNumber, address } = memberView(name);
     const isUp = (one: MemberView): boolean => !this.down.has(one.name);
     const view = (): NodeView =>
       ({
-        ...{ name, id, incarnation },
+        ...{ name, id, sessionNumber },
         isQuorate: () => !this.fenced.has(name),
         members: () => this.#members.filter(isUp).map((one) => ({ ...one, isSelf: one.name === name })),
       }) as unknown as NodeView;

@@ -47,13 +47,13 @@ class Cluster {
     const { address } = memberView(name);
     const own = (): MemberView => this.members.find((one) => one.name === name)!;
     const view = (): NodeView => {
-      const { id, incarnation } = own();
+      const { id, sessionNumber } = own();
       const members = (): object[] => this.members.map((one) => ({ ...one, isSelf: one.name === name }));
       const isQuorate = (): boolean => this.isQuorate;
       return {
         name,
         id,
-        incarnation,
+        sessionNumber,
         members,
         isQuorate,
         held: () => [],
@@ -204,7 +204,7 @@ test('an agent that has just started gets the problems of the others within a mi
   const cluster = new Cluster('n1', 'n2');
   cluster.problems.set('n2', [full]);
   cluster.time.pass(10 * MINUTE_MS);
-  cluster.members = [{ ...cluster.members[0]!, incarnation: 1_790_000_000_001 as MemberView['incarnation'] }, cluster.members[1]!];
+  cluster.members = [{ ...cluster.members[0]!, sessionNumber: 1_790_000_000_001 as MemberView['sessionNumber'] }, cluster.members[1]!];
   cluster.start('n1');
   expect(cluster.shownBy('n1')).toEqual([]);
   cluster.time.pass(MINUTE_MS + 10_000);

@@ -56,7 +56,7 @@ function setup(over: Partial<FakeLease> = {}, shown: Partial<NodeView> = {}) {
   };
   const stop = (deadMs = 1000) => {
     const told: boolean[] = [];
-    leases.stop({ incarnation: lease.incarnation, deadMs }, (areDead) => told.push(areDead));
+    leases.stop({ sessionNumber: lease.sessionNumber, deadMs }, (areDead) => told.push(areDead));
     return told;
   };
   /** Time passes while these clients renew their leases. */
@@ -74,7 +74,7 @@ describe('a lease', () => {
     const { open, lease } = setup();
     lease.remainingMs = 2700.9;
     expect(open().lines).toEqual([
-      { type: 'grant', client: 'c1', remainingMs: 2700, fenceMs: 3000, stopMs: 1000, node: 'n1', incarnation: LIFE, token: null },
+      { type: 'grant', client: 'c1', remainingMs: 2700, fenceMs: 3000, stopMs: 1000, node: 'n1', sessionNumber: LIFE, token: null },
     ]);
   });
 
@@ -145,10 +145,10 @@ describe('a lease', () => {
     expect(leases.renew(client.client)).toMatchObject({ type: 'revoke' });
   });
 
-  test('of one incarnation does not continue in the next', () => {
+  test('of one session does not continue in the next', () => {
     const { open, lease, leases } = setup();
     const client = open();
-    lease.incarnation += 1;
+    lease.sessionNumber += 1;
     leases.look();
     expect(client.types()).toEqual(['grant', 'revoke']);
   });
@@ -206,11 +206,11 @@ describe('a lease', () => {
     expect([commands, leases.renew(client.client)]).toMatchObject([[], { type: 'renew' }]);
   });
 
-  test('is not granted again after a fence of the same incarnation', () => {
+  test('is not granted again after a fence of the same session', () => {
     const { open, stop, lease, leases } = setup();
     stop();
     expect(open().types()).toEqual(['wait']);
-    lease.incarnation += 1;
+    lease.sessionNumber += 1;
     leases.look();
     expect(open().types()).toEqual(['grant']);
   });

@@ -44,7 +44,7 @@ describe('NDJSON', () => {
         time: '2026-01-01T00:00:00.000Z',
         type: 'member-failed',
         member: 'n2',
-        incarnation: 1_790_000_000_001,
+        sessionNumber: 1_790_000_000_001,
         address: '10.0.0.2:7946',
         reason: 'no news for 4.5 s',
       },

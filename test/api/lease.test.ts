@@ -40,7 +40,7 @@ describe('GET /v1/lease', () => {
       fenceMs: 3000,
       stopMs: 1000,
       node: 'n1',
-      incarnation: 1_790_000_000_000,
+      sessionNumber: 1_790_000_000_000,
       token: 12,
     });
     served.lease.remainingMs = 0;

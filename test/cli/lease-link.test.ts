@@ -8,7 +8,7 @@ import { LeaseLink } from '../../src/cli/run/lease-link.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
 const TERMS = { client: 'c1', fenceMs: 3000, stopMs: 1000, node: 'n1' };
-const HELD = { ...TERMS, type: 'renew', remainingMs: 2900, incarnation: 7, token: 12 };
+const HELD = { ...TERMS, type: 'renew', remainingMs: 2900, sessionNumber: 7, token: 12 };
 const REVOKED = { ...TERMS, type: 'revoke', remainingMs: 0, reason: 'n1 stops' };
 
 test('a command does not start after the agent has been told that there is none', async () => {

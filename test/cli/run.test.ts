@@ -24,7 +24,7 @@ async function agentWith(over: Partial<FakeLease> = {}) {
   const fence = (): void => {
     lease.remainingMs = 0;
     lease.standing = 'fenced';
-    agent.leases.stop({ incarnation: lease.incarnation, deadMs: 300 }, (areDead) => told.push(areDead));
+    agent.leases.stop({ sessionNumber: lease.sessionNumber, deadMs: 300 }, (areDead) => told.push(areDead));
   };
   return { lease, agent, told, fence, ...served };
 }
@@ -182,8 +182,8 @@ onLinux('run', () => {
     fence();
     await until(() => agent.leases.count === 1 && agent.leases.holdingCount === 0, 'it waits again');
     expect(isAlive(first)).toBe(false);
-    // The next incarnation of the agent.
-    Object.assign(lease, { incarnation: lease.incarnation + 1, standing: 'quorate', remainingMs: 20_000 });
+    // The next session of the agent.
+    Object.assign(lease, { sessionNumber: lease.sessionNumber + 1, standing: 'quorate', remainingMs: 20_000 });
     agent.leases.look();
     await until(() => existsSync(child.pidFile), 'another child runs');
     process.emit('SIGTERM');
@@ -231,7 +231,7 @@ onLinux('run', () => {
     await until(() => existsSync(child.pidFile), 'the child runs');
     await first.server.close();
     const { ApiServer } = await import('../../src/api/index.ts');
-    const second = new ApiServer(fakeAgent({ view: leasedView(heldLease({ incarnation: 1_790_000_000_001 })) }), { access: 'admin' });
+    const second = new ApiServer(fakeAgent({ view: leasedView(heldLease({ sessionNumber: 1_790_000_000_001 })) }), { access: 'admin' });
     await second.listen(first.path);
     later(() => second.close());
     const { code } = await ran;

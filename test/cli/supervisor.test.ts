@@ -6,7 +6,7 @@ import { exitCodeOfEnd, type GrantedLease, type Over, Supervisor } from '../../s
 import { type Moment, momentOf } from '../../src/client/deadline.ts';
 import { ManualTime } from '../support/manual-time.ts';
 
-const LEASE: GrantedLease = { remainingMs: 3000, stopMs: 1000, node: 'n1', incarnation: 7, token: 12 };
+const LEASE: GrantedLease = { remainingMs: 3000, stopMs: 1000, node: 'n1', sessionNumber: 7, token: 12 };
 
 /** A process group that records its signals. Unless a test changes this, only KILL ends it. */
 class PretendedGroup {
@@ -267,9 +267,9 @@ describe('a lost lease', () => {
     expect(group().signals.at(-1)).toBe('SIGKILL 900');
   });
 
-  test('is also a lease of another incarnation or token', () => {
+  test('is also a lease of another session or token', () => {
     for (const other of [
-      { ...LEASE, incarnation: 8 },
+      { ...LEASE, sessionNumber: 8 },
       { ...LEASE, token: 13 },
     ]) {
       const { supervisor, group, now } = running();

@@ -157,7 +157,7 @@ describe('wait', () => {
     const answer: Answer = (_request, response) => {
       alive += 1;
       // A host without a session is only heard.
-      replyJson(response, membersJson([...Array(alive).fill(memberJson()), memberJson({ incarnation: 0 })]));
+      replyJson(response, membersJson([...Array(alive).fill(memberJson()), memberJson({ sessionNumber: 0 })]));
     };
     const { code, asked } = await ask('wait members=3', answer);
     expect({ code, times: asked.length }).toEqual({ code: 0, times: 3 });

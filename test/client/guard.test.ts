@@ -50,7 +50,7 @@ test('a program can wait for a lock for longer than a lease, and then work for l
 
 test('a lock that is lost before its callback begins is requested again, and the program continues', async () => {
   const lost = { client: 'c', remainingMs: 0, fenceMs: 3000, stopMs: 1000, node: 'n1', reason: 'it was cut off' } as const;
-  const held = { ...lost, type: 'grant', remainingMs: 3000, incarnation: 1, token: 1 } as const;
+  const held = { ...lost, type: 'grant', remainingMs: 3000, sessionNumber: 1, token: 1 } as const;
   // The first grant arrives late, so its lease is nearly over.
   const grants: LeaseLineJson[] = [{ ...held, remainingMs: 1 }, held];
   const agent = createServer((request, response) => {

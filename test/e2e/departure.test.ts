@@ -6,7 +6,7 @@ import { connect } from '../../src/client/http-client.ts';
 import { newLab } from '../support/lab.ts';
 
 describe('a member that is gone', () => {
-  test('fails after a kill, and returns with a higher incarnation', async () => {
+  test('fails after a kill, and returns with a higher session number', async () => {
     const lab = newLab();
     const [n1, n2, n3] = await lab.cluster(3);
     await lab.waitForView([n1, n2!, n3!], { n1: 'alive', n2: 'alive', n3: 'alive' });
@@ -31,7 +31,7 @@ describe('a member that is gone', () => {
     for (const agent of [n1, n2!]) {
       const after = (await agent.member('n3'))!;
       expect(after.id).toBe(before.id);
-      expect(after.incarnation).toBeGreaterThan(before.incarnation);
+      expect(after.sessionNumber).toBeGreaterThan(before.sessionNumber);
       expect(after.address).toBe((await again.status()).address);
       expect(after.address).not.toBe(before.address);
     }

@@ -13,7 +13,7 @@ describeMachines(
       const [host] = (await newMachines(1, COPY)).all as [Machine];
       const restarted = async (): Promise<number> => {
         const status = await host.run('quorate wait quorate && quorate status --json');
-        return (JSON.parse(status) as StatusJson).incarnation;
+        return (JSON.parse(status) as StatusJson).sessionNumber;
       };
       await host.run('cp /usr/lib/quorate/quorate.cjs /root/program; dpkg --purge quorate');
       expect(await host.run('/root/program install 2>&1')).toMatch(

@@ -97,9 +97,9 @@ async function canLoseOne(agent: AgentProcess): Promise<boolean> {
 
 /** The state that must not change. Ages and counters are omitted. */
 async function standing(agent: AgentProcess): Promise<unknown> {
-  const { incarnation, standing: own, record, leader, ...status } = await agent.status();
+  const { sessionNumber, standing: own, record, leader, ...status } = await agent.status();
   // This problem depends on the load of the machine, and not on packets.
   const problems = status.problems.filter(({ code }) => code !== 'runs-late');
-  const members = (await agent.members()).map((one) => [one.name, one.id, one.state, one.incarnation, one.address]);
-  return { incarnation, own, version: record?.version, voters: record?.voters.map(({ name }) => name), leader, problems, members };
+  const members = (await agent.members()).map((one) => [one.name, one.id, one.state, one.sessionNumber, one.address]);
+  return { sessionNumber, own, version: record?.version, voters: record?.voters.map(({ name }) => name), leader, problems, members };
 }

@@ -13,9 +13,9 @@ function told(host: string, atMs: number, event: Partial<EventJson>): Told {
   return { host, event: { id: 1, time: '', ...event } as EventJson, earliestMs: atMs, latestMs: atMs };
 }
 
-const quorate = (member: string, atMs: number, incarnation: number) => told(member, atMs, { type: 'quorate', member, incarnation });
-const failed = (host: string, atMs: number, member: string, incarnation: number) =>
-  told(host, atMs, { type: 'member-failed', member, incarnation });
+const quorate = (member: string, atMs: number, sessionNumber: number) => told(member, atMs, { type: 'quorate', member, sessionNumber });
+const failed = (host: string, atMs: number, member: string, sessionNumber: number) =>
+  told(host, atMs, { type: 'member-failed', member, sessionNumber });
 
 test('two holders of the same lock are a violation', () => {
   const lives = [life('n1', '2', 100, 200), life('n2 job', '2', 100, 200)];

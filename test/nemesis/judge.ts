@@ -46,14 +46,14 @@ function twoHolders(lock: string, lives: readonly Life[]): string[] {
 function judgeFailures(told: readonly Told[], lives: readonly Life[]): Verdict {
   const violations: string[] = [];
   const marginsMs: number[] = [];
-  const incarnations = new Map(lives.map((life) => [life, incarnationOf(life, told)]));
+  const sessionNumbers = new Map(lives.map((life) => [life, sessionNumberOf(life, told)]));
   const judged = new Set<string>();
   for (const { event, host, earliestMs } of [...told].sort((a, b) => a.earliestMs - b.earliestMs)) {
-    const { type, member, incarnation } = event;
+    const { type, member, sessionNumber } = event;
     // The first report is the strictest case.
-    if (type !== 'member-failed' || judged.has(`${member} ${incarnation}`)) continue;
-    judged.add(`${member} ${incarnation}`);
-    const ran = lives.filter((life) => hostOf(life) === member && incarnations.get(life) === incarnation);
+    if (type !== 'member-failed' || judged.has(`${member} ${sessionNumber}`)) continue;
+    judged.add(`${member} ${sessionNumber}`);
+    const ran = lives.filter((life) => hostOf(life) === member && sessionNumbers.get(life) === sessionNumber);
     if (ran.length === 0) continue;
     const late = ran.filter((life) => endOf(life) > earliestMs);
     for (const life of late) violations.push(`${host} said that ${member} had failed, ${sinceText(life, earliestMs)}`);
@@ -62,13 +62,13 @@ function judgeFailures(told: readonly Told[], lives: readonly Life[]): Verdict {
   return { violations, marginsMs };
 }
 
-/** The incarnation of the agent that started it: the last one that was quorate before. */
-function incarnationOf(life: Life, told: readonly Told[]): number | undefined {
+/** The session of the agent that started it: the last one that was quorate before. */
+function sessionNumberOf(life: Life, told: readonly Told[]): number | undefined {
   const quorate = told.filter(
     ({ event, host, earliestMs }) => event.type === 'quorate' && host === hostOf(life) && earliestMs <= life.startedAtMs,
   );
   return quorate.reduce<Told | undefined>((last, one) => (last === undefined || one.earliestMs >= last.earliestMs ? one : last), undefined)
-    ?.event.incarnation;
+    ?.event.sessionNumber;
 }
 
 function sinceText(life: Life, atMs: number): string {

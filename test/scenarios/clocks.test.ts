@@ -47,14 +47,14 @@ describe('clocks', () => {
     }
   });
 
-  test('with a one-way cut between two members do not cause endless new incarnations', () => {
+  test('with a one-way cut between two members do not cause endless new sessions', () => {
     const cluster = new SimulatedCluster();
     const [a, b] = cluster.addAgents(2);
     cluster.pass(10_000);
-    const before = a!.node.incarnation + b!.node.incarnation;
+    const before = a!.node.sessionNumber + b!.node.sessionNumber;
     cluster.cuts.add(`${a!.address} > ${b!.address}`);
     cluster.pass(120_000);
-    expect(a!.node.incarnation + b!.node.incarnation - before).toBeLessThanOrEqual(120_000 / 4500);
+    expect(a!.node.sessionNumber + b!.node.sessionNumber - before).toBeLessThanOrEqual(120_000 / 4500);
     cluster.heal();
     cluster.pass(30_000);
     for (const one of [a!, b!]) expect(one.shown()).toBe('n1:alive n2:alive');

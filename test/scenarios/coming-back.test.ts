@@ -16,7 +16,7 @@ function problemCodes(one: SimulatedAgent): string[] {
 describe('an agent that was killed', () => {
   test('says what it waits for, and gets its next session when the last one was silent for T_fail', () => {
     const { cluster, all, t0, leader } = atRest(3);
-    const last = leader.node.incarnation;
+    const last = leader.node.sessionNumber;
     leader.driver.halt();
     cluster.pass(100);
     const again = cluster.restart(leader, { seeds: all.map(({ address }) => address as string) });
@@ -24,7 +24,7 @@ describe('an agent that was killed', () => {
     expect([again.node.standing, problemCodes(again)]).toStrictEqual(['joining', ['waiting-for-session']]);
     cluster.pass(8_000);
     expect([quorate(again), leads(again), problemCodes(again)]).toStrictEqual([true, false, []]);
-    expect(again.node.incarnation).toBeGreaterThan(last);
+    expect(again.node.sessionNumber).toBeGreaterThan(last);
     // Its last heartbeat was sent up to a third of a lease before.
     expect(cluster.told(again, 'quorate', t0)[0]! - t0).toBeGreaterThanOrEqual(failMs - fenceMs / 3);
   });
@@ -77,7 +77,7 @@ describe('an agent that was killed', () => {
 describe('after a pause of a minute with a full socket buffer', () => {
   test('the first answer is not quorate, and old acknowledgements have no effect', () => {
     const { cluster, all, t0, leader } = atRest(3);
-    const session = leader.node.incarnation;
+    const session = leader.node.sessionNumber;
     leader.pause();
     cluster.pass(60_000);
     // Read the state before the agent handles any event.
@@ -87,7 +87,7 @@ describe('after a pause of a minute with a full socket buffer', () => {
     leader.resume();
     expect([quorate(leader), leader.node.standing]).toStrictEqual([false, 'fenced']);
     cluster.pass(10_000);
-    expect(leader.node.incarnation).toBeGreaterThan(session);
+    expect(leader.node.sessionNumber).toBeGreaterThan(session);
     expect([quorate(leader), leads(leader)]).toStrictEqual([true, false]);
     expect(cluster.told(leader, 'quorate', resumedAt).length).toBe(1);
     expect(failedAt(cluster, leader, t0) - t0).toBeLessThan(failMs + 500);

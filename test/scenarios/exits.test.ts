@@ -42,7 +42,7 @@ function ended({ cluster, one, fencedAtMs }: Fencing, reason: string): void {
 
 /** Whether its disk says that its last session is over. Then the next one can begin immediately. */
 function isOver({ saved, node }: SimulatedAgent): boolean {
-  return saved.at(-1)!.endedSession >= node.incarnation;
+  return saved.at(-1)!.endedSession >= node.sessionNumber;
 }
 
 describe.each([
@@ -55,11 +55,11 @@ describe.each([
     scene.cluster.pass(10_000);
     ended(scene, 'stopped');
     expect([stop.result, isOver(scene.one)]).toStrictEqual([{ kind: 'done' }, true]);
-    const lived = scene.one.node.incarnation;
+    const lived = scene.one.node.sessionNumber;
     scene.cluster.heal();
     const again = scene.cluster.restart(scene.one, { seeds: [scene.others[0]!.address as string] });
     scene.cluster.pass(20_000);
-    expect([again.node.incarnation > lived, quorate(again)]).toStrictEqual([true, true]);
+    expect([again.node.sessionNumber > lived, quorate(again)]).toStrictEqual([true, true]);
   });
 
   test('a stop waits for a command that does not die in time', () => {

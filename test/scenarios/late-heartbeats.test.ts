@@ -44,8 +44,8 @@ class Unaware {
 
   /** Passes the time until its session is open, and `count` voters have accepted that it ends. Then its packets arrive. */
   returnAfter(count: number, voters: readonly SimulatedAgent[]): void {
-    const { name, incarnation } = this.#host.node;
-    this.#passUntil(() => this.state === 'deaf' && voters.every((voter) => (voter.view(name)?.incarnation ?? 0) > incarnation));
+    const { name, sessionNumber } = this.#host.node;
+    this.#passUntil(() => this.state === 'deaf' && voters.every((voter) => (voter.view(name)?.sessionNumber ?? 0) > sessionNumber));
     this.state = 'away';
     this.#passUntil(() => voters.filter((voter) => hasAccepted(voter, this.#host)).length >= count);
     this.state = 'back';

@@ -33,7 +33,7 @@ describe.each([
     for (const one of all.filter((other) => other !== leader)) expect(one.view(leader.node.name)?.state).toBe(end);
     // It resigned, so this is not a fence, and the disk says that its session is over.
     expect(cluster.told(leader, 'fenced', t0)).toStrictEqual([]);
-    expect(leader.saved.at(-1)).toMatchObject({ endedSession: leader.node.incarnation, fence: null });
+    expect(leader.saved.at(-1)).toMatchObject({ endedSession: leader.node.sessionNumber, fence: null });
   });
 });
 

@@ -21,7 +21,7 @@ describe.each([
     const majority = all.filter((one) => !minority.includes(one));
     // Commands take as long to stop as they may.
     for (const one of all) one.stopsInMs = stopMs - 100;
-    const lives = minority.map((one) => one.node.incarnation);
+    const lives = minority.map((one) => one.node.sessionNumber);
     cluster.cut(minority, majority);
     cluster.pass(10_000);
     for (const one of minority) {
@@ -44,7 +44,7 @@ describe.each([
     cluster.pass(10_000);
     for (const one of all) expect(one.shown()).toBe(all.map((other) => `${other.node.name}:alive`).join(' '));
     expect(all.map(quorate)).toStrictEqual(all.map(() => true));
-    for (const [i, one] of minority.entries()) expect(one.node.incarnation).toBeGreaterThan(lives[i]!);
+    for (const [i, one] of minority.entries()) expect(one.node.sessionNumber).toBeGreaterThan(lives[i]!);
   });
 });
 

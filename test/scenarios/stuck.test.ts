@@ -60,8 +60,8 @@ test('a voter that was paused before its first lease is quorate soon', () => {
   cluster.pass(3000);
   const a = cluster.restart(n1!, { seeds: [n2!.address] });
   const b = cluster.restart(n2!, { seeds: [n1!.address] });
-  const before = a.node.incarnation;
-  const hasSession = (): boolean => a.node.incarnation > before;
+  const before = a.node.sessionNumber;
+  const hasSession = (): boolean => a.node.sessionNumber > before;
   for (let ms = 0; ms < 20_000 && !hasSession(); ms++) cluster.pass(1);
   expect([hasSession(), quorate(a)]).toStrictEqual([true, false]);
   // The other host fails, and this one is suspended.

@@ -78,7 +78,7 @@ describeMachines('the Debian package', () => {
     await host.run(install);
     const after = await quorateStatus(host);
     expect(after).toMatchObject({ id: before.id, cluster: before.cluster, standing: 'quorate' });
-    expect(after.incarnation).toBeGreaterThan(before.incarnation);
+    expect(after.sessionNumber).toBeGreaterThan(before.sessionNumber);
     const remains = 'ls -d /etc/quorate/quorate.toml /var/lib/quorate/state.json /usr/bin/quorate 2>/dev/null || true';
     await host.run('dpkg --remove quorate');
     expect(await host.run(remains)).toBe('/etc/quorate/quorate.toml\n/var/lib/quorate/state.json\n');
@@ -105,10 +105,10 @@ describeMachines('the Debian package', () => {
     await host.run(`echo 'max-voters = 1' >/etc/quorate/quorate.toml; systemctl start quorate
       echo 'run = "exec sleep infinity"' >/etc/quorate/services/one.toml`);
     await host.waitFor('quorate status one | grep "one runs on"');
-    const { incarnation } = await quorateStatus(host);
+    const { sessionNumber } = await quorateStatus(host);
     expect(await host.run('/root/program install 2>&1')).toContain('upgraded');
     await host.waitFor('quorate status one | grep "one runs on"');
-    expect((await quorateStatus(host)).incarnation).toBeGreaterThan(incarnation);
+    expect((await quorateStatus(host)).sessionNumber).toBeGreaterThan(sessionNumber);
     expect(await host.run('quorate install --remove --yes 2>&1')).toContain('Its settings and state remain');
     expect(await host.run('systemctl list-units --all --plain --no-legend "quorate*"; ls /etc/quorate')).toBe('quorate.toml\nservices\n');
     expect(await host.run('find /usr /etc/systemd /run/systemd -name "*quorate*"')).toBe('');

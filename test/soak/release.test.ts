@@ -191,9 +191,9 @@ describeMachines('a system with dnf', () => {
 
     await createCluster(hosts);
     expect(await host.run('rpm --query quorate')).toBe(`quorate-${version}-1.noarch\n`);
-    const { incarnation } = JSON.parse(await host.run('quorate status --json'));
+    const { sessionNumber } = JSON.parse(await host.run('quorate status --json'));
     await host.run(`rpm --install --replacepkgs --force ${URL}/quorate-${version}-1.noarch.rpm; quorate wait can-lose=1`);
-    expect(JSON.parse(await host.run('quorate status --json')).incarnation).toBeGreaterThan(incarnation);
+    expect(JSON.parse(await host.run('quorate status --json')).sessionNumber).toBeGreaterThan(sessionNumber);
     rmSync(join(served, 'repodata'), { recursive: true });
     await host.run('dnf --setopt=skip_if_unavailable=False --refresh makecache');
     await host.run('dnf --assumeyes remove quorate');

@@ -63,9 +63,9 @@ describeMachines('quorate up', () => {
 
   test('adds all hosts to the settings, and restarts nothing when it is repeated', async () => {
     await m1!.waitFor('grep "the cluster works: m1, m2, m3" /mnt/share/terminal');
-    const { incarnation } = await statusOf(m2!);
+    const { sessionNumber } = await statusOf(m2!);
     expect((await m2!.run('quorate up')).trim()).toBe(line.replace('10.77.0.1', '10.77.0.2'));
-    expect((await statusOf(m2!)).incarnation).toBe(incarnation);
+    expect((await statusOf(m2!)).sessionNumber).toBe(sessionNumber);
     const hosts = '\njoin = ["10.77.0.1", "10.77.0.2", "10.77.0.3"]\n';
     for (const machine of machines.all) expect(await machine.run('cat /etc/quorate/quorate.toml')).toContain(hosts);
     const other = line.replace(/\S{43}=$/, `${'A'.repeat(43)}=`);

@@ -50,7 +50,7 @@ export function memberView(name: string, over: Partial<MemberView> = {}): Member
     address: address(`10.0.0.${(number % 250) + 1}:7946`),
     state: 'alive',
     noServices: null,
-    incarnation: 1_790_000_000_000,
+    sessionNumber: 1_790_000_000_000,
     counter: 1234,
     ageMs: 180.4,
     rttMs: 0.31415,
@@ -81,7 +81,7 @@ export function fakeAgent(options: FakeOptions = {}): FakeAgent {
     name: 'n1',
     clusterName: 'default',
     clusterId: clusterId('c'.repeat(32)),
-    incarnation: 1_790_000_000_000,
+    sessionNumber: 1_790_000_000_000,
     address: address('10.0.0.1:7946'),
     standing: 'joining',
     timings: PROFILES.lan,
@@ -178,7 +178,7 @@ export function fakeAgent(options: FakeOptions = {}): FakeAgent {
         {
           type: 'member-joined',
           member: 'n2',
-          incarnation: 1_790_000_000_001,
+          sessionNumber: 1_790_000_000_001,
           address: '10.0.0.2:7946',
           reason: 'heard',
           ...event,
@@ -201,7 +201,7 @@ function hexId(number: number): NodeId {
 /** A view with a lease that tests can change. */
 export interface FakeLease {
   remainingMs: number;
-  incarnation: number;
+  sessionNumber: number;
   standing: Standing;
   /** Null if there is no leader. */
   leader: { name: string; token: number; isSelf: boolean } | null;
@@ -214,8 +214,8 @@ export function leasedView(lease: FakeLease): Partial<NodeView> {
     get standing() {
       return lease.standing;
     },
-    get incarnation() {
-      return lease.incarnation;
+    get sessionNumber() {
+      return lease.sessionNumber;
     },
     isQuorate: () => lease.remainingMs > 0,
     leaseRemainingMs: () => lease.remainingMs,
@@ -234,7 +234,7 @@ export function leasedView(lease: FakeLease): Partial<NodeView> {
 export function heldLease(over: Partial<FakeLease> = {}): FakeLease {
   return {
     remainingMs: 2710.7,
-    incarnation: 1_790_000_000_000,
+    sessionNumber: 1_790_000_000_000,
     standing: 'quorate',
     leader: { name: 'n1', token: 12, isSelf: true },
     isYielding: false,

@@ -276,10 +276,10 @@ function problemSubject(code = '', subject?: string, host?: string | null): stri
 
 /** All agents that see the same incident return the same two texts. After another change of the same subject, it is a new incident. */
 function incidentOf(event: LoggedEvent): [subject: string, change: string] {
-  const { type, member, incarnation = '', lock, slot = '', token = '', leader = '', version } = event;
+  const { type, member, sessionNumber = '', lock, slot = '', token = '', leader = '', version } = event;
   if (type === 'problem' || type === 'problem-solved') return [problemSubject(event.code, event.subject, event.host), type];
   if (type === 'leader-changed') return ['leader', `${leader} ${token}`];
   if (type === 'record-changed') return ['record', String(version)];
   if (lock !== undefined) return [`lock ${lock} ${slot}`, `${type} ${token}`];
-  return [`member ${member}`, `${type} ${incarnation}`];
+  return [`member ${member}`, `${type} ${sessionNumber}`];
 }

@@ -6,18 +6,18 @@ import type { Clock } from '../ports.ts';
 import type { Shared } from '../shared.ts';
 
 /** A run of an agent. */
-type Run = Pick<MemberView, 'id' | 'incarnation'>;
+type Run = Pick<MemberView, 'id' | 'sessionNumber'>;
 
 interface Parts extends Pick<Shared, 'view'> {
   readonly clock: Pick<Clock, 'nowMs'>;
 }
 
-export function runOf({ id, incarnation }: Run): Run {
-  return { id, incarnation };
+export function runOf({ id, sessionNumber }: Run): Run {
+  return { id, sessionNumber };
 }
 
 export function isSameRun(one: Run, other: Run): boolean {
-  return one.id === other.id && one.incarnation === other.incarnation;
+  return one.id === other.id && one.sessionNumber === other.sessionNumber;
 }
 
 /** The other members that may answer. */

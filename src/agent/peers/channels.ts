@@ -16,7 +16,7 @@ const sentence = text(SENTENCE_LENGTH_MAX);
 /** The status has the position of each permanent slot: with long names, 100 of them fit. */
 export const STANDBY_VALUE_LENGTH_MAX = 8192;
 /** A run of an agent (addressing.ts). */
-const run = object({ id: text<NodeId>(32, ID), incarnation: whole(0, VERSION_MAX) });
+const run = object({ id: text<NodeId>(32, ID), sessionNumber: whole(0, VERSION_MAX) });
 
 const problem = object({ code: text(40, /^[a-z][a-z-]*$/), message: sentence, hint: sentence }, { subject: sentence });
 const hostProblem = object({ code: text(40), host: orNull(name), message: sentence, hint: sentence }, { subject: sentence });
@@ -30,7 +30,7 @@ const event = object(
   {
     ...{ address: text(64), hint: sentence, subject: sentence, code: text(40), isSelf: flag },
     ...{ leader: orNull(name), lock: name, before: name, host: orNull(name), unheldMs: finite, exitCode: whole() },
-    ...{ incarnation: whole(), token: orNull(whole()), slot: whole(), version: whole(), epoch: whole() },
+    ...{ sessionNumber: whole(), token: orNull(whole()), slot: whole(), version: whole(), epoch: whole() },
   },
 );
 

@@ -240,7 +240,7 @@ class Up {
     const status = await this.#untilJoined();
     if (status === null) return EXIT.done;
     const members = (await this.#ask((agent) => agent.members())).members.filter(
-      ({ state, incarnation }) => state !== 'left' && incarnation > 0,
+      ({ state, sessionNumber }) => state !== 'left' && sessionNumber > 0,
     );
     this.#refuseStranger(members);
     this.#keepMembers(members);

@@ -105,6 +105,6 @@ async function ask(agent: AgentClient, condition: Condition): Promise<string> {
 }
 
 /** Without a session, it is only heard, and a script would begin too early. */
-function hasJoined({ state, incarnation }: MemberJson): boolean {
-  return state === 'alive' && incarnation > 0;
+function hasJoined({ state, sessionNumber }: MemberJson): boolean {
+  return state === 'alive' && sessionNumber > 0;
 }

@@ -11,7 +11,7 @@ export interface GrantedLease {
   readonly remainingMs: number;
   readonly stopMs: number;
   readonly node: string;
-  readonly incarnation: number;
+  readonly sessionNumber: number;
   readonly token: number | null;
   /** For locks: the number of the slot. */
   readonly slot?: number;
@@ -259,9 +259,9 @@ function outdated(unseenMs: number): string {
   return `its supervisor process was paused for ${Math.round(unseenMs)} ms: it or the machine was stopped, or had no CPU time`;
 }
 
-/** The command must not continue under a lease of another incarnation, or with another token. */
+/** The command must not continue under a lease of another session, or with another token. */
 function isSameLease(one: GrantedLease, other: GrantedLease): boolean {
-  return one.incarnation === other.incarnation && one.token === other.token;
+  return one.sessionNumber === other.sessionNumber && one.token === other.token;
 }
 
 /** Returns the exit code that a shell would return. */

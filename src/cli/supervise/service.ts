@@ -233,7 +233,7 @@ export class Service implements SupervisedService {
         },
         start: (held, hooks) => {
           this.#become('starting', '');
-          const client = `${link.clientId} ${held.incarnation} ${held.token}`;
+          const client = `${link.clientId} ${held.sessionNumber} ${held.token}`;
           const isContinued = client === clientOf(file.name)?.line;
           const isRunning = isContinued && hasLease(file.name) && new Slice(file.name).hasProcesses;
           log(`${file.name}: ${isRunning ? 'continues' : 'starts'} here, with token ${held.token}`);
@@ -440,7 +440,7 @@ class NoProcess implements ChildGroup {
   release(): void {}
 }
 
-/** The lease client of an earlier supervisor. `line`: with the incarnation and the token of its lease. */
+/** The lease client of an earlier supervisor. `line`: with the session and the token of its lease. */
 export function clientOf(service: string): { readonly id: string; readonly line: string } | null {
   const line = readText(join(RUN_DIR, service, 'client'));
   return line === '' ? null : { id: line.split(' ')[0]!, line };

@@ -300,9 +300,9 @@ export class ClusterMembers {
     this.#others = null;
   }
 
-  #event({ id, name, address, number: incarnation }: Session, type: MemberEventType, reason: string, step: Step): void {
+  #event({ id, name, address, number: sessionNumber }: Session, type: MemberEventType, reason: string, step: Step): void {
     this.#list.index += 1;
-    step.emit({ type, member: name, id, incarnation, address, reason });
+    step.emit({ type, member: name, id, sessionNumber, address, reason });
   }
 
   /** This agent stops or leaves. It exits before the record says so. */

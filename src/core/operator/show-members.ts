@@ -122,7 +122,7 @@ export class ShownMembers {
       address,
       state,
       noServices: this.#noServices(row, state),
-      incarnation: session?.number ?? 0,
+      sessionNumber: session?.number ?? 0,
       counter: isSelf ? self.counter : (process?.counter ?? 0),
       ageMs: Math.max(0, now - freshAt),
       rttMs: isSelf ? null : (member?.roundTripMs ?? null),

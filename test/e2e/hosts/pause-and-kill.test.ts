@@ -34,14 +34,14 @@ describeHosts('an agent under a signal', () => {
     const others = lab.hosts.filter((host) => host !== killed);
     for (const host of lab.hosts) lab.run(host, 'leader', { isStubborn: true });
     await lab.waitForWorkers([killed]);
-    const before = (await killed.agent.status()).incarnation;
+    const before = (await killed.agent.status()).sessionNumber;
 
     await killed.agent.kill();
     await lab.startAgain(killed);
     const next = await lab.waitForLeader(others, killed);
     await lab.waitForWorkers([next]);
     await lab.waitForQuorate(lab.hosts);
-    expect((await killed.agent.status()).incarnation).toBeGreaterThan(before);
+    expect((await killed.agent.status()).sessionNumber).toBeGreaterThan(before);
     expect(await lab.waitForLeader(lab.hosts, killed)).toBe(next);
     expect(overlapMs(lab.workers.lives, sharedNowMs())).toBe(0);
     expect(lab.workers.lives[0]!.endedAtMs).not.toBeNull();

@@ -13,7 +13,7 @@ describeHosts('five voters, split 3|2', () => {
     // A command that ignores TERM must also end in time.
     const runs = minority.map((host, i) => lab.run(host, 'quorate', { isStubborn: i === 0 }));
     await lab.waitForWorkers(minority);
-    const before = await Promise.all(minority.map(async ({ agent }) => (await agent.status()).incarnation));
+    const before = await Promise.all(minority.map(async ({ agent }) => (await agent.status()).sessionNumber));
 
     await lab.net.split([1, 2], [3, 4, 5]);
     const cutAtMs = sharedNowMs();
@@ -32,7 +32,7 @@ describeHosts('five voters, split 3|2', () => {
       lab.hosts.map(({ agent }) => agent),
       { n1: 'alive', n2: 'alive', n3: 'alive', n4: 'alive', n5: 'alive' },
     );
-    for (const [i, { agent }] of minority.entries()) expect((await agent.status()).incarnation).toBeGreaterThan(before[i]!);
+    for (const [i, { agent }] of minority.entries()) expect((await agent.status()).sessionNumber).toBeGreaterThan(before[i]!);
     expect(lab.hosts.map(({ agent }) => agent.hasEnded)).toEqual([false, false, false, false, false]);
   });
 

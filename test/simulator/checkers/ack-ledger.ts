@@ -144,7 +144,7 @@ export class AckLedger {
     const emissions = this.#emissions[host.index];
     if (emissions === undefined) return Number.POSITIVE_INFINITY;
     const said = find(emissions.account.said, voter, epoch);
-    if (said === undefined || said.session !== host.process?.node.incarnation) return Number.POSITIVE_INFINITY;
+    if (said === undefined || said.session !== host.process?.node.sessionNumber) return Number.POSITIVE_INFINITY;
     const at = emissions.counters.lastIndexOf(said.counter);
     if (at < 0) return Number.POSITIVE_INFINITY;
     return Math.max(nowMs - emissions.monoMs[at]!, bootMs - emissions.bootMs[at]!);

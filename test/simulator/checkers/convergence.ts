@@ -1,5 +1,5 @@
 // Checks that all members agree when there are no faults. Within a time limit after the last fault, each member list shows exactly the
-// running processes as alive, with the right incarnation and address. This must stay so until the next fault, except for short suspicions.
+// running processes as alive, with the right session and address. This must stay so until the next fault, except for short suspicions.
 // Each check compares the counts first, and complete lists of some hosts only if the counts are equal.
 
 import type { Host } from '../world/host.ts';
@@ -74,8 +74,8 @@ export class Convergence implements Checker {
       const subject = this.#world.identities.get(member.id);
       const node = subject?.goneSinceMs === null ? subject.host.process?.node : undefined;
       if (subject === undefined || node === undefined) return `${host.name} shows ${member.name} alive, which is not running`;
-      if (member.incarnation !== node.incarnation)
-        return `${host.name} shows ${member.name} as ${member.incarnation}, it lives as ${node.incarnation}`;
+      if (member.sessionNumber !== node.sessionNumber)
+        return `${host.name} shows ${member.name} as ${member.sessionNumber}, it lives as ${node.sessionNumber}`;
       if (member.address !== subject.host.address)
         return `${host.name} shows ${member.name} at ${member.address}, it is at ${subject.host.address}`;
     }

@@ -15,7 +15,7 @@ const QUIET_MS = 3000;
 interface Crash {
   readonly id: NodeId;
   readonly name: string;
-  readonly incarnation: number;
+  readonly sessionNumber: number;
   atMs: number;
   readonly waiting: Set<Host>;
 }
@@ -46,7 +46,7 @@ export class CrashTold implements Checker {
     }
     const { id, name } = host.identity;
     for (const crash of this.#crashes) crash.waiting.delete(host);
-    this.#crashes.push({ id, name, incarnation: this.#world.leases.of(host).incarnation, atMs: nowMs, waiting: new Set(others) });
+    this.#crashes.push({ id, name, sessionNumber: this.#world.leases.of(host).sessionNumber, atMs: nowMs, waiting: new Set(others) });
     return null;
   }
 
@@ -57,7 +57,8 @@ export class CrashTold implements Checker {
     if (event.type === 'record-changed' && event.reason.includes('patience'))
       for (const crash of this.#crashes) crash.atMs = this.#world.nowMs;
     if (event.type === 'member-failed')
-      for (const crash of this.#crashes) if (crash.id === event.id && event.incarnation >= crash.incarnation) crash.waiting.delete(host);
+      for (const crash of this.#crashes)
+        if (crash.id === event.id && event.sessionNumber >= crash.sessionNumber) crash.waiting.delete(host);
     return null;
   }
 
@@ -95,7 +96,7 @@ export class CrashTold implements Checker {
       const node = other.process?.node;
       if (node === undefined || node.record?.version !== record.version || !leases.isQuorate(leases.of(other))) return false;
       const row = node.members(other.clock.nowMs()).find(({ id }) => id === dead.identity.id);
-      if (row === undefined || row.incarnation !== leases.of(dead).incarnation || (row.state !== 'alive' && row.state !== 'suspect'))
+      if (row === undefined || row.sessionNumber !== leases.of(dead).sessionNumber || (row.state !== 'alive' && row.state !== 'suspect'))
         return false;
     }
     const standing = record.voters.filter(({ id }) => others.some((other) => other.process?.node.id === id));

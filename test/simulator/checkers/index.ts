@@ -11,7 +11,7 @@ import type { Timings } from '../../../src/core/index.ts';
 import { Bounds } from './bounds.ts';
 import type { CheckedWorld, Checker } from './checker.ts';
 import { CrashTold } from './crash-told.ts';
-import { DurableIncarnation } from './durable-incarnation.ts';
+import { DurableSession } from './durable-session.ts';
 import { Exits } from './exits.ts';
 import { FailedMeansOver } from './failed-means-over.ts';
 import { Isolation } from './isolation.ts';
@@ -40,7 +40,7 @@ export function safetyCheckers(world: CheckedWorld, timings: Timings): readonly 
     new LeaseModel(world, records, timings),
     new Promises(),
     new NoForeignRecord(world),
-    new DurableIncarnation(),
+    new DurableSession(),
     new NoResurrection(world),
     new NoGhosts(world),
     new NoStorms(world),

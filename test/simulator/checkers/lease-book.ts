@@ -7,7 +7,7 @@ import type { Host } from '../world/host.ts';
 export interface Lease {
   readonly hostIndex: number;
   id: string;
-  incarnation: number;
+  sessionNumber: number;
   /** The run of the host, because a restarted process is another one. */
   run: number;
   /** On the clock of the simulation; in the past if there is no lease. */
@@ -45,7 +45,7 @@ export class LeaseBook {
       lease = {
         hostIndex: host.index,
         id: '',
-        incarnation: 0,
+        sessionNumber: 0,
         run: 0,
         untilMs: Number.NEGATIVE_INFINITY,
         remainingMs: 0,
@@ -77,11 +77,11 @@ export class LeaseBook {
     const remainingMs = grantedMs > 0 && patience !== null ? patience.leaseMs : grantedMs;
     lease.patienceMs = patience?.ms ?? 0;
     const untilMs = remainingMs > 0 ? this.#world.nowMs + remainingMs / host.clock.rate : Number.NEGATIVE_INFINITY;
-    const isSame = lease.id === node.id && lease.incarnation === node.incarnation && lease.run === host.startCount;
+    const isSame = lease.id === node.id && lease.sessionNumber === node.sessionNumber && lease.run === host.startCount;
     if (input.kind === 'persisted' || !isSame) lease.epoch = node.record?.epoch ?? 0;
     lease.isRenewed = untilMs > (isSame ? lease.untilMs + 1e-6 : 0);
     lease.id = node.id;
-    lease.incarnation = node.incarnation;
+    lease.sessionNumber = node.sessionNumber;
     lease.run = host.startCount;
     lease.remainingMs = remainingMs;
     lease.untilMs = untilMs;

@@ -1,4 +1,4 @@
-// I5 for each slot of a lock: at any time, one incarnation holds it, and one process runs under it. Its token increases, and starts one
+// I5 for each slot of a lock: at any time, one session holds it, and one process runs under it. Its token increases, and starts one
 // process. With `every`, one process starts per period.
 
 import type { Effect, Input } from '../../../src/core/index.ts';

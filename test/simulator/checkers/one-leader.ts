@@ -1,4 +1,4 @@
-// I5: at any time, there is at most one leader, and commands for the leader run on at most one host. A token belongs to one incarnation.
+// I5: at any time, there is at most one leader, and commands for the leader run on at most one host. A token belongs to one session.
 
 import type { Effect, Input } from '../../../src/core/index.ts';
 import type { Child } from '../world/client.ts';
@@ -29,7 +29,7 @@ export class OneLeader implements Checker {
     }
     const token = node.leader(host.clock.nowMs(), host.clock.bootMs())?.token;
     const key = `${node.clusterId} ${token}`;
-    const life = `${lease.id} ${lease.incarnation}`;
+    const life = `${lease.id} ${lease.sessionNumber}`;
     const known = this.#tokens.get(key);
     if (known === undefined) this.#tokens.set(key, life);
     return known === undefined || known === life ? null : `leads with token ${token}, which was another life's`;

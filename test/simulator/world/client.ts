@@ -25,7 +25,7 @@ export interface Child {
   readonly scope: LeaseScopeJson;
   readonly cluster: ClusterId | null;
   readonly id: NodeId;
-  readonly incarnation: number;
+  readonly sessionNumber: number;
   readonly place: Pick<HeldView, 'lock' | 'slot' | 'token'> | null;
 }
 
@@ -196,10 +196,10 @@ class Run {
     return ['running', 'stopping'].includes(this.#supervisor.phase);
   }
 
-  #childOf({ incarnation, token, slot }: GrantedLease): Child {
+  #childOf({ sessionNumber, token, slot }: GrantedLease): Child {
     const { scope, request } = this.#parts;
     const place = request === null ? null : { lock: request.lock, slot: slot!, token: token! };
-    return { ...this.#member!, scope, incarnation, place };
+    return { ...this.#member!, scope, sessionNumber, place };
   }
 
   readonly #after = (ms: number, callback: () => void): (() => void) =>

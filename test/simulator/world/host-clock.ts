@@ -1,6 +1,6 @@
 // The clocks of one host: a monotonic clock that stops while the machine is suspended, and the uptime, which does not stop. Both run at the
 // same rate, within 1 ± ρ, so times of different hosts cannot be compared. The wall clock has an offset and can jump. It is only used for
-// the first incarnation, and for the periods of periodic jobs.
+// the first session, and for the periods of periodic jobs.
 
 import type { Clock } from '../../../src/agent/ports.ts';
 import { at, CLOCK_RATE_ERROR, CLOCK_RESOLUTION_MS, type MonotonicMs, type Random } from '../../../src/core/index.ts';

@@ -74,8 +74,8 @@ export class ObservedNode implements Node {
     return this.#inner.clusterId;
   }
 
-  get incarnation() {
-    return this.#inner.incarnation;
+  get sessionNumber() {
+    return this.#inner.sessionNumber;
   }
 
   get address() {

@@ -5,7 +5,7 @@ import type { Host } from '../world/host.ts';
 import type { Checker } from './checker.ts';
 import { EmittedTags, taggedEnvelope } from './emitted.ts';
 
-export class DurableIncarnation implements Checker {
+export class DurableSession implements Checker {
   readonly rule = 'id-durable-before-said';
   readonly #tags = new EmittedTags();
 
