@@ -34,8 +34,7 @@ export class SessionGuard {
     const found = await propertiesOf(units(), ['MainPID']);
     if (found === null) return;
     this.#inode = inode;
-    const exposed = found.filter(({ MainPID }) => hasOwnMounts(MainPID) && inodeOf(`/proc/${MainPID}/root${modules.real}`) === inode);
-    await Promise.all(exposed.map(({ MainPID }) => mountIn(MainPID, modules)));
+    await Promise.all(found.filter(({ MainPID }) => hasOwnMounts(MainPID)).map(({ MainPID }) => mountIn(MainPID, modules)));
   }
 }
 
@@ -50,9 +49,27 @@ function inodeOf(path: string): number {
   return statSync(path, { throwIfNoEntry: false })?.ino ?? 0;
 }
 
+/**
+ * The user of a service may control the files in its mount namespace. So root must start no program there, as `nsenter` would, and the supervisor
+ * must not wait for a file there. A namespace that a user has made is left alone: `su` and `sudo` do not work in it.
+ */
+const MOUNT = `
+use POSIX ();
+my ($pid, $harmless, $real) = @ARGV;
+my ($setns, $mount) = @{ { x86_64 => [308, 165], aarch64 => [268, 40] }->{(POSIX::uname())[4]} or exit };
+my ($GET_USERNS, $NEWNS, $BIND) = (0xb701, 0x20000, 0x1000);
+sub file_at { join ' ', (stat shift)[0, 1] }
+open my $namespace, '<', "/proc/$pid/ns/mnt" or exit;
+my $owner = ioctl $namespace, $GET_USERNS, 0 or exit;
+file_at("/proc/self/fd/$owner") eq file_at('/proc/self/ns/user') or exit;
+my $module = file_at($real);
+syscall($setns, fileno $namespace, $NEWNS) == 0 or exit;
+syscall($mount, $harmless, $real, 0, $BIND, 0) if file_at($real) eq $module;
+`;
+
 function mountIn(pid: string, { real, harmless }: Modules): Promise<void> {
   return new Promise((resolve) => {
     // The unit may have ended.
-    execFile('nsenter', [`--mount=/proc/${pid}/ns/mnt`, 'mount', '--bind', harmless, real], { timeout: 10_000 }, () => resolve());
+    execFile('perl', ['-e', MOUNT, pid, harmless, real], { timeout: 10_000 }, () => resolve());
   });
 }
