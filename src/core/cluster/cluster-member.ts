@@ -42,6 +42,8 @@ export class ClusterMember {
   waitsUntil: number = LONG_AGO;
   /** It asks for a session. */
   wantsSession = false;
+  /** R6: another process may have voted for its id during its session. */
+  hasLostVote = false;
   /** It said that it exits. */
   hasEnded = false;
   /** It said that sessions of its id up to this number are over. */

@@ -175,7 +175,9 @@ export class ClusterMembers {
   }
 
   /** An open session is no reason: with a patience, it lasts for long after another process has begun to vote for this id (R13). */
-  #mayUseId({ id, endedSession }: ClusterMember, now: MonotonicMs): boolean {
+  #mayUseId({ id, endedSession, hasSession, hasLostVote }: ClusterMember, now: MonotonicMs): boolean {
+    // It does not know what the other one has promised, and would vote without asking.
+    if (hasSession && hasLostVote) return false;
     const present = this.#byId.get(id);
     if (present === undefined || present.hasEnded) return true;
     // All hosts were stopped: the disk says that the last process has ended cleanly.
@@ -185,6 +187,8 @@ export class ClusterMembers {
 
   /** R6: whether another process uses the id of this one. */
   useOfId(member: ClusterMember, now: MonotonicMs): Recalled['use'] {
+    const replaced = this.#strangers.get(member.id);
+    if (this.holds(member) && replaced?.hasSession && isVoter(this.#self.record, member.id)) replaced.hasLostVote = true;
     if (this.holds(member)) return now - member.directSince >= this.#failMs ? 'free' : 'new';
     const present = this.#byId.get(member.id);
     return present !== undefined && this.#hasLived(present) ? 'in-use' : 'unclear';
