@@ -50,7 +50,7 @@ export class RawPeer {
 
 /** The introduction of a process in this cluster. */
 export function helloFrom(id: NodeId, nonce: RunNonce, facts: Facts, clusterId: ClusterId = CLUSTER): Hello {
-  const cluster = { clusterId, hasFormed: true, age: 1, hasMajority: false, mayRun: false };
+  const cluster = { clusterId, hasFormed: true, age: 1, hasMajority: false, mayRun: false, silentMs: 0 };
   return { kind: 'hello', wantsAnswer: true, clusterName: 'default', cluster, id, nonce, facts, endedSession: 0 };
 }
 

@@ -106,12 +106,14 @@ export class ClusterMembers {
     return now - Math.max(member.freshAt, this.#listeningSince) >= SUSPECT_AFTER * this.#failMs;
   }
 
-  /** R13: whether the patience of a silent member lasts. */
-  maySilentRun(now: MonotonicMs): boolean {
+  /** R13: for how long the patience of a silent member lasts. */
+  silentMs(now: MonotonicMs): number {
     const extraMs = extraWaitOf(this.#self.record);
-    const mayRun = (member: ClusterMember): boolean =>
-      member.hasSession && this.isSuspect(member, now) && now - Math.max(member.freshAt, this.#startedAt) < this.#failMs + extraMs;
-    return extraMs > 0 && [...this.others, ...this.#strangers.values()].some(mayRun);
+    if (extraMs === 0) return 0;
+    const isSilent = (member: ClusterMember): boolean =>
+      this.#self.hasMajority ? this.isSuspect(member, now) : now - member.freshAt >= SUSPECT_AFTER * this.#failMs;
+    const silent = [...this.others, ...this.#strangers.values()].filter((member) => member.hasSession && isSilent(member));
+    return Math.ceil(Math.max(0, ...silent.map(({ freshAt }) => Math.max(freshAt, this.#startedAt) + this.#failMs + extraMs - now)));
   }
 
   /** Whether a member that is not suspect has this address. */
