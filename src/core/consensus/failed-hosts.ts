@@ -45,6 +45,8 @@ export function endingSessions(
     const member = members.get(id);
     const leftMs = vote.promisedForMs(session, now) - GATHER_MS;
     if (session.end === null && (member?.endedSession ?? 0) >= number) said.push({ id, how: 'fenced' });
+    // It was stopped before it knew this session.
+    else if (session.end === null && members.ofTag(session.tag)?.hasEnded === true) said.push({ id, how: 'stopped' });
     else if (member === members.own && member?.session === session) continue;
     else if (leftMs <= 0) silent.push(session);
     else nextMs = Math.min(nextMs, leftMs);
