@@ -13,15 +13,9 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 const SLOW = ['client/locks', 'cli/services/standby', 'client/schedule', 'cli/services/supervise', 'client/guard', 'cli/run'];
 
 /** Files that take longest begin first, so that no worker ends long after the others. */
-const LONGEST = [
-  ...SLOW,
-  'simulator/tests/scenes',
-  'simulator/tests/large',
-  'e2e/keys',
-  'e2e/replay',
-  'e2e/rotation',
-  'e2e/hosts/split',
-].map((name) => `/test/${name}.test.ts`);
+const LONGEST = [...SLOW, 'simulator/tests/scenes', 'simulator/tests/large', 'e2e/keys', 'e2e/rotation', 'e2e/hosts/split'].map(
+  (name) => `/test/${name}.test.ts`,
+);
 
 /** Found by how they do it, so that none is forgotten. */
 const MOCKS = readdirSync('test', { recursive: true, encoding: 'utf8' })

@@ -3,20 +3,12 @@
 import { readFileSync } from 'node:fs';
 import { describe, expect, test } from 'vitest';
 import { type HookCommand, type HookRunOptions, startHook } from '../../src/agent/hooks/hook-process.ts';
+import { isAlive } from '../support/processes.ts';
 import { until } from '../support/until.ts';
 
 const OPTIONS: HookRunOptions = { env: {}, stdin: '', timeoutMs: 10_000, graceMs: 10_000 };
 
 const shell = (text: string): HookCommand => ({ kind: 'shell', text });
-
-function isAlive(pid: number): boolean {
-  try {
-    process.kill(pid, 0);
-    return true;
-  } catch {
-    return false;
-  }
-}
 
 describe('a hook command', () => {
   test('gets its environment and the event, and its output is kept', async () => {

@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import { describe, expect, test, vi } from 'vitest';
 import { listenOnUnixSocket } from '../../src/agent/network/unix-socket.ts';
 import { SOCKET_PATH_BYTES_MAX } from '../../src/contract.ts';
-import { later, temporaryDirectory } from '../support/api-server.ts';
+import { later } from '../support/api-server.ts';
+import { temporaryDir } from '../support/temporary.ts';
 
 const isRoot = process.getuid?.() === 0;
 
@@ -39,7 +40,7 @@ const modeOf = (path: string): number => statSync(path).mode & 0o777;
 
 describe('permissions', () => {
   test.each([0o660, 0o666, 0o600])('the socket has mode %o from its creation on, with any umask', async (mode) => {
-    const path = join(temporaryDirectory(), 's');
+    const path = join(temporaryDir(), 's');
     const before = process.umask(0o027);
     later(() => {
       process.umask(before);
@@ -54,7 +55,7 @@ describe('permissions', () => {
   });
 
   test('a missing directory is created for its owner only, and an existing one is not changed', async () => {
-    const root = temporaryDirectory();
+    const root = temporaryDir();
     await listenOnUnixSocket(server(), join(root, 'a', 'b', 's'), 0o660);
     expect([modeOf(join(root, 'a')), modeOf(join(root, 'a', 'b'))]).toEqual([0o700, 0o700]);
     mkdirSync(join(root, 'c'), { mode: 0o755 });
@@ -66,7 +67,7 @@ describe('permissions', () => {
 
 describe('the length of the path', () => {
   test('107 bytes are accepted, 108 are rejected', async () => {
-    const root = temporaryDirectory();
+    const root = temporaryDir();
     const longest = join(root, 'x'.repeat(SOCKET_PATH_BYTES_MAX - root.length - 1));
     await listenOnUnixSocket(server(), longest, 0o660);
     expect(existsSync(longest)).toBe(true);
@@ -77,7 +78,7 @@ describe('the length of the path', () => {
   });
 
   test('the limit counts bytes, not characters', async () => {
-    const path = join(temporaryDirectory(), 'ä'.repeat(50));
+    const path = join(temporaryDir(), 'ä'.repeat(50));
     expect(path.length).toBeLessThan(SOCKET_PATH_BYTES_MAX);
     await expect(listenOnUnixSocket(server(), path, 0o660)).rejects.toMatchObject({ code: 'socket-path-too-long' });
   });
@@ -85,14 +86,14 @@ describe('the length of the path', () => {
 
 describe('a path that is in use', () => {
   test('by the socket of a killed agent is reused', async () => {
-    const path = join(temporaryDirectory(), 's');
+    const path = join(temporaryDir(), 's');
     staleSocket(path);
     await listenOnUnixSocket(server(), path, 0o660);
     expect(await answerAt(path)).toBe('alive');
   });
 
   test('by a running agent is rejected, and that agent continues', async () => {
-    const path = join(temporaryDirectory(), 's');
+    const path = join(temporaryDir(), 's');
     await listenOnUnixSocket(server(), path, 0o660);
     await expect(listenOnUnixSocket(server(), path, 0o660)).rejects.toMatchObject({
       code: 'socket-in-use',
@@ -105,7 +106,7 @@ describe('a path that is in use', () => {
     ['a file', (path: string) => writeFileSync(path, 'precious')],
     ['a directory', (path: string) => mkdirSync(path)],
   ])('by %s is refused, and it stays', async (_, make) => {
-    const path = join(temporaryDirectory(), 's');
+    const path = join(temporaryDir(), 's');
     make(path);
     await expect(listenOnUnixSocket(server(), path, 0o660)).rejects.toMatchObject({
       code: 'socket-unusable',
@@ -117,7 +118,7 @@ describe('a path that is in use', () => {
 
 describe('an unsuitable directory', () => {
   test('that is a file is rejected', async () => {
-    const root = temporaryDirectory();
+    const root = temporaryDir();
     writeFileSync(join(root, 'file'), '');
     await expect(listenOnUnixSocket(server(), join(root, 'file', 's'), 0o660)).rejects.toMatchObject({
       code: 'socket-unusable',
@@ -138,7 +139,7 @@ describe('an unsuitable directory', () => {
     ['because it is another user’s is refused', 12_345, 0o777, false, 'socket-unusable'],
     ['with a stale socket of another user in it is refused', 65_534, 0o700, true, 'socket-unusable'],
   ])('%s', async (_, owner, mode, hasStale, code) => {
-    const root = temporaryDirectory();
+    const root = temporaryDir();
     chmodSync(root, 0o755);
     const directory = join(root, 'd');
     mkdirSync(directory);
@@ -161,7 +162,7 @@ describe('an unsuitable directory', () => {
 
 describe('a socket file that was deleted', () => {
   test('is restored with its permissions, and existing connections continue', async () => {
-    const directory = join(temporaryDirectory(), 'd');
+    const directory = join(temporaryDir(), 'd');
     const path = join(directory, 's');
     const talking = createServer((socket) => socket.on('error', () => {}).on('data', (bytes) => socket.write(bytes)));
     later(() => {
@@ -186,7 +187,7 @@ describe('a socket file that was deleted', () => {
   });
 
   test('is not restored if another agent uses the path, or if the server has stopped', async () => {
-    const path = join(temporaryDirectory(), 's');
+    const path = join(temporaryDir(), 's');
     const one = server();
     const file = await listenOnUnixSocket(one, path, 0o660);
     rmSync(path);
@@ -203,7 +204,7 @@ describe('a socket file that was deleted', () => {
   });
 
   test('is restored later if the disk was full', async () => {
-    const path = join(temporaryDirectory(), 's');
+    const path = join(temporaryDir(), 's');
     const one = server();
     const file = await listenOnUnixSocket(one, path, 0o660);
     rmSync(path);
@@ -218,7 +219,7 @@ describe('a socket file that was deleted', () => {
 });
 
 test('the file is deleted when the server closes', async () => {
-  const path = join(temporaryDirectory(), 's');
+  const path = join(temporaryDir(), 's');
   const one = server();
   await listenOnUnixSocket(one, path, 0o660);
   await new Promise((resolve) => one.close(resolve));

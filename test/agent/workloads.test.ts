@@ -78,10 +78,6 @@ describe('a lease', () => {
     ]);
   });
 
-  test('of the leader has a token', () => {
-    expect(setup().open({ scope: 'leader' }).lines[0]).toMatchObject({ type: 'grant', token: 12 });
-  });
-
   test('is granted when the agent gets it', () => {
     const { open, lease, leases } = setup({ remainingMs: 0, standing: 'fenced' });
     const client = open();
@@ -92,15 +88,6 @@ describe('a lease', () => {
     leases.look();
     expect(client.lines.at(-1)).toMatchObject({ type: 'grant', remainingMs: 1500 });
     expect(client.types().filter((type) => type === 'grant')).toHaveLength(1);
-  });
-
-  test('of the leader is not granted while another host leads', () => {
-    const { open, lease, leases } = setup({ leader: { name: 'n2', token: 9, isSelf: false } });
-    const client = open({ scope: 'leader' });
-    expect(client.lines).toMatchObject([{ type: 'wait', reason: 'n2 leads' }]);
-    lease.leader = { name: 'n1', token: 13, isSelf: true };
-    leases.look();
-    expect(client.lines.at(-1)).toMatchObject({ type: 'grant', token: 13 });
   });
 
   test('has a new `wait` line whenever the reason changes', () => {

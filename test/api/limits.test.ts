@@ -9,8 +9,9 @@ import { ApiServer, LIMITS } from '../../src/api/index.ts';
 import { answerPeer } from '../../src/api/routes.ts';
 import { connect } from '../../src/client/http-client.ts';
 import type { CommandResult } from '../../src/core/index.ts';
-import { eventually, type Raw, raw, serve, temporaryDirectory } from '../support/api-server.ts';
+import { eventually, type Raw, raw, serve } from '../support/api-server.ts';
 import { fakeAgent, heldLease, leasedView, memberView } from '../support/fake-agent.ts';
+import { temporaryDir } from '../support/temporary.ts';
 
 const GET = 'GET /v1/leader HTTP/1.1\r\nHost: q\r\n\r\n';
 const isAnswered = (text: string): boolean => text.endsWith('{"leader":null}\n');
@@ -260,7 +261,7 @@ describe('keep-alive and the end', () => {
   });
 
   test('closing ends streams even if the socket file is missing', async () => {
-    const path = join(temporaryDirectory(), 's');
+    const path = join(temporaryDir(), 's');
     const server = new ApiServer(fakeAgent(), { access: 'admin' });
     const file = await server.listen(path);
     const stream = raw(path, 'GET /v1/events HTTP/1.1\r\nHost: q\r\n\r\n');

@@ -4,12 +4,14 @@ import type { ChildProcess } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
+import { ApiServer } from '../../src/api/index.ts';
 import { findHostFeatures } from '../../src/cli/run/group.ts';
 import { PROFILES } from '../../src/core/index.ts';
 import { later, serve } from '../support/api-server.ts';
 import { bundleChild, ended, signalTree, startChild, startProgram } from '../support/child.ts';
 import { run } from '../support/cli.ts';
 import { type FakeLease, fakeAgent, heldLease, leasedView } from '../support/fake-agent.ts';
+import { childrenOf, isAlive } from '../support/processes.ts';
 import { GUARD_SHELLS, pathWith } from '../support/shells.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
@@ -47,23 +49,6 @@ const ADVICE = '  → it runs on the host of the leader: start the same command 
 const FOREVER = 'while :; do sleep 0.02; done';
 const STUBBORN = [FOREVER, 'trap "" TERM'] as const;
 
-/** Zombies count as dead: a container's first process may never reap them. */
-function isAlive(pid: number): boolean {
-  try {
-    return !/\) [ZX] /.test(readFileSync(`/proc/${pid}/stat`, 'latin1'));
-  } catch {
-    return false;
-  }
-}
-
-function childrenOf(pid: number | undefined): string[] {
-  try {
-    return readFileSync(`/proc/${pid}/task/${pid}/children`, 'latin1').split(' ').filter(Boolean);
-  } catch {
-    return [];
-  }
-}
-
 /** The process ids of running processes with this word on their command line. */
 function processesWith(word: string): number[] {
   return readdirSync('/proc')
@@ -79,7 +64,7 @@ function processesWith(word: string): number[] {
 }
 
 function guardOf(supervisor: ChildProcess): number | undefined {
-  return processesWith('guard').find((pid) => childrenOf(supervisor.pid).includes(String(pid)));
+  return processesWith('guard').find((pid) => childrenOf(supervisor.pid).includes(pid));
 }
 
 let slept = 0;
@@ -214,7 +199,6 @@ onLinux('run', () => {
     const ran = at(path, ['--quorate', '--', ...child.words]);
     await until(() => existsSync(child.pidFile), 'the child runs');
     await server.close();
-    const { ApiServer } = await import('../../src/api/index.ts');
     const again = new ApiServer(agent, { access: 'admin' });
     await again.listen(path);
     later(() => again.close());
@@ -230,7 +214,6 @@ onLinux('run', () => {
     const ran = at(first.path, ['--quorate', '--once', '--', ...child.words]);
     await until(() => existsSync(child.pidFile), 'the child runs');
     await first.server.close();
-    const { ApiServer } = await import('../../src/api/index.ts');
     const second = new ApiServer(fakeAgent({ view: leasedView(heldLease({ sessionNumber: 1_790_000_000_001 })) }), { access: 'admin' });
     await second.listen(first.path);
     later(() => second.close());
@@ -243,7 +226,6 @@ onLinux('run', () => {
     const ran = at(first.path, ['--quorate', '--', 'true']);
     await until(() => first.agent.leases.count === 1, 'it has registered');
     await first.server.close();
-    const { ApiServer } = await import('../../src/api/index.ts');
     const second = new ApiServer(fakeAgent({ view: leasedView(heldLease()) }), { access: 'admin' });
     await second.listen(first.path);
     later(() => second.close());
@@ -252,7 +234,6 @@ onLinux('run', () => {
 
   // It would find the agent of this host.
   test.skipIf(existsSync('/run/quorate/quorate.sock'))('does not use another agent while its own one restarts', async () => {
-    const { ApiServer } = await import('../../src/api/index.ts');
     const serveIn = async (runtime: string, remainingMs: number) => {
       mkdirSync(join(runtime, 'quorate'), { recursive: true });
       const agent = fakeAgent({ view: leasedView(heldLease({ remainingMs })) });

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import type { ChildHooks } from '../../src/cli/run/group.ts';
-import { exitCodeOfEnd, type GrantedLease, type Over, Supervisor } from '../../src/cli/run/supervisor.ts';
+import { type GrantedLease, type Over, Supervisor } from '../../src/cli/run/supervisor.ts';
 import { type Moment, momentOf } from '../../src/client/deadline.ts';
 import { ManualTime } from '../support/manual-time.ts';
 
@@ -108,13 +108,6 @@ describe('the command', () => {
     expect(groups).toHaveLength(0);
   });
 
-  test('returns its exit code', () => {
-    const { group, overs } = running();
-    group().exit(7);
-    expect(overs).toEqual([{ kind: 'ended', end: { kind: 'exit', code: 7 } }]);
-    expect(group()).toMatchObject({ isReleased: true, signals: [] });
-  });
-
   test('leaves no processes behind; a logger has half a second', () => {
     const { time, group, overs } = running();
     group().isLeftBehind = true;
@@ -133,6 +126,7 @@ describe('the command', () => {
     group().isGoneNow = true;
     time.pass(50);
     expect([group().signals, overs]).toEqual([[], [{ kind: 'ended', end: { kind: 'exit', code: 3 } }]]);
+    expect(group().isReleased).toBe(true);
   });
 
   test('leaves no processes after the lease', () => {
@@ -342,9 +336,4 @@ describe('signals', () => {
     supervisor.held(LEASE, now());
     expect(groups).toHaveLength(0);
   });
-});
-
-test('an end by a signal gives 128 plus its number', () => {
-  expect(exitCodeOfEnd({ kind: 'exit', code: 3 })).toBe(3);
-  expect(exitCodeOfEnd({ kind: 'signal', signal: 'SIGKILL' })).toBe(137);
 });

@@ -21,11 +21,11 @@ kill -TERM $!
 wait $!
 echo "ended with $?"`;
 
-test.runIf(hasNamespaces).each(['--dev', '--dev'])('an agent with %s exits with the reason and a hint', async (start) => {
+test.runIf(hasNamespaces)('an agent exits with the reason and a hint', async () => {
   const lab = newLab();
   const disk = lab.path('disk');
-  const state = start === '--dev' ? ['--bind', `${lab.address()}:0`, '--state-dir', `${disk}/state`] : [];
-  const args = [disk, lab.path('a.sock'), process.execPath, executable, start, ...state];
+  const state = ['--bind', `${lab.address()}:0`, '--state-dir', `${disk}/state`];
+  const args = [disk, lab.path('a.sock'), process.execPath, executable, '--dev', ...state];
   const said = await command(['unshare', '-rm', 'sh', '-c', SCRIPT, 'sh', ...args]);
   expect(said).toMatch(
     /^quorate: the state could not be written: writing the state file .*\(EROFS\)\n {2}→ free some space or repair the disk, .*\n/m,

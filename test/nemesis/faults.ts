@@ -6,6 +6,7 @@ import type { Random } from '../../src/core/index.ts';
 import type { Running } from '../support/agents.ts';
 import type { Host, Hosts } from '../support/hosts.ts';
 import { command, type Lift, type Noise } from '../support/netlab/index.ts';
+import { childrenOf } from '../support/processes.ts';
 import { NEEDS, type Services } from './services.ts';
 
 export interface Trouble {
@@ -194,10 +195,6 @@ export const FAULTS: Readonly<Record<string, (choice: RandomChoice) => Trouble>>
     );
   },
 };
-
-function childrenOf(pid: number): number[] {
-  return read(`/proc/${pid}/task/${pid}/children`).split(' ').filter(Boolean).map(Number);
-}
 
 /** The last word of the guard's command line is `guard`. */
 function isGuard(pid: number): boolean {

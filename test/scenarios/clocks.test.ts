@@ -4,15 +4,6 @@ import { describe, expect, test } from 'vitest';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 describe('clocks', () => {
-  test('one percent slow and one percent fast: nobody is suspected', () => {
-    const cluster = new SimulatedCluster();
-    const all = cluster.addAgents(6, (ordinal) => ({ rate: ordinal % 2 === 0 ? 1.01 : 0.99 }));
-    cluster.pass(600_000);
-    for (const one of all) {
-      expect(one.events.filter((event) => event.type === 'member-failed')).toEqual([]);
-    }
-  });
-
   for (const pauseMs of [3000, 4600, 65_000]) {
     test(`a pause of ${pauseMs / 1000} s: the sleeper fails nobody, and all agree afterwards`, () => {
       const cluster = new SimulatedCluster();

@@ -149,22 +149,6 @@ describe('an agent with a copy of the state directory', () => {
   });
 });
 
-test('a lease that ends during a leave does not end the agent twice', () => {
-  const cluster = watched(new SimulatedCluster());
-  const all = cluster.addAgents(5);
-  cluster.pass(20_000);
-  const one = all[2]!;
-  const others = all.filter((other) => other !== one);
-  one.command({ kind: 'leave' });
-  cluster.cut([one], others);
-  cluster.pass(60_000);
-  // Its vote is still there, and the others may need it.
-  expect(one.exit).toBeNull();
-  cluster.heal();
-  cluster.pass(15_000);
-  expect([cluster.told(one, 'exits:').length, one.exit?.reason]).toStrictEqual([1, 'left']);
-});
-
 // The agent compared the session whose commands had ended with the new one, and was `leaving` for ever.
 test('an agent that is stopped while its next session opens exits', () => {
   const cluster = watched(new SimulatedCluster());

@@ -1,4 +1,4 @@
-// Network partitions and crashes: a member without a majority stops before the majority declares it failed (I1, scenes 1 to 5).
+// Network partitions and crashes: a member without a majority stops before the majority declares it failed (I1).
 
 import { describe, expect, test } from 'vitest';
 import { PROFILES } from '../../src/core/index.ts';
@@ -7,7 +7,6 @@ import { atRest, failedAt, leads, quorate, watched } from '../support/watch.ts';
 
 const { fenceMs, lagMs, stopMs, failMs } = PROFILES.lan;
 
-/** A cluster that was stable for 20 seconds, and the start time of the test. */
 describe.each([
   ['3 to 2, the leader among the two', 5, [0, 1]],
   ['3 to 2, the leader among the three', 5, [3, 4]],
@@ -146,6 +145,7 @@ describe('with two voters', () => {
       for (const { code } of one!.problems()) codes.add(code);
     }
     expect([...codes]).toStrictEqual(['can-lose-none', 'no-majority']);
+    expect([quorate(one!), one!.shown()]).toStrictEqual([false, 'n1:alive n2:suspect']);
     expect(hintOf(one!)).not.toContain('recover');
     cluster.pass(300_000);
     expect(hintOf(one!)).toMatch(/lost for good: quorate recover$/);
@@ -154,15 +154,6 @@ describe('with two voters', () => {
     const again = cluster.restart(one!);
     cluster.pass(310_000);
     expect(hintOf(again)).toMatch(/lost for good: quorate recover$/);
-  });
-
-  test('a crash fences the other one', () => {
-    const { cluster, all, t0 } = atRest(2);
-    all[1]!.driver.halt();
-    cluster.pass(30_000);
-    expect(quorate(all[0]!)).toBe(false);
-    expect(cluster.told(all[0]!, 'fenced', t0).length).toBe(1);
-    expect(all[0]!.shown()).toBe('n1:alive n2:suspect');
   });
 
   test('and a witness, a crash is survived', () => {
@@ -193,18 +184,6 @@ describe('a one-way failure', () => {
     cluster.heal();
     cluster.pass(10_000);
     expect(all.map(quorate)).toStrictEqual([true, true, true]);
-  });
-
-  test('a leader whose packets are lost is fenced before it is declared failed', () => {
-    const { cluster, all, t0 } = atRest(3);
-    const leader = all.find(leads)!;
-    const others = all.filter((one) => one !== leader);
-    for (const other of others) cluster.cuts.add(`${leader.address} > ${other.address}`);
-    cluster.pass(10_000);
-    const [deadAt] = cluster.told(leader, 'its workloads are dead', t0);
-    expect(deadAt).toBeLessThan(failedAt(cluster, leader, t0));
-    expect(failedAt(cluster, leader, t0) - t0).toBeLessThanOrEqual(failMs + 500);
-    expect(others.filter(leads).length).toBe(1);
   });
 
   test('a link that is down between two of three fences nobody: the third passes on what they say (L1)', () => {

@@ -106,7 +106,7 @@ describe('a growing cluster', () => {
 });
 
 describe('a voter that leaves', () => {
-  test('goes only when a majority of those who remain has the record without it (CE-c6)', () => {
+  test('goes only when a majority of those who remain has the record without it', () => {
     const { cluster, all, t0 } = atRest(5);
     all[2]!.command({ kind: 'leave' });
     let known = 0;
@@ -124,14 +124,14 @@ describe('a voter that leaves', () => {
 
   test('waits until the others are reachable', () => {
     const { cluster, all } = atRest(5);
-    // The others receive its packets, but it does not receive theirs.
     cluster.cut([all[2]!], [all[0]!, all[1]!, all[3]!, all[4]!]);
     const leave = all[2]!.command({ kind: 'leave' });
-    cluster.pass(10_000);
+    cluster.pass(60_000);
     expect([all[2]!.exit, leave.result]).toStrictEqual([null, null]);
     cluster.heal();
     cluster.pass(15_000);
     expect([all[2]!.exit?.reason, leave.result]).toStrictEqual(['left', { kind: 'done' }]);
+    expect(cluster.told(all[2]!, 'exits:')).toHaveLength(1);
     expect(votersSeenBy(all[0]!)).toStrictEqual(['n1', 'n2', 'n4', 'n5']);
   });
 
@@ -195,7 +195,7 @@ describe('a voter that leaves', () => {
 });
 
 describe('a leader that is no longer a voter', () => {
-  test('leads on, and leaves by its own word: it cannot propose its resignation any more (L5, proof seed 3975)', () => {
+  test('continues to lead, and can leave although it cannot propose changes (L5)', () => {
     const { cluster, all } = atRest(5);
     const leader = all.find(leads)!;
     const others = all.filter((one) => one !== leader);

@@ -1,23 +1,16 @@
 // Starts servers of api/ on sockets in a temporary directory, and sends raw bytes to them. Everything is closed after each test.
 
-import { mkdtempSync, rmSync } from 'node:fs';
 import { createConnection, type Socket } from 'node:net';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 import type { AgentHandle } from '../../src/agent/handle.ts';
 import { ApiServer, type ApiServerOptions } from '../../src/api/index.ts';
 import { type Client, connect } from '../../src/client/http-client.ts';
+import { temporaryDir } from './temporary.ts';
 
 /** Not an `afterEach` in this file, because it would only apply to the first test file of a process. */
 export function later(cleanup: () => void | Promise<void>): void {
   onTestFinished(cleanup);
-}
-
-export function temporaryDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'quorate-api-'));
-  later(() => rmSync(directory, { recursive: true, force: true }));
-  return directory;
 }
 
 export interface Served {
@@ -27,7 +20,7 @@ export interface Served {
 }
 
 export async function serve(agent: AgentHandle, options: Partial<ApiServerOptions> = {}): Promise<Served> {
-  const path = join(temporaryDirectory(), 'quorate.sock');
+  const path = join(temporaryDir(), 'quorate.sock');
   const server = new ApiServer(agent, { access: 'admin', ...options });
   await server.listen(path);
   later(() => server.close());

@@ -47,7 +47,6 @@ export class SimulatedCluster implements AgentEnvironment {
   readonly eventLog: { readonly atMs: number; readonly who: string; readonly what: string }[] = [];
   /** Called after every event of the simulation. */
   onInstant: (() => void) | null = null;
-  datagramBytes = 0;
   datagramCount = 0;
   readonly network: MemoryNetwork;
   #rawPeers = 0;
@@ -55,7 +54,6 @@ export class SimulatedCluster implements AgentEnvironment {
   constructor() {
     this.network = new MemoryNetwork(this.scheduler, {
       datagram: (from, to, bytes) => {
-        this.datagramBytes += bytes.length;
         this.datagramCount += 1;
         if (this.isCapturing) this.captured.push({ atMs: this.scheduler.nowMs, from, to, bytes: new Uint8Array(bytes) });
         if (this.cuts.has(`${from} > ${to}`)) return [];

@@ -1,10 +1,10 @@
 // Watches workers (children/worker.pl): when each one started and ended, on a common clock. A worker has ended when its pid no
 // longer exists.
 
-import { readFileSync } from 'node:fs';
 import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { sharedNowMs } from './one-clock.ts';
+import { isAlive } from './processes.ts';
 
 const worker = join(import.meta.dirname, '..', '..', 'test', 'support', 'children', 'worker.pl');
 
@@ -72,18 +72,8 @@ export class WorkerWatch {
 
   /** The kernel closes the sockets of a process when it can run no more code. To be sure, this also waits until the process is gone. */
   async #seeEnd(life: Life): Promise<void> {
-    while (isRunning(life.pid)) await new Promise((resolve) => setImmediate(resolve));
+    while (isAlive(life.pid)) await new Promise((resolve) => setImmediate(resolve));
     life.endedAtMs = sharedNowMs();
-  }
-}
-
-function isRunning(pid: number): boolean {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-    // The state follows the last parenthesis. Zombies cannot run anything.
-    return !'ZX'.includes(stat[stat.lastIndexOf(')') + 2]!);
-  } catch {
-    return false;
   }
 }
 

@@ -1,9 +1,10 @@
 // Limits for TCP connections from strangers: bytes, connections and time.
 
-import { connect, createServer, type Socket } from 'node:net';
+import { connect, type Socket } from 'node:net';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { Counters } from '../../src/transport/counters.ts';
 import { type StreamLimits, StreamServer } from '../../src/transport/stream-server.ts';
+import { freePort } from '../support/agents.ts';
 import { until } from '../support/until.ts';
 
 const roomy: StreamLimits = { frameBytesMax: 1_000_000, connectionsMax: 8, heldBytesMax: 2_000_000, idleMs: 60_000, totalMs: 60_000 };
@@ -16,7 +17,7 @@ const strangers: Socket[] = [];
 
 async function serve(limits: Partial<StreamLimits>): Promise<void> {
   counters = new Counters();
-  port = await freePort();
+  port = await freePort('127.0.0.1');
   server = new StreamServer('127.0.0.1', port, { ...roomy, ...limits }, counters);
   asked = 0;
   server.listen((_from, bytes, answer) => {
@@ -25,16 +26,6 @@ async function serve(limits: Partial<StreamLimits>): Promise<void> {
     answer(Buffer.from('a second answer is not sent'));
   });
   await server.bind();
-}
-
-function freePort(): Promise<number> {
-  return new Promise((resolve) => {
-    const probe = createServer();
-    probe.listen(0, '127.0.0.1', () => {
-      const { port } = probe.address() as { port: number };
-      probe.close(() => resolve(port));
-    });
-  });
 }
 
 /** An open connection, with all data that it received, and whether it was closed. */

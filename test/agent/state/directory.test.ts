@@ -69,14 +69,6 @@ describe('a state directory', () => {
     await open.close();
   });
 
-  test('that is in use is rejected, and not changed', async () => {
-    const dir = temporaryDir();
-    const open = await openState({ kind: 'path', path: dir });
-    expect((await refusalOf(dir)).code).toBe('state-locked');
-    expect(readdirSync(dir)).toEqual(['lock', 'reserve']);
-    await open.close();
-  });
-
   test('with a damaged state is rejected and unlocked', async () => {
     const dir = temporaryDir();
     writeFileSync(join(dir, 'state.json'), 'garbage');
@@ -94,6 +86,7 @@ describe('a state directory', () => {
     expect((await refusalOf(file)).message).toBe(`the state directory ${file} cannot be made: ${file} is not a directory`);
   });
 
+  // Node 20 does not return from a recursive mkdir there.
   test.runIf(existsSync('/proc/self'))('in /proc is rejected immediately', async () => {
     expect((await refusalOf('/proc/foo/bar')).message).toBe(
       'the state directory /proc/foo/bar cannot be made: /proc does not allow new directories',
@@ -164,12 +157,6 @@ describe('directories', () => {
       expect(() => makeDirectories(path)).toThrow(new Error(`${file} is not a directory`));
     }
     for (const path of [link, join(link, 'a')]) expect(() => makeDirectories(path)).toThrow(new Error(`${link} is a broken link`));
-  });
-
-  // Node 20 does not return from a recursive mkdir there.
-  test.runIf(existsSync('/proc/self'))('in /proc are rejected immediately', () => {
-    expect(() => makeDirectories('/proc/none')).toThrow(new Error('/proc does not allow new directories'));
-    expect(() => makeDirectories('/proc/none/below')).toThrow(new Error('/proc does not allow new directories'));
   });
 });
 

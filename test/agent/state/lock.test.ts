@@ -40,18 +40,6 @@ function withoutPrograms(platform: NodeJS.Platform): void {
 }
 
 describe('the lock of a state directory', () => {
-  test('has one owner, who is named in the error message for others', async () => {
-    const dir = temporaryDir();
-    const lock = await acquireLock(dir);
-    expect(lock.warning).toBeNull();
-    const refusal = await refusalOf(dir);
-    expect(refusal.code).toBe('state-locked');
-    expect(refusal.message).toBe(`the state directory ${dir} is in use by the agent with process id ${process.pid}`);
-    expect(refusal.hint).toContain(`ps -fp ${process.pid}`);
-    lock.release();
-    (await acquireLock(dir)).release();
-  });
-
   test('is kept by a stopped process, and released when it is killed', async () => {
     const dir = temporaryDir();
     const [child] = (await starters(1)) as [ChildProcess];

@@ -6,6 +6,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import { bootMs } from '../../../src/base/boot-clock.ts';
+import { isAlive } from '../../support/processes.ts';
 import { scratchDirectory } from '../../support/temporary.ts';
 import { until } from '../../support/until.ts';
 
@@ -125,10 +126,6 @@ test.runIf(mayMount)('with `or-reboot`, a user who starts processes with the mar
   onTestFinished(() => void user.kill('SIGKILL'));
   send(inSeconds(1, 2));
   expect(await ended).toBeOneOf(AT_DEADLINE);
-  await until(() => !isRunning(child), 'the last kill');
+  await until(() => !isAlive(child), 'the last kill');
   expect([read('kmsg'), read('log/quorate-reset')]).toEqual(['', '']);
 });
-
-function isRunning(id: string): boolean {
-  return existsSync(`/proc/${id}`) && !/\) Z /.test(readFileSync(`/proc/${id}/stat`, 'utf8'));
-}

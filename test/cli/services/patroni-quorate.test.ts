@@ -7,7 +7,6 @@ import {
   cpSync,
   existsSync,
   mkdirSync,
-  mkdtempSync,
   readdirSync,
   readFileSync,
   rmSync,
@@ -15,9 +14,9 @@ import {
   symlinkSync,
   writeFileSync,
 } from 'node:fs';
-import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
+import { temporaryDir } from '../../support/temporary.ts';
 
 const SCRIPT = join(import.meta.dirname, '../../../scripts/patroni/usr/bin/patroni-quorate');
 /** Defines the functions of the script. It needs neither Patroni nor YAML for this test. */
@@ -30,12 +29,6 @@ exec(open(sys.argv[1]).read().rpartition('main()')[0])
 `;
 const hasPython = spawnSync('python3', ['--version']).status === 0;
 
-function temporaryDirectory(): string {
-  const directory = mkdtempSync(join(tmpdir(), 'quorate-patroni-'));
-  onTestFinished(() => rmSync(directory, { recursive: true }));
-  return directory;
-}
-
 function runPython(code: string, ...args: readonly string[]): { readonly stdout: string; readonly stderr: string } {
   return spawnSync('python3', ['-c', `${DEFINE}${code}`, SCRIPT, ...args], { encoding: 'utf8', input: `${'b'.repeat(26)}\n` });
 }
@@ -43,7 +36,7 @@ function runPython(code: string, ...args: readonly string[]): { readonly stdout:
 test.skipIf(!hasPython || process.getuid?.() !== 0)(
   'a link that postgres has put in the place of the new settings file is not followed',
   () => {
-    const directory = temporaryDirectory();
+    const directory = temporaryDir();
     const [settings, shadow] = [join(directory, 'config.yml'), join(directory, 'shadow')];
     writeFileSync(shadow, 'secret', { mode: 0o600 });
     symlinkSync(shadow, `${settings}.new`);
@@ -72,7 +65,7 @@ main()
 `;
 
 test.skipIf(!hasPython)('a host that was set up as the first one can join the others, unless it has a database', () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryDir();
   const authentication = { replication: { password: 'a'.repeat(26) } };
   const config = { quorate: {}, scope: 'postgresql', postgresql: { data_dir: directory, authentication } };
   writeFileSync(join(directory, 'config.yml'), JSON.stringify(config));
@@ -111,7 +104,7 @@ convert_host(types.SimpleNamespace(address=None))
 `;
 
 test.skipIf(!hasPython)('a host with settings that quorate cannot store is not converted, and nothing changes', () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryDir();
   const postgresql = { authentication: { replication: { password: 'secret' } } };
   writeFileSync(join(directory, 'config.yml'), JSON.stringify({ etcd3: {}, scope: 'main', name: 'db-1', postgresql }));
   const { stdout, stderr } = runPython(CONVERT, directory);
@@ -122,7 +115,7 @@ test.skipIf(!hasPython)('a host with settings that quorate cannot store is not c
 });
 
 test.skipIf(!hasPython)('a host without Patroni is not converted', () => {
-  expect(runPython(`CONFIG = sys.argv[2] + '/config.yml'\nread_config()`, temporaryDirectory()).stderr).toContain(
+  expect(runPython(`CONFIG = sys.argv[2] + '/config.yml'\nread_config()`, temporaryDir()).stderr).toContain(
     'is missing\n  → to create a database, or to use an existing one: patroni-quorate setup',
   );
 });
@@ -146,7 +139,7 @@ print(new_config('main', 'b' * 26, is_first))
 
 // The only hint was to delete it.
 test.skipIf(!hasPython)('an existing database is used with its settings, rules and slots, and never deleted', () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryDir();
   writeFileSync(join(directory, 'pg_hba.conf'), '# TYPE  DATABASE\nhost shop "the shop" 10.0.0.0/8 md5\n');
   writeFileSync(join(directory, 'pg_ident.conf'), '# include FILE\nmail anna@example.org "anna @home" # by @bob\n');
   const set_up = (keys: object, position: string, status = 'online'): ReturnType<typeof runPython> =>
@@ -180,7 +173,7 @@ test.skipIf(!hasPython).each([
   ['', { errors: ['line 7 of own.conf: setting could not be applied'] }, 'apply it: pg_ctlcluster 15 main restart'],
   ['', { standing: 'joining' }, 'first type the line that `quorate up` prints on the other hosts'],
 ])('an existing database is not stopped if it could not start under Patroni: %j %j', (rule, more, reason) => {
-  const directory = temporaryDirectory();
+  const directory = temporaryDir();
   writeFileSync(join(directory, 'pg_hba.conf'), rule);
   const { stdout, stderr } = runPython(ADOPT, directory, '{}', 'first', 'online', JSON.stringify(more));
   expect([stdout, stderr]).toEqual(['', expect.stringContaining(reason)]);
@@ -188,7 +181,7 @@ test.skipIf(!hasPython).each([
 
 // Such a host would create an empty database.
 test.skipIf(!hasPython)('there is no line for other hosts while the existing database does not run under Patroni', () => {
-  const directory = temporaryDirectory();
+  const directory = temporaryDir();
   const failing = `adopt = lambda secret: True\nwait_for_patroni = lambda name: False\nsys.argv = ['patroni-quorate', 'setup']\nmain()`;
   const { stdout, stderr } = runPython(JOIN.replace('main()', failing), directory);
   expect(stdout).not.toContain('patroni-quorate join');
@@ -207,7 +200,7 @@ adopt('secret')
 test.skipIf(!hasPython || process.getuid?.() !== 0)(
   'a link of postgres in /etc/postgresql does not make root move or copy other files',
   () => {
-    const directory = temporaryDirectory();
+    const directory = temporaryDir();
     chmodSync(directory, 0o755);
     const nobody = Number(spawnSync('id', ['-u', 'nobody'], { encoding: 'utf8' }).stdout);
     const create = (path: string, owner: number): void => {
@@ -233,7 +226,7 @@ test.skipIf(!hasPython || process.getuid?.() !== 0)(
 test.skipIf(spawnSync('dpkg-deb', ['--version']).status !== 0 || process.getuid?.() !== 0)(
   'the package postgresql creates no empty database while both are installed at once',
   () => {
-    const directory = temporaryDirectory();
+    const directory = temporaryDir();
     const [folders, host] = [join(directory, 'folders'), join(directory, 'host')];
     cpSync(join(import.meta.dirname, '../../../scripts/patroni'), folders, { recursive: true });
     const control = join(folders, 'DEBIAN/control');
@@ -337,7 +330,7 @@ store.touch_member({'state': 'running'})
 `;
 
 test.skipIf(!hasPython)('the other hosts hear how much space the disk of the database has', () => {
-  const told = JSON.parse(runPlugin(TOUCH, join(temporaryDirectory(), 'data')).split('\n')[0]!);
+  const told = JSON.parse(runPlugin(TOUCH, join(temporaryDir(), 'data')).split('\n')[0]!);
   expect(told).toEqual({
     state: 'running',
     free_mb: expect.any(Number),
@@ -452,7 +445,7 @@ for candidate in ('db-3', 'db-2'):
 test.skipIf(!hasPython)(
   'a host that returns after `quorate recover` with a timeline of the same number discards its rows, and does not lead',
   () => {
-    const data = temporaryDirectory();
+    const data = temporaryDir();
     mkdirSync(join(data, 'pg_wal'));
     const write = (timeline: number, ...begins: readonly string[]): void =>
       writeFileSync(

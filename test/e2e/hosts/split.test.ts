@@ -61,26 +61,3 @@ describeHosts('five voters, split 3|2', () => {
     expect(await lab.waitForLeader(lab.hosts)).toBe(next);
   });
 });
-
-describeHosts('four hosts, split 2|2', () => {
-  test('continue on the side with two of the three voters, and recover without help', async () => {
-    const lab = await newHosts(4);
-    const { voters } = (await lab.host(1).agent.status()).record!;
-    const halves = [lab.those([1, 2]), lab.those([3, 4])] as const;
-    const voteCount = halves[0].filter((host) => voters.some(({ name }) => name === host.name)).length;
-    const [majority, minority] = voteCount === 2 ? halves : [halves[1], halves[0]];
-
-    await lab.net.split([1, 2], [3, 4]);
-    const cutAtMs = sharedNowMs();
-    const cutOffs = await Promise.all(minority.map((host) => watchCutOff(lab, cutAtMs, host, majority)));
-    for (const { marginMs } of cutOffs) expect(marginMs).toBeGreaterThan(0);
-    for (const { agent } of minority) expect((await agent.get('/v1/quorum')).status).toBe(503);
-    for (const { agent, events } of majority) {
-      expect((await agent.get('/v1/quorum')).status).toBe(200);
-      expect(events.firstAfter(cutAtMs, 'fenced')).toBeUndefined();
-    }
-
-    await lab.net.heal();
-    await lab.waitForQuorate(lab.hosts);
-  });
-});

@@ -1,4 +1,4 @@
-// The rules for the switch of a lab: dropped frames and counters. They are plain text, so that tests can check them.
+// The rules for the switch of a lab: dropped frames and counters.
 // Each change of the faults is one nft transaction, so a cut is never half active.
 
 /** `frames`: like a cut cable. `packets`: only IP packets are lost. ARP still works, so the other direction stays open. */

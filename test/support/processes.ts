@@ -1,0 +1,12 @@
+// What /proc says about a process.
+
+import { readText } from '../../src/base/text-file.ts';
+
+/** Zombies count as dead: the first process of a container may never reap them. */
+export function isAlive(pid: number | string): boolean {
+  return /\) [^ZX] [^)]*$/.test(readText(`/proc/${pid}/stat`));
+}
+
+export function childrenOf(pid: number | undefined): number[] {
+  return readText(`/proc/${pid}/task/${pid}/children`).split(' ').filter(Boolean).map(Number);
+}
