@@ -57,7 +57,7 @@ export class Vote {
   #state: AcceptorState;
   /** Sessions that a proposer wanted to end too early for this voter. Another voter may have accepted that. */
   #disputed: { readonly version: number; readonly ids: readonly NodeId[]; readonly until: number } = { version: 0, ids: [], until: 0 };
-  /** All waits begin then at the earliest. */
+  /** No wait of this voter counts from an earlier time than this. */
   #since: MonotonicMs;
 
   constructor(state: AcceptorState | null, parts: Dependencies, now: MonotonicMs) {
