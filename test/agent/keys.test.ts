@@ -31,7 +31,6 @@ class Cluster {
     { datagram: () => [], exchange: () => 1 },
   );
   /** The number of times that agents have requested the member list. */
-  listingCount = 0;
   #keyId = 0;
   /** The attacker has joined as a member, which needs only the key. */
   #isAttacked = false;
@@ -109,7 +108,6 @@ class Cluster {
         ({
           ...{ name, id, clusterId: CLUSTER, record: { keyId: this.#keyId }, isQuorate: () => true },
           members: () => {
-            this.listingCount += 1;
             return this.#members
               .filter((one) => one.name !== 'mallory' || this.#isAttacked)
               .map((one) => ({ ...one, isSelf: one.name === name }));

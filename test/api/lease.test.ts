@@ -71,12 +71,6 @@ describe('GET /v1/lease', () => {
     expect([response.status, (JSON.parse(response.body) as ProblemJson).code]).toEqual([status, code]);
   });
 
-  test('is not available on the read-only socket', async () => {
-    const { client } = await serve(fakeAgent({ view: leasedView(heldLease()) }), { access: 'read-only' });
-    expect((await client.request('GET', '/v1/lease?for=quorate')).status).toBe(403);
-    expect((await client.request('GET', '/v1/quorum')).status).toBe(200);
-  });
-
   test('answers HEAD immediately', async () => {
     const { path, agent } = await leased();
     const answer = await raw(path, 'HEAD /v1/lease?for=quorate HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n').closed();
@@ -129,19 +123,6 @@ describe('POST /v1/confirm', () => {
     const late = await leased({ remainingMs: 0 });
     expect((await late.client.request('POST', '/v1/confirm')).status).toBe(503);
   });
-});
-
-test('POST /v1/recover requires the names of the lost hosts', async () => {
-  const { client, agent } = await leased();
-  for (const body of [{}, { cluster: 'default' }, { lost: 'n2' }, { lost: [1] }])
-    expect((await client.request('POST', '/v1/recover', body)).status).toBe(400);
-  expect(agent.commands).toEqual([]);
-});
-
-test.each([[{}], [{ add: 'a', remove: 'b' }], [{ add: '' }], [{ swap: 'a' }]])('POST /v1/voters rejects %j', async (body) => {
-  const { client, agent } = await leased();
-  expect((await client.request('POST', '/v1/voters', body)).status).toBe(400);
-  expect(agent.commands).toEqual([]);
 });
 
 test.each([

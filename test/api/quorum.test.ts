@@ -1,17 +1,9 @@
 // Answers that depend on the lease are correct at the time of the request (R3).
 
 import { describe, expect, test } from 'vitest';
-import type { ProblemJson } from '../../src/contract.ts';
 import { at } from '../../src/core/index.ts';
-import { serve } from '../support/api-server.ts';
+import { problemOf, serve } from '../support/api-server.ts';
 import { fakeAgent, heldLease, leasedView, memberView } from '../support/fake-agent.ts';
-
-async function problemOf(response: Promise<{ status: number; body: string }>): Promise<ProblemJson> {
-  const { status, body } = await response;
-  const problem = JSON.parse(body) as ProblemJson;
-  expect(problem.status).toBe(status);
-  return problem;
-}
 
 describe('while the lease holds', () => {
   test('the status shows quorum, lease, leader and record', async () => {

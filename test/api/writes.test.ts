@@ -8,49 +8,27 @@ import { address, type CommandResult, LIMITS } from '../../src/core/index.ts';
 import { raw, serve } from '../support/api-server.ts';
 import { fakeAgent, memberView } from '../support/fake-agent.ts';
 
+const note = (kind: string, name: string, value: string | null, by: string) => ({ kind: 'note', note: { kind, name, value, by } });
+
 test.each([
-  ['POST', '/v1/leave', undefined, { kind: 'leave' }, { done: true }],
-  ['POST', '/v1/leave', {}, { kind: 'leave' }, { done: true }],
-  ['POST', '/v1/forget', { name: 'n2' }, { kind: 'forget', name: 'n2' }, { done: true }],
-  ['POST', '/v1/voters', { add: 'n4' }, { kind: 'voters', add: 'n4' }, { done: true }],
-  ['POST', '/v1/voters', { remove: 'n2' }, { kind: 'voters', remove: 'n2' }, { done: true }],
-  [
-    'POST',
-    '/v1/locks/stop',
-    { name: 'a', by: 'anna on n2' },
-    { kind: 'note', note: { kind: 'stopped', name: 'a', value: '', by: 'anna on n2' } },
-    { done: true },
-  ],
-  ['POST', '/v1/locks/start', { name: 'a' }, { kind: 'note', note: { kind: 'stopped', name: 'a', value: null, by: '' } }, { done: true }],
-  [
-    'POST',
-    '/v1/drain',
-    { name: 'n2', reason: 'new disk', by: 'anna on n1' },
-    { kind: 'note', note: { kind: 'drained', name: 'n2', value: 'new disk', by: 'anna on n1' } },
-    { done: true },
-  ],
-  [
-    'POST',
-    '/v1/services/remove',
-    { name: 'web', by: 'anna on n1' },
-    { kind: 'note', note: { kind: 'stopped', name: 'web', value: 'removed', by: 'anna on n1' } },
-    { done: true },
-  ],
-  [
-    'POST',
-    '/v1/services/data',
-    { name: 'kuma', hosts: ['n1', 'n2'], by: '812' },
-    { kind: 'note', note: { kind: 'data', name: 'kuma', value: 'n1 n2', by: '812' } },
-    { done: true },
-  ],
-  ['POST', '/v1/undrain', { name: 'n2' }, { kind: 'note', note: { kind: 'drained', name: 'n2', value: null, by: '' } }, { done: true }],
-  ['POST', '/v1/recover', { lost: ['n2', 'n3'] }, { kind: 'recover', lost: ['n2', 'n3'] }, { done: true }],
-])('%s %s with %j reaches the agent', async (method, path, body, command, answer) => {
+  ['/v1/leave', undefined, { kind: 'leave' }],
+  ['/v1/leave', {}, { kind: 'leave' }],
+  ['/v1/forget', { name: 'n2' }, { kind: 'forget', name: 'n2' }],
+  ['/v1/voters', { add: 'n4' }, { kind: 'voters', add: 'n4' }],
+  ['/v1/voters', { remove: 'n2' }, { kind: 'voters', remove: 'n2' }],
+  ['/v1/locks/stop', { name: 'a', by: 'anna on n2' }, note('stopped', 'a', '', 'anna on n2')],
+  ['/v1/locks/start', { name: 'a' }, note('stopped', 'a', null, '')],
+  ['/v1/drain', { name: 'n2', reason: 'new disk', by: 'anna on n1' }, note('drained', 'n2', 'new disk', 'anna on n1')],
+  ['/v1/services/remove', { name: 'web', by: 'anna on n1' }, note('stopped', 'web', 'removed', 'anna on n1')],
+  ['/v1/services/data', { name: 'kuma', hosts: ['n1', 'n2'], by: '812' }, note('data', 'kuma', 'n1 n2', '812')],
+  ['/v1/undrain', { name: 'n2' }, note('drained', 'n2', null, '')],
+  ['/v1/recover', { lost: ['n2', 'n3'] }, { kind: 'recover', lost: ['n2', 'n3'] }],
+])('POST %s with %j reaches the agent', async (path, body, command) => {
   const agent = fakeAgent();
   const { client } = await serve(agent);
-  const response = await client.request(method, path, body);
+  const response = await client.request('POST', path, body);
   expect(response.status).toBe(200);
-  expect(JSON.parse(response.body)).toEqual(answer);
+  expect(JSON.parse(response.body)).toEqual({ done: true });
   expect(response.headers.get('content-length')).toBe(String(response.body.length));
   expect(agent.commands).toEqual([command]);
 });
@@ -107,6 +85,8 @@ describe('a body with a wrong format gets 400, and changes nothing', () => {
     ['POST', '/v1/locks/stop', '{"name":"a"}', 'invalid-body', '"by":"anna on h1"'],
     ['POST', '/v1/locks/stop', '{"name":"a b","by":"anna"}', 'invalid-body', 'up to 64 letters'],
     ['POST', '/v1/locks/stop', JSON.stringify({ name: 'a', by: 'ä'.repeat(33) }), 'invalid-body', 'anna'],
+    ...['{}', '{"lost":"n2"}', '{"lost":[1]}'].map((body) => ['POST', '/v1/recover', body, 'invalid-body', 'lost for good']),
+    ...['{}', '{"add":"a","remove":"b"}', '{"add":""}'].map((body) => ['POST', '/v1/voters', body, 'invalid-body', '{"add":"n4"}']),
     ['POST', '/v1/dev/partition', '{}', 'invalid-body', '{"drop":[]} heals'],
     ['POST', '/v1/dev/partition', '{"drop":"n2"}', 'invalid-body', 'heals'],
     ['POST', '/v1/dev/partition', '{"dropin":[]}', 'unknown-key', 'did you mean dropIn?'],

@@ -88,11 +88,6 @@ describe('the executable', () => {
     expect(JSON.parse(fatal[0]!)).toMatchObject({ msg: 'crashed', reason: 'no clock' });
   });
 
-  test('exits with 64 for a wrong command line', () => {
-    const { status, stderr } = spawnSync(process.execPath, [executable, 'members', '--jsn'], { encoding: 'utf8' });
-    expect({ status, stderr }).toEqual({ status: 64, stderr: 'quorate: there is no option --jsn\n  → did you mean --json?\n' });
-  });
-
   test('does not read a package.json of the working directory, which another user can have made', () => {
     const cwd = scratchDirectory();
     spawnSync('mkfifo', [join(cwd, 'package.json')]);

@@ -1,4 +1,4 @@
-// The answer to a change of a note, on a host that gets its packets late (R9).
+// The answer to a change of a note, on a host whose record is old: its packets are late, its disk hangs, or it was cut off (R9).
 
 import { expect, test } from 'vitest';
 import type { SimulatedAgent } from '../support/simulated-cluster.ts';
@@ -35,4 +35,34 @@ test('starting one lock does not make the stop of another one fail', () => {
   const results = [change(leader, 'db', null), change(all.find((one) => one !== leader)!, 'web', '')];
   cluster.pass(5000);
   expect(results.map(({ result }) => result)).toStrictEqual([{ kind: 'done' }, { kind: 'done' }]);
+});
+
+// The answer was `done`, because the old record said that the lock is stopped. The service ran.
+test.each(['its disk hangs', 'it was cut off'])('stopping a lock that was started a moment ago does not report success while %s', (why) => {
+  const { cluster, all } = atRest(3);
+  const [a, b, c] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
+  change(a, 'web', '');
+  cluster.pass(2000);
+  if (why === 'its disk hangs') b.isDiskHeld = true;
+  else cluster.cut([b], [a, c]);
+  change(a, 'web', null);
+  cluster.pass(1500);
+  const stop = change(b, 'web', '');
+  cluster.pass(1000);
+  b.releaseDisk();
+  cluster.heal();
+  cluster.pass(10_000);
+  const isStopped = a.node.notes('stopped').length > 0;
+  expect(stop.result).toMatchObject(isStopped ? { kind: 'done' } : { kind: 'refused' });
+});
+
+test('stopping a lock that is stopped keeps the name of the first operator', () => {
+  const { cluster, all } = atRest(3);
+  const stop = (by: string) => all[0]!.command({ kind: 'note', note: { kind: 'stopped', name: 'web', value: '', by } });
+  stop('anna on n1');
+  cluster.pass(2000);
+  const again = stop('ben on n2');
+  cluster.pass(2000);
+  expect(again.result).toStrictEqual({ kind: 'done' });
+  expect(all.map(({ node }) => node.notes('stopped').map(({ by }) => by))).toStrictEqual(all.map(() => ['anna on n1']));
 });

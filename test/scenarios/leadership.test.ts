@@ -2,11 +2,8 @@
 // increases.
 
 import { describe, expect, test } from 'vitest';
-import { PROFILES } from '../../src/core/index.ts';
 import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
 import { atRest, leads, quorate, watched } from '../support/watch.ts';
-
-const { failMs, fenceMs } = PROFILES.lan;
 
 function tokenOf(agent: SimulatedAgent): number | undefined {
   const now = agent.nowMs();
@@ -122,25 +119,6 @@ test('the start of a leadership is only known to agents that saw it', () => {
   };
   const alive = cluster.agents.filter(({ exit }) => exit === null);
   expect(alive.map(ledForSeconds)).toStrictEqual([60, 60, null]);
-});
-
-// Voters that restarted only know the dead leader from reports of others. They did not condemn it immediately, so there was no leader for
-// another ten seconds.
-test('a leader that died just before a restart of the voters is replaced as soon as they are quorate', () => {
-  const cluster = watched(new SimulatedCluster());
-  const all = cluster.addAgents(5, () => ({ maxVoters: 3 }));
-  cluster.pass(20_000);
-  const leader = all.find(leads)!;
-  leader.driver.halt();
-  const back: SimulatedAgent[] = [];
-  for (const one of all.slice(0, 3).filter((other) => other !== leader)) {
-    one.driver.halt();
-    cluster.pass(100);
-    back.push(cluster.restart(one, { seeds: [all[4]!.address] }));
-  }
-  // Members with a lease confirm which members the voters saw alive.
-  cluster.pass(failMs + fenceMs);
-  expect([back.map(quorate), back.filter(leads).length]).toStrictEqual([[true, true], 1]);
 });
 
 test('a witness never leads', () => {

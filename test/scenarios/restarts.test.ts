@@ -76,7 +76,7 @@ describe('a copied state directory', () => {
 });
 
 // Two others reported different last counters of a dead process, and the higher one looked like a sign of life. That doubled the outage.
-test('voters that restart when the leader has died are soon quorate, at any time', () => {
+test('voters that restart when the leader has died are soon quorate and replace it, at any time', () => {
   for (let k = 32; k < 40; k++) {
     const cluster = new SimulatedCluster();
     const all = cluster.addAgents(5, () => ({ maxVoters: 3 }));
@@ -93,5 +93,7 @@ test('voters that restart when the leader has died are soon quorate, at any time
       });
     cluster.pass(7000);
     expect([k, back.map(quorate)]).toStrictEqual([k, [true, true]]);
+    cluster.pass(500);
+    expect([k, back.filter(leads).length]).toStrictEqual([k, 1]);
   }
 });

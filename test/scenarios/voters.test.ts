@@ -210,16 +210,6 @@ describe('a leader that is no longer a voter', () => {
 });
 
 describe('a returning voter', () => {
-  test('keeps its vote after a crash', () => {
-    const { cluster, all } = atRest(3);
-    all[2]!.driver.halt();
-    cluster.pass(30_000);
-    const again = cluster.restart(all[2]!, { seeds: [all[0]!.address] });
-    cluster.pass(20_000);
-    expect([quorate(again), votersSeenBy(again)]).toStrictEqual([true, ['n1', 'n2', 'n3']]);
-    expect(all[0]!.shown()).toBe('n1:alive n2:alive n3:alive');
-  });
-
   test.each(['crashed', 'stopped'])('without its state replaces its old id, where it %s', (how) => {
     const { cluster, all } = atRest(3);
     const lost = all[2]!;

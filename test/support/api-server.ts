@@ -2,10 +2,11 @@
 
 import { createConnection, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 import type { AgentHandle } from '../../src/agent/handle.ts';
 import { ApiServer, type ApiServerOptions } from '../../src/api/index.ts';
 import { type Client, connect } from '../../src/client/http-client.ts';
+import type { ProblemJson } from '../../src/contract.ts';
 import { temporaryDir } from './temporary.ts';
 
 /** Not an `afterEach` in this file, because it would only apply to the first test file of a process. */
@@ -81,4 +82,14 @@ export function raw(path: string, send = ''): Raw {
 /** Resolves when the condition is true. Checks it in each turn of the event loop. */
 export async function eventually(isTrue: () => boolean): Promise<void> {
   while (!isTrue()) await new Promise((resolve) => setTimeout(resolve, 2));
+}
+
+/** Checks the format of an error, and returns it. */
+export async function problemOf(response: Promise<{ status: number; body: string }>): Promise<ProblemJson> {
+  const { status, body } = await response;
+  const problem = JSON.parse(body) as ProblemJson;
+  expect(problem.status).toBe(status);
+  expect(problem.type).toBe(`urn:quorate:problem:${problem.code}`);
+  for (const text of [problem.title, problem.detail, problem.hint]) expect(text).not.toBe('');
+  return problem;
 }

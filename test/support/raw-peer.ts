@@ -20,13 +20,11 @@ export const CLUSTER = 'c'.repeat(32) as ClusterId;
 export class RawPeer {
   readonly #transport: MemoryTransport;
   readonly heard: Envelope[] = [];
-  heardBytes = 0;
 
   constructor(transport: MemoryTransport, answer: ((asked: Envelope) => Envelope | null) | null) {
     this.#transport = transport;
     transport.listen({
       datagram: (_from, bytes) => {
-        this.heardBytes += bytes.length;
         this.heard.push(...decode(bytes).envelopes);
       },
       asked: (_from, bytes, reply) => {

@@ -11,7 +11,6 @@ export const udpBlocked: Scene = {
   nodes: 3,
   nodesMin: 2,
   untilMs: 120_000,
-  profile: 'lan',
   play(sim) {
     const behind = sim.nodes - 1;
     sim.usual();
@@ -26,7 +25,6 @@ export const tcpBlocked: Scene = {
   nodes: 4,
   nodesMin: 2,
   untilMs: 160_000,
-  profile: 'lan',
   play(sim) {
     const middle = sim.nodes >> 1;
     sim.usual();

@@ -13,9 +13,7 @@ export const votersInAHurry: Scene = {
   story:
     'an operator changes the number of voters from 3 to 5 and back as fast as possible, during a partition and restarts with old records: never are two sides quorate',
   nodes: 5,
-  nodesMin: 5,
   untilMs: 120_000,
-  profile: 'lan',
   play(sim) {
     sim.founded(3);
     for (const atMs of [5000, 5001]) for (const name of [nameOf(3), nameOf(4)]) command(sim, atMs, 0, { kind: 'voters', add: name });
@@ -35,9 +33,7 @@ export const leaveWhileDown: Scene = {
   story:
     'one of five voters is down while another one leaves: the leave succeeds, and the others stay quorate; with two voters down, a leave is refused',
   nodes: 5,
-  nodesMin: 5,
   untilMs: 90_000,
-  profile: 'lan',
   play(sim) {
     sim.founded(5);
     sim.at(10_000, () => sim.host(4).crash());
@@ -57,9 +53,7 @@ export const slowDisk: Scene = {
   name: 'slow-disk',
   story: 'the voters change while each write on a host without a vote takes 3.5 seconds: it keeps its lease',
   nodes: 6,
-  nodesMin: 6,
   untilMs: 60_000,
-  profile: 'lan',
   play(sim) {
     const { world } = sim;
     sim.founded(3, (index) => (index === 5 ? { canVote: false } : {}));

@@ -15,7 +15,6 @@ export const chaos: Scene = {
   nodes: null,
   nodesMin: 2,
   untilMs: 70_000,
-  profile: 'lan',
   play(sim) {
     // All hosts are seeds of all others, so a host that lost its disk finds the cluster on any other host.
     sim.addHosts(range(0, sim.nodes).map(nameOf));

@@ -13,9 +13,7 @@ export const clonedState: Scene = {
   story:
     'the state directory of the leader is copied to another host, which starts while the original leads: one of the two exits, and never do both lead',
   nodes: 3,
-  nodesMin: 3,
   untilMs: 90_000,
-  profile: 'lan',
   play(sim) {
     const copy = foundedWithSpare(sim, nameOf(3));
     sim.at(20_000, () => {
@@ -36,9 +34,7 @@ export const clonedAtOnce: Scene = {
   name: 'cloned-at-once',
   story: 'a voter is down, and two copies of its state directory start at the same time: one of the two exits, and the other continues',
   nodes: 3,
-  nodesMin: 3,
   untilMs: 90_000,
-  profile: 'lan',
   play(sim) {
     const copy = foundedWithSpare(sim, 'copy');
     const original = sim.host(1);
@@ -80,9 +76,7 @@ export const copyAcknowledges: Scene = {
   story:
     'a member no longer hears one voter, but a copy of its disk, which cannot vote because it cannot write; then it is cut off from the other voters: it is fenced before its session ends',
   nodes: 3,
-  nodesMin: 3,
   untilMs: 60_000,
-  profile: 'lan',
   play(sim) {
     const copy = foundedWithSpare(sim, 'copy');
     const original = sim.host(2);
@@ -104,9 +98,7 @@ export const copyVotes: Scene = {
   name: 'copy-votes',
   story: 'for a moment, one voter hears a copy of another voter, and the third one hears the original: only one side decides',
   nodes: 3,
-  nodesMin: 3,
   untilMs: 40_000,
-  profile: 'lan',
   play(sim) {
     const copy = foundedWithSpare(sim, 'copy');
     const original = sim.host(2);
@@ -126,9 +118,7 @@ export const copySucceeds: Scene = {
   story:
     'a copy of a voter waits until the original stops, and votes then; a member whose lease stands on the last acknowledgement of the original is fenced before its session ends',
   nodes: 3,
-  nodesMin: 3,
   untilMs: 60_000,
-  profile: 'lan',
   play(sim) {
     const copy = foundedWithSpare(sim, 'copy');
     const original = sim.host(2);

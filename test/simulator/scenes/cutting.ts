@@ -10,7 +10,6 @@ export const longPartition: Scene = {
   name: 'long-partition',
   story: 'a partition for 25 hours, longer than failed members are listed: afterwards, all members are alive again in all lists',
   nodes: 3,
-  nodesMin: 3,
   untilMs: CUT_MS + 25 * HOUR_MS + 120_000,
   profile: 'wan',
   play(sim) {
@@ -39,7 +38,6 @@ export const calmLoss: Scene = {
   nodes: (seed) => NODES_MIN + ((seed + NODES_MAX - NODES_MIN) % (NODES_MAX - NODES_MIN + 1)),
   nodesMin: NODES_MIN,
   untilMs: 24 * HOUR_MS,
-  profile: 'lan',
   play(sim) {
     const all = range(0, sim.nodes);
     sim.founded(Math.min(sim.world.maxVoters, sim.nodes));

@@ -18,7 +18,6 @@ export const graphs: Scene = {
   nodes: 4,
   nodesMin: 3,
   untilMs: CUT_MS + SETTLED_MS + HELD_MS,
-  profile: 'lan',
   play(sim) {
     const { nodes } = sim;
     const hears = edgesOf(sim.seed, nodes);

@@ -10,7 +10,6 @@ export const steady: Scene = {
   nodes: 5,
   nodesMin: 1,
   untilMs: 60_000,
-  profile: 'lan',
   play(sim) {
     sim.usual();
     sim.joined(sim.untilMs);
@@ -24,7 +23,6 @@ export const crashOne: Scene = {
   nodes: 5,
   nodesMin: 2,
   untilMs: 45_000,
-  profile: 'lan',
   play(sim) {
     const dead = sim.nodes - 1;
     sim.usual();
@@ -46,7 +44,6 @@ export const restartNewAddress: Scene = {
   nodes: 5,
   nodesMin: 2,
   untilMs: 45_000,
-  profile: 'lan',
   play(sim) {
     sim.usual();
     sim.joined(19_000);
@@ -68,7 +65,6 @@ export const leave: Scene = {
   nodes: 5,
   nodesMin: 2,
   untilMs: 60_000,
-  profile: 'lan',
   play(sim) {
     const leaver = sim.nodes - 1;
     sim.usual();

@@ -14,7 +14,6 @@ export const unknownSession: Scene = {
   nodes: (seed) => 4 + 2 * (seed % 3),
   nodesMin: 4,
   untilMs: 46_000,
-  profile: 'lan',
   play(sim) {
     const { random, world } = sim;
     const host = sim.nodes - 1;

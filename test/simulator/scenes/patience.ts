@@ -38,9 +38,7 @@ export const patientWorstCase: Scene = {
   story:
     'the host with the slowest clock is cut off during a long patience, which is then withdrawn, and its commands end as late as allowed: always before it is declared failed',
   nodes: 4,
-  nodesMin: 4,
   untilMs: 160_000,
-  profile: 'lan',
   play(sim) {
     const { world, random } = sim;
     world.isWorst = true;

@@ -18,7 +18,6 @@ export const proof: Scene = {
   nodes: null,
   nodesMin: 3,
   untilMs: 32_000,
-  profile: 'lan',
   play(sim) {
     const { random, world } = sim;
     const voters = Math.min(9, sim.nodes);

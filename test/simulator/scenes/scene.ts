@@ -10,10 +10,12 @@ export interface Scene {
   readonly story: string;
   /** The default number of hosts. Null: random. */
   readonly nodes: number | null | ((seed: number) => number);
-  readonly nodesMin: number;
+  /** Default: the scene needs all of `nodes`. */
+  readonly nodesMin?: number;
   readonly untilMs: number;
   /** With a random patience: when operators stop changing it. Default: after 60 % of the scene. */
   readonly patienceUntilMs?: number;
-  readonly profile: ProfileName;
+  /** Default: `lan`. */
+  readonly profile?: ProfileName;
   play(sim: Simulation): void;
 }
