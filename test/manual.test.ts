@@ -48,7 +48,7 @@ const agent = fakeAgent({
 describe('commands in the manual are valid', () => {
   test.each(linesOf('quorate'))('%s', (line) => {
     const { args } = parsed(shellWords(line).slice(1));
-    if (args._[0] === 'agent') expect(readAgentOptions(args, {}).start.kind).toMatch(/^(init|join|dev)$/);
+    if (args._[0] === 'agent') expect(readAgentOptions(args, {})).toSatisfy(({ isDev, seeds }) => isDev || seeds.length > 0);
     if (args._[0] === 'help') expect([...topics, ...COMMANDS, undefined]).toContain(Object(args).topic);
   });
 

@@ -28,8 +28,8 @@ const RELEASE_TIMEOUT_MS = 2000;
 
 /** Throws an OperationalError. */
 export async function openHost(options: AgentOptions, lifetime: Lifetime): Promise<OpenedHost> {
-  const { start, bind, seeds, advertise } = options;
-  const state = await openState(chooseStateDir(options.stateDir, start.kind === 'dev', process.env, process.getuid?.() === 0));
+  const { isDev, bind, seeds, advertise } = options;
+  const state = await openState(chooseStateDir(options.stateDir, isDev, process.env, process.getuid?.() === 0));
   lifetime.onClose(() => Promise.race([state.close(), new Promise((resolve) => setTimeout(resolve, RELEASE_TIMEOUT_MS).unref())]));
   const identityOptions = { ...options, stateDir: state.dir, hasSeeds: seeds.length > 0 };
   const decided = decideIdentity(identityOptions, state.loaded, SYSTEM_RANDOM);

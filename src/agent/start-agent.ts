@@ -116,7 +116,7 @@ async function assemble(options: AgentOptions, dependencies: StartDependencies, 
     transport: opened.transport,
     command: (request) => new Promise((resolve) => command(request, resolve)),
   });
-  const partition = options.start.kind === 'dev' ? new SimulatedPartition(keys.transport) : null;
+  const partition = options.isDev ? new SimulatedPartition(keys.transport) : null;
   const driver = new Driver(node, {
     clock,
     timer: new HostTimer(clock),

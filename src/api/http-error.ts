@@ -8,7 +8,7 @@ import { AssertionError } from '../core/index.ts';
 import type { Reply } from './routes.ts';
 
 export class HttpError extends Error {
-  override readonly name = 'Problem';
+  override readonly name = 'HttpError';
   readonly status: number;
   readonly code: string;
   readonly hint: string;

@@ -93,11 +93,11 @@ class NetworkServer<Options extends readonly unknown[]> implements Closable {
   }
 }
 
-function placesFor({ view }: AgentHandle, { socketPath, start }: AgentOptions): readonly string[] {
+function placesFor({ view }: AgentHandle, { socketPath, isDev }: AgentOptions): readonly string[] {
   if (socketPath !== null) return [socketPath];
   const uid = process.getuid?.() ?? 0;
   // Where quorate is installed, services and cron jobs use these paths. They would get all locks from a cluster for trying out, and run twice.
-  const usual = start.kind === 'dev' && existsSync(SERVICES_DIRECTORY) ? [] : usualSockets(process.env, uid);
+  const usual = isDev && existsSync(SERVICES_DIRECTORY) ? [] : usualSockets(process.env, uid);
   // The last path is unique to this agent, for hosts and programs with several agents.
   return [...usual, `/tmp/quorate-${uid}/quorate-${view.name}-${view.id.slice(0, 8)}.sock`];
 }

@@ -16,9 +16,7 @@ export type OperationalCode =
   | 'key-unusable'
   | 'key-refused'
   | 'usage'
-  | 'name-clash'
-  | 'superseded'
-  | 'storage';
+  | 'superseded';
 
 export class OperationalError extends Error {
   override readonly name = 'OperationalError';

@@ -19,7 +19,7 @@ const CRASH_TIMEOUT_MS = 5000;
 
 export async function runAgent(args: SettingArgs & Pick<CommandLine, '--'>, io: Io): Promise<number> {
   const options = readAgentOptions(args, io.env);
-  const command = devCommandOf(args, options.start.kind === 'dev');
+  const command = devCommandOf(args, options.isDev);
   for (const warning of environmentWarnings(io.env)) io.err.write(`quorate: ${escapeText(warning)}\n`);
   const systemd = new Systemd(process.env, io.err);
   const signals = new StopSignals();
@@ -60,7 +60,7 @@ export async function runAgent(args: SettingArgs & Pick<CommandLine, '--'>, io: 
   const onHangUp = isatty(0) ? onStop : onReload;
   process.on('SIGINT', onStop).on('SIGTERM', onStop).on('SIGHUP', onHangUp);
   // With --dev, the greeting comes before the log.
-  const isQuiet = options.start.kind === 'dev' && options.settings['log-level']?.from === 'default';
+  const isQuiet = options.isDev && options.settings['log-level']?.from === 'default';
   try {
     const start = async (): Promise<RunningAgent> => {
       agent = await startAgent(isQuiet ? { ...options, logLevel: 'warn' } : options, { openApi, readOptions: () => readAgain(args, io) });
@@ -71,7 +71,7 @@ export async function runAgent(args: SettingArgs & Pick<CommandLine, '--'>, io: 
       return agent;
     };
     let running = await start();
-    if (options.start.kind === 'dev' && !isStopping) {
+    if (options.isDev && !isStopping) {
       if (options.seeds.length === 0) await settled(running);
       if (command !== null) return await runWith(running, command);
       io.err.write(devGreeting(running, io));

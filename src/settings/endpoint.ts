@@ -1,8 +1,9 @@
 // Parses HOST:PORT, wherever users, the API or a file name the address of an agent.
 
+import { isIPv4, SocketAddress } from 'node:net';
 import { type Read, read, type Wrong, wrong } from '../base/read.ts';
 import { hostOf } from '../core/ids.ts';
-import { canonicalAddress } from '../transport/socket-address.ts';
+import { fromSocket } from '../transport/socket-address.ts';
 
 export type Endpoint =
   /** The `host` of an address is canonical. `port` is null if the text has none. */
@@ -48,9 +49,14 @@ export function splitPort(text: string): Read<{ readonly host: string; readonly 
  * Returns null if the text is not an IP address. Addresses with a zone (`fe80::1%eth0`) are rejected, because they only work on one host.
  */
 export function canonicalHost(text: string): string | null {
-  if (text.includes('%')) return null;
-  const address = canonicalAddress(text, 0);
-  return address === null ? null : hostOf(address);
+  if (isIPv4(text)) return text;
+  // SocketAddress ignores everything after a NUL byte. net.isIPv6 would add 5 ms to the start of an agent.
+  if (!/^[\dA-Fa-f:.]*:[\dA-Fa-f:.]*$/.test(text)) return null;
+  try {
+    return hostOf(fromSocket(new SocketAddress({ address: text, family: 'ipv6' }).address, 0));
+  } catch {
+    return null;
+  }
 }
 
 export function isLoopbackHost(canonical: string): boolean {

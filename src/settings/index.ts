@@ -2,7 +2,7 @@
 // between settings are checked.
 
 import { OperationalError } from '../base/errors.ts';
-import type { AgentOptions, AgentSettings, Start } from './agent-options.ts';
+import type { AgentOptions, AgentSettings } from './agent-options.ts';
 import { SETTINGS, type Setting } from './table.ts';
 
 type Option = keyof AgentSettings;
@@ -15,24 +15,21 @@ export interface Source {
   readonly label: string;
 }
 
-/** Lists can have several sources. `start`: where `--dev` was given. */
-export type Sources = ReadonlyMap<Option | 'start', readonly Source[]>;
+/** Lists can have several sources. */
+export type Sources = ReadonlyMap<Option | 'dev', readonly Source[]>;
 
 /** Throws an OperationalError: `usage` for wrong flags, otherwise `config-invalid`. */
-export function readOptions(start: Start, sources: Sources, configFile: string | null): AgentOptions {
-  const isDev = start.kind === 'dev';
+export function readOptions(isDev: boolean, sources: Sources, configFile: string | null): AgentOptions {
   const entries = Object.entries(SETTINGS) as [Option, Setting<unknown>][];
   const values = entries.map(([option, setting]) => [option, settingValue(setting, sources.get(option) ?? [], isDev)] as const);
   // The type of SETTINGS ensures that each reader returns the type of its option.
-  const options = { ...(Object.fromEntries(values) as unknown as AgentSettings), start, configFile };
+  const options = { ...(Object.fromEntries(values) as unknown as AgentSettings), isDev, configFile };
   checkTogether(options, sources);
-  const fromOf = (option: Option | 'start'): string =>
-    [...new Set(sources.get(option)?.map(({ from }) => from))].join(' and ') || 'default';
+  const fromOf = (option: Option | 'dev'): string => [...new Set(sources.get(option)?.map(({ from }) => from))].join(' and ') || 'default';
   const shown = entries.map(([option, { name, isOpposite, show = (value: unknown) => value }]) => {
     return [name, { value: isOpposite === true ? !options[option] : show(options[option]), from: fromOf(option) }];
   });
-  const startFlag = (kind: Start['kind']) => ({ value: start.kind === kind, from: start.kind === kind ? fromOf('start') : 'default' });
-  return { ...options, settings: { dev: startFlag('dev'), ...Object.fromEntries(shown) } };
+  return { ...options, settings: { dev: { value: isDev, from: fromOf('dev') }, ...Object.fromEntries(shown) } };
 }
 
 function settingValue(setting: Setting<unknown>, sources: readonly Source[], isDev: boolean): unknown {
@@ -45,21 +42,17 @@ function settingValue(setting: Setting<unknown>, sources: readonly Source[], isD
   return setting.kind === 'list' ? values.flat() : values[0];
 }
 
-function checkTogether(options: AgentSettings & Pick<AgentOptions, 'start'>, sources: Sources): void {
+function checkTogether(options: AgentSettings, sources: Sources): void {
   const { seeds, canVote, maxVoters, beatsKeyFile, http } = options;
-  const sourceOf = (option: Option | 'start'): Source => sources.get(option)?.[0] ?? { given: null, from: 'default', label: option };
-  const refuse = (option: Option, reason: string, hint: string): never => {
-    throw wrongSetting([sourceOf(option)], `${sourceOf(option).label}: ${reason}`, hint);
-  };
-  const refuseBoth = (one: Option | 'start', other: Option | 'start', hint: string): never => {
-    throw contradiction(sourceOf(one), sourceOf(other), hint);
-  };
-  if (maxVoters === 1 && seeds.length === 0 && !canVote) refuseBoth('maxVoters', 'canVote', 'the only host of a cluster is its voter');
-  if (beatsKeyFile !== null && http === null) refuse('beatsKeyFile', 'needs --http, where jobs and devices report', 'add --http :7947');
-}
-
-function contradiction(one: Source, other: Source, hint: string): OperationalError {
-  return wrongSetting([one, other], `${one.label} and ${other.label} cannot be used together`, hint);
+  const sourceOf = (option: Option): Source => sources.get(option)?.[0] ?? { given: null, from: 'default', label: option };
+  if (maxVoters === 1 && seeds.length === 0 && !canVote) {
+    const [one, other] = [sourceOf('maxVoters'), sourceOf('canVote')];
+    throw wrongSetting([one, other], `${one.label} and ${other.label} cannot be used together`, 'the only host of a cluster is its voter');
+  }
+  if (beatsKeyFile !== null && http === null) {
+    const key = sourceOf('beatsKeyFile');
+    throw wrongSetting([key], `${key.label}: needs --http, where jobs and devices report`, 'add --http :7947');
+  }
 }
 
 function wrongSetting(sources: readonly Source[], message: string, hint: string): OperationalError {

@@ -1,4 +1,4 @@
-// The table of all settings. Flags, environment, settings file, `quorate config`, help and completion use it. Every command loads this file,
+// The table of all settings. Flags, environment, settings file, `quorate config` and help use it. Every command loads this file,
 // so it only imports the files of the core that it needs.
 
 import { hostname } from 'node:os';
@@ -15,10 +15,7 @@ export interface OptionSpec {
   readonly name: string;
   /** A `list` can be repeated, and its values can be separated by commas, unless `isWhole` is set. */
   readonly kind: 'flag' | 'text' | 'list';
-  /** The placeholder for the value in help. */
-  readonly value?: string;
   readonly choices?: readonly string[];
-  readonly completes?: 'file' | 'directory';
   /** Values can contain commas. In the environment, each line is a value. */
   readonly isWhole?: true;
   readonly describe: string;
@@ -39,10 +36,9 @@ export interface Setting<T> extends OptionSpec {
 type ValueOf<T> = Omit<Setting<T>, 'name' | 'describe'>;
 const FLAG: ValueOf<boolean> = { kind: 'flag', default: false, read: readFlag };
 const OPPOSITE_FLAG: ValueOf<boolean> = { kind: 'flag', isOpposite: true, default: true, read: readFlag };
-const FILE: ValueOf<string | null> = { kind: 'text', value: 'FILE', completes: 'file', default: null, read: readPath };
+const FILE: ValueOf<string | null> = { kind: 'text', default: null, read: readPath };
 const listener = (port: number): ValueOf<Bind | null> => ({
   kind: 'text',
-  value: 'ADDR:PORT',
   default: null,
   read: (given) => readBind(given, port),
   show: (bind) => bind && bindText(bind),
@@ -52,7 +48,6 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
   seeds: {
     name: 'join',
     kind: 'list',
-    value: 'HOST[:PORT]',
     default: [],
     read: readSeeds,
     describe: 'Join through these members, retried forever; repeatable, or separated by commas',
@@ -60,7 +55,6 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
   name: {
     name: 'name',
     kind: 'text',
-    value: 'NAME',
     default: () => nameFromHost(hostname()),
     read: readName,
     describe: 'Name of this member (default: short host name)',
@@ -68,7 +62,6 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
   bind: {
     name: 'bind',
     kind: 'text',
-    value: 'ADDR:PORT',
     default: (isDev) => (isDev ? { host: '127.0.0.1', port: 0 } : { host: null, port: PORTS.agent }),
     read: (given, isDev) => readBind(given, isDev ? 0 : PORTS.agent),
     show: bindText,
@@ -77,7 +70,6 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
   advertise: {
     name: 'advertise',
     kind: 'text',
-    value: 'ADDR[:PORT]|@IFACE',
     default: null,
     read: readAdvertise,
     describe: 'The address that other members use to reach this agent',
@@ -85,20 +77,11 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
   clusterName: {
     name: 'cluster',
     kind: 'text',
-    value: 'NAME',
     default: 'default',
     read: readName,
     describe: 'Name of the cluster; agents of other clusters are rejected (default: default)',
   },
-  socketPath: {
-    name: 'socket',
-    kind: 'text',
-    value: 'PATH',
-    completes: 'file',
-    default: null,
-    read: readSocketPath,
-    describe: "The agent's Unix socket",
-  },
+  socketPath: { name: 'socket', kind: 'text', default: null, read: readSocketPath, describe: "The agent's Unix socket" },
   http: {
     name: 'http',
     ...listener(PORTS.http),
@@ -107,7 +90,6 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
   httpNames: {
     name: 'http-name',
     kind: 'list',
-    value: 'NAME',
     default: [],
     read: (given) => readList(given, readText),
     describe: 'A DNS name that HTTP clients may use for this agent, besides addresses and short names; repeatable',
@@ -118,17 +100,10 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
     describe: 'Also accept reports of jobs and devices there, with the secret in this file: quorate help cron-job',
   },
   agentCheck: { name: 'agent-check', ...listener(PORTS.agentCheck), describe: "Answer HAProxy's agent-check there (default: off)" },
-  stateDir: {
-    name: 'state-dir',
-    ...FILE,
-    value: 'DIR',
-    completes: 'directory',
-    describe: 'Directory for the identity and the votes of this member',
-  },
+  stateDir: { name: 'state-dir', ...FILE, describe: 'Directory for the identity and the votes of this member' },
   profile: {
     name: 'profile',
     kind: 'text',
-    value: 'PROFILE',
     choices: Object.keys(PROFILES),
     default: 'lan',
     read: (given) => readChoice(given, Object.keys(PROFILES) as ProfileName[]),
@@ -137,7 +112,6 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
   maxVoters: {
     name: 'max-voters',
     kind: 'text',
-    value: 'N',
     default: MAX_VOTERS_DEFAULT,
     read: (given) => readCount(given, 1, MAX_VOTERS_MAX, 'an odd number such as 5 or 7 tolerates most failures'),
     describe: 'How many members of a new cluster vote (default: 7); 1: a cluster of this host alone',
@@ -145,20 +119,12 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
   canVote: { name: 'no-vote', ...OPPOSITE_FLAG, describe: 'Never become a voter' },
   isWitness: { name: 'witness', ...FLAG, describe: 'Only vote: never lead, and run no services' },
   mayShareHost: { name: 'shared-host', ...FLAG, describe: 'Allow several voters with the same IP address' },
-  zone: {
-    name: 'zone',
-    kind: 'text',
-    value: 'ZONE',
-    default: '',
-    read: readZone,
-    describe: 'Zone of this member; voters are spread over zones',
-  },
+  zone: { name: 'zone', kind: 'text', default: '', read: readZone, describe: 'Zone of this member; voters are spread over zones' },
   hooks: {
     name: 'on',
     kind: 'list',
     isWhole: true,
     table: 'hook',
-    value: 'EVENT=CMD',
     default: [],
     read: (given) => readList(given, readHook),
     show: (hooks) => hooks.map(hookText),
@@ -168,7 +134,6 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
   logLevel: {
     name: 'log-level',
     kind: 'text',
-    value: 'LEVEL',
     choices: LOG_LEVELS,
     default: 'info',
     read: (given) => readChoice<LogLevel>(given, LOG_LEVELS),
@@ -176,9 +141,7 @@ export const SETTINGS: { readonly [Option in keyof AgentSettings]: Setting<Agent
   },
 };
 
-/** This flag sets the option `start`; without it, that follows from `--join`. */
-const START_FLAGS: readonly OptionSpec[] = [
-  { name: 'dev', kind: 'flag', describe: 'Try it out: loopback, free port, temporary state, a new cluster' },
-];
+/** It changes the defaults of other settings, so it is read first. */
+const DEV: OptionSpec = { name: 'dev', kind: 'flag', describe: 'Try it out: loopback, free port, temporary state, a new cluster' };
 
-export const SETTING_OPTIONS: readonly (OptionSpec & { readonly table?: string })[] = [...START_FLAGS, ...Object.values(SETTINGS)];
+export const SETTING_OPTIONS: readonly (OptionSpec & { readonly table?: string })[] = [DEV, ...Object.values(SETTINGS)];

@@ -1,10 +1,8 @@
 // Opens the sockets of an agent: UDP and TCP on the same port, on one address or on all IPv4 and IPv6 addresses.
 
-import { isIP } from 'node:net';
 import { type Address, formatAddress, LIMITS } from '../core/index.ts';
 import { ENVELOPE_BYTES } from '../seal/index.ts';
 import { Counters } from './counters.ts';
-import { canonicalAddress } from './socket-address.ts';
 import { StreamClient } from './stream-client.ts';
 import { type StreamLimits, StreamServer } from './stream-server.ts';
 import { TransportError } from './transport-error.ts';
@@ -36,12 +34,9 @@ const PORT_TRIES = 16;
 /** Errors from binding `::` on a host without IPv6. */
 const NO_IPV6 = new Set(['EAFNOSUPPORT', 'EADDRNOTAVAIL', 'EINVAL', 'EPROTONOSUPPORT']);
 
-/** Throws a TransportError when the address cannot be bound. */
+/** `host`: a canonical IP address, or null for all. Throws a TransportError when the address cannot be bound. */
 export async function openTransport(bind: { readonly host: string | null; readonly port: number }): Promise<OpenTransport> {
-  if (bind.host !== null) {
-    if (isIP(bind.host) === 0) throw new TransportError('EINVAL', 'udp', formatAddress(bind.host, bind.port));
-    return openOn(bind.host, bind.port);
-  }
+  if (bind.host !== null) return openOn(bind.host, bind.port);
   try {
     return await openOn('::', bind.port);
   } catch (error) {
@@ -88,6 +83,5 @@ function join(host: string, udp: UdpSocket, server: StreamServer, counters: Coun
     },
     close: () => void close(),
   };
-  const boundAddress = canonicalAddress(host, udp.port) ?? formatAddress(host, udp.port);
-  return { transport, boundAddress, counters: counters.all, close };
+  return { transport, boundAddress: formatAddress(host, udp.port), counters: counters.all, close };
 }

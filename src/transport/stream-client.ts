@@ -2,9 +2,9 @@
 // `done` is called exactly once.
 
 import { connect, type Socket } from 'node:net';
+import { errnoOf } from '../base/errors.ts';
 import { type Address, hostOf, portOf } from '../core/index.ts';
 import { FrameReader, prefixOf } from './frame-reader.ts';
-import { codeOf } from './transport-error.ts';
 import type { ExchangeAnswer } from './types.ts';
 
 export class StreamClient {
@@ -41,7 +41,7 @@ export class StreamClient {
       else if (state !== 'partial') finish({ kind: 'failed', reason: state });
     });
     socket.on('error', (error) => {
-      answer = { kind: 'failed', reason: codeOf(error) };
+      answer = { kind: 'failed', reason: errnoOf(error) };
     });
     // `close` is emitted exactly once for every socket, after all other events.
     socket.once('close', () => {

@@ -2,11 +2,12 @@
 // connections (the longest idle one is closed), buffered bytes (the connection with most is closed), idle time and total time.
 
 import { createServer, type Server, type Socket } from 'node:net';
+import { errnoOf } from '../base/errors.ts';
 import { type Address, formatAddress } from '../core/index.ts';
 import type { Counters } from './counters.ts';
 import { FrameReader, prefixOf } from './frame-reader.ts';
 import { fromSocket } from './socket-address.ts';
-import { codeOf, TransportError } from './transport-error.ts';
+import { TransportError } from './transport-error.ts';
 
 export interface StreamLimits {
   readonly frameBytesMax: number;
@@ -58,12 +59,12 @@ export class StreamServer {
     const server = createServer({ noDelay: true }, (socket) => this.#accept(socket));
     return new Promise((resolve, reject) => {
       server.once('error', (error) => {
-        reject(new TransportError(codeOf(error), 'tcp', formatAddress(this.#host, this.#port), { cause: error }));
+        reject(new TransportError(errnoOf(error), 'tcp', formatAddress(this.#host, this.#port), { cause: error }));
       });
       server.listen({ host: this.#host, port: this.#port, ipv6Only: false, exclusive: true }, () => {
         this.#server = server;
         server.removeAllListeners('error');
-        server.on('error', (error) => this.#counters.count(`tcp-accept-${codeOf(error)}`));
+        server.on('error', (error) => this.#counters.count(`tcp-accept-${errnoOf(error)}`));
         resolve();
       });
     });
@@ -84,7 +85,7 @@ export class StreamServer {
   #accept(socket: Socket): void {
     const { connectionsMax, frameBytesMax, idleMs, totalMs } = this.#limits;
     const connection: Connection = { socket, reader: new FrameReader(frameBytesMax), isAsked: false, totalTimer: null };
-    socket.on('error', (error) => this.#counters.count(`tcp-in-${codeOf(error)}`));
+    socket.on('error', (error) => this.#counters.count(`tcp-in-${errnoOf(error)}`));
     socket.on('close', () => this.#forget(connection));
     // The address is undefined if the client has already disconnected.
     const from = socket.remoteAddress === undefined ? null : fromSocket(socket.remoteAddress, socket.remotePort ?? 0);

@@ -16,8 +16,3 @@ export class TransportError extends Error {
     this.address = address;
   }
 }
-
-export function codeOf(error: unknown): string {
-  if (error instanceof Error && 'code' in error && typeof error.code === 'string') return error.code;
-  return 'unknown';
-}

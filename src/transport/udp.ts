@@ -4,10 +4,11 @@
 
 import { createSocket, type Socket } from 'node:dgram';
 import { isIPv4 } from 'node:net';
+import { errnoOf } from '../base/errors.ts';
 import { type Address, formatAddress, hostOf, portOf } from '../core/index.ts';
 import type { Counters } from './counters.ts';
 import { fromSocket, toIPv6Socket } from './socket-address.ts';
-import { codeOf, TransportError } from './transport-error.ts';
+import { TransportError } from './transport-error.ts';
 
 /** Datagrams that are queued while the buffer of the kernel is full. Further ones are dropped. */
 const QUEUED_MAX = 256;
@@ -44,13 +45,13 @@ export class UdpSocket {
     return new Promise((resolve, reject) => {
       socket.once('error', (error) => {
         socket.close();
-        reject(new TransportError(codeOf(error), 'udp', formatAddress(this.#host, this.#port), { cause: error }));
+        reject(new TransportError(errnoOf(error), 'udp', formatAddress(this.#host, this.#port), { cause: error }));
       });
       socket.bind({ address: this.#host, port: this.#port, exclusive: true }, () => {
         this.#port = socket.address().port;
         this.#socket = socket;
         socket.removeAllListeners('error');
-        socket.on('error', (error) => this.#counters.count(`udp-receive-${codeOf(error)}`));
+        socket.on('error', (error) => this.#counters.count(`udp-receive-${errnoOf(error)}`));
         socket.on('message', (bytes, { address, port }) => this.#onDatagram(fromSocket(address, port), bytes));
         resolve();
       });
@@ -91,6 +92,6 @@ export class UdpSocket {
   }
 
   readonly #onSent = (error: Error | null): void => {
-    if (error !== null) this.#counters.count(`udp-send-${codeOf(error)}`);
+    if (error !== null) this.#counters.count(`udp-send-${errnoOf(error)}`);
   };
 }

@@ -56,7 +56,7 @@ describe('the agent', () => {
     await vi.waitFor(() => expect(startAgent).toHaveBeenCalled());
     end({ code: 1, message: 'the name n1 is taken', hint: 'choose another --name' });
     expect(await ran).toEqual({ code: 1, out: '', err: 'quorate: the name n1 is taken\n  → choose another --name\n' });
-    expect(startAgent.mock.calls[0]?.[0]).toMatchObject({ start: { kind: 'join' }, seeds: ['a:7946'], name: 'n1' });
+    expect(startAgent.mock.calls[0]?.[0]).toMatchObject({ isDev: false, seeds: ['a:7946'], name: 'n1' });
   });
 
   test.each(['SIGTERM', 'SIGINT'] as const)('stops cleanly on %s and exits with 0', async (signal) => {

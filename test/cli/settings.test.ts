@@ -53,7 +53,7 @@ describe('the sources of settings', () => {
 
   test('are optional', () => {
     expect(options('')).toMatchObject({
-      start: { kind: 'resume' },
+      isDev: false,
       seeds: [],
       name: nameFromHost(hostname()),
       bind: { host: null, port: 7946 },
@@ -70,15 +70,15 @@ describe('the sources of settings', () => {
   });
 
   test('have other defaults with --dev', () => {
-    expect(options('--dev')).toMatchObject({ start: { kind: 'dev' }, bind: { host: '127.0.0.1', port: 0 }, profile: 'lan' });
+    expect(options('--dev')).toMatchObject({ isDev: true, bind: { host: '127.0.0.1', port: 0 }, profile: 'lan' });
     expect(options('--dev --profile wan --bind 127.0.0.2:9')).toMatchObject({ bind: { host: '127.0.0.2', port: 9 }, profile: 'wan' });
-    expect(options('--dev --join a')).toMatchObject({ start: { kind: 'dev' }, seeds: ['a:7946'] });
+    expect(options('--dev --join a')).toMatchObject({ isDev: true, seeds: ['a:7946'] });
   });
 
   test('include environment variables with lists and booleans', () => {
     const read = options('', { QUORATE_JOIN: 'a,b:1', QUORATE_NO_VOTE: 'yes', QUORATE_SHARED_HOST: '0' });
     expect(read).toMatchObject({
-      start: { kind: 'join' },
+      isDev: false,
       seeds: ['a:7946', 'b:1'],
       canVote: false,
     });

@@ -27,7 +27,7 @@ test('changes start now, and continue after a restart of the agent without gaps 
   await cluster.locks.request('billing', { overrun: 'report' }, () => {});
   await until(() => seen.length > 0, 'there is an event');
   await agent.stop();
-  await startedAgent({ start: { kind: 'resume' }, name: 'n1', socketPath, stateDir: join(dir, 'state') });
+  await startedAgent({ isDev: false, name: 'n1', socketPath, stateDir: join(dir, 'state') });
   await until(() => seen.some(({ type }) => type === 'quorate'), 'it is quorate again');
   const all: ClusterEvent[] = [];
   for await (const event of cluster.changes({ since: eventId })) {

@@ -43,7 +43,7 @@ async function start(name: string, host: string, keyFile: string, seeds: readonl
     logLevel: 'silent',
   };
   const sources = Object.entries(settings).map(([option, given]) => [option, [{ given, from: 'flag', label: option }]] as const);
-  const options = readOptions({ kind: seeds.length === 0 ? 'dev' : 'join' }, new Map(sources) as unknown as Sources, null);
+  const options = readOptions(seeds.length === 0, new Map(sources) as unknown as Sources, null);
   const running = await startAgent(options, { openApi: async () => API, readOptions: () => options });
   onTestFinished(() => running.stop());
   const { handle } = running;

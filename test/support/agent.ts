@@ -26,10 +26,10 @@ export async function startedAgent(options: Options): Promise<TestAgent> {
 
 /** The caller has to stop it. */
 export async function openAgent(options: Options): Promise<TestAgent> {
-  const usual = readOptions({ kind: 'dev' }, new Map(), null);
+  const usual = readOptions(true, new Map(), null);
   const all: AgentOptions = { ...usual, profile: 'lan', logLevel: 'silent', ...options };
   const { handle, socketPath, stop } = await startAgent(all, { openApi, readOptions: () => all });
   const isQuorate = (): boolean => handle.view.isQuorate(handle.nowMs(), handle.bootMs());
-  if (all.start.kind === 'dev' && all.seeds.length === 0) await until(isQuorate, 'the agent is a cluster of its own');
+  if (all.isDev && all.seeds.length === 0) await until(isQuorate, 'the agent is a cluster of its own');
   return { name: handle.view.name, address: handle.view.address, socketPath, isQuorate, stop };
 }

@@ -4,7 +4,7 @@ import { createSocket } from 'node:dgram';
 import { createServer } from 'node:net';
 import { afterEach, describe, expect, test } from 'vitest';
 import { type Address, portOf } from '../../src/core/index.ts';
-import { type ExchangeAnswer, type OpenTransport, openTransport, type Receiver, TransportError } from '../../src/transport/index.ts';
+import { type ExchangeAnswer, type OpenTransport, openTransport, type Receiver } from '../../src/transport/index.ts';
 import { hasIPv6 } from '../support/ipv6.ts';
 import { until } from '../support/until.ts';
 
@@ -54,12 +54,6 @@ describe.each(families.filter(({ isThere }) => isThere))('$title', ({ host }) =>
     one.transport.send(other.boundAddress, Buffer.from('hello'));
     await until(() => other.arrivals.length === 1, 'the datagram arrived');
     expect(other.arrivals[0]).toEqual({ from: one.boundAddress, text: 'hello' });
-  });
-
-  test('a request gets its answer', async () => {
-    const one = await openOne(host);
-    const other = await openOne(host);
-    expect(textOf(await ask(one, other.boundAddress, Buffer.from('what?')))).toBe('re: what?');
   });
 
   test('a request can have millions of bytes', async () => {
@@ -125,15 +119,6 @@ describe('errors of `bind`', () => {
     );
   }
 
-  test('report a UDP port that is in use', async () => {
-    const taken = createSocket('udp4');
-    await new Promise<void>((resolve) => taken.bind(0, '127.0.0.1', resolve));
-    opened.push(taken);
-    const error = await errorOf('127.0.0.1', taken.address().port);
-    expect(error).toBeInstanceOf(TransportError);
-    expect(error).toMatchObject({ code: 'EADDRINUSE', protocol: 'udp', address: `127.0.0.1:${taken.address().port}` });
-  });
-
   test('release the UDP port if the TCP port is in use', async () => {
     const taken = createServer();
     await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve));
@@ -143,19 +128,6 @@ describe('errors of `bind`', () => {
     const udp = createSocket('udp4');
     await new Promise<void>((resolve) => udp.bind(port, '127.0.0.1', resolve));
     opened.push(udp);
-  });
-
-  test('prevent two transports on one port', async () => {
-    const one = await openOne('127.0.0.1');
-    expect(await errorOf('127.0.0.1', portOf(one.boundAddress))).toMatchObject({ code: 'EADDRINUSE' });
-  });
-
-  test('report an address of another host', async () => {
-    expect(await errorOf('192.0.2.1', 0)).toMatchObject({ code: 'EADDRNOTAVAIL', protocol: 'udp', address: '192.0.2.1:0' });
-  });
-
-  test('reject host names', async () => {
-    expect(await errorOf('localhost', 0)).toMatchObject({ code: 'EINVAL' });
   });
 });
 

@@ -1,22 +1,11 @@
 // Opens the state directory: creates it for this user only, locks it, checks that it is writable, and reads the state. identity.ts decides
 // what the state means for this run.
 
-import {
-  closeSync,
-  fsyncSync,
-  lstatSync,
-  mkdirSync,
-  mkdtempSync,
-  openSync,
-  readFileSync,
-  rmSync,
-  statSync,
-  unlinkSync,
-  writeSync,
-} from 'node:fs';
+import { closeSync, fsyncSync, lstatSync, mkdirSync, mkdtempSync, openSync, rmSync, statSync, unlinkSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { dirname, join } from 'node:path';
 import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
+import { readText } from '../../base/text-file.ts';
 import type { StateDirChoice } from '../../settings/agent-options.ts';
 import { acquireLock } from './directory-lock.ts';
 import { History } from './history.ts';
@@ -88,13 +77,7 @@ function probeStateDir(dir: string): void {
   try {
     // Delete the reserve file, so that an agent can start on a full disk. The store creates it again.
     rmSync(join(dir, RESERVE_FILE), { force: true });
-    const file = openSync(path, 'w', 0o600);
-    try {
-      writeSync(file, 'probe\n');
-      fsyncSync(file);
-    } finally {
-      closeSync(file);
-    }
+    writeFileSync(path, 'probe\n', { mode: 0o600, flush: true });
     unlinkSync(path);
   } catch (thrown) {
     throw unwritable('written to', dir, thrown);
@@ -182,10 +165,6 @@ const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id';
  * runs count as the same boot.
  */
 export function readBootId(path = BOOT_ID_FILE): string | null {
-  try {
-    const text = readFileSync(path, 'utf8').trim();
-    return /^[0-9a-f-]{32,36}$/.test(text) ? text : null;
-  } catch {
-    return null;
-  }
+  const text = readText(path);
+  return /^[0-9a-f-]{32,36}$/.test(text) ? text : null;
 }

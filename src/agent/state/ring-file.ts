@@ -1,7 +1,7 @@
 // Reads and writes key files: the key ring in the state directory, and files that are copied between hosts. Both have the same format
 // (seal/ring.ts), and files that every user can read are rejected. keys/choose.ts decides which file is used.
 
-import { closeSync, fstatSync, fsyncSync, openSync, readFileSync, writeSync } from 'node:fs';
+import { closeSync, fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
 import { Key, keyIdText, Ring } from '../../seal/index.ts';
@@ -73,13 +73,7 @@ export function makeKeyFile(path: string, key = Key.draw()): string {
   try {
     // Other users may read this directory, because it can also contain the settings file.
     makeDirectories(dirname(resolve(path)), 0o755);
-    const file = openSync(path, 'wx', 0o600);
-    try {
-      writeSync(file, Ring.of(key, null).print());
-      fsyncSync(file);
-    } finally {
-      closeSync(file);
-    }
+    writeFileSync(path, Ring.of(key, null).print(), { flag: 'wx', mode: 0o600, flush: true });
   } catch (thrown) {
     const isThere = errnoOf(thrown) === 'EEXIST';
     throw new OperationalError(

@@ -30,23 +30,19 @@ export function readAgentOptions(args: SettingArgs, env: Environment): AgentOpti
       const given = settings.get(name) ?? [];
       return [option, isOpposite === true ? given.map((source) => ({ ...source, given: source.given !== true })) : given];
     }),
-  ) as Map<keyof typeof SETTINGS | 'start', readonly Source[]>;
+  ) as Map<keyof typeof SETTINGS | 'dev', readonly Source[]>;
   const dev = settings.get('dev')?.filter(({ given }) => given === true) ?? [];
-  sources.set('start', dev);
+  sources.set('dev', dev);
   const join = settings.get('join')?.[0];
   // An empty list, for example from a template, would let the agent wait forever.
   if (Array.isArray(join?.given) && join.given.length === 0)
     throw new Failure(EXIT.config, `${join.label}: has no host name`, 'for example: 10.0.0.1');
-  const kind = dev.length > 0 ? 'dev' : join !== undefined ? 'join' : 'resume';
-  const options = readOptions({ kind }, sources, configFile);
+  const options = readOptions(dev.length > 0, sources, configFile);
   return options.stateDir === null ? { ...options, settings: withStateDir(options, env) } : options;
 }
 
-/**
- * Adds the state directory that will be used to the shown settings. The option itself stays unset, because a dev agent only votes with an
- * explicit one.
- */
-function withStateDir({ start, settings }: AgentOptions, env: Environment): AgentOptions['settings'] {
-  const choice = chooseStateDir(null, start.kind === 'dev', env, process.getuid?.() === 0);
+/** Adds the default state directory to the settings that `quorate config show` prints. */
+function withStateDir({ isDev, settings }: AgentOptions, env: Environment): AgentOptions['settings'] {
+  const choice = chooseStateDir(null, isDev, env, process.getuid?.() === 0);
   return choice.kind === 'temporary' ? settings : { ...settings, 'state-dir': { value: choice.path, from: 'default' } };
 }

@@ -13,7 +13,7 @@ const known: LoadedState = { kind: 'state', state: durableState(), bootId: boot 
 const strayed: LoadedState = { kind: 'state', state: durableState({ clusterId: null }), bootId: boot };
 const options: IdentityOptions = {
   stateDir: '/state',
-  start: { kind: 'join' },
+  isDev: false,
   hasSeeds: true,
   clusterName: 'default',
   profile: 'lan',
@@ -32,11 +32,10 @@ function decided(part: Partial<IdentityOptions>, loaded: LoadedState) {
 
 test('a state directory that was given up is rejected before anything is sent', () => {
   const given = { kind: 'state', state: durableState({ writeCount: 0 }), bootId: boot } as const;
-  for (const kind of ['join', 'resume'] as const)
-    expect(() => decided({ start: { kind } }, given)).toThrow(
-      expect.objectContaining({ code: 'superseded', hint: expect.stringContaining('remove the *.json files') }),
-    );
-  expect(decided({ start: { kind: 'resume' } }, { ...given, state: durableState({ writeCount: 1 }) }).identity.writeCount).toBe(1);
+  expect(() => decided({}, given)).toThrow(
+    expect.objectContaining({ code: 'superseded', hint: expect.stringContaining('remove the *.json files') }),
+  );
+  expect(decided({}, { ...given, state: durableState({ writeCount: 1 }) }).identity.writeCount).toBe(1);
 });
 
 describe('a first start', () => {
@@ -63,15 +62,15 @@ describe('a first start', () => {
   });
 
   test.each([
-    ['--dev', { start: { kind: 'dev' } }],
-    ['--max-voters 1', { start: { kind: 'resume' }, maxVoters: 1 }],
+    ['--dev', { isDev: true }],
+    ['--max-voters 1', { maxVoters: 1 }],
   ] as const)('with %s needs no other host', (_flag, part) => {
     expect(decided({ hasSeeds: false, ...part }, empty).identity).toMatchObject({ clusterId: null, isAlone: true });
   });
 
   test('without the names of other hosts is rejected with a hint', () => {
     for (const loaded of [empty, strayed]) {
-      const act = (): unknown => decided({ start: { kind: 'resume' }, hasSeeds: false }, loaded);
+      const act = (): unknown => decided({ hasSeeds: false }, loaded);
       expect(act).toThrow(OperationalError);
       expect(act).toThrow(expect.objectContaining({ code: 'usage', hint: expect.stringContaining('--join') }));
     }
@@ -79,8 +78,8 @@ describe('a first start', () => {
 });
 
 describe('a later start', () => {
-  test.each(['join', 'dev', 'resume'] as const)('with %s continues with the same id and cluster', (kind) => {
-    const { identity } = decided({ start: { kind }, hasSeeds: kind === 'join' }, known);
+  test.each([{}, { hasSeeds: false }, { isDev: true }])('with %j continues with the same id and cluster', (part) => {
+    const { identity } = decided(part, known);
     const before = durableState();
     expect(identity).toMatchObject({ id: before.id, clusterId: before.clusterId, writeCount: before.writeCount });
   });
@@ -113,7 +112,7 @@ describe('the record', () => {
     expect(decided({}, empty).identity.record).toBeNull();
     const acceptor = { version: 2, promised: null, accepted: null };
     const state = durableState({ record, acceptor, fence: { reason: 'lease-lapsed', message: 'why' } });
-    const { identity, overruled } = decided({ start: { kind: 'resume' } }, { kind: 'state', state, bootId: boot });
+    const { identity, overruled } = decided({}, { kind: 'state', state, bootId: boot });
     expect(identity).toMatchObject({ record, acceptor, lastFence: state.fence });
     expect(overruled.map(({ setting }) => setting)).toEqual(['max-voters']);
   });
