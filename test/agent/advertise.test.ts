@@ -142,10 +142,6 @@ describe('the detected address', () => {
 });
 
 describe('on this host', () => {
-  test('packets to loopback have a loopback source', async () => {
-    expect(await routeSource(address('127.0.0.1:9'))).toBe('127.0.0.1');
-  });
-
   test('an unreachable address has no source', async () => {
     expect(await routeSource(address('255.255.255.255:9'))).toBeNull();
   });

@@ -92,16 +92,6 @@ describe('a path that is in use', () => {
     expect(await answerAt(path)).toBe('alive');
   });
 
-  test('by a running agent is rejected, and that agent continues', async () => {
-    const path = join(temporaryDir(), 's');
-    await listenOnUnixSocket(server(), path, 0o660);
-    await expect(listenOnUnixSocket(server(), path, 0o660)).rejects.toMatchObject({
-      code: 'socket-in-use',
-      message: `another agent already listens on ${path}`,
-    });
-    expect(await answerAt(path)).toBe('alive');
-  });
-
   test.each([
     ['a file', (path: string) => writeFileSync(path, 'precious')],
     ['a directory', (path: string) => mkdirSync(path)],

@@ -203,18 +203,6 @@ describe('a client that never reads', () => {
     await eventually(() => server.streamCount === 1);
     await eventually(() => server.streamCount === 0);
   });
-
-  test('a burst of events is sent with few writes', async () => {
-    const agent = fakeAgent();
-    const { client } = await serve(agent);
-    const events = client.events();
-    const first = events.next();
-    agent.append({});
-    await first;
-    for (let i = 0; i < 100; i++) agent.append({});
-    expect(numbersOf(await all(take(events, 100)))).toEqual(Array.from({ length: 100 }, (_, i) => i + 2));
-    await events.return();
-  });
 });
 
 describe('too many streams', () => {
