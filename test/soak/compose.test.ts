@@ -96,6 +96,26 @@ describeMachines(
       });
     }
 
+    test('a container of `docker run` does not start after its lease if Docker is late', async () => {
+      const lateRunc = `#!/bin/sh
+case "$*" in *' create '*) touch /run/late; while [ -e /run/late ]; do sleep 0.1; done ;; esac
+exec /usr/sbin/runc "$@"
+`;
+      const run = `docker rm --force late; exec docker run --rm --name late --cgroup-parent=$QUORATE_SLICE --volume /app/data ${IMAGE}`;
+      await runOn(m2!);
+      await writeFile(m1!, '/usr/local/sbin/runc', lateRunc);
+      await m1!.run(`chmod +x /usr/local/sbin/runc; quorate services add late --run '${run}'`);
+      await m1!.waitFor('[ -e /run/late ]');
+      const heal = await m1!.cut();
+      await m1!.waitFor('[ $(systemctl is-active quorate-lease@late) = inactive ]');
+      await m1!.run('rm /usr/local/sbin/runc /run/late');
+      await m1!.waitFor('[ -z "$(docker ps --quiet --filter name=late --filter status=created)" ]');
+      await m1!.run(`! ${SERVER}`);
+      await heal();
+      await m1!.waitFor(SERVER);
+      await m1!.run(`quorate services remove late; ! ${SERVER}`);
+    });
+
     test('a host that waits learns of a new image, and an error in the file does not prevent the take-over', async () => {
       await runOn(m1!);
       await m1!.run(`sed --in-place 's,${IMAGE},missing:1,' /srv/kuma/compose.yaml`);

@@ -66,7 +66,7 @@ export async function addService(line: ServiceArgs, io: Io, name: string, dir = 
   if (unit !== null) refuseTwin(cluster, unit);
   refuseSharedAddress(cluster, addresses);
   const isUnitRunning = unit !== null && command === null && (await checkUnit(unit, name));
-  if (command !== null) refuseProblem(containerProblem(command, new Slice(name).name));
+  if (command !== null) refuseProblem(containerProblem(command, new Slice(name, 'containers').name));
   await checkAddresses(addresses, io);
   if (data !== null) checkData(data.path, cluster);
   const containers = compose === null ? null : await checkCompose(compose, io);
@@ -200,7 +200,7 @@ function refuseSharedAddress({ services }: SeenCluster, addresses: readonly Virt
 async function checkUnit(unit: string, name: string): Promise<boolean> {
   const found = await readUnit(unit);
   refuseProblem(found === null ? 'systemd does not answer' : problemOfUnit(unit, found));
-  refuseProblem(containerProblem(commandsOfUnit(found!), new Slice(name).name));
+  refuseProblem(containerProblem(commandsOfUnit(found!), new Slice(name, 'containers').name));
   return found?.ActiveState === 'active';
 }
 

@@ -30,8 +30,7 @@ export async function updateDropIns(names: readonly string[], files: readonly Se
     if (file.unit === null) continue;
     const path = join(UNITS_DIR, `${file.unit}.d`, FILE);
     wanted.set(path, [...(wanted.get(path) ?? []), file.isStandby ? dropInOfStandby(file) : dropInOf(file, withPodman.has(file.unit))]);
-    if (file.compose !== null)
-      wanted.set(join(UNITS_DIR, `${new Slice(file.name, 'containers').name}.d`, FILE), [dropInOfContainers(file)]);
+    if (!file.isStandby) wanted.set(join(UNITS_DIR, `${new Slice(file.name, 'containers').name}.d`, FILE), [dropInOfContainers(file)]);
   }
   const present = new Map(presentDropIns().map((path) => [path, readFileSync(path, 'utf8')]));
   const unused = [...present].filter(([path, text]) => {

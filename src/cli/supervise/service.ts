@@ -380,7 +380,7 @@ export class Service implements SupervisedService {
       QUORATE_NODE: node,
       QUORATE_SOCKET: socketPath,
       QUORATE_TOKEN: String(token),
-      [SLICE_VARIABLE]: new Slice(this.#file.name).name,
+      [SLICE_VARIABLE]: new Slice(this.#file.name, 'containers').name,
     };
   }
 

@@ -32,7 +32,8 @@ export async function checkUnits(files: readonly ServiceFile[]): Promise<Readonl
     const one = found?.[i];
     if (one === undefined) return [name, { problem: SILENT, isActive: false, isEnabled: false }];
     const commands = command ?? commandsOfUnit(one);
-    const problem = problemOfUnit(unit!, one) ?? problemOfLease(file, one) ?? containerProblem(commands, new Slice(name).name);
+    const problem =
+      problemOfUnit(unit!, one) ?? problemOfLease(file, one) ?? containerProblem(commands, new Slice(name, 'containers').name);
     return [name, { problem, isActive: one.ActiveState === 'active', isEnabled: one.UnitFileState === 'enabled' }];
   });
   return new Map(checked);

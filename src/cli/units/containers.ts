@@ -4,7 +4,7 @@
 
 import { basename } from 'node:path';
 
-/** In the environment of each service. */
+/** In the environment of each service: the slice for its containers, which only exists during its lease (supervise/drop-ins.ts). */
 export const SLICE_VARIABLE = 'QUORATE_SLICE';
 
 const ENGINE = /^(docker|docker-compose|podman|podman-compose|nerdctl)$/;

@@ -14,7 +14,7 @@ export class Slice {
   readonly path: string;
 
   /**
-   * `containers`: the slice inside of it for the containers of Compose. `freeze` then stops them through that slice. If it used their own cgroups, the
+   * `containers`: the slice inside of it for containers. `freeze` then stops them through that slice. If it used their own cgroups, the
    * engine would take them for paused, and refuse a start or a health check at that moment.
    */
   constructor(service: string, part?: 'containers') {

@@ -25,7 +25,7 @@ test.each([
 });
 
 test.each([
-  'exec docker run --rm --name web --cgroup-parent=$QUORATE_SLICE -p 80:80 nginx',
+  'docker rm --force web; exec docker run --rm --name web --cgroup-parent=$QUORATE_SLICE -p 80:80 nginx',
   'docker pull nginx; exec docker run --cgroup-parent "$QUORATE_SLICE" nginx',
   `docker run --cgroup-parent=${SLICE} nginx`,
   'exec podman run --rm --replace --name web --cgroups=split nginx',

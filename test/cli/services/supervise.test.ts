@@ -395,7 +395,8 @@ test('only units of files that the supervisor accepts are bound to a lease', asy
   mkdirSync(join(root, 'files/directory.toml'));
   const { reported } = await start();
   await reported('web', { state: 'running' });
-  expect(readdirSync(join(root, 'units')).sort()).toEqual(['nginx.service.d', 'quorate-service@text.service.d']);
+  const units = readdirSync(join(root, 'units')).filter((name) => name.endsWith('.service.d'));
+  expect(units.sort()).toEqual(['nginx.service.d', 'quorate-service@text.service.d']);
   expect(existsSync(join(root, 'hacked'))).toBe(false);
 
   // With an error, the unit stays bound. Without the file, it is free again, but does not start on all hosts at the next boot.
@@ -405,6 +406,14 @@ test('only units of files that the supervisor accepts are bound to a lease', asy
   rmSync(join(root, 'files/web.toml'));
   await until(() => !existsSync(join(root, 'units/nginx.service.d')), 'the unit is free');
   expect(readdirSync(join(root, 'disabled'))).toEqual(['nginx.service']);
+});
+
+test('the slice that a command gives to Docker is bound to the lease', async () => {
+  file('web', 'run = "exec docker run --cgroup-parent=$QUORATE_SLICE nginx"');
+  const { reported } = await start();
+  await reported('web', { state: 'running' });
+  const [, slice] = /^QUORATE_SLICE="(.*)"$/m.exec(readFileSync(join(root, 'run/web/env'), 'utf8'))!;
+  expect(readFileSync(join(root, `units/${slice}.d/zz-quorate.conf`), 'utf8')).toContain('BindsTo=quorate-lease@web.service');
 });
 
 test('an agent that was taken over cannot set other variables of a service', async () => {
