@@ -25,10 +25,14 @@ function sharedSecret(key: Key): Buffer {
 }
 
 /** `rest`: the bytes after the request. The socket is paused. */
-export function listen(ring: KeyRing, answer: (request: unknown, socket: TLSSocket, rest: Buffer) => Promise<object>): Server {
+export function listen(
+  ring: KeyRing,
+  answer: (request: unknown, socket: TLSSocket, rest: Buffer) => Promise<object>,
+  silentMs = SILENT_MS,
+): Server {
   const server = createServer({
     ...TLS,
-    handshakeTimeout: SILENT_MS,
+    handshakeTimeout: silentMs,
     pskCallback: (_, identity) => {
       const held = ring().all.find(({ id }) => keyIdText(id) === identity);
       return held === undefined ? null : sharedSecret(held.key);
@@ -39,19 +43,22 @@ export function listen(ring: KeyRing, answer: (request: unknown, socket: TLSSock
     socket.on('error', () => {});
     socket.setNoDelay(true);
     socket.setKeepAlive(true, KEEP_ALIVE_MS);
-    socket.setTimeout(SILENT_MS, () => socket.destroy());
+    socket.setTimeout(silentMs, () => socket.destroy());
     readLine(socket)
       .then(({ line, rest }) => {
         // Some answers take long. The other host notices if this one dies.
         socket.setTimeout(0);
         return answer(JSON.parse(line), socket, rest);
       })
-      .then(
-        (result) => socket.end(JSON.stringify(result)),
-        ({ message }: Error) => socket.end(JSON.stringify({ problem: message })),
-      );
+      .catch(({ message }: Error) => ({ problem: message }))
+      .then((result) => {
+        socket.end(JSON.stringify(result));
+        // After a refusal, the copy is still unread, and a paused socket never notices its end.
+        socket.unpipe().resume().setTimeout(silentMs);
+      });
   });
-  server.on('tlsClientError', () => {});
+  // Node does not close the connection after the timeout of a handshake.
+  server.on('tlsClientError', (_, socket) => socket.destroy());
   return server;
 }
 
