@@ -194,6 +194,30 @@ describeMachines(
       await nothingIsLost();
     }, 180_000);
 
+    test('--use-data moves a service that runs', async () => {
+      const holder = await safe();
+      const atMs = Date.now();
+      await holder.run(`timeout 60 quorate move kuma ${otherOf(holder).name} --use-data --yes`);
+      expect(await safe(atMs)).toBe(otherOf(holder));
+      await nothingIsLost();
+    }, 180_000);
+
+    test('a directory in live/chosen replaces the data after a stop and --use-data, and never without', async () => {
+      const data = '/var/lib/quorate-data/notes';
+      const choose = `btrfs subvolume create ${data}/live/chosen; echo old >${data}/live/chosen/file`;
+      await m1!.run(
+        'mkdir /srv/notes; echo new >/srv/notes/file; quorate services add notes --run "exec sleep infinity" --data /srv/notes',
+      );
+      await m1!.waitFor('systemctl is-active quorate-service@notes');
+      await m1!.run(choose);
+      await expect(m1!.run('quorate move notes m1 --use-data --yes')).rejects.toThrow('stop it first: quorate stop notes');
+      await m1!.run('quorate stop notes; quorate start notes');
+      expect(await m1!.run(`cat /srv/notes/file ${data}/kept/chosen/file`)).toBe('new\nold\n');
+      await m1!.run(`quorate stop notes; ${choose}; quorate move notes m1 --use-data --yes; quorate start notes`);
+      expect(await m1!.run(`cat /srv/notes/file ${data}/kept/*.*/file`)).toBe('old\nnew\n');
+      await m1!.run('quorate services remove notes');
+    }, 120_000);
+
     test('a service that stands still is continued, and copies that hang do not stop it', async () => {
       const holder = await safe();
       const other = otherOf(holder);

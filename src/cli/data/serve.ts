@@ -12,6 +12,7 @@ import type { DataJson, LocksJson } from '../../contract.ts';
 import { type Address, hostOf } from '../../core/index.ts';
 import { EXIT, Failure } from '../failure.ts';
 import { escapeText, type Io } from '../output.ts';
+import { isChoice } from '../supervise/data.ts';
 import { readServiceFile, type ServiceFile, serviceFileOf, serviceNames } from '../supervise/service-file.ts';
 import { Systemd } from '../systemd-notify.ts';
 import { DATA_SOCKET, RUN_DIR } from '../units/paths.ts';
@@ -113,6 +114,8 @@ class DataService {
     await present?.stop();
     await this.#receiver.end(name);
     const volume = new Volume(name);
+    const named = (await lockOf(name))?.data ?? null;
+    if (named !== null && !isChoice(named)) volume.setChoiceAside();
     await volume.take(token);
     const live = volume.pathOf(String(token));
     await mountData(live, path);
@@ -202,8 +205,12 @@ function ringOf() {
 }
 
 async function tokenOf(service: string): Promise<number | null> {
+  return (await lockOf(service))?.holders[0]?.token ?? null;
+}
+
+async function lockOf(service: string): Promise<LocksJson['locks'][number] | undefined> {
   const { locks } = JSON.parse((await connect(AGENT_SOCKET).request('GET', '/v1/locks')).body) as LocksJson;
-  return locks.find(({ name }) => name === service)?.holders[0]?.token ?? null;
+  return locks.find(({ name }) => name === service);
 }
 
 async function peersOf(): Promise<readonly Peer[]> {

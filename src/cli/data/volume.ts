@@ -145,6 +145,11 @@ export class Volume {
     await this.sync();
   }
 
+  /** An operator has prepared `live/chosen`, but has not confirmed it. It must not replace newer data at some later start. */
+  setChoiceAside(): void {
+    if (this.live.includes(CHOSEN) && this.copies.length > 0) renameSync(this.pathOf(CHOSEN), this.#newKept(CHOSEN));
+  }
+
   /** Deletes interrupted copies, and the one that is in `copies` by now. */
   async clearIncoming(): Promise<void> {
     for (const name of readdirSync(this.incoming)) await btrfs('subvolume', 'delete', join(this.incoming, name));

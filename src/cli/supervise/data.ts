@@ -55,7 +55,7 @@ export async function forgetData(withAgent: WithAgent, name: string, token: numb
 }
 
 /** An operator has said that the data of this host is the right one. After its start, the holder writes its token instead. */
-function isChoice({ by }: DataHostsJson): boolean {
+export function isChoice({ by }: DataHostsJson): boolean {
   return !/^\d+$/.test(by);
 }
 
@@ -229,7 +229,11 @@ export class DataKeeper {
     const hosts = [node];
     for (const host of others) if ([...hosts, host].join(' ').length <= LIMITS.noteBytesMax) hosts.push(host);
     hosts.sort();
-    if (this.#named !== null && !isChoice(this.#named) && hosts.join(' ') === this.#named.hosts.join(' ')) return;
+    const recorded = await hostsWithData(withAgent, name);
+    // An operator has chosen another host, so the leader would never accept this write (R9).
+    if (recorded?.hosts.includes(node) === false) return;
+    // An operator can change the record at any time, and the record of this host can lack its own last write.
+    if ([recorded, this.#named].every((one) => one !== null && !isChoice(one) && one.hosts.join(' ') === hosts.join(' '))) return;
     await withAgent((agent) => agent.ask('POST', '/v1/services/data', { name, hosts, by: `${token}` }));
     this.#named = { hosts, by: `${token}` };
   }
