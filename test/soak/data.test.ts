@@ -248,15 +248,19 @@ describeMachines(
       await nothingIsLost();
     }, 180_000);
 
-    test('a copy leaves space for the services of the other host', async () => {
+    test('a copy leaves space for the services of the other host, and deleting a file frees its space there', async () => {
       const holder = await safe();
       const other = otherOf(holder);
+      await holder.run('head -c 20M /dev/urandom >/srv/kuma/film');
+      await other.waitFor('find /var/lib/quorate-data/kuma/copies -name film -size 20M | grep .');
       // What earlier tests have deleted must not become free later.
       await other.run(
         'cd /var/lib/quorate-data; btrfs subvolume sync .; sync .; fallocate --length $(($(df --output=avail . | tail -1) - 100000))K full',
       );
       await holder
         .waitFor(`quorate status | tr -s '\\n ' ' ' | grep 'its disk for data is full'`)
+        .then(() => holder.run('rm /srv/kuma/film'))
+        .then(() => other.waitFor('! ls /var/lib/quorate-data/kuma/copies/*/film'))
         .finally(() => other.run('rm /var/lib/quorate-data/full'));
       await safe();
       await nothingIsLost();

@@ -52,6 +52,11 @@ export interface CopierParts {
   readonly log: (text: string) => void;
 }
 
+interface ListJson {
+  readonly copies: readonly string[];
+  readonly isFull: boolean;
+}
+
 interface Target extends Peer {
   host: string;
   isAlive: boolean;
@@ -59,6 +64,8 @@ interface Target extends Peer {
   sameAtMs: number | null;
   /** The newest copy that both hosts have. */
   common: string | null;
+  /** The copy of the last transfer. It can be the only one that a host with a full disk keeps. */
+  offered: string | null;
   heardAtMs: number;
   /** A copy with the same name, but of another cluster. */
   foreign: string | null;
@@ -181,8 +188,12 @@ export class Copier {
     const { volume } = this.#parts;
     await this.#findPeers();
     const startedAtMs = performance.now();
-    const due = [...this.#targets.values()].filter((one) => one.isAlive && one.sending === null && startedAtMs >= one.nextAtMs);
-    if (due.length === 0) return;
+    const alive = [...this.#targets.values()].filter(({ isAlive }) => isAlive);
+    const due = alive.filter((one) => one.sending === null && startedAtMs >= one.nextAtMs);
+    // Without another host, backups still need the newest copy.
+    if (due.length === 0 && alive.length > 0) return;
+    // This comes first, because a snapshot can fail on a full disk.
+    await volume.clean(this.#needed());
     // Most of the data is on the disk before the service stands still.
     await volume.sync();
     if (!(await volume.hasChanged(this.#live))) this.#sameAtMs = startedAtMs;
@@ -193,7 +204,6 @@ export class Copier {
         target.sending = null;
       });
     await this.#findUncopied();
-    await volume.clean(this.#needed());
   }
 
   async #snapshot(): Promise<void> {
@@ -220,13 +230,16 @@ export class Copier {
     this.#uncopied = [...mounts, ...subvolumes].slice(0, UNCOPIED_MAX);
   }
 
-  /** The copies with which the difference for other hosts begins. */
+  /** The copies with which the difference for other hosts begins. If the disk is full, hosts that are away get a complete copy instead. */
   #needed(): ReadonlySet<string> {
+    const targets = [...this.#targets.values()];
+    const current = targets.flatMap(({ isAlive, common, offered }) => (isAlive ? [common, offered] : [])).filter((name) => name !== null);
+    // After a start, the other hosts have to say first which copies they have.
+    if (this.#parts.volume.isFull && targets.every(({ isAlive, heardAtMs, problem }) => !isAlive || heardAtMs > 0 || problem !== ''))
+      return new Set(current);
     const sinceMs = performance.now() - AWAY_MS_MAX;
-    const common = [...this.#targets.values()].flatMap(({ common: name, heardAtMs }) =>
-      name === null || heardAtMs < sinceMs ? [] : [name],
-    );
-    return new Set(this.#startedAtMs < sinceMs ? common : [...common, ...this.#earlier]);
+    const common = targets.flatMap(({ common: name, heardAtMs }) => (name === null || heardAtMs < sinceMs ? [] : [name]));
+    return new Set([...current, ...common, ...(this.#startedAtMs < sinceMs ? [] : this.#earlier)]);
   }
 
   /** All hosts that are alive get a copy if they have the service file. */
@@ -237,7 +250,7 @@ export class Copier {
       if (known !== undefined) known.host = host;
       else
         this.#targets.set(name, {
-          ...{ name, host, isAlive: true, sameAtMs: null, common: null, heardAtMs: 0, foreign: null },
+          ...{ name, host, isAlive: true, sameAtMs: null, common: null, offered: null, heardAtMs: 0, foreign: null },
           ...{ problem: '', nextAtMs: 0, sending: null },
         });
     }
@@ -249,14 +262,17 @@ export class Copier {
     const { volume, service, token, basis, owner, ring } = this.#parts;
     const sameAtMs = this.#sameAtMs;
     let parent: string | undefined;
+    target.offered = copy;
     try {
-      const { copies } = (await ask(target.host, ring, { do: 'list', service })) as { readonly copies: readonly string[] };
+      const { copies, isFull } = (await ask(target.host, ring, { do: 'list', service })) as ListJson;
       target.heardAtMs = performance.now();
       if (!copies.includes(copy)) {
         parent = volume.copies.findLast((name) => copies.includes(name) && name !== target.foreign);
         target.common = parent ?? null;
         const difference = parent === undefined ? [] : ['-p', volume.copyPathOf(parent)];
-        await ask(target.host, ring, { do: 'receive', service, token, copy, basis, parent: parent ?? null, owner }, (socket) => {
+        const isSmaller = isFull && parent !== undefined && (await volume.bytesOf(copy)) < (await volume.bytesOf(parent));
+        const request = { do: 'receive', service, token, copy, basis, parent: parent ?? null, owner, isSmaller };
+        await ask(target.host, ring, request, (socket) => {
           const btrfs = spawn('btrfs', ['--quiet', 'send', ...difference, volume.copyPathOf(copy)], {
             stdio: ['ignore', 'pipe', 'ignore'],
           });

@@ -5,17 +5,17 @@ import { once } from 'node:events';
 import { existsSync, statfsSync } from 'node:fs';
 import { text as read } from 'node:stream/consumers';
 import type { TLSSocket } from 'node:tls';
-import { either, object, oneOf, orNull, type Schema, text, whole } from '../../base/schema.ts';
+import { either, flag, object, oneOf, orNull, type Schema, text, whole } from '../../base/schema.ts';
 import { NAME_PATTERN } from '../../core/index.ts';
 import { readServiceFile, serviceFileOf } from '../supervise/service-file.ts';
 import { Slice } from '../units/slice.ts';
 import { prepareMountPoint } from './mounts.ts';
 import { dataObstacle } from './obstacle.ts';
 import { giveWay, outputOf } from './run-program.ts';
-import { COPY_PATTERN, CopyRefused, tokenOf, Volume } from './volume.ts';
+import { COPY_PATTERN, CopyRefused, SHARE_FREE, tokenOf, Volume } from './volume.ts';
 
-/** Services of this host can be on the same disk, and must be able to write. */
-const SHARE_FREE = 0.05;
+/** A copy with less data than the last one can use most of the reserve. Otherwise, a full disk would never learn that files were deleted. */
+const SHARE_FREE_IF_SMALLER = 0.01;
 const LOOK_AT_SPACE_EVERY_MS = 500;
 
 const service = text(64, NAME_PATTERN);
@@ -31,6 +31,7 @@ const request = either(
     basis: orNull(copyName),
     parent: orNull(copyName),
     owner: orNull(owner),
+    isSmaller: flag,
   }),
 );
 type Receive = Extract<typeof request extends Schema<infer T> ? T : never, { do: 'receive' }>;
@@ -64,7 +65,10 @@ export class CopyReceiver {
     const path = pathOf(asked.service);
     const obstacle = dataObstacle(path);
     if (obstacle !== null) throw new CopyRefused(obstacle);
-    if (asked.do === 'list') return { copies: new Volume(asked.service).copies };
+    if (asked.do === 'list') {
+      const { copies, isFull } = new Volume(asked.service);
+      return { copies, isFull };
+    }
     const ended = this.end(asked.service);
     const session: Session = { btrfs: null, ended };
     // Before the next `await`, so that a start of the service always finds it.
@@ -84,11 +88,12 @@ export class CopyReceiver {
 
   async #receive(
     session: Session,
-    { service: name, token, copy, basis, parent, owner: user }: Receive,
+    { service: name, token, copy, basis, parent, owner: user, isSmaller }: Receive,
     socket: TLSSocket,
     rest: Buffer,
   ): Promise<void> {
     const volume = new Volume(name);
+    const shareFreeMin = isSmaller ? SHARE_FREE_IF_SMALLER : SHARE_FREE;
     const mustBeCurrent = (): void => {
       if (this.#sessions.get(name) !== session) throw new CopyRefused('another copy has begun');
     };
@@ -98,7 +103,7 @@ export class CopyReceiver {
     if (user !== null) await checkOwner(user);
     await this.#parts.release(name);
     await volume.clearIncoming();
-    checkSpace(volume);
+    checkSpace(volume, shareFreeMin);
     mustBeCurrent();
     const btrfs = spawn('btrfs', ['receive', '--chroot', '-e', volume.incoming], { stdio: ['pipe', 'ignore', 'pipe'] });
     session.btrfs = btrfs;
@@ -107,7 +112,7 @@ export class CopyReceiver {
     let reason = 'the connection was closed';
     const room = setInterval(() => {
       try {
-        checkSpace(volume);
+        checkSpace(volume, shareFreeMin);
       } catch (error) {
         reason = (error as Error).message;
         btrfs.kill('SIGKILL');
@@ -133,12 +138,12 @@ function pathOf(name: string): string {
   return data.path;
 }
 
-function checkSpace({ directory }: Volume): void {
-  const { bavail, blocks, bsize } = statfsSync(directory);
-  if (bavail < SHARE_FREE * blocks)
-    throw new CopyRefused(
-      `its disk for data is full (${((blocks * bsize) / 1e9).toFixed(0)} GB): make it larger with 'quorate services disk'`,
-    );
+function checkSpace({ directory, shareFree }: Volume, shareFreeMin: number): void {
+  if (shareFree >= shareFreeMin) return;
+  const { blocks, bsize } = statfsSync(directory);
+  throw new CopyRefused(
+    `its disk for data is full (${((blocks * bsize) / 1e9).toFixed(0)} GB): delete files, or make it larger with 'quorate services disk'`,
+  );
 }
 
 /** Copies contain the numbers of users, not their names. */

@@ -7,7 +7,7 @@
 //
 // At its end, a turn leaves no `live` if another host has its last copy. An operator can put other data into `live/chosen`.
 
-import { mkdirSync, opendirSync, readdirSync, renameSync, statSync } from 'node:fs';
+import { mkdirSync, opendirSync, readdirSync, renameSync, statfsSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { DATA_ROOT } from '../units/paths.ts';
 import { outputOf } from './run-program.ts';
@@ -18,6 +18,8 @@ export const CHOSEN = 'chosen';
 export const COPY_PATTERN = /^\d{1,16}\.\d{1,16}$/;
 /** A host that was away for a moment still has one of these, and only gets the difference. */
 const COPIES_MAX = 3;
+/** With less free space, the disk is full. Services of this host can be on it, and must be able to write. */
+export const SHARE_FREE = 0.05;
 
 /** Another host has the lock, or this one cannot use its data. The message says why. */
 export class CopyRefused extends Error {}
@@ -63,6 +65,21 @@ export class Volume {
 
   get incoming(): string {
     return this.#at('incoming');
+  }
+
+  /** The part of the file system that is free, from 0 to 1. */
+  get shareFree(): number {
+    const { bavail, blocks } = statfsSync(this.directory);
+    return bavail / blocks;
+  }
+
+  get isFull(): boolean {
+    return this.shareFree < SHARE_FREE;
+  }
+
+  /** This reads all directories of the copy. */
+  async bytesOf(copy: string): Promise<number> {
+    return Number.parseInt((await outputOf('nice', ['du', '--summarize', '--block-size=1', this.copyPathOf(copy)])).toString(), 10);
   }
 
   newestOf(token: string): string | null {
@@ -176,10 +193,11 @@ export class Volume {
     if (!(await this.hasChanged(live))) await isDeleted(this.pathOf(live));
   }
 
-  /** Deletes old copies. */
+  /** Deletes old copies. They occupy the space of deleted files, so a full disk only keeps the newest one. */
   async clean(needed: ReadonlySet<string> = new Set()): Promise<void> {
+    const old = this.copies.slice(0, this.isFull ? -1 : -COPIES_MAX);
     // One that is being sent cannot be deleted yet.
-    for (const name of this.copies.slice(0, -COPIES_MAX)) if (!needed.has(name)) await isDeleted(this.copyPathOf(name));
+    for (const name of old) if (!needed.has(name)) await isDeleted(this.copyPathOf(name));
   }
 
   /** Another turn has begun with the copy `basis`. What that does not contain is kept. */

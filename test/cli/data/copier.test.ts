@@ -1,6 +1,6 @@
 // The copier of one host and the receiver of another one, with real file systems. Only the second host has its paths.
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { Key, Ring } from '../../../src/seal/index.ts';
@@ -44,6 +44,14 @@ class FakeSlice extends Slice {
   }
 }
 
+/** Only 4 % of this file system seem to be free, until the end of the test. test/soak/data.test.ts fills a real one. */
+function fill(path: string): void {
+  const spy = vi.spyOn(Volume.prototype, 'shareFree', 'get').mockImplementation(function (this: InstanceType<typeof Volume>) {
+    return this.directory.startsWith(path) ? 0.04 : 0.9;
+  });
+  onTestFinished(() => spy.mockRestore());
+}
+
 describeWithBtrfs('copies from host to host', () => {
   let holder = 7;
   let count = 0;
@@ -74,10 +82,10 @@ describeWithBtrfs('copies from host to host', () => {
     await command(['btrfs', 'subvolume', 'create', volume.pathOf(CHOSEN)]);
     await volume.take(7);
     const slice = new FakeSlice(service);
-    const copierFor = (token: number, peer = () => host) => {
+    const copierFor = (token: number, peer = (): string | null => host) => {
       const copier = new Copier({
         ...{ service, path: `${root}/srv/${service}`, everyMs: 100, token, volume, basis: null, owner, slice, ring },
-        peers: async () => [{ name: 'b', host: peer() }],
+        peers: async () => [peer()].flatMap((at) => (at === null ? [] : [{ name: 'b', host: at }])),
         log: (text) => process.stderr.write(`${text}\n`),
       });
       onTestFinished(() => copier.stop());
@@ -131,6 +139,33 @@ describeWithBtrfs('copies from host to host', () => {
     isAway = false;
     expect(await next.finish()).toEqual(['b']);
     expect(there.kept).toEqual([]);
+  });
+
+  test('while no other host is alive, the newest copy still has the changes, for backups', async () => {
+    const { copier, copierFor, volume, write } = await start();
+    await copier.stop();
+    copierFor(7, () => null);
+    write('1');
+    await until(() => existsSync(join(volume.copyPathOf(volume.copies.at(-1)!), 'file')), 'the change is in a copy');
+  });
+
+  test('a host with a full disk refuses more data, but learns that files were deleted, and frees their space', async () => {
+    const { there, write, read, problem } = await start();
+    write('x'.repeat(100_000));
+    await until(() => there.copies.length > 0 && read() !== '', 'the file is there');
+    fill(paths.DATA_ROOT);
+    write('x'.repeat(200_000));
+    await until(() => problem().includes('its disk for data is full'), 'it is refused');
+    write('');
+    await until(() => there.copies.length === 1 && problem() === '', 'only one copy is left');
+    expect(read()).toBe('');
+  });
+
+  test('on a full disk, copies from before the start do not keep the space of deleted files', async () => {
+    const { volume, write } = await start();
+    fill(disk.path);
+    write('1');
+    await until(() => !volume.copies.includes('7.1'), 'the first copy is deleted');
   });
 
   test('a host that does not hold the lock cannot write copies', async () => {
