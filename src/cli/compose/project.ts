@@ -35,6 +35,8 @@ export interface Project {
   readonly name: string;
   readonly services: Readonly<Record<string, ProjectService>>;
   readonly volumes?: Readonly<Record<string, { readonly name?: string; readonly driver_opts?: Readonly<Record<string, string>> }>>;
+  readonly secrets?: Readonly<Record<string, { readonly file?: string }>>;
+  readonly configs?: Project['secrets'];
 }
 
 /** `prefix`: a command that runs Compose. */

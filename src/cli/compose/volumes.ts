@@ -4,7 +4,7 @@
 // containers that cannot, so the next start can trust the file, too.
 
 import { lstat, readdir, realpath } from 'node:fs/promises';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { shellWord } from '../../base/shell-word.ts';
 import type { Engine } from './engine.ts';
 import { INPUTS, isComposeFile, type Mount, type Project, readProject, SAVED, savedProject } from './project.ts';
@@ -67,7 +67,8 @@ async function safeInputs(directory: string, names: readonly string[]): Promise<
 
 /** Returns the paths of this host to which the containers can write. None of them contains one of `inputs`. */
 async function safeBinds(project: Project, directory: string, inputs: readonly string[]): Promise<readonly string[]> {
-  return (await writablesOf(project)).flatMap(({ service, path, mount }) => {
+  const writables = await writablesOf(project);
+  const binds = writables.flatMap(({ service, path, mount }) => {
     if (path === null) return [];
     const input = inputs.find((one) => isInside(one, path));
     if (input === undefined) return [path];
@@ -76,6 +77,24 @@ async function safeBinds(project: Project, directory: string, inputs: readonly s
       `the container ${service} can change ${what}, and so could become root: add :ro to its volume ${mount.target}, or give it a subdirectory, such as ./data`,
     );
   });
+  await refuseNested(project, writables);
+  return binds;
+}
+
+/** A container can replace a path in its volume by a link, such as one to /etc. The engine follows it if it mounts this path at the next start. */
+async function refuseNested(project: Project, writables: readonly Writable[]): Promise<void> {
+  const mounts = Object.values(project.services).flatMap(({ volumes = [] }) => volumes.map((mount) => hostPathOf(project, mount)));
+  const files = [project.secrets, project.configs].flatMap((all) => Object.values(all ?? {}).map(({ file }) => file));
+  for (const source of [...mounts, ...files].filter((path) => path !== undefined)) {
+    for (let below = join(source, '.'); dirname(below) !== below; below = dirname(below)) {
+      const above = await resolved(dirname(below));
+      const outer = writables.find(({ path }) => path !== null && !SYSTEM.test(path) && isInside(above, path));
+      if (outer !== undefined)
+        throw new Error(
+          `the container ${outer.service} can replace ${source} by a link, and so could become root: move it out of ${outer.path}, or mount all of ${outer.path} instead`,
+        );
+    }
+  }
 }
 
 /** One line for each place outside of the directory to which a container writes. Also for the volumes that only its image asks for. */
@@ -98,13 +117,21 @@ async function writablesOf(project: Project): Promise<readonly Writable[]> {
   const writable = all.filter(({ mount }) => mount.read_only !== true && ['bind', 'volume'].includes(mount.type));
   return Promise.all(
     writable.map(async ({ service, mount }) => {
-      const { o = '', device } = project.volumes?.[mount.source ?? '']?.driver_opts ?? {};
-      // A named volume can be a directory of the host, too.
-      const path = mount.type === 'bind' ? mount.source : /\br?bind\b/.test(o) ? device : undefined;
-      // The engine creates a directory that is missing.
-      return { service, mount, path: path === undefined ? null : await realpath(path).catch(() => join(path, '.')) };
+      const path = hostPathOf(project, mount);
+      return { service, mount, path: path === undefined ? null : await resolved(path) };
     }),
   );
+}
+
+/** A named volume can be a directory of the host, too. */
+function hostPathOf(project: Project, { type, source }: Mount): string | undefined {
+  const { o = '', device } = project.volumes?.[source ?? '']?.driver_opts ?? {};
+  return type === 'bind' ? source : /\br?bind\b/.test(o) ? device : undefined;
+}
+
+/** Without links. The engine creates a directory that is missing. */
+function resolved(path: string): Promise<string> {
+  return realpath(path).catch(() => join(path, '.'));
 }
 
 function isInside(path: string, directory: string): boolean {

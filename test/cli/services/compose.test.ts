@@ -142,6 +142,22 @@ test.each([
   await expect(plan()).rejects.toThrow('and so could become root: add :ro to its volume /data');
 });
 
+test.each([
+  ['a volume', withVolumes(bind('./data'), bind('./data/a/b', { read_only: true }))],
+  ['a volume that already is one', withVolumes(bind('./data'), bind('./data/link'))],
+  ['a secret', { ...withVolumes(bind('./data')), secrets: { key: { file: './data/key' } } }],
+])('add refuses a container that can replace a path by a link: %s', async (_, project) => {
+  const { plan, directory } = await host(project);
+  mkdirSync(join(directory, 'data'));
+  symlinkSync('/etc', join(directory, 'data/link'));
+  await expect(plan()).rejects.toThrow(`by a link, and so could become root: move it out of ${directory}/data`);
+});
+
+test('add accepts the same volume twice, and a volume in one that is read-only', async () => {
+  const { plan } = await host(withVolumes(bind('./data'), bind('./data'), bind('.', { read_only: true })));
+  expect((await plan()).warning).toBe('');
+});
+
 test('add names the data that stays behind', async () => {
   const volumes = [
     { type: 'volume', source: 'media', target: '/media' },
