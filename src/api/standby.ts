@@ -11,6 +11,11 @@ export function standbyJson(agent: AgentHandle, name: string): StandbyJson {
   if (!isQuorate(agent)) throw new HttpError(503, 'not-quorate', `${view.name} is not quorate`, 'see: quorate status');
   const found = standby.keys.read(name);
   if (found === null)
-    throw new HttpError(503, 'not-confirmed', 'a change of the last seconds is still undecided', 'try again: this lasts for some seconds');
+    throw new HttpError(
+      503,
+      'not-confirmed',
+      'a change by this host is still undecided',
+      'try again when a majority answers: quorate status',
+    );
   return { version: found.version, host: view.name, leader: found.leader, keys: found.keys, members: standby.values.read(name) };
 }

@@ -1,18 +1,18 @@
 // The shared values of standby services (R9): several hosts write them at once, and packets arrive late.
 
 import { expect, test } from 'vitest';
-import { SharedKeys, type Written } from '../../src/agent/standby/keys.ts';
+import { SharedKeys, type SharedKeysParts, type Written } from '../../src/agent/standby/keys.ts';
 import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
 import { atRest, watched } from '../support/watch.ts';
 
 let drawn = 0;
 
-function keysOf(agent: SimulatedAgent): SharedKeys {
+function keysOf(agent: SimulatedAgent, command: SharedKeysParts['command'] = (...all) => agent.driver.command(...all)): SharedKeys {
   return new SharedKeys({
     view: () => agent.node,
-    command: (command, done) => agent.driver.command(command, done),
+    command,
     drawId: () => `write-${++drawn}`,
-    clock: { nowMs: () => agent.nowMs() },
+    clock: { nowMs: () => agent.nowMs(), bootMs: () => agent.host.clock.bootMs() },
   });
 }
 
@@ -33,7 +33,7 @@ async function answers(cluster: SimulatedCluster, ...writes: readonly Promise<Wr
 
 test('of two hosts that write the same text at once, one succeeds', async () => {
   const { cluster, all } = atRest(3);
-  const [one, other] = all.map(keysOf) as [SharedKeys, SharedKeys];
+  const [one, other] = all.map((agent) => keysOf(agent)) as [SharedKeys, SharedKeys];
   for (let round = 0; round < 5; round++) {
     const create = { name: `db-${round}`, key: 'initialize', value: '', ifVersion: 0 } as const;
     const results = await answers(cluster, one.write(create), other.write(create));
@@ -45,7 +45,7 @@ test('of two hosts that write the same text at once, one succeeds', async () => 
 
 test('a write needs the version that was read, and answers with the new one', async () => {
   const { cluster, all } = atRest(3);
-  const [one, other] = all.map(keysOf) as [SharedKeys, SharedKeys];
+  const [one, other] = all.map((agent) => keysOf(agent)) as [SharedKeys, SharedKeys];
   const [first] = await answers(cluster, one.write({ ...SYNC, value: 'a' }));
   const { version } = one.read('main')!.keys.sync!;
   expect(first).toStrictEqual({ kind: 'done', version });
@@ -92,7 +92,7 @@ function settings(ruleCount: number): string {
 
 test('settings with 200 rules of pg_hba are stored, and longer ones are refused with their size', async () => {
   const { cluster, all } = atRest(3);
-  const [one, other] = all.map(keysOf) as [SharedKeys, SharedKeys];
+  const [one, other] = all.map((agent) => keysOf(agent)) as [SharedKeys, SharedKeys];
   const write = { name: 'main', key: 'config', ifVersion: null } as const;
   expect(await answers(cluster, one.write({ ...write, value: settings(200) }))).toMatchObject([{ kind: 'done' }]);
   const refused = await answers(cluster, one.write({ ...write, value: settings(900) }));
@@ -114,4 +114,36 @@ test('a write without an answer can still happen, so this host does not show the
   cluster.heal();
   cluster.pass(30_000);
   expect(keys.read('main')?.keys.sync?.value).toBe(keysOf(others[0]).read('main')?.keys.sync?.value);
+});
+
+test('during a patience, a host that is cut off does not show a value that its own write has replaced', async () => {
+  const { cluster, all } = atRest(3);
+  const [cut, ...others] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
+  const keys = keysOf(cut);
+  cut.command({ kind: 'patience', ms: 300_000, forMs: null });
+  cluster.pass(5000);
+  await answers(cluster, keys.write({ ...SYNC, value: 'a' }), keys.write({ ...SYNC, name: 'other', value: 'a' }));
+  // The voters get the request, but no answer arrives.
+  for (const other of others) cluster.cuts.add(`${other.address} > ${cut.address}`);
+  void keys.write({ ...SYNC, value: 'b' });
+  cluster.pass(4000);
+  expect(keysOf(others[0]).read('main')?.keys.sync?.value).toBe('b');
+  for (let second = 0; second < 90; second++) {
+    expect(keys.read('main')).toBeNull();
+    cluster.pass(1000);
+  }
+  expect(keys.read('other')?.keys.sync?.value).toBe('a');
+  cluster.heal();
+  for (let i = 0; i < 200 && keys.read('main') === null; i++) cluster.pass(50);
+  expect(keys.read('main')?.keys.sync?.value).toBe('b');
+});
+
+test('a host that waits for the voters for longer than its service does not show the old value', () => {
+  const { cluster, all } = atRest(3);
+  const keys = keysOf(all[0]!, () => {});
+  void keys.write({ ...SYNC, value: 'a' });
+  cluster.pass(1000);
+  expect(keys.read('main')).not.toBeNull();
+  cluster.pass(14_000);
+  expect(keys.read('main')).toBeNull();
 });

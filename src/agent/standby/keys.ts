@@ -29,15 +29,19 @@ const COMPRESSED = '~';
 const VALUE_LENGTH_MAX = 64 * 1024;
 /** How long voters remember a request, in gossip intervals. */
 const REMEMBERED = 60;
+/** A write can take longer than its service waits for the answer: Patroni reads again after 15 s. */
+const OVERDUE_MS = 10_000;
 
 export interface SharedKeysParts extends Pick<Shared, 'view' | 'command' | 'drawId'> {
-  readonly clock: Pick<Clock, 'nowMs'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'bootMs'>;
 }
 
 export class SharedKeys {
   readonly #parts: SharedKeysParts;
   /** By the name of the service: until then, a write without an answer may still happen. */
   readonly #uncertain = new Map<string, MonotonicMs>();
+  /** The writes that wait for the voters. */
+  readonly #open = new Set<{ readonly name: string; readonly sinceMs: MonotonicMs }>();
 
   constructor(parts: SharedKeysParts) {
     this.#parts = parts;
@@ -47,7 +51,7 @@ export class SharedKeys {
   read(name: string): Pick<StandbyJson, 'version' | 'leader' | 'keys'> | null {
     const { view, clock } = this.#parts;
     const nowMs = clock.nowMs();
-    if (nowMs < (this.#uncertain.get(name) ?? 0)) return null;
+    if (this.#isUncertain(name, nowMs)) return null;
     const holder = view()
       .locks(nowMs)
       .find((lock) => lock.name === name)?.holders[0];
@@ -75,12 +79,28 @@ export class SharedKeys {
     // The random id shows which of two hosts has written the same text.
     const note = { kind: 'shared', name: `${name}.${key}`, value: text, by: this.#parts.drawId() } as const;
     const seenVersion = known?.version ?? this.#parts.view().record?.version ?? 0;
+    const open = { name, sinceMs: this.#parts.clock.nowMs() };
+    this.#open.add(open);
     return new Promise((resolve) =>
       this.#parts.command({ kind: 'note', note, seenVersion }, (result) => {
+        this.#open.delete(open);
         if (result.kind === 'refused' && result.code === 'not-confirmed') this.#doubt(name);
         resolve(result.kind === 'done' ? { kind: 'done', version: this.#notesOf(name).get(key)?.version ?? 0 } : result);
       }),
     );
+  }
+
+  /** With a patience, a host that is cut off keeps its lease. It cannot learn what became of its write until it hears the voters again. */
+  #isUncertain(name: string, nowMs: MonotonicMs): boolean {
+    const { view, clock } = this.#parts;
+    const isCutOff = view().patience(nowMs, clock.bootMs())?.isCutOff === true;
+    if ([...this.#open].some((one) => one.name === name && (isCutOff || nowMs - one.sinceMs >= OVERDUE_MS))) return true;
+    const untilMs = this.#uncertain.get(name);
+    if (untilMs === undefined) return false;
+    // The record can arrive later than the first answer of the voters.
+    if (isCutOff) this.#uncertain.set(name, at(Math.max(untilMs, nowMs + view().timings.fenceMs)));
+    else if (nowMs >= untilMs) this.#uncertain.delete(name);
+    return this.#uncertain.has(name);
   }
 
   #doubt(name: string): void {

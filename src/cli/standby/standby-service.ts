@@ -19,7 +19,7 @@ import { Health, type Shown } from './health.ts';
 import { clientFile, Lead, type NotHeld } from './lead.ts';
 import { type StandbyAnswer, StandbySocket } from './socket.ts';
 
-/** Longer than the agent waits for the voters. */
+/** Longer than Patroni waits for an answer. */
 const ANSWER_MS = 20_000;
 const LOOK_EVERY_MS = 5000;
 const FOR_MS = { min: 2000, max: 300_000 };
