@@ -6,6 +6,7 @@ import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { describeErrno } from '../../base/errors.ts';
 import { replaceFile } from '../../base/text-file.ts';
 import { leaseUnitOf } from '../units/lease-unit.ts';
 import { RUN_DIR, SERVICES_DIR, UNITS_DIR } from '../units/paths.ts';
@@ -21,11 +22,15 @@ const READ_SCRIPT_MS = 3000;
 /** Not in a comment, and not as another user: that opens a session, and podman without root has mounts of its own anyway. */
 const STARTS_PODMAN = /^(?:(?!#|\b(?:su|runuser)\s).)*\bpodman\s/m;
 
-/** `names`: all service files, also invalid ones. Their units keep their drop-ins. */
-export async function updateDropIns(names: readonly string[], files: readonly ServiceFile[]): Promise<void> {
+/**
+ * `names`: all service files, also invalid ones. Their units keep their drop-ins. Returns the units whose drop-ins cannot be written, for example
+ * because the disk is full, each with the reason.
+ */
+export async function updateDropIns(names: readonly string[], files: readonly ServiceFile[]): Promise<ReadonlyMap<string, string>> {
+  const problems = new Map<string, string>();
   const wanted = new Map<string, string[]>();
   const withPodman = await unitsWithPodman(files);
-  if (withPodman === null) return;
+  if (withPodman === null) return problems;
   for (const file of files) {
     if (file.unit === null) continue;
     const path = join(UNITS_DIR, `${file.unit}.d`, FILE);
@@ -40,18 +45,25 @@ export async function updateDropIns(names: readonly string[], files: readonly Se
     return !wanted.has(path) && !mayBeUsed;
   });
   const missing = [...wanted].filter(([path, texts]) => !texts.includes(present.get(path) ?? ''));
-  if (unused.length === 0 && missing.length === 0) return;
   // Without its drop-in, an enabled unit would start on all hosts at the next boot.
-  const freed = unused.flatMap(([path, text]) =>
-    text.includes('BindsTo=') && text.includes('[Service]') ? [basename(dirname(path), '.d')] : [],
-  );
+  const freed = unused.flatMap(([path, text]) => (text.includes('BindsTo=') && text.includes('[Service]') ? [unitOf(path)] : []));
   if (freed.length > 0) await systemctl(['disable', '--quiet', ...freed]);
-  for (const [path] of unused) remove(path);
-  for (const [path, [text = '']] of missing) {
-    // Half a file would let the unit start.
-    replaceFile(path, text);
-  }
-  await systemctl(['daemon-reload']);
+  const change = (path: string, write: () => void): void => {
+    try {
+      write();
+    } catch (error) {
+      problems.set(unitOf(path), `cannot write ${path}: ${describeErrno(error)}`);
+    }
+  };
+  for (const [path] of unused) change(path, () => remove(path));
+  // Half a file would let the unit start.
+  for (const [path, [text = '']] of missing) change(path, () => replaceFile(path, text));
+  if (unused.length + missing.length > problems.size) await systemctl(['daemon-reload']);
+  return problems;
+}
+
+function unitOf(dropIn: string): string {
+  return basename(dirname(dropIn), '.d');
 }
 
 /** Whether a service has this unit. */

@@ -267,7 +267,7 @@ class ServiceSupervisor {
     return running.flatMap(({ unit, command, isStandby }) => (unit === null || command !== null || isStandby ? [] : [unit]));
   }
 
-  #updateUnits(): Promise<void> {
+  #updateUnits(): Promise<ReadonlyMap<string, string>> {
     const files = [...this.#entries.values()].flatMap(({ file }) => file ?? []);
     return updateDropIns(serviceNames(), files);
   }
@@ -280,13 +280,13 @@ class ServiceSupervisor {
   /** Returns the files whose units can run under their locks, and stops those that already run without. */
   async #check(files: readonly ServiceFile[]): Promise<readonly ServiceFile[]> {
     if (files.length === 0) return [];
-    await this.#updateUnits();
+    const unwritten = await this.#updateUnits();
     const units = await checkUnits(files);
-    const ready = files.filter(({ name }) => {
+    const ready = files.filter(({ name, unit }) => {
       const problem = units.get(name)?.problem ?? null;
       if (problem === null) return true;
       this.#entries.get(name)!.next = null;
-      this.#refuse(name, problem);
+      this.#refuse(name, unwritten.get(unit!) ?? problem);
       return false;
     });
     // On all hosts but one, the start would fail, and with it each upgrade of the package, for example of nginx.

@@ -133,6 +133,20 @@ test('two files with the same address start nothing, because two hosts could hav
   await reported('web', { state: 'invalid', reason: expect.stringContaining('mail.toml also names 192.0.2.1') });
 });
 
+// With a full or read-only disk, the supervisor crashed again and again, and all services of the host ended.
+test('a service whose drop-in cannot be written says so, and the others continue', async () => {
+  file('web', 'unit = "nginx"');
+  const { reported } = await start();
+  await reported('web', { state: 'running' });
+  const obstacle = join(root, 'units/postfix.service.d');
+  writeFileSync(obstacle, '');
+  file('mail', 'unit = "postfix"');
+  await reported('mail', { state: 'invalid', reason: expect.stringContaining(`cannot write ${obstacle}/zz-quorate.conf: `) });
+  rmSync(obstacle);
+  await reported('mail', { state: 'waiting' });
+  await reported('web', { state: 'running', failures: 0 });
+});
+
 test('a service does not start without its lease unit', async () => {
   writeFileSync(join(root, 'broken'), '');
   file('web', 'unit = "nginx"');
