@@ -72,8 +72,17 @@ export class AddressKeeper {
     return own.includes(owner ?? undefined) ? null : owner;
   }
 
-  /** `leaseMs`: the remaining lease. `onLost`: the address could not be kept. `onShared`: another machine also uses it. Empty: no longer. */
-  hold(address: VirtualAddress, leaseMs: () => number, onLost: (reason: string) => void, onShared: (problem: string) => void): HeldAddress {
+  /**
+   * Adds the address when `isFree` resolves. `leaseMs`: the remaining lease. `onLost`: the address could not be kept. `onShared`: another machine also
+   * uses it. Empty: no longer.
+   */
+  hold(
+    address: VirtualAddress,
+    isFree: Promise<void>,
+    leaseMs: () => number,
+    onLost: (reason: string) => void,
+    onShared: (problem: string) => void,
+  ): HeldAddress {
     const held = new Held(address, leaseMs, onLost, () => this.#soon(0));
     let lastOwner: string | null = null;
     const look = (): void => {
@@ -89,7 +98,7 @@ export class AddressKeeper {
     const timer = setInterval(look, LOOK_EVERY_MS).unref();
     held.added.then(look, () => {});
     this.#held.add(held);
-    this.check(address).then(
+    Promise.all([this.check(address), isFree]).then(
       () => held.begin(),
       ({ message }: Error) => held.refuse(message),
     );

@@ -26,6 +26,7 @@ import { endLeftover, UnitGroup } from '../units/unit.ts';
 import type { AddressKeeper } from './address-keeper.ts';
 import { checkedStarter, HealthChecks } from './check.ts';
 import { DataKeeper, type DataKeeperParts, dataReadiness, dataStarter, forgetData, type WithAgent } from './data.ts';
+import { rivalProblem } from './rivals.ts';
 import type { ServiceData, ServiceFile } from './service-file.ts';
 import { addressedStarter, LEASE_MS_MIN, linkProblem } from './virtual-address.ts';
 
@@ -140,17 +141,21 @@ export class Service implements SupervisedService {
     }
   }
 
-  /** Waits until clients could reach the service here, and this host has its data and its images. */
+  /** Waits until clients could reach the service here, no other one has its unit or address, and this host has its data and its images. */
   async #untilReady(): Promise<void> {
     const { signal } = this.#closing;
     while (!signal.aborted) {
-      const unreachable = linkProblem(this.#file.addresses);
-      const missing = unreachable === null ? ((await this.#dataProblem()) ?? this.#compose?.obstacle ?? null) : null;
-      if (unreachable !== null) this.#become('invalid', unreachable);
+      const obstacle = linkProblem(this.#file.addresses) ?? (await this.#rivalProblem());
+      const missing = obstacle === null ? ((await this.#dataProblem()) ?? this.#compose?.obstacle ?? null) : null;
+      if (obstacle !== null) this.#become('invalid', obstacle);
       else if (missing !== null) this.#become('waiting', missing);
       else return;
       await pause(ASK_EVERY_MS, undefined, { signal }).catch(() => {});
     }
+  }
+
+  #rivalProblem(): Promise<string | null> {
+    return rivalProblem(this.#file, this.#parts.withAgent);
   }
 
   async #dataProblem(): Promise<string | null> {
@@ -335,9 +340,12 @@ export class Service implements SupervisedService {
         void this.#hasBetterHost().then((isThere) => isThere && hooks.onUnhealthy(reason));
       },
     });
-    const start = addressedStarter(checkedStarter(startUnit, this.#checks), file.addresses, keeper, (problem) =>
-      this.#warn('address', problem),
-    );
+    // Another service can have started while this one waited for its lock.
+    const isFree = (continued === null ? this.#rivalProblem() : Promise.resolve(null)).then((problem) => {
+      if (problem !== null) throw new Error(problem);
+    });
+    const onShared = (problem: string): void => this.#warn('address', problem);
+    const start = addressedStarter(checkedStarter(startUnit, this.#checks), file.addresses, keeper, onShared, isFree);
     if (file.data === null)
       forgetData(this.#parts.withAgent, file.name, held.token ?? 0).catch(({ message }: Error) => this.#parts.log(message));
     this.#data = file.data === null ? null : this.#keeperOf(file.data, held.token ?? 0, continued);

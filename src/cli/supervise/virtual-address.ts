@@ -50,20 +50,21 @@ export function linkProblem(addresses: readonly VirtualAddress[]): string | null
 
 /**
  * Adds the addresses before the service starts, and removes them after the service has ended. `onShared`: another machine uses one of them, or no
- * longer.
+ * longer. Nothing is added or started before `isFree` resolves.
  */
 export function addressedStarter(
   start: StartChild,
   addresses: readonly VirtualAddress[],
   keeper: AddressKeeper,
   onShared: (problem: string) => void,
+  isFree: Promise<void> = Promise.resolve(),
 ): StartChild {
   return (env, hooks) => {
-    const held = addresses.map((address) => keeper.hold(address, hooks.leaseMs, hooks.onUnhealthy, onShared));
+    const held = addresses.map((address) => keeper.hold(address, isFree, hooks.leaseMs, hooks.onUnhealthy, onShared));
     const drop = (): void => {
       for (const one of held) one.drop();
     };
-    const isReady = Promise.all([hooks.isReady, ...held.map((one) => one.added)]);
+    const isReady = Promise.all([hooks.isReady, isFree, ...held.map((one) => one.added)]);
     isReady.catch(() => {});
     try {
       const command = start(env, { ...hooks, isReady });

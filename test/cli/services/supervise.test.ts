@@ -81,12 +81,15 @@ beforeEach(() => {
 });
 
 /** Starts the supervisor. It ends with the test. */
-async function start({ name = 'n1', hasAgent = true } = {}) {
+async function start({ name = 'n1', hasAgent = true, onOtherHost = [] as ServiceJson[] } = {}) {
   const held = Array.from({ length: 99 }, (_, i) => ({ request: i + 1, lock: 'web', slot: 1, token: 7, mustEnd: false }));
   const locks: LockView[] = [];
   const view = leasedView(heldLease({ remainingMs: 60_000 }));
   const voter = { ...view.record!.voters[0]! };
-  const agent = fakeAgent({ view: { ...view, record: { ...view.record!, voters: [voter] }, held: () => held, locks: () => locks, name } });
+  const agent = fakeAgent({
+    view: { ...view, record: { ...view.record!, voters: [voter] }, held: () => held, locks: () => locks, name },
+    handle: { reports: { refresh: async () => {}, servicesOf: () => onOtherHost, hasService: () => false } },
+  });
   const { path, client } = await serve(agent);
   vi.stubEnv('PATH', `${root}/bin:${process.env.PATH}`);
   const { io, written } = keepingIo({ env: { PATH: process.env.PATH ?? '', QUORATE_SOCKET: hasAgent ? path : `${path}.gone` } });
@@ -103,7 +106,7 @@ async function start({ name = 'n1', hasAgent = true } = {}) {
     await vi.waitFor(async () => expect(await find()).toMatchObject(expected), { timeout: 20_000, interval: 50 });
     return (await find())!;
   };
-  return { agent, locks, voter, reported, log: () => written().err };
+  return { agent, locks, held, voter, reported, log: () => written().err };
 }
 
 function file(name: string, text: string, mode = 0o644): void {
@@ -131,6 +134,44 @@ test('two files with the same address start nothing, because two hosts could hav
   const { reported } = await start();
   await reported('mail', { state: 'invalid', reason: expect.stringContaining('web.toml also names 192.0.2.1') });
   await reported('web', { state: 'invalid', reason: expect.stringContaining('mail.toml also names 192.0.2.1') });
+});
+
+const OLD: ServiceJson = {
+  ...{ name: 'old', state: 'running', forMs: 0, reason: '', unit: 'nginx.service', addresses: ['192.0.2.1'], prefer: [], stopMs: 0 },
+  ...{ fileHash: '', warning: '', failures: 0, lastFailure: null, retryInMs: null },
+};
+
+// A service keeps its old settings until its next start, so two hosts had the address.
+test('a service waits while another one still runs with its address or its unit on another host', async () => {
+  mkdirSync(join(root, 'links/eth9'), { recursive: true });
+  writeFileSync(join(root, 'links/eth9/operstate'), 'up\n');
+  file('old', 'unit = "apache2"');
+  file('gateway', 'address = "192.0.2.1/24@eth9"');
+  file('web', 'unit = "nginx"');
+  const onOtherHost = [OLD];
+  const { reported } = await start({ onOtherHost });
+  await reported('gateway', { state: 'invalid', reason: expect.stringContaining('old still runs with 192.0.2.1 on n2') });
+  await reported('web', { state: 'invalid', reason: expect.stringContaining('old still runs with nginx.service on n2') });
+  onOtherHost[0] = { ...OLD, unit: 'apache2.service' };
+  await reported('web', { state: 'running', failures: 0 });
+});
+
+test('a service does not start if another one has got its unit while it waited for its lock', async () => {
+  file('web', 'unit = "nginx"');
+  const onOtherHost: ServiceJson[] = [];
+  const { reported, held } = await start({ onOtherHost });
+  const granted = held.splice(0);
+  await reported('web', { state: 'waiting', reason: expect.stringMatching(/./) });
+  onOtherHost.push(OLD, { ...OLD, name: 'web', state: 'waiting' });
+  held.push(...granted);
+  await reported('web', { lastFailure: expect.objectContaining({ reason: expect.stringContaining('old still runs with nginx.service') }) });
+  expect(existsSync(join(root, 'active/nginx.service'))).toBe(false);
+});
+
+test('hosts that share no service file can run units with the same name', async () => {
+  file('web', 'unit = "nginx"');
+  const { reported } = await start({ onOtherHost: [OLD] });
+  await reported('web', { state: 'running', failures: 0 });
 });
 
 // With a full or read-only disk, the supervisor crashed again and again, and all services of the host ended.
