@@ -12,7 +12,7 @@ mkdir installed work root
 mount -t overlay -o "lowerdir=$image,upperdir=installed,workdir=work" none root
 if [ "$image" = / ]; then
   # A copy of this host must not start its services or mount its disks.
-  rm -rf root/etc/{fstab,machine-id,quorate,rc?.d,systemd/system} root/var/lib/quorate
+  rm -rf root/etc/{fstab,machine-id,quorate,rc?.d,systemd/system} root/var/lib/{quorate,dbus/machine-id}
   mkdir root/etc/systemd/system
   ln -s /dev/null root/etc/systemd/system/console-getty.service
   ln -s /dev/null root/etc/systemd/system/systemd-modules-load.service
