@@ -38,18 +38,30 @@ export async function removeService(line: CommandLine, io: Io, name: string, dir
   remind(line, io, others, `quorate services remove ${name}`);
 }
 
-export async function renameService(line: CommandLine, io: Io, name: string, newName: string, dir = SERVICES_DIR): Promise<void> {
+export async function renameService(
+  line: CommandLine,
+  io: Io,
+  name: string,
+  newName: string,
+  dir = SERVICES_DIR,
+  dataRoot = DATA_ROOT,
+): Promise<void> {
   const [path, newPath] = [join(dir, `${name}.toml`), join(dir, `${newName}.toml`)];
   if (!existsSync(path)) throw new Failure(EXIT.usage, `this host has no file ${path}`, 'type this on a host that has it');
   if (existsSync(newPath)) throw new Failure(EXIT.failure, `${newPath} already exists`, 'use another name, or delete this file first');
+  const [data, newData] = [join(dataRoot, name), join(dataRoot, newName)];
+  if (existsSync(data) && existsSync(newData))
+    throw new Failure(EXIT.failure, `${newData} has the data of an earlier service`, `move it away first: mv ${newData} ${newData}.old`);
   const { others, by } = await end(line, io, name, true);
   await reuseName(line, io, newName);
   await withAgent(line, io, async (agent) => {
     const { locks } = (await agent.ask('GET', '/v1/locks')) as LocksJson;
     const hosts = locks.find((lock) => lock.name === name)?.data?.hosts;
-    if (hosts !== undefined) await agent.ask('POST', '/v1/services/data', { name: newName, hosts, by });
+    if (hosts === undefined) return;
+    await agent.ask('POST', '/v1/services/data', { name: newName, hosts, by });
+    // The other hosts repeat this command later, when their copies are old. They must not restore this list.
+    await agent.ask('POST', '/v1/services/data', { name, hosts: [], by });
   });
-  const [data, newData] = [join(DATA_ROOT, name), join(DATA_ROOT, newName)];
   change(() => {
     if (existsSync(data)) renameSync(data, newData);
     renameSync(path, newPath);
