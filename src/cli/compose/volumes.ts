@@ -85,7 +85,9 @@ async function safeBinds(project: Project, directory: string, inputs: readonly s
 async function refuseNested(project: Project, writables: readonly Writable[]): Promise<void> {
   const mounts = Object.values(project.services).flatMap(({ volumes = [] }) => volumes.map((mount) => hostPathOf(project, mount)));
   const files = [project.secrets, project.configs].flatMap((all) => Object.values(all ?? {}).map(({ file }) => file));
-  for (const source of [...mounts, ...files].filter((path) => path !== undefined)) {
+  const sources = [...mounts, ...files].filter((path) => path !== undefined);
+  // A link outside of a volume can lead into it.
+  for (const source of [...sources, ...(await Promise.all(sources.map(resolved)))]) {
     for (let below = join(source, '.'); dirname(below) !== below; below = dirname(below)) {
       const above = await resolved(dirname(below));
       const outer = writables.find(({ path }) => path !== null && !SYSTEM.test(path) && isInside(above, path));

@@ -145,10 +145,12 @@ test.each([
 test.each([
   ['a volume', withVolumes(bind('./data'), bind('./data/a/b', { read_only: true }))],
   ['a volume that already is one', withVolumes(bind('./data'), bind('./data/link'))],
+  ['the target of a link', withVolumes(bind('./data'), bind('./certs'))],
   ['a secret', { ...withVolumes(bind('./data')), secrets: { key: { file: './data/key' } } }],
 ])('add refuses a container that can replace a path by a link: %s', async (_, project) => {
   const { plan, directory } = await host(project);
-  mkdirSync(join(directory, 'data'));
+  mkdirSync(join(directory, 'data/certs'), { recursive: true });
+  symlinkSync('data/certs', join(directory, 'certs'));
   symlinkSync('/etc', join(directory, 'data/link'));
   await expect(plan()).rejects.toThrow(`by a link, and so could become root: move it out of ${directory}/data`);
 });
