@@ -12,6 +12,8 @@ import { outputOf } from './run-program.ts';
 const FILE = `${DATA_ROOT}.btrfs`;
 const UNIT = 'var-lib-quorate\\x2ddata.mount';
 const SIZE_MIN_GB = 1;
+/** By default, btrfs discards free blocks. That makes holes in the file, so its space would no longer be reserved. */
+export const MOUNT_OPTIONS = 'loop,nodiscard,nosuid,nodev,noatime';
 
 const MOUNT = `# quorate services disk
 [Unit]
@@ -20,7 +22,7 @@ Description=the data of the services of quorate
 What=${FILE}
 Where=${DATA_ROOT}
 Type=btrfs
-Options=loop,nosuid,nodev,noatime
+Options=${MOUNT_OPTIONS}
 [Install]
 WantedBy=local-fs.target
 `;

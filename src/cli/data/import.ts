@@ -2,6 +2,7 @@
 
 import { existsSync, mkdtempSync, readdirSync, renameSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
+import { shellWord } from '../../base/shell-word.ts';
 import { prepareMountPoint, readMounts } from './mounts.ts';
 import { hasFiles } from './obstacle.ts';
 import { outputOf } from './run-program.ts';
@@ -19,7 +20,8 @@ export async function importData(volume: Volume, path: string): Promise<string> 
   const copy = join(volume.incoming, CHOSEN);
   await outputOf('btrfs', ['subvolume', 'create', copy]);
   try {
-    if (!isEmpty) await copyFiles(path, copy);
+    // An empty directory has an owner and a mode, too.
+    if (existsSync(path)) await copyFiles(path, copy);
   } catch (error) {
     // Other services need the space.
     await volume.clearIncoming();
@@ -30,6 +32,13 @@ export async function importData(volume: Volume, path: string): Promise<string> 
   if (old !== null) renameSync(path, old);
   await prepareMountPoint(path);
   return old === null ? `created ${path}, which is empty` : `copied ${path}. The old files are in ${old}: delete them when all works`;
+}
+
+/** The command that puts the data of this host back into its directory, which an import has emptied. Null: it has files, or there is no data. */
+export function wayBack(volume: Volume, path: string): string | null {
+  const from = volume.newestPath;
+  if (from === null || !existsSync(path) || hasFiles(path)) return null;
+  return `chattr -i ${shellWord(path)}; cp --archive ${shellWord(`${from}/.`)} ${shellWord(path)}`;
 }
 
 /**

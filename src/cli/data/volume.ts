@@ -104,7 +104,7 @@ export class Volume {
 
   async #begin(token: number): Promise<void> {
     const newest = this.copies.at(-1) ?? null;
-    const own = [CHOSEN, tokenOf(newest ?? '')].find((name) => this.live.includes(name));
+    const own = this.#liveAfter(newest);
     if (own === undefined && newest === null) throw new CopyRefused('this host has no copy of the data');
     await this.clearIncoming();
     await this.sync();
@@ -118,6 +118,19 @@ export class Volume {
       renameSync(this.pathOf(own), live);
       await this.sync();
     }
+  }
+
+  /** The data with which the next turn on this host would begin. Null: there is none. */
+  get newestPath(): string | null {
+    const newest = this.copies.at(-1) ?? null;
+    const own = this.#liveAfter(newest);
+    if (own !== undefined) return this.pathOf(own);
+    return newest === null ? null : this.copyPathOf(newest);
+  }
+
+  /** The name in `live` that has priority over the newest copy. */
+  #liveAfter(newest: string | null): string | undefined {
+    return [CHOSEN, tokenOf(newest ?? '')].find((name) => this.live.includes(name));
   }
 
   /** Whether it differs from its newest copy. Call `sync` first. */

@@ -7,7 +7,7 @@ import type { Argv } from 'yargs';
 import { type AdoptedProject, planAdoption } from '../compose/adopt.ts';
 import { findEngine } from '../compose/engine.ts';
 import { describeError } from '../compose/run.ts';
-import { importData } from '../data/import.ts';
+import { importData, wayBack } from '../data/import.ts';
 import { diskProblem, isOverlap, pathProblem } from '../data/obstacle.ts';
 import { Volume } from '../data/volume.ts';
 import { EXIT, Failure, suggested } from '../failure.ts';
@@ -23,7 +23,7 @@ import { KEYS, readService } from '../supervise/service-file.ts';
 import { commandsOfUnit, problemOfUnit, readUnit } from '../supervise/unit-check.ts';
 import { exclusiveIps, type VirtualAddress } from '../supervise/virtual-address.ts';
 import { containerProblem } from '../units/containers.ts';
-import { SERVICES_DIR } from '../units/paths.ts';
+import { DATA_ROOT, SERVICES_DIR } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
 import { systemctl } from '../units/systemd.ts';
 import { operatorOf } from './change.ts';
@@ -69,6 +69,7 @@ export async function addService(line: ServiceArgs, io: Io, name: string, dir = 
   if (command !== null) refuseProblem(containerProblem(command, new Slice(name, 'containers').name));
   await checkAddresses(addresses, io);
   if (data !== null) checkData(data.path, cluster);
+  if (compose !== null) refuseEmptied(name, compose);
   const containers = compose === null ? null : await checkCompose(compose, io);
   const isRunning = isUnitRunning || containers?.isRunning === true;
   const running = containers === null ? unit : `the Compose project ${containers.project.name}`;
@@ -112,6 +113,19 @@ function checkData(path: string, { services, self }: SeenCluster): void {
   refuseProblem(pathProblem(path) ?? diskProblem());
   const near = services.find(({ hosts }) => isOverlap(path, hosts[self]?.data?.path ?? ''));
   refuseProblem(near === undefined ? null : `${path} overlaps with the data of ${near.name}, ${near.hosts[self]!.data!.path}`);
+}
+
+/** After a removal, or an interrupted `add`, the Compose file is only in the data. */
+function refuseEmptied(name: string, directory: string): void {
+  if (!existsSync(join(DATA_ROOT, name))) return;
+  const volume = new Volume(name);
+  const command = wayBack(volume, directory);
+  if (command === null) return;
+  throw new Failure(
+    EXIT.failure,
+    `services add: ${directory} is empty, because its files are in ${volume.directory}, last copied ${new Date(volume.copiedAtMs).toISOString()}`,
+    `unless another host has newer ones, put them back, and repeat this command: ${command}`,
+  );
 }
 
 async function checkCompose(directory: string, io: Io): Promise<AdoptedProject> {

@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
+  chownSync,
   existsSync,
   linkSync,
   lstatSync,
@@ -16,7 +17,8 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { copyFiles, importData } from '../../../src/cli/data/import.ts';
+import { MOUNT_OPTIONS } from '../../../src/cli/data/disk.ts';
+import { copyFiles, importData, wayBack } from '../../../src/cli/data/import.ts';
 import { CHOSEN, Volume } from '../../../src/cli/data/volume.ts';
 import { Disk, describeWithBtrfs } from '../../support/btrfs.ts';
 import { command } from '../../support/netlab/command.ts';
@@ -321,6 +323,46 @@ describeWithBtrfs('the data of a service', () => {
     expect(a.volume.live).toEqual(['7']);
     // Added again later, also on a host whose copy is old.
     expect(await importData(volume, path)).toContain(`already has in ${volume.directory}, last copied 20`);
+  });
+
+  test('an empty directory keeps its owner and its mode, so the user of the service can write there', async () => {
+    await hosts();
+    const volume = new Volume('empty', disks[0]!.path);
+    const path = join(scratchDirectory(), 'kuma');
+    mkdirSync(path, { mode: 0o700 });
+    chownSync(path, 1234, 1235);
+    await importData(volume, path);
+    onTestFinished(async () => void (await run('chattr', '-i', path)));
+    const { uid, gid, mode } = statSync(volume.pathOf(CHOSEN));
+    expect([uid, gid, mode & 0o777]).toEqual([1234, 1235, 0o700]);
+  });
+
+  test('a printed command fills the directory again, after an interrupted add and after a removal', async () => {
+    await hosts();
+    const volume = new Volume('back', disks[0]!.path);
+    const path = join(scratchDirectory(), 'kuma');
+    mkdirSync(path);
+    expect(wayBack(volume, path)).toBeNull();
+    writeFileSync(join(path, 'file'), '1');
+    await importData(volume, path);
+    onTestFinished(async () => void (await run('chattr', '-i', path)));
+    await run('sh', '-c', wayBack(volume, path)!);
+    expect([readdirSync(path), wayBack(volume, path)]).toEqual([['file'], null]);
+    await importData(volume, path);
+    await volume.take(7);
+    writeFileSync(join(volume.pathOf('7'), 'file'), '2');
+    await volume.snapshot(7);
+    await volume.finish(7);
+    await run('sh', '-c', wayBack(volume, path)!);
+    expect(readFileSync(join(path, 'file'), 'utf8')).toBe('2');
+  });
+
+  test('the disk for data does not give its reserved space back', async () => {
+    const [image, path] = [join(scratchDirectory('/dev/shm'), 'image'), scratchDirectory()];
+    await run('truncate', '--size=256M', image);
+    await run('mkfs.btrfs', '--quiet', image);
+    const script = 'mount -o "$0" "$1" "$2" && findmnt --noheadings --output OPTIONS "$2"';
+    expect(await run('unshare', '--mount', 'sh', '-c', script, MOUNT_OPTIONS, image, path)).not.toMatch(/\bdiscard/);
   });
 
   test('an import that was interrupted can be repeated, and has the files of btrfs subvolumes', async () => {
