@@ -184,7 +184,7 @@ test('a service whose drop-in cannot be written says so, and the others continue
   file('mail', 'unit = "postfix"');
   await reported('mail', { state: 'invalid', reason: expect.stringContaining(`cannot write ${obstacle}/zz-quorate.conf: `) });
   rmSync(obstacle);
-  await reported('mail', { state: 'waiting' });
+  await reported('mail', { state: 'running' });
   await reported('web', { state: 'running', failures: 0 });
 });
 
