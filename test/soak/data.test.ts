@@ -240,6 +240,8 @@ describeMachines(
 
     test('a service continues on its host if the process that copies its data hangs during a move', async () => {
       const holder = await safe();
+      // The test before has killed it.
+      await holder.waitFor('curl --silent --unix-socket /run/quorate-services/data.sock http://q/');
       const atMs = Date.now();
       await holder.run('systemctl kill --signal=STOP quorate-data');
       await expect(holder.run(`quorate move kuma ${otherOf(holder).name}`)).rejects.toThrow();

@@ -207,6 +207,7 @@ describeMachines('services on three machines', () => {
     await addServices(['guarded'], machines.all);
     const holder = await runs.started('guarded');
     const other = machines.all.find((machine) => machine !== holder)!;
+    await holder.waitFor(`quorate status guarded --json | grep '"canRunOn":[^]]*"${other.name}"'`);
     await other.run('systemctl mask --runtime quorate-lease@guarded');
     await expect(holder.run(`quorate move guarded ${other.name}`)).rejects.toThrow('its lease unit does not start');
     await other.run('systemctl unmask --runtime quorate-lease@guarded');
