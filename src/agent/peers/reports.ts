@@ -54,6 +54,8 @@ export class Reports {
   readonly #heard = new Map<NodeId, Report & { readonly atMs: number }>();
   /** How far the wall clocks of others are ahead of the monotonic clock of this host. */
   readonly #clocks = new Map<string, { readonly aheadMs: number; readonly atMs: number }>();
+  /** Their reports arrived before both hosts knew of a new session. This agent asks for them again. */
+  readonly #missed = new Set<NodeId>();
   /** The last hosts that were forgotten here. */
   #forgotten: readonly string[] = [];
   #problems: readonly Problem[] = [];
@@ -66,6 +68,7 @@ export class Reports {
     parts.messages.respond('reports', ({ to, report }, reply) => {
       const member = senderOf(parts, to, report.by);
       if (member !== undefined) this.#hear(member, report);
+      else if (this.#missed.size < REFRESHED_MAX) this.#missed.add(report.by.id);
       reply(this.#own());
     });
   }
@@ -95,7 +98,9 @@ export class Reports {
     const next = isDue ? [...others.filter((one) => one.id > own.by.id), ...others].slice(0, CLOCKS) : [];
     // Copies of a database only hear of the primary if its host knows that they have the service.
     const started = own.services.length === 0 ? [] : others.filter((one) => this.#of(one) === undefined);
-    for (const to of isForAll ? others : new Set([...next, ...started])) void this.#exchange(to, own, TIMEOUT_MS);
+    const missed = others.filter(({ id }) => this.#missed.has(id));
+    this.#missed.clear();
+    for (const to of isForAll ? others : new Set([...next, ...started, ...missed])) void this.#exchange(to, own, TIMEOUT_MS);
   }
 
   /** Resolves when the other hosts have answered, or have not done so in time. */
