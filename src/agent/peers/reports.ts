@@ -97,7 +97,7 @@ export class Reports {
     const isForAll = hasChanged || (isDue && own.problems.length + own.services.length > 0);
     const next = isDue ? [...others.filter((one) => one.id > own.by.id), ...others].slice(0, CLOCKS) : [];
     // Copies of a database only hear of the primary if its host knows that they have the service.
-    const started = own.services.length === 0 ? [] : others.filter((one) => this.#of(one) === undefined);
+    const started = own.services.length === 0 ? [] : others.filter((one) => this.#of(one) === undefined || this.unanswered.has(one.name));
     const missed = others.filter(({ id }) => this.#missed.has(id));
     this.#missed.clear();
     for (const to of isForAll ? others : new Set([...next, ...started, ...missed])) void this.#exchange(to, own, TIMEOUT_MS);
