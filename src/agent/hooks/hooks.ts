@@ -12,7 +12,7 @@ import { eventText } from '../../event-types.ts';
 import type { HookOptions } from '../../settings/agent-options.ts';
 import type { LoggedEvent } from '../events/event-log.ts';
 import type { Logger } from '../log/log.ts';
-import { runOf, senderOf } from '../peers/addressing.ts';
+import { runOf, senderOf } from '../peers/peers.ts';
 import { type AnswerOn, cutSentences, type HookTask, type RequestOn, TASKS_KEPT_MAX } from '../peers/channels.ts';
 import type { PeerMessages } from '../peers/peer-messages.ts';
 import type { Clock } from '../ports.ts';

@@ -7,7 +7,7 @@ import { type MemberView, NAME_PATTERN, type NodeId } from '../../core/index.ts'
 import { aged, type Services, withoutOutput } from '../own-services.ts';
 import type { Clock } from '../ports.ts';
 import type { Problem, Shared } from '../shared.ts';
-import { isSameRun, peersOf, runOf, senderOf } from './addressing.ts';
+import { isSameRun, peersOf, runOf, senderOf } from './peers.ts';
 import { type AnswerOn, cutSentences } from './channels.ts';
 import type { PeerMessages } from './peer-messages.ts';
 

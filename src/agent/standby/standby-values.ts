@@ -3,7 +3,7 @@
 
 import type { StandbyJson } from '../../contract.ts';
 import type { MemberView, NodeId } from '../../core/index.ts';
-import { peersOf, runOf, senderOf } from '../peers/addressing.ts';
+import { peersOf, runOf, senderOf } from '../peers/peers.ts';
 import type { RequestOn } from '../peers/channels.ts';
 import type { PeerMessages } from '../peers/peer-messages.ts';
 import type { Clock } from '../ports.ts';
