@@ -31,6 +31,12 @@ class Cluster {
   readonly aheadMs = new Map<string, number>();
   /** The services of each host. */
   readonly services = new Map<string, readonly ServiceJson[]>();
+  /** Sessions that only their own host knows yet. */
+  readonly ownSessions = new Map<string, number>();
+  /** The host that a host does not list. */
+  readonly unlisted = new Map<string, string>();
+  /** Their connections fail. */
+  readonly unreachable = new Set<string>();
   requestCount = 0;
   isQuorate = true;
   members: MemberView[];
@@ -47,8 +53,10 @@ class Cluster {
     const { address } = memberView(name);
     const own = (): MemberView => this.members.find((one) => one.name === name)!;
     const view = (): NodeView => {
-      const { id, sessionNumber } = own();
-      const members = (): object[] => this.members.map((one) => ({ ...one, isSelf: one.name === name }));
+      const { id } = own();
+      const sessionNumber = this.ownSessions.get(name) ?? own().sessionNumber;
+      const listed = this.members.filter((one) => one.name !== this.unlisted.get(name));
+      const members = (): object[] => listed.map((one) => ({ ...one, isSelf: one.name === name }));
       const isQuorate = (): boolean => this.isQuorate;
       return {
         name,
@@ -65,7 +73,9 @@ class Cluster {
       respond: (_: string, onAsked: OnAsked) => this.#answers.set(address, onAsked),
       request: (_: string, to: string, packet: Uint8Array, _timeoutMs: number, done: (answer: object) => void) => {
         this.requestCount += 1;
-        this.#answers.get(to)?.(packet, (bytes) => done({ kind: 'answer', bytes }), 0, address);
+        const isLost = [...this.unreachable].some((one) => one === name || memberView(one).address === to);
+        if (isLost) done({ kind: 'failed', reason: 'timeout' });
+        else this.#answers.get(to)?.(packet, (bytes) => done({ kind: 'answer', bytes }), 0, address);
       },
     };
     const clock = {
@@ -200,14 +210,14 @@ test('a problem of the whole cluster is shown once, and has no host', () => {
   expect(cluster.told).toHaveLength(3);
 });
 
-test('an agent that has just started gets the problems of the others within a minute', () => {
+test('an agent that has just started gets the problems of the others within seconds', () => {
   const cluster = new Cluster('n1', 'n2');
   cluster.problems.set('n2', [full]);
   cluster.time.pass(10 * MINUTE_MS);
   cluster.members = [{ ...cluster.members[0]!, sessionNumber: 1_790_000_000_001 as MemberView['sessionNumber'] }, cluster.members[1]!];
   cluster.start('n1');
   expect(cluster.shownBy('n1')).toEqual([]);
-  cluster.time.pass(MINUTE_MS + 10_000);
+  cluster.time.pass(2000);
   expect(cluster.shownBy('n1')).toEqual(['n2 disk-full']);
 });
 
@@ -274,6 +284,8 @@ test('a problem of the whole cluster is not solved because this host has no majo
 
 test('hosts without problems send few requests, also in a large cluster', () => {
   const cluster = new Cluster(...Array.from({ length: 50 }, (_, i) => `n${i}`));
+  cluster.time.pass(MINUTE_MS);
+  cluster.requestCount = 0;
   cluster.time.pass(10 * MINUTE_MS);
   expect(cluster.requestCount).toBeLessThanOrEqual(50 * 3 * 11);
 });
@@ -320,6 +332,30 @@ test('hosts that all start at once soon know which services the others have', ()
   cluster.members = all;
   cluster.time.pass(15_000);
   for (const name of ['n1', 'n2']) expect(cluster.shownBy(name)).toEqual(['null service-differs']);
+});
+
+test('a report arrives while the session of its host changes, although the other host still lists the old one', () => {
+  const cluster = new Cluster('n1', 'n2');
+  cluster.time.pass(MINUTE_MS);
+  cluster.ownSessions.set('n2', 7);
+  cluster.services.set('n2', [serviceJson()]);
+  cluster.time.pass(10_000);
+  expect(cluster.reports.get('n1')!.hasService('web')).toBe(true);
+});
+
+test('a report that is lost, or comes from a host that is not listed yet, is repeated within seconds', () => {
+  const cluster = new Cluster('n1', 'n2', 'n3');
+  cluster.time.pass(MINUTE_MS);
+  cluster.unreachable.add('n1');
+  cluster.unlisted.set('n3', 'n2');
+  cluster.services.set('n2', [serviceJson()]);
+  cluster.time.pass(20_000);
+  const knowWeb = (): boolean[] => ['n1', 'n3'].map((name) => cluster.reports.get(name)!.hasService('web'));
+  expect(knowWeb()).toEqual([false, false]);
+  cluster.unreachable.clear();
+  cluster.unlisted.clear();
+  cluster.time.pass(10_000);
+  expect(knowWeb()).toEqual([true, true]);
 });
 
 test('a host does not blame its own clock before it has compared it with two others', () => {

@@ -75,11 +75,11 @@ test('a value has the age of its last repetition', () => {
 
 test('strangers cannot fill the memory', () => {
   const { hosts, hearing, members } = cluster('n1', 'n2');
-  const [{ address, id, sessionNumber }, by] = members as [MemberView, MemberView];
-  const message = { to: { id, sessionNumber }, by: { id: by.id, sessionNumber: by.sessionNumber }, service: 'main', value: 'x' };
+  const [{ address }, by] = members as [MemberView, MemberView];
+  const message = { by: by.id, service: 'main', value: 'x' };
   for (let i = 0; i < 100; i++) hearing.get(address)!({ ...message, service: `s${i}` });
   const known = Array.from({ length: 100 }, (_, i) => hosts[0]!.read(`s${i}`).some(({ value }) => value !== null));
   expect(known.filter(Boolean).length).toBeLessThan(20);
-  hearing.get(address)!({ ...message, by: { ...message.by, sessionNumber: 1 as never }, value: 'from an earlier run' });
-  expect(hosts[0]!.read('main').map(({ value }) => value)).not.toContain('from an earlier run');
+  hearing.get(address)!({ ...message, by: memberView('stranger').id, service: 's0', value: 'forged' });
+  expect(hosts[0]!.read('s0').map(({ value }) => value)).not.toContain('forged');
 });

@@ -12,9 +12,9 @@ import { eventText } from '../../event-types.ts';
 import type { HookOptions } from '../../settings/agent-options.ts';
 import type { LoggedEvent } from '../events/event-log.ts';
 import type { Logger } from '../log/log.ts';
-import { runOf, senderOf } from '../peers/peers.ts';
 import { type AnswerOn, cutSentences, type HookTask, type RequestOn, TASKS_KEPT_MAX } from '../peers/channels.ts';
 import type { PeerMessages } from '../peers/peer-messages.ts';
+import { isPeer } from '../peers/peers.ts';
 import type { Clock } from '../ports.ts';
 import type { Problem, Shared } from '../shared.ts';
 import type { Kept } from '../state/kept.ts';
@@ -234,13 +234,13 @@ export class Hooks {
   /** `isDone`: the command has succeeded, so the others need not ask. Returns null if there is no answer. */
   async #ask(to: MemberView, { hook, subject, change, event }: HookTask, isDone = false): Promise<Answer | null> {
     const { view, messages } = this.#parts;
-    const message = { to: runOf(to), by: runOf(view()), isDone, task: { hook, subject, change, event } };
+    const message = { by: view().id, isDone, task: { hook, subject, change, event } };
     const answer = await messages.ask('alerts', to.address, message, ANSWER_MS);
     return typeof answer === 'string' ? null : answer.state;
   }
 
-  #hear({ to, by, isDone, task }: RequestOn<'alerts'>): Answer {
-    if (senderOf(this.#parts, to, by) === undefined) return 'failed';
+  #hear({ by, isDone, task }: RequestOn<'alerts'>): Answer {
+    if (!isPeer(this.#parts, by)) return 'failed';
     if (isDone) this.#finish(task);
     if (this.#done.get(`${task.hook} ${task.subject}`) === task.change) return 'done';
     const pending = this.#add(task);

@@ -5,9 +5,9 @@
 import type { Address, MemberView, NodeId, NodeView } from '../../core/index.ts';
 import { Key, keyIdText, NO_KEY, parseKeyId, Ring } from '../../seal/index.ts';
 import type { Logger } from '../log/log.ts';
-import { peersOf } from '../peers/peers.ts';
 import type { AnswerOn, RequestOn } from '../peers/channels.ts';
 import type { PeerMessages } from '../peers/peer-messages.ts';
+import { peersOf } from '../peers/peers.ts';
 import type { Clock } from '../ports.ts';
 import type { KeyKeeper } from './key-keeper.ts';
 

@@ -3,7 +3,7 @@
 
 import { type Checked, either, finite, flag, list, object, oneOf, orNull, type Schema, text, whole } from '../../base/schema.ts';
 import { SERVICE_LIMITS, SERVICE_STATES, type ServiceJson } from '../../contract.ts';
-import { type Address, type ClusterId, LIMITS, NAME_PATTERN, type NodeId, VERSION_MAX } from '../../core/index.ts';
+import { type Address, type ClusterId, LIMITS, NAME_PATTERN, type NodeId } from '../../core/index.ts';
 import { EVENT_TYPES } from '../../event-types.ts';
 import { KEYS_MAX } from '../../seal/index.ts';
 
@@ -15,8 +15,7 @@ const SENTENCE_LENGTH_MAX = 600;
 const sentence = text(SENTENCE_LENGTH_MAX);
 /** The status has the position of each permanent slot: with long names, 100 of them fit. */
 export const STANDBY_VALUE_LENGTH_MAX = 8192;
-/** A run of an agent (addressing.ts). */
-const run = object({ id: text<NodeId>(32, ID), sessionNumber: whole(0, VERSION_MAX) });
+const memberId = text<NodeId>(32, ID);
 
 const problem = object({ code: text(40, /^[a-z][a-z-]*$/), message: sentence, hint: sentence }, { subject: sentence });
 const hostProblem = object({ code: text(40), host: orNull(name), message: sentence, hint: sentence }, { subject: sentence });
@@ -90,8 +89,7 @@ export function serviceIn(value: unknown): ServiceJson | undefined {
 
 /** What a host tells the others about itself (reports.ts). */
 const report = object({
-  by: run,
-  sequence: whole(),
+  by: memberId,
   timeMs: finite,
   problems: list(problem, 16),
   /** Hosts that are gone for good. */
@@ -105,7 +103,7 @@ export const CHANNELS = {
   keys: {
     request: object({
       cluster: text<ClusterId>(32, ID),
-      member: text<NodeId>(32, ID),
+      member: memberId,
       /** The id of a new key that the receiver should request. */
       offers: orNull(keyId),
       wants: orNull(keyId),
@@ -114,7 +112,7 @@ export const CHANNELS = {
     answer: object({ holds: list(keyId, KEYS_MAX), key: orNull(text(44)) }),
   },
   reads: {
-    request: object({ member: text<NodeId>(32, ID), target: text(2000) }),
+    request: object({ member: memberId, target: text(2000) }),
     /** It is passed on to HTTP clients and browsers: so no status that Node.js refuses, no redirect and no HTML. */
     answer: object({
       status: either(whole(200, 299), whole(400, 599)),
@@ -127,18 +125,13 @@ export const CHANNELS = {
     request: either(object({ arrived: text(64) }), object({ back: text<Address>(64) })),
     answer: either(object({ ...arrived, tcpMs: orNull(finite), problem: orNull(sentence) }), object(arrived)),
   },
-  reports: { request: object({ to: run, report }), answer: report },
+  reports: { request: report, answer: report },
   standby: {
-    request: object({
-      to: run,
-      by: run,
-      service: name,
-      value: text(STANDBY_VALUE_LENGTH_MAX),
-    }),
+    request: object({ by: memberId, service: name, value: text(STANDBY_VALUE_LENGTH_MAX) }),
     answer: flag,
   },
   alerts: {
-    request: object({ to: run, by: run, isDone: flag, task }),
+    request: object({ by: memberId, isDone: flag, task }),
     answer: object({ state: oneOf(['done', 'busy', 'failed']) }),
   },
 } satisfies Readonly<Record<string, { readonly request: Schema<unknown>; readonly answer: Schema<unknown> }>>;

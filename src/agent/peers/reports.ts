@@ -1,15 +1,15 @@
 // The only way in which problems and services of a host get to the others: two agents exchange their reports. An agent does that with all
-// others when its report changes, and every minute. Views such as `quorate status` do it first, so that they show this moment. Each report has
-// the time of day, so that a wrong clock is noticed.
+// others when its report changes and every minute, and within seconds with those that did not answer or whose report it lacks. Views such as
+// `quorate status` do it first, so that they show this moment. Each report has the time of day, so that a wrong clock is noticed.
 
 import type { ServiceJson } from '../../contract.ts';
 import { type MemberView, NAME_PATTERN, type NodeId } from '../../core/index.ts';
 import { aged, type Services, withoutOutput } from '../own-services.ts';
 import type { Clock } from '../ports.ts';
 import type { Problem, Shared } from '../shared.ts';
-import { isSameRun, peersOf, runOf, senderOf } from './peers.ts';
 import { type AnswerOn, cutSentences } from './channels.ts';
 import type { PeerMessages } from './peer-messages.ts';
+import { isPeer, peersOf } from './peers.ts';
 
 const REPEAT_MS = 55_000;
 /** Longer than two repetitions. */
@@ -54,21 +54,18 @@ export class Reports {
   readonly #heard = new Map<NodeId, Report & { readonly atMs: number }>();
   /** How far the wall clocks of others are ahead of the monotonic clock of this host. */
   readonly #clocks = new Map<string, { readonly aheadMs: number; readonly atMs: number }>();
-  /** Their reports arrived before both hosts knew of a new session. This agent asks for them again. */
-  readonly #missed = new Set<NodeId>();
   /** The last hosts that were forgotten here. */
   #forgotten: readonly string[] = [];
   #problems: readonly Problem[] = [];
-  #sequence = 0;
   #shared = '';
   #sharedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ReportsParts) {
     this.#parts = parts;
-    parts.messages.respond('reports', ({ to, report }, reply) => {
-      const member = senderOf(parts, to, report.by);
-      if (member !== undefined) this.#hear(member, report);
-      else if (this.#missed.size < REFRESHED_MAX) this.#missed.add(report.by.id);
+    parts.messages.respond('reports', (report, reply) => {
+      if (isPeer(parts, report.by)) this.#hear(report);
+      // This agent asks for the report as soon as it lists that host.
+      else this.#heard.delete(report.by);
       reply(this.#own());
     });
   }
@@ -94,13 +91,12 @@ export class Reports {
     if (isDue) [this.#shared, this.#sharedAtMs] = [shared, nowMs];
     const others = peersOf(this.#parts);
     for (const name of this.unanswered) if (!others.some((one) => one.name === name)) this.unanswered.delete(name);
+    for (const id of this.#heard.keys()) if (!others.some((one) => one.id === id)) this.#heard.delete(id);
     const isForAll = hasChanged || (isDue && own.problems.length + own.services.length > 0);
-    const next = isDue ? [...others.filter((one) => one.id > own.by.id), ...others].slice(0, CLOCKS) : [];
-    // Copies of a database only hear of the primary if its host knows that they have the service.
-    const started = own.services.length === 0 ? [] : others.filter((one) => this.#of(one) === undefined || this.unanswered.has(one.name));
-    const missed = others.filter(({ id }) => this.#missed.has(id));
-    this.#missed.clear();
-    for (const to of isForAll ? others : new Set([...next, ...started, ...missed])) void this.#exchange(to, own, TIMEOUT_MS);
+    const next = isDue ? [...others.filter((one) => one.id > own.by), ...others].slice(0, CLOCKS) : [];
+    // One of the two hosts lacks the last report of the other.
+    const behind = others.filter(({ id, name }) => !this.#heard.has(id) || this.unanswered.has(name)).slice(0, REFRESHED_MAX);
+    for (const to of isForAll ? others : new Set([...next, ...behind])) void this.#exchange(to, own, TIMEOUT_MS);
   }
 
   /** Resolves when the other hosts have answered, or have not done so in time. */
@@ -181,8 +177,7 @@ export class Reports {
   #own(): Report {
     const { view, services } = this.#parts;
     return {
-      by: runOf(view()),
-      sequence: ++this.#sequence,
+      by: view().id,
       timeMs: this.#wallClockMs(),
       problems: this.#problems,
       forgotten: this.#forgotten,
@@ -195,38 +190,36 @@ export class Reports {
     const { messages, clock } = this.#parts;
     const sentMs = clock.nowMs();
     return new Promise((resolve) =>
-      messages.request('reports', to.address, { to: runOf(to), report }, timeoutMs, (answer) => {
+      messages.request('reports', to.address, report, timeoutMs, (answer) => {
         resolve();
         // Another agent may have this address by now.
-        if (typeof answer === 'string' || answer.by.id !== to.id) return void this.unanswered.add(to.name);
+        if (typeof answer === 'string' || answer.by !== to.id) return void this.unanswered.add(to.name);
         this.unanswered.delete(to.name);
         const atMs = clock.nowMs();
         const tookMs = atMs - sentMs;
         if (tookMs < CLOCK_OFF_MS) this.#clocks.set(to.name, { aheadMs: answer.timeMs + tookMs / 2 - atMs, atMs });
-        this.#hear(to, answer);
+        this.#hear(answer);
       }),
     );
   }
 
-  #hear(member: MemberView, report: Report): void {
+  #hear(report: Report): void {
     const atMs = this.#parts.clock.nowMs();
-    const last = this.#of(member);
+    const last = this.#heard.get(report.by);
     const sinceLastMs = atMs - (last?.atMs ?? Number.NEGATIVE_INFINITY);
     // A request and an answer can overtake each other.
-    if (last !== undefined && sinceLastMs < TIMEOUT_MS && report.sequence < last.sequence) return;
-    const known = new Set(peersOf(this.#parts).map((one) => one.id));
-    for (const other of this.#heard.keys()) if (!known.has(other)) this.#heard.delete(other);
+    if (last !== undefined && sinceLastMs < TIMEOUT_MS && report.timeMs < last.timeMs) return;
     // Names stand in commands that operators copy, so invalid ones are only shown on their own host.
-    this.#heard.set(member.id, { ...report, services: report.services.filter(({ name }) => NAME_PATTERN.test(name)), atMs });
+    this.#heard.set(report.by, { ...report, services: report.services.filter(({ name }) => NAME_PATTERN.test(name)), atMs });
     for (const name of report.forgotten) this.onForgotten(name);
     // Rate limit, because each change can run a hook. The next check of this agent finds the others.
     if (sinceLastMs >= CHANGE_MS_MIN) this.onChange();
   }
 
-  /** The last report of this run of another agent, unless it is too old. */
-  #of(member: MemberView): (Report & { readonly atMs: number }) | undefined {
+  /** The last report of another agent, unless it is too old. */
+  #of(member: MemberView): Report | undefined {
     const report = this.#heard.get(member.id);
-    return report && isSameRun(report.by, member) && this.#parts.clock.nowMs() - report.atMs <= LASTS_MS ? report : undefined;
+    return report && this.#parts.clock.nowMs() - report.atMs <= LASTS_MS ? report : undefined;
   }
 
   #wallClockMs(): number {

@@ -3,9 +3,9 @@
 
 import type { StandbyJson } from '../../contract.ts';
 import type { MemberView, NodeId } from '../../core/index.ts';
-import { peersOf, runOf, senderOf } from '../peers/peers.ts';
 import type { RequestOn } from '../peers/channels.ts';
 import type { PeerMessages } from '../peers/peer-messages.ts';
+import { isPeer, peersOf } from '../peers/peers.ts';
 import type { Clock } from '../ports.ts';
 import type { Shared } from '../shared.ts';
 
@@ -57,16 +57,16 @@ export class StandbyValues {
     known.set(view().id, { value, atMs: clock.nowMs() });
     for (const to of peersOf(this.#parts))
       if (known.has(to.id) || this.#parts.hasService(to.id, service))
-        messages.request('standby', to.address, { to: runOf(to), by: runOf(view()), service, value }, TIMEOUT_MS, () => {});
+        messages.request('standby', to.address, { by: view().id, service, value }, TIMEOUT_MS, () => {});
   }
 
-  #hear({ to, by, service, value }: RequestOn<'standby'>): void {
-    if (senderOf(this.#parts, to, by) === undefined) return;
+  #hear({ by, service, value }: RequestOn<'standby'>): void {
+    if (!isPeer(this.#parts, by)) return;
     const members = this.#members();
     const known = this.#of(service);
     if (known === null) return;
     for (const id of known.keys()) if (!members.some((one) => one.id === id)) known.delete(id);
-    known.set(by.id, { value, atMs: this.#parts.clock.nowMs() });
+    known.set(by, { value, atMs: this.#parts.clock.nowMs() });
   }
 
   /** Null: there are too many services. */
