@@ -42,7 +42,6 @@ const GRACE_S_MAX_DEFAULT = 3600;
 /** The voters write each report to disk. */
 const EVERY_S_MIN = 60;
 const EVERY_S_MAX = 366 * DAY_S;
-const JOBS_MAX = 128;
 const FORMAT = 'see: quorate help cron-job';
 
 export class Jobs {
@@ -62,17 +61,17 @@ export class Jobs {
     const report = parseReport(text, isFromHere ? null : this.#parts.key);
     if (typeof report === 'string') return { kind: 'refused', code: 'invalid', message: `${report}; ${FORMAT}` };
     const { name, exitCode } = report;
-    const jobs = this.list();
-    const known = jobs.find((job) => job.name === name);
-    if (known === undefined && jobs.length >= JOBS_MAX)
-      return { kind: 'refused', code: 'invalid', message: `the cluster monitors at most ${JOBS_MAX} jobs` };
+    const known = this.list().find((job) => job.name === name);
     const everyS = report.everyS ?? known?.everyS ?? DAY_S;
     const graceS = report.graceS ?? (report.everyS === null ? known?.graceS : undefined) ?? Math.min(everyS, GRACE_S_MAX_DEFAULT);
     const value = exitCode === null ? null : `${exitCode} ${everyS} ${graceS}`;
     // A device that reports much more often than it has to must not keep the voters busy.
     if (known !== undefined && value === reportText(known) && known.ageS >= 0 && known.ageS < everyS / 10) return { kind: 'done' };
-    const note = { kind: 'job', name, value, by: this.#parts.view().name } as const;
-    return new Promise((resolve) => this.#parts.command({ kind: 'note', note }, resolve));
+    const note = { topic: 'job', name, value, by: this.#parts.view().name } as const;
+    const result = await new Promise<CommandResult>((resolve) => this.#parts.command({ kind: 'note', note }, resolve));
+    // Another host may have got the same report at this moment.
+    const isThere = this.list().some((job) => job.name === name && reportText(job) === value);
+    return result.kind === 'refused' && result.code === 'conflict' && isThere ? { kind: 'done' } : result;
   }
 
   list(): readonly Job[] {

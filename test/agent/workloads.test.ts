@@ -19,6 +19,7 @@ import {
 } from '../../src/core/index.ts';
 import { type FakeLease, fakeAgent, heldLease, leasedView } from '../support/fake-agent.ts';
 import { ManualTime } from '../support/manual-time.ts';
+import { noteAbout } from '../support/records.ts';
 
 // The lan profile: T_fence 3000, T_stop 1000, T_lag 250.
 const LIFE = 1_790_000_000_000;
@@ -234,7 +235,7 @@ describe('a lease', () => {
     const held = () => [{ request: 1, lock: 'a', slot: 1, token: 5, mustEnd }];
     const { open, leases, commands } = setup({}, { held, notes: () => notes });
     const { lines } = open({ scope: 'lock', lock: { ...LOCK, period: { startS: 0, lengthS: 60 } } });
-    const note = { kind: 'period', name: 'a', value: '60', by: '5', sinceS: 0 } as const;
+    const note = { topic: 'period', name: 'a', value: '60', by: '', token: 5, sinceS: 0, untilS: 86_520 } as const;
     expect(commands).toContainEqual({ kind: 'note', note });
     mustEnd = true;
     leases.look();
@@ -259,7 +260,7 @@ describe('a lease', () => {
 
   test('of a periodic job whose program dies is reported as a failure, before another host gets the lock', () => {
     const held = () => [{ request: 1, lock: 'a', slot: 1, token: 5, mustEnd: false }];
-    const note: Note = { kind: 'period', name: 'a', value: '60', by: '5', sinceS: 0, version: 1 };
+    const note = noteAbout('period', 'a', { value: '60', token: 5, sinceS: 0 });
     const started = (pid: number) => {
       const notes: Note[] = [];
       const agent = setup({}, { held, notes: () => notes });

@@ -3,9 +3,10 @@
 import { describe, expect, test } from 'vitest';
 import { Services } from '../../src/agent/own-services.ts';
 import type { LeaseLineJson, ProblemJson } from '../../src/contract.ts';
-import { type Note, PROGRAM_REQUESTS } from '../../src/core/index.ts';
+import { PROGRAM_REQUESTS } from '../../src/core/index.ts';
 import { eventually, raw, serve } from '../support/api-server.ts';
 import { type FakeLease, fakeAgent, heldLease, leasedView } from '../support/fake-agent.ts';
+import { noteAbout } from '../support/records.ts';
 import { serviceJson } from '../support/services.ts';
 
 async function leased(over: Partial<FakeLease> = {}) {
@@ -132,7 +133,7 @@ test.each([
 ])('whoever wants to begin what was begun for %i hours later is told so: %s', async (hours, cause, reason) => {
   const atS = Math.floor(Date.now() / 1000);
   const lastS = atS + 3600 * hours;
-  const last: Note = { kind: 'period', name: 'backup', value: '3600', by: '12', sinceS: lastS, version: 13 };
+  const last = noteAbout('period', 'backup', { value: '3600', token: 12, sinceS: lastS });
   const agent = fakeAgent({ view: { ...leasedView(heldLease()), notes: () => [last] } });
   const { client } = await serve(agent);
   const lock = { name: 'backup', slots: 1, priority: 0, once: { everyS: 3600, atS } };

@@ -134,7 +134,7 @@ test('if the only host with the latest data of a service is drained, the reason 
     return { host, isDrained: host === 'n1', services: [serviceJson({ state: 'waiting' })] };
   });
   const lock = { name: serviceJson().name, slots: 1, holders: [], lastPeriod: null, stopped: null, waiting: [] };
-  const [merged] = mergeServices(reports, [{ ...lock, data: { hosts: ['n1'], by: '7' } }]);
+  const [merged] = mergeServices(reports, [{ ...lock, data: { hosts: ['n1'], by: '' } }]);
   expect(merged).toMatchObject({
     state: 'failing',
     canRunOn: [],
@@ -179,7 +179,7 @@ test('a host that cannot be reached for copies of the data is reported with the 
   ];
   const holder = { member: 'n1', slot: 0, token: 1, ageMs: 0, sinceMs: 0, isSelf: true, mayOverrun: false };
   const lock = { name: serviceJson().name, slots: 1, holders: [holder], lastPeriod: null, stopped: null, waiting: [] };
-  const [merged] = mergeServices(reports, [{ ...lock, data: { hosts: ['n1'], by: '7' } }]);
+  const [merged] = mergeServices(reports, [{ ...lock, data: { hosts: ['n1'], by: '' } }]);
   const [problem] = serviceProblems({ hosts: reports, services: [merged!] }, true);
   expect(problem?.hint).toContain('type on n2: systemctl status quorate-data');
 });
@@ -214,7 +214,7 @@ test('copies that fail are reported while their host can still take over', () =>
     ];
     const holder = { member: 'n1', slot: 0, token: 1, ageMs: 0, sinceMs: 0, isSelf: true, mayOverrun: false };
     const lock = { name: serviceJson().name, slots: 1, holders: [holder], lastPeriod: null, stopped: null, waiting: [] };
-    const services = mergeServices(reports, [{ ...lock, data: { hosts: ['n1', 'n2'], by: '7' } }]);
+    const services = mergeServices(reports, [{ ...lock, data: { hosts: ['n1', 'n2'], by: '' } }]);
     return serviceProblems({ hosts: reports, services }, true).map(({ message }) => message);
   };
   expect(messagesAt(3000)).toEqual([]);

@@ -4,11 +4,12 @@ import { describe, expect, test } from 'vitest';
 import type { Cut } from '../../src/agent/network/partition.ts';
 import { OperationalError } from '../../src/base/errors.ts';
 import type { ProblemJson } from '../../src/contract.ts';
-import { address, type CommandResult, LIMITS } from '../../src/core/index.ts';
+import { address, type CommandResult, TOPICS } from '../../src/core/index.ts';
 import { raw, serve } from '../support/api-server.ts';
 import { fakeAgent, memberView } from '../support/fake-agent.ts';
+import { noteAbout } from '../support/records.ts';
 
-const note = (kind: string, name: string, value: string | null, by: string) => ({ kind: 'note', note: { kind, name, value, by } });
+const note = (topic: string, name: string, value: string | null, by: string) => ({ kind: 'note', note: { topic, name, value, by } });
 
 test.each([
   ['/v1/leave', undefined, { kind: 'leave' }],
@@ -20,7 +21,6 @@ test.each([
   ['/v1/locks/start', { name: 'a' }, note('stopped', 'a', null, '')],
   ['/v1/drain', { name: 'n2', reason: 'new disk', by: 'anna on n1' }, note('drained', 'n2', 'new disk', 'anna on n1')],
   ['/v1/services/remove', { name: 'web', by: 'anna on n1' }, note('stopped', 'web', 'removed', 'anna on n1')],
-  ['/v1/services/data', { name: 'kuma', hosts: ['n1', 'n2'], by: '812' }, note('data', 'kuma', 'n1 n2', '812')],
   ['/v1/undrain', { name: 'n2' }, note('drained', 'n2', null, '')],
   ['/v1/recover', { lost: ['n2', 'n3'] }, { kind: 'recover', lost: ['n2', 'n3'] }],
 ])('POST %s with %j reaches the agent', async (path, body, command) => {
@@ -48,6 +48,24 @@ test.each([
   expect(cuts).toEqual([{ dropIn: addressesOf(dropIn), dropOut: addressesOf(dropOut) }]);
   expect((await client.request('POST', '/v1/dev/partition', { drop: ['n7'] })).status).toBe(404);
   expect(cuts).toHaveLength(1);
+});
+
+test('the holder of a lock cannot undo the choice of an operator for the data of another host (R9)', async () => {
+  let chosen = noteAbout('data', 'kuma', { value: 'n2' });
+  const agent = fakeAgent({ view: { notes: () => [chosen], record: { version: 9, voters: [] } as never } });
+  const { client } = await serve(agent);
+  const write = async (body: object) => (await client.request('POST', '/v1/services/data', { name: 'kuma', ...body })).status;
+  expect([await write({ hosts: ['n1'], token: 8 }), await write({ hosts: [], token: 8 }), await write({ hosts: [] })]).toEqual([
+    409, 409, 400,
+  ]);
+  expect(await write({ hosts: ['n1'], by: 'anna' })).toBe(200);
+  chosen = { ...chosen, value: 'n1' };
+  expect(await write({ hosts: ['n1', 'n2'], token: 8 })).toBe(200);
+  // A choice that this agent does not know yet has a later version, and makes the change void.
+  expect(agent.commands).toMatchObject([
+    { note: { topic: 'data', value: 'n1', by: 'anna', token: 0 } },
+    { note: { topic: 'data', value: 'n1 n2', by: '', token: 8 }, seenVersion: 9 },
+  ]);
 });
 
 test('a POST with no Content-Length and no body is accepted', async () => {
@@ -78,7 +96,7 @@ describe('a body with a wrong format gets 400, and changes nothing', () => {
     [
       'POST',
       '/v1/drain',
-      JSON.stringify({ name: 'n2', by: 'anna', reason: 'x'.repeat(LIMITS.noteBytesMax + 1) }),
+      JSON.stringify({ name: 'n2', by: 'anna', reason: 'x'.repeat(TOPICS.drained.bytesMax + 1) }),
       'invalid-body',
       '"reason":"new disk"',
     ],

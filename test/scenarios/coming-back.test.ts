@@ -281,7 +281,7 @@ describe('recover', () => {
     const { cluster, all } = atRest(3);
     all[0]!.command({ kind: 'request-lock', number: 1, lock: 'web', slots: 1, priority: 0 });
     cluster.pass(2_000);
-    all[0]!.command({ kind: 'note', note: { kind: 'stopped', name: 'web', value: '', by: 'anna on n1' } });
+    all[0]!.command({ kind: 'note', note: { topic: 'stopped', name: 'web', value: '', by: 'anna on n1' } });
     cluster.pass(2_000);
     for (const one of all.slice(1)) one.driver.halt();
     cluster.pass(10_000);
@@ -289,7 +289,7 @@ describe('recover', () => {
     cluster.pass(1_000);
     const again = cluster.restart(all[0]!);
     cluster.pass(10_000);
-    expect(again.saved.at(-1)!.record!.notes).toMatchObject([{ kind: 'stopped', name: 'web' }]);
+    expect(again.saved.at(-1)!.record!.notes).toMatchObject([{ topic: 'stopped', name: 'web' }]);
   });
 
   test('is rejected for a quorate agent, and without a record', () => {

@@ -60,7 +60,7 @@ test.each([5, 300])('recover: the recovered cluster keeps its record, with a dis
   const cluster = new SimulatedCluster();
   const old = cluster.addAgents(3, () => ({ diskMs: 5, wallMs: WALL_MS, cluster: newClusterId(WALL_MS, 'abcdef0123') }));
   cluster.pass(15_000);
-  old[0]!.command({ kind: 'note', note: { kind: 'stopped', name: 'billing', value: '', by: 'anna' } });
+  old[0]!.command({ kind: 'note', note: { topic: 'stopped', name: 'billing', value: '', by: 'anna' } });
   cluster.pass(10_000);
   for (const one of old) one.driver.halt();
   cluster.pass(60_000);

@@ -9,7 +9,7 @@ type Five = [SimulatedAgent, SimulatedAgent, SimulatedAgent, SimulatedAgent, Sim
 // A record with another key is only used when it is on disk, and then nothing after it is. So this host never learns that it has the lock.
 test.each([
   { kind: 'use-key', keyId: 1 },
-  { kind: 'note', note: { kind: 'stopped', name: 'another', value: '', by: 'anna' } },
+  { kind: 'note', note: { topic: 'stopped', name: 'another', value: '', by: 'anna' } },
 ] as const)('a service does not wait for a host whose disk hangs since the change $kind', (change) => {
   const cluster = new SimulatedCluster();
   const [n1, n2, n3, n4, n5] = cluster.addAgents(5, () => ({ maxVoters: 3 })) as Five;

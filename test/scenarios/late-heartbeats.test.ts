@@ -127,7 +127,7 @@ test.each([
     return !reached.has(to!);
   };
   unaware.returnAfter(accepting, voters);
-  const asked = voters[0]!.command({ kind: 'note', note: { kind: 'stopped', name: 'web', value: '', by: 'anna' } });
+  const asked = voters[0]!.command({ kind: 'note', note: { topic: 'stopped', name: 'web', value: '', by: 'anna' } });
   cluster.pass(5000);
   expect(asked.result).toStrictEqual({ kind: 'done' });
 });

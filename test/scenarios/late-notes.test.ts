@@ -5,7 +5,7 @@ import type { SimulatedAgent } from '../support/simulated-cluster.ts';
 import { atRest, quorate } from '../support/watch.ts';
 
 function change(on: SimulatedAgent, name: string, value: string | null) {
-  return on.command({ kind: 'note', note: { kind: 'stopped', name, value, by: `anna on ${on.node.name}` } });
+  return on.command({ kind: 'note', note: { topic: 'stopped', name, value, by: `anna on ${on.node.name}` } });
 }
 
 test('a stop that is typed after a stop and a start have succeeded does not report success while the lock is not stopped', () => {
@@ -58,7 +58,7 @@ test.each(['its disk hangs', 'it was cut off'])('stopping a lock that was starte
 
 test('stopping a lock that is stopped keeps the name of the first operator', () => {
   const { cluster, all } = atRest(3);
-  const stop = (by: string) => all[0]!.command({ kind: 'note', note: { kind: 'stopped', name: 'web', value: '', by } });
+  const stop = (by: string) => all[0]!.command({ kind: 'note', note: { topic: 'stopped', name: 'web', value: '', by } });
   stop('anna on n1');
   cluster.pass(2000);
   const again = stop('ben on n2');

@@ -60,7 +60,7 @@ test('a request reaches the voters although its packets are lost', () => {
 });
 
 describe('a lock that an operator stopped', () => {
-  const STOP = { kind: 'note', note: { kind: 'stopped', name: 'a', value: '', by: 'anna on n3' } } as const;
+  const STOP = { kind: 'note', note: { topic: 'stopped', name: 'a', value: '', by: 'anna on n3' } } as const;
   const START = { kind: 'note', note: { ...STOP.note, value: null } } as const;
   const DONE = { kind: 'done' };
 

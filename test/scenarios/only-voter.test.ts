@@ -38,7 +38,7 @@ test('the only voter takes the newer record of the other host after its disk was
   cluster.pass(10_000);
   request(n2, 'web');
   cluster.pass(3000);
-  n1.command({ kind: 'note', note: { kind: 'stopped', name: 'db', value: '', by: 'anna' } });
+  n1.command({ kind: 'note', note: { topic: 'stopped', name: 'db', value: '', by: 'anna' } });
   cluster.pass(2000);
   n1.host.crash();
   cluster.pass(20_000);

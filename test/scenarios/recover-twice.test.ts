@@ -30,7 +30,7 @@ test.each([
     host[0]!.command({ kind: 'recover', lost: ['n1', 'n2', 'n3'].filter((one) => one !== name) });
     playOn(cluster, host, 20_000, options);
     expect(quorate(host[0]!)).toBe(true);
-    host[0]!.command({ kind: 'note', note: { kind: 'data', name: 'db', value: name, by: 'anna' } });
+    host[0]!.command({ kind: 'note', note: { topic: 'data', name: 'db', value: name, by: 'anna' } });
     cluster.pass(2000);
     return host[0]!;
   };

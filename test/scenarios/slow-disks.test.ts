@@ -10,7 +10,7 @@ test('a change of the record takes less than five disk writes', () => {
   const all = cluster.addAgents(3, () => ({ diskMs }));
   cluster.pass(30_000);
   for (const [i, agent] of all.entries()) {
-    const change = agent.command({ kind: 'note', note: { kind: 'stopped', name: `web-${i}`, value: '', by: 'anna' } });
+    const change = agent.command({ kind: 'note', note: { topic: 'stopped', name: `web-${i}`, value: '', by: 'anna' } });
     cluster.pass(5 * diskMs);
     expect(change.result).toStrictEqual({ kind: 'done' });
     cluster.pass(3000);

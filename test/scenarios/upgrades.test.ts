@@ -31,11 +31,11 @@ test('a new version can be removed for an hour; then the record uses it, and old
   b = restartWith(2, b);
   c = restartWith(2, c);
   // Voters ignore this request: only they know what all members understand.
-  old.command({ kind: 'note', note: { kind: 'level', name: 'record', value: '2', by: '' } });
+  old.command({ kind: 'note', note: { topic: 'level', name: 'record', value: '2', by: '' } });
   cluster.pass(10_000);
   expect(levelAt(a)).toBe(1);
   // A voter can propose any level, but no voter accepts one that it does not understand.
-  a.command({ kind: 'note', note: { kind: 'level', name: 'record', value: '9', by: '' } });
+  a.command({ kind: 'note', note: { topic: 'level', name: 'record', value: '9', by: '' } });
   cluster.pass(120_000);
   expect([levelAt(a), quorate(a), quorate(b)]).toStrictEqual([1, true, true]);
   old.command({ kind: 'stop' });

@@ -8,6 +8,7 @@ import {
   LEADER_LOCK,
   LEADER_REQUEST,
   type NodeId,
+  type Note,
   type Session,
   type Voter,
 } from '../../src/core/index.ts';
@@ -39,4 +40,8 @@ export function leadOf(id: NodeId, token: number): Assignment {
 /** `process`: distinguishes several processes with the same id. */
 export function ballotOf(round: number, ordinal = 0, sequence = 1, process = 1): Ballot {
   return { round, id: idOf(ordinal), tag: plainTag(ordinal, process), sequence };
+}
+
+export function noteAbout(topic: Note['topic'], name: string, change: Partial<Note> = {}): Note {
+  return { topic, name, value: '', by: 'anna', token: 0, sinceS: 1, untilS: 0, version: 1, ...change };
 }

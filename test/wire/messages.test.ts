@@ -12,13 +12,14 @@ import {
   type Message,
   type Note,
   type Relayed,
+  TOPICS,
 } from '../../src/core/index.ts';
 import { decode, encodeFrame, PACKET_BYTES_MAX } from '../../src/wire/index.ts';
 import { pack, unpack } from '../../src/wire/msgpack.ts';
 import { envelopeOf, messagesByKind } from '../support/arbitraries.ts';
 import { pushOfBeats, welcomeOf } from '../support/large-messages.ts';
 import { factsOf, idOf, metaOf } from '../support/members.ts';
-import { ballotOf, changeOf, leadOf, recordOfVoters, sessionFor, voterOf } from '../support/records.ts';
+import { ballotOf, changeOf, leadOf, noteAbout, recordOfVoters, sessionFor, voterOf } from '../support/records.ts';
 
 const FAR = Number.MAX_SAFE_INTEGER;
 const WEEK_TICKS = 7 * 86_400 * 100;
@@ -88,8 +89,8 @@ describe('an invalid value is rejected:', () => {
     ...{ kind: 'welcome', clusterId: ID, voters: [], hasMajority: true },
     record: { ...recordOfVoters([1, 2], { version: 9, epoch: 4 }), ...change } satisfies ClusterRecord,
   });
-  const NOTE: Note = { kind: 'stopped', name: 'a', value: '', by: 'anna', sinceS: 1, version: 9 };
-  const shared = (length: number): Note => ({ ...NOTE, kind: 'shared', value: 'x'.repeat(length) });
+  const NOTE = noteAbout('drained', 'a');
+  const shared = (length: number): Note => ({ ...NOTE, topic: 'shared', value: 'x'.repeat(length) });
   const accept = (change: Partial<Change>): object => ({ kind: 'accept', version: 1, ballot: ballotOf(1), change: changeOf(change) });
 
   test.each<[string, object, string]>([
@@ -105,9 +106,9 @@ describe('an invalid value is rejected:', () => {
     ['an epoch above the version', record({ epoch: 10 }), 'out-of-bounds'],
     ['a token above the version', record({ assignments: [leadOf(ID, 10)] }), 'out-of-bounds'],
     ['a note of a later version', record({ notes: [{ ...NOTE, version: 10 }] }), 'out-of-bounds'],
-    ['a note that is too long', record({ notes: [{ ...NOTE, value: 'x'.repeat(LIMITS.noteBytesMax + 1) }] }), 'out-of-bounds'],
-    ['a long shared value', record({ notes: [shared(LIMITS.sharedNoteBytesMax)] }), 'read'],
-    ['a shared value that is too long', record({ notes: [shared(LIMITS.sharedNoteBytesMax + 1)] }), 'out-of-bounds'],
+    ['a note that is too long', record({ notes: [{ ...NOTE, value: 'x'.repeat(TOPICS.drained.bytesMax + 1) }] }), 'out-of-bounds'],
+    ['a long shared value', record({ notes: [shared(TOPICS.shared.bytesMax)] }), 'read'],
+    ['a shared value that is too long', record({ notes: [shared(TOPICS.shared.bytesMax + 1)] }), 'out-of-bounds'],
     ['a session of a later version', record({ sessions: [sessionFor(1, { number: 10 })] }), 'out-of-bounds'],
     ['the largest change', accept({ ends: some(LIMITS.changeEntriesMax, ended) }), 'read'],
     ['a change that ends too many', accept({ ends: some(LIMITS.changeEntriesMax + 1, ended) }), 'out-of-bounds'],
@@ -180,11 +181,7 @@ describe('sizes', () => {
   });
 
   test('the largest change of the record has less than 200 kB', () => {
-    const [name, value, by] = [
-      'x'.repeat(LIMITS.nameLengthMax),
-      'x'.repeat(LIMITS.sharedNoteBytesMax),
-      'x'.repeat(LIMITS.operatorBytesMax),
-    ];
+    const [name, value, by] = ['x'.repeat(LIMITS.nameLengthMax), 'x'.repeat(TOPICS.shared.bytesMax), 'x'.repeat(LIMITS.operatorBytesMax)];
     const lock = {
       ...{ lock: name, slot: LIMITS.slotsMax },
       holder: { id: ID, slots: LIMITS.slotsMax, request: FAR },
@@ -193,7 +190,7 @@ describe('sizes', () => {
       ends: some(LIMITS.changeEntriesMax, ended),
       opens: some(LIMITS.changeEntriesMax, (i) => ({ ...LONG, id: idOf(i), tag: TAG })),
       locks: some(LIMITS.changeEntriesMax, () => lock),
-      note: { kind: 'shared', name, value, by, sinceS: FAR },
+      note: { topic: 'shared', name, value, by, token: FAR, sinceS: FAR, untilS: FAR },
     });
     const accept: Message = { kind: 'accept', version: FAR, ballot: ballotOf(1), change };
     expect(read(accept)).toStrictEqual(accept);

@@ -8,7 +8,7 @@
 // - If a holder fails after its note was decided, nobody knows whether the work has started. Then it does not run in this period.
 
 import type { LeaseNotHeldJson } from '../../contract.ts';
-import { LIMITS, type Note, rememberedPeriods } from '../../core/index.ts';
+import { type Note, type NoteChange, TOPICS, withNote } from '../../core/index.ts';
 import type { Reports } from '../peers/reports.ts';
 import type { Clock } from '../ports.ts';
 import type { Shared } from '../shared.ts';
@@ -31,6 +31,7 @@ const STARTS_MS = 1000;
 /** How long an agent that stops waits for the voters to decide that its jobs have released their locks. */
 const RELEASE_MS_MAX = 2000;
 const RELEASE_LOOK_MS = 20;
+const DAY_S = 86_400;
 /** The limit of Date. */
 const DATE_MS_MAX = 8.64e15;
 
@@ -49,7 +50,7 @@ export class PeriodicJobs {
   mayStart(lock: string, period: Period, token: number): boolean {
     if (this.whyNot(lock, period, token) !== null) return false;
     const last = this.#lastOf(lock);
-    if (last?.by === `${token}`) return true;
+    if (last?.token === token) return true;
     if (this.#writing.has(`${lock} ${token}`)) return false;
     this.#before.set(lock, last);
     this.#write(lock, period, token, () => {});
@@ -81,11 +82,10 @@ export class PeriodicJobs {
     return last === undefined ? null : timeOf(1000 * beginningOf({ startS: last.sinceS, lengthS }));
   }
 
-  #write(lock: string, { startS, lengthS }: Period, token: number, then: () => void): void {
+  #write(lock: string, period: Period, token: number, then: () => void): void {
     const key = `${lock} ${token}`;
     this.#writing.set(key, then);
-    const note = { kind: 'period', name: lock, value: `${lengthS}`, by: `${token}`, sinceS: startS } as const;
-    this.#parts.command({ kind: 'note', note }, () => {
+    this.#parts.command({ kind: 'note', note: periodNote(lock, period, token) }, () => {
       const next = this.#writing.get(key);
       this.#writing.delete(key);
       next?.();
@@ -99,7 +99,7 @@ export class PeriodicJobs {
 
   /** Whether the last run of this job had this token. */
   isLastRun(lock: string, token: number): boolean {
-    return this.#lastOf(lock)?.by === `${token}`;
+    return this.#lastOf(lock)?.token === token;
   }
 
   /** Why this host should not request the lock for this period, or should release it. `token`: null if it does not hold the lock. */
@@ -121,8 +121,9 @@ export class PeriodicJobs {
         };
       return { reason: `the job with the lock ${lock} has already run in this period, which began at ${timeOf(beganMs)}`, cause: 'begun' };
     }
-    if (last === undefined && !this.#hasRoom(lock, period))
-      return { reason: `the cluster remembers ${LIMITS.periodsMax} periodic jobs at most, and no period of another one has ended` };
+    // A job that the record cannot remember could run twice (R9).
+    if (last === undefined && withNote(view().notes('period'), periodNote(lock, period, 0), 0) === null)
+      return { reason: `the cluster remembers ${TOPICS.period.countMax} periodic jobs at most, and no period of another one has ended` };
     const startMs = 1000 * beginningOf(period);
     // Otherwise, a host whose clock is a month ahead could block a job for a month.
     const other = compareClock(clockOffMs) ?? (startMs > nowMs + clockOffMs ? { name: view().name, aheadMs: 0 } : null);
@@ -132,21 +133,15 @@ export class PeriodicJobs {
     return { reason, cause: 'untimely' };
   }
 
-  /** A job that the record cannot remember could run twice (R9). */
-  #hasRoom(name: string, { startS: sinceS, lengthS }: Period): boolean {
-    const note: Note = { kind: 'period', name, value: `${lengthS}`, by: '', sinceS, version: 0 };
-    return rememberedPeriods([...this.#parts.view().notes('period'), note]).length <= LIMITS.periodsMax;
-  }
-
   /** The host that has just got the lock for this period, and may still give it back. */
-  #starterOf(lock: string, { by }: Note): string | null {
+  #starterOf(lock: string, last: Note): string | null {
     const nowMs = this.#parts.clock.nowMs();
     const { holders = [] } =
       this.#parts
         .view()
         .locks(nowMs)
         .find(({ name }) => name === lock) ?? {};
-    const starter = holders.find(({ token, since }) => `${token}` === by && since !== null && nowMs - since < STARTS_MS);
+    const starter = holders.find(({ token, since }) => token === last.token && since !== null && nowMs - since < STARTS_MS);
     return starter?.name ?? null;
   }
 
@@ -156,6 +151,11 @@ export class PeriodicJobs {
       .notes('period')
       .find(({ name }) => name === lock);
   }
+}
+
+/** A period is certainly over after another one and a day: days begin at a local time, and the clock of a host can be ahead by a period. */
+function periodNote(name: string, { startS, lengthS }: Period, token: number): NoteChange {
+  return { topic: 'period', name, value: `${lengthS}`, by: '', token, sinceS: startS, untilS: startS + 2 * lengthS + DAY_S };
 }
 
 function timeOf(unixMs: number): string {

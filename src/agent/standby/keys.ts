@@ -3,7 +3,7 @@
 
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { StandbyJson } from '../../contract.ts';
-import { at, type CommandResult, hostOf, LIMITS, type MonotonicMs, type Note } from '../../core/index.ts';
+import { at, type CommandResult, hostOf, type MonotonicMs, type Note, TOPICS } from '../../core/index.ts';
 import type { Clock } from '../ports.ts';
 import type { Shared } from '../shared.ts';
 
@@ -68,16 +68,15 @@ export class SharedKeys {
     if (ifVersion !== null && ifVersion !== version)
       return refused('conflict', `${key} has version ${version} now, not ${ifVersion}: another host has changed it`);
     if (value === null && known === undefined) return { kind: 'done', version: 0 };
-    const isFull = notes.size >= OF_SERVICE_MAX || this.#parts.view().notes('shared').length >= LIMITS.sharedNotesMax;
-    if (known === undefined && isFull)
-      return refused('invalid', `a service has at most ${OF_SERVICE_MAX} shared values, and all together ${LIMITS.sharedNotesMax}`);
+    if (known === undefined && notes.size >= OF_SERVICE_MAX)
+      return refused('invalid', `a service has at most ${OF_SERVICE_MAX} shared values`);
     const text = value === null ? null : encoded(value);
-    if (text !== null && text.length > LIMITS.sharedNoteBytesMax) {
-      const size = `${value!.length} characters, and ${text.length} after compression, but only ${LIMITS.sharedNoteBytesMax} fit`;
+    if (text !== null && text.length > TOPICS.shared.bytesMax) {
+      const size = `${value!.length} characters, and ${text.length} after compression, but only ${TOPICS.shared.bytesMax} fit`;
       return refused('invalid', `${key} has ${size}`);
     }
     // The random id shows which of two hosts has written the same text.
-    const note = { kind: 'shared', name: `${name}.${key}`, value: text, by: this.#parts.drawId() } as const;
+    const note = { topic: 'shared', name: `${name}.${key}`, value: text, by: this.#parts.drawId() } as const;
     const seenVersion = known?.version ?? this.#parts.view().record?.version ?? 0;
     const open = { name, sinceMs: this.#parts.clock.nowMs() };
     this.#open.add(open);
@@ -120,7 +119,7 @@ export class SharedKeys {
 
 /** The settings of Patroni, with many rules of `pg_hba`, only fit into the record if they are compressed. */
 function encoded(value: string): string {
-  const isShort = value.length < LIMITS.sharedNoteBytesMax;
+  const isShort = value.length < TOPICS.shared.bytesMax;
   return isShort ? PLAIN + value : COMPRESSED + deflateRawSync(value, { level: 9 }).toString('base64');
 }
 

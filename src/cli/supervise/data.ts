@@ -4,7 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { ApiUnreachable, connect } from '../../client/http-client.ts';
 import type { DataHostsJson, DataJson, LocksJson } from '../../contract.ts';
-import { LIMITS } from '../../core/index.ts';
+import { TOPICS } from '../../core/index.ts';
 import type { AgentClient } from '../find-agent.ts';
 import type { ChildGroup, StartChild } from '../run/group.ts';
 import { DATA_SOCKET } from '../units/paths.ts';
@@ -51,12 +51,12 @@ export async function hostsWithData(withAgent: WithAgent, service: string): Prom
 /** The service file no longer has `data`, so all hosts may run the service. */
 export async function forgetData(withAgent: WithAgent, name: string, token: number): Promise<void> {
   if ((await hostsWithData(withAgent, name)) === null) return;
-  await withAgent((agent) => agent.ask('POST', '/v1/services/data', { name, hosts: [], by: `${token}` }));
+  await withAgent((agent) => agent.ask('POST', '/v1/services/data', { name, hosts: [], token }));
 }
 
-/** An operator has said that the data of this host is the right one. After its start, the holder writes its token instead. */
+/** An operator has said that the data of this host is the right one. After its start, the holder writes the list instead. */
 export function isChoice({ by }: DataHostsJson): boolean {
-  return !/^\d+$/.test(by);
+  return by !== '';
 }
 
 export interface Readiness {
@@ -227,15 +227,15 @@ export class DataKeeper {
   async #write(others: readonly string[]): Promise<void> {
     const { name, node, token, withAgent } = this.#parts;
     const hosts = [node];
-    for (const host of others) if ([...hosts, host].join(' ').length <= LIMITS.noteBytesMax) hosts.push(host);
+    for (const host of others) if ([...hosts, host].join(' ').length <= TOPICS.data.bytesMax) hosts.push(host);
     hosts.sort();
     const recorded = await hostsWithData(withAgent, name);
-    // An operator has chosen another host, so the leader would never accept this write (R9).
+    // An operator has chosen another host, so the agent would refuse this write (R9).
     if (recorded?.hosts.includes(node) === false) return;
     // An operator can change the record at any time, and the record of this host can lack its own last write.
     if ([recorded, this.#named].every((one) => one !== null && !isChoice(one) && one.hosts.join(' ') === hosts.join(' '))) return;
-    await withAgent((agent) => agent.ask('POST', '/v1/services/data', { name, hosts, by: `${token}` }));
-    this.#named = { hosts, by: `${token}` };
+    await withAgent((agent) => agent.ask('POST', '/v1/services/data', { name, hosts, token }));
+    this.#named = { hosts, by: '' };
   }
 
   /** Only hosts with all data can start the service next. If there is none, this host starts it again. */

@@ -6,10 +6,10 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeState, encodeState, loadState, STATE_FILE } from '../../../src/agent/state/state-file.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
-import { address, clusterId, type DurableState, ENDS, NOTE_KINDS, nodeId, RECORD_LEVEL } from '../../../src/core/index.ts';
+import { address, clusterId, type DurableState, ENDS, nodeId, RECORD_LEVEL, TOPIC_NAMES } from '../../../src/core/index.ts';
 import { somePatience, somePatienceChange } from '../../support/arbitraries.ts';
 import { durableState } from '../../support/durable-state.ts';
-import { recordOfVoters, sessionFor } from '../../support/records.ts';
+import { noteAbout, recordOfVoters, sessionFor } from '../../support/records.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 
 const hex32 = fc.string({ unit: fc.constantFrom(...'0123456789abcdef'), minLength: 32, maxLength: 32 });
@@ -27,7 +27,15 @@ const anyBallot = fc.record({
 });
 const anySlot = { lock: fc.string(), slot: fc.nat() };
 const anyHolder = { id: hex32.map(nodeId), slots: fc.nat(), request: fc.nat() };
-const anyNote = { kind: fc.constantFrom(...NOTE_KINDS), name: fc.string(), value: fc.string(), by: fc.string(), sinceS: fc.nat() };
+const anyNote = {
+  topic: fc.constantFrom(...TOPIC_NAMES),
+  token: fc.nat(),
+  untilS: fc.nat(),
+  name: fc.string(),
+  value: fc.string(),
+  by: fc.string(),
+  sinceS: fc.nat(),
+};
 const anyRecord: fc.Arbitrary<NonNullable<DurableState['record']>> = fc.record({
   version: fc.nat(),
   epoch: fc.nat(),
@@ -124,7 +132,7 @@ describe('the state file', () => {
     ['\0'.repeat(400), 'only zero bytes'],
     ['not json', 'not a complete JSON document'],
     ['{"a":1}', 'not a state file of quorate'],
-    [encodeState(durableState()).replace('"format":8', '"format":6'), 'it has format 6'],
+    [encodeState(durableState()).replace('"format":9', '"format":6'), 'it has format 6'],
     [encodeState(durableState()).replace('"writeCount":7', '"writeCount":8'), 'does not match its checksum'],
   ])('says what is wrong with %j', (text, reason) => {
     expect(decodeState(text)).toEqual({ kind: 'unreadable', reason: expect.stringContaining(reason) });
@@ -166,7 +174,7 @@ describe('loading a state directory', () => {
 
   test('of a newer version is rejected if the cluster already uses its functions', () => {
     const dir = temporaryDir();
-    const note = { kind: 'level', name: 'record', value: `${RECORD_LEVEL + 1}`, by: '', sinceS: 0, version: 1 } as const;
+    const note = noteAbout('level', 'record', { value: `${RECORD_LEVEL + 1}` });
     const text = encodeState(durableState({ record: recordOfVoters([1], { notes: [note] }) }));
     writeFileSync(join(dir, STATE_FILE), text);
     expect(refusalOf(dir).message).toContain('is too old for the state file');

@@ -37,7 +37,7 @@ async function cluster() {
     }
     const locks = [...stops].map(([name, stopped]) => {
       const hosts = withData.get(name) ?? [];
-      return { name, slots: 1, holders: [], lastPeriod: null, stopped, waiting: [], ...(hosts.length > 0 && { data: { hosts, by: '7' } }) };
+      return { name, slots: 1, holders: [], lastPeriod: null, stopped, waiting: [], ...(hosts.length > 0 && { data: { hosts, by: '' } }) };
     });
     if (url === '/v1/members') replyJson(response, membersJson([memberJson({ name: 'h1' }), memberJson({ name: 'h2' })]));
     else if (url === '/v1/locks') replyJson(response, { locks });

@@ -2,7 +2,7 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { LIMITS } from '../../../src/core/index.ts';
+import { TOPICS } from '../../../src/core/index.ts';
 import { applyChange, ENDED_MAX } from '../../../src/core/record/index.ts';
 import {
   type Assignment,
@@ -11,13 +11,12 @@ import {
   ENDS,
   type End,
   isVoter,
-  NOTE_KINDS,
   type Note,
-  type NoteChange,
+  TOPIC_NAMES,
 } from '../../../src/core/record-shapes.ts';
 import { somePatienceChange } from '../../support/arbitraries.ts';
 import { idOf, plainTag } from '../../support/members.ts';
-import { changeOf, recordOfVoters, sessionFor, voterOf } from '../../support/records.ts';
+import { changeOf, noteAbout, recordOfVoters, sessionFor, voterOf } from '../../support/records.ts';
 
 function applied(old: ClusterRecord, change: Partial<Change>): ClusterRecord {
   const result = applyChange(old, changeOf(change));
@@ -53,39 +52,19 @@ describe('a session', () => {
   });
 });
 
-describe('the hosts with a recent copy of the data of a service', () => {
-  const held: Assignment = { id: idOf(1), lock: 'kuma', slot: 1, slots: 1, request: 1, token: 12 };
-  const record = recordOfVoters([1], { version: 12, sessions: [sessionFor(1), sessionFor(2)], assignments: [held] });
-  const data = (value: string | null, by: string): Partial<Change> => ({ note: { kind: 'data', name: 'kuma', value, by, sinceS: 1 } });
-
-  test('can only be changed by the present holder of its lock, and by operators', () => {
-    const known = applied(record, data('n1 n2', '12'));
-    expect(known.notes).toMatchObject([{ kind: 'data', value: 'n1 n2' }]);
-    // The last holder was paused, and its request arrives late.
-    expect(refusal(known, data('n2', '9'))).toBe('does not fit the notes');
-    expect(applied(known, data('n2', 'anna on n2')).notes).toMatchObject([{ value: 'n2' }]);
-  });
-
-  test('stay as an operator has chosen them, until one of them has the lock', () => {
-    const chosen = applied(record, data('n2', 'anna on n2'));
-    expect(refusal(chosen, data('n1', '12'))).toBe('does not fit the notes');
-    expect(refusal(chosen, data(null, '12'))).toBe('does not fit the notes');
-    const moved = applied(chosen, { locks: [{ lock: 'kuma', slot: 1, holder: { id: idOf(2), slots: 1, request: 1 } }] });
-    expect(applied(moved, data('n1 n2', `${moved.version}`)).notes).toMatchObject([{ value: 'n1 n2' }]);
-  });
-});
-
-describe('the period of a job', () => {
+describe('a note', () => {
   const held: Assignment = { id: idOf(1), lock: 'backup', slot: 1, slots: 1, request: 1, token: 12 };
-  const period = (change: Partial<NoteChange> = {}): Partial<Change> => ({
-    note: { kind: 'period', name: 'backup', value: '3600', by: '12', sinceS: 1_790_000_000, ...change },
-  });
+  const withNotes = (notes: readonly Note[]): ClusterRecord =>
+    recordOfVoters([1], { version: 12, sessions: [sessionFor(1), sessionFor(2)], assignments: [held], notes });
+  const period = (change: Partial<Note> = {}): Partial<Change> => ({ note: noteAbout('period', 'backup', { token: 12, ...change }) });
+  const filling = (topic: Note['topic'], change: Partial<Note> = {}): Note[] =>
+    Array.from({ length: TOPICS[topic].countMax }, (_, i) => noteAbout(topic, `other-${1000 + i}`, change));
 
-  test('can only be started by the present holder of its lock', () => {
-    const record = recordOfVoters([1], { version: 12, sessions: [sessionFor(1), sessionFor(2)], assignments: [held] });
-    expect(applied(record, period()).notes).toMatchObject([{ name: 'backup', by: '12', version: 13 }]);
+  test('with a token can only be written by the present holder of its lock', () => {
+    const record = withNotes([]);
+    expect(applied(record, period()).notes).toMatchObject([{ name: 'backup', token: 12, version: 13 }]);
     // The last holder was fenced, and its request arrives late.
-    expect(refusal(record, period({ by: '9' }))).toBe('does not fit the notes');
+    expect(refusal(record, period({ token: 9 }))).toBe('does not fit the notes');
     expect(refusal(record, period({ name: 'other' }))).toBe('does not fit the notes');
     expect(refusal(applied(record, { ends: [{ id: idOf(1), how: 'silent' }] }), period())).toBe('does not fit the notes');
     const next = { id: idOf(2), slots: 1, request: 1 };
@@ -93,44 +72,23 @@ describe('the period of a job', () => {
   });
 
   // With more than 1,024 jobs, the record forgot periods that had not ended, and these jobs ran twice.
-  test('is remembered until it is certainly over, and until then, there is no room for others', () => {
-    const [HOUR, DAY] = [3600, 86_400];
-    const now = 20_000 * DAY;
-    const noteOf = (name: string, sinceS: number, lengthS: number): Note => {
-      return { kind: 'period', name, value: `${lengthS}`, by: '1', sinceS, version: 1 };
-    };
-    const withJobs = (notes: readonly Note[]): ClusterRecord =>
-      recordOfVoters([1], { version: 12, sessions: [sessionFor(1)], notes, assignments: [held] });
-    const daily = Array.from({ length: LIMITS.periodsMax }, (_, i) => noteOf(`daily-${String(i).padStart(4, '0')}`, now, DAY));
-    expect(refusal(withJobs(daily), period({ sinceS: now + 2 * DAY }))).toBe('does not fit the notes');
-    expect(applied(withJobs(daily), period({ sinceS: now + 3 * DAY })).notes).toHaveLength(1);
-    const hourly = daily.map((note) => ({ ...note, value: `${HOUR}` }));
-    const next = applied(withJobs([...hourly.slice(1), noteOf('monthly', now, 31 * DAY)]), period({ sinceS: now + 2 * DAY }));
+  test('is remembered until it is over, and until then, there is no room for others', () => {
+    const full = filling('period', { untilS: 100 });
+    expect(refusal(withNotes(full), period({ sinceS: 99 }))).toBe('does not fit the notes');
+    const longer = noteAbout('period', 'monthly', { untilS: 101 });
+    const next = applied(withNotes([longer, ...full.slice(1)]), period({ sinceS: 100 }));
     expect(next.notes.map(({ name }) => name)).toStrictEqual(['backup', 'monthly']);
-    // A job that the record knows always fits.
-    const known = withJobs([...daily.slice(1), noteOf('backup', now, DAY)]);
-    expect(applied(known, period({ sinceS: now + DAY })).notes).toHaveLength(LIMITS.periodsMax);
+    // One that the record knows always fits.
+    expect(applied(withNotes([noteAbout('period', 'backup'), ...full.slice(1)]), period()).notes).toHaveLength(full.length);
   });
-});
 
-test('notes of operators do not displace periods, and have a limit of their own', () => {
-  const note = (i: number): NoteChange => ({ kind: 'stopped', name: `lock-${i}`, value: '', by: 'anna', sinceS: 1 });
-  const notes = Array.from({ length: LIMITS.periodsMax }, (_, i) => {
-    return { kind: 'period' as const, name: `job-${String(i).padStart(4, '0')}`, value: '60', by: '', sinceS: i, version: 1 };
+  test.each(TOPIC_NAMES)('about %s cannot use the room of other topics', (topic) => {
+    const record = withNotes(filling(topic));
+    const fitting = TOPIC_NAMES.filter((other) => {
+      return applyChange(record, changeOf({ note: noteAbout(other, 'new', { value: '2' }) })).kind === 'record';
+    });
+    expect(fitting).toStrictEqual(TOPIC_NAMES.filter((other) => other !== topic));
   });
-  let record = recordOfVoters([1], { notes });
-  for (let i = 0; i < LIMITS.operatorNotesMax; i++) record = applied(record, { note: note(i) });
-  expect(record.notes).toHaveLength(LIMITS.periodsMax + LIMITS.operatorNotesMax);
-  expect(refusal(record, { note: note(LIMITS.operatorNotesMax) })).toBe('does not fit the notes');
-  expect(applied(record, { note: { ...note(0), value: null } }).notes).toHaveLength(record.notes.length - 1);
-});
-
-test('shared values cannot use the space for stopped locks and drained hosts', () => {
-  const note = (i: number): NoteChange => ({ kind: 'shared', name: `db-${i}`, value: '', by: '', sinceS: 1 });
-  let record = recordOfVoters([1]);
-  for (let i = 0; i < LIMITS.sharedNotesMax; i++) record = applied(record, { note: note(i) });
-  expect(refusal(record, { note: note(LIMITS.sharedNotesMax) })).toBe('does not fit the notes');
-  expect(applied(record, { note: { ...note(0), kind: 'stopped' } }).notes).toHaveLength(LIMITS.sharedNotesMax + 1);
 });
 
 test('with any changes, versions step by one, tokens only grow, and no session opens again (I3)', () => {
@@ -155,11 +113,13 @@ test('with any changes, versions step by one, tokens only grow, and no session o
       patience: somePatienceChange,
       note: fc.option(
         fc.record({
-          kind: fc.constantFrom(...NOTE_KINDS),
+          topic: fc.constantFrom(...TOPIC_NAMES),
           name: fc.constantFrom('a', 'b'),
           value: fc.constantFrom('', null),
           by: fc.constant('anna'),
+          token: fc.nat(3),
           sinceS: fc.nat(3),
+          untilS: fc.nat(3),
         }),
       ),
       locks: fc.array(

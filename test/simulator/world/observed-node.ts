@@ -10,8 +10,8 @@ import type {
   MonotonicMs,
   Node,
   Note,
-  NoteKind,
   Outbox,
+  Topic,
 } from '../../../src/core/index.ts';
 
 export type StepWatcher = (input: Input, effects: readonly Effect[]) => void;
@@ -54,7 +54,7 @@ export class ObservedNode implements Node {
     return this.#inner.diagnosis(nowMs);
   }
 
-  notes(kind: NoteKind): readonly Note[] {
+  notes(kind: Topic): readonly Note[] {
     return this.#inner.notes(kind);
   }
 
