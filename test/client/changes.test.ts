@@ -3,20 +3,14 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { type ClusterEvent, connect, type EventTypeJson } from '../../src/client/index.ts';
-import { startedAgent, type TestAgent } from '../support/agent.ts';
+import { startedAgent } from '../support/agent.ts';
 import { temporaryDir } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 
-async function started(): Promise<{ readonly dir: string; readonly socketPath: string; readonly agent: TestAgent }> {
-  const dir = temporaryDir();
-  const socketPath = join(dir, 'q.sock');
-  const agent = await startedAgent({ name: 'n1', socketPath, stateDir: join(dir, 'state') });
-  return { dir, socketPath, agent };
-}
-
 test('changes start now, and continue after a restart of the agent without gaps and duplicates', async () => {
-  const { dir, socketPath, agent } = await started();
-  await using cluster = connect({ socketPath });
+  const stateDir = temporaryDir();
+  const agent = await startedAgent({ stateDir });
+  const { cluster, socketPath } = agent;
   const { eventId } = await cluster.members();
   const seen: ClusterEvent[] = [];
   const reading = (async () => {
@@ -27,7 +21,7 @@ test('changes start now, and continue after a restart of the agent without gaps 
   await cluster.locks.request('billing', { overrun: 'report' }, () => {});
   await until(() => seen.length > 0, 'there is an event');
   await agent.stop();
-  await startedAgent({ isDev: false, name: 'n1', socketPath, stateDir: join(dir, 'state') });
+  await startedAgent({ isDev: false, socketPath, stateDir });
   await until(() => seen.some(({ type }) => type === 'quorate'), 'it is quorate again');
   const all: ClusterEvent[] = [];
   for await (const event of cluster.changes({ since: eventId })) {

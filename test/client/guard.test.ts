@@ -1,42 +1,18 @@
 // When the guard kills a program that holds a lock, and when it does not.
 
-import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { createServer } from 'node:http';
 import { type AddressInfo, createConnection, createServer as createTcpServer } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { connect } from '../../src/client/index.ts';
 import type { LeaseLineJson } from '../../src/contract.ts';
-import { startedAgent, type TestAgent } from '../support/agent.ts';
-import { bundleChild, ended, startProgram } from '../support/child.ts';
+import { startedAgent } from '../support/agent.ts';
+import { ended } from '../support/child.ts';
+import { program } from '../support/library-program.ts';
 import { temporaryDir } from '../support/temporary.ts';
-import { until } from '../support/until.ts';
-
-interface Program {
-  readonly child: ChildProcess;
-  readonly said: () => string;
-}
-
-/** A program with `locks`, `pause`, `sleep` and `say` (test/support/children/program.ts). */
-async function program(socketPath: string, code: string, flags: readonly string[] = [], env = process.env): Promise<Program> {
-  const file = await bundleChild('program', temporaryDir());
-  const child = startProgram(process.execPath, [...flags, file, socketPath, code], { stdio: ['ignore', 'pipe', 'pipe'], env });
-  let said = '';
-  const note = (text: Buffer): void => {
-    said += text;
-  };
-  child.stdout!.on('data', note);
-  child.stderr!.on('data', note);
-  return { child, said: () => said };
-}
-
-function dev(): Promise<TestAgent> {
-  return startedAgent({ name: 'n1', socketPath: join(temporaryDir(), 'q.sock') });
-}
 
 test('a program can wait for a lock for longer than a lease, and then work for longer', async () => {
-  const { socketPath } = await dev();
+  const { socketPath } = await startedAgent();
   const { child, said } = await program(
     socketPath,
     `await Promise.all([1, 2].map((i) => locks.request('billing', { overrun: 'kill' }, async ({ signal }) => {
@@ -65,7 +41,7 @@ test('a lock that is lost before its callback begins is requested again, and the
 });
 
 test('a program whose event loop was blocked for a little longer than its lease keeps its lock', async () => {
-  const { socketPath } = await dev();
+  const { socketPath } = await startedAgent();
   const { child, said } = await program(
     socketPath,
     `await locks.request('billing', { overrun: 'kill' }, async (lock) => {
@@ -78,18 +54,17 @@ test('a program whose event loop was blocked for a little longer than its lease 
 });
 
 test('a program that continues without its lock is killed, and the message names the lock', async () => {
-  const agent = await dev();
-  const { child, said } = await program(
+  const agent = await startedAgent();
+  const { child, says } = await program(
     agent.socketPath,
     `await locks.request('billing', { overrun: 'kill' }, async () => { say('held'); await pause(60_000); });`,
   );
-  await until(() => said().includes('held'), 'it holds the lock', 30_000);
+  await says('held');
   // The agent waits for the work, and then ends without it.
   void agent.stop();
   expect(await ended(child)).toBe('SIGKILL');
-  const reason = `killed process ${child.pid}: it worked on for 0.9 s after it had lost the lock billing\n  → `;
-  await until(() => said().includes(reason), 'it is told why');
-}, 60_000);
+  await says(`killed process ${child.pid}: it worked on for 0.9 s after it had lost the lock billing\n  → `);
+});
 
 test('a blocked program is killed in time on a host with thousands of connections', async () => {
   const server = createTcpServer((socket) => socket.on('error', () => {})).listen(0, '127.0.0.1');
@@ -106,42 +81,41 @@ test('a blocked program is killed in time on a host with thousands of connection
     for (const socket of sockets) socket.resetAndDestroy();
     server.close();
   });
-  const { socketPath } = await dev();
-  const { child, said } = await program(
+  const { socketPath } = await startedAgent();
+  const { child, says } = await program(
     socketPath,
     `await locks.request('billing', { overrun: 'kill' }, () => { say('held'); for (;;); });`,
   );
-  await until(() => said().includes('held'), 'it holds the lock', 30_000);
+  await says('held');
   const heldAt = performance.now();
   expect(await ended(child)).toBe('SIGKILL');
   // The lease and the time to stop are four seconds.
   expect(performance.now() - heldAt).toBeLessThan(6000);
-}, 60_000);
+});
 
 test.each([
   ['a breakpoint does not kill the program, and it keeps its lock', 'sleep(6000)', 0],
   ['a debugger does not protect a program that works on', 'for (;;);', 'SIGKILL'],
 ])('%s', async (_, work, end) => {
-  const { socketPath } = await dev();
+  const { socketPath } = await startedAgent();
   const code = `await locks.request('billing', { overrun: 'kill' }, async ({ signal }) => { say('held'); await pause(1000); ${work}; await pause(100); say(signal.aborted); });`;
-  const { child, said } = await program(socketPath, code, ['--inspect=127.0.0.1:0']);
-  await until(() => said().includes('held'), 'it holds the lock', 30_000);
+  const { child, said, says } = await program(socketPath, code, { node: [process.execPath, '--inspect=127.0.0.1:0'] });
+  await says('held');
   const debug = createConnection(Number(/ws:\/\/127\.0\.0\.1:(\d+)/.exec(said())![1]), '127.0.0.1');
   onTestFinished(() => void debug.destroy());
   debug.on('error', () => {});
   expect(await ended(child)).toBe(end);
   if (end === 0) expect(said()).toMatch(/a debugger has paused process (.*\n)+false\n/);
-  else await until(() => said().includes('it did not respond for'), 'it is told why');
+  else await says('it did not respond for');
 });
 
 test('the next program gets the lock as soon as the process of its holder is gone', async () => {
-  const { socketPath } = await dev();
-  const { child, said } = await program(
+  const { socketPath, cluster } = await startedAgent();
+  const { child, says } = await program(
     socketPath,
     `await locks.request('billing', { overrun: 'kill' }, async () => { say('held'); await pause(60_000); });`,
   );
-  await until(() => said().includes('held'), 'it holds the lock', 30_000);
-  await using cluster = connect({ socketPath });
+  await says('held');
   const next = cluster.locks.request('billing', { overrun: 'report' }, () => performance.now());
   child.kill('SIGKILL');
   await ended(child);
@@ -150,11 +124,9 @@ test('the next program gets the lock as soon as the process of its holder is gon
 });
 
 test('`pkill -9 -f quorate` does not find the guard', async () => {
-  const { socketPath } = await dev();
+  const { socketPath } = await startedAgent();
   const code = `await locks.request('billing', { overrun: 'kill' }, async () => {
-    const { readFileSync } = await import('node:fs');
-    const guard = readFileSync('/proc/self/task/' + process.pid + '/children', 'utf8').trim();
-    say(readFileSync('/proc/' + guard + '/cmdline', 'utf8'));
+    say(fs.readFileSync('/proc/' + guardPid() + '/cmdline', 'utf8'));
   });`;
   const { child, said } = await program(socketPath, code);
   expect(await ended(child)).toBe(0);
@@ -166,9 +138,9 @@ test.each([
   ['needs no shell', "await pause(1500); say('ran')", 0, 'ran'],
   ['is killed without a shell, too', "say('held'); for (;;);", 'SIGKILL', 'it did not respond for'],
 ])('a program %s', async (_, work, end, text) => {
-  const { socketPath } = await dev();
+  const { socketPath } = await startedAgent();
   const code = `await locks.request('billing', { overrun: 'kill' }, async () => { ${work}; });`;
-  const { child, said } = await program(socketPath, code, [], { PATH: '/nowhere' });
+  const { child, says } = await program(socketPath, code, { env: { PATH: '/nowhere' } });
   expect(await ended(child)).toBe(end);
-  await until(() => said().includes(text), 'it has said so');
+  await says(text);
 });

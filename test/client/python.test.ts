@@ -1,14 +1,12 @@
 // The Python client in the manual, with a real agent.
 
 import { spawnSync } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
-import { connect } from '../../src/client/index.ts';
+import { expect, test } from 'vitest';
 import { startedAgent } from '../support/agent.ts';
-import { ended, startProgram } from '../support/child.ts';
+import { ended, outputOf, startProgram } from '../support/child.ts';
 import { readPage } from '../support/markdown.ts';
-import { temporaryDir } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 
 const page = readPage(readFileSync(join(import.meta.dirname, '../../src/manual/api.md'), 'utf8'));
@@ -16,20 +14,10 @@ const [client, example] = page.blocks.filter(({ language }) => language === 'pyt
 const hasPython = spawnSync('python3', ['--version']).status === 0;
 
 async function started(work: string) {
-  const dir = temporaryDir();
-  const socketPath = join(dir, 'q.sock');
-  const agent = await startedAgent({ name: 'n1', socketPath, profile: 'local' });
-  const cluster = connect({ socketPath });
-  onTestFinished(() => cluster.close());
-  const file = join(dir, 'program.py');
-  writeFileSync(file, `${client}\n${work}`);
-  const env = { ...process.env, QUORATE_SOCKET: socketPath, PYTHONUNBUFFERED: '1' };
-  const child = startProgram('python3', [file], { stdio: ['ignore', 'pipe', 'inherit'], env });
-  let said = '';
-  child.stdout!.on('data', (text) => {
-    said += text;
-  });
-  return { agent, cluster, child, said: () => said };
+  const agent = await startedAgent({ profile: 'local' });
+  const env = { ...process.env, QUORATE_SOCKET: agent.socketPath, PYTHONUNBUFFERED: '1' };
+  const child = startProgram('python3', ['-c', `${client}\n${work}`], { stdio: ['ignore', 'pipe', 'inherit'], env });
+  return { agent, cluster: agent.cluster, child, said: outputOf(child) };
 }
 
 test.skipIf(!hasPython)('the Python client holds a lock until the agent asks for it', async () => {

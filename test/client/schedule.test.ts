@@ -1,35 +1,20 @@
 // Scheduled jobs: `cluster.schedule`, and the option `tick`.
 
-import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import * as cron from 'node-cron';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { connect as ask } from '../../src/client/http-client.ts';
 import { type Cluster, connect, type ScheduledRun } from '../../src/client/index.ts';
 import { runCoordinator } from '../../src/client/node-cron.ts';
 import { Timetable } from '../../src/client/schedule.ts';
 import type { LockPastJson } from '../../src/contract.ts';
-import { startedAgent, type TestAgent } from '../support/agent.ts';
-import { bundleChild, startChild } from '../support/child.ts';
-import { temporaryDir } from '../support/temporary.ts';
+import { startedAgent, type TestAgent, threeAgents } from '../support/agent.ts';
+import { program } from '../support/library-program.ts';
 import { until } from '../support/until.ts';
 
-function connected(socketPath: string): Cluster {
-  const cluster = connect({ socketPath });
+function withoutAgent(): Cluster {
+  const cluster = connect({ socketPath: '/nowhere/q.sock' });
   onTestFinished(() => cluster.close());
   return cluster;
-}
-
-async function threeAgents(): Promise<readonly TestAgent[]> {
-  const agents: TestAgent[] = [];
-  for (const name of ['n1', 'n2', 'n3'])
-    agents.push(await startedAgent({ name, seeds: agents.map(({ address }) => address), socketPath: join(temporaryDir(), 'q.sock') }));
-  await until(() => agents.every((agent) => agent.isQuorate()), 'all three are quorate');
-  return agents;
-}
-
-async function three(): Promise<readonly Cluster[]> {
-  return (await threeAgents()).map(({ socketPath }) => connected(socketPath));
 }
 
 test('the next run is not delayed by a clock that was a day ahead', async () => {
@@ -51,16 +36,16 @@ test.each([
   ['clean-up', { onError: {} as never }, 'onError is not a function'],
   ['x'.repeat(58), {}, 'is too long for the name of a job'],
 ])('a job that could never run correctly is rejected at once: %j %j', (name, options, reason) => {
-  expect(() => connected('/nowhere/q.sock').schedule(name, '30 3 * * *', () => {}, options)).toThrow(reason);
+  expect(() => withoutAgent().schedule(name, '30 3 * * *', () => {}, options)).toThrow(reason);
 });
 
 test('an interval with a fraction of a second is rejected, because the agents could not remember its times', () => {
-  expect(() => connected('/nowhere/q.sock').schedule('poll', 1500, () => {})).toThrow('a multiple of 1000 ms, not 1500');
+  expect(() => withoutAgent().schedule('poll', 1500, () => {})).toThrow('a multiple of 1000 ms, not 1500');
 });
 
 test('a job that must be killed if it overruns is rejected at once in the first process of a container', () => {
   const pid = Object.getOwnPropertyDescriptor(process, 'pid')!;
-  const cluster = connected('/nowhere/q.sock');
+  const cluster = withoutAgent();
   Object.defineProperty(process, 'pid', { value: 1 });
   try {
     expect(() => cluster.schedule('clean-up', '30 3 * * *', () => {}, { overrun: 'kill' })).toThrow('first process of a container');
@@ -71,7 +56,7 @@ test('a job that must be killed if it overruns is rejected at once in the first 
 
 test('a job on a host without an agent is a warning', async () => {
   const warned = new Promise<Error>((resolve) => process.once('warning', resolve));
-  connected('/nowhere/q.sock').schedule('clean-up', '30 3 * * *', () => {});
+  withoutAgent().schedule('clean-up', '30 3 * * *', () => {});
   expect(await warned).toMatchObject({ code: 'QUORATE_WAITS', message: expect.stringContaining('clean-up') });
 });
 
@@ -79,7 +64,7 @@ describe('with real agents', () => {
   test('a job runs once at each time, on one of three hosts', async () => {
     const runs: number[] = [];
     // Without `catchUpMs`, a busy machine would miss times.
-    const jobs = (await three()).map((cluster) =>
+    const jobs = (await threeAgents()).map(({ cluster }) =>
       cluster.schedule('clean-up', 1000, ({ tick }) => void runs.push(tick.getTime()), { catchUpMs: 60_000 }),
     );
     await until(() => runs.length >= 4, 'it ran four times', 20_000);
@@ -90,7 +75,7 @@ describe('with real agents', () => {
   test('times without a run are reported once, and those of other hosts are not', async () => {
     const ticks: number[] = [];
     const errors: string[] = [];
-    for (const cluster of await three())
+    for (const { cluster } of await threeAgents())
       cluster.schedule(
         'long',
         1000,
@@ -112,56 +97,34 @@ describe('with real agents', () => {
   test('a job that cannot run because its host is cut off is reported, although each time is given up before', async () => {
     const [cut, ...others] = await threeAgents();
     const errors: Error[] = [];
-    connected(cut!.socketPath).schedule('backup', 3000, () => {}, { onError: (error) => errors.push(error) });
-    await ask(cut!.socketPath).request('POST', '/v1/dev/partition', { drop: others.map(({ name }) => name) });
+    cut.cluster.schedule('backup', 3000, () => {}, { onError: (error) => errors.push(error) });
+    await cut.cutOffFrom(others);
     await until(() => errors.length > 0, 'this is reported', 30_000);
     expect(errors).toMatchObject([{ code: 'not-quorate', hint: expect.stringContaining('quorate status') }]);
-  }, 60_000);
+  });
 
-  test.each(['program', 'host'])(
-    'a run that ends with its %s is reported at once, by one of the other programs',
-    async (failing) => {
-      const agents = await threeAgents();
-      const file = await bundleChild('job', temporaryDir());
-      const said: [number, string][] = [];
-      const programs = agents.map(({ socketPath }, i) => {
-        const child = startChild(file, [socketPath], { stdio: ['ignore', 'pipe', 'inherit'] });
-        child.stdout!.on('data', (text) =>
-          said.push(
-            ...`${text}`
-              .trim()
-              .split('\n')
-              .map((line): [number, string] => [i, line]),
-          ),
-        );
-        return child;
-      });
-      const runs = () => said.filter(([, line]) => line === 'runs');
-      await until(() => runs().length === 1, 'it runs', 20_000);
-      const [[at]] = runs() as [[number, string]];
-      const others = agents.filter((_, i) => i !== at);
-      // Now the others know that it has started.
-      await pause(1500);
-      if (failing === 'host')
-        await ask(agents[at]!.socketPath).request('POST', '/v1/dev/partition', { drop: others.map(({ name }) => name) });
-      programs[at]!.kill('SIGKILL');
-      await until(() => runs().length === 2, 'it runs again', 20_000);
-      await until(() => said.some(([, line]) => line.includes('was interrupted')), 'this is reported');
-      await pause(2500);
-      expect(said.filter(([, line]) => line.includes('was interrupted'))).toHaveLength(1);
-      const told = await ask((failing === 'host' ? others[0]! : agents[at]!).socketPath).request(
-        'GET',
-        '/v1/events?type=job-failed&follow=false',
-      );
-      expect(
-        told.body
-          .trim()
-          .split('\n')
-          .map((line) => JSON.parse(line)),
-      ).toMatchObject([{ lock: 'backup', member: agents[at]!.name }]);
-    },
-    60_000,
-  );
+  test.each(['program', 'host'])('a run that ends with its %s is reported at once, by one of the other programs', async (failing) => {
+    const agents = await threeAgents();
+    const code = `cluster.schedule('backup', 6000, () => { say('runs'); return pause(1e9); }, { onError: ({ message }) => say(message) });`;
+    const programs = await Promise.all(agents.map(({ socketPath }) => program(socketPath, code)));
+    const countOf = (line: RegExp): number => programs.flatMap(({ said }) => said().match(line) ?? []).length;
+    await until(() => countOf(/^runs$/gm) === 1, 'it runs', 20_000);
+    const at = programs.findIndex(({ said }) => /^runs$/m.test(said()));
+    const holder = agents[at]!;
+    const others = agents.filter((agent) => agent !== holder);
+    // Now the others know that it has started.
+    await pause(1500);
+    if (failing === 'host') await holder.cutOffFrom(others);
+    programs[at]!.child.kill('SIGKILL');
+    await until(() => countOf(/^runs$/gm) === 2, 'it runs again', 20_000);
+    await until(() => countOf(/was interrupted/g) > 0, 'this is reported');
+    await pause(2500);
+    expect(countOf(/was interrupted/g)).toBe(1);
+    const { api } = failing === 'host' ? others[0]! : holder;
+    const { body } = await api.request('GET', '/v1/events?type=job-failed&follow=false');
+    // A second event would be a second line, which is not valid JSON.
+    expect(JSON.parse(body)).toMatchObject({ lock: 'backup', member: holder.name });
+  });
 
   test('a run that a stopping agent interrupts is reported once', async () => {
     const agents = await threeAgents();
@@ -169,7 +132,7 @@ describe('with real agents', () => {
     const ran: TestAgent[] = [];
     for (const agent of agents) {
       const job = ({ signal }: ScheduledRun): unknown => (ran.push(agent) === 1 ? pause(1e9, null, { signal }) : null);
-      connected(agent.socketPath).schedule('backup', 3000, job, { onError: (error) => errors.push(error) });
+      agent.cluster.schedule('backup', 3000, job, { onError: (error) => errors.push(error) });
     }
     await until(() => ran.length === 1, 'it runs', 20_000);
     await ran[0]!.stop();
@@ -178,10 +141,10 @@ describe('with real agents', () => {
     expect(errors.filter(({ message }) => /lost|interrupted/.test(message))).toMatchObject([
       { code: 'missed', message: expect.stringMatching(/^the job backup of .* was interrupted, because .*n\d stops$/) },
     ]);
-  }, 60_000);
+  });
 
   test('the lock is given once for a tick, and not for earlier ones', async () => {
-    const [here, there] = (await three()) as [Cluster, Cluster];
+    const [{ cluster: here }, { cluster: there }] = await threeAgents();
     const tick = new Date();
     const ask = (cluster: Cluster, aheadMs: number) =>
       cluster.locks.request('backup', { tick: new Date(tick.getTime() + aheadMs) }, (lock, reason) => reason ?? lock!.name);
@@ -193,7 +156,7 @@ describe('with real agents', () => {
   });
 
   test('a job that was missed runs late, and a new job waits for its next time', async () => {
-    const cluster = connected((await startedAgent({ name: 'n1', socketPath: join(temporaryDir(), 'q.sock') })).socketPath);
+    const { cluster } = await startedAgent();
     const hour = 3_600_000;
     const last = new Date((Math.floor(Date.now() / hour) - 1) * hour);
     await cluster.locks.request('old', { tick: last }, () => {});
@@ -204,7 +167,7 @@ describe('with real agents', () => {
   });
 
   test('times without a run are reported, although the program ends during the next one', async () => {
-    const cluster = connected((await startedAgent({ name: 'n1', socketPath: join(temporaryDir(), 'q.sock') })).socketPath);
+    const { cluster } = await startedAgent();
     await cluster.locks.request('old', { tick: new Date(Date.now() - 5 * 3_600_000) }, () => {});
     const errors: Error[] = [];
     await new Promise((resolve) => cluster.schedule('old', 3_600_000, resolve, { onError: (error) => errors.push(error) }));
@@ -213,8 +176,7 @@ describe('with real agents', () => {
   });
 
   test('a job that throws is a warning, its result is shown, and it runs again', async () => {
-    const { socketPath } = await startedAgent({ name: 'n1', socketPath: join(temporaryDir(), 'q.sock') });
-    const cluster = connected(socketPath);
+    const { cluster, api } = await startedAgent();
     const warned = new Promise<Error>((resolve) => process.once('warning', resolve));
     let runCount = 0;
     cluster.schedule('backup', 1000, () => {
@@ -226,13 +188,13 @@ describe('with real agents', () => {
       message: expect.stringMatching(/^the job backup of .* failed: no disk$/),
     });
     await until(() => runCount === 2, 'it runs again');
-    const { turns } = JSON.parse((await ask(socketPath).request('GET', '/v1/locks/backup')).body) as LockPastJson;
+    const { turns } = JSON.parse((await api.request('GET', '/v1/locks/backup')).body) as LockPastJson;
     expect(turns.at(-1)).toMatchObject({ member: 'n1', exitCode: 1 });
   });
 
   test('a task of node-cron runs once at each time, on one of three hosts', async () => {
     const runs: number[] = [];
-    const tasks = (await three()).map((cluster) =>
+    const tasks = (await threeAgents()).map(({ cluster }) =>
       cron.schedule('* * * * * *', ({ date }) => void runs.push(date.getTime()), {
         name: 'clean-up',
         distributed: true,

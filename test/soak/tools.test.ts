@@ -1,20 +1,19 @@
 // The npm package with the tools that Node developers use. They are installed from the npm registry into a temporary directory.
 
 import { execFile } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import { openAgent, type TestAgent } from '../support/agent.ts';
+import { beforeAll, beforeEach, expect, test } from 'vitest';
+import { startedAgent } from '../support/agent.ts';
 import { readPage } from '../support/markdown.ts';
+import { scratchDirectory } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 
 const root = join(import.meta.dirname, '..', '..');
-const project = mkdtempSync(join(tmpdir(), 'quorate-tools-'));
+const project = scratchDirectory();
 const socketPath = join(project, 'q.sock');
 const env = { ...process.env, QUORATE_SOCKET: socketPath, PM2_HOME: join(project, '.pm2') };
-let agent: TestAgent;
 
 async function ran(program: string, ...args: readonly string[]): Promise<string> {
   const { stdout, stderr } = await promisify(execFile)(program, args, { cwd: project, env });
@@ -30,12 +29,10 @@ beforeAll(async () => {
   await promisify(execFile)('npm', ['pack', '--ignore-scripts', `--pack-destination=${project}`], { cwd: root });
   const tools = ['jest@30', 'vitest@4', 'esbuild@0.28', 'pm2@7', 'publint@0.3', '@arethetypeswrong/cli@0.18', '@electric-sql/pglite@0.6'];
   await ran('sh', '-c', `npm install --prefer-offline --no-audit --no-fund --ignore-scripts ./quorate-*.tgz ${tools.join(' ')}`);
-  agent = await openAgent({ name: 'n1', socketPath });
 });
 
-afterAll(async () => {
-  await agent?.stop();
-  rmSync(project, { recursive: true, force: true });
+beforeEach(async () => {
+  await startedAgent({ socketPath });
 });
 
 test('the package has no problems that publint and attw know', async () => {

@@ -1,35 +1,53 @@
-// A real agent in the process of the test.
+// Real agents in the process of the test.
 
-import { onTestFinished } from 'vitest';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
 import { startAgent } from '../../src/agent/index.ts';
 import { openApi } from '../../src/api/index.ts';
+import { type Client, connect as connectApi } from '../../src/client/http-client.ts';
+import { type Cluster, connect } from '../../src/client/index.ts';
 import type { AgentOptions } from '../../src/settings/agent-options.ts';
 import { readOptions } from '../../src/settings/index.ts';
+import { temporaryDir } from './temporary.ts';
 import { until } from './until.ts';
 
 export interface TestAgent {
   readonly name: string;
   readonly address: string;
   readonly socketPath: string;
+  /** The library, connected to this agent. */
+  readonly cluster: Cluster;
+  readonly api: Client;
   isQuorate(): boolean;
+  /** Drops all packets between this agent and these. An empty list ends the partition. */
+  cutOffFrom(others: readonly TestAgent[]): Promise<void>;
   stop(): Promise<void>;
 }
 
-type Options = Partial<AgentOptions> & Pick<AgentOptions, 'name' | 'socketPath'>;
-
-/** A dev agent on loopback with the profile `lan`, unless `options` say otherwise. It is stopped at the end of the test. */
-export async function startedAgent(options: Options): Promise<TestAgent> {
-  const agent = await openAgent(options);
-  onTestFinished(() => agent.stop());
-  return agent;
+/** The dev agent n1 with the profile `lan`, unless `options` say otherwise. It is stopped at the end of the test. */
+export async function startedAgent(options: Partial<AgentOptions> = {}): Promise<TestAgent> {
+  const usual = { name: 'n1', socketPath: join(temporaryDir(), 'q.sock'), profile: 'lan', logLevel: 'silent' } as const;
+  const all: AgentOptions = { ...readOptions(true, new Map(), null), ...usual, ...options };
+  const { handle, socketPath, stop } = await startAgent(all, { openApi, readOptions: () => all });
+  const cluster = connect({ socketPath });
+  const api = connectApi(socketPath);
+  onTestFinished(async () => {
+    await cluster.close();
+    await stop();
+  });
+  const isQuorate = (): boolean => handle.view.isQuorate(handle.nowMs(), handle.bootMs());
+  const cutOffFrom = async (others: readonly TestAgent[]): Promise<void> => {
+    const { status } = await api.request('POST', '/v1/dev/partition', { drop: others.map(({ name }) => name) });
+    expect(status).toBe(200);
+  };
+  if (all.isDev && all.seeds.length === 0) await until(isQuorate, 'the agent is a cluster of its own');
+  return { name: handle.view.name, address: handle.view.address, socketPath, cluster, api, isQuorate, cutOffFrom, stop };
 }
 
-/** The caller has to stop it. */
-export async function openAgent(options: Options): Promise<TestAgent> {
-  const usual = readOptions(true, new Map(), null);
-  const all: AgentOptions = { ...usual, profile: 'lan', logLevel: 'silent', ...options };
-  const { handle, socketPath, stop } = await startAgent(all, { openApi, readOptions: () => all });
-  const isQuorate = (): boolean => handle.view.isQuorate(handle.nowMs(), handle.bootMs());
-  if (all.isDev && all.seeds.length === 0) await until(isQuorate, 'the agent is a cluster of its own');
-  return { name: handle.view.name, address: handle.view.address, socketPath, isQuorate, stop };
+export async function threeAgents(): Promise<readonly [TestAgent, TestAgent, TestAgent]> {
+  const n1 = await startedAgent();
+  const n2 = await startedAgent({ name: 'n2', seeds: [n1.address] });
+  const n3 = await startedAgent({ name: 'n3', seeds: [n1.address, n2.address] });
+  await until(() => [n1, n2, n3].every((agent) => agent.isQuorate()), 'all three are quorate');
+  return [n1, n2, n3];
 }

@@ -41,6 +41,13 @@ export function startProgram(program: string, args: readonly string[], options: 
   return child;
 }
 
+/** Returns a function that gives everything that the process has printed so far. */
+export function outputOf(child: ChildProcess): () => string {
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) stream?.on('data', (bytes) => (output += bytes));
+  return () => output;
+}
+
 /** Resolves with the exit code or the name of the signal. */
 export function ended(child: ChildProcess): Promise<number | string> {
   return new Promise((resolve) => {

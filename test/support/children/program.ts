@@ -1,12 +1,23 @@
-// Runs the code in the second argument, with the locks of the agent whose socket is in the first one.
+// Runs the code in the second argument, with the library connected to the socket in the first one. See ../library-program.ts.
 
+import * as fs from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { connect } from '../../../src/client/index.ts';
+import { runCoordinator } from '../../../src/client/node-cron.ts';
 
 const [socketPath = '', code = ''] = process.argv.slice(2);
-const { locks } = connect({ socketPath });
+const cluster = connect({ socketPath });
+/** The names that the code can use. */
+const scope = {
+  cluster,
+  locks: cluster.locks,
+  runCoordinator,
+  fs,
+  pause,
+  /** Blocks the event loop. The main thread sleeps, as at a breakpoint. */
+  sleep: (ms: number) => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms),
+  say: (text: unknown) => process.stdout.write(`${text}\n`),
+  guardPid: () => Number.parseInt(fs.readFileSync(`/proc/self/task/${process.pid}/children`, 'utf8'), 10),
+};
 const AsyncFunction = (async () => {}).constructor as FunctionConstructor;
-/** Blocks the event loop. The main thread sleeps, as at a breakpoint. */
-const sleep = (ms: number): unknown => Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
-const say = (text: unknown): unknown => process.stdout.write(`${text}\n`);
-await new AsyncFunction('locks', 'pause', 'sleep', 'say', code)(locks, pause, sleep, say);
+await new AsyncFunction(...Object.keys(scope), code)(...Object.values(scope));

@@ -1,0 +1,26 @@
+// A program that uses the library, in a process of its own.
+
+import type { ChildProcess, SpawnOptions } from 'node:child_process';
+import { bundleChild, outputOf, startProgram } from './child.ts';
+import { temporaryDir } from './temporary.ts';
+import { until } from './until.ts';
+
+interface Program {
+  readonly child: ChildProcess;
+  said(): string;
+  /** Waits until its output contains this text. */
+  says(text: string): Promise<void>;
+}
+
+interface Options extends SpawnOptions {
+  /** The command that runs the file of the program. */
+  readonly node?: readonly string[];
+}
+
+/** `code` can use `locks`, `pause`, `say`, and the other names in children/program.ts. */
+export async function program(socketPath: string, code: string, { node = [process.execPath], ...options }: Options = {}): Promise<Program> {
+  const [command, ...args] = [...node, await bundleChild('program', temporaryDir()), socketPath, code];
+  const child = startProgram(command, args, options);
+  const said = outputOf(child);
+  return { child, said, says: (text) => until(() => said().includes(text), `the program says: ${text}`, 30_000) };
+}
