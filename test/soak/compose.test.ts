@@ -140,7 +140,7 @@ exec /usr/sbin/runc "$@"
       await m2!.run(`! grep ' /config ' /proc/$(${SERVER})/mountinfo`);
       await writeFile(m1!, '/srv/shop/compose.yaml', 'include: [data/inner.yaml]\n');
       await writeFile(m1!, '/srv/shop/data/inner.yaml', `services: { web: { image: "${IMAGE}", volumes: [".:/config"] } }\n`);
-      await expect(m1!.run('quorate services add shop --compose /srv/shop')).rejects.toThrow('Compose reads a file in /srv/shop/data');
+      await expect(m1!.run('quorate services add shop --compose /srv/shop')).rejects.toThrow('must be directly in /srv/shop');
     });
   },
   OPTIONS,

@@ -22,7 +22,11 @@ export interface Mount {
 export interface ProjectService {
   readonly image?: string;
   readonly platform?: string;
-  readonly build?: unknown;
+  readonly build?: {
+    readonly context: string;
+    readonly dockerfile?: string;
+    readonly additional_contexts?: Readonly<Record<string, string>>;
+  };
   readonly profiles?: readonly string[];
   readonly restart?: string;
   readonly cgroup_parent?: string;

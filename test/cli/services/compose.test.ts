@@ -1,7 +1,7 @@
 // Services with `compose`, with a fake engine and a fake Compose. test/soak/compose.test.ts has the real ones.
 
 import { chmodSync, existsSync, mkdirSync, readFileSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, resolve } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { planAdoption } from '../../../src/cli/compose/adopt.ts';
 import { Engine, findCompose } from '../../../src/cli/compose/engine.ts';
@@ -19,17 +19,17 @@ interface FakeContainer {
   readonly directory?: string;
 }
 
-/** The Compose file is JSON, so `config` only has to print it. `.` at the start of a text is the directory. */
+/** The Compose file is JSON, so `config` only has to print it, or the file that it includes. `.` at the start of a text is the directory. */
 async function host(project: object, containers: FakeContainer[] = []) {
   const [directory, scratch] = [scratchDirectory(), scratchDirectory()];
-  const write = (one: object): void =>
-    writeFileSync(join(directory, 'compose.yaml'), JSON.stringify({ name: 'web', ...one }).replaceAll('".', `"${directory}`), {
+  const write = (one: object, name = 'compose.yaml'): void =>
+    writeFileSync(resolve(directory, name), JSON.stringify({ name: 'web', ...one }).replaceAll('".', `"${directory}`), {
       mode: 0o644,
     });
   write(project);
   const script = `#!/bin/sh
 case "$*" in
-  *' config '*) cat compose.yaml ;;
+  *' config '*) cat "$(grep -oP '"include":"\\K[^"]*' compose.yaml || echo compose.yaml)" ;;
   *' up '*) cat >${scratch}/up ;;
   *' logs '*) echo no database ;;
   *' stop') touch ${scratch}/stopped ;;
@@ -130,6 +130,7 @@ test('the containers of another directory with the same project name are left al
 test.each([
   ['its directory', withVolumes(bind('.'))],
   ['a directory above it', withVolumes(bind('/'))],
+  ['its Dockerfile', { services: { app: { build: { context: './app', dockerfile: 'Dockerfile' }, volumes: [bind('./app')] } } }],
   ['its file', withVolumes(bind('./compose.yaml'))],
   ['a link to its directory', withVolumes(bind('./link'))],
   [
@@ -145,14 +146,41 @@ test.each([
 test.each([
   ['a volume', withVolumes(bind('./data'), bind('./data/a/b', { read_only: true }))],
   ['a volume that already is one', withVolumes(bind('./data'), bind('./data/link'))],
-  ['the target of a link', withVolumes(bind('./data'), bind('./certs'))],
   ['a secret', { ...withVolumes(bind('./data')), secrets: { key: { file: './data/key' } } }],
 ])('add refuses a container that can replace a path by a link: %s', async (_, project) => {
   const { plan, directory } = await host(project);
-  mkdirSync(join(directory, 'data/certs'), { recursive: true });
-  symlinkSync('data/certs', join(directory, 'certs'));
+  mkdirSync(join(directory, 'data'));
   symlinkSync('/etc', join(directory, 'data/link'));
   await expect(plan()).rejects.toThrow(`by a link, and so could become root: move it out of ${directory}/data`);
+});
+
+test('a start refuses a volume that a user can replace by a link, or has replaced', async () => {
+  const { run, directory } = await host(withVolumes(bind('./data/db')));
+  mkdirSync(join(directory, 'data'));
+  chmodSync(join(directory, 'data'), 0o777);
+  await expect(run()).rejects.toThrow(`chmod go-w ${directory}/data`);
+  chmodSync(join(directory, 'data'), 0o755);
+  symlinkSync('/etc', join(directory, 'data/db'));
+  await expect(run()).rejects.toThrow(`${directory}/data/db is a link`);
+});
+
+test.each([
+  ['of another user', 'more.yaml', 0o666, []],
+  ['that a container can write', 'more.yaml', 0o644, [bind('./more.yaml')]],
+  ['in a subdirectory, where a container may have replaced its own volume by another one', 'data/more.yaml', 0o644, [bind('/etc')]],
+  ['outside of the directory', join(scratchDirectory(), 'more.yaml'), 0o644, []],
+])('add refuses an included file %s', async (_, name, mode, volumes) => {
+  const { plan, write, directory } = await host({ include: name });
+  mkdirSync(join(directory, 'data'));
+  write(withVolumes(...volumes), name);
+  chmodSync(resolve(directory, name), mode);
+  await expect(plan()).rejects.toThrow(`include, extends and env_file must be directly in ${directory}`);
+});
+
+test('add accepts an included file that only root can change', async () => {
+  const { plan, write } = await host({ include: 'more.yaml' });
+  write(withVolumes(bind('./data')), 'more.yaml');
+  expect(Object.keys((await plan()).project.services)).toEqual(['app']);
 });
 
 test('add accepts the same volume twice, and a volume in one that is read-only', async () => {
