@@ -98,6 +98,7 @@ export class Volume {
   async take(token: number): Promise<void> {
     const name = String(token);
     if (!this.live.includes(name)) await this.#begin(token);
+    await setReadOnly(this.pathOf(name), false);
     // The service does not run yet. Other hosts can continue with this turn as soon as they have its first copy.
     if (this.newestOf(name) === null) await this.snapshot(token);
   }
@@ -201,9 +202,19 @@ export class Volume {
 
   /** The turn has ended, and other hosts have its last copy. Writes of other programs since then stay. */
   async finish(token: number): Promise<void> {
+    await this.#deleteUnchanged(String(token));
+  }
+
+  /**
+   * Returns false if it differs from its newest copy, or still could. A program outside of the service can be using it, and btrfs would acknowledge its
+   * writes to a deleted subvolume. Read-only only prevents that for files that are not open yet.
+   */
+  async #deleteUnchanged(live: string): Promise<boolean> {
+    const path = this.pathOf(live);
+    await setReadOnly(path, true);
+    if (await hasWriter(path)) return false;
     await this.sync();
-    const live = String(token);
-    if (!(await this.hasChanged(live))) await isDeleted(this.pathOf(live));
+    return !(await this.hasChanged(live)) && isDeleted(path);
   }
 
   /** Deletes old copies. They occupy the space of deleted files, so a full disk only keeps the newest one. */
@@ -215,8 +226,10 @@ export class Volume {
 
   /** Another turn has begun with the copy `basis`. What that does not contain is kept. */
   async #retire(live: string, basis: string | null): Promise<void> {
-    const isIncluded = basis !== null && this.newestOf(live) === basis && !(await this.hasChanged(live));
-    if (!isIncluded || !(await isDeleted(this.pathOf(live)))) renameSync(this.pathOf(live), this.#newKept(live));
+    if (basis !== null && this.newestOf(live) === basis && (await this.#deleteUnchanged(live))) return;
+    // A read-only subvolume cannot move to another directory.
+    await setReadOnly(this.pathOf(live), false);
+    renameSync(this.pathOf(live), this.#newKept(live));
   }
 
   /** This host has a newer copy than the one with which the next turn began. If it has the data itself, `#retire` keeps that. */
@@ -276,6 +289,19 @@ async function factOf(path: string, fact: string): Promise<string> {
   const line = lines.find((line) => line.startsWith(`${fact}:`));
   if (line === undefined) throw new Error(`btrfs subvolume show ${path} has no line '${fact}'`);
   return line.slice(fact.length + 1).trim();
+}
+
+async function setReadOnly(path: string, isReadOnly: boolean): Promise<void> {
+  await btrfs('property', 'set', '-t', 'subvol', path, 'ro', String(isReadOnly));
+}
+
+/** Whether a process has a file of this subvolume open for writing. With `--cached`, a network share that hangs does not block this. */
+async function hasWriter(path: string): Promise<boolean> {
+  const devices = 'find /proc/[0-9]*/fd -lname "/*" -perm -u=w -exec stat --dereference --cached=always --format=%d {} + | sort -u';
+  return (await outputOf('sh', ['-c', devices]))
+    .toString()
+    .split('\n')
+    .includes(String(statSync(path).dev));
 }
 
 async function isDeleted(path: string): Promise<boolean> {

@@ -4,6 +4,8 @@ import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import {
   chownSync,
+  closeSync,
+  openSync,
   existsSync,
   linkSync,
   lstatSync,
@@ -124,6 +126,19 @@ describeWithBtrfs('the data of a service', () => {
     }
     expect(kept(b)).toEqual(['8']);
     expect(readFileSync(join(b.volume.kept[0]!, 'file'), 'utf8')).toBe('2');
+  });
+
+  test('a program outside of the service does not write into deleted data after a move', async () => {
+    const [a, b] = await hosts();
+    const file = openSync(a.at('file'), 'w');
+    onTestFinished(() => closeSync(file));
+    await a.sendTo(b);
+    await a.volume.finish(7);
+    expect(() => writeFileSync(a.at('other'), 'late')).toThrow('EROFS');
+    await b.take(8);
+    await b.sendTo(a);
+    writeFileSync(file, 'late');
+    expect(readFileSync(join(a.volume.kept[0]!, 'file'), 'utf8')).toBe('late');
   });
 
   test('a host that has a newer copy than the next holder keeps it', async () => {
@@ -386,6 +401,8 @@ describeWithBtrfs('the data of a service', () => {
     expect(await a.volume.subvolumesIn('7')).toEqual(['x y/z']);
     await a.copy();
     await a.volume.finish(7);
+    await a.take(8);
+    writeFileSync(a.at('file'), 'writable again');
     expect(existsSync(a.at('x y/z'))).toBe(true);
   });
 });
