@@ -184,23 +184,12 @@ test('a host that cannot be reached for copies of the data is reported with the 
   expect(problem?.hint).toContain('type on n2: systemctl status quorate-data');
 });
 
-// The path of the data is empty on a host that waits, and a file there would prevent its take-over.
-test('to get a kept file back, the service first moves to the host that has it', () => {
-  const data = {
-    path: '/srv/a',
-    place: 'copy',
-    copiedAt: null,
-    frozenMs: 0,
-    copies: [],
-    uncopied: [],
-    kept: ['/kept/7'],
-    problem: '',
-  } as const;
+test('status names the directories with kept writes', () => {
+  const kept = ['/kept/6', '/kept/7', '/kept/8', '/kept/9'];
+  const data = { path: '/srv/a', place: 'copy', copiedAt: null, frozenMs: 0, copies: [], uncopied: [], kept, problem: '' } as const;
   const reports = [{ host: 'n2', isDrained: false, services: [serviceJson({ state: 'waiting', data })] }];
   const problems = serviceProblems({ hosts: reports, services: mergeServices(reports, []) }, true);
-  expect(problems.find(({ code }) => code === 'service-data')?.hint).toContain(
-    `type on n2: quorate move ${serviceJson().name} n2 && cp --archive --remove-destination /kept/7/FILE /srv/a/ `,
-  );
+  expect(problems.find(({ code }) => code === 'service-data')?.message).toContain('in /kept/6, /kept/7, /kept/8 and 1 more');
 });
 
 // A host with a full disk could take over for five more minutes, and all seemed well.

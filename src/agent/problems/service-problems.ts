@@ -112,6 +112,7 @@ const FIRST_COPY_MS = 20_000;
 const FAILING_MS = 20_000;
 /** Each copy stops the service for longer than this. */
 const FROZEN_MS_MAX = 1000;
+const KEPT_NAMED_MAX = 3;
 
 function dataProblems({ name, host: holder, hosts, canRunOn }: ClusterServiceJson): HostProblemJson[] {
   const problems: HostProblemJson[] = [];
@@ -120,13 +121,11 @@ function dataProblems({ name, host: holder, hosts, canRunOn }: ClusterServiceJso
   for (const [host, { data }] of Object.entries(hosts)) {
     if (data === undefined) continue;
     const { path, kept, problem, frozenMs, uncopied } = data;
-    const [first] = kept;
-    // On other hosts, the path of the data is empty.
-    const move = host === holder ? '' : `quorate move ${name} ${host} && `;
-    if (first !== undefined)
+    const more = kept.length > KEPT_NAMED_MAX ? ` and ${kept.length - KEPT_NAMED_MAX} more` : '';
+    if (kept.length > 0)
       report(
-        `${host} has writes that the next host did not have`,
-        `to get a file back, type on ${host}: ${move}cp --archive --remove-destination ${first}/FILE ${path}/ and then delete the rest: btrfs subvolume delete ${first}`,
+        `${host} has writes that the next host did not have, in ${kept.slice(0, KEPT_NAMED_MAX).join(', ')}${more}`,
+        "get back what you need, and delete the rest: see 'Get lost writes back' in quorate help data",
       );
     if (problem !== '') report(`${host} cannot have its data: ${problem}`, `correct this on ${host}`);
     if (frozenMs > FROZEN_MS_MAX)

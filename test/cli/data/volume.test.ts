@@ -311,6 +311,19 @@ describeWithBtrfs('the data of a service', () => {
     for (const name of names) expect(b.read(name)).toBe('2');
   });
 
+  test('the command of the manual puts a kept file into its subdirectory, and follows no link of the service', async () => {
+    const [old, data, etc] = [scratchDirectory(), scratchDirectory(), scratchDirectory()];
+    const [line] = /^unshare .*/m.exec(readFileSync(join(import.meta.dirname, '../../../src/manual/data.md'), 'utf8'))!;
+    const fetch = (): Promise<string> => run('env', '--chdir', old, 'sh', '-c', line.replaceAll('/srv/kuma', data));
+    mkdirSync(join(old, 'data'));
+    writeFileSync(join(old, 'data/notes.txt'), '1');
+    symlinkSync(etc, join(data, 'data'));
+    await expect(fetch()).rejects.toThrow();
+    renameSync(join(data, 'data'), join(data, 'link'));
+    await fetch();
+    expect([readdirSync(etc), readFileSync(join(data, 'data/notes.txt'), 'utf8')]).toEqual([[], '1']);
+  });
+
   test('an operator can choose other data, and what it replaces is kept', async () => {
     const [a, b] = await hosts();
     writeFileSync(a.at('file'), 'broken');
