@@ -2,8 +2,10 @@
 // each copy is the state at one instant. `btrfs send` then sends the difference to the newest copy that the other host has.
 
 import { spawn } from 'node:child_process';
+import { text as read } from 'node:stream/consumers';
 import { setTimeout as pause } from 'node:timers/promises';
 import { describeErrno, errnoOf } from '../../base/errors.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import type { DataJson } from '../../contract.ts';
 import { BEHIND_MS_MAX } from '../supervise/data.ts';
 import type { Slice } from '../units/slice.ts';
@@ -273,12 +275,14 @@ export class Copier {
         const isSmaller = isFull && parent !== undefined && (await volume.bytesOf(copy)) < (await volume.bytesOf(parent));
         const request = { do: 'receive', service, token, copy, basis, parent: parent ?? null, owner, isSmaller };
         await ask(target.host, ring, request, (socket) => {
-          const btrfs = spawn('btrfs', ['--quiet', 'send', ...difference, volume.copyPathOf(copy)], {
-            stdio: ['ignore', 'pipe', 'ignore'],
-          });
+          const btrfs = spawn('btrfs', ['--quiet', 'send', ...difference, volume.copyPathOf(copy)]);
+          const errors = read(btrfs.stderr).catch(() => '');
           giveWay(btrfs);
           btrfs.once('error', (error) => socket.destroy(error));
-          btrfs.once('close', (code) => code !== 0 && socket.destroy(new Error('btrfs cannot read the copy here')));
+          btrfs.once(
+            'close',
+            async (code) => code !== 0 && socket.destroy(new Error(`btrfs cannot read the copy here: ${(await errors).split('\n')[0]}`)),
+          );
           socket.once('close', () => btrfs.kill('SIGKILL'));
           btrfs.stdout.pipe(socket, { end: false });
         });
@@ -291,7 +295,9 @@ export class Copier {
   }
 
   #failed(target: Target, error: Error): void {
-    const message = 'code' in error ? `port ${DATA_PORT}: ${describeErrno(error)}` : error.message;
+    let message = 'code' in error ? `port ${DATA_PORT}: ${describeErrno(error)}` : error.message;
+    if (/File name too long|path invalid/.test(message))
+      message = `btrfs cannot copy a path of over 4,000 bytes. Shorten or delete it: find ${shellWord(this.#parts.path)} | grep -E '.{4000}'`;
     // A host without such services does not listen. `quorate status` shows it if it should.
     if (target.problem !== message && errnoOf(error) !== 'ECONNREFUSED')
       this.#parts.log(`${this.#parts.service}: no copy on ${target.name}: ${message}`);

@@ -168,6 +168,12 @@ describeWithBtrfs('copies from host to host', () => {
     await until(() => !volume.copies.includes('7.1'), 'the first copy is deleted');
   });
 
+  test('a path that is too long for btrfs stops the copies, and the message says how to find it', async () => {
+    const { volume, problem } = await start();
+    await command(['mkdir', '--parents', join(volume.pathOf('7'), `${'d'.repeat(200)}/`.repeat(21))]);
+    await until(() => problem().includes('a path of over 4,000 bytes. Shorten or delete it: find /'), 'it is reported');
+  });
+
   test('a host that does not hold the lock cannot write copies', async () => {
     holder = 8;
     const { there, problem } = await start();
