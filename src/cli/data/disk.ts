@@ -38,6 +38,12 @@ export async function createDisk(io: Io, size: string): Promise<void> {
   io.err.write(`${said}\n`);
 }
 
+/** `fstrim` makes holes in the file. Discards could be turned off for its loop device, but not on again for the next user of that device. */
+export async function reserveAgain(file = FILE): Promise<void> {
+  const { blocks = 0, size = 0 } = statSync(file, { throwIfNoEntry: false }) ?? {};
+  if (blocks * 512 < size) await outputOf('fallocate', ['--length', String(size), file]);
+}
+
 /** Repeat this after an interruption. */
 async function reserve(size: string): Promise<string> {
   mkdirSync(DATA_ROOT, { recursive: true, mode: 0o700 });

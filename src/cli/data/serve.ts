@@ -19,6 +19,7 @@ import { DATA_SOCKET, RUN_DIR } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
 import { DATA_PORT, listen } from './channel.ts';
 import { Copier, type CopierParts, type Peer } from './copier.ts';
+import { reserveAgain } from './disk.ts';
 import { mountData, unmountData } from './mounts.ts';
 import { dataObstacle, isOverlap } from './obstacle.ts';
 import { CopyReceiver } from './receiver.ts';
@@ -27,11 +28,13 @@ import { CopyRefused, Volume } from './volume.ts';
 
 const AGENT_SOCKET = '/run/quorate/quorate.sock';
 const REQUEST_BYTES_MAX = 65_536;
+const RESERVE_EVERY_MS = 60_000;
 
 export async function serveData(io: Io): Promise<number> {
   if (io.uid !== 0) throw new Failure(EXIT.permission, 'services copy: only root can do this', 'start it: systemctl start quorate-data');
-  const service = new DataService((line) => void io.err.write(`${escapeText(line)}\n`));
-  await service.listen();
+  const log = (line: string): void => void io.err.write(`${escapeText(line)}\n`);
+  await new DataService(log).listen();
+  setInterval(() => reserveAgain().catch(({ message }: Error) => log(`the space for data is not reserved: ${message}`)), RESERVE_EVERY_MS);
   new Systemd(process.env, io.err).started(
     () => performance.now(),
     () => false,

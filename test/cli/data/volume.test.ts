@@ -5,11 +5,11 @@ import { once } from 'node:events';
 import {
   chownSync,
   closeSync,
-  openSync,
   existsSync,
   linkSync,
   lstatSync,
   mkdirSync,
+  openSync,
   readdirSync,
   readFileSync,
   renameSync,
@@ -19,7 +19,7 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { MOUNT_OPTIONS } from '../../../src/cli/data/disk.ts';
+import { MOUNT_OPTIONS, reserveAgain } from '../../../src/cli/data/disk.ts';
 import { copyFiles, importData, wayBack } from '../../../src/cli/data/import.ts';
 import { CHOSEN, Volume } from '../../../src/cli/data/volume.ts';
 import { Disk, describeWithBtrfs } from '../../support/btrfs.ts';
@@ -385,12 +385,14 @@ describeWithBtrfs('the data of a service', () => {
     expect(readFileSync(join(path, 'file'), 'utf8')).toBe('2');
   });
 
-  test('the disk for data does not give its reserved space back', async () => {
+  test('the disk for data does not give its reserved space back, and gets it again after fstrim', async () => {
     const [image, path] = [join(scratchDirectory('/dev/shm'), 'image'), scratchDirectory()];
     await run('truncate', '--size=256M', image);
     await run('mkfs.btrfs', '--quiet', image);
-    const script = 'mount -o "$0" "$1" "$2" && findmnt --noheadings --output OPTIONS "$2"';
+    const script = 'mount -o "$0" "$1" "$2" && fstrim "$2" && findmnt --noheadings --output OPTIONS "$2"';
     expect(await run('unshare', '--mount', 'sh', '-c', script, MOUNT_OPTIONS, image, path)).not.toMatch(/\bdiscard/);
+    await reserveAgain(image);
+    expect(statSync(image).blocks * 512).toBeGreaterThanOrEqual(statSync(image).size);
   });
 
   test('an import that was interrupted can be repeated, and has the files of btrfs subvolumes', async () => {
