@@ -105,8 +105,8 @@ export class Engine {
     });
   }
 
-  /** Without those of `docker compose run`, which an operator has started for one command. */
-  async containersOf(project: string): Promise<readonly Container[]> {
+  /** `one-off`: those of `docker compose run`, which an operator has started for one command. */
+  async containersOf(project: string, kind: 'service' | 'one-off' = 'service'): Promise<readonly Container[]> {
     const filters = encodeURIComponent(JSON.stringify({ label: [`com.docker.compose.project=${project}`] }));
     const found = (await this.ask('GET', `/containers/json?all=1&filters=${filters}`)) as readonly {
       readonly Id: string;
@@ -114,7 +114,7 @@ export class Engine {
       readonly Labels: Readonly<Record<string, string>>;
     }[];
     return found
-      .filter(({ Labels }) => Labels['com.docker.compose.oneoff'] !== 'True')
+      .filter(({ Labels }) => (Labels['com.docker.compose.oneoff'] === 'True') === (kind === 'one-off'))
       .map(({ Id, State, Labels }) => ({
         id: Id,
         service: Labels['com.docker.compose.service'] ?? Id,

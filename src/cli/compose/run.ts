@@ -65,8 +65,9 @@ export async function runContainers(parts: ContainersParts): Promise<void> {
     parts.onStarted();
     await watch(parts, project, (service) => compose('logs', '--tail', String(OUTPUT_LINES), service));
   } finally {
-    // The unit kills what is left.
-    await compose('stop').catch((error: unknown) => parts.log(describeError(error)));
+    // The unit kills what is left in the slice.
+    for (const ending of await Promise.allSettled([compose('stop'), removeOneOffs(engine, project, directory)]))
+      if (ending.status === 'rejected') parts.log(describeError(ending.reason));
   }
 }
 
@@ -135,6 +136,11 @@ export async function removeUnconfined(engine: Engine, project: Project, directo
   }
   await Promise.all(unconfined.map((container) => engine.remove(container)));
   return unconfined;
+}
+
+/** The containers of `docker compose run` are outside of the slice, and would continue while another host runs the service. */
+export async function removeOneOffs(engine: Engine, { name }: Project, directory: string): Promise<void> {
+  for (const one of await engine.containersOf(name, 'one-off')) if (one.directory === directory && !one.hasEnded) await engine.remove(one);
 }
 
 function idsOf(containers: readonly Container[]): string {

@@ -17,6 +17,7 @@ interface FakeContainer {
   code: number | null;
   readonly parent?: string;
   readonly directory?: string;
+  readonly isOneOff?: boolean;
 }
 
 /** The Compose file is JSON, so `config` only has to print it, or the file that it includes. `.` at the start of a text is the directory. */
@@ -46,7 +47,11 @@ esac`;
     const all = containers.map((each) => ({
       Id: each.service,
       State: each.code === null ? 'running' : 'exited',
-      Labels: { 'com.docker.compose.service': each.service, 'com.docker.compose.project.working_dir': each.directory ?? directory },
+      Labels: {
+        'com.docker.compose.service': each.service,
+        'com.docker.compose.project.working_dir': each.directory ?? directory,
+        'com.docker.compose.oneoff': each.isOneOff ? 'True' : 'False',
+      },
     }));
     replyJson(response, all);
   });
@@ -102,6 +107,15 @@ test('a container of `docker compose up` is removed, because it would outlive th
   const containers: FakeContainer[] = [{ service: 'app', code: null }];
   const { run } = await host({ services: { app: {} } }, containers);
   await expect(run(() => containers.push({ service: 'by-hand', code: null, parent: '' }) > 0)).rejects.toThrow('changed by hand');
+  expect(containers.map(({ service }) => service)).toEqual(['app']);
+});
+
+test('a container of `docker compose run` ends with the service', async () => {
+  const containers: FakeContainer[] = [
+    { service: 'app', code: null },
+    { service: 'job', code: null, parent: '', isOneOff: true },
+  ];
+  await (await host({ services: { app: {} } }, containers)).run();
   expect(containers.map(({ service }) => service)).toEqual(['app']);
 });
 
