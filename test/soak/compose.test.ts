@@ -83,6 +83,13 @@ describeMachines(
         await runOn(holder);
       });
 
+      test(`with ${engine}, a container of \`compose run\` does not survive a move`, async () => {
+        const holder = machines.all[index]!;
+        await runOn(holder);
+        await holder.run(`cd /srv/kuma; ${engine} compose run --detach --no-deps web`);
+        await holder.run(`quorate move kuma ${otherOf(holder).name} && ! ${SERVER}`);
+      });
+
       test(`with ${engine}, a container that ends starts again, and one that is started by hand is replaced`, async () => {
         const holder = machines.all[index]!;
         await runOn(holder);

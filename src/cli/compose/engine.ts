@@ -141,6 +141,10 @@ export class Engine {
     await this.ask('POST', `/containers/${id}/stop`);
   }
 
+  async kill({ id }: Container): Promise<void> {
+    await this.ask('POST', `/containers/${id}/kill`);
+  }
+
   /** Kills it if it runs. Its volumes stay. */
   async remove({ id }: Container): Promise<void> {
     await this.ask('DELETE', `/containers/${id}?force=1`);

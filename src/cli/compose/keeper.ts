@@ -8,7 +8,7 @@ import { DATA_ROOT } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
 import { ComposeFailed, type Engine, findEngine } from './engine.ts';
 import { INPUTS, type Project, pullImages, savedProject, saveProject } from './project.ts';
-import { removeOneOffs, removeUnconfined } from './run.ts';
+import { killOneOffs, removeUnconfined } from './run.ts';
 import { readSafeProject } from './volumes.ts';
 
 const LOOK_EVERY_MS = 5000;
@@ -65,7 +65,7 @@ export class ComposeKeeper {
     try {
       for (const { service } of await removeUnconfined(engine, project, directory, new Slice(name, 'containers').name))
         log(`${name}: removed the container ${service}, which was started without the lock`);
-      if (!isRunning()) await removeOneOffs(engine, project, directory);
+      if (!isRunning()) await killOneOffs(engine, project, directory);
       await pullImages(engine, project, (image) => this.#mayPull(image), signal);
     } finally {
       // After a failed pull, the start decides: an operator may have corrected the file.

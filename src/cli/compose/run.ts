@@ -66,7 +66,7 @@ export async function runContainers(parts: ContainersParts): Promise<void> {
     await watch(parts, project, (service) => compose('logs', '--tail', String(OUTPUT_LINES), service));
   } finally {
     // The unit kills what is left in the slice.
-    for (const ending of await Promise.allSettled([compose('stop'), removeOneOffs(engine, project, directory)]))
+    for (const ending of await Promise.allSettled([compose('stop'), killOneOffs(engine, project, directory)]))
       if (ending.status === 'rejected') parts.log(describeError(ending.reason));
   }
 }
@@ -139,8 +139,8 @@ export async function removeUnconfined(engine: Engine, project: Project, directo
 }
 
 /** The containers of `docker compose run` are outside of the slice, and would continue while another host runs the service. */
-export async function removeOneOffs(engine: Engine, { name }: Project, directory: string): Promise<void> {
-  for (const one of await engine.containersOf(name, 'one-off')) if (one.directory === directory && !one.hasEnded) await engine.remove(one);
+export async function killOneOffs(engine: Engine, { name }: Project, directory: string): Promise<void> {
+  for (const one of await engine.containersOf(name, 'one-off')) if (one.directory === directory && !one.hasEnded) await engine.kill(one);
 }
 
 function idsOf(containers: readonly Container[]): string {

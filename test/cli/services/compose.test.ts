@@ -115,8 +115,9 @@ test('a container of `docker compose run` ends with the service', async () => {
     { service: 'app', code: null },
     { service: 'job', code: null, parent: '', isOneOff: true },
   ];
-  await (await host({ services: { app: {} } }, containers)).run();
-  expect(containers.map(({ service }) => service)).toEqual(['app']);
+  const { run, changes } = await host({ services: { app: {} } }, containers);
+  await run();
+  expect(changes().filter((line) => line.includes('job'))).toEqual(['POST /containers/job/kill']);
 });
 
 test('a start uses the last usable file, unless other users could have written that', async () => {
