@@ -2,6 +2,7 @@
 // first gets new reports of all hosts.
 
 import { type AgentHandle, clusterServices, type Job } from '../agent/index.ts';
+import { list, object, orNull, text } from '../base/schema.ts';
 import { timeOfDay } from '../base/time.ts';
 import type {
   ClusterJson,
@@ -16,13 +17,12 @@ import type {
   StatusJson,
   WorkJson,
 } from '../contract.ts';
-import { LEADER_LOCK, type MemberView } from '../core/index.ts';
+import { LEADER_LOCK, LIMITS, type MemberView } from '../core/index.ts';
 import { askHost } from './ask-host.ts';
 import { jobsOf } from './cluster-jobs.ts';
 import type { RouteContext } from './routes.ts';
 import { compareNames, listed, timelineOf } from './timeline.ts';
 import { ownTurn } from './turns.ts';
-import { words } from './validate.ts';
 import { locksJson, memberJson, statusJson } from './views.ts';
 
 /** All viewers share the answers of the other hosts for this time. */
@@ -162,10 +162,13 @@ async function askHosts(agent: AgentHandle): Promise<Known> {
   const members = all.filter(({ state }) => state === 'alive');
   const refreshed = agent.reports.refresh();
   const locks = await locksOf(agent, members);
-  const [jobs] = await Promise.all([jobsOf(agent, members, locks), refreshed]);
+  const [jobs] = await Promise.all([jobsOf(agent, locks), refreshed]);
   const { services } = clusterServices(agent, agent.nowMs(), agent.bootMs());
   return { locks, services, jobs, silent: all.filter(({ state }) => state !== 'alive').map(({ name }) => name) };
 }
+
+const hostName = text(LIMITS.nameLengthMax);
+const waitingHosts = object({ locks: list(object({ name: hostName, waiting: orNull(list(hostName, 1024)) }), 8192) });
 
 /** Only voters know which hosts wait for a lock, so another agent asks one of them. */
 async function locksOf(agent: AgentHandle, members: readonly MemberView[]): Promise<readonly LockJson[]> {
@@ -174,8 +177,8 @@ async function locksOf(agent: AgentHandle, members: readonly MemberView[]): Prom
   if (record === null || record.voters.some((voter) => voter.id === id)) return locks;
   const answering = record.voters.find(({ ackAgeMs }) => ackAgeMs !== null && ackAgeMs < FRESH_MS);
   const voter = members.find((member) => member.id === answering?.id);
-  const told = voter === undefined ? null : (await askHost(agent, voter, '/v1/locks'))?.locks;
-  const waiting = new Map((Array.isArray(told) ? told : []).map((one) => [Object(one).name as unknown, words(Object(one).waiting)]));
+  const told = voter && (await askHost(agent, voter, '/v1/locks', waitingHosts));
+  const waiting = new Map(told?.locks.map((lock) => [lock.name, lock.waiting]));
   return locks.map((lock) => ({ ...lock, waiting: waiting.get(lock.name) ?? null }));
 }
 

@@ -28,7 +28,11 @@ export class PeerReads {
     this.#answer = answer;
   }
 
-  ask({ id, address }: { readonly id: NodeId; readonly address: Address }, target: string): Promise<ReadAnswer | string> {
-    return this.#messages.ask('reads', address, { member: id, target }, TIMEOUT_MS);
+  ask(
+    { id, address }: { readonly id: NodeId; readonly address: Address },
+    target: string,
+    timeoutMs = TIMEOUT_MS,
+  ): Promise<ReadAnswer | string> {
+    return this.#messages.ask('reads', address, { member: id, target }, timeoutMs);
   }
 }

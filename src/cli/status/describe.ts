@@ -13,7 +13,6 @@ import { readCluster, readOutputs } from '../read-cluster.ts';
 import { lockDescription } from './describe-lock.ts';
 import { serviceDescription } from './describe-service.ts';
 import { type Description, descriptionText, problemLine, problemsAbout } from './description.ts';
-import { readPast } from './past.ts';
 
 export async function describe(line: CommandLine, io: Io, name: string, isJson: boolean): Promise<number> {
   const seen = await withAgent(line, io, async (agent) => ({
@@ -51,7 +50,7 @@ async function workDescription(line: CommandLine, io: Io, typed: string, seen: S
   const lock = locks.find(({ name }) => name === typed);
   const name = service?.name ?? lock?.name;
   if (name === undefined) throw notFound(typed, seen, [...cluster.services, ...locks, ...members]);
-  const past = await withAgent(line, io, (agent) => readPast(agent, name), { only: socketPath });
+  const past = await withAgent(line, io, (agent) => agent.lockPast(name), { only: socketPath });
   if (service !== undefined) return serviceDescription(cluster, service, await readOutputs(line, io, cluster, service), past);
   return lockDescription(lock!, past, status);
 }

@@ -1,34 +1,9 @@
 // The last holders of a lock, and how each job under it ended.
 
 import { shortDuration } from '../../base/time.ts';
-import type { LockPastJson, LockTurnJson } from '../../contract.ts';
-import type { AgentClient } from '../find-agent.ts';
+import type { LockPastJson } from '../../contract.ts';
 
 import type { Table } from './description.ts';
-
-export async function readPast(agent: AgentClient, name: string): Promise<LockPastJson> {
-  const path = `/v1/locks/${encodeURIComponent(name)}`;
-  const past = (await agent.ask('GET', path)) as LockPastJson;
-  // Only the host of a periodic job knows how it ended.
-  const hosts = [...new Set(past.turns.map(({ member }) => member))];
-  const theirs = await Promise.all(
-    hosts.map((host) =>
-      agent.ask('GET', `/at/${encodeURIComponent(host)}${path}`).then(
-        (answer) => (answer as LockPastJson).turns,
-        // A host that is down cannot tell.
-        (): readonly LockTurnJson[] => [],
-      ),
-    ),
-  );
-  const results = new Map(theirs.flat().flatMap(({ token, exitCode }) => (exitCode === null ? [] : [[token, exitCode]])));
-  const lost = new Set(theirs.flat().flatMap(({ token, isLost }) => (isLost ? [token] : [])));
-  const turns = past.turns.map((turn) => ({
-    ...turn,
-    exitCode: results.get(turn.token) ?? null,
-    isLost: turn.isLost || lost.has(turn.token),
-  }));
-  return { ...past, turns };
-}
 
 /** The newest holder is first. */
 export function pastTable({ turns }: LockPastJson): Table {
