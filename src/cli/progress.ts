@@ -2,21 +2,24 @@
 // The line disappears when the operation ends. Without a terminal nothing is printed, because scripts read the output.
 
 import { performance } from 'node:perf_hooks';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { cut, escapeText, type Io } from './output.ts';
 
 const EVERY_MS = 1000;
+const ASK_EVERY_MS = 200;
 const CLEAR_LINE = '\r\u001b[K';
 
-/** Prints a line above the progress line. */
-export function report({ err }: Io, sentence: string): void {
-  err.write(`${err.isTerminal ? CLEAR_LINE : ''}${escapeText(sentence)}\n`);
+let isShown = false;
+
+/** Prints a sentence for the user, above the progress line. */
+export function say({ err }: Io, sentence: string): void {
+  err.write(`${isShown ? CLEAR_LINE : ''}${escapeText(sentence)}\n`);
 }
 
 /** `what` is called every second. */
 export async function waiting<T>({ err }: Io, what: () => string, mostMs: number, work: () => Promise<T>): Promise<T> {
   if (!err.isTerminal) return await work();
   const startedMs = performance.now();
-  let isShown = false;
   const timer = setInterval(() => {
     const seconds = Math.round((performance.now() - startedMs) / 1000);
     const line = `${escapeText(what())} (${seconds} s, at most ${Math.ceil(mostMs / 1000)} s)`;
@@ -28,5 +31,19 @@ export async function waiting<T>({ err }: Io, what: () => string, mostMs: number
   } finally {
     clearInterval(timer);
     if (isShown) err.write(CLEAR_LINE);
+    isShown = false;
   }
+}
+
+/** Calls `look` until it returns null instead of what is still missing, which the progress line shows. Returns that if the time is over. */
+export function waitFor(io: Io, mostMs: number, look: (leftMs: number) => Promise<string | null>): Promise<string | null> {
+  const endsAtMs = performance.now() + mostMs;
+  let missing: string | null = 'asking the agent';
+  const repeat = async (): Promise<string | null> => {
+    for (; ; await sleep(ASK_EVERY_MS)) {
+      missing = await look(endsAtMs - performance.now());
+      if (missing === null || performance.now() + ASK_EVERY_MS >= endsAtMs) return missing;
+    }
+  };
+  return waiting(io, () => missing?.split('\n')[0] ?? '', mostMs, repeat);
 }

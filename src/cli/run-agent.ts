@@ -5,9 +5,9 @@ import { isatty } from 'node:tty';
 import { type RunningAgent, startAgent } from '../agent/index.ts';
 import { openApi } from '../api/index.ts';
 import { internalError, placesOf } from './crash.ts';
-import { devCommandOf, startDevCommand } from './dev-command.ts';
-import { addressed, EXIT, failureOf } from './failure.ts';
+import { addressed, EXIT, Failure, failureOf } from './failure.ts';
 import { isFoundPlainly } from './find-agent.ts';
+import { startInForeground } from './foreground.ts';
 import { escapeText, type Io } from './output.ts';
 import type { CommandLine } from './parse.ts';
 import { environmentWarnings, readAgentOptions, type SettingArgs } from './settings/index.ts';
@@ -19,7 +19,13 @@ const CRASH_TIMEOUT_MS = 5000;
 
 export async function runAgent(args: SettingArgs & Pick<CommandLine, '--'>, io: Io): Promise<number> {
   const options = readAgentOptions(args, io.env);
-  const command = devCommandOf(args, options.isDev);
+  const command = [args['--'] ?? []].flat().map(String);
+  if (command.length > 0 && !options.isDev)
+    throw new Failure(
+      EXIT.usage,
+      'agent: a command after -- needs --dev',
+      'to run a command on one host at a time: quorate run --lock NAME -- COMMAND',
+    );
   for (const warning of environmentWarnings(io.env)) io.err.write(`quorate: ${escapeText(warning)}\n`);
   const systemd = new Systemd(process.env, io.err);
   const signals = new StopSignals();
@@ -73,7 +79,7 @@ export async function runAgent(args: SettingArgs & Pick<CommandLine, '--'>, io: 
     let running = await start();
     if (options.isDev && !isStopping) {
       if (options.seeds.length === 0) await settled(running);
-      if (command !== null) return await runWith(running, command);
+      if (command.length > 0) return await runWith(running, command, io);
       io.err.write(devGreeting(running, io));
       running.handle.setLogLevel(options.logLevel);
     }
@@ -98,16 +104,12 @@ export async function runAgent(args: SettingArgs & Pick<CommandLine, '--'>, io: 
   }
 }
 
-/** Returns the exit code of the command. */
-async function runWith(agent: RunningAgent, command: readonly string[]): Promise<number> {
-  const { ended, stop } = startDevCommand(command, agent.socketPath);
+/** `quorate agent --dev -- npm test`: the agent runs as long as the command, which finds it by its environment. Returns the exit code. */
+async function runWith(agent: RunningAgent, command: readonly string[], { env, err }: Io): Promise<number> {
+  const { child, ended } = startInForeground('agent', command, { env: { ...env, QUORATE_SOCKET: agent.socketPath }, err });
   // After a signal, the agent ends first.
-  void agent.finished.then(stop);
-  try {
-    return await ended;
-  } finally {
-    await agent.stop();
-  }
+  void agent.finished.then(() => child.kill('SIGTERM'));
+  return await ended.finally(() => agent.stop());
 }
 
 /** Waits until the agent of a new cluster is quorate, so that the greeting can say so. This takes one disk write. */

@@ -25,7 +25,7 @@ test('a command does not start after the agent has been told that there is none'
       renewals.push(response);
       streams[0]!.write(`${JSON.stringify(REVOKED)}\n`);
     } else {
-      renewals[0]!.end(JSON.stringify(HELD), () => response.end('{}'));
+      renewals[0]!.end(JSON.stringify({ leases: [HELD] }), () => response.end('{}'));
     }
   });
   await once(server.listen(socketPath), 'listening');

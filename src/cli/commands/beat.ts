@@ -1,16 +1,14 @@
 // `quorate beat NAME -- CMD…`: runs a command, and reports its exit code to the cluster. The command runs even if no agent answers.
 
-import { spawn } from 'node:child_process';
-import { constants } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Argv } from 'yargs';
 import { readName } from '../../settings/values.ts';
 import { EXIT, Failure } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
+import { startInForeground } from '../foreground.ts';
 import { durationOf, valid } from '../option-values.ts';
-import { escapeText, type Io } from '../output.ts';
+import { escapeText } from '../output.ts';
 import { type Args, commandAfter } from '../parse.ts';
-import { findProgram } from '../run/find-program.ts';
 
 /** The voters decide within a second. */
 const TIMEOUT_MS = 5000;
@@ -38,12 +36,16 @@ export async function handler(line: Args<typeof builder>): Promise<number> {
     await withAgent(line, io, (agent) => agent.ask('POST', `/ping/${name}/gone`), { timeoutMs: TIMEOUT_MS });
     return EXIT.done;
   }
-  const [program, ...args] = commandAfter(line);
+  const words = commandAfter(line);
   const times = (['every', 'grace'] as const).flatMap((key) => {
     const ms = durationOf(line, key, 's');
     return ms === null ? [] : [`${key}=${ms}ms`];
   });
-  const code = await ended(program, args, io);
+  const { child, ended } = startInForeground('beat', words, io);
+  const passOn = (signal: NodeJS.Signals): void => void child.kill(signal);
+  for (const signal of PASSED_ON) process.on(signal, passOn);
+  const code = await ended;
+  for (const signal of PASSED_ON) process.off(signal, passOn);
   const target = `/ping/${name}/${code}${times.length === 0 ? '' : `?${times.join('&')}`}`;
   for (let left = TRIES; ; await sleep(RETRY_MS)) {
     try {
@@ -57,25 +59,4 @@ export async function handler(line: Args<typeof builder>): Promise<number> {
       return code;
     }
   }
-}
-
-/** Returns the exit code that a shell would return. */
-function ended(program: string, args: readonly string[], io: Io): Promise<number> {
-  return new Promise((resolve) => {
-    const child = spawn(program, args, { stdio: 'inherit' });
-    const passOn = (signal: NodeJS.Signals): void => void child.kill(signal);
-    const end = (code: number): void => {
-      for (const signal of PASSED_ON) process.off(signal, passOn);
-      resolve(code);
-    };
-    for (const signal of PASSED_ON) process.on(signal, passOn);
-    child.on('error', (error: NodeJS.ErrnoException) => {
-      const found = findProgram(program, io.env.PATH);
-      const { reason, hint } =
-        found.kind === 'found' ? { reason: error.message, hint: 'check whether it starts without `quorate beat`' } : found;
-      io.err.write(`quorate: beat: cannot run '${escapeText(program)}': ${escapeText(reason)}\n  → ${escapeText(hint)}\n`);
-      end(error.code === 'ENOENT' ? EXIT.notFound : EXIT.notExecutable);
-    });
-    child.on('exit', (code, signal) => end(code ?? 128 + constants.signals[signal!]));
-  });
 }

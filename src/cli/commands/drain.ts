@@ -1,20 +1,14 @@
-// `quorate drain [HOST]`: moves all services and locks away from a host. It gets none until `quorate undrain`, also after a reboot, and keeps
-// its vote. The agents do the work, so it continues if this command is interrupted.
-
-import { performance } from 'node:perf_hooks';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Argv } from 'yargs';
 import type { ClusterServiceJson, LocksJson } from '../../contract.ts';
 import { EXIT, Failure, suggested } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import type { Io } from '../output.ts';
 import type { Args, CommandLine } from '../parse.ts';
-import { report, waiting } from '../progress.ts';
+import { say, waitFor } from '../progress.ts';
 import { isAgreed } from '../question.ts';
 import { readCluster } from '../read-cluster.ts';
 import { operatorOf } from '../services/change.ts';
 
-const ASK_EVERY_MS = 300;
 /** For the decision of the voters and the start on another host. The times for planned stops are added. */
 const START_MS_MAX = 20_000;
 
@@ -30,55 +24,33 @@ export const builder = (yargs: Argv) =>
 
 export async function handler(line: Args<typeof builder>): Promise<number> {
   const { io, reason, yes = false } = line;
-  const say = (sentence: string): void => report(io, suggested(line, sentence));
   const { self, services } = await readCluster(line, io);
   const host = line.host ?? self;
   const leaving = services.filter((service) => service.host === host);
   const stranded = leaving.filter(({ canRunOn }) => canRunOn.every((one) => one === host)).map(({ name }) => name);
   if (stranded.length > 0) {
-    say(`${stranded.join(', ')} can run on no other host now, and will be down until ${host} is undrained`);
+    say(io, `${stranded.join(', ')} can run on no other host now, and will be down until ${host} is undrained`);
     if (!yes && !(await isAgreed(io, `Drain ${host}?`, `quorate drain ${host}`))) return EXIT.failure;
   }
   await withAgent(line, io, (agent) => agent.ask('POST', '/v1/drain', { name: host, by: operatorOf(io, self), reason }));
   const moved = leaving.filter(({ name }) => !stranded.includes(name));
-  await follow(line, io, host, moved, say);
-  say(`${host} is drained, and keeps its vote. To let services return: quorate undrain ${host}`);
+  await follow(line, io, host, moved);
+  say(io, suggested(line, `${host} is drained, and keeps its vote. To let services return: quorate undrain ${host}`));
   return EXIT.done;
 }
 
 /** Waits until the host holds no lock and its services run on other hosts. Reports each one. */
-async function follow(
-  line: CommandLine,
-  io: Io,
-  host: string,
-  services: readonly ClusterServiceJson[],
-  say: (sentence: string) => void,
-): Promise<void> {
+async function follow(line: CommandLine, io: Io, host: string, services: readonly ClusterServiceJson[]): Promise<void> {
   const mostMs = START_MS_MAX + services.reduce((sum, { hosts }) => sum + (hosts[host]?.stopMs ?? 0), 0);
-  const endsAtMs = performance.now() + mostMs;
   const missing = new Set(services.map(({ name }) => name));
-  let shown = `${host} gets the request`;
-  await waiting(
-    io,
-    () => shown,
-    mostMs,
-    async () => {
-      for (;;) {
-        const { locks } = (await withAgent(line, io, (agent) => agent.ask('GET', '/v1/locks'))) as LocksJson;
-        const held = locks.filter(({ holders }) => holders.some(({ member }) => member === host)).map(({ name }) => name);
-        const now = missing.size === 0 ? [] : (await readCluster(line, io)).services.filter(({ name }) => missing.has(name));
-        for (const { name, state, host: on } of now) {
-          if (state !== 'running' || on === null || on === host) continue;
-          missing.delete(name);
-          say(`${name} runs on ${on} now`);
-        }
-        if (held.length + missing.size === 0) return;
-        const open = [...new Set([...held, ...missing])].join(', ');
-        shown = `${host} passes on ${open}`;
-        if (performance.now() > endsAtMs)
-          throw new Failure(EXIT.timedOut, `${host} is drained, but these have not moved yet: ${open}`, 'see the reason: quorate status');
-        await sleep(ASK_EVERY_MS);
-      }
-    },
-  );
+  const late = await waitFor(io, mostMs, async () => {
+    const { locks } = (await withAgent(line, io, (agent) => agent.ask('GET', '/v1/locks'))) as LocksJson;
+    const held = locks.filter(({ holders }) => holders.some(({ member }) => member === host)).map(({ name }) => name);
+    const now = missing.size === 0 ? [] : (await readCluster(line, io)).services;
+    for (const { name, state, host: on } of now)
+      if (state === 'running' && on !== null && on !== host && missing.delete(name)) say(io, `${name} runs on ${on} now`);
+    const open = new Set([...held, ...missing]);
+    return open.size === 0 ? null : `these have not moved yet: ${[...open].join(', ')}`;
+  });
+  if (late !== null) throw new Failure(EXIT.timedOut, `${host} is drained, but ${late}`, 'see the reason: quorate status');
 }

@@ -37,7 +37,7 @@ export const commands = [
     describe: 'Create a key, and write it to a file',
     builder: file,
     handler: async (line) => {
-      const created = makeKey(line.file);
+      const created = makeKeyFile(line.file);
       const name = escapeText(shellWord(line.file));
       return tell(
         line.io,
@@ -96,10 +96,6 @@ function change<T>(line: CommandLine, io: Io, action: 'rotate' | 'add' | 'use' |
     CHANGE_TIMEOUT_MS,
     () => withAgent(line, io, work, { timeoutMs: CHANGE_TIMEOUT_MS }),
   );
-}
-
-function makeKey(path: string): string {
-  return makeKeyFile(path);
 }
 
 /**

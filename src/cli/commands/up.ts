@@ -32,7 +32,7 @@ import { EXIT, Failure } from '../failure.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import { escapeText, type Io, problemText } from '../output.ts';
 import type { Args } from '../parse.ts';
-import { report, waiting } from '../progress.ts';
+import { say, waiting } from '../progress.ts';
 import { readCluster, type SeenCluster } from '../read-cluster.ts';
 import { readConfigFile } from '../settings/config-file.ts';
 import { withSetting } from '../settings/write.ts';
@@ -313,7 +313,7 @@ class Up {
     const { err, out } = this.#io;
     const own = shortSeed(address);
     const isFirst = this.#seed === null;
-    report(
+    say(
       this.#io,
       isFirst
         ? `${name} is the first host, at ${own}. Type this on at least two others, as root:`

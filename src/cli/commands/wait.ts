@@ -1,15 +1,10 @@
-// `quorate wait`: blocks a script until the cluster meets a condition. It also waits for an agent that does not answer yet. It only gives
-// up early if this user may not open the socket, because waiting does not help then.
-
-import { performance } from 'node:perf_hooks';
-import { setTimeout as sleep } from 'node:timers/promises';
 import type { Argv } from 'yargs';
 import type { MemberJson } from '../../contract.ts';
 import { EXIT, Failure } from '../failure.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import { durationOf } from '../option-values.ts';
 import type { Args } from '../parse.ts';
-import { waiting } from '../progress.ts';
+import { waitFor } from '../progress.ts';
 
 type Condition =
   | { readonly kind: 'quorate' }
@@ -18,7 +13,6 @@ type Condition =
   | { readonly kind: 'member'; readonly name: string }
   | { readonly kind: 'members'; readonly count: number };
 
-const ASK_EVERY_MS = 100;
 const ANSWER_TIMEOUT_MS = 5000;
 const ANSWER_LEAST_MS = 1000;
 const TIMEOUT_DEFAULT_MS = 60_000;
@@ -37,28 +31,22 @@ export async function handler(line: Args<typeof builder>): Promise<number> {
   const { io } = line;
   const condition = conditionOf(line.condition);
   const mostMs = durationOf(line, 'timeout', 's') ?? TIMEOUT_DEFAULT_MS;
-  const endsAtMs = performance.now() + mostMs;
-  let [lastSeen, hint] = ['no answer yet', ''];
-  const until = async (): Promise<number> => {
-    for (;;) {
-      try {
-        // An agent that accepts the connection and then hangs must not block much longer than the timeout, but a healthy agent needs time
-        // to answer.
-        const answerMs = Math.min(ANSWER_TIMEOUT_MS, Math.max(ANSWER_LEAST_MS, Math.ceil(endsAtMs - performance.now())));
-        const seen = await withAgent(line, io, (agent) => ask(agent, condition), { timeoutMs: answerMs });
-        if (seen === 'met') return EXIT.done;
-        [lastSeen, hint] = [seen, 'for details: quorate status'];
-      } catch (error) {
-        if (!(error instanceof Failure) || error.exitCode !== EXIT.unreachable) throw error;
-        [lastSeen, hint] = [error.message, error.hint];
-      }
-      if (performance.now() + ASK_EVERY_MS >= endsAtMs) {
-        throw new Failure(EXIT.timedOut, `timed out after ${line.timeout ?? '60s'} waiting for '${line.condition}': ${lastSeen}`, hint);
-      }
-      await sleep(ASK_EVERY_MS);
+  let hint = '';
+  const late = await waitFor(io, mostMs, async (leftMs) => {
+    // An agent that accepts the connection and then hangs must not block much longer than the timeout, but a healthy agent needs time to answer.
+    const timeoutMs = Math.min(ANSWER_TIMEOUT_MS, Math.max(ANSWER_LEAST_MS, Math.ceil(leftMs)));
+    try {
+      const missing = await withAgent(line, io, (agent) => ask(agent, condition), { timeoutMs });
+      hint = 'for details: quorate status';
+      return missing && `waiting for '${line.condition}': ${missing}`;
+    } catch (error) {
+      if (!(error instanceof Failure) || error.exitCode !== EXIT.unreachable) throw error;
+      hint = error.hint;
+      return `waiting for '${line.condition}': ${error.message}`;
     }
-  };
-  return await waiting(io, () => `waiting for ${line.condition}: ${lastSeen.split('\n')[0]}`, mostMs, until);
+  });
+  if (late !== null) throw new Failure(EXIT.timedOut, `timed out after ${line.timeout ?? '60s'} ${late}`, hint);
+  return EXIT.done;
 }
 
 function conditionOf(text: string): Condition {
@@ -72,12 +60,12 @@ function conditionOf(text: string): Condition {
   throw new Failure(EXIT.usage, `wait: '${text}' is not a valid condition`, 'one of: quorate, leader, can-lose=N, member=NAME, members=N');
 }
 
-/** Returns `met`, or a description of the current state. */
-async function ask(agent: AgentClient, condition: Condition): Promise<string> {
+/** Returns null if the condition is met, otherwise the current state. */
+async function ask(agent: AgentClient, condition: Condition): Promise<string | null> {
   switch (condition.kind) {
     case 'quorate': {
       const { standing, quorum } = await agent.status();
-      if (standing === 'quorate') return 'met';
+      if (standing === 'quorate') return null;
       return quorum === null
         ? `standing is ${standing}`
         : `standing is ${standing}: ${quorum.acking} of ${quorum.voters} voters acknowledge it, and a majority is ${quorum.needed}`;
@@ -86,20 +74,20 @@ async function ask(agent: AgentClient, condition: Condition): Promise<string> {
       const { standing, quorum } = await agent.status();
       if (standing !== 'quorate') return `standing is ${standing}`;
       const canLose = quorum?.canLose ?? 0;
-      return canLose >= condition.count ? 'met' : canLose === 0 ? 'no voter can be lost' : `at most ${canLose} can be lost`;
+      return canLose >= condition.count ? null : canLose === 0 ? 'no voter can be lost' : `at most ${canLose} can be lost`;
     }
     case 'leader':
-      return (await agent.leader()) === null ? 'there is no leader' : 'met';
+      return (await agent.leader()) === null ? 'there is no leader' : null;
     case 'member': {
       const { members } = await agent.members();
       const member = members.find(({ name }) => name === condition.name);
       if (member === undefined) return 'there is no member with this name';
-      if (hasJoined(member)) return 'met';
+      if (hasJoined(member)) return null;
       return member.state === 'alive' ? 'it waits for the majority' : `it is ${member.state}`;
     }
     case 'members': {
       const count = (await agent.members()).members.filter(hasJoined).length;
-      return count >= condition.count ? 'met' : `${count} ${count === 1 ? 'has' : 'have'} joined`;
+      return count >= condition.count ? null : `${count} ${count === 1 ? 'has' : 'have'} joined`;
     }
   }
 }

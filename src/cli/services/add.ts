@@ -2,7 +2,6 @@
 
 import { existsSync, mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { Argv } from 'yargs';
 import { type AdoptedProject, planAdoption } from '../compose/adopt.ts';
 import { findEngine } from '../compose/engine.ts';
@@ -13,7 +12,8 @@ import { Volume } from '../data/volume.ts';
 import { EXIT, Failure, suggested } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import { escapeText, type Io } from '../output.ts';
-import { type Args, type CommandLine, splitList } from '../parse.ts';
+import { type Args, splitList } from '../parse.ts';
+import { say, waitFor } from '../progress.ts';
 import { isAgreed } from '../question.ts';
 import { readCluster, type SeenCluster } from '../read-cluster.ts';
 import { AddressKeeper } from '../supervise/address-keeper.ts';
@@ -31,7 +31,6 @@ import { reuseName } from './remove.ts';
 
 /** The supervisor may have to start first. */
 const REPORTED_MS = 5000;
-const ASK_EVERY_MS = 200;
 
 export function withServiceKeys<T>(yargs: Argv<T>) {
   return yargs
@@ -101,7 +100,9 @@ export async function addService(line: ServiceArgs, io: Io, name: string, dir = 
   write(dir, path, [...values].map(([key, { value }]) => `${key} = ${JSON.stringify(value)}\n`).join(''));
 
   io.err.write(`wrote ${path}\n`);
-  if (dir === SERVICES_DIR) await untilReported(line, io, name);
+  // Otherwise, `quorate status` would not show it yet.
+  const isReported = async (): Promise<boolean> => (await readCluster(line, io)).services.some((service) => service.name === name);
+  if (dir === SERVICES_DIR) await waitFor(io, REPORTED_MS, async () => ((await isReported()) ? null : 'the supervisor reads the file'));
   if (isRunning && isStandby) io.err.write(`${unit} runs outside of quorate until you restart it: systemctl restart ${unit}\n`);
   const others = cluster.members.filter(({ name: host, witness }) => host !== cluster.self && !witness);
   const copies = others.map(({ address }) => `      scp ${path} root@${escapeText(address.replace(/:\d+$/, ''))}:${dir}/\n`);
@@ -129,9 +130,8 @@ function refuseEmptied(name: string, directory: string): void {
 }
 
 async function checkCompose(directory: string, io: Io): Promise<AdoptedProject> {
-  const say = (text: string): void => void io.err.write(`${escapeText(text)}\n`);
   return findEngine()
-    .then((engine) => planAdoption(engine, directory, say))
+    .then((engine) => planAdoption(engine, directory, (text) => say(io, text)))
     .catch(refuseCompose);
 }
 
@@ -156,13 +156,6 @@ async function tryCheck({ test, everyMs }: Check): Promise<void> {
   if (failure === null) return;
   const said = failure.output.length === 0 ? '' : `: ${failure.output.at(-1)}`;
   throw new Failure(EXIT.failure, `services add: the check fails now: ${failure.reason}${said}`, 'correct it, or start the service first');
-}
-
-/** Otherwise, `quorate status` would not show it yet. */
-async function untilReported(line: CommandLine, io: Io, name: string): Promise<void> {
-  const endsAtMs = performance.now() + REPORTED_MS;
-  while (performance.now() < endsAtMs && !(await readCluster(line, io)).services.some((service) => service.name === name))
-    await pause(ASK_EVERY_MS);
 }
 
 function givenValue(line: ServiceArgs, key: (typeof KEYS)[number]): unknown {

@@ -2,17 +2,17 @@
 
 import { existsSync, renameSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
 import type { LocksJson } from '../../contract.ts';
 import { EXIT, Failure, suggested } from '../failure.ts';
 import { withAgent } from '../find-agent.ts';
 import type { Io } from '../output.ts';
 import type { CommandLine } from '../parse.ts';
+import { say, waitFor } from '../progress.ts';
 import { readCluster } from '../read-cluster.ts';
 import { isBound } from '../supervise/drop-ins.ts';
 import { DATA_ROOT, SERVICES_DIR } from '../units/paths.ts';
 import { propertiesOf } from '../units/systemd.ts';
-import { operatorOf, say, until } from './change.ts';
+import { operatorOf, until } from './change.ts';
 
 const FREE_MS_MAX = 10_000;
 
@@ -26,7 +26,7 @@ export async function removeService(line: CommandLine, io: Io, name: string, dir
   const data = join(DATA_ROOT, name);
   if (existsSync(data)) say(io, `its data stays in ${data}. To use it without quorate: quorate help data`);
   if (unit !== null) {
-    await untilFree(unit);
+    await waitFor(io, FREE_MS_MAX, async () => (isBound(unit) ? `the supervisor releases ${unit}` : null));
     const starters = await startersOf(unit);
     if (starters === '') {
       say(io, `${unit} is stopped, and does not start at boot. To run it on this host without quorate: systemctl enable --now ${unit}`);
@@ -103,11 +103,6 @@ async function end(line: CommandLine, io: Io, name: string, hasFile: boolean): P
     by,
     unit: isStandby || unit?.startsWith('quorate-service@') ? null : unit,
   };
-}
-
-/** The supervisor releases the unit when it notices that the file is gone. */
-async function untilFree(unit: string): Promise<void> {
-  for (const endsAtMs = performance.now() + FREE_MS_MAX; isBound(unit) && performance.now() < endsAtMs; ) await pause(100);
 }
 
 /** Other units can start it although it is disabled: on Debian, postgresql.service starts postgresql@15-main.service. */
