@@ -1,6 +1,7 @@
 // Connects a node (the core) with the network, disk and timers, in the agent and in the simulator. It decodes packets, calls the node, and
 // executes all effects of a step before the next input. It contains no rules of the protocol.
 
+import { DATAGRAMS_A_SECOND, Quota } from '../base/quota.ts';
 import {
   type Address,
   assertNever,
@@ -15,7 +16,6 @@ import {
 } from '../core/index.ts';
 import { type Decoded, decode, encodeFrame, sendMessages } from '../wire/index.ts';
 import type { Clock, Receiver, Resolver, Store, Timer, Transport, Workloads } from './ports.ts';
-import { DATAGRAMS_A_SECOND, Quota } from './quota.ts';
 
 export interface DriverPorts {
   readonly clock: Clock;
