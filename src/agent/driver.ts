@@ -1,7 +1,7 @@
 // Connects a node (the core) with the network, disk and timers, in the agent and in the simulator. It decodes packets, calls the node, and
 // executes all effects of a step before the next input. It contains no rules of the protocol.
 
-import { DATAGRAMS_A_SECOND, Quota } from '../base/quota.ts';
+import { Quota } from '../base/quota.ts';
 import {
   type Address,
   assertNever,
@@ -34,6 +34,8 @@ export interface DriverPorts {
   readonly onMistake?: (thrown: unknown) => void;
 }
 
+/** To one address, so that a malicious member cannot make this agent flood another host. It needs 15, and four for each change of locks. */
+export const DATAGRAMS_A_SECOND = 1000;
 /** The maximum number of pending commands. Some take long, and their clients may be gone. */
 const COMMANDS_MAX = 1024;
 

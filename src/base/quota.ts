@@ -1,7 +1,4 @@
-// Rate limits packets per destination, so that a malicious member cannot make this agent flood another host.
-
-/** Above real needs: at most 15 are sent without locks, and four for each change of locks. */
-export const DATAGRAMS_A_SECOND = 1000;
+// Allows a number of packets per second for each destination.
 
 export class Quota {
   /** In the current second. */

@@ -23,7 +23,7 @@ const LOOK_MS = 2000;
 const CALLS_MAX = 16;
 let callCount = 0;
 /** An agent that has answered before may restart, or be cut off, for so long without a warning. */
-const PATIENCE_MS = 10_000;
+const QUIET_MS = 10_000;
 
 type OnTrouble = ObtainOptions['onTrouble'];
 
@@ -225,7 +225,7 @@ class Trouble {
   tell(error: ApiUnreachable | ApiProblem, isUrgent: boolean): void {
     const nowMs = performance.now();
     // Without a request in the meantime, it may have ended.
-    if (nowMs - this.#pausedAtMs > PATIENCE_MS) this.end();
+    if (nowMs - this.#pausedAtMs > QUIET_MS) this.end();
     this.#pausedAtMs = Number.POSITIVE_INFINITY;
     this.#sinceMs = Math.min(this.#sinceMs, nowMs);
     clearTimeout(this.#timer);
@@ -234,7 +234,7 @@ class Trouble {
       this.#hasTold = true;
       this.#onTrouble(error);
     };
-    const leftMs = isUrgent ? 0 : this.#sinceMs + PATIENCE_MS - nowMs;
+    const leftMs = isUrgent ? 0 : this.#sinceMs + QUIET_MS - nowMs;
     if (leftMs <= 0) report();
     else this.#timer = setTimeout(report, leftMs).unref();
   }

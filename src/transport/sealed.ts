@@ -7,6 +7,7 @@
 // Replay protection (R12): a packet that was not encrypted for a session of this agent may be a recording, so it is not delivered. An
 // encrypted notice tells its sender the current session, and the sender encrypts the packet again.
 
+import { Quota } from '../base/quota.ts';
 import { type Address, LIMITS } from '../core/index.ts';
 import {
   type Channel,
@@ -82,8 +83,7 @@ export class SealedTransport implements Transport {
   readonly #sessions = new Sessions();
   readonly #onRequest = new Map<RequestChannel, OnRequest>();
   #onProbe: (packet: Uint8Array) => void = () => {};
-  #refusalsFrom = Number.NEGATIVE_INFINITY;
-  #refusalCount = 0;
+  readonly #refusals = new Quota(REFUSALS_A_SECOND);
 
   constructor(inner: Transport, parts: SealedParts) {
     this.#inner = inner;
@@ -143,7 +143,8 @@ export class SealedTransport implements Transport {
         if (opened.kind === 'refused') {
           onUnopened(opened.reason, from, opened.keyId);
           // An empty answer closes the connection at once, so that the peer does not report a timeout.
-          answer(TOLD.has(opened.reason) && this.#mayRefuse() ? refusalOf(opened.reason, ring().first.id) : NOTHING);
+          const isTold = TOLD.has(opened.reason) && this.#refusals.allows('all', this.#parts.nowMs());
+          answer(isTold ? refusalOf(opened.reason, ring().first.id) : NOTHING);
           return;
         }
         const key = ring().get(opened.keyId)!.key;
@@ -234,16 +235,6 @@ export class SealedTransport implements Transport {
       if (this.#older.size >= LIMITS.membersMax) this.#older.clear();
       this.#older.set(from, { keyId, untilMs: nowMs + KEY_CHANGE_MS });
     }
-  }
-
-  #mayRefuse(): boolean {
-    const nowMs = this.#parts.nowMs();
-    if (nowMs - this.#refusalsFrom >= 1000) {
-      this.#refusalsFrom = nowMs;
-      this.#refusalCount = 0;
-    }
-    this.#refusalCount += 1;
-    return this.#refusalCount <= REFUSALS_A_SECOND;
   }
 }
 

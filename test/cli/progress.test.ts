@@ -17,6 +17,6 @@ async function waitFor(isTerminal: boolean): Promise<string> {
 test('a wait shows the current state, the elapsed time and the timeout, and the line disappears afterwards', async () => {
   const [before, ...shown] = (await waitFor(true)).split('\r\u001b[K');
   expect([before, shown.at(-1)]).toEqual(['', '']);
-  expect(shown[0]).toMatch(/^waiting for quorate: standing is fenced: 1 of 5 voters acknowledge/);
+  expect(shown[0]).toMatch(/^waiting for 'quorate': standing is fenced: 1 of 5 voters acknowledge/);
   expect(await waitFor(false)).toBe('');
 });

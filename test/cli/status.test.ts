@@ -140,11 +140,15 @@ describe('a name', () => {
     ...{ member, slot: 1, token, isLost: false, exitCode: null },
     ...{ from: `2026-10-01T0${token}:00:00.000Z`, to: `2026-10-01T0${token}:00:12.000Z`, ...more },
   });
-  const past = { name: 'x', turns: [turn('n2', 3), turn('n3', 2, { isLost: true })], unheldMs: 4100, takeovers: 1, failures: 1 };
+  const past = {
+    name: 'x',
+    turns: [turn('n2', 3, { exitCode: 4 }), turn('n3', 2, { isLost: true })],
+    unheldMs: 4100,
+    takeovers: 1,
+    failures: 1,
+  };
   const about = async (name: string, status: StatusJson = quorateJson()) => {
     const answer: Answer = ({ url = '' }, response) => {
-      if (url.startsWith('/at/n3')) return replyJson(response, { detail: 'n3 did not answer', code: 'no-answer', hint: '' }, 504);
-      if (url.startsWith('/at/n2/v1/locks')) return replyJson(response, { ...past, turns: [turn('n2', 3, { exitCode: 4 })] });
       if (url === '/v1/cluster') return replyJson(response, clusterJson(status, {}));
       if (url.startsWith('/v1/locks/')) return replyJson(response, past);
       replyJson(response, url === '/v1/members' ? members : url === '/v1/locks' ? { locks } : status);

@@ -24,9 +24,9 @@ export interface HookRun {
 export interface HookRunOptions {
   readonly env: Readonly<Record<string, string>>;
   readonly stdin: string;
-  /** After this time the group gets SIGTERM, */
+  /** The time until its processes get SIGTERM. */
   readonly timeoutMs: number;
-  /** and this much later SIGKILL. */
+  /** The time from SIGTERM to SIGKILL. */
   readonly graceMs: number;
 }
 
@@ -47,7 +47,7 @@ export function startHook(command: HookCommand, options: HookRunOptions): HookRu
 
 function endOf(child: ChildProcess, options: HookRunOptions, kill: () => void): Promise<HookEnd> {
   return new Promise((resolve) => {
-    const output = new CappedOutput(OUTPUT_BYTES_MAX);
+    let output = Buffer.alloc(0);
     let isTimedOut = false;
     let killTimer: NodeJS.Timeout | null = null;
     const termTimer = setTimeout(() => {
@@ -62,7 +62,7 @@ function endOf(child: ChildProcess, options: HookRunOptions, kill: () => void): 
       kill();
       child.stdout?.destroy();
       child.stderr?.destroy();
-      resolve({ kind, reason, output: output.text, isOutputCut: output.isCut });
+      resolve({ kind, reason, output: output.toString('utf8', 0, OUTPUT_BYTES_MAX), isOutputCut: output.length > OUTPUT_BYTES_MAX });
     };
     child.once('error', (error) => settle('not-started', notStarted(error).reason));
     child.once('exit', (code, signal) => {
@@ -77,8 +77,10 @@ function endOf(child: ChildProcess, options: HookRunOptions, kill: () => void): 
       const lastWords = setTimeout(over, LAST_WORDS_MS);
       child.once('close', over);
     });
-    child.stdout?.on('data', (bytes: Buffer) => output.add(bytes));
-    child.stderr?.on('data', (bytes: Buffer) => output.add(bytes));
+    for (const stream of [child.stdout, child.stderr])
+      stream?.on('data', (bytes: Buffer) => {
+        if (output.length <= OUTPUT_BYTES_MAX) output = Buffer.concat([output, bytes]);
+      });
     // Ignore EPIPE from commands that do not read their input.
     child.stdin?.on('error', () => {});
     child.stdin?.end(options.stdin);
@@ -96,28 +98,4 @@ function killGroup(child: ChildProcess, signal: NodeJS.Signals): void {
 
 function notStarted(thrown: unknown): HookEnd {
   return { kind: 'not-started', reason: `it cannot be started: ${describeErrno(thrown)}`, output: '', isOutputCut: false };
-}
-
-class CappedOutput {
-  readonly #max: number;
-  readonly #pieces: Buffer[] = [];
-  #size = 0;
-  isCut = false;
-
-  constructor(max: number) {
-    this.#max = max;
-  }
-
-  get text(): string {
-    return Buffer.concat(this.#pieces).toString('utf8');
-  }
-
-  add(bytes: Buffer): void {
-    const room = this.#max - this.#size;
-    if (bytes.length > room) this.isCut = true;
-    if (room <= 0) return;
-    const kept = bytes.subarray(0, room);
-    this.#pieces.push(kept);
-    this.#size += kept.length;
-  }
 }

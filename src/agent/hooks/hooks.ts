@@ -34,7 +34,7 @@ const GIVE_UP_MS = 3_600_000;
 const INCIDENTS_MAX = 1000;
 const KILL_GRACE_MS = 5000;
 /** When the agent stops, its commands have this time to end. */
-const CLOSE_PATIENCE_MS = 2000;
+const CLOSE_MS = 2000;
 /** A hook that never runs again must not be reported for ever. */
 const FAILURE_SHOWN_MS = 86_400_000;
 
@@ -121,12 +121,12 @@ export class Hooks {
   async close(): Promise<void> {
     this.#isClosed = true;
     for (const { cancel } of this.#pending.values()) cancel();
-    let cancel = (): void => {};
-    const patience = new Promise<void>((resolve) => {
-      cancel = this.#parts.after(CLOSE_PATIENCE_MS, resolve);
+    await new Promise<void>((resolve) => {
+      const cancel = this.#parts.after(CLOSE_MS, resolve);
+      void Promise.all([...this.#runs].map(({ ended }) => ended))
+        .then(cancel)
+        .then(resolve);
     });
-    await Promise.race([Promise.all([...this.#runs].map(({ ended }) => ended)), patience]);
-    cancel();
     for (const run of this.#runs) run.kill();
   }
 

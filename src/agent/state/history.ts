@@ -1,9 +1,9 @@
 // Stores the last events on disk, so that they are available after a restart. This is best effort: writes are not synced, and errors are
 // ignored. The files have one JSON document per line, and can be read without an agent.
 
-import { appendFile, readFileSync, rename, statSync, utimes } from 'node:fs';
+import { readFileSync, statSync, utimes } from 'node:fs';
+import { appendFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
-import { promisify } from 'node:util';
 import { errnoOf } from '../../base/errors.ts';
 import { EVENT_TYPES } from '../../event-types.ts';
 import type { LoggedEvent } from '../events/event-log.ts';
@@ -65,13 +65,13 @@ export class History {
       this.#waiting = '';
       try {
         if (this.#bytes >= FILE_BYTES_MAX) {
-          await promisify(rename)(this.#path, this.#olderPath).catch((thrown) => {
+          await rename(this.#path, this.#olderPath).catch((thrown) => {
             // The file was deleted, so there is nothing to rename.
             if (errnoOf(thrown) !== 'ENOENT') throw thrown;
           });
           this.#bytes = 0;
         }
-        await promisify(appendFile)(this.#path, text, { mode: 0o600 });
+        await appendFile(this.#path, text, { mode: 0o600 });
         this.#bytes += Buffer.byteLength(text);
         this.#isCut = false;
       } catch {

@@ -2,9 +2,9 @@
 // errors are reported to the core, which then stops the agent.
 
 import { randomBytes } from 'node:crypto';
-import { close, fsync, open, rename, statfs, unlink, writeFile } from 'node:fs';
+import { open, rename, statfs, unlink } from 'node:fs/promises';
 import { dirname, join } from 'node:path';
-import { promisify } from 'node:util';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describeErrno, errnoOf } from '../../base/errors.ts';
 import type { DurableState } from '../../core/index.ts';
 import type { Store } from '../ports.ts';
@@ -187,20 +187,12 @@ export interface OpenFile {
   close(): Promise<void>;
 }
 
-/** Does not use node:fs/promises, because loading it delays the start of an agent. */
 export const SYSTEM_FILES: FileCalls = {
-  open: async (path, flags, mode) => {
-    const file = await openWhenFree(path, flags, mode);
-    return {
-      writeFile: (text) => promisify(writeFile)(file, text),
-      sync: () => promisify(fsync)(file),
-      close: () => promisify(close)(file),
-    };
-  },
-  rename: promisify(rename),
-  remove: promisify(unlink),
+  open: openWhenFree,
+  rename,
+  remove: unlink,
   freeBytes: async (dir) => {
-    const { blocks, bfree, bavail, bsize } = await promisify(statfs)(dir);
+    const { blocks, bfree, bavail, bsize } = await statfs(dir);
     // Some file systems report no size.
     return blocks === 0 ? Number.POSITIVE_INFINITY : (process.getuid?.() === 0 ? bfree : bavail) * bsize;
   },
@@ -210,13 +202,13 @@ const NO_DESCRIPTOR = ['EMFILE', 'ENFILE'];
 const TRY_AGAIN_MS = 100;
 
 /** Waits if no file descriptor is free. That delays a decision, but an error would stop the agent. */
-async function openWhenFree(path: string, flags: string, mode?: number): Promise<number> {
+async function openWhenFree(path: string, flags: string, mode?: number): Promise<OpenFile> {
   for (;;) {
     try {
-      return await promisify(open)(path, flags, mode);
+      return await open(path, flags, mode);
     } catch (thrown) {
       if (!NO_DESCRIPTOR.includes(errnoOf(thrown))) throw thrown;
-      await new Promise((resolve) => setTimeout(resolve, TRY_AGAIN_MS));
+      await sleep(TRY_AGAIN_MS);
     }
   }
 }
