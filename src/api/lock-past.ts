@@ -26,7 +26,7 @@ export function ownLockPast({ lockHistory, view }: AgentHandle, name: string): L
 /** With the results of the newest `count` turns, as far as their hosts answer. */
 export async function lockPast(agent: AgentHandle, name: string, count = Number.POSITIVE_INFINITY): Promise<LockPastJson> {
   const past = ownLockPast(agent, name);
-  const isOpen = ({ to, exitCode, isLost }: LockTurnJson): boolean => past.lastRun !== null && to !== null && exitCode === null && !isLost;
+  const isOpen = ({ exitCode, isLost }: LockTurnJson): boolean => past.lastRun !== null && exitCode === null && !isLost;
   const open = past.turns.slice(0, count).filter(isOpen);
   const hosts = agent.view
     .members(agent.nowMs())
