@@ -8,8 +8,8 @@ import { readFileSync, statSync } from 'node:fs';
 import { describeErrno, errnoOf, OperationalError } from '../base/errors.ts';
 import { readDurationMs, shortDuration } from '../base/time.ts';
 import { type CommandResult, NAME_PATTERN, type Note } from '../core/index.ts';
+import type { AgentContext, Problem } from './context.ts';
 import type { Clock } from './ports.ts';
-import type { Problem, Shared } from './shared.ts';
 
 export interface JobReport {
   readonly name: string;
@@ -31,7 +31,7 @@ export interface Job {
   readonly ageS: number;
 }
 
-export interface JobsParts extends Pick<Shared, 'command' | 'view'> {
+export interface JobsParts extends Pick<AgentContext, 'command' | 'view'> {
   readonly clock: Clock;
   /** The secret that clients on other hosts have to send. Null: reports from other hosts are not accepted. */
   readonly key: string | null;

@@ -11,6 +11,7 @@ import { eventType } from '../event-types.ts';
 import type { AgentOptions } from '../settings/agent-options.ts';
 import { HostClock, HostTimer } from './clock/clock.ts';
 import { clusterServices } from './cluster-services.ts';
+import type { AgentContext, Problem } from './context.ts';
 import { Driver } from './driver.ts';
 import { EventLog, eventOfCore, IDS_PER_RUN } from './events/event-log.ts';
 import { type AgentHandle, createHandle, type RunningAgent } from './handle.ts';
@@ -30,8 +31,8 @@ import type { SocketFile } from './network/unix-socket.ts';
 import { type OpenedHost, openHost } from './open-host.ts';
 import { Services } from './own-services.ts';
 import { keptProblems, keptTasks } from './peers/channels.ts';
+import { Probes } from './peers/connection-tests.ts';
 import { PeerReads } from './peers/peer-reads.ts';
-import { Probes } from './peers/probes.ts';
 import { Reports } from './peers/reports.ts';
 import { ClusterProblems } from './problems/cluster-problems.ts';
 import { ConnectionProblems } from './problems/connection-problems.ts';
@@ -39,11 +40,10 @@ import { hostProblems, hostResetProblems } from './problems/host-problems.ts';
 import { ownProblems } from './problems/lease-problems.ts';
 import { Problems } from './problems/problems.ts';
 import { serviceProblems, supervisorProblems } from './problems/service-problems.ts';
-import type { Problem, Shared } from './shared.ts';
-import { SharedKeys } from './standby/keys.ts';
+import { SharedValues } from './standby/shared-values.ts';
 import { StandbyValues } from './standby/standby-values.ts';
+import { BestEffortFile } from './state/best-effort-file.ts';
 import { OWN_DIRECTORY, SYSTEM_RANDOM } from './state/identity.ts';
-import { Kept } from './state/kept.ts';
 
 export interface OpenedApi {
   readonly socketPath: string;
@@ -84,7 +84,7 @@ export async function startAgent(options: AgentOptions, dependencies: StartDepen
 }
 
 /** Only use `view`, `command` and `tell` after the start. */
-interface Common extends Shared {
+interface Common extends AgentContext {
   readonly clock: HostClock;
   readonly logger: Logger;
 }
@@ -95,7 +95,7 @@ async function assemble(options: AgentOptions, dependencies: StartDependencies, 
   const { state, opened } = host;
   const clock = new HostClock();
   const view = (): Node => node;
-  const command: Shared['command'] = (request, done) => driver.command(request, done);
+  const command: AgentContext['command'] = (request, done) => driver.command(request, done);
   const shared: Common = { view, command, tell: (event) => tell(event), clock, after, drawId: SYSTEM_RANDOM.hex32, logger };
 
   const nodeOptions = nodeOptionsOf(options, host);
@@ -146,7 +146,10 @@ async function assemble(options: AgentOptions, dependencies: StartDependencies, 
   const dropped = () => new Map([...opened.counters, ...keys.unopened, ...keys.messages.dropped, ...driver.unreadable, ...node.refusals]);
   const network = watchNetwork(host, () => api.sockets, shared);
   const lockHistory = new LockHistory(state.history, () => node.patience(clock.nowMs(), clock.bootMs())?.failoverMs ?? node.timings.failMs);
-  const [told, tasks] = [new Kept(state.dir, 'problems.json', keptProblems), new Kept(state.dir, 'alerts.json', keptTasks)];
+  const [told, tasks] = [
+    new BestEffortFile(state.dir, 'problems.json', keptProblems),
+    new BestEffortFile(state.dir, 'alerts.json', keptTasks),
+  ];
   lifetime.onClose(() => Promise.all([told.idle(), tasks.idle()]));
   const hooks = new Hooks(options.hooks, told.earlier ?? [], {
     ...shared,
@@ -162,10 +165,10 @@ async function assemble(options: AgentOptions, dependencies: StartDependencies, 
   const connections = new ConnectionProblems({ ...shared, probes: peers.probes, unanswered: () => reports.unanswered });
   const problems = openProblems(host, { ...sources, reports, connections, socketPath: () => handle.socketPath }, shared);
   const standby = {
-    keys: new SharedKeys(shared),
+    keys: new SharedValues(shared),
     values: new StandbyValues({ ...shared, messages: keys.messages, hasService: (member, service) => reports.hasService(service, member) }),
   };
-  const tell: Shared['tell'] = (told) => {
+  const tell: AgentContext['tell'] = (told) => {
     const timeMs = Date.now();
     const event = events.append(lockHistory.follow(told, timeMs), timeMs);
     state.history.append(event);
@@ -265,7 +268,7 @@ function watchNetwork({ addressOptions }: OpenedHost, sockets: () => readonly So
 
 interface ProblemSources {
   readonly reports: Reports;
-  readonly told: Kept<readonly HostProblemJson[]>;
+  readonly told: BestEffortFile<readonly HostProblemJson[]>;
   readonly link: Link;
   readonly keys: AgentKeys;
   readonly services: Services;

@@ -20,9 +20,9 @@ import type {
 import { LEADER_LOCK, LIMITS, type MemberView } from '../core/index.ts';
 import { askHost } from './ask-host.ts';
 import { jobsOf } from './cluster-jobs.ts';
+import { ownTurn } from './fair-queue.ts';
 import type { RouteContext } from './routes.ts';
 import { compareNames, listed, timelineOf } from './timeline.ts';
-import { ownTurn } from './turns.ts';
 import { locksJson, memberJson, statusJson } from './views.ts';
 
 /** All viewers share the answers of the other hosts for this time. */

@@ -4,8 +4,8 @@ import type { ServerResponse } from 'node:http';
 import type { AgentHandle, LeaseRegistry, LeaseRequest } from '../agent/index.ts';
 import { rfc3339 } from '../base/time.ts';
 import type { EventJson, EventsJson } from '../contract.ts';
+import { ownTurn } from './fair-queue.ts';
 import { HttpError, surviveRead } from './http-error.ts';
-import { ownTurn } from './turns.ts';
 import type { EventsQuery, LeaseQuery } from './validate.ts';
 
 export interface Stream {
@@ -153,7 +153,7 @@ export class LeaseStream implements Stream {
     const connection = this.#leases.open({
       ...this.#query,
       send: (line) => response.write(`${JSON.stringify(line)}\n`),
-      over: () => response.end(),
+      endStream: () => response.end(),
     });
     if (connection === null) {
       const why = this.#leases.whyFull(this.#query) ?? '';

@@ -11,7 +11,7 @@ import { startInForeground } from './foreground.ts';
 import { escapeText, type Io } from './output.ts';
 import type { CommandLine } from './parse.ts';
 import { environmentWarnings, readAgentOptions, type SettingArgs } from './settings/index.ts';
-import { Systemd } from './systemd-notify.ts';
+import { SystemdNotifier } from './systemd-notify.ts';
 
 const SETTLE_TIMEOUT_MS = 2000;
 /** The timeout for cleaning up after a bug, when all commands are dead. */
@@ -27,7 +27,7 @@ export async function runAgent(args: SettingArgs & Pick<CommandLine, '--'>, io: 
       'to run a command on one host at a time: quorate run --lock NAME -- COMMAND',
     );
   for (const warning of environmentWarnings(io.env)) io.err.write(`quorate: ${escapeText(warning)}\n`);
-  const systemd = new Systemd(process.env, io.err);
+  const systemd = new SystemdNotifier(process.env, io.err);
   const signals = new StopSignals();
   let agent: RunningAgent | null = null;
   let isStopping = false;

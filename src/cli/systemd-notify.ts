@@ -7,7 +7,7 @@ import { escapeText, type Io } from './output.ts';
 /** Messages per watchdog interval, so that up to three can fail. */
 const LOOKS = 4;
 
-export class Systemd {
+export class SystemdNotifier {
   readonly #socket: string | undefined;
   readonly #watchdogMs: number;
   readonly #err: Io['err'];

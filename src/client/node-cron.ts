@@ -1,7 +1,7 @@
 // `import { runCoordinator } from 'quorate/node-cron'`: tasks of the package node-cron that run on one host each time.
 
 import type { Cluster } from './cluster.ts';
-import { isError } from './same-error.ts';
+import { isError } from './error-classes.ts';
 
 /** The interface of node-cron. */
 export interface RunCoordinator {

@@ -24,7 +24,7 @@ export interface Sent {
   readonly retriesLeft: number;
 }
 
-export class Sessions {
+export class PeerSessions {
   readonly #sessions = new Map<Address, SessionId>();
   readonly #sent = new Map<string, Sent>();
   /** Addresses that were answered since `#unansweredSinceMs`, and have not sent a valid packet since. */

@@ -22,7 +22,7 @@ import {
   type SessionId,
   sealNumberOf,
 } from '../seal/index.ts';
-import { RETRIES, type Sent, Sessions } from './peer-sessions.ts';
+import { PeerSessions, RETRIES, type Sent } from './peer-sessions.ts';
 import type { ExchangeAnswer, Receiver, Transport } from './types.ts';
 
 const NOTHING = new Uint8Array(0);
@@ -80,7 +80,7 @@ export class SealedTransport implements Transport {
   #heard: { readonly from: Address; readonly keyId: number } | null = null;
   /** The key that packets are encrypted with, and since when. */
   #sealing = { id: NO_KEY, sinceMs: Number.NEGATIVE_INFINITY };
-  readonly #sessions = new Sessions();
+  readonly #sessions = new PeerSessions();
   readonly #onRequest = new Map<RequestChannel, OnRequest>();
   #onProbe: (packet: Uint8Array) => void = () => {};
   readonly #refusals = new Quota(REFUSALS_A_SECOND);

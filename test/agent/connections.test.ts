@@ -2,20 +2,20 @@
 
 import { expect, test } from 'vitest';
 import { ConnectionProblems } from '../../src/agent/problems/connection-problems.ts';
-import type { PassageJson, WayJson } from '../../src/contract.ts';
+import type { ConnectionTestJson, DirectionJson } from '../../src/contract.ts';
 import type { MemberView, NodeView } from '../../src/core/index.ts';
 import { memberView } from '../support/fake-agent.ts';
 import { ManualTime } from '../support/manual-time.ts';
 
-const OPEN: PassageJson = { tcpMs: 1, problem: null, small: 3, large: 3 };
-const NO_UDP: PassageJson = { ...OPEN, small: 0, large: 0 };
-const NO_TCP: PassageJson = { tcpMs: null, problem: 'no answer', small: null, large: null };
+const OPEN: DirectionJson = { tcpMs: 1, problem: null, small: 3, large: 3 };
+const NO_UDP: DirectionJson = { ...OPEN, small: 0, large: 0 };
+const NO_TCP: DirectionJson = { tcpMs: null, problem: 'no answer', small: null, large: null };
 
 class Host {
   readonly time = new ManualTime();
   readonly tested: string[] = [];
   readonly unanswered = new Set<string>();
-  readonly paths = new Map<string, WayJson>();
+  readonly paths = new Map<string, ConnectionTestJson>();
   members: readonly MemberView[] = [memberView('n1'), ...['n2', 'n3'].map((name) => memberView(name, { isVoter: true }))];
   readonly #connections = new ConnectionProblems({
     ...{ after: this.time.after, clock: this.time, unanswered: () => this.unanswered },

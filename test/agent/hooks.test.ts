@@ -2,11 +2,11 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
+import type { Problem } from '../../src/agent/context.ts';
 import type { LoggedEvent } from '../../src/agent/events/event-log.ts';
 import type { HookEnd, HookRunOptions } from '../../src/agent/hooks/hook-process.ts';
 import { Hooks } from '../../src/agent/hooks/hooks.ts';
 import type { HookTask } from '../../src/agent/peers/channels.ts';
-import type { Problem } from '../../src/agent/shared.ts';
 import type { HostProblemJson } from '../../src/contract.ts';
 import type { MemberView, NodeView } from '../../src/core/index.ts';
 import type { HookOptions } from '../../src/settings/agent-options.ts';

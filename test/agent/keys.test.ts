@@ -3,8 +3,8 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
+import { DecryptionErrors } from '../../src/agent/keys/decryption-errors.ts';
 import { AgentKeys } from '../../src/agent/keys/index.ts';
-import { Unopened } from '../../src/agent/keys/unopened.ts';
 import { address, type Command, type CommandResult, type MemberView, type NodeView } from '../../src/core/index.ts';
 import { Envelopes, Key, keyIdText, Ring } from '../../src/seal/index.ts';
 import { SealedTransport } from '../../src/transport/index.ts';
@@ -179,7 +179,7 @@ test('an offered key that the cluster does not choose is reported, and expires a
 });
 
 test('a refusal that anybody can forge never leads to a command that copies a key to or from its address', () => {
-  const unopened = new Unopened({
+  const unopened = new DecryptionErrors({
     logger: { warn: () => {} },
     nowMs: () => 0,
     ringPath: '/var/lib/quorate/key',

@@ -1,7 +1,7 @@
 // Connection tests that another agent can request from this one.
 
 import { expect, test } from 'vitest';
-import { Probes, type ProbesParts } from '../../src/agent/peers/probes.ts';
+import { Probes, type ProbesParts } from '../../src/agent/peers/connection-tests.ts';
 import { address } from '../../src/core/index.ts';
 import type { OnRequest, SealedTransport } from '../../src/transport/index.ts';
 import { messagesOver } from '../support/peer-messages.ts';

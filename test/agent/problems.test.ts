@@ -2,11 +2,11 @@
 
 import { expect, test } from 'vitest';
 import { clusterServices } from '../../src/agent/cluster-services.ts';
+import type { Problem } from '../../src/agent/context.ts';
 import type { NewEvent } from '../../src/agent/events/event-log.ts';
 import { Reports } from '../../src/agent/peers/reports.ts';
 import { Problems } from '../../src/agent/problems/problems.ts';
 import { serviceProblems } from '../../src/agent/problems/service-problems.ts';
-import type { Problem } from '../../src/agent/shared.ts';
 import type { HostProblemJson, ServiceJson } from '../../src/contract.ts';
 import type { MemberView, NodeView } from '../../src/core/index.ts';
 import { memberView } from '../support/fake-agent.ts';

@@ -172,7 +172,7 @@ describe('a lease', () => {
     const over = (): void => {
       isClosed = true;
     };
-    const client = open({ scope: 'lock', lock: LOCK, over });
+    const client = open({ scope: 'lock', lock: LOCK, endStream: over });
     live(10_000, client);
     commands.length = 0;
     // Its last request was 500 ms ago, and got a lease of 2700 ms. T_stop is 1000 ms.

@@ -44,7 +44,7 @@ describe('over TCP', () => {
     const reads = ROUTES.filter(({ method }) => method === 'GET').length;
     const ofThisHost = [
       'GET /v1/config',
-      'GET /v1/way/{name}',
+      'GET /v1/connection/{name}',
       'GET /v1/disk',
       'GET /ping/{client}',
       'GET /v1/lease',

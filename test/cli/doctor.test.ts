@@ -1,7 +1,7 @@
 // `quorate doctor` with an agent that returns the result of its test packets.
 
 import { expect, test } from 'vitest';
-import type { PassageJson } from '../../src/contract.ts';
+import type { DirectionJson } from '../../src/contract.ts';
 import { type Answer, ask, memberJson, membersJson, quorateJson, replyJson } from '../support/cli.ts';
 
 test.each([
@@ -11,7 +11,7 @@ test.each([
   ['only large packets are lost', 3, 0, ['MTU']],
   ['nothing arrives', 0, 0, ['UDP']],
 ])('if %s, it reports this and no other cause', async (_, small, large, wrong) => {
-  const passage = (arrived: Partial<PassageJson>): PassageJson => ({ tcpMs: 1, problem: null, small: 3, large: 3, ...arrived });
+  const passage = (arrived: Partial<DirectionJson>): DirectionJson => ({ tcpMs: 1, problem: null, small: 3, large: 3, ...arrived });
   const answer: Answer = ({ url = '' }, response) => {
     if (url === '/v1/status') replyJson(response, quorateJson({ name: 'h1' }));
     else if (url === '/v1/members') replyJson(response, membersJson([]));

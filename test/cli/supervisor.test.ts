@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import type { ChildHooks } from '../../src/cli/run/group.ts';
-import { type GrantedLease, type Over, Supervisor } from '../../src/cli/run/supervisor.ts';
+import { type GrantedLease, type RunResult, Supervisor } from '../../src/cli/run/supervisor.ts';
 import { type Moment, momentOf } from '../../src/client/deadline.ts';
 import { ManualTime } from '../support/manual-time.ts';
 
@@ -65,21 +65,21 @@ interface Options {
 function setup({ graceMs = null, orReboot = false }: Options = {}) {
   const time = new ManualTime();
   const groups: PretendedGroup[] = [];
-  const overs: Over[] = [];
+  const overs: RunResult[] = [];
   const stuck: true[] = [];
   const supervisor = new Supervisor({
     clocks: time,
     after: time.after,
     graceMs,
     orReboot,
-    askWitness: (_, tell) => tell(false),
+    probeSignal: (_, tell) => tell(false),
     onStuck: () => stuck.push(true),
     start: (_held, hooks) => {
       const group = new PretendedGroup(time, hooks);
       groups.push(group);
       return group;
     },
-    onOver: (over) => overs.push(over),
+    onResult: (over) => overs.push(over),
   });
   const now = (): Moment => momentOf(time);
   return { time, supervisor, groups, overs, stuck, now, group: () => groups[0] as PretendedGroup };

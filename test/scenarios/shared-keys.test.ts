@@ -1,14 +1,14 @@
 // The shared values of standby services (R9): several hosts write them at once, and packets arrive late.
 
 import { expect, test } from 'vitest';
-import { SharedKeys, type SharedKeysParts, type Written } from '../../src/agent/standby/keys.ts';
+import { SharedValues, type SharedValuesParts, type Written } from '../../src/agent/standby/shared-values.ts';
 import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
 import { atRest, watched } from '../support/watch.ts';
 
 let drawn = 0;
 
-function keysOf(agent: SimulatedAgent, command: SharedKeysParts['command'] = (...all) => agent.driver.command(...all)): SharedKeys {
-  return new SharedKeys({
+function keysOf(agent: SimulatedAgent, command: SharedValuesParts['command'] = (...all) => agent.driver.command(...all)): SharedValues {
+  return new SharedValues({
     view: () => agent.node,
     command,
     drawId: () => `write-${++drawn}`,
@@ -33,7 +33,7 @@ async function answers(cluster: SimulatedCluster, ...writes: readonly Promise<Wr
 
 test('of two hosts that write the same text at once, one succeeds', async () => {
   const { cluster, all } = atRest(3);
-  const [one, other] = all.map((agent) => keysOf(agent)) as [SharedKeys, SharedKeys];
+  const [one, other] = all.map((agent) => keysOf(agent)) as [SharedValues, SharedValues];
   for (let round = 0; round < 5; round++) {
     const create = { name: `db-${round}`, key: 'initialize', value: '', ifVersion: 0 } as const;
     const results = await answers(cluster, one.write(create), other.write(create));
@@ -45,7 +45,7 @@ test('of two hosts that write the same text at once, one succeeds', async () => 
 
 test('a write needs the version that was read, and answers with the new one', async () => {
   const { cluster, all } = atRest(3);
-  const [one, other] = all.map((agent) => keysOf(agent)) as [SharedKeys, SharedKeys];
+  const [one, other] = all.map((agent) => keysOf(agent)) as [SharedValues, SharedValues];
   const [first] = await answers(cluster, one.write({ ...SYNC, value: 'a' }));
   const { version } = one.read('main')!.keys.sync!;
   expect(first).toStrictEqual({ kind: 'done', version });
@@ -92,7 +92,7 @@ function settings(ruleCount: number): string {
 
 test('settings with 200 rules of pg_hba are stored, and longer ones are refused with their size', async () => {
   const { cluster, all } = atRest(3);
-  const [one, other] = all.map((agent) => keysOf(agent)) as [SharedKeys, SharedKeys];
+  const [one, other] = all.map((agent) => keysOf(agent)) as [SharedValues, SharedValues];
   const write = { name: 'main', key: 'config', ifVersion: null } as const;
   expect(await answers(cluster, one.write({ ...write, value: settings(200) }))).toMatchObject([{ kind: 'done' }]);
   const refused = await answers(cluster, one.write({ ...write, value: settings(900) }));

@@ -67,15 +67,15 @@ function endOf(child: ChildProcess, options: HookRunOptions, kill: () => void): 
     child.once('error', (error) => settle('not-started', notStarted(error).reason));
     child.once('exit', (code, signal) => {
       if (isTimedOut) return settle('timed-out', `it took longer than ${options.timeoutMs} ms`);
-      const over = (): void => {
+      const finish = (): void => {
         clearTimeout(lastWords);
-        child.off('close', over);
+        child.off('close', finish);
         if (code === 0) settle('done', '');
         else settle('failed', code === null ? `it was ended by ${signal}` : `it ended with ${code}`);
       };
       // Wait briefly for output that is still in the pipe. A background process can keep the pipe open, so the wait is limited.
-      const lastWords = setTimeout(over, LAST_WORDS_MS);
-      child.once('close', over);
+      const lastWords = setTimeout(finish, LAST_WORDS_MS);
+      child.once('close', finish);
     });
     for (const stream of [child.stdout, child.stderr])
       stream?.on('data', (bytes: Buffer) => {

@@ -10,14 +10,14 @@ import type { HostProblemJson } from '../../contract.ts';
 import type { MemberView } from '../../core/index.ts';
 import { eventText } from '../../event-types.ts';
 import type { HookOptions } from '../../settings/agent-options.ts';
+import type { AgentContext, Problem } from '../context.ts';
 import type { LoggedEvent } from '../events/event-log.ts';
 import type { Logger } from '../log/log.ts';
 import { type AnswerOn, cutSentences, type HookTask, type RequestOn, TASKS_KEPT_MAX } from '../peers/channels.ts';
 import type { PeerMessages } from '../peers/peer-messages.ts';
 import { isPeer } from '../peers/peers.ts';
 import type { Clock } from '../ports.ts';
-import type { Problem, Shared } from '../shared.ts';
-import type { Kept } from '../state/kept.ts';
+import type { BestEffortFile } from '../state/best-effort-file.ts';
 import type { HookEnd, HookRun, startHook } from './hook-process.ts';
 
 /** After the failure of a leader, all hosts know the next one within this time. */
@@ -50,14 +50,14 @@ interface Pending extends HookTask {
   cancel: () => void;
 }
 
-export interface HooksParts extends Pick<Shared, 'view' | 'after'> {
+export interface HooksParts extends Pick<AgentContext, 'view' | 'after'> {
   readonly messages: PeerMessages;
   readonly clock: Clock;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
   readonly socketPath: () => string;
   readonly start: typeof startHook;
   /** Incidents that were not reported before the previous run ended. */
-  readonly kept: Pick<Kept<readonly HookTask[]>, 'earlier' | 'write'>;
+  readonly kept: Pick<BestEffortFile<readonly HookTask[]>, 'earlier' | 'write'>;
 }
 
 export class Hooks {

@@ -9,12 +9,12 @@
 
 import type { LeaseNotHeldJson } from '../../contract.ts';
 import { type Note, type NoteChange, TOPICS, withNote } from '../../core/index.ts';
+import type { AgentContext } from '../context.ts';
 import type { Reports } from '../peers/reports.ts';
 import type { Clock } from '../ports.ts';
-import type { Shared } from '../shared.ts';
 import { beginningOf, hasBegun, type Period } from './period.ts';
 
-export interface PeriodicJobsParts extends Pick<Shared, 'view' | 'command' | 'after'> {
+export interface PeriodicJobsParts extends Pick<AgentContext, 'view' | 'command' | 'after'> {
   readonly clock: Pick<Clock, 'nowMs' | 'wallClockMs'>;
   readonly compareClock: Reports['compareClock'];
   /** Whether a job has ended on this host, and the record still names it as the holder. */

@@ -3,7 +3,7 @@
 import { OperationalError } from '../../base/errors.ts';
 import { type Address, hostOf } from '../../core/index.ts';
 import { isLoopbackHost } from '../../settings/endpoint.ts';
-import type { Problem } from '../shared.ts';
+import type { Problem } from '../context.ts';
 import type { Advertised, InterfaceAddress } from './advertise.ts';
 
 const LOOK_EVERY_MS = 10_000;

@@ -2,10 +2,10 @@
 // because each packet is encrypted for one process, which reads it once (R12).
 
 import type { MemberView, NodeId } from '../../core/index.ts';
+import type { AgentContext } from '../context.ts';
 import type { Clock } from '../ports.ts';
-import type { Shared } from '../shared.ts';
 
-interface Parts extends Pick<Shared, 'view'> {
+interface Parts extends Pick<AgentContext, 'view'> {
   readonly clock: Pick<Clock, 'nowMs'>;
 }
 

@@ -4,9 +4,9 @@
 
 import type { ServiceJson } from '../../contract.ts';
 import { type MemberView, NAME_PATTERN, type NodeId } from '../../core/index.ts';
+import type { AgentContext, Problem } from '../context.ts';
 import { aged, type Services, withoutOutput } from '../own-services.ts';
 import type { Clock } from '../ports.ts';
-import type { Problem, Shared } from '../shared.ts';
 import { type AnswerOn, cutSentences } from './channels.ts';
 import type { PeerMessages } from './peer-messages.ts';
 import { isPeer, peersOf } from './peers.ts';
@@ -35,7 +35,7 @@ export interface ComparedClock {
   readonly aheadMs: number;
 }
 
-export interface ReportsParts extends Pick<Shared, 'view'> {
+export interface ReportsParts extends Pick<AgentContext, 'view'> {
   readonly messages: Pick<PeerMessages, 'request' | 'respond'>;
   readonly clock: Pick<Clock, 'nowMs' | 'wallClockMs'>;
   readonly services: Pick<Services, 'list'>;

@@ -4,18 +4,18 @@
 import { shortDuration } from '../../base/time.ts';
 import type { ServiceJson } from '../../contract.ts';
 import type { LockView, MonotonicMs } from '../../core/index.ts';
+import type { AgentContext, Problem } from '../context.ts';
 import type { LoggedEvent } from '../events/event-log.ts';
 import type { LockHistory, LockTurn } from '../leases/lock-history.ts';
 import { FAILURE_COUNTS_MS, hasFailedWithin, isLooping, type Services, STEADY_MS } from '../own-services.ts';
 import type { Clock } from '../ports.ts';
-import type { Problem, Shared } from '../shared.ts';
 import { RESTART_MS } from './problems.ts';
 
 /** Longer than a service runs until a wrong check has failed often enough. */
 const WORKS_MS = 30_000;
 const DAY_MS = 86_400_000;
 
-export interface ClusterProblemsParts extends Pick<Shared, 'view'> {
+export interface ClusterProblemsParts extends Pick<AgentContext, 'view'> {
   readonly clock: Clock;
   readonly services: Pick<Services, 'list'>;
   readonly lockHistory: Pick<LockHistory, 'unheldMs' | 'locks'>;

@@ -1,15 +1,15 @@
 // Finds broken connections, and firewalls that block only UDP or only TCP. The agent tests the connection to hosts whose packets or answers
 // are missing, one at a time, with the same test as `quorate doctor`. If no other host hears it either, the host is down.
 
-import type { WayJson } from '../../contract.ts';
+import type { ConnectionTestJson } from '../../contract.ts';
 import { type Address, hostOf, portOf } from '../../core/index.ts';
-import type { Probes } from '../peers/probes.ts';
+import type { AgentContext, Problem } from '../context.ts';
+import type { Probes } from '../peers/connection-tests.ts';
 import type { Clock } from '../ports.ts';
-import type { Problem, Shared } from '../shared.ts';
 
 const TEST_EVERY_MS = 10_000;
 
-export interface ConnectionsParts extends Pick<Shared, 'after' | 'view'> {
+export interface ConnectionsParts extends Pick<AgentContext, 'after' | 'view'> {
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly probes: Pick<Probes, 'path'>;
   /** The names of members that did not answer the last request over TCP. */
@@ -28,7 +28,7 @@ interface Suspect {
 export class ConnectionProblems {
   readonly #parts: ConnectionsParts;
   /** The last result for each host. The oldest is first. */
-  readonly #results = new Map<string, WayJson>();
+  readonly #results = new Map<string, ConnectionTestJson>();
   #cancel: () => void = () => {};
 
   constructor(parts: ConnectionsParts) {
@@ -85,7 +85,7 @@ export class ConnectionProblems {
     }));
   }
 
-  #blocked({ name, isHeardDirectly, isAlive }: Suspect, { address, there, back }: WayJson): Problem[] {
+  #blocked({ name, isHeardDirectly, isAlive }: Suspect, { address, there, back }: ConnectionTestJson): Problem[] {
     const own = this.#parts.view();
     const other = { name, address: address as Address };
     if (there.tcpMs === null) return isHeardDirectly ? [blocked('TCP', own, other)] : isAlive ? [broken(own, other)] : [];

@@ -2,7 +2,7 @@
 
 import { setting } from '../../base/setting.ts';
 import { readText } from '../../base/text-file.ts';
-import type { Problem } from '../shared.ts';
+import type { Problem } from '../context.ts';
 import type { DiskTrouble } from '../state/store.ts';
 
 /** Written before a service with `or-reboot` resets this host (cli/units/reset.ts): the boot id that has ended, the time, and the reason. */

@@ -3,8 +3,8 @@
 import { setting } from '../../base/setting.ts';
 import { VERSION } from '../../base/version.ts';
 import { assertNever, type Diagnosis, foundersNeeded, type MonotonicMs, type NodeView, type SeedProblem } from '../../core/index.ts';
+import type { Problem } from '../context.ts';
 import { connectionError, isSilence } from '../network/connection-errors.ts';
-import type { Problem } from '../shared.ts';
 
 /** The maximum number of seeds in one message. */
 const NAMED_MAX = 8;

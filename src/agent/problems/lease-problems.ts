@@ -1,7 +1,7 @@
 // Problems with the lease of this agent: why it has none, or might lose it soon.
 
 import type { Diagnosis, MemberView, MonotonicMs, NodeView, QuorumView } from '../../core/index.ts';
-import type { Problem } from '../shared.ts';
+import type { Problem } from '../context.ts';
 import { joiningProblems } from './joining-problems.ts';
 import { patienceProblems } from './patience-problems.ts';
 

@@ -2,7 +2,7 @@
 
 import { exactDuration, timeOfDay } from '../../base/time.ts';
 import type { PatienceView } from '../../core/index.ts';
-import type { Problem } from '../shared.ts';
+import type { Problem } from '../context.ts';
 
 export function patienceProblems(patience: PatienceView | null): Problem[] {
   if (patience === null || patience.longestMs === 0) return [];

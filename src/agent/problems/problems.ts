@@ -3,13 +3,13 @@
 // problems of the other hosts. At the level `debug`, each check also logs what was dropped.
 
 import type { HostProblemJson } from '../../contract.ts';
+import type { AgentContext, Problem } from '../context.ts';
 import type { NewEvent } from '../events/event-log.ts';
 import type { Logger } from '../log/log.ts';
 import { cutSentences } from '../peers/channels.ts';
 import type { Reports } from '../peers/reports.ts';
 import type { Clock } from '../ports.ts';
-import type { Problem, Shared } from '../shared.ts';
-import type { Kept } from '../state/kept.ts';
+import type { BestEffortFile } from '../state/best-effort-file.ts';
 
 const FIRST_LOOK_MS = 2000;
 const LOOK_EVERY_MAX_MS = 8000;
@@ -42,7 +42,7 @@ const OF_CLUSTER: ReadonlySet<string> = new Set([
   ...['job-late', 'job-failed'],
 ]);
 
-export interface ProblemsParts extends Pick<Shared, 'after' | 'tell' | 'view'> {
+export interface ProblemsParts extends Pick<AgentContext, 'after' | 'tell' | 'view'> {
   readonly clock: Pick<Clock, 'nowMs' | 'bootMs'>;
   /** The problems of this host at this moment. */
   readonly problems: () => readonly Problem[];
@@ -52,7 +52,7 @@ export interface ProblemsParts extends Pick<Shared, 'after' | 'tell' | 'view'> {
   /** Returns false if no such host was expected. */
   readonly forget: (name: string) => boolean;
   /** The problems that were told and not yet solved, also by the previous run. */
-  readonly kept: Pick<Kept<readonly HostProblemJson[]>, 'earlier' | 'write'>;
+  readonly kept: Pick<BestEffortFile<readonly HostProblemJson[]>, 'earlier' | 'write'>;
   /** How many packets were dropped so far, by reason. */
   readonly dropped: () => ReadonlyMap<string, number>;
   readonly logger: Pick<Logger, 'debug'>;

@@ -6,8 +6,8 @@ import { shellWord } from '../../base/shell-word.ts';
 import { shortDuration } from '../../base/time.ts';
 import type { ClusterServiceJson, HostProblemJson } from '../../contract.ts';
 import { type clusterServices, type HostServices, PROVEN_MS } from '../cluster-services.ts';
+import type { Problem } from '../context.ts';
 import { hasFailedWithin, type Services, STEADY_MS } from '../own-services.ts';
-import type { Problem } from '../shared.ts';
 
 export const SERVICES_DIRECTORY = '/etc/quorate/services';
 const CODE = 'service-file';

@@ -3,13 +3,13 @@
 
 import type { StandbyJson } from '../../contract.ts';
 import type { MemberView, NodeId } from '../../core/index.ts';
+import type { AgentContext } from '../context.ts';
 import type { RequestOn } from '../peers/channels.ts';
 import type { PeerMessages } from '../peers/peer-messages.ts';
 import { isPeer, peersOf } from '../peers/peers.ts';
 import type { Clock } from '../ports.ts';
-import type { Shared } from '../shared.ts';
 
-export interface StandbyValuesParts extends Pick<Shared, 'view'> {
+export interface StandbyValuesParts extends Pick<AgentContext, 'view'> {
   readonly messages: Pick<PeerMessages, 'request' | 'respond'>;
   readonly clock: Pick<Clock, 'nowMs'>;
   /** Whether this host has the file of the service, as far as this agent knows. */

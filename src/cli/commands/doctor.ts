@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Argv } from 'yargs';
 import { type Checked, finite, flag, list, object, orNull, type Schema, text } from '../../base/schema.ts';
 import { setting } from '../../base/setting.ts';
-import type { ConfigJson, KernelFenceJson, MemberJson, PassageJson, StatusJson, WayJson } from '../../contract.ts';
+import type { ConfigJson, ConnectionTestJson, DirectionJson, KernelFenceJson, MemberJson, StatusJson } from '../../contract.ts';
 import { EXIT, Failure, suggested } from '../failure.ts';
 import { type AgentClient, withAgent } from '../find-agent.ts';
 import { escapeText, hasColour, jsonLine, paint } from '../output.ts';
@@ -91,8 +91,8 @@ async function strangeSeeds(agent: AgentClient, members: readonly MemberJson[]):
 
 async function examineHost(agent: AgentClient, self: StatusJson, host: string, members: readonly MemberJson[]): Promise<Finding[]> {
   if (host === self.name) return [];
-  const way = (await agent.ask('GET', `/v1/way/${encodeURIComponent(host)}`)) as WayJson;
-  const findings = wayFindings(host, way, self.address);
+  const way = (await agent.ask('GET', `/v1/connection/${encodeURIComponent(host)}`)) as ConnectionTestJson;
+  const findings = connectionFindings(host, way, self.address);
   if (way.there.tcpMs === null || !members.some(({ name }) => name === host)) return findings;
   try {
     const clock = await clockOf(agent, host);
@@ -103,7 +103,7 @@ async function examineHost(agent: AgentClient, self: StatusJson, host: string, m
   }
 }
 
-export function wayFindings(host: string, { address, there, back }: WayJson, own: string): Finding[] {
+export function connectionFindings(host: string, { address, there, back }: ConnectionTestJson, own: string): Finding[] {
   const finding = (subject: string, text: string, next = ''): Finding => ({ host, subject, text, next });
   if (address === null)
     return [finding('name', there.problem ?? '', 'correct the name, or check why this host cannot resolve it: getent hosts NAME')];
@@ -141,7 +141,7 @@ export function wayFindings(host: string, { address, there, back }: WayJson, own
   ];
 }
 
-function countOf({ small, large }: PassageJson): number {
+function countOf({ small, large }: DirectionJson): number {
   return (small ?? 0) + (large ?? 0);
 }
 

@@ -6,7 +6,7 @@ import { randomBytes } from 'node:crypto';
 import { createServer, request, type Server } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Argv } from 'yargs';
-import { refuseStrangePages } from '../../api/browsers.ts';
+import { refuseOtherOrigins } from '../../api/dns-rebinding.ts';
 import { errorReply, HttpError } from '../../api/http-error.ts';
 import { openSocket, readOnlyPath } from '../../client/sockets.ts';
 import type { ConfigJson } from '../../contract.ts';
@@ -38,7 +38,7 @@ export async function handler(line: Args<typeof builder>): Promise<number> {
     // Browsers send the cookies of one port to all others.
     const cookie = `quorate-${portOf(server)}=${secret}`;
     try {
-      refuseStrangePages(asked.headers, []);
+      refuseOtherOrigins(asked.headers, []);
       if (asked.url === `/?key=${secret}`) {
         answer.writeHead(303, { Location: '/', 'Set-Cookie': `${cookie}; Path=/; HttpOnly; SameSite=Strict` }).end();
         return;

@@ -23,7 +23,7 @@ import {
 } from '../../agent/index.ts';
 import { errnoOf, OperationalError } from '../../base/errors.ts';
 import { replaceFile } from '../../base/text-file.ts';
-import { type MemberJson, PORTS, type StatusJson, type WayJson } from '../../contract.ts';
+import { type ConnectionTestJson, type MemberJson, PORTS, type StatusJson } from '../../contract.ts';
 import { LIMITS } from '../../core/message.ts';
 import { Key, keyIdText, type Ring } from '../../seal/index.ts';
 import { readSeed } from '../../settings/addresses.ts';
@@ -38,7 +38,7 @@ import { readConfigFile } from '../settings/config-file.ts';
 import { withSetting } from '../settings/write.ts';
 import { serviceNames } from '../supervise/service-file.ts';
 import { SERVICES_DIR } from '../units/paths.ts';
-import { wayFindings } from './doctor.ts';
+import { connectionFindings } from './doctor.ts';
 import { installThis, requireSystemd } from './install.ts';
 
 const SETTINGS_FILE = '/etc/quorate/quorate.toml';
@@ -330,8 +330,10 @@ class Up {
 
   async #testConnection(status: StatusJson): Promise<void> {
     const seed = this.#seed ?? '';
-    const way = await this.#ask(async (agent) => (await agent.ask('GET', `/v1/way/${encodeURIComponent(seed)}`)) as WayJson);
-    const wrong = wayFindings(seed, way, status.address).find(({ next }) => next !== '');
+    const way = await this.#ask(
+      async (agent) => (await agent.ask('GET', `/v1/connection/${encodeURIComponent(seed)}`)) as ConnectionTestJson,
+    );
+    const wrong = connectionFindings(seed, way, status.address).find(({ next }) => next !== '');
     if (wrong === undefined) return;
     throw new Failure(
       EXIT.failure,

@@ -4,7 +4,7 @@
 import { setTimeout as pause } from 'node:timers/promises';
 import { EXIT } from '../failure.ts';
 import { escapeText, type Io } from '../output.ts';
-import { Systemd } from '../systemd-notify.ts';
+import { SystemdNotifier } from '../systemd-notify.ts';
 import { Slice } from '../units/slice.ts';
 import { ComposeFailed, type Container, type Engine, findEngine } from './engine.ts';
 import { composeWith, confined, ownContainers, type Project, runsForever, saveProject } from './project.ts';
@@ -31,7 +31,7 @@ export async function runCompose(io: Io, name: string, directory: string): Promi
   const closing = new AbortController();
   const { signal } = closing;
   process.on('SIGTERM', () => closing.abort());
-  const systemd = new Systemd(process.env, io.err);
+  const systemd = new SystemdNotifier(process.env, io.err);
   const log = (text: string): void => void io.err.write(`${escapeText(text)}\n`);
   try {
     await runContainers({

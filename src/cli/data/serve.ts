@@ -14,7 +14,7 @@ import { EXIT, Failure } from '../failure.ts';
 import { escapeText, type Io } from '../output.ts';
 import { isChoice } from '../supervise/data.ts';
 import { readServiceFile, type ServiceFile, serviceFileOf, serviceNames } from '../supervise/service-file.ts';
-import { Systemd } from '../systemd-notify.ts';
+import { SystemdNotifier } from '../systemd-notify.ts';
 import { DATA_SOCKET, RUN_DIR } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
 import { DATA_PORT, listen } from './channel.ts';
@@ -35,7 +35,7 @@ export async function serveData(io: Io): Promise<number> {
   const log = (line: string): void => void io.err.write(`${escapeText(line)}\n`);
   await new DataService(log).listen();
   setInterval(() => reserveAgain().catch(({ message }: Error) => log(`the space for data is not reserved: ${message}`)), RESERVE_EVERY_MS);
-  new Systemd(process.env, io.err).started(
+  new SystemdNotifier(process.env, io.err).started(
     () => performance.now(),
     () => false,
   );

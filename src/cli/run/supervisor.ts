@@ -1,6 +1,6 @@
 // Supervises the command of `run`: starts it when there is a lease, and stops it when the lease ends. The deadline uses timers of this
 // process, so no agent is needed. It implements R4: TERM at the deadline at the latest, KILL to all processes 100 ms before the end of
-// T_stop. `onOver` is called when all processes are dead.
+// T_stop. `onResult` is called when all processes are dead.
 
 import { constants } from 'node:os';
 import { type Clocks, Deadline, elapsedMs, type Moment, momentOf } from '../../client/deadline.ts';
@@ -19,7 +19,7 @@ export interface GrantedLease {
   readonly mustEnd?: string;
 }
 
-export type Over =
+export type RunResult =
   | { readonly kind: 'ended'; readonly end: ChildEnd }
   | { readonly kind: 'stopped'; readonly cause: 'lease' | 'check' | 'operator'; readonly reason: string }
   | { readonly kind: 'not-started'; readonly reason: string }
@@ -44,10 +44,10 @@ export interface SupervisorParts {
   /** How often the clock that includes suspend is checked, because timers stop while the machine is suspended. */
   readonly lookEveryMs?: number;
   /** Tells whether the command has received this signal as well. */
-  readonly askWitness: (name: NodeJS.Signals, tell: (isSentToAll: boolean) => void) => void;
+  readonly probeSignal: (name: NodeJS.Signals, tell: (isSentToAll: boolean) => void) => void;
   /** A killed process still exists: it belongs to another user, or waits for a broken disk. */
   readonly onStuck: () => void;
-  readonly onOver: (over: Over) => void;
+  readonly onResult: (result: RunResult) => void;
 }
 
 /** Signals that ask a program to end. */
@@ -75,7 +75,7 @@ export class Supervisor {
   #group: ChildGroup | null = null;
   #end: ChildEnd | null = null;
   #endedAt: Moment | null = null;
-  #stopped: Extract<Over, { kind: 'stopped' }> | null = null;
+  #stopped: Extract<RunResult, { kind: 'stopped' }> | null = null;
   /**
    * The user has sent TERM or INT, so the command is not restarted after a lost lease. HUP does not count, because it often means "reload".
    */
@@ -118,7 +118,7 @@ export class Supervisor {
     this.#look();
   }
 
-  #stopSoon(why: Extract<Over, { kind: 'stopped' }>): void {
+  #stopSoon(why: Extract<RunResult, { kind: 'stopped' }>): void {
     const { beforeEnd } = this.#parts;
     if (beforeEnd === undefined) return this.#stop(why);
     if (!this.#isEnding) void beforeEnd().finally(() => this.#stop(why));
@@ -137,7 +137,7 @@ export class Supervisor {
     this.#stop({ kind: 'stopped', cause: 'lease', reason });
   }
 
-  #stop(why: Extract<Over, { kind: 'stopped' }>): void {
+  #stop(why: Extract<RunResult, { kind: 'stopped' }>): void {
     if (this.#phase !== 'running') return;
     this.#phase = 'stopping';
     this.#stopped = why;
@@ -165,7 +165,7 @@ export class Supervisor {
     if (name === 'SIGTERM' || name === 'SIGINT') this.#isToEnd = true;
     if (this.#phase === 'waiting') this.#finish({ kind: 'interrupted', signal: name });
     else {
-      this.#parts.askWitness(name, (isSentToAll) => {
+      this.#parts.probeSignal(name, (isSentToAll) => {
         if (!isSentToAll) this.#group?.signal(name);
       });
     }
@@ -245,12 +245,12 @@ export class Supervisor {
     this.#cancelTimer = this.#parts.after(Math.max(1, ms), this.#look);
   }
 
-  #finish(over: Over): void {
+  #finish(result: RunResult): void {
     if (this.#phase === 'over') return;
     this.#phase = 'over';
     this.#cancelTimer();
     this.#group?.release();
-    this.#parts.onOver(over);
+    this.#parts.onResult(result);
   }
 }
 

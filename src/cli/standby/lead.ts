@@ -14,7 +14,7 @@ import { Failure } from '../failure.ts';
 import type { ChildGroup, ChildHooks } from '../run/group.ts';
 import type { KernelFence } from '../run/kernel-fence.ts';
 import { LeaseLink } from '../run/lease-link.ts';
-import { type Over, Supervisor } from '../run/supervisor.ts';
+import { type RunResult, Supervisor } from '../run/supervisor.ts';
 import { KILL_RESERVE_MS, LOOK_EVERY_MS, type ServiceParts } from '../supervise/service.ts';
 import type { ServiceFile } from '../supervise/service-file.ts';
 import { addressedStarter } from '../supervise/virtual-address.ts';
@@ -38,7 +38,7 @@ const CHECK_MS = 1000;
 export class Lead {
   /** Resolves with null when this host holds the lock. */
   readonly decided: Promise<NotHeld | null>;
-  readonly over: Promise<Over>;
+  readonly result: Promise<RunResult>;
   readonly #file: ServiceFile;
   readonly #supervisor: Supervisor;
   readonly #link: LeaseLink;
@@ -63,9 +63,9 @@ export class Lead {
     this.decided = new Promise((resolve) => {
       this.#decide = resolve;
     });
-    let isOver: (over: Over) => void;
-    this.over = new Promise((resolve) => {
-      isOver = resolve;
+    let onResult: (result: RunResult) => void;
+    this.result = new Promise((resolve) => {
+      onResult = resolve;
     });
     this.#supervisor = new Supervisor({
       clocks: HOST_CLOCKS,
@@ -74,7 +74,7 @@ export class Lead {
       killReserveMs: KILL_RESERVE_MS,
       orReboot,
       lookEveryMs: LOOK_EVERY_MS,
-      askWitness: (_, tell) => tell(false),
+      probeSignal: (_, tell) => tell(false),
       onStuck: () => log(`${name}: a killed process lives on, so this host cannot continue. It may wait for a disk`),
       start: (held, hooks) => {
         log(`${name}: this host ${resumed === null ? 'leads' : 'still leads'}, with token ${held.token}`);
@@ -96,10 +96,10 @@ export class Lead {
         });
         return group;
       },
-      onOver: (over) => {
-        if (over.kind === 'stopped') log(`${name}: this host no longer leads: ${over.reason}`);
-        this.#decide({ problem: 'refused', reason: 'reason' in over ? over.reason : 'it was given back' });
-        void this.#end(over, resumed !== null).then(() => isOver(over));
+      onResult: (result) => {
+        if (result.kind === 'stopped') log(`${name}: this host no longer leads: ${result.reason}`);
+        this.#decide({ problem: 'refused', reason: 'reason' in result ? result.reason : 'it was given back' });
+        void this.#end(result, resumed !== null).then(() => onResult(result));
       },
     });
     const supervisor = this.#supervisor;
@@ -132,7 +132,7 @@ export class Lead {
       after(DECIDED_MS, () => this.#giveUp({ problem: 'not-confirmed', reason: `${name} did not get ready to lead here in time` }));
   }
 
-  async #end(over: Over, isResumed: boolean): Promise<void> {
+  async #end(result: RunResult, isResumed: boolean): Promise<void> {
     const { name } = this.#file;
     this.#link.close();
     // The lease of an earlier supervisor was lost, and the unit may still lead.
@@ -140,7 +140,7 @@ export class Lead {
     rmSync(clientFile(name), { force: true });
     const dropped = this.#primary === null ? dropLease(name) : this.#primary.dropLease();
     // A host that did not lead lets the others go first.
-    await this.#link.ended(!this.#isConfirmed || (over.kind === 'stopped' && over.cause === 'check'));
+    await this.#link.ended(!this.#isConfirmed || (result.kind === 'stopped' && result.cause === 'check'));
     await dropped;
   }
 

@@ -94,7 +94,7 @@ export class StandbyService implements SupervisedService {
     await closed;
     // The unit needs the socket to hand over.
     this.#lead?.stop(signal.reason);
-    await this.#lead?.over;
+    await this.#lead?.result;
     clearInterval(timer);
     await this.#socket.close();
   }
@@ -156,8 +156,8 @@ export class StandbyService implements SupervisedService {
   #begin(resumed: string | null): Lead {
     const lead = new Lead(this.file, this.#parts, resumed, this.#leadMs, (reason) => this.#warn(reason));
     this.#lead = lead;
-    void lead.over.then((over) => {
-      if (over.kind === 'stopped' && over.cause === 'check') this.#leadMs = Math.min(2 * this.#leadMs, LEAD_MS.max);
+    void lead.result.then((result) => {
+      if (result.kind === 'stopped' && result.cause === 'check') this.#leadMs = Math.min(2 * this.#leadMs, LEAD_MS.max);
       this.#lead = null;
       this.#warning = '';
       this.#refresh();
@@ -193,7 +193,7 @@ export class StandbyService implements SupervisedService {
         return json(this.#lease());
       case 'POST /leader/release':
         this.#lead?.giveBack();
-        await this.#lead?.over;
+        await this.#lead?.result;
         return json({ done: true });
       default:
         throw new HttpError(404, 'no-such-route', `there is no ${method} ${path}`, 'see: quorate help services');
@@ -240,7 +240,7 @@ export class StandbyService implements SupervisedService {
       // It may hold the lock already.
       if (earlier === null && !lead.isConfirmed) {
         lead.giveBack();
-        await lead.over;
+        await lead.result;
       }
     }
   }

@@ -4,7 +4,7 @@ import { shortDuration } from '../../base/time.ts';
 import type { LockJson, LockPastJson, StatusJson } from '../../contract.ts';
 
 import { type Description, problemsAbout } from './description.ts';
-import { pastTable, takeoverText } from './past.ts';
+import { pastTable, takeoverText } from './last-holders.ts';
 
 export function lockDescription(lock: LockJson, past: LockPastJson, status: StatusJson): Description {
   const { name, slots, holders, lastPeriod, stopped, waiting } = lock;

@@ -7,7 +7,7 @@ import type { SeenCluster } from '../read-cluster.ts';
 
 import { isStandby } from '../services/change.ts';
 import { type Description, problemsAbout, type Table } from './description.ts';
-import { pastTable, takeoverText } from './past.ts';
+import { pastTable, takeoverText } from './last-holders.ts';
 
 /** `hosts`: with the output of the last failure, if this user can read it. */
 export function serviceDescription(

@@ -16,7 +16,7 @@ import type { AgentClient } from '../find-agent.ts';
 import type { ChildGroup, ChildHooks, StartChild } from '../run/group.ts';
 import type { KernelFence } from '../run/kernel-fence.ts';
 import { LeaseLink } from '../run/lease-link.ts';
-import { type GrantedLease, type Over, Supervisor } from '../run/supervisor.ts';
+import { type GrantedLease, type RunResult, Supervisor } from '../run/supervisor.ts';
 import { SLICE_VARIABLE } from '../units/containers.ts';
 import { hasLease } from '../units/lease-unit.ts';
 import { RUN_DIR } from '../units/paths.ts';
@@ -128,10 +128,10 @@ export class Service implements SupervisedService {
     for (let client = clientOf(this.file.name)?.id ?? null; !signal.aborted; client = null) {
       if (client === null) await this.#untilReady();
       if (signal.aborted) return;
-      const over = await this.#turn(client);
-      const hasFailed = over.kind === 'ended' || over.kind === 'not-started' || (over.kind === 'stopped' && over.cause === 'check');
+      const result = await this.#turn(client);
+      const hasFailed = result.kind === 'ended' || result.kind === 'not-started' || (result.kind === 'stopped' && result.cause === 'check');
       if (!hasFailed || signal.aborted) continue;
-      if (over.kind !== 'ended') this.#failed(over.reason, over.kind === 'stopped' ? (this.#checks?.output ?? []) : []);
+      if (result.kind !== 'ended') this.#failed(result.reason, result.kind === 'stopped' ? (this.#checks?.output ?? []) : []);
       const pauseMs = PAUSES_MS[Math.min(this.#failedTurns, PAUSES_MS.length - 1)]!;
       this.#failedTurns += 1;
       this.#retryAtMs = performance.now() + pauseMs;
@@ -217,11 +217,11 @@ export class Service implements SupervisedService {
     };
   }
 
-  #turn(resumed: string | null): Promise<Over> {
+  #turn(resumed: string | null): Promise<RunResult> {
     const { withAgent, log, node } = this.#parts;
     const file = this.#file;
     let linkTimer: NodeJS.Timeout | undefined;
-    return new Promise<Over>((resolve) => {
+    return new Promise<RunResult>((resolve) => {
       const supervisor: Supervisor = new Supervisor({
         clocks: HOST_CLOCKS,
         after,
@@ -229,7 +229,7 @@ export class Service implements SupervisedService {
         killReserveMs: KILL_RESERVE_MS,
         orReboot: file.orReboot,
         lookEveryMs: LOOK_EVERY_MS,
-        askWitness: (_, tell) => tell(false),
+        probeSignal: (_, tell) => tell(false),
         ...(file.data !== null && { beforeEnd: async () => this.#data?.approach() }),
         onStuck: () => {
           if (this.#data?.isCopying) return;
@@ -246,11 +246,11 @@ export class Service implements SupervisedService {
           if (!isContinued) writeFileSync(join(RUN_DIR, file.name, 'client'), client);
           return this.#start(held, hooks, isRunning ? 'running' : isContinued ? 'copying' : null);
         },
-        onOver: (over) => {
-          const hasFailed = over.kind !== 'stopped' || over.cause === 'check';
+        onResult: (result) => {
+          const hasFailed = result.kind !== 'stopped' || result.cause === 'check';
           rmSync(join(RUN_DIR, file.name, 'client'), { force: true });
-          if (over.kind === 'stopped' && this.isRunning) log(`${file.name}: stopped here: ${over.reason}`);
-          void link.ended(hasFailed).then(() => resolve(over));
+          if (result.kind === 'stopped' && this.isRunning) log(`${file.name}: stopped here: ${result.reason}`);
+          void link.ended(hasFailed).then(() => resolve(result));
         },
       });
       this.#supervisor = supervisor;

@@ -12,7 +12,7 @@ import type { CommandLine } from '../parse.ts';
 import { KernelFence } from '../run/kernel-fence.ts';
 import { ANSWER_TIMEOUT_MS } from '../run/lease-link.ts';
 import { StandbyService } from '../standby/standby-service.ts';
-import { Systemd } from '../systemd-notify.ts';
+import { SystemdNotifier } from '../systemd-notify.ts';
 import { CGROUPS, RUN_DIR } from '../units/paths.ts';
 import { resetObstacle } from '../units/reset.ts';
 import { systemctl } from '../units/systemd.ts';
@@ -46,7 +46,7 @@ export async function supervise(line: CommandLine, io: Io): Promise<number> {
   chmodSync(RUN_DIR, 0o700);
   const log = (text: string): void => void io.err.write(`${escapeText(text)}\n`);
   const ask = <T>(work: (agent: AgentClient) => Promise<T>): Promise<T> => withAgent(line, io, work, { timeoutMs: ANSWER_TIMEOUT_MS });
-  return new ServiceSupervisor(ask, log, io.env.PATH).run(new Systemd(process.env, io.err));
+  return new ServiceSupervisor(ask, log, io.env.PATH).run(new SystemdNotifier(process.env, io.err));
 }
 
 type Ask = <T>(work: (agent: AgentClient) => Promise<T>) => Promise<T>;
@@ -87,7 +87,7 @@ class ServiceSupervisor {
     this.#keeper = new AddressKeeper(searchPath);
   }
 
-  async run(systemd: Systemd): Promise<number> {
+  async run(systemd: SystemdNotifier): Promise<number> {
     const { signal } = this.#closing;
     for (const name of ['SIGTERM', 'SIGINT'] as const) process.once(name, () => this.#closing.abort());
     systemd.started(

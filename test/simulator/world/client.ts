@@ -152,7 +152,7 @@ class Run {
   #isRenewing = false;
   #isOver = false;
 
-  constructor(parts: ClientParts, onOver: () => void) {
+  constructor(parts: ClientParts, onResult: () => void) {
     const { host, request } = parts;
     this.#parts = parts;
     this.period = request?.everyS === undefined ? null : periodAt(host.clock.wallNowMs() / 1000, request.everyS);
@@ -160,17 +160,17 @@ class Run {
       clocks: { hrMs: () => host.clock.nowMs(), bootMs: () => host.clock.bootMs() },
       after: this.#after,
       graceMs: null,
-      askWitness: (_, tell) => tell(true),
+      probeSignal: (_, tell) => tell(true),
       onStuck: () => {},
       start: (held, hooks) => {
         this.command = new Command(parts, this.#childOf(held), held.stopMs, hooks);
         parts.world.childStarted(host, this.command.child!);
         return this.command;
       },
-      onOver: () => {
+      onResult: () => {
         if (this.#isOver) return;
         this.#end();
-        onOver();
+        onResult();
       },
     });
     this.#connect();

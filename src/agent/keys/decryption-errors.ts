@@ -4,9 +4,9 @@
 import type { Address } from '../../core/index.ts';
 import { keyIdText, PROTOCOL_VERSION, type RefusedReason } from '../../seal/index.ts';
 import type { Refusal } from '../../transport/index.ts';
+import type { Problem } from '../context.ts';
 import type { Logger } from '../log/log.ts';
-import type { Problem } from '../shared.ts';
-import { copyLine } from './lines.ts';
+import { copyLine } from './join-commands.ts';
 
 const LOG_EVERY_MS = 60_000;
 /** Longer than the interval between two attempts to reach a silent host. */
@@ -16,7 +16,7 @@ const REFUSALS_MAX = 16;
 /** Problems of the core that a refusal explains better. */
 const EXPLAINED: ReadonlySet<string> = new Set(['waiting-for-seeds', 'alone', 'tcp-blocked']);
 
-export interface UnopenedParts {
+export interface DecryptionErrorsParts {
   readonly logger: Pick<Logger, 'warn'>;
   readonly nowMs: () => number;
   /** The path of the key file on this host. */
@@ -30,13 +30,13 @@ interface OwnKey {
   readonly ringPath: string;
 }
 
-export class Unopened {
-  readonly #parts: UnopenedParts;
+export class DecryptionErrors {
+  readonly #parts: DecryptionErrorsParts;
   readonly counts = new Map<RefusedReason, number>();
   readonly #loggedAtMs = new Map<RefusedReason, number>();
   readonly #refusals = new Map<Address, { readonly refusal: Refusal; readonly atMs: number }>();
 
-  constructor(parts: UnopenedParts) {
+  constructor(parts: DecryptionErrorsParts) {
     this.#parts = parts;
   }
 

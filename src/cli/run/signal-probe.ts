@@ -8,7 +8,7 @@ import type { Socket } from 'node:net';
 /** The time until the helper process has died of the same signal. */
 const SIGNALS_APART_MS = 50;
 
-export class Witness {
+export class SignalProbe {
   #process = start();
 
   /** Call this for each signal. `tell` is called with whether the command has received it, too. */
@@ -30,9 +30,9 @@ export class Witness {
 
 /** It has its own session, like the command, so that a signal of the terminal does not reach it. */
 function start(): ChildProcess {
-  const witness = spawn('cat', { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
-  witness.on('error', () => {});
-  witness.unref();
-  (witness.stdin as Socket | null)?.on('error', () => {}).unref();
-  return witness;
+  const probe = spawn('cat', { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
+  probe.on('error', () => {});
+  probe.unref();
+  (probe.stdin as Socket | null)?.on('error', () => {}).unref();
+  return probe;
 }

@@ -10,7 +10,7 @@ import { HttpError, quoted } from './http-error.ts';
 const LOCAL = /\.(localhost|local|internal|lan|home\.arpa)$/;
 
 /** Throws an HttpError. `names`: DNS names that the operator allows. */
-export function refuseStrangePages({ host = '', origin }: IncomingHttpHeaders, names: readonly string[]): void {
+export function refuseOtherOrigins({ host = '', origin }: IncomingHttpHeaders, names: readonly string[]): void {
   const name = host.replace(/:\d+$/, '').replace(/\.$/, '').toLowerCase();
   const isAddress = /^(\[[\da-f:.]+\]|[\d.]+)$/.test(name);
   const isOurs = isAddress || !name.includes('.') || LOCAL.test(name) || [hostname(), ...names].some((one) => one.toLowerCase() === name);

@@ -10,7 +10,7 @@ import type { NewEvent } from './events/event-log.ts';
  */
 export type Problem = Omit<HostProblemJson, 'host'>;
 
-export interface Shared {
+export interface AgentContext {
   readonly view: () => NodeView;
   readonly command: (command: Command, done: (result: CommandResult) => void) => void;
   /** Emits an event to the log, the hooks and the API. */

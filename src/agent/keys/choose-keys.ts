@@ -5,7 +5,7 @@ import { OperationalError } from '../../base/errors.ts';
 import { Key, keyIdText, Ring } from '../../seal/index.ts';
 import type { AgentOptions } from '../../settings/agent-options.ts';
 import { readRing, ringPath, USUAL_KEY_FILE, writeRing } from '../state/ring-file.ts';
-import { copyLine, joinLine } from './lines.ts';
+import { copyLine, joinLine } from './join-commands.ts';
 
 export interface KeyOptions extends Pick<AgentOptions, 'isDev' | 'seeds' | 'maxVoters' | 'keyFile' | 'configFile'> {
   readonly stateDir: string;

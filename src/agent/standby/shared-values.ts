@@ -4,8 +4,8 @@
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import type { StandbyJson } from '../../contract.ts';
 import { at, type CommandResult, hostOf, type MonotonicMs, type Note, TOPICS } from '../../core/index.ts';
+import type { AgentContext } from '../context.ts';
 import type { Clock } from '../ports.ts';
-import type { Shared } from '../shared.ts';
 
 export interface SharedWrite {
   readonly name: string;
@@ -32,18 +32,18 @@ const REMEMBERED = 60;
 /** A write can take longer than its service waits for the answer: Patroni reads again after 15 s. */
 const OVERDUE_MS = 10_000;
 
-export interface SharedKeysParts extends Pick<Shared, 'view' | 'command' | 'drawId'> {
+export interface SharedValuesParts extends Pick<AgentContext, 'view' | 'command' | 'drawId'> {
   readonly clock: Pick<Clock, 'nowMs' | 'bootMs'>;
 }
 
-export class SharedKeys {
-  readonly #parts: SharedKeysParts;
+export class SharedValues {
+  readonly #parts: SharedValuesParts;
   /** By the name of the service: until then, a write without an answer may still happen. */
   readonly #uncertain = new Map<string, MonotonicMs>();
   /** The writes that wait for the voters. */
   readonly #open = new Set<{ readonly name: string; readonly sinceMs: MonotonicMs }>();
 
-  constructor(parts: SharedKeysParts) {
+  constructor(parts: SharedValuesParts) {
     this.#parts = parts;
   }
 

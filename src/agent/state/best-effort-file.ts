@@ -7,7 +7,7 @@ import type { Schema } from '../../base/schema.ts';
 
 const WRITE_AFTER_MS = 1000;
 
-export class Kept<T> {
+export class BestEffortFile<T> {
   /** What the previous run has written last. Null: nothing valid. */
   readonly earlier: T | null;
   readonly #path: string;

@@ -4,7 +4,7 @@
 import { open, unlink } from 'node:fs/promises';
 import { join } from 'node:path';
 import { describeErrno } from '../../base/errors.ts';
-import type { DiskJson, PassageJson, WayJson } from '../../contract.ts';
+import type { ConnectionTestJson, DirectionJson, DiskJson } from '../../contract.ts';
 import { type Address, hostOf, type MemberView } from '../../core/index.ts';
 import type { SealedTransport } from '../../transport/index.ts';
 import { isMemberAddress, PACKET_BYTES_MAX } from '../../wire/index.ts';
@@ -57,7 +57,7 @@ export class Probes {
   }
 
   /** `host`: the name of a member, else HOST[:PORT]. */
-  async path(host: string): Promise<WayJson> {
+  async path(host: string): Promise<ConnectionTestJson> {
     const member = this.#parts.members().find(({ name }) => name === host);
     const found = await new Promise<Address | string>((resolve) => {
       if (member !== undefined) resolve(member.address);
@@ -88,7 +88,7 @@ export class Probes {
     }
   }
 
-  async #there(to: Address): Promise<PassageJson> {
+  async #there(to: Address): Promise<DirectionJson> {
     const { transport, nowMs, drawId } = this.#parts;
     const id = drawId();
     const askedAt = nowMs();
@@ -104,7 +104,7 @@ export class Probes {
   }
 
   /** The results of the other agent. Null if it could not run the test. */
-  async #back(from: Address): Promise<PassageJson | null> {
+  async #back(from: Address): Promise<DirectionJson | null> {
     const answer = await this.#parts.messages.ask('probes', from, { back: this.#parts.address() }, BACK_MS);
     return typeof answer === 'string' || !('tcpMs' in answer) ? null : answer;
   }

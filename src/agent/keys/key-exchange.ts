@@ -16,7 +16,7 @@ const ANSWER_TIMEOUT_MS = 3000;
 type Question = RequestOn<'keys'>;
 type Answer = AnswerOn<'keys'>;
 
-export interface SharingParts {
+export interface KeyExchangeParts {
   readonly messages: PeerMessages;
   readonly keeper: KeyKeeper;
   readonly view: () => NodeView;
@@ -24,13 +24,13 @@ export interface SharingParts {
   readonly logger: Pick<Logger, 'warn'>;
 }
 
-export class KeySharing {
-  readonly #parts: SharingParts;
+export class KeyExchange {
+  readonly #parts: KeyExchangeParts;
   /** The last answer of each member. */
   readonly #holds = new Map<NodeId, ReadonlySet<number>>();
   #isFetching = false;
 
-  constructor(parts: SharingParts) {
+  constructor(parts: KeyExchangeParts) {
     this.#parts = parts;
     parts.messages.respond('keys', (message, reply, _from, keyId) => reply(this.#answer(message, keyId)));
   }
