@@ -38,10 +38,10 @@ const MEASUREMENTS: readonly Measurement[] = [
 export async function lockTimes(
   builds: readonly string[],
 ): Promise<readonly { readonly what: string; readonly unit: string; readonly values: readonly number[] }[]> {
-  const fleets = builds.map((build) => new Fleet({ profile: 'lan', keepsOutput: false, build }));
+  const fleets = builds.map((build) => new Fleet({ keepsOutput: false, build }));
   try {
     const clusters: Agents[] = [];
-    for (const fleet of fleets) clusters.push(await votingCluster(fleet));
+    for (const fleet of fleets) clusters.push(await fleet.cluster(AGENTS));
     const samples = MEASUREMENTS.map(() => builds.map((): number[] => []));
     for (let turn = 0; turn < TURNS; turn++) {
       for (const [i, { sample }] of MEASUREMENTS.entries())
@@ -54,12 +54,6 @@ export async function lockTimes(
   } finally {
     await Promise.all(fleets.map((fleet) => fleet.close()));
   }
-}
-
-async function votingCluster(fleet: Fleet): Promise<Agents> {
-  const agents = await fleet.cluster(AGENTS);
-  for (const agent of agents) await fleet.waitFor('all vote', async () => (await agent.status()).record?.voters.length === AGENTS);
-  return agents;
 }
 
 async function times(agents: Agents, measure: (agents: Agents, ordinal: number) => Promise<number>): Promise<readonly number[]> {

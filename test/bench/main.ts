@@ -51,7 +51,7 @@ async function idle(builds: readonly Build[]): Promise<void> {
   if (obstacle !== null) return void process.stdout.write(`idle: nothing can be measured here: ${obstacle}\n`);
   const labs: Hosts[] = [];
   try {
-    for (const [, build] of builds) labs.push(await Hosts.open(HOSTS, { profile: 'lan', keepsOutput: false, build }));
+    for (const [, build] of builds) labs.push(await Hosts.open(HOSTS, { keepsOutput: false, build }));
     await pause(SETTLE_MS);
     const before = await Promise.all(labs.map(spent));
     await pause(IDLE_MS);

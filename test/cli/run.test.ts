@@ -377,6 +377,8 @@ onLinux('run', () => {
     ['run --leader --grace 11s -- true', '--grace above 10s needs --lock'],
     ['run --lock a --grace 61m -- true', "--grace: '61m' is out of range"],
     ['run --lock a --every 32d -- true', "--every '32d' is not valid"],
+    ['run --lock a --every 0 -- true', "--every '0' is not valid"],
+    ['run --lock a --every 1h --slots 2 -- true', '--every needs a --lock with one slot'],
     ['run --lock leader -- true', "the lock 'leader' always belongs to the leader"],
   ])('%s is a usage error', async (line, reason) => {
     const { code, err } = await run(line, { env: { PATH: '/bin:/usr/bin' } });

@@ -1,16 +1,13 @@
 // The Python client in the manual, with a real agent.
 
 import { spawnSync } from 'node:child_process';
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { startedAgent } from '../support/agent.ts';
 import { ended, outputOf, startProgram } from '../support/child.ts';
-import { readPage } from '../support/markdown.ts';
+import { examplesOf } from '../support/markdown.ts';
 import { until } from '../support/until.ts';
 
-const page = readPage(readFileSync(join(import.meta.dirname, '../../src/manual/api.md'), 'utf8'));
-const [client, example] = page.blocks.filter(({ language }) => language === 'python').map(({ text }) => text);
+const [client, example] = examplesOf('api', 'python');
 const hasPython = spawnSync('python3', ['--version']).status === 0;
 
 async function started(work: string) {

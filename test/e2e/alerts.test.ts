@@ -1,22 +1,21 @@
 // Problems and alerts with real agents. The commands come from the manual.
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import type { LockJson } from '../../src/contract.ts';
 import type { AgentProcess } from '../support/agents.ts';
+import { freePort } from '../support/agents.ts';
 import { newLab } from '../support/lab.ts';
-import { readPage } from '../support/markdown.ts';
+import { examplesOf } from '../support/markdown.ts';
 
 test('a hook that fails is a problem on all hosts, which does not show its command line', async () => {
   const lab = newLab();
-  const n1 = await lab.start({ name: 'n1', flags: ['--dev', '--on', 'quorate=ls --password=SECRET', '--http', '127.0.0.1:0'] });
-  const n2 = await lab.start({ name: 'n2', flags: ['--join', (await n1.status()).address] });
-  await lab.waitForView([n1, n2], { n1: 'alive', n2: 'alive' });
+  const n1 = await lab.start({ flags: ['--dev', '--on', 'quorate=ls --password=SECRET', '--http', '127.0.0.1:0'] });
+  const n2 = await lab.start({ name: 'n2', flags: ['--join', n1.bind] });
   const shown = async () => (await n2.status()).problems.find(({ code }) => code === 'hook-failed');
-  await lab.waitFor('n2 shows the problem of n1', async () => (await shown()) !== undefined, 60_000);
+  await lab.waitFor('n2 shows the problem of n1', async () => (await shown()) !== undefined);
   expect(await shown()).toEqual({
     code: 'hook-failed',
     host: null,
@@ -24,7 +23,7 @@ test('a hook that fails is a problem on all hosts, which does not show its comma
     message: 'the hook for quorate (ls) failed on n1: it ended with 2',
     hint: 'see its output in the log of that host: journalctl -u quorate --grep hook-failed',
   });
-  await lab.waitFor('n2 has the event', async () => (await n2.events()).some(({ code }) => code === 'hook-failed'), 60_000);
+  await lab.waitFor('n2 has the event', async () => (await n2.events()).some(({ code }) => code === 'hook-failed'));
   for (const agent of [n1, n2])
     for (const path of ['/v1/status', '/v1/events?limit=1000', '/v1/overview'])
       expect((await agent.get(path)).body).not.toContain('SECRET');
@@ -60,10 +59,8 @@ test('the e-mail and the webhook of the manual are sent once for three hosts, af
     });
   });
   const [webPort, smtpPort] = [await portOf(web), await portOf(smtp)];
-  const page = readPage(readFileSync(join(import.meta.dirname, '../../src/manual/alerts.md'), 'utf8'));
-  const hooks = page.blocks
-    .filter(({ language }) => language === 'toml')
-    .map(({ text }) => text.replace('event = [', 'event = ["member-stopped", "member-failed", '))
+  const hooks = examplesOf('alerts', 'toml')
+    .map((text) => text.replace('event = [', 'event = ["member-stopped", "member-failed", '))
     .join('')
     .replace('https://chat.example.com/hooks/KEY', `http://127.0.0.1:${webPort}/`)
     .replace('smtp://mail.example.com', `smtp://127.0.0.1:${smtpPort}`);
@@ -71,27 +68,26 @@ test('the e-mail and the webhook of the manual are sent once for three hosts, af
   const lab = newLab();
   const file = join(lab.directory, 'quorate.toml');
   writeFileSync(file, '', { mode: 0o600 });
-  const n1 = await lab.start({ name: 'n1', flags: ['--dev', '--config', file] });
-  const flags = ['--join', (await n1.status()).address, '--config', file];
-  const [n2, n3] = [await lab.start({ name: 'n2', flags }), await lab.start({ name: 'n3', flags })];
-  await lab.waitForView([n1, n2, n3], { n1: 'alive', n2: 'alive', n3: 'alive' });
-  const { address } = await n3.status();
+  const flags = ['--config', file];
+  const [n1, n2, n3] = await lab.cluster(3, () => flags);
   writeFileSync(file, hooks);
   for (const agent of [n1, n2, n3]) {
     agent.send('SIGHUP');
     await lab.waitFor('it has the new hooks', () => agent.stdout.includes('"changed":["on"]'));
   }
 
-  const again = () => lab.start({ name: 'n3', flags, stateDir: n3.stateDir, bind: address });
+  const again = async (): Promise<AgentProcess> => {
+    const agent = await lab.restart(n3, { flags });
+    await lab.waitForView([n1, n2, agent], { n1: 'alive', n2: 'alive', n3: 'alive' });
+    return agent;
+  };
   await n3.stop();
   await lab.waitFor('the alerts arrive', () => posts.length > 0 && mails.length > 0);
   const back = await again();
-  await lab.waitForView([n1, n2, back], { n1: 'alive', n2: 'alive', n3: 'alive' });
   await back.kill();
   await lab.waitFor('both arrive again', () => posts.length > 1 && mails.length > 1);
   // Another host would have run the commands by now.
   const last = await again();
-  await lab.waitForView([n1, n2, last], { n1: 'alive', n2: 'alive', n3: 'alive' });
   await last.stop();
   await lab.waitFor('the last alerts arrive', () => posts.length > 2 && mails.length > 2);
   const stopped = expect.stringMatching(/^n3 stopped.* \(\d{4}-\d\d-\d\d \d\d:\d\d:\d\d UTC\)$/);
@@ -104,13 +100,7 @@ test('a reload opens, moves and closes the HTTP server, and an error in the new 
   const lab = newLab();
   const file = join(lab.directory, 'quorate.toml');
   writeFileSync(file, '', { mode: 0o600 });
-  const agent = await lab.start({ name: 'n1', flags: ['--dev', '--config', file] });
-  const free = async (): Promise<number> => {
-    const server = createServer();
-    const port = await portOf(server);
-    await new Promise((resolve) => server.close(resolve));
-    return port;
-  };
+  const agent = await lab.start({ flags: ['--dev', '--config', file] });
   const isOpen = async (port: number): Promise<boolean> => {
     const answer = await fetch(`http://127.0.0.1:${port}/v1/health/live`).catch(() => null);
     return answer?.status === 204;
@@ -123,7 +113,7 @@ test('a reload opens, moves and closes the HTTP server, and an error in the new 
     await lab.waitFor('it has read them', () => /reloaded.*\n/.test(agent.stderr.slice(length)));
     return agent.stderr.slice(length);
   };
-  const [first, second] = [await free(), await free()];
+  const [first, second] = [await freePort('127.0.0.1'), await freePort('127.0.0.1')];
   expect(await reload(`http = "127.0.0.1:${first}"\n`)).toContain('reloaded: http\n');
   expect(await isOpen(first)).toBe(true);
   await reload(`http = "127.0.0.1:${second}"\n`);
@@ -134,7 +124,7 @@ test('a reload opens, moves and closes the HTTP server, and an error in the new 
   const refused = async (): Promise<string[]> =>
     (await agent.status()).problems.flatMap(({ code, message }) => (code === 'settings-refused' ? [message] : []));
   await reload('htp = 1\n');
-  expect(await refused()).toEqual([expect.stringContaining("unknown key 'htp'")]);
+  expect(await refused()).toEqual([expect.stringContaining("unknown key 'htp'; did you mean 'http'?")]);
   await reload('');
   expect(await refused()).toEqual([]);
   expect(await isOpen(second)).toBe(false);
@@ -143,24 +133,20 @@ test('a reload opens, moves and closes the HTTP server, and an error in the new 
 test('the result of a periodic job, and the take-over of a lock, can be read on every host', async () => {
   const lab = newLab();
   const [n1, n2, n3] = await lab.cluster(3);
-  await lab.waitForView([n1, n2!, n3!], { n1: 'alive', n2: 'alive', n3: 'alive' });
-  const on = (agent: AgentProcess): readonly string[] => ['--socket', agent.socketPath];
-  const job = ['run', '--lock', 'backup', '--every', '1h', ...on(n2!), '--', 'sh', '-c', 'exit 3'];
-  expect((await lab.run(job)).code).toBe(3);
-  const { stdout } = await lab.run(['status', 'backup', '--json', ...on(n1)]);
+  expect((await n2.run('run', '--lock', 'backup', '--every', '1h', '--', 'sh', '-c', 'exit 3')).code).toBe(3);
+  const { stdout } = await n1.run('status', 'backup', '--json');
   expect(JSON.parse(stdout).past.turns).toMatchObject([{ member: 'n2', exitCode: 3, isLost: false }]);
-  expect((await n2!.events()).find(({ type }) => type === 'job-failed')).toMatchObject({ lock: 'backup', exitCode: 3 });
+  expect((await n2.events()).find(({ type }) => type === 'job-failed')).toMatchObject({ lock: 'backup', exitCode: 3 });
 
   // n3 waits until n2 has failed.
-  const held = async () =>
-    JSON.parse((await n1.get('/v1/locks')).body).locks.find(({ name }: LockJson) => name === 'web')?.holders[0]?.member;
-  lab.begin(['run', '--lock', 'web', ...on(n2!), '--', 'sleep', '1000']);
+  const held = async () => (await n1.lock('web'))?.holders[0]?.member;
+  n2.begin('run', '--lock', 'web', '--', 'sleep', '1000');
   await lab.waitFor('n2 has the lock', async () => (await held()) === 'n2');
-  lab.begin(['run', '--lock', 'web', ...on(n3!), '--', 'sleep', '1000']);
+  n3.begin('run', '--lock', 'web', '--', 'sleep', '1000');
   await lab.waitFor('n3 waits', async () => (await n1.get('/v1/locks')).body.includes('"waiting":["n3"]'));
-  await n2!.kill();
-  await lab.waitFor('n3 has taken over', async () => (await held()) === 'n3', 60_000);
-  const events = await lab.run(['events', '--since', '1h', ...on(n1)]);
+  await n2.kill();
+  await lab.waitFor('n3 has taken over', async () => (await held()) === 'n3');
+  const events = await n1.run('events', '--since', '1h');
   expect(events.stdout.split('\n')[0]).toMatch(/\tweb was down for \d+\.\d s at \d\d:\d\d:\d\d: n2 failed, n3 took over$/);
   const metrics = (await n1.get('/metrics')).body;
   expect(metrics).toMatch(/^quorate_lock_unheld_seconds_total\{lock="web"\} [1-9]/m);

@@ -5,57 +5,46 @@ import { execFileSync, spawnSync } from 'node:child_process';
 import { chmodSync, copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { type Ended, executable, type Fleet } from '../support/agents.ts';
+import { type Ended, executable } from '../support/agents.ts';
 import { newLab } from '../support/lab.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
 describe('an agent that cannot start', () => {
-  test('reports a port that is in use', async () => {
+  test('reports a port, a socket or a state directory of another agent, which continues', async () => {
     const lab = newLab();
-    const first = await lab.start({ name: 'n1', flags: ['--dev'] });
-    const taken = (await first.status()).address;
-    const { code, stderr } = await agent(lab, { flags: ['--dev'], bind: taken });
-    expect(stderr).toBe(`quorate: cannot listen on UDP ${taken}: another program uses this port
-  → find the program: ss -lunpt 'sport = :${taken.split(':')[1]}'; or use another port: --bind ADDR:PORT
-`);
-    expect(code).toBe(1);
+    const first = await lab.start();
+    const { bind, socketPath, stateDir, pid } = first;
+    expect(await lab.refused({ bind })).toEqual({
+      code: 1,
+      stderr: `quorate: cannot listen on UDP ${bind}: another program uses this port
+  → find the program: ss -lunpt 'sport = :${bind.split(':')[1]}'; or use another port: --bind ADDR:PORT
+`,
+    });
+    expect(await lab.refused({ socketPath })).toEqual({
+      code: 1,
+      stderr: `quorate: another agent already listens on ${socketPath}\n  → stop it, or choose another path: --socket PATH\n`,
+    });
+    expect(await lab.refused({ stateDir })).toEqual({
+      code: 1,
+      stderr: `quorate: the state directory ${stateDir} is in use by the agent with process id ${pid}
+  → Use that one, or stop it first (\`ps -fp ${pid}\` shows it). A second agent on this host needs another directory: --state-dir DIR.
+`,
+    });
     expect((await first.status()).name).toBe('n1');
   });
 
   test('reports an address of another host', async () => {
-    const { code, stderr } = await agent(newLab(), { flags: ['--dev'], bind: '192.0.2.1:7946' });
+    const { code, stderr } = await newLab().refused({ bind: '192.0.2.1:7946' });
     expect(stderr).toBe(`quorate: cannot listen on UDP 192.0.2.1:7946: this host does not have this address
   → list the addresses with: ip addr; then use --bind with one of them
 `);
     expect(code).toBe(1);
   });
 
-  test('reports a socket of a running agent', async () => {
-    const lab = newLab();
-    const first = await lab.start({ name: 'n1', flags: ['--dev'] });
-    const { code, stderr } = await agent(lab, { flags: ['--dev'], socket: first.socketPath });
-    expect(stderr).toBe(`quorate: another agent already listens on ${first.socketPath}
-  → stop it, or choose another path: --socket PATH
-`);
-    expect(code).toBe(1);
-    expect((await first.status()).name).toBe('n1');
-  });
-
-  test('reports a state directory of a running agent', async () => {
-    const lab = newLab();
-    const first = await lab.start({ name: 'n1', flags: ['--dev'] });
-    const { code, stderr } = await agent(lab, { flags: ['--dev'], stateDir: first.stateDir });
-    expect(stderr).toBe(`quorate: the state directory ${first.stateDir} is in use by the agent with process id ${first.pid}
-  → Use that one, or stop it first (\`ps -fp ${first.pid}\` shows it). A second agent on this host needs another directory: --state-dir DIR.
-`);
-    expect(code).toBe(1);
-    expect((await first.status()).name).toBe('n1');
-  });
-
   test('prints the next command without the names of other hosts', async () => {
     const lab = newLab();
     const stateDir = lab.path('state');
-    const { code, stderr } = await agent(lab, { flags: [], stateDir });
+    const { code, stderr } = await lab.refused({ flags: [], stateDir });
     expect(stderr).toContain(`quorate: the state directory ${stateDir} contains no cluster, and no option names its hosts\n`);
     expect(stderr).toContain('→ Name them on all hosts: --join HOST1,HOST2,HOST3');
     expect(code).toBe(64);
@@ -66,7 +55,7 @@ describe('a command of another user', () => {
   // Root can open everything, so the test runs as another user.
   test.runIf(process.getuid?.() === 0)('allows reads for every user if the directory is open', async () => {
     const lab = newLab();
-    const { socketPath } = await lab.start({ name: 'n1', flags: ['--dev'] });
+    const { socketPath } = await lab.start();
     const { directory } = lab;
     const members = (socket: string): Promise<Ended> => asNobody(['members', '--socket', socket]);
 
@@ -84,21 +73,6 @@ describe('a command of another user', () => {
     expect(leave.code).toBe(77);
   });
 });
-
-interface Given {
-  readonly flags: readonly string[];
-  readonly bind?: string;
-  readonly socket?: string;
-  readonly stateDir?: string;
-}
-
-/** Runs an agent that is expected to fail, with only these options and variables. */
-function agent(
-  lab: Fleet,
-  { flags, bind = `${lab.address()}:0`, socket = lab.path('x.sock'), stateDir = lab.path('state') }: Given,
-): Promise<Ended> {
-  return lab.run(['agent', '--bind', bind, '--socket', socket, '--state-dir', stateDir, ...flags]);
-}
 
 /** Runs a command as the user nobody, who may not be able to read the clone. So the program is copied. */
 async function asNobody(args: readonly string[]): Promise<Ended> {

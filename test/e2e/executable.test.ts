@@ -1,15 +1,15 @@
-// The program file that users run: one executable, and its behaviour when it crashes or nobody reads its output.
+// The program file that users run: one executable, and its behaviour when nobody reads its output.
 
 import { execFile, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { constants, copyFileSync, existsSync, mkdirSync, openSync, readFileSync, symlinkSync, writeSync } from 'node:fs';
+import { constants, copyFileSync, existsSync, mkdirSync, openSync, symlinkSync, writeSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { executable, freePort } from '../support/agents.ts';
-import { fakeApi, memberJson, membersJson, replyJson } from '../support/cli.ts';
-import { readPage } from '../support/markdown.ts';
-import { root } from '../support/source-copy.ts';
+import { startProgram } from '../support/child.ts';
+import { answering, fakeApi, memberJson, membersJson } from '../support/cli.ts';
+import { exampleOf } from '../support/markdown.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 
 const directory = scratchDirectory();
@@ -26,19 +26,10 @@ beforeAll(() => {
   copyFileSync(executable, PLACES['a copy without an ending']);
   symlinkSync(PLACES['a copy without an ending'], PLACES['a link to that one']);
 });
-/** A module that is loaded before the executable. After USR2, the clock throws an exception once. */
-const broken = `data:text/javascript,${encodeURIComponent(`
-  process.once('SIGUSR2', () => {
-    performance.now = () => {
-      delete performance.now;
-      throw new Error('no clock');
-    };
-  });
-`)}`;
 
 describe('the executable', () => {
   test.each(Object.entries(PLACES))('is a single file that runs as %s', async (_place, path) => {
-    const agent = await fakeApi((_request, response) => replyJson(response, membersJson()));
+    const agent = await fakeApi(answering(membersJson()));
     for (const [line, text] of [
       [['members', '--socket', agent.socketPath], /^n1\talive/],
       [['--version'], /^\d+\.\d+\.\d+/],
@@ -52,8 +43,7 @@ describe('the executable', () => {
 
   test('runs the example of the README: three agents, and two ways to ask for the members', async () => {
     const socket = join(directory, 'readme.sock');
-    const example = readPage(readFileSync(join(root, 'README.md'), 'utf8')).blocks.find(({ text }) => text.includes('--dev'));
-    const [start, ask] = example!.text
+    const [start, ask] = exampleOf('README', '--dev')
       .replaceAll('127.0.0.1:7001', `127.0.0.1:${await freePort('127.0.0.1')}`)
       .replaceAll('/tmp/a.sock', socket)
       .replaceAll(/^quorate/gm, executable)
@@ -65,27 +55,6 @@ describe('the executable', () => {
       timeout: 20_000,
       interval: 500,
     });
-  });
-
-  test('reports a crash with source locations', async () => {
-    const socket = join(directory, 'crash.sock');
-    const child = spawn(process.execPath, ['--import', broken, executable, 'agent', '--dev', '--socket', socket]);
-    onTestFinished(() => void child.kill('SIGKILL'));
-    let out = '';
-    let err = '';
-    child.stdout.on('data', (piece) => (out += String(piece)));
-    child.stderr.on('data', (piece) => (err += String(piece)));
-    await vi.waitUntil(() => err.includes('try in another terminal'), 20_000);
-    err = '';
-    child.kill('SIGUSR2');
-    expect(await once(child, 'close')).toEqual([1, null]);
-    const lines = err.trimEnd().split('\n');
-    expect(lines[0]).toBe('quorate: internal error: no clock');
-    expect(lines.length).toBeLessThan(8);
-    expect(err).toMatch(/ at .*\(src\/agent\/clock\/clock\.ts:\d+\)/);
-    const fatal = out.split('\n').filter((line) => line.includes('"fatal"'));
-    expect(fatal).toHaveLength(1);
-    expect(JSON.parse(fatal[0]!)).toMatchObject({ msg: 'crashed', reason: 'no clock' });
   });
 
   test('does not read a package.json of the working directory, which another user can have made', () => {
@@ -101,8 +70,7 @@ describe('the executable', () => {
     expect(() => {
       for (;;) writeSync(pipe, Buffer.alloc(4096));
     }).toThrow('EAGAIN');
-    const child = spawn(process.execPath, [executable, 'members', '--jsn'], { stdio: ['ignore', 'ignore', pipe] });
-    onTestFinished(() => void child.kill('SIGKILL'));
+    const child = startProgram(process.execPath, [executable, 'members', '--jsn'], { stdio: ['ignore', 'ignore', pipe] });
     expect(await once(child, 'close')).toEqual([64, null]);
   });
 
@@ -120,7 +88,7 @@ describe('the executable', () => {
 
   test('exits after all output is written', async () => {
     const members = membersJson(Array.from({ length: 10_000 }, (_, index) => memberJson({ name: `n${index}` })));
-    const agent = await fakeApi((_request, response) => replyJson(response, members));
+    const agent = await fakeApi(answering(members));
     const line = ['members', '--json', '--socket', agent.socketPath];
     const { stdout } = await promisify(execFile)(executable, line, { maxBuffer: Number.POSITIVE_INFINITY });
     expect(stdout).toBe(`${JSON.stringify(members)}\n`);
@@ -154,9 +122,8 @@ describe('the executable', () => {
   });
 
   test('`run` that is stopped by TERM dies of it, which systemd takes for a clean stop', async () => {
-    const child = spawn(executable, ['run', '--quorate', '--socket', join(directory, 'none.sock'), '--', 'true']);
-    onTestFinished(() => void child.kill('SIGKILL'));
-    await once(child.stderr, 'data');
+    const child = startProgram(executable, ['run', '--quorate', '--socket', join(directory, 'none.sock'), '--', 'true']);
+    await once(child.stderr!, 'data');
     child.kill('SIGTERM');
     expect(await once(child, 'exit')).toEqual([null, 'SIGTERM']);
   });

@@ -9,14 +9,14 @@ import { newLab } from '../support/lab.ts';
 
 test('a killed agent still has its old events after a restart', async () => {
   const lab = newLab();
-  const before = await lab.start({ name: 'n1', flags: ['--dev'] });
+  const before = await lab.start();
   await lab.waitFor('it leads', async () => (await before.events()).some(({ type }) => type === 'leader-changed'));
   const told = await before.events();
   const file = join(before.stateDir, 'events.ndjson');
   await lab.waitFor('they are on disk', () => readFileSync(file, 'utf8').split('\n').length > told.length);
   await before.kill();
-  const after = await lab.start({ name: 'n1', flags: [], stateDir: before.stateDir });
-  const { stdout } = await lab.run(['events', '--json', '--socket', after.socketPath]);
+  const after = await lab.restart(before);
+  const { stdout } = await after.run('events', '--json');
   const events = stdout
     .trimEnd()
     .split('\n')
@@ -37,12 +37,10 @@ test('new voters are shown for a day, also after a restart', async () => {
       .map(({ name }) => name)
       .sort()
       .join();
-  await lab.waitFor('both have a vote', async () => (await newVoters(n1)) === 'n2,n3', 60_000);
+  await lab.waitFor('both have a vote', async () => (await newVoters(n1)) === 'n2,n3');
   await n1.stop();
-  const again = await lab.start({ name: 'n1', flags: [], stateDir: n1.stateDir, bind: n1.bind });
-  await lab.waitFor('it knows the record', async () => (await again.status()).record !== null);
+  const again = await lab.restart(n1);
+  await again.until('knows the record', ({ record }) => record !== null);
   expect(await newVoters(again)).toBe('n2,n3');
-  expect((await lab.run(['status', 'n1', '--socket', again.socketPath])).stdout).toMatch(
-    /^ {2}new voters: (n2|n3) .* ago, (n2|n3) .* ago$/m,
-  );
+  expect((await again.run('status', 'n1')).stdout).toMatch(/^ {2}new voters: (n2|n3) .* ago, (n2|n3) .* ago$/m);
 });

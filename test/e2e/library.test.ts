@@ -3,17 +3,13 @@
 import { execFileSync, spawnSync } from 'node:child_process';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { describe, expect, onTestFinished, test } from 'vitest';
-import { Running } from '../support/agents.ts';
-import { readPage } from '../support/markdown.ts';
+import { describe, expect, test } from 'vitest';
+import { newLab } from '../support/lab.ts';
+import { exampleOf, examplesOf } from '../support/markdown.ts';
+import { root, version } from '../support/source-copy.ts';
 import { temporaryDir } from '../support/temporary.ts';
-import { until } from '../support/until.ts';
 
-const root = join(import.meta.dirname, '..', '..');
-const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { readonly version: string };
-const manual = readPage(readFileSync(join(root, 'src/manual/library.md'), 'utf8'));
-const examples = manual.blocks.filter(({ language }) => language === 'js').map(({ text }) => text);
-const [jobs, tasks, worker, main, workerTest, jobsTest, ...others] = examples;
+const [jobs, tasks, worker, main, workerTest, jobsTest, ...others] = examplesOf('library', 'js');
 
 /** Installs the package into an empty folder, as after `npm publish`. */
 function installed(): { readonly project: string; readonly said: string } {
@@ -29,40 +25,28 @@ function installed(): { readonly project: string; readonly said: string } {
   return { project, said };
 }
 
-/** Installs the package like `npm install PATH`. */
-function projectWithLink(): string {
+/** A project with these files, in which the package and node-cron are installed like after `npm install PATH`. */
+function projectWith(files: Readonly<Record<string, string>>): string {
   const project = temporaryDir();
   mkdirSync(join(project, 'node_modules'));
-  symlinkSync(root, join(project, 'node_modules', 'quorate'));
-  return project;
-}
-
-function write(project: string, files: Readonly<Record<string, string>>): void {
-  writeFileSync(join(project, 'package.json'), '{"type":"module"}');
-  for (const [name, text] of Object.entries(files)) {
+  symlinkSync(root, join(project, 'node_modules/quorate'));
+  symlinkSync(join(root, 'node_modules/node-cron'), join(project, 'node_modules/node-cron'));
+  for (const [name, text] of Object.entries({ 'package.json': '{"type":"module"}', ...files })) {
     mkdirSync(dirname(join(project, name)), { recursive: true });
     writeFileSync(join(project, name), text);
   }
+  return project;
 }
 
-/** Starts an agent, which programs in this project find in the usual way. */
-async function startAgent(project: string): Promise<NodeJS.ProcessEnv> {
-  const env = { ...process.env, QUORATE_SOCKET: join(project, 'q.sock') };
-  const agent = new Running(['agent', '--dev', '--name', 'n1'], env);
-  onTestFinished(async () => void (await agent.signal('SIGTERM')));
-  await until(() => agent.stderr.includes('is running on'), 'the agent runs', 60_000);
-  return env;
-}
-
-function ran(
-  project: string,
-  program: string,
-  env = process.env,
-): { readonly status: number | null; readonly stdout: string; readonly stderr: string } {
-  const file = join(project, 'program.mjs');
-  writeFileSync(file, program);
-  const { status, stdout, stderr } = spawnSync(process.execPath, [file], { cwd: project, env, encoding: 'utf8', timeout: 30_000 });
-  return { status, stdout, stderr };
+/** Runs a program, which finds an agent in the usual way. It must end without an error. Returns its output. */
+async function outputOf(project: string, program: string): Promise<string> {
+  writeFileSync(join(project, 'program.mjs'), program);
+  const agent = await newLab().start();
+  await agent.untilStanding('quorate');
+  const env = { ...process.env, QUORATE_SOCKET: agent.socketPath };
+  const { status, stdout, stderr } = spawnSync(process.execPath, ['program.mjs'], { cwd: project, env, encoding: 'utf8', timeout: 30_000 });
+  expect({ status, stderr }).toEqual({ status: 0, stderr: '' });
+  return stdout;
 }
 
 /** The output of the compiler for a program. */
@@ -75,7 +59,7 @@ function checked(project: string, program: string, more: readonly string[] = ['-
 }
 
 describe('the library', () => {
-  test('installs without warnings and other packages, for import and require', () => {
+  test('installs without warnings and other packages, for import and require', async () => {
     const { project, said } = installed();
     expect(said).toMatch(/^\s*added 1 package in \S+\s*$/);
     const lock = JSON.parse(readFileSync(join(project, 'package-lock.json'), 'utf8'));
@@ -89,16 +73,15 @@ describe('the library', () => {
       const reason = await testCluster().locks.request('leader', () => {}).catch((error) => error);
       console.log(required.connect === connect, reason instanceof LockError, new TypeError() instanceof LockError);
     `;
-    expect(ran(project, program)).toEqual({ status: 0, stdout: 'true true false\n', stderr: '' });
+    expect(await outputOf(project, program)).toBe('true true false\n');
     const program2019 = "import { connect } from 'quorate';\nconnect().close();\n";
     expect(checked(project, program2019, ['--skipLibCheck', 'false', '--target', 'es2019'])).toBe('');
   });
 
   test('runs the worker of the manual, and the unit tests', async () => {
-    const project = projectWithLink();
-    write(project, {
+    const project = projectWith({
       'worker.js': worker!,
-      'main.js': main!,
+      'jobs.test.js': jobsTest!,
       'worker.test.js': workerTest!,
       'node_modules/pg/package.json': '{"type":"module","exports":"./index.js"}',
       'node_modules/pg/index.js': `
@@ -115,12 +98,7 @@ describe('the library', () => {
         }
         export default { Pool };`,
     });
-    expect(ran(project, "await import('./main.js');", await startAgent(project))).toEqual({
-      status: 0,
-      stdout: 'true jobs A 1\ntrue jobs B 2\nended\n',
-      stderr: '',
-    });
-    write(project, { 'jobs.test.js': jobsTest! });
+    expect(await outputOf(project, main!)).toBe('true jobs A 1\ntrue jobs B 2\nended\n');
     const tests = ['--test', 'worker.test.js', 'jobs.test.js'];
     const { status, stdout } = spawnSync(process.execPath, tests, { cwd: project, encoding: 'utf8' });
     expect(status, stdout).toBe(0);
@@ -130,38 +108,23 @@ describe('the library', () => {
     ['schedule', jobs!.replace("'30 3 * * *'", '1000')],
     ['node-cron', tasks!.replace('30 3 * * *', '* * * * * *')],
   ])('runs the job of the manual with %s', async (_, text) => {
-    const project = projectWithLink();
-    symlinkSync(join(root, 'node_modules/node-cron'), join(project, 'node_modules/node-cron'));
-    write(project, { 'jobs.js': text, 'clean-up.js': "export const cleanUp = () => { console.log('cleaned'); process.exit(); };" });
-    expect(ran(project, "await import('./jobs.js');", await startAgent(project))).toEqual({ status: 0, stdout: 'cleaned\n', stderr: '' });
+    const project = projectWith({ 'clean-up.js': "export const cleanUp = () => { console.log('cleaned'); process.exit(); };" });
+    expect(await outputOf(project, text)).toBe('cleaned\n');
     expect(others).toEqual([]);
   });
 
   test('runs the example that replaces redlock', async () => {
-    const page = readPage(readFileSync(join(root, 'src/manual/replace-redlock.md'), 'utf8'));
-    const project = projectWithLink();
-    const after = page.blocks.find(({ text }) => text.startsWith('// after.js'))!.text;
-    write(project, { 'after.js': after, 'invoices.js': "export const sendInvoices = (signal) => console.log('sent', signal.aborted);" });
-    expect(ran(project, "await import('./after.js');", await startAgent(project))).toEqual({
-      status: 0,
-      stdout: 'sent false\n',
-      stderr: '',
-    });
+    const project = projectWith({ 'invoices.js': "export const sendInvoices = (signal) => console.log('sent', signal.aborted);" });
+    expect(await outputOf(project, exampleOf('replace-redlock', '// after.js'))).toBe('sent false\n');
   });
 
   test('runs the example of the README', async () => {
-    const example = readPage(readFileSync(join(root, 'README.md'), 'utf8')).blocks.find(({ language }) => language === 'js')!.text;
-    const project = projectWithLink();
-    const stopping = `${example}\nprocess.exit();`;
-    expect(ran(project, stopping, await startAgent(project))).toMatchObject({
-      status: 0,
-      stderr: '',
-      stdout: expect.stringMatching(/^quorate /),
-    });
+    const [example] = examplesOf('README', 'js');
+    expect(await outputOf(projectWith({}), `${example}\nprocess.exit();`)).toMatch(/^quorate /);
   });
 
   test('has types', () => {
-    const project = projectWithLink();
+    const project = projectWith({});
     const program = `
       import { connect, type MemberJson } from 'quorate';
       const real = connect();

@@ -3,14 +3,12 @@
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { ApiServer } from '../../src/api/index.ts';
 import { Browser, findChromium, type Look, type Page } from '../support/browser.ts';
-import { fakeAgent, heldLease, leasedView, memberView } from '../support/fake-agent.ts';
+import { type FakeOptions, fakeAgent, heldLease, leasedView, memberView } from '../support/fake-agent.ts';
 import { newLab } from '../support/lab.ts';
 
 const chromium = findChromium();
 if (chromium === null) process.stderr.write('skipped: the page in a browser: there is no chromium here; it is a package of that name\n');
 
-/** The browser is slow on a busy machine. */
-const PATIENCE_MS = 120_000;
 const DESK: Look = { width: 1100, height: 800 };
 const TELEPHONE: Look = { width: 360, height: 740, isDark: true };
 
@@ -20,22 +18,24 @@ async function open(url: string, look: Look): Promise<Page> {
   return await browser.open(url, look);
 }
 
-describe.skipIf(chromium === null)('the page in a browser', { timeout: 3 * PATIENCE_MS }, () => {
+/** The address of the page of a fake agent. */
+async function served(options: FakeOptions): Promise<string> {
+  const server = new ApiServer(fakeAgent(options), { access: 'read-only' });
+  onTestFinished(() => server.close());
+  return `http://${await server.listenOnNetwork({ host: '127.0.0.1', port: 0 }, { httpNames: [] })}/`;
+}
+
+describe.skipIf(chromium === null)('the page in a browser', { timeout: 360_000 }, () => {
   test('shows a fenced host and a stopped agent', async () => {
     const lab = newLab();
-    const first = await lab.start({ name: 'n1', flags: ['--dev'] });
-    const { address } = await first.status();
-    const others = await Promise.all(['n2', 'n3'].map((name) => lab.start({ name, flags: ['--dev', '--join', address] })));
-    await lab.waitFor('all three vote', async () => (await first.status()).quorum?.canLose === 1, PATIENCE_MS);
-    const door = lab.begin(['ui', '--socket', first.socketPath]);
+    const [first, ...others] = await lab.cluster(3);
+    const door = first.begin('ui');
     await lab.waitFor('the page has an address', () => door.stdout.includes('http://'));
     const page = await open(door.stdout.trim(), DESK);
-    const shows = async (text: string): Promise<void> =>
-      lab.waitFor(`the page shows ${text}`, async () => String(await page.find('document.body?.innerText')).includes(text), PATIENCE_MS);
-    await shows('Seen from n1: 3 of 3 voters answer');
-    await shows('3 hosts');
-    for (const { socketPath } of others) lab.begin(['run', '--lock', 'billing', '--socket', socketPath, '--', 'sleep', '600']);
-    await shows('holds billing');
+    await page.shows('Seen from n1: 3 of 3 voters answer');
+    await page.shows('3 hosts');
+    for (const agent of others) agent.begin('run', '--lock', 'billing', '--', 'sleep', '600');
+    await page.shows('holds billing');
     const billing = '[...(document.querySelector("#work tbody tr")?.cells ?? [])].map((cell) => cell.textContent)';
     await lab.waitFor('one holds it, and the other waits', async () => {
       const [lock, holder, , waiting] = (await page.find(billing)) as string[];
@@ -43,13 +43,13 @@ describe.skipIf(chromium === null)('the page in a browser', { timeout: 3 * PATIE
     });
 
     await first.post('/v1/dev/partition', { drop: ['n2', 'n3'] });
-    await shows('n1 is fenced');
-    await shows('still missing: ');
-    await shows('What ran where, as last known');
-    await shows('n1 is fenced: a majority of the voters has not acknowledged this agent in time');
+    await page.shows('n1 is fenced');
+    await page.shows('still missing: ');
+    await page.shows('What ran where, as last known');
+    await page.shows('n1 is fenced: a majority of the voters has not acknowledged this agent in time');
 
     await Promise.all([first, ...others].map((agent) => agent.kill()));
-    await shows('No answer for');
+    await page.shows('No answer for');
   });
 
   test('is not green while there is a problem, and does not show a failed host as the leader', async () => {
@@ -59,13 +59,9 @@ describe.skipIf(chromium === null)('the page in a browser', { timeout: 3 * PATIE
     const view = { ...leasedView(heldLease()), record: { version: 14, epoch: 4, maxVoters: 7, keyId: 0, voters } };
     const load = { status: 200, contentType: 'application/json', body: '{"cpu":8,"memory":41}' };
     const handle = { problems: () => problems, peers: { ask: async () => load, answerBy: () => {} } };
-    const server = new ApiServer(fakeAgent({ members, view, handle }), { access: 'read-only' });
-    onTestFinished(() => server.close());
-    const address = await server.listenOnNetwork({ host: '127.0.0.1', port: 0 }, { httpNames: [] });
-    const page = await open(`http://${address}/`, DESK);
-    const lab = newLab();
+    const page = await open(await served({ members, view, handle }), DESK);
     const tile = '[...document.querySelectorAll(".tile")].find((one) => one.textContent.startsWith("n2"))';
-    await lab.waitFor('n2 is there', async () => (await page.find(`${tile} !== undefined`)) === true, PATIENCE_MS);
+    await page.until(`${tile} !== undefined`);
     expect(await page.find(`${tile}.querySelector(".state").textContent`)).toBe('failed');
     expect(await page.find('document.getElementById("head").className')).toBe('doubt');
     expect(await page.find('document.getElementById("problems").innerText')).toBe('n3: the disk is full\n\nfree some space: df -h /');
@@ -76,22 +72,15 @@ describe.skipIf(chromium === null)('the page in a browser', { timeout: 3 * PATIE
     // Each host measures its own load.
     await page.press('Escape');
     await page.find(`${tile.replace('n2', 'n3')}.click()`);
-    await lab.waitFor('its load is there', async () => Object(await page.find(rows)).Load === 'CPU 8 %, memory 41 %');
+    await page.until(`${rows}.Load === 'CPU 8 %, memory 41 %'`);
   });
 
   test('fits a phone with many hosts, and escapes names', async () => {
     const name = '<img src=x onerror=alert(1)>';
     const crowd = Array.from({ length: 49 }, (_, i) => memberView(`host-${i}`, { zone: `rack-${i % 9}` }));
     const members = [...crowd, memberView(name, { state: 'failed' })];
-    const server = new ApiServer(fakeAgent({ members, view: leasedView(heldLease()) }), { access: 'read-only' });
-    onTestFinished(() => server.close());
-    const address = await server.listenOnNetwork({ host: '127.0.0.1', port: 0 }, { httpNames: [] });
-    const page = await open(`http://${address}/`, TELEPHONE);
-    await newLab().waitFor(
-      'all hosts are there',
-      async () => (await page.find('document.querySelectorAll(".tile").length')) === 50,
-      PATIENCE_MS,
-    );
+    const page = await open(await served({ members, view: leasedView(heldLease()) }), TELEPHONE);
+    await page.until('document.querySelectorAll(".tile").length === 50');
     expect(await page.find('document.documentElement.scrollWidth')).toBe(TELEPHONE.width);
     expect(await page.find('document.querySelectorAll("img").length')).toBe(0);
     expect(await page.find('document.querySelector(".tile.failed b").textContent')).toBe(name);

@@ -6,35 +6,30 @@ import type { EventJson } from '../../src/contract.ts';
 import { newLab } from '../support/lab.ts';
 
 test('status says when a silent host is replaced, and until when a host without a majority continues', async () => {
-  const lab = newLab();
-  const [n1, n2, n3] = await lab.cluster(3);
-  await lab.waitFor('all three vote', async () => (await n1.status()).quorum?.canLose === 1);
-  const typed = (on: typeof n1, ...words: string[]) => lab.run([...words, '--socket', on.socketPath]);
-  expect((await typed(n1, 'patience')).stdout).toMatch(/^Patience 0s\. Without a majority, services stop after \ds\./);
-  expect(await typed(n1, 'patience', '2h')).toMatchObject({ code: 64, stderr: expect.stringContaining('at most 1h') });
-  expect((await typed(n1, 'patience', '30m', '--for', '1h')).stdout).toMatch(
+  const [n1, n2, n3] = await newLab().cluster(3);
+  expect((await n1.run('patience')).stdout).toMatch(/^Patience 0s\. Without a majority, services stop after \ds\./);
+  expect(await n1.run('patience', '2h')).toMatchObject({ code: 64, stderr: expect.stringContaining('at most 1h') });
+  expect((await n1.run('patience', '30m', '--for', '1h')).stdout).toMatch(
     /^Patience 30m for another (1h|59m \d+s) \(until [\d:]{8}\), then 0s\. .* they start elsewhere after 30m \d\ds\.\n$/,
   );
 
-  await n3!.kill();
-  await lab.waitFor('n1 misses n3', async () => (await n1.status()).patience?.silent[0]?.host === 'n3');
-  expect((await typed(n1, 'status')).stdout).toMatch(/n3 may still run its services, because of the patience: they can start again at/);
-  await n2!.kill();
-  await lab.waitFor('n1 has no majority', async () => Boolean((await n1.status()).patience?.servicesStopAt));
-  expect((await typed(n1, 'status')).stdout).toMatch(/^n1 has no majority\n.*Its services continue until [\d:]{8}/);
+  await n3.kill();
+  await n1.until('misses n3', ({ patience }) => patience?.silent[0]?.host === 'n3');
+  expect((await n1.run('status')).stdout).toMatch(/n3 may still run its services, because of the patience: they can start again at/);
+  await n2.kill();
+  await n1.until('has no majority', ({ patience }) => Boolean(patience?.servicesStopAt));
+  expect((await n1.run('status')).stdout).toMatch(/^n1 has no majority\n.*Its services continue until [\d:]{8}/);
   expect((await n1.status()).standing).toBe('quorate');
 });
 
 test('the time for which a lock had no holder includes the patience', async () => {
-  const lab = newLab();
-  const [n1, , n3] = await lab.cluster(3);
-  await lab.waitFor('all three vote', async () => (await n1.status()).quorum?.canLose === 1);
-  await lab.run(['patience', '4s', '--socket', n1.socketPath]);
-  const [first, second] = [connect({ socketPath: n3!.socketPath }), connect({ socketPath: n1.socketPath })];
+  const [n1, , n3] = await newLab().cluster(3);
+  await n1.run('patience', '4s');
+  const [first, second] = [connect({ socketPath: n3.socketPath }), connect({ socketPath: n1.socketPath })];
   onTestFinished(() => second.close());
   const { eventId } = await second.members();
   const held = await first.locks.acquire('web');
-  await n3!.kill();
+  await n3.kill();
   await held.release();
   await second.locks.request('web', () => {});
   for await (const { before, unheldMs } of second.changes({ types: ['lock-acquired'], since: eventId }) as AsyncIterable<EventJson>)

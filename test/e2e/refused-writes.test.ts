@@ -3,9 +3,10 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { ROUTES } from '../../src/api/routes.ts';
-import { type AgentProcess, Fleet } from '../support/agents.ts';
+import type { AgentProcess } from '../support/agents.ts';
+import { newLab } from '../support/lab.ts';
 
 /** JSON can contain an unpaired surrogate, but UTF-8 cannot. Python produces one for a file name that is not valid UTF-8. */
 const HALF = '\ud800';
@@ -102,24 +103,19 @@ test('there is a rejected request for every route that changes something', () =>
   expect(Object.keys(REFUSED).toSorted()).toEqual(changing.toSorted());
 });
 
-test('a rejected request leaves nothing behind, and the agent can restart', { timeout: 120_000 }, async () => {
-  const fleet = new Fleet();
-  onTestFinished(() => fleet.close());
+test('a rejected request leaves nothing behind, and the agent can restart', async () => {
+  const lab = newLab();
   // Agents with --dev allow `/v1/dev/partition`.
-  const binds = [1, 2, 3].map(() => `${fleet.address()}:7946`);
-  const launch = (bind: string, i: number): AgentProcess => fleet.launch({ name: `n${i + 1}`, bind, flags: ['--join', binds.join()] });
+  const binds = [1, 2, 3].map(() => `${lab.address()}:7946`);
+  const launch = (bind: string, i: number): AgentProcess => lab.launch({ name: `n${i + 1}`, bind, flags: ['--join', binds.join()] });
   const [first, ...others] = binds.map(launch) as [AgentProcess, ...AgentProcess[]];
-  await fleet.waitFor('n1 is quorate', async () => (await first.status()).standing === 'quorate');
-  await fleet.waitForView([first], { n1: 'alive', n2: 'alive', n3: 'alive' });
+  await lab.settled([first, ...others]);
   await Promise.all(others.map((other) => other.kill()));
-  await fleet.waitFor('n1 is fenced', async () => (await first.get('/v1/quorum')).status === 503);
-  await fleet.waitForView([first], { n1: 'alive', n2: 'suspect', n3: 'suspect' });
-  await fleet.waitFor(
-    'n1 has forgotten the requests of the others',
-    async () => !/"waiting":\["/.test((await first.get('/v1/locks')).body),
-  );
+  await first.untilStanding('fenced');
+  await lab.waitForView([first], { n1: 'alive', n2: 'suspect', n3: 'suspect' });
+  await lab.waitFor('n1 has forgotten the requests of the others', async () => !/"waiting":\["/.test((await first.get('/v1/locks')).body));
   let before = await tracesOf(first);
-  await fleet.waitFor('n1 has settled', async () => {
+  await lab.waitFor('n1 has settled', async () => {
     const now = await tracesOf(first);
     const isSettled = JSON.stringify(now) === JSON.stringify(before);
     before = now;
@@ -128,17 +124,12 @@ test('a rejected request leaves nothing behind, and the agent can restart', { ti
   for (const [route, requests] of Object.entries(REFUSED)) {
     for (const [target, body] of requests) {
       const what = `${route} ${target} ${JSON.stringify(body)}`.slice(0, 200);
-      const [method] = route.split(' ');
-      const { status } = await (method === 'GET'
-        ? first.get(target)
-        : method === 'PUT'
-          ? first.put(target, body)
-          : first.post(target, body));
+      const { status } = await first.ask(route.split(' ')[0]!, target, body);
       expect(status, what).toBeGreaterThanOrEqual(400);
       expect(await tracesOf(first), what).toEqual(before);
     }
   }
   expect(JSON.stringify(await first.events())).not.toMatch(/anna|backup|billing/);
   await first.stop();
-  await fleet.start({ name: 'n1', bind: first.bind, stateDir: first.stateDir, flags: [] });
+  await lab.restart(first);
 });

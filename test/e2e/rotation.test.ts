@@ -1,93 +1,86 @@
-// `quorate key rotate`: all running members get a new key, an agent that was offline gets it later, and one that was offline for too long
-// gets a clear error.
+// The key of a running cluster changes: with `quorate key rotate`, and by hand.
 
 import { expect, test } from 'vitest';
-import type { KeysJson } from '../../src/contract.ts';
 import { Key, keyIdText } from '../../src/seal/index.ts';
-import { type AgentProcess, type Fleet, freePort } from '../support/agents.ts';
+import type { AgentProcess } from '../support/agents.ts';
 import { newKeyFile } from '../support/key-file.ts';
 import { newLab } from '../support/lab.ts';
-
-/** One more voter per dwell time, after both new members were stable for a while. */
-const GROWTH_MS = 60_000;
 
 test('all members get a new key, also a host that was offline', async () => {
   const lab = newLab();
   const key = newKeyFile();
-  const host = lab.address();
-  const seed = `${host}:${await freePort(host)}`;
-  const n1 = await lab.start({ name: 'n1', flags: ['--dev', '--key-file', key], bind: seed });
-  const [n2, n3, n4, n5] = (await Promise.all(
-    ['n2', 'n3', 'n4', 'n5'].map((name) => lab.start({ name, flags: ['--join', seed, '--key-file', key] })),
-  )) as [AgentProcess, AgentProcess, AgentProcess, AgentProcess];
-  await lab.waitFor('all five vote', async () => (await n1.status()).record?.voters.length === 5, GROWTH_MS);
-  const [{ id: old }] = (await keysOf(n1)) as [KeysJson['keys'][number]];
+  const [n1, n2, n3, n4, n5] = await lab.cluster(5, () => ['--key-file', key]);
+  const old = (await n1.keys())[0]!.id;
   await Promise.all([n4, n5].map((agent) => agent.stop()));
 
-  const rotated = await lab.run(['key', 'rotate', '--socket', n2.socketPath]);
+  const rotated = await n2.run('key', 'rotate');
   expect(rotated.stderr).toMatch(/^all members have the new key [0-9a-f]{6}, and encrypt with it\./);
   const next = /key ([0-9a-f]{6}),/.exec(rotated.stderr)![1]!;
-  for (const agent of [n1, n2, n3]) await seals(lab, agent, next, [old]);
-  await lab.waitFor('nobody is said to lack it', async () => (await keysOf(n3))[0]?.lackedBy.length === 0);
+  for (const agent of [n1, n2, n3]) await seals(agent, next, [old]);
+  await lab.waitFor('nobody is said to lack it', async () => (await n3.keys())[0]?.lackedBy.length === 0);
   expect((await n3.events()).find(({ type }) => type === 'key-changed')?.reason).toBe(`the key ${next} now encrypts all packets`);
   expect((await n2.events()).filter(({ type }) => type === 'fenced' || type === 'member-failed')).toEqual([]);
 
   // It knows the others from before, and only the old key.
-  const back = await lab.start({ name: 'n4', flags: ['--join', seed], stateDir: n4.stateDir });
-  await seals(lab, back, next, [old]);
-  await lab.waitFor('it is quorate', async () => (await back.status()).standing === 'quorate');
+  const back = await lab.restart(n4, { flags: ['--join', n1.bind] });
+  await seals(back, next, [old]);
+  await back.untilStanding('quorate');
 
-  for (const { socketPath } of [n1, n2, n3, back]) expect((await lab.run(['key', 'drop', old, '--socket', socketPath])).code).toBe(0);
-  const late = await lab.start({ name: 'n5', flags: ['--join', seed], stateDir: n5.stateDir });
-  await lab.waitFor('it says which key to fetch', async () => {
-    const { problems } = await late.status();
-    return problems.some(
-      ({ code, message }) => code === 'keys-differ' && message.endsWith(`encrypts with the key ${next}, and this one with ${old}`),
-    );
-  });
+  await onAll([n1, n2, n3, back], 'drop', old);
+  const late = await lab.restart(n5, { flags: ['--join', n1.bind] });
+  const reason = `encrypts with the key ${next}, and this one with ${old}`;
+  await late.until('says which key to fetch', ({ problems }) =>
+    problems.some(({ code, message }) => code === 'keys-differ' && message.endsWith(reason)),
+  );
   // The file of the ring is a key file.
-  expect((await lab.run(['key', 'add', `${n1.stateDir}/key`, '--socket', late.socketPath])).code).toBe(0);
-  await seals(lab, late, next, [old]);
+  expect((await late.run('key', 'add', `${n1.stateDir}/key`)).code).toBe(0);
+  await seals(late, next, [old]);
   await lab.waitForView([n1, late], { n1: 'alive', n2: 'alive', n3: 'alive', n4: 'alive', n5: 'alive' });
-}, 180_000);
-
-test('a minority keeps its key, and a member that cannot store the new one is reported', async () => {
-  const lab = newLab();
-  const agents = await lab.cluster(3);
-  expect((await lab.run(['key', 'rotate', '--socket', agents[0].socketPath])).stderr).toMatch(
-    /^quorate: agents on loopback use a key that everybody knows\n/,
-  );
-  await lab.waitFor('all three vote', async () => (await agents[0].status()).record?.voters.length === 3);
-  const key = newKeyFile();
-  expect((await lab.run(['key', 'add', key, '--socket', agents[0].socketPath])).code).toBe(0);
-  const { id } = (await keysOf(agents[0]))[1]!;
-  expect((await lab.run(['key', 'use', id, '--socket', agents[0].socketPath])).stderr).toMatch(
-    new RegExp(`^quorate: not all members have the key ${id}: it is missing on n2, n3\n`),
-  );
-  for (const { socketPath } of agents.slice(1)) expect((await lab.run(['key', 'add', key, '--socket', socketPath])).code).toBe(0);
-  expect((await lab.run(['key', 'use', id, '--socket', agents[2]!.socketPath])).code).toBe(0);
-  for (const agent of agents) await seals(lab, agent, id, [keyIdText(Key.LOOPBACK.id)]);
-
-  await Promise.all(agents.slice(1).map((agent) => agent.kill()));
-  await lab.waitFor('it is fenced', async () => (await agents[0].status()).standing === 'fenced');
-  expect((await lab.run(['key', 'rotate', '--socket', agents[0].socketPath])).stderr).toMatch(/^quorate: this agent is not quorate, /);
-  await seals(lab, agents[0], id, [keyIdText(Key.LOOPBACK.id)]);
 });
 
-async function keysOf(agent: AgentProcess): Promise<KeysJson['keys']> {
-  return (JSON.parse((await agent.get('/v1/keys')).body) as KeysJson).keys;
+test('a key that all members have can be used without a fence, and a minority keeps its key', async () => {
+  const lab = newLab();
+  const agents = await lab.cluster(3);
+  const [n1, n2, n3] = agents;
+  const old = keyIdText(Key.LOOPBACK.id);
+  expect((await n1.run('key', 'rotate')).stderr).toMatch(/^quorate: agents on loopback use a key that everybody knows\n/);
+
+  const key = newKeyFile();
+  await onAll([n1], 'add', key);
+  const { id } = (await n1.keys())[1]!;
+  expect((await n1.run('key', 'use', id)).stderr).toContain(`quorate: not all members have the key ${id}: it is missing on n2, n3\n`);
+  await onAll([n2, n3], 'add', key);
+  await onAll([n3], 'use', id);
+  for (const agent of agents) await seals(agent, id, [old]);
+  await onAll(agents, 'drop', old);
+
+  // Wait longer than any lease, so that no member still depends on packets with the old key.
+  const { failMs } = (await n1.status()).lease!;
+  const droppedAtMs = performance.now();
+  await lab.waitFor('a lease has passed', () => performance.now() - droppedAtMs > failMs);
+  for (const agent of agents) {
+    await seals(agent, id, []);
+    expect((await agent.events()).filter(({ type }) => type === 'fenced' || type === 'member-failed')).toEqual([]);
+  }
+
+  // The key is in its state directory now.
+  await n3.stop();
+  const again = await lab.restart(n3);
+  await lab.waitForView([n1, again], { n1: 'alive', n2: 'alive', n3: 'alive' });
+
+  await Promise.all([n2.kill(), again.kill()]);
+  await n1.untilStanding('fenced');
+  expect((await n1.run('key', 'rotate')).stderr).toMatch(/^quorate: this agent is not quorate, /);
+  await seals(n1, id, []);
+});
+
+/** Runs `quorate key WORDS…` on these agents. */
+async function onAll(agents: readonly AgentProcess[], ...words: string[]): Promise<void> {
+  for (const agent of agents) expect(await agent.run('key', ...words)).toMatchObject({ code: 0, stdout: '' });
 }
 
-async function seals(lab: Fleet, agent: AgentProcess, id: string, accepted: readonly string[]): Promise<void> {
-  await lab.waitFor(`${agent.name} seals with ${id}, and accepts ${accepted.join()}`, async () => {
-    const keys = await keysOf(agent);
-    return (
-      keys[0]?.id === id &&
-      keys[0].isSending &&
-      keys
-        .slice(1)
-        .map((one) => one.id)
-        .join() === accepted.join()
-    );
-  });
+/** Waits until the agent encrypts with this key, and also accepts exactly these. */
+async function seals(agent: AgentProcess, id: string, accepted: readonly string[]): Promise<void> {
+  const keys = [{ id, isSending: true }, ...accepted.map((other) => ({ id: other, isSending: false }))];
+  await expect.poll(() => agent.keys(), { timeout: 60_000, message: agent.name }).toMatchObject(keys);
 }

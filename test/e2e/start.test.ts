@@ -1,10 +1,11 @@
 // `npm start`, the first thing that a new user types: three agents, a service, and commands that break them.
 
-import { spawn } from 'node:child_process';
+import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { outputOf, startProgram } from '../support/child.ts';
 import { root } from '../support/source-copy.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
@@ -13,18 +14,16 @@ const PATIENTLY = { timeout: 40_000 };
 function start() {
   const directory = temporaryDir();
   const env = { ...process.env, TMPDIR: directory, QUORATE_SOCKET: join(directory, 'usual.sock') };
-  const child = spawn(process.execPath, [join(root, 'scripts/start.mjs')], { env, stdio: ['pipe', 'pipe', 'inherit'] });
-  onTestFinished(() => void child.kill('SIGKILL'));
-  let out = '';
-  child.stdout.on('data', (piece) => (out += String(piece)));
-  const shows = (pattern: RegExp): Promise<void> => vi.waitFor(() => expect(out).toMatch(pattern), PATIENTLY);
-  const askWeb = async (): Promise<string> => (await fetch(/curl (http\S+)/.exec(out)![1]!)).text();
+  const child = startProgram(process.execPath, [join(root, 'scripts/start.mjs')], { env });
+  const said = outputOf(child);
+  const shows = (pattern: RegExp): Promise<void> => vi.waitFor(() => expect(said()).toMatch(pattern), PATIENTLY);
+  const askWeb = async (): Promise<string> => (await fetch(/curl (http\S+)/.exec(said())![1]!)).text();
   return { child, directory, shows, askWeb };
 }
 
 test('without input, it cuts off a host, shows that web ends before it starts elsewhere, and leaves nothing behind', async () => {
   const { child, directory, shows, askWeb } = start();
-  child.stdin.end();
+  child.stdin!.end();
   await shows(/host-1\talive.*\nhost-2\talive.*\nhost-3\talive/);
   await shows(/host-1 is cut off.*web has ended on host-1.*host-[23] starts web.*The agents keep running/s);
   await vi.waitFor(async () => expect(await askWeb()).toMatch(/^Hello from host-\d/), PATIENTLY);
@@ -35,11 +34,12 @@ test('without input, it cuts off a host, shows that web ends before it starts el
 });
 
 test('it explains wrong input, moves web when its host is switched off, and its processes end when it is killed', async () => {
-  const { child, shows, askWeb } = start();
-  child.stdin.write('kil\nkill\nkill host-1\n');
+  const { child, directory, shows, askWeb } = start();
+  child.stdin!.write('kil\nkill\nkill host-1\n');
   await shows(/there is no command 'kil'.*name one of these hosts.*host-1 loses power.*host-[23] starts web/s);
-  child.stdin.write('\n');
+  child.stdin!.write('\n');
   await shows(/host-1 boots.*host-1 is quorate/s);
   child.kill('SIGKILL');
   await vi.waitFor(() => expect(askWeb()).rejects.toThrow(), PATIENTLY);
+  await vi.waitFor(() => expect(spawnSync('pgrep', ['--full', directory]).status).toBe(1), PATIENTLY);
 });

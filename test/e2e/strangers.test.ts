@@ -4,6 +4,7 @@ import { randomBytes } from 'node:crypto';
 import { createSocket } from 'node:dgram';
 import { once } from 'node:events';
 import { connect } from 'node:net';
+import { buffer } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import { Envelopes, Key, PROTOCOL_VERSION } from '../../src/seal/index.ts';
 import type { AgentProcess } from '../support/agents.ts';
@@ -23,7 +24,7 @@ test('datagrams with a wrong key get no answer, and are counted', async () => {
 
   const sealed = new Envelopes().close(packet, Key.draw(), { kind: 'datagram' });
   const forged = Uint8Array.from(sealed);
-  forged.set(Buffer.from((await keyId(agent)).padStart(6, '0'), 'hex'), 2);
+  forged.set(Buffer.from((await agent.keys())[0]!.id, 'hex'), 2);
   const kinds: Readonly<Record<string, Uint8Array>> = {
     not_quorate: randomBytes(200).fill(0, 0, 1),
     unsupported_version: Uint8Array.from([0x51, 1, 0, 0, ...packet]),
@@ -37,12 +38,8 @@ test('datagrams with a wrong key get no answer, and are counted', async () => {
     // Not more than fits into the socket buffer.
     if (i % 10 === 9) await new Promise((resolve) => setTimeout(resolve, 2));
   }
-  for (const reason of Object.keys(kinds)) {
-    await newLab().waitFor(
-      `most of ${reason} are counted`,
-      async () => (await metric(agent, `quorate_unreadable_${reason}_total`)) > COUNT / 2,
-    );
-  }
+  for (const reason of Object.keys(kinds))
+    await expect.poll(() => metric(agent, `quorate_unreadable_${reason}_total`), { timeout: 60_000 }).toBeGreaterThan(COUNT / 2);
   expect(heard).toEqual([]);
   expect(await shown(agent)).toEqual(before);
   const lines = agent.stdout.split('\n').filter((line) => line.includes('"msg":"packet-refused"'));
@@ -60,12 +57,7 @@ test('TCP requests with a wrong key get a short refusal, with a rate limit', asy
     Array.from({ length: 60 }, async () => {
       const socket = connect(port, host);
       socket.write(Buffer.concat([prefix, question]));
-      let answer = Buffer.alloc(0);
-      socket.on('data', (bytes) => {
-        answer = Buffer.concat([answer, bytes]);
-      });
-      await once(socket, 'close');
-      return answer;
+      return await buffer(socket);
     }),
   );
   const seconds = Math.ceil((performance.now() - startMs) / 1000);
@@ -76,14 +68,9 @@ test('TCP requests with a wrong key get a short refusal, with a rate limit', asy
 });
 
 async function sealedAgent(): Promise<{ readonly agent: AgentProcess; readonly host: string; readonly port: number }> {
-  const agent = await newLab().start({ name: 'n1', flags: ['--dev', '--key-file', newKeyFile()] });
-  await newLab().waitFor('it leads', async () => (await agent.status()).leader !== null);
-  const [host, port] = (await agent.status()).address.split(':') as [string, string];
+  const [agent] = await newLab().cluster(1, () => ['--key-file', newKeyFile()]);
+  const [host, port] = agent.bind.split(':') as [string, string];
   return { agent, host, port: Number(port) };
-}
-
-async function keyId(agent: AgentProcess): Promise<string> {
-  return JSON.parse((await agent.get('/v1/keys')).body).keys[0].id;
 }
 
 async function shown(agent: AgentProcess): Promise<unknown> {

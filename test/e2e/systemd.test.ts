@@ -3,8 +3,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
-import { afterEach, beforeEach, describe, expect, onTestFinished, test } from 'vitest';
-import { Fleet } from '../support/agents.ts';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import type { Fleet } from '../support/agents.ts';
+import { newLab } from '../support/lab.ts';
 import { commandNow } from '../support/netlab/command.ts';
 
 const LISTEN = `$| = 1; socket(S, AF_UNIX, SOCK_DGRAM, 0); bind(S, sockaddr_un($ARGV[0])) or die $!; print "listening\\n";
@@ -24,25 +25,18 @@ const missing = ['systemd-notify', 'perl'].filter((tool) => !commandNow([tool, '
 if (missing.length > 0) process.stderr.write(`skipped: an agent under systemd: there is no ${missing.join(' and no ')}\n`);
 
 describe.skipIf(missing.length > 0)('an agent under systemd', () => {
-  let fleet: Fleet;
-  beforeEach(() => {
-    fleet = new Fleet();
-  });
-  afterEach(() => fleet.close());
-
   test('reports its start, and notifies the watchdog', async () => {
-    const { path, heard } = await standIn(fleet);
-    const via = ['env', `NOTIFY_SOCKET=${path}`, `WATCHDOG_USEC=${WATCHDOG_MS * 1000}`, `NODE_OPTIONS=--import=${stopsItsClocks}`];
-    const agent = fleet.launch({ name: 'n1', flags: ['--dev'], via });
-    await fleet.waitFor('it says that it is up', () => heard.includes('READY=1'));
+    const { lab, via, heard } = await standIn();
+    const agent = lab.launch({ via: [...via, `NODE_OPTIONS=--import=${stopsItsClocks}`] });
+    await lab.waitFor('it says that it is up', () => heard.includes('READY=1'));
     expect((await agent.get('/v1/status')).status).toBe(200);
     const feeds = (): number => heard.filter((text) => text === 'WATCHDOG=1').length;
-    await fleet.waitFor('it feeds the watchdog', () => feeds() >= 5);
+    await lab.waitFor('it feeds the watchdog', () => feeds() >= 5);
 
     process.kill(agent.pid, 'SIGUSR2');
     let last = { count: feeds(), atMs: performance.now() };
     // Longer than a busy machine delays a message that is sent four times per watchdog interval.
-    await fleet.waitFor('the watchdog bites', () => {
+    await lab.waitFor('the watchdog bites', () => {
       if (feeds() > last.count) last = { count: feeds(), atMs: performance.now() };
       return performance.now() - last.atMs > 5 * WATCHDOG_MS;
     });
@@ -50,36 +44,33 @@ describe.skipIf(missing.length > 0)('an agent under systemd', () => {
   });
 
   test('extends the time that systemd allows for a stop, while a command ends', async () => {
-    const { path, heard } = await standIn(fleet);
-    const agent = fleet.launch({
-      name: 'n1',
-      flags: ['--dev'],
-      via: ['env', `NOTIFY_SOCKET=${path}`, `WATCHDOG_USEC=${WATCHDOG_MS * 1000}`],
-    });
-    const until = fleet.path('end');
+    const { lab, via, heard } = await standIn();
+    const agent = lab.launch({ via });
+    const until = lab.path('end');
     const command = `trap 'until [ -e ${until} ]; do sleep 0.1; done; exit' TERM; echo runs; while :; do sleep 0.1; done`;
-    const run = fleet.begin(['run', '--once', '--lock', 'a', '--grace', '1h', '--socket', agent.socketPath, '--', 'sh', '-c', command]);
-    await fleet.waitFor('the command runs', () => run.stdout.includes('runs'));
+    const run = agent.begin('run', '--once', '--lock', 'a', '--grace', '1h', '--', 'sh', '-c', command);
+    await lab.waitFor('the command runs', () => run.stdout.includes('runs'));
     process.kill(agent.pid, 'SIGTERM');
-    await fleet.waitFor(
+    await lab.waitFor(
       'it extends the time',
       () => heard.filter((text) => text === `EXTEND_TIMEOUT_USEC=${WATCHDOG_MS * 1000}`).length >= 3,
     );
     expect(agent.hasEnded).toBe(false);
     writeFileSync(until, '');
-    await fleet.waitFor('the agent ends', () => agent.hasEnded);
+    await lab.waitFor('the agent ends', () => agent.hasEnded);
   });
 
   test('does not pass the notification socket to hooks', async () => {
-    const { path } = await standIn(fleet);
-    const agent = fleet.launch({ name: 'n1', flags: ['--dev', '--on', 'leader-changed=env'], via: ['env', `NOTIFY_SOCKET=${path}`] });
-    await fleet.waitFor('the hook has run', () => agent.stdout.includes('QUORATE_EVENT=leader-changed'));
+    const { lab, via } = await standIn();
+    const agent = lab.launch({ flags: ['--dev', '--on', 'leader-changed=env'], via });
+    await lab.waitFor('the hook has run', () => agent.stdout.includes('QUORATE_EVENT=leader-changed'));
     expect(agent.stdout).not.toContain('NOTIFY_SOCKET');
   });
 
   test('continues if notifications fail, with a hint', async () => {
-    const agent = fleet.launch({ name: 'n1', flags: ['--dev'], via: ['env', 'NOTIFY_SOCKET=/nowhere'] });
-    await fleet.waitFor('it says so', () => agent.stderr.includes('→'));
+    const lab = newLab();
+    const agent = lab.launch({ via: ['env', 'NOTIFY_SOCKET=/nowhere'] });
+    await lab.waitFor('it says so', () => agent.stderr.includes('→'));
     expect(agent.stderr).toMatch(
       /^quorate: systemd cannot be told READY=1: .*No such file or directory\n {2}→ see that systemd-notify works/m,
     );
@@ -87,13 +78,14 @@ describe.skipIf(missing.length > 0)('an agent under systemd', () => {
   });
 });
 
-/** The messages that arrive at its path. */
-async function standIn(fleet: Fleet): Promise<{ readonly path: string; readonly heard: string[] }> {
-  const path = fleet.path('notify');
+/** `via` gives an agent the variables of systemd, and `heard` contains its messages. */
+async function standIn(): Promise<{ readonly lab: Fleet; readonly via: readonly string[]; readonly heard: readonly string[] }> {
+  const lab = newLab();
+  const path = lab.path('notify');
   const listener = spawn('perl', ['-MSocket', '-e', LISTEN, path], { stdio: ['ignore', 'pipe', 'inherit'] });
   onTestFinished(() => void listener.kill());
   const heard: string[] = [];
   await once(listener.stdout.setEncoding('utf8'), 'data');
   listener.stdout.on('data', (text: string) => heard.push(...text.split('\n').filter((line) => /=/.test(line) && line !== 'BARRIER=1')));
-  return { path, heard };
+  return { lab, via: ['env', `NOTIFY_SOCKET=${path}`, `WATCHDOG_USEC=${WATCHDOG_MS * 1000}`], heard };
 }

@@ -5,8 +5,8 @@ import { newLab } from '../support/lab.ts';
 
 test('only the printed address opens the page, because it contains a secret', async () => {
   const lab = newLab();
-  const agent = await lab.start({ name: 'n1', flags: ['--dev'] });
-  const door = lab.begin(['ui', '--socket', agent.socketPath]);
+  const agent = await lab.start();
+  const door = agent.begin('ui');
   await lab.waitFor('the page has an address', () => door.stdout.endsWith('\n'));
   const url = new URL(door.stdout.trim());
   const statusOf = async (path: string, cookie = ''): Promise<number> =>

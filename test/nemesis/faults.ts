@@ -1,7 +1,8 @@
 // Faults on real hosts. The random choices are made before the fault begins, so that a seed always causes the same faults.
 
-import { readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
+import { readText } from '../../src/base/text-file.ts';
 import type { Random } from '../../src/core/index.ts';
 import type { Running } from '../support/agents.ts';
 import type { Host, Hosts } from '../support/hosts.ts';
@@ -151,26 +152,14 @@ export const FAULTS: Readonly<Record<string, (choice: RandomChoice) => Trouble>>
     }),
 
   // Commands of operators, at a bad time.
-  'key rotated': (choice) =>
-    onOne(choice, (lab, host) => {
-      lab.type(host, 'key', 'rotate');
-      return nothing;
-    }),
-  'left for good': (choice) =>
-    onOne(
-      choice,
-      (lab, host) => {
-        lab.type(host, 'leave');
-        return nothing;
-      },
-      'and is started again',
-    ),
+  'key rotated': (choice) => onOne(choice, typed('key', 'rotate')),
+  'left for good': (choice) => onOne(choice, typed('leave'), 'and is started again'),
   'vote taken': (choice) =>
     onOne(choice, (lab, host) => {
-      lab.type(host, 'voters', 'remove', host.name);
+      host.agent.begin('voters', 'remove', host.name);
       // Any host that still works can undo this.
       return async () => {
-        for (const asked of lab.hosts) if ((await lab.type(asked, 'voters', 'add', host.name).ended).code === 0) return;
+        for (const asked of lab.hosts) if ((await asked.agent.begin('voters', 'add', host.name).ended).code === 0) return;
       };
     }),
 
@@ -198,16 +187,7 @@ export const FAULTS: Readonly<Record<string, (choice: RandomChoice) => Trouble>>
 
 /** The last word of the guard's command line is `guard`. */
 function isGuard(pid: number): boolean {
-  return read(`/proc/${pid}/cmdline`).endsWith('\0guard\0');
-}
-
-/** Returns an empty text if the process has ended. */
-function read(path: string): string {
-  try {
-    return readFileSync(path, 'utf8');
-  } catch {
-    return '';
-  }
+  return readText(`/proc/${pid}/cmdline`).endsWith('\0guard\0');
 }
 
 const nothing: Lift = async () => {};
@@ -293,6 +273,13 @@ function atHost(begin: string, end: string): OnHost {
     const run = async (line: string): Promise<void> => void (await command([...net.onHost(number), '/bin/sh', '-c', line]));
     await run(begin);
     return () => run(end);
+  };
+}
+
+function typed(...words: readonly string[]): OnHost {
+  return (_, { agent }) => {
+    agent.begin(...words);
+    return nothing;
   };
 }
 

@@ -2,8 +2,9 @@
 
 import { expect, test } from 'vitest';
 import type { EventJson } from '../../src/contract.ts';
+import type { Told } from '../support/event-watch.ts';
 import type { Life } from '../support/worker-watch.ts';
-import { judge, type Told } from './judge.ts';
+import { judge } from './judge.ts';
 
 function life(name: string, token: string | null, startedAtMs: number, endedAtMs: number | null): Life {
   return { name, token, pid: startedAtMs, startedAtMs, endedAtMs };

@@ -1,11 +1,7 @@
 // Compares the events of all agents and the times of all workers, on one clock, with the guarantees.
 
-import type { Stamped } from '../support/event-watch.ts';
+import type { Told } from '../support/event-watch.ts';
 import type { Life } from '../support/worker-watch.ts';
-
-export interface Told extends Stamped {
-  readonly host: string;
-}
 
 export interface Verdict {
   readonly violations: readonly string[];

@@ -10,7 +10,7 @@ import type { Lift } from '../support/netlab/index.ts';
 import { sharedNowMs } from '../support/one-clock.ts';
 import { FAULTS, RandomChoice, type Trouble } from './faults.ts';
 import { type FaultChange, historyOf } from './history.ts';
-import { hostOf, judge, LOCKS, lockOf, type Told } from './judge.ts';
+import { hostOf, judge, LOCKS, lockOf } from './judge.ts';
 import { Services } from './services.ts';
 
 const HOSTS = { least: 5, most: 7 };
@@ -50,7 +50,6 @@ export async function nemesis({ seed, forMs, only, print, reportFile, historyFil
   const random = new Random(seed);
   const count = HOSTS.least + random.below(HOSTS.most - HOSTS.least + 1);
   const choice = new RandomChoice(random, count);
-  const told: Told[] = [];
   const startMs = sharedNowMs();
   const lines: string[] = [];
   const say = (line: string): void => {
@@ -60,12 +59,7 @@ export async function nemesis({ seed, forMs, only, print, reportFile, historyFil
   };
 
   say(`${count} hosts, seed ${seed}, Node ${process.versions.node}`);
-  const lab = await Hosts.open(count, {
-    profile: 'lan',
-    keepsOutput: true,
-    canSpoil: true,
-    onEvent: (host, stamped) => void told.push({ ...stamped, host }),
-  });
+  const lab = await Hosts.open(count, { canSpoil: true });
   const crashes: string[] = [];
   const services = new Services(lab, (what, isOurs) => {
     say(`  ${what}`);
@@ -87,16 +81,16 @@ export async function nemesis({ seed, forMs, only, print, reportFile, historyFil
       services.areJobsShort = false;
       const healedAtMs = sharedNowMs();
       const missing = await waitUntilWhole(lab);
-      const { violations: found } = judge(told, lab.workers.lives);
+      const { violations: found } = judge(lab.told, lab.workers.lives);
       violations = [...crashes, ...found, ...(missing === null ? [] : [`not whole after ${WHOLE_WITHIN_MS / 1000} s: ${missing}`])];
       wholeAfterMs.push(sharedNowMs() - healedAtMs);
       if (violations.length === 0) say(`whole again after ${(wholeAfterMs.at(-1)! / 1000).toFixed(1)} s`);
     }
     for (const violation of violations) say(`VIOLATION: ${violation}`);
     mkdirSync(dirname(reportFile), { recursive: true });
-    writeFileSync(reportFile, report(lines, told, lab));
+    writeFileSync(reportFile, report(lines, lab));
     if (historyFile !== undefined) writeFileSync(historyFile, historyOf(services.clients, lab.workers.lives, changes));
-    summary(tried, wholeAfterMs, judge(told, lab.workers.lives).marginsMs).forEach(print);
+    summary(tried, wholeAfterMs, judge(lab.told, lab.workers.lives).marginsMs).forEach(print);
     return violations;
   } finally {
     services.end();
@@ -200,8 +194,8 @@ function summary(tried: ReadonlyMap<string, number>, wholeAfterMs: readonly numb
   ];
 }
 
-function report(lines: readonly string[], told: readonly Told[], lab: Hosts): string {
-  const events = [...told]
+function report(lines: readonly string[], lab: Hosts): string {
+  const events = [...lab.told]
     .sort((a, b) => a.earliestMs - b.earliestMs)
     .map(({ host, earliestMs, event }) => `${earliestMs.toFixed(1)} ${host} ${JSON.stringify(event)}`);
   const lives = lab.workers.lives.map((life) => `${life.startedAtMs.toFixed(1)} ${JSON.stringify(life)}`);

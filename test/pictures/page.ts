@@ -14,7 +14,7 @@ const LOOK = { width: 1040, height: 560, scale: 1.15 };
 const PATIENCE_MS = 60_000;
 
 export async function pagePictures(chromium: string): Promise<Readonly<Record<'light' | 'dark', Buffer>>> {
-  const fleet = new Fleet({ profile: 'lan', keepsOutput: true });
+  const fleet = new Fleet();
   const browser = new Browser(chromium);
   try {
     const agents = await startHosts(fleet);
@@ -25,14 +25,8 @@ export async function pagePictures(chromium: string): Promise<Readonly<Record<'l
     await fleet.waitFor('the page has an address', () => door.stdout.includes('http://'));
 
     const page = await browser.open(door.stdout.trim(), LOOK);
-    const shows = (words: string): Promise<void> =>
-      fleet.waitFor(
-        `the page shows: ${words}`,
-        async () => String(await page.find('document.body?.innerText')).includes(words),
-        PATIENCE_MS,
-      );
-    await shows('db-2 took over postgres from db-1');
-    await shows('postgres\tdb-2');
+    await page.shows('db-2 took over postgres from db-1');
+    await page.shows('postgres\tdb-2');
     const light = await page.picture();
     await page.wear({ ...LOOK, isDark: true });
     return { light, dark: await page.picture() };

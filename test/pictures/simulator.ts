@@ -17,13 +17,11 @@ export async function simulatorPictures(chromium: string): Promise<Readonly<Reco
     const file = join(fleet.directory, 'simulator.html');
     writeFileSync(file, await buildPage(await buildSimulation()));
     const page = await browser.open(pathToFileURL(file).href, LOOK);
-    const shows = (words: string): Promise<void> =>
-      fleet.waitFor(`the page shows: ${words}`, async () => String(await page.find('document.body?.innerText')).includes(words));
-    await shows('web runs on n1');
+    await page.shows('web runs on n1');
     await page.find('document.querySelector("[data-name=minority]").click()');
     for (const words of STEPS) {
       await page.find('document.querySelector("#note button").click()');
-      await shows(words);
+      await page.shows(words);
     }
     const light = await page.picture();
     await page.wear({ ...LOOK, isDark: true });

@@ -4,7 +4,8 @@
 import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest';
 import { installEngine, WITH_ENGINES } from '../support/machines/containers.ts';
 import { describeMachines, type Machine, Machines } from '../support/machines/index.ts';
-import { createExample, exampleOf } from '../support/machines/pages.ts';
+import { createExample } from '../support/machines/pages.ts';
+import { exampleOf } from '../support/markdown.ts';
 
 /** The commands of the page, for the addresses of the machines. */
 const linesWith = (text: string): string => exampleOf('home-servers', text).replaceAll('192.168.1.', '10.77.0.');

@@ -3,7 +3,8 @@
 
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { describeMachines, type Machine, Machines } from '../support/machines/index.ts';
-import { exampleOf, writeFile } from '../support/machines/pages.ts';
+import { writeFile } from '../support/machines/pages.ts';
+import { exampleOf } from '../support/markdown.ts';
 
 const ENDLESS = '#!/bin/sh\nexec sleep infinity\n';
 

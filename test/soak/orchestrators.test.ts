@@ -4,8 +4,9 @@ import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFailed, test } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
-import { exampleOf, writeFile } from '../support/machines/pages.ts';
+import { writeFile } from '../support/machines/pages.ts';
 import { ServiceRuns } from '../support/machines/service-runs.ts';
+import { exampleOf } from '../support/markdown.ts';
 import { commandNow } from '../support/netlab/command.ts';
 
 const WORKER = `#!/bin/sh

@@ -2,7 +2,8 @@
 
 import { expect, test } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
-import { exampleOf, writeFile } from '../support/machines/pages.ts';
+import { writeFile } from '../support/machines/pages.ts';
+import { exampleOf } from '../support/markdown.ts';
 
 const COROSYNC = `totem {
   version: 2

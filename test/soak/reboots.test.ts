@@ -2,7 +2,8 @@
 
 import { expect, onTestFailed, test, vi } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
-import { createExample, exampleOf, writeFile } from '../support/machines/pages.ts';
+import { createExample, writeFile } from '../support/machines/pages.ts';
+import { exampleOf } from '../support/markdown.ts';
 
 /** Version 1 is installed, and a repository has version 2. Like a kernel, it calls the hook of unattended-upgrades that asks for a reboot. */
 const OFFER_UPDATE = `set -e

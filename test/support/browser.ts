@@ -5,6 +5,10 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
+import { until } from './until.ts';
+
+/** The browser is slow on a busy machine. */
+const PATIENCE_MS = 120_000;
 
 /** Returns null if Chromium is not installed. */
 export function findChromium(): string | null {
@@ -106,6 +110,16 @@ export class Page {
     const { result, exceptionDetails } = await this.send('Runtime.evaluate', { expression, returnByValue: true, awaitPromise: true });
     if (exceptionDetails !== undefined) throw new Error(`${expression}: ${JSON.stringify(exceptionDetails)}`);
     return (result as { readonly value?: unknown }).value;
+  }
+
+  /** Waits until this JavaScript expression is true. */
+  until(expression: string): Promise<void> {
+    return until(async () => (await this.find(expression)) === true, expression, PATIENCE_MS);
+  }
+
+  /** Waits until the page contains this text. */
+  shows(text: string): Promise<void> {
+    return this.until(`document.body?.innerText.includes(${JSON.stringify(text)})`);
   }
 
   /** Keys without a character, and Enter. */

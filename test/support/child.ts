@@ -33,7 +33,7 @@ export function startChild(file: string, args: readonly string[], options: Spawn
 }
 
 /** The program is killed at the end of the test. */
-export function startProgram(program: string, args: readonly string[], options: SpawnOptions): ChildProcess {
+export function startProgram(program: string, args: readonly string[], options: SpawnOptions = {}): ChildProcess {
   const child = spawn(program, args, options);
   onTestFinished(() => {
     if (child.exitCode === null && child.signalCode === null) child.kill('SIGKILL');

@@ -1,5 +1,7 @@
 // Extracts code, links and tables from a Markdown page.
 
+import { readFileSync } from 'node:fs';
+
 export interface Page {
   /** Fenced code. */
   readonly blocks: readonly { readonly language: string; readonly text: string }[];
@@ -33,6 +35,20 @@ export function readPage(markdown: string): Page {
     rows,
     column: (firstHeader) => rows(firstHeader).map(([first]) => first!),
   };
+}
+
+/** The code blocks in this language, on a page of the manual or in the README. */
+export function examplesOf(topic: string, language?: string): string[] {
+  const file = new URL(topic === 'README' ? '../../README.md' : `../../src/manual/${topic}.md`, import.meta.url);
+  const { blocks } = readPage(readFileSync(file, 'utf8'));
+  return blocks.filter((block) => language === undefined || block.language === language).map(({ text }) => text);
+}
+
+/** The code block of this page that contains this text. */
+export function exampleOf(topic: string, part: string): string {
+  const example = examplesOf(topic).find((text) => text.includes(part));
+  if (example === undefined) throw new Error(`${topic}.md has no example with: ${part}`);
+  return example;
 }
 
 /** Splits a command line into words like a shell, with quotes. Redirections are no arguments. */

@@ -2,8 +2,8 @@
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { request } from 'node:http';
 import { describe, onTestFinished } from 'vitest';
+import { outputOf } from './child.ts';
 
 /** Programs for administrators are not in every user's PATH. */
 const PATH = `${process.env.PATH}:/usr/sbin:/sbin`;
@@ -17,31 +17,12 @@ export function describeWith(program: string, tests: () => void): void {
 /** Runs until the test ends. Returns a function that gives its output so far. */
 export function begin(program: string, args: readonly string[]): () => string {
   const child = spawn(program, args, { env: { PATH }, stdio: ['ignore', 'pipe', 'pipe'] });
-  let said = '';
-  for (const stream of [child.stdout, child.stderr])
-    stream.on('data', (bytes) => {
-      said += bytes;
-    });
   const ended = once(child, 'close');
   onTestFinished(async () => {
     child.kill();
     await ended;
   });
-  return () => said;
-}
-
-/** Each request has its own connection, so a restart of the server does not break the next one. */
-export function requestTo(place: string): Promise<{ readonly status: string; readonly body: string }> {
-  return new Promise((resolve) => {
-    const asked = request(`http://${place}/`, { agent: false }, (response) => {
-      let body = '';
-      response.setEncoding('utf8').on('data', (text: string) => {
-        body += text;
-      });
-      response.on('end', () => resolve({ status: String(response.statusCode), body }));
-    });
-    asked.on('error', (error) => resolve({ status: error.message, body: '' })).end();
-  });
+  return outputOf(child);
 }
 
 /** Runs a program and returns its exit code and output. */

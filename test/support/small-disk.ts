@@ -8,7 +8,8 @@ import { join } from 'node:path';
 import { type Argv, command } from './netlab/command.ts';
 
 const MAKE = 'mount -t tmpfs -o size=8m disk /mnt && echo made && exec cat';
-const MAKE_READ_ONLY = 'mount --bind /mnt /mnt && mount -o remount,bind,ro /mnt';
+/** A disk with open files cannot be remounted, so this is a second mount. It is busy while a process writes a file. */
+const MAKE_READ_ONLY = 'mount --bind /mnt /mnt && for try in $(seq 100); do mount -o remount,bind,ro /mnt && exit; sleep 0.1; done; exit 1';
 
 export class SmallDisk {
   /** The path for processes that run `inside`. */
@@ -60,7 +61,7 @@ export class SmallDisk {
 }
 
 /** Fills the disk completely. */
-export function fill(path: string): void {
+function fill(path: string): void {
   const file = openSync(path, 'w');
   for (let bytes = 65_536; bytes > 0; ) {
     try {

@@ -6,6 +6,7 @@ import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 
 export const root = join(import.meta.dirname, '..', '..');
+export const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { readonly version: string };
 const SOURCES = `.gitignore .npmrc LICENSE README.md package.json package-lock.json tsconfig.json scripts src test`.split(' ');
 
 export interface Edit {

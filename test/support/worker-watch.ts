@@ -76,15 +76,3 @@ export class WorkerWatch {
     life.endedAtMs = sharedNowMs();
   }
 }
-
-/** The total time during which two of these workers ran at the same time. */
-export function overlapMs(lives: readonly Life[], nowMs: number): number {
-  let sum = 0;
-  lives.forEach((one, i) => {
-    for (const other of lives.slice(i + 1)) {
-      const endMs = Math.min(one.endedAtMs ?? nowMs, other.endedAtMs ?? nowMs);
-      sum += Math.max(0, endMs - Math.max(one.startedAtMs, other.startedAtMs));
-    }
-  });
-  return sum;
-}

@@ -27,7 +27,7 @@ describeHosts('a host without a network link', () => {
     const codes = async (): Promise<string[]> => (await unplugged.agent.status()).problems.map(({ code }) => code);
     await unplugged.agent.status();
     await lab.net.unplug(2);
-    await lab.fleet.waitFor('it is fenced', async () => (await unplugged.agent.status()).standing === 'fenced');
+    await unplugged.agent.untilStanding('fenced');
     const [problem] = (await unplugged.agent.status()).problems;
     expect(problem).toMatchObject({
       code: 'no-carrier',

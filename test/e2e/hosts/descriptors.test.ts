@@ -16,11 +16,11 @@ describeHosts('an agent without free file descriptors', () => {
     // The other agent needs the vote of this one to condemn it, and this one has to write its vote to disk first.
     const { failMs } = (await lab.host(1).agent.status()).lease!;
     await lab.fleet.waitFor('twice T_fail have passed', () => sharedNowMs() > limitedAtMs + 2 * failMs);
-    expect(lab.host(1).events.firstAfter(limitedAtMs, 'member-failed')).toBeUndefined();
+    expect(lab.firstEvent(lab.host(1), limitedAtMs, 'member-failed')).toBeUndefined();
     await limit(1024);
     for (const host of lab.those([1, 2])) {
-      await lab.told(host, limitedAtMs, 'member-failed', killed!.name);
-      expect(host.events.firstAfter(limitedAtMs, 'fenced')).toBeUndefined();
+      expect((await lab.waitForEvent(host, limitedAtMs, 'member-failed')).event.member).toBe(killed!.name);
+      expect(lab.firstEvent(host, limitedAtMs, 'fenced')).toBeUndefined();
     }
     expect(starved!.agent.hasEnded).toBe(false);
   });

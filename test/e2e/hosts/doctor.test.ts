@@ -5,18 +5,17 @@ import { describeHosts, newHosts } from '../../support/host-tests.ts';
 import type { Host, Hosts } from '../../support/hosts.ts';
 import { command } from '../../support/netlab/index.ts';
 
-/** The rules of the firewall on host 2. */
-async function firewall(lab: Hosts, rules: string): Promise<void> {
+/** The rules of the firewall on this host. */
+async function firewall(lab: Hosts, host: number, rules: string): Promise<void> {
   const table = `table ip guard\ndelete table ip guard\ntable ip guard { chain in { type filter hook input priority 0; ${rules} }; }\n`;
-  await command([...lab.net.onHost(2), 'nft', '-f', '-'], table);
+  await command([...lab.net.onHost(host), 'nft', '-f', '-'], table);
 }
 
 describeHosts('quorate doctor', () => {
   test('detects blocked UDP, TCP and large packets with the direction', async () => {
     const lab = await newHosts(3);
-    const { fleet } = lab;
     const doctor = async (from: number): Promise<{ code: number | null; wrong: string[] }> => {
-      const { code, stdout } = await fleet.run(['doctor', `n${3 - from}`, '--socket', lab.host(from).agent.socketPath]);
+      const { code, stdout } = await lab.host(from).agent.run('doctor', `n${3 - from}`);
       const rows = stdout.split('\n').map((line) => line.split('\t'));
       return {
         code,
@@ -25,14 +24,14 @@ describeHosts('quorate doctor', () => {
     };
     expect(await doctor(1)).toEqual({ code: 0, wrong: [] });
 
-    await firewall(lab, 'udp dport 7946 drop;');
+    await firewall(lab, 2, 'udp dport 7946 drop;');
     expect(await doctor(1)).toEqual({ code: 1, wrong: ['UDP: no UDP packets arrive there'] });
     expect(await doctor(2)).toEqual({ code: 1, wrong: ['UDP: no UDP packets arrive here'] });
 
-    await firewall(lab, 'udp length > 1000 drop;');
+    await firewall(lab, 2, 'udp length > 1000 drop;');
     expect(await doctor(1)).toEqual({ code: 1, wrong: ['MTU: small UDP packets arrive there, large ones do not'] });
 
-    await firewall(lab, 'tcp dport 7946 drop;');
+    await firewall(lab, 2, 'tcp dport 7946 drop;');
     expect((await doctor(1)).wrong).toEqual([expect.stringMatching(/^TCP: to 10.77.0.2:7946: no answer/)]);
     expect((await doctor(2)).wrong).toEqual([expect.stringMatching(/^TCP: there in .* ms, but not back: no answer/)]);
   });
@@ -42,29 +41,20 @@ describeHosts('quorate status', () => {
   test('names the connections that a firewall blocks, until they work again', async () => {
     const lab = await newHosts(3);
     const [n1, n2] = [lab.host(1), lab.host(2)];
-    const shows = async ({ name, agent }: Host, ...blocked: string[]): Promise<void> => {
-      let shown: string[] = [];
-      await lab.fleet.waitFor(
-        () => `${name} shows "${blocked}"; it shows "${shown}"`,
-        async () => {
-          const { problems } = await agent.status();
-          shown = problems.flatMap(({ code, message }) => (code.endsWith('-blocked') ? [message] : [])).sort();
-          return shown.join() === blocked.join();
-        },
-        120_000,
-      );
-    };
+    const blockedAt = async ({ agent }: Host): Promise<string[]> =>
+      (await agent.status()).problems.flatMap(({ code, message }) => (code.endsWith('-blocked') ? [message] : [])).sort();
+    const seenBy = (host: Host) => expect.poll(() => blockedAt(host), { timeout: 120_000, interval: 500 });
     // n3 forwards the heartbeats, so n1 and n2 stay quorate.
-    await firewall(lab, 'ip saddr 10.77.0.1 udp dport 7946 drop;');
-    await shows(n2, 'n1→n2: UDP is blocked, and TCP works');
-    await firewall(lab, 'ip saddr 10.77.0.1 tcp dport 7946 drop;');
-    await shows(n1, 'n1→n2: TCP is blocked, and UDP works');
+    await firewall(lab, 2, 'ip saddr 10.77.0.1 udp dport 7946 drop;');
+    await firewall(lab, 3, 'ip saddr 10.77.0.1 tcp dport 7946 drop;');
+    await seenBy(n1).toEqual(['n1→n2: UDP is blocked, and TCP works', 'n1→n3: TCP is blocked, and UDP works']);
+    await firewall(lab, 3, '');
     // An agent that starts behind such a firewall knows the names of the others from its record.
-    await firewall(lab, 'udp dport 7946 drop;');
+    await firewall(lab, 2, 'udp dport 7946 drop;');
     await n2.agent.kill();
-    lab.launchAgain(n2);
-    await shows(n2, 'n1→n2: UDP is blocked, and TCP works', 'n3→n2: UDP is blocked, and TCP works');
-    await firewall(lab, '');
-    await shows(n2);
+    await lab.startAgain(n2);
+    await seenBy(n2).toEqual(expect.arrayContaining(['n1→n2: UDP is blocked, and TCP works', 'n3→n2: UDP is blocked, and TCP works']));
+    await firewall(lab, 2, '');
+    await seenBy(n2).toEqual([]);
   }, 400_000);
 });

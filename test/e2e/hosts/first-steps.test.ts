@@ -21,11 +21,9 @@ describeHosts('three hosts with the same settings', () => {
         bind: `${net.addressOf(host)}:7946`,
         via: net.onHost(host),
       });
-    const agents = [launch(1), launch(2)];
-    for (const agent of agents) await lab.answers(agent);
-    const [h1, h2] = agents as [AgentProcess, AgentProcess];
-    await lab.waitFor('h1 waits for a third host', async () =>
-      (await h1.status()).problems.some(({ message }) => message.includes('a new cluster needs 3 hosts, and this one and h2 are here')),
+    const [h1, h2] = [launch(1), launch(2)];
+    await h1.until('waits for a third host', ({ problems }) =>
+      problems.some(({ message }) => message.includes('a new cluster needs 3 hosts, and this one and h2 are here')),
     );
     expect((await h1.get('/v1/quorum')).status).toBe(503);
 
@@ -34,21 +32,18 @@ describeHosts('three hosts with the same settings', () => {
       return shown.every(({ standing, clusterId }) => standing === 'quorate' && clusterId === shown[0]!.clusterId);
     };
     let h3 = launch(3);
-    await lab.answers(h3);
-    await lab.waitFor('there is one cluster', () => isOne([h1, h2, h3]));
-    await lab.waitFor('all three vote', async () => (await h1.status()).quorum?.voters === 3);
+    await lab.settled([h1, h2, h3]);
 
     // An empty state directory.
     await h3.kill();
     h3 = launch(3);
     await lab.waitFor('h3 is back with a new disk', () => isOne([h1, h2, h3]));
     const { id } = await h3.status();
-    const hasVote = async (): Promise<boolean> => (await h1.status()).record?.voters.some((voter) => voter.id === id) === true;
-    await lab.waitFor('it has the vote of the lost one', hasVote, 60_000);
+    await h1.until('gives the vote of the lost disk to h3', ({ record }) => record?.voters.some((voter) => voter.id === id) === true);
 
     await net.split([1], [2, 3]);
-    await lab.waitFor('h1 has no majority', async () => (await h1.status()).standing === 'fenced');
-    const recover = (...names: string[]) => lab.run(['recover', '--yes', ...names, '--socket', h1.socketPath]);
+    await h1.untilStanding('fenced');
+    const recover = (...names: string[]) => h1.run('recover', '--yes', ...names);
     // If the machine is busy, h1 suspects nobody for another moment (R2).
     await lab.waitFor('h2 and h3 do not answer', async () => (await recover()).stderr.includes('These do not answer: h2, h3'));
     expect((await recover('h2')).stderr).toContain('h3 did not answer either');
@@ -59,7 +54,7 @@ describeHosts('three hosts with the same settings', () => {
     await lab.waitFor('the others have joined it', () => isOne([h1, h2, h3]));
     expect((await h3.status()).clusterId).toBe(clusterId);
     expect([h1, h2, h3].map(({ hasEnded }) => hasEnded)).toEqual([false, false, false]);
-    const { stdout } = await lab.run(['events', '--since', '1h', '--socket', h2.socketPath]);
+    const { stdout } = await h2.run('events', '--since', '1h');
     expect(stdout).toMatch(/this host joins the cluster of 10\.77\.0\.\d:7946, .* was recovered later/);
   });
 });

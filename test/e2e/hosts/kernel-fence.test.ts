@@ -1,12 +1,11 @@
 // The kernel still sends data that a killed process has handed to TCP. The fence in the kernel prevents this after the end of the lease.
 
-import { spawn } from 'node:child_process';
 import { mkdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { findHostFeatures } from '../../../src/cli/run/group.ts';
-import { describeHosts } from '../../support/host-tests.ts';
-import { Hosts } from '../../support/hosts.ts';
+import { outputOf, startProgram } from '../../support/child.ts';
+import { describeHosts, newHosts } from '../../support/host-tests.ts';
 
 const SERVER = `require('node:net').createServer((socket) => socket.on('error', () => {}).pipe(process.stdout, { end: false }))
   .listen(7000, () => console.log('listening'))`;
@@ -28,35 +27,28 @@ async function fenceObstacle(): Promise<string | null> {
 }
 
 describeHosts('a command whose host was cut off', () => {
-  test.skipIf(obstacle !== null)('sends nothing after its lease, when the network is healed', { timeout: 90_000 }, async () => {
-    const lab = await Hosts.open(4, { profile: 'lan', keepsOutput: true });
-    onTestFinished(() => lab.close());
-    const database = lab.host(4);
-    const [program, ...words] = [...lab.net.onHost(4), process.execPath, '-e', SERVER];
-    const server = spawn(program!, words, { stdio: ['ignore', 'pipe', 'inherit'] });
-    onTestFinished(() => void server.kill());
-    let received = '';
-    server.stdout.on('data', (text: Buffer) => {
-      received += text;
-    });
-    await lab.fleet.waitFor('the server listens', () => received.includes('listening'));
+  test.skipIf(obstacle !== null)('sends nothing after its lease, when the network is healed', async () => {
+    const lab = await newHosts(4);
+    const startOn = (host: number, ...command: string[]) => {
+      const [program, ...words] = lab.net.onHost(host);
+      return startProgram(program, [...words, ...command]);
+    };
+    const received = outputOf(startOn(4, process.execPath, '-e', SERVER));
+    await lab.fleet.waitFor('the server listens', () => received().includes('listening'));
 
-    const holder = lab.host(1);
-    const writer = [process.execPath, '-e', WRITER, lab.net.addressOf(database.number)];
-    const options = ['--lock', 'a', '--once', '--socket', holder.agent.socketPath];
+    const writer = [process.execPath, '-e', WRITER, lab.net.addressOf(4)];
+    const options = ['--lock', 'a', '--once', '--socket', lab.host(1).agent.socketPath];
     const run = lab.fleet.begin(['run', ...options, '--', ...writer, 'FENCED'], lab.net.onHost(1));
-    const [onHost, ...via] = lab.net.onHost(1);
-    const other = spawn(onHost, [...via, ...writer, 'OTHER'], { stdio: 'ignore' });
-    onTestFinished(() => void other.kill('SIGKILL'));
-    await lab.fleet.waitFor('both write', () => received.includes('FENCED 20\n') && received.includes('OTHER 20\n'));
+    const other = startOn(1, ...writer, 'OTHER');
+    await lab.fleet.waitFor('both write', () => received().includes('FENCED 20\n') && received().includes('OTHER 20\n'));
     const lift = await lab.net.split([1], [2, 3, 4]);
     await lab.fleet.waitFor('the command was stopped', () => run.hasEnded);
     other.kill('SIGKILL');
-    const before = received.length;
+    const before = received().length;
     await lift();
     // Without the fence, the data of both would arrive now.
-    await lab.fleet.waitFor('the data of the other process arrives', () => received.includes('OTHER', before), 60_000);
-    await lab.waitForQuorate(lab.hosts, 60_000);
-    expect(received.slice(before)).not.toContain('FENCED');
+    await lab.fleet.waitFor('the data of the other process arrives', () => received().includes('OTHER', before));
+    await lab.waitForQuorate(lab.hosts);
+    expect(received().slice(before)).not.toContain('FENCED');
   });
 });

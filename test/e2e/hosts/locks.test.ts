@@ -3,8 +3,8 @@
 
 import { expect, onTestFinished, test } from 'vitest';
 import type { LocksJson } from '../../../src/contract.ts';
-import { describeHosts } from '../../support/host-tests.ts';
-import { type Host, Hosts } from '../../support/hosts.ts';
+import { describeHosts, newHosts } from '../../support/host-tests.ts';
+import type { Host } from '../../support/hosts.ts';
 import { requestLock } from '../../support/request-lock.ts';
 
 const LOCKS = ['a', 'b', 'c', 'd', 'e'];
@@ -19,8 +19,7 @@ async function holders({ agent }: Host): Promise<Readonly<Record<string, string>
 
 describeHosts('five locks on five hosts', () => {
   test('are distributed, move away from two hosts that are cut off, and stay after the heal', async () => {
-    const lab = await Hosts.open(5, { profile: 'lan', keepsOutput: true });
-    onTestFinished(() => lab.close());
+    const lab = await newHosts(5);
     const [n1, n2, ...majority] = lab.hosts as [Host, Host, ...Host[]];
     // The first host gets all locks. When it releases them, all five hosts wait for each lock.
     const first = LOCKS.map((lock) => requestLock(n1.agent, lock));
@@ -29,10 +28,7 @@ describeHosts('five locks on five hosts', () => {
     onTestFinished(() => {
       for (const { leave } of wants) leave();
     });
-    await lab.fleet.waitFor('all wait', async () => {
-      const { locks } = JSON.parse((await n1.agent.get('/v1/locks')).body) as LocksJson;
-      return locks.flatMap(({ name, waiting }) => (LOCKS.includes(name) && waiting) || []).length === wants.length;
-    });
+    for (const lock of LOCKS) await lab.fleet.waitFor('all wait', async () => (await n1.agent.lock(lock))?.waiting?.length === 5);
     await Promise.all(first.map((one) => one.giveBack()));
     await lab.fleet.waitFor('each host holds one', async () => new Set(Object.values(await holders(n1))).size === LOCKS.length);
 

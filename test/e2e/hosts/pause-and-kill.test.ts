@@ -1,9 +1,9 @@
 // Agents that are paused and resumed, or killed, on real hosts.
 
 import { expect, test } from 'vitest';
+import { judge } from '../../nemesis/judge.ts';
 import { describeHosts, newHosts } from '../../support/host-tests.ts';
 import { sharedNowMs } from '../../support/one-clock.ts';
-import { overlapMs } from '../../support/worker-watch.ts';
 
 describeHosts('an agent under a signal', () => {
   test('is fenced in time if it is stopped, and its first answer afterwards is correct', async () => {
@@ -16,7 +16,7 @@ describeHosts('an agent under a signal', () => {
     process.kill(stopped.agent.pid, 'SIGSTOP');
     const stoppedAtMs = sharedNowMs();
     await lab.fillBuffer(stopped, lab.host(1));
-    const announced = await Promise.all(others.map((host) => lab.told(host, stoppedAtMs, 'member-failed', stopped.name)));
+    const announced = await Promise.all(others.map((host) => lab.waitForEvent(host, stoppedAtMs, 'member-failed')));
     const life = lab.workers.lives[0]!;
     for (const { earliestMs } of announced) expect(earliestMs).toBeGreaterThan(life.endedAtMs!);
 
@@ -25,7 +25,7 @@ describeHosts('an agent under a signal', () => {
     process.kill(stopped.agent.pid, 'SIGCONT');
     expect(await answer).toMatchObject({ status: 503, quorate: 'false' });
     await lab.waitForQuorate(lab.hosts);
-    expect(stopped.events.firstAfter(stoppedAtMs, 'fenced', stopped.name)).toBeDefined();
+    expect(lab.firstEvent(stopped, stoppedAtMs, 'fenced')).toBeDefined();
   });
 
   test('has its worker stopped in time if it is killed', async () => {
@@ -43,7 +43,7 @@ describeHosts('an agent under a signal', () => {
     await lab.waitForQuorate(lab.hosts);
     expect((await killed.agent.status()).sessionNumber).toBeGreaterThan(before);
     expect(await lab.waitForLeader(lab.hosts, killed)).toBe(next);
-    expect(overlapMs(lab.workers.lives, sharedNowMs())).toBe(0);
+    expect(judge(lab.told, lab.workers.lives).violations).toEqual([]);
     expect(lab.workers.lives[0]!.endedAtMs).not.toBeNull();
   });
 });

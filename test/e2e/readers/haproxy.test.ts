@@ -1,17 +1,18 @@
 // HAProxy from Debian, configured as in the manual, in front of three web servers with an agent each.
 
-import { readFileSync, writeFileSync } from 'node:fs';
-import { createServer, type Server } from 'node:http';
+import { writeFileSync } from 'node:fs';
+import { createServer, get, type Server } from 'node:http';
 import { connect } from 'node:net';
 import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
-import { type AgentProcess, Fleet, freePort } from '../../support/agents.ts';
-import { readPage } from '../../support/markdown.ts';
-import { begin, describeWith, ran, requestTo } from '../../support/programs.ts';
+import { freePort } from '../../support/agents.ts';
+import { newLab } from '../../support/lab.ts';
+import { examplesOf } from '../../support/markdown.ts';
+import { begin, describeWith, ran } from '../../support/programs.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 
-const manual = readPage(readFileSync(join(import.meta.dirname, '../../../src/manual/load-balancer.md'), 'utf8'));
-const settings = manual.blocks.find(({ language }) => language === 'haproxy')!.text;
+const [settings = ''] = examplesOf('load-balancer', 'haproxy');
 
 interface Web {
   readonly server: Server;
@@ -19,25 +20,16 @@ interface Web {
 }
 
 describeWith('haproxy', () => {
-  test('removes hosts that drain, hang or are cut off, and never uses two leaders', { timeout: 120_000 }, async () => {
-    const fleet = new Fleet();
-    onTestFinished(() => fleet.close());
-    const hosts = [fleet.address(), fleet.address(), fleet.address()] as const;
-    const agents: AgentProcess[] = [];
-    const webs: Web[] = [];
-    for (const host of hosts) {
-      const seeds = agents.length === 0 ? [] : ['--join', `${hosts[0]}:7946`];
-      const listeners = ['--http', `${host}:7947`, '--agent-check', `${host}:7948`];
-      const name = `host-${agents.length + 1}`;
-      agents.push(await fleet.start({ name, bind: `${host}:7946`, flags: ['--dev', ...seeds, ...listeners] }));
-      webs.push(await webServer(host, name));
-    }
-    const [first] = agents as [AgentProcess];
-    await fleet.waitFor('all three vote', async () => (await first.status()).quorum?.voters === 3, 60_000);
+  test('removes hosts that drain, hang or are cut off, and never uses two leaders', async () => {
+    const lab = newLab();
+    const agents = await lab.cluster(3, (host) => ['--dev', '--http', `${host}:7947`, '--agent-check', `${host}:7948`]);
+    const [first] = agents;
+    const hosts = agents.map(({ host }) => host);
+    const webs = await Promise.all(agents.map(({ host, name }) => webServer(host, name)));
 
     const balancer = new Balancer(hosts, `127.0.0.1:${await freePort('127.0.0.1')}`, `127.0.0.1:${await freePort('127.0.0.1')}`);
     const until = (what: string, isTrue: () => boolean): Promise<void> =>
-      fleet.waitFor(
+      lab.waitFor(
         () => `${what}; up are ${JSON.stringify(balancer.up)}\n${balancer.said()}`,
         async () => {
           await balancer.look();
@@ -45,19 +37,20 @@ describeWith('haproxy', () => {
         },
         30_000,
       );
-    await until('all are up, and one leads', () => balancer.up.all.length === 3 && balancer.up.leader.length === 1);
+    const untilWhole = () => until('all are up, and one leads', () => balancer.up.all.length === 3 && balancer.up.leader.length === 1);
+    await untilWhole();
 
-    const client = new Client(balancer.front);
-    expect((await first.post('/v1/drain', { name: 'host-1', by: 'anna' })).status).toBe(200);
-    await until('the one that drains is out', () => balancer.up.all.join() === 'host-2,host-3');
-    expect((await first.post('/v1/undrain', { name: 'host-1' })).status).toBe(200);
-    await until('it is back', () => balancer.up.all.length === 3 && balancer.up.leader.length === 1);
-    expect(await client.end()).toEqual(['200']);
+    const stopAsking = keepAsking(balancer.front);
+    expect((await first.post('/v1/drain', { name: 'n1', by: 'anna' })).status).toBe(200);
+    await until('the one that drains is out', () => balancer.up.all.join() === 'n2,n3');
+    expect((await first.post('/v1/undrain', { name: 'n1' })).status).toBe(200);
+    await untilWhole();
+    expect(await stopAsking()).toEqual(['200']);
 
     webs[1]!.hangs = true;
-    await until('the one that hangs is out', () => balancer.up.all.join() === 'host-1,host-3');
+    await until('the one that hangs is out', () => balancer.up.all.join() === 'n1,n3');
     webs[1]!.hangs = false;
-    await until('it is back', () => balancer.up.all.length === 3 && balancer.up.leader.length === 1);
+    await untilWhole();
 
     const leader = balancer.up.leader[0]!;
     const cutOff = agents.find(({ name }) => name === leader)!;
@@ -67,7 +60,7 @@ describeWith('haproxy', () => {
       return balancer.up.all.join() === others.join() && balancer.up.leader.length === 1;
     });
     await cutOff.post('/v1/dev/partition', { drop: [] });
-    await until('it is back', () => balancer.up.all.length === 3 && balancer.up.leader.length === 1);
+    await untilWhole();
 
     const killed = balancer.up.leader[0]!;
     await agents.find(({ name }) => name === killed)!.kill();
@@ -89,7 +82,10 @@ class Balancer {
     this.front = front;
     const directory = temporaryDir();
     this.#stats = join(directory, 'stats.sock');
-    const own = hosts.reduce((text, host, i) => text.replaceAll(`10.77.0.${i + 1}`, host), settings);
+    const own = hosts.reduce(
+      (lines, host, i) => lines.replaceAll(`10.77.0.${i + 1}`, host),
+      settings.replaceAll('server host-', 'server n'),
+    );
     const places = own.replace('bind :80', `bind ${front}`).replace('bind :81', `bind ${leaderFront}`);
     const path = join(directory, 'haproxy.cfg');
     writeFileSync(path, `global\n  stats socket ${this.#stats}\n${places}`);
@@ -98,46 +94,38 @@ class Balancer {
   }
 
   async look(): Promise<void> {
-    const rows = (await this.#ask('show stat')).split('\n').map((row) => row.split(','));
+    const rows = (await text(connect(this.#stats).end('show stat\n'))).split('\n').map((row) => row.split(','));
     const upIn = (proxy: string): string[] =>
       rows
-        .filter(([name, server, ...rest]) => name === proxy && server!.startsWith('host-') && /^UP/.test(rest[15]!))
+        .filter(([name, server, ...rest]) => name === proxy && server!.startsWith('n') && /^UP/.test(rest[15]!))
         .map(([, server]) => server!);
     this.up = { all: upIn('all'), leader: upIn('leader') };
     this.leadersMax = Math.max(this.leadersMax, this.up.leader.length);
   }
-
-  #ask(command: string): Promise<string> {
-    return new Promise((resolve, reject) => {
-      const socket = connect(this.#stats);
-      let answer = '';
-      socket.on('data', (bytes) => {
-        answer += bytes;
-      });
-      socket.on('error', reject).on('end', () => resolve(answer));
-      socket.write(`${command}\n`);
-    });
-  }
 }
 
-/** Sends requests until the test ends it. */
-class Client {
-  readonly #answers = new Set<string>();
-  readonly #work: Promise<void>;
-  #isOver = false;
+/** Sends requests until the returned function is called, which returns the different answers. */
+function keepAsking(front: string): () => Promise<string[]> {
+  const answers = new Set<string>();
+  let isOver = false;
+  const asking = (async () => {
+    while (!isOver) answers.add(await statusAt(front));
+  })();
+  return async () => {
+    isOver = true;
+    await asking;
+    return [...answers];
+  };
+}
 
-  constructor(front: string) {
-    this.#work = (async () => {
-      while (!this.#isOver) this.#answers.add((await requestTo(front)).status);
-    })();
-  }
-
-  /** Stops the requests, and returns the different answers. */
-  async end(): Promise<string[]> {
-    this.#isOver = true;
-    await this.#work;
-    return [...this.#answers];
-  }
+/** Each request has its own connection, so a restart of the server does not break the next one. */
+function statusAt(place: string): Promise<string> {
+  return new Promise((resolve) => {
+    const request = get(`http://${place}/`, { agent: false }, (response) =>
+      response.resume().on('end', () => resolve(String(response.statusCode))),
+    );
+    request.on('error', ({ message }) => resolve(message));
+  });
 }
 
 /** A web server that answers slowly, so that there is always a pending request. */

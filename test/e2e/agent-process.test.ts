@@ -1,0 +1,99 @@
+// The process of an agent: how it greets, and how it ends after a signal or a bug.
+
+import { existsSync, readFileSync } from 'node:fs';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { connect } from '../../src/client/http-client.ts';
+import { executable } from '../support/agents.ts';
+import { startProgram } from '../support/child.ts';
+import { newLab } from '../support/lab.ts';
+
+describe('a dev agent', () => {
+  test('first prints its socket, its state and three commands', async () => {
+    const lab = newLab();
+    const first = await lab.start();
+    await lab.waitFor('it greets', () => first.stderr.includes('--join'));
+    const greeting = first.stderr.replaceAll(first.socketPath, 'PATH').replaceAll(first.bind, 'ADDRESS');
+    expect(greeting).toContain('socket    PATH\n  standing  quorate\n  quorum    1 of 1, and a majority is 1\n');
+    expect(greeting).toMatch(
+      / status --socket PATH\n.* run --socket PATH --leader -- sh -c .*\n.* agent --dev --name n1-2 --join ADDRESS\n$/,
+    );
+    expect(first.stdout).not.toMatch(/starting|listening|cluster-created/);
+    await lab.start({ name: 'n2', flags: ['--dev', '--join', first.bind] });
+    await lab.waitFor('it logs', () => /"msg":"member-joined"/.test(first.stdout));
+  });
+
+  test('runs a command, and ends with its exit code', async () => {
+    expect(await newLab().refused({ flags: ['--dev', '--', 'sh', '-c', 'exit 7'] })).toEqual({ code: 7, stderr: '' });
+  });
+});
+
+describe('an agent that is stopped', () => {
+  test('exits cleanly when the command of a `quorate run` that hangs was killed', async () => {
+    const lab = newLab();
+    const n1 = await lab.start();
+    const run = n1.begin('run', '--quorate', '--', 'sh', '-c', 'echo begun; exec sleep 60');
+    await lab.waitFor('the command runs', () => run.stdout.includes('begun'));
+    process.kill(run.pid, 'SIGSTOP');
+    const { code, stdout } = await n1.stop();
+    process.kill(run.pid, 'SIGCONT');
+    expect([code, stdout.includes('stopped-uncleanly')]).toEqual([0, false]);
+  });
+
+  test('exits although a command does not end, and logs that', async () => {
+    const n1 = await newLab().start();
+    const agent = connect(n1.socketPath);
+    const lines = agent.lease('quorate', null, new AbortController().signal, { reports: true });
+    let { value } = await lines.next();
+    while (value?.type === 'wait') ({ value } = await lines.next());
+    // It is alive, but never reports the end of its work.
+    const renewing = setInterval(() => void agent.request('POST', '/v1/lease/renew', { client: value!.client }).catch(() => {}), 100);
+    const { code, stdout } = await n1.stop();
+    clearInterval(renewing);
+    expect(code).toBe(0);
+    expect(stdout).toMatch(/"level":"error".*a command that ran under its lease may still run.*"msg":"stopped-uncleanly"/);
+  });
+});
+
+test('an agent exits when its terminal is closed', async () => {
+  const lab = newLab();
+  const [socket, pidFile] = [lab.path('q.sock'), lab.path('pid')];
+  // `script` gives its command a terminal, which closes when `script` ends.
+  const line = `echo $$ >${pidFile}; exec ${process.execPath} ${executable} agent --dev --socket ${socket}`;
+  const terminal = startProgram('script', ['-qec', line, '/dev/null'], { stdio: 'ignore' });
+  onTestFinished(() => {
+    if (existsSync(socket)) process.kill(Number(readFileSync(pidFile, 'utf8')), 'SIGKILL');
+  });
+  await lab.waitFor('the agent answers', async () => (await lab.run(['status', '-q', '--socket', socket])).code === 0);
+  terminal.kill('SIGKILL');
+  await lab.waitFor('its socket is gone', () => !existsSync(socket), 5000);
+});
+
+test.each([
+  ['an exception that nobody caught', `setTimeout(() => { throw new Error('boom'); })`, ''],
+  ['a promise that nobody awaited', `Promise.reject(new Error('boom'))`, ''],
+  // Each step reads the clock.
+  [
+    'an exception in the middle of a step',
+    `performance.now = () => { delete performance.now; throw new Error('boom'); }`,
+    / at .*\(src\/agent\/.*clock\.ts:\d+\)/,
+  ],
+])('%s ends the agent after its command, with a short report', async (_what, mistake, location) => {
+  const lab = newLab();
+  const preloaded = encodeURIComponent(`process.once('SIGUSR2', () => { ${mistake} });`);
+  const agent = await lab.start({ via: ['env', `NODE_OPTIONS=--import=data:text/javascript,${preloaded}`] });
+  const run = agent.begin('run', '--once', '--leader', '--', 'sh', '-c', 'echo begun; exec sleep 600');
+  await lab.waitFor('its command runs', () => run.stdout === 'begun\n');
+  const greeting = agent.stderr;
+
+  agent.send('SIGUSR2');
+  expect((await lab.endOf(run)).code).toBe(124);
+  expect(run.stderr).toContain("stopped 'sh', leadership was lost: internal error: boom");
+
+  const { code, stdout, stderr } = await lab.endOf(agent);
+  expect(code).toBe(1);
+  const report = stderr.slice(greeting.length);
+  expect(report).toMatch(/^quorate: internal error: boom\n( .*\n){1,6}$/);
+  expect(report).toMatch(location);
+  const fatal = stdout.split('\n').filter((line) => line.includes('"fatal"'));
+  expect(fatal.map((line) => JSON.parse(line))).toMatchObject([{ msg: 'crashed', reason: 'boom' }]);
+});
