@@ -1,7 +1,7 @@
 // Completion by yargs: the script for a shell, and the words that it gets at each TAB.
 
 import { expect, test, vi } from 'vitest';
-import { type Answer, fakeApi, memberJson, membersJson, replyJson, run } from '../support/cli.ts';
+import { fakeApi, memberJson, membersJson, routes, run } from '../support/cli.ts';
 
 test.each([
   ['mem', ['members']],
@@ -26,11 +26,10 @@ test.each([
   ['move web ', ['n1', 'n2']],
   ['drain --reason ', []],
 ])('quorate %s completes names', async (line, names) => {
-  const answer: Answer = ({ url }, response) =>
-    replyJson(
-      response,
-      url === '/v1/locks' ? { locks: [{ name: 'leader' }, { name: 'web' }] } : membersJson([memberJson(), memberJson({ name: 'n2' })]),
-    );
+  const answer = routes({
+    '/v1/locks': { locks: [{ name: 'leader' }, { name: 'web' }] },
+    '/v1/members': membersJson([memberJson(), memberJson({ name: 'n2' })]),
+  });
   const { socketPath } = await fakeApi(answer);
   const { out } = await run(['--get-yargs-completions', 'quorate', ...line.split(' ')], { env: { QUORATE_SOCKET: socketPath } });
   expect(out.split('\n').filter((word) => /^(web|n\d|leader)$/.test(word))).toEqual(names);

@@ -7,7 +7,7 @@ import { describe, expect, onTestFinished, test } from 'vitest';
 import { searchSockets } from '../../src/cli/find-agent.ts';
 import { main } from '../../src/cli/index.ts';
 import { connect } from '../../src/client/index.ts';
-import { fakeApi, keepingIo, membersJson, replyJson, run } from '../support/cli.ts';
+import { fakeApi, keepingIo, membersJson, run } from '../support/cli.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 
 describe('the search order', () => {
@@ -79,7 +79,7 @@ describe('an agent that cannot be found', () => {
       const directory = `/tmp/quorate-${uid}`;
       mkdirSync(directory);
       onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
-      const fake = await fakeApi((_request, response) => replyJson(response, membersJson()), join(directory, 'quorate.sock'));
+      const fake = await fakeApi(membersJson(), join(directory, 'quorate.sock'));
       const { io, written } = keepingIo();
       expect(await main(['members'], { ...io, uid })).toBe(0);
       chownSync(directory, 65_534, 65_534);
@@ -88,7 +88,6 @@ describe('an agent that cannot be found', () => {
       expect(written().err).toContain(`→ as root, type rm -r ${directory}; then`);
       await expect(connect({ socketPath: fake.socketPath }).status()).rejects.toMatchObject({ code: 'foreign-directory' });
       expect(fake.asked).toHaveLength(1);
-      await fake.close();
     },
   );
 
@@ -116,9 +115,8 @@ describe('an agent that cannot be found', () => {
   test.skipIf(existsSync('/run/quorate/quorate.sock'))('is searched in the session after the system', async () => {
     const runtimeDir = scratchDirectory();
     mkdirSync(join(runtimeDir, 'quorate'));
-    const agent = await fakeApi((_request, response) => replyJson(response, membersJson()), join(runtimeDir, 'quorate', 'quorate.sock'));
+    await fakeApi(membersJson(), join(runtimeDir, 'quorate', 'quorate.sock'));
     const { code, out } = await run('members', { env: { XDG_RUNTIME_DIR: runtimeDir } });
-    await agent.close();
     expect({ code, out }).toEqual({ code: 0, out: 'n1\talive\t10.0.0.1:7946\t180\t-\t-\t-\n' });
   });
 });

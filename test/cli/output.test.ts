@@ -5,7 +5,7 @@ import { describe, expect, test } from 'vitest';
 import { shortDuration } from '../../src/base/time.ts';
 import { table } from '../../src/cli/layout.ts';
 import { escapeText, hasColour, jsonLine } from '../../src/cli/output.ts';
-import { keepingIo } from '../support/cli.ts';
+import { keepingIo, PLAIN } from '../support/cli.ts';
 
 describe('text from the network', () => {
   test('cannot move the cursor, fake a line or change the text direction', () => {
@@ -27,22 +27,8 @@ describe('text from the network', () => {
 });
 
 describe('a table', () => {
-  const rows = [
-    [{ text: 'n1' }, { text: 'alive', colour: 'green' as const }, { text: '' }],
-    [{ text: 'long-name' }, { text: 'failed' }, { text: 'a\tb' }],
-  ];
-
-  test('without a terminal has columns separated by tabs, none of them empty', () => {
-    expect(table(keepingIo().io, ['NAME', 'STATE', 'TAGS'], rows)).toBe('n1\talive\t-\nlong-name\tfailed\ta\\tb\n');
-  });
-
-  test('on a terminal has a header and is aligned', () => {
-    const { io } = keepingIo({ isTerminal: true, env: { NO_COLOR: '1' } });
-    expect(table(io, ['NAME', 'STATE', 'TAGS'], rows)).toBe('NAME       STATE   TAGS\nn1         alive   -\nlong-name  failed  a\\tb\n');
-  });
-
   test('is aligned with wide characters', () => {
-    const { io } = keepingIo({ isTerminal: true, env: { NO_COLOR: '1' } });
+    const { io } = keepingIo(PLAIN);
     const zones = [
       ['東京', 'a'],
       ['서울 💥', 'b'],
@@ -53,7 +39,7 @@ describe('a table', () => {
 
   test('is coloured only on a terminal without NO_COLOR', () => {
     expect(hasColour(keepingIo({ isTerminal: true }).io)).toBe(true);
-    expect(hasColour(keepingIo({ isTerminal: true, env: { NO_COLOR: '1' } }).io)).toBe(false);
+    expect(hasColour(keepingIo(PLAIN).io)).toBe(false);
     expect(hasColour(keepingIo({ isTerminal: true, env: { TERM: 'dumb' } }).io)).toBe(false);
     expect(hasColour(keepingIo().io)).toBe(false);
   });

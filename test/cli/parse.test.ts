@@ -62,3 +62,18 @@ describe('a wrong command line gets a suggestion', () => {
     expect([code, out, err]).toEqual([64, '', `quorate: ${text.replace(' → ', '\n  → ')}\n`]);
   });
 });
+
+test.each([
+  'agent --join a -- npm test',
+  'completion tcsh',
+  'config chek',
+  'events --since yesterday',
+  'status --min-lease soon',
+  'voters add',
+  'voters add a b',
+  'voters drop n2',
+  'wait leader --timeout soon',
+  'wait members=many',
+])('%s is a usage error before any agent is asked', async (line) => {
+  expect((await run(line)).code).toBe(64);
+});

@@ -3,7 +3,7 @@
 import { appendFileSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { type Answer, ask, clusterAnswer, fencedJson, quorateJson, replyJson, run, statusJson } from '../support/cli.ts';
+import { ask, clusterAnswer, fencedJson, quorateJson, refusal, routes, run, statusJson } from '../support/cli.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 
 describe('status', () => {
@@ -28,29 +28,21 @@ describe('status', () => {
       code: 2,
       err: 'the remaining time of the lease is too short\n',
     });
-    expect((await run('status --min-lease soon')).code).toBe(64);
   });
 
   test('with --confirm asks a majority', async () => {
     const confirming = await ask('status -q --confirm', quorateJson());
     expect(confirming).toMatchObject({ code: 0, asked: ['POST /v1/confirm', 'GET /v1/status'] });
-    const refusing: Answer = (request, response, body) => {
-      if (request.method === 'GET') clusterAnswer(quorateJson())(request, response, body);
-      else replyJson(response, { status: 503, code: 'not-confirmed', detail: 'only 1 of 5 voters answered' }, 503);
-    };
+    const refusing = routes({
+      GET: clusterAnswer(quorateJson()),
+      POST: refusal(503, { code: 'not-confirmed', detail: 'only 1 of 5 voters answered' }),
+    });
     expect(await ask('status --confirm', refusing)).toMatchObject({ code: 2, err: 'not confirmed: only 1 of 5 voters answered\n' });
   });
 
   test('with --confirm exits with 77 on the read-only socket, like all commands that change something', async () => {
-    const readOnly: Answer = (request, response) => {
-      if (request.method === 'GET' && request.url === '/v1/status') replyJson(response, quorateJson());
-      else
-        replyJson(
-          response,
-          { status: 403, code: 'read-only', detail: 'q-ro.sock answers GET and HEAD only', hint: 'send it to q.sock' },
-          403,
-        );
-    };
+    const refused = refusal(403, { code: 'read-only', detail: 'q-ro.sock answers GET and HEAD only', hint: 'send it to q.sock' });
+    const readOnly = routes({ '/v1/status': quorateJson(), '/': refused });
     const told = { code: 77, err: 'quorate: q-ro.sock answers GET and HEAD only\n  → send it to q.sock\n' };
     for (const line of ['status -q --confirm', 'leave', 'run --quorate -- true']) expect(await ask(line, readOnly)).toMatchObject(told);
   });
@@ -97,24 +89,10 @@ describe('voters', () => {
   ])('%s', async (line, request, words) => {
     expect(await ask(line, { done: true })).toMatchObject({ code: 0, asked: [request], err: words });
   });
-
-  test('a rejected change shows the next command', async () => {
-    const detail = '3 vote already (n1, n2, n3), as many as the record of this cluster allows';
-    const hint = 'remove another voter first: quorate voters remove NAME';
-    const full: Answer = (_request, response) => replyJson(response, { status: 409, code: 'voters-full', detail, hint }, 409);
-    const { code, out, err } = await ask('voters add n4', full);
-    expect([code, out]).toStrictEqual([1, '']);
-    expect(err).toContain(detail);
-    expect(err).toContain('quorate voters remove NAME');
-  });
-
-  test.each([['voters add'], ['voters drop n2'], ['voters add a b']])('%s is a usage error', async (line) => {
-    expect((await run(line)).code).toBe(64);
-  });
 });
 
 describe('recover', () => {
-  const answer: Answer = (request, response) => replyJson(response, request.method === 'GET' ? fencedJson() : { done: true });
+  const answer = routes({ GET: fencedJson(), POST: { done: true } });
 
   test('asks whether the hosts are only cut off, because then all services would run twice', async () => {
     const refused = await ask('recover n2 n3', answer, { typed: 'n' });

@@ -4,11 +4,10 @@ import type { ChildProcess } from 'node:child_process';
 import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
-import { ApiServer } from '../../src/api/index.ts';
 import { findHostFeatures } from '../../src/cli/run/group.ts';
 import { PROFILES } from '../../src/core/index.ts';
-import { later, serve } from '../support/api-server.ts';
-import { bundleChild, ended, signalTree, startChild, startProgram } from '../support/child.ts';
+import { serve } from '../support/api-server.ts';
+import { bundleChild, ended, outputOf, signalTree, startChild, startProgram } from '../support/child.ts';
 import { run } from '../support/cli.ts';
 import { type FakeLease, fakeAgent, heldLease, leasedView } from '../support/fake-agent.ts';
 import { childrenOf, isAlive } from '../support/processes.ts';
@@ -43,6 +42,14 @@ function script(text: string, traps = ':'): { readonly words: readonly string[];
     pidFile,
     pid: () => Number(readFileSync(pidFile, 'utf8')),
   };
+}
+
+/** Starts `run` with these flags, and waits until its script runs. */
+async function running(path: string, flags: readonly string[], text: string, traps?: string) {
+  const child = script(text, traps);
+  const ran = at(path, [...flags, '--', ...child.words]);
+  await until(() => existsSync(child.pidFile), 'the child runs');
+  return { child, ran };
 }
 
 const ADVICE = '  → it runs on the host of the leader: start the same command on all hosts that may run it\n';
@@ -92,15 +99,8 @@ onLinux('run', () => {
   test('returns the exit code of its command, which gets its environment', async () => {
     const { path, agent } = await agentWith();
     const out = join(scratchDirectory(), 'out');
-    const words = [
-      '--leader',
-      '--',
-      'sh',
-      '-c',
-      `echo "$QUORATE_NODE $QUORATE_SOCKET $QUORATE_TOKEN $1" > ${out}; exit 7`,
-      'sh',
-      '--verbose',
-    ];
+    const command = `echo "$QUORATE_NODE $QUORATE_SOCKET $QUORATE_TOKEN $1" > ${out}; exit 7`;
+    const words = ['--leader', '--', 'sh', '-c', command, 'sh', '--verbose'];
     expect(await at(path, words)).toEqual({ code: 7, out: '', err: '' });
     expect(readFileSync(out, 'utf8')).toBe(`n1 ${path} 12 --verbose\n`);
     expect(agent.leases.count).toBe(0);
@@ -144,9 +144,7 @@ onLinux('run', () => {
 
   test('stops its command when the lease is revoked, and kills it if necessary', async () => {
     const { path, fence, told } = await agentWith();
-    const child = script(...STUBBORN);
-    const ran = at(path, ['--quorate', '--once', '--', ...child.words]);
-    await until(() => existsSync(child.pidFile), 'the child runs');
+    const { child, ran } = await running(path, ['--quorate', '--once'], ...STUBBORN);
     fence();
     expect(told).toEqual([]);
     const { code, err } = await ran;
@@ -159,9 +157,7 @@ onLinux('run', () => {
 
   test('waits for the next lease after a lost one, and restarts its command', async () => {
     const { path, fence, lease, agent } = await agentWith();
-    const child = script(FOREVER, 'trap "exit 9" TERM');
-    const ran = at(path, ['--quorate', '--', ...child.words]);
-    await until(() => existsSync(child.pidFile), 'the child runs');
+    const { child, ran } = await running(path, ['--quorate'], FOREVER, 'trap "exit 9" TERM');
     const first = child.pid();
     rmSync(child.pidFile);
     fence();
@@ -181,9 +177,7 @@ onLinux('run', () => {
 
   test('stops its command at the deadline without an agent', async () => {
     const { path, server } = await agentWith();
-    const child = script(...STUBBORN);
-    const ran = at(path, ['--leader', '--once', '--', ...child.words]);
-    await until(() => existsSync(child.pidFile), 'the child runs');
+    const { child, ran } = await running(path, ['--leader', '--once'], ...STUBBORN);
     await server.close();
     const { code, err } = await ran;
     expect([code, isAlive(child.pid())]).toEqual([124, false]);
@@ -195,13 +189,9 @@ onLinux('run', () => {
   test('continues if the same agent returns in time', async () => {
     const { path, agent, server } = await agentWith();
     const stop = join(scratchDirectory(), 'stop');
-    const child = script(`until [ -e ${stop} ]; do sleep 0.02; done; exit 5`);
-    const ran = at(path, ['--quorate', '--', ...child.words]);
-    await until(() => existsSync(child.pidFile), 'the child runs');
+    const { ran } = await running(path, ['--quorate'], `until [ -e ${stop} ]; do sleep 0.02; done; exit 5`);
     await server.close();
-    const again = new ApiServer(agent, { access: 'admin' });
-    await again.listen(path);
-    later(() => again.close());
+    const { server: again } = await serve(agent, {}, path);
     await until(() => again.streamCount + again.connectionCount > 0, 'it is connected again');
     await until(() => agent.leases.holdingCount === 1, 'its lease is known');
     writeFileSync(stop, '');
@@ -210,13 +200,9 @@ onLinux('run', () => {
 
   test('stops its command if the agent was restarted', async () => {
     const first = await agentWith();
-    const child = script(...STUBBORN);
-    const ran = at(first.path, ['--quorate', '--once', '--', ...child.words]);
-    await until(() => existsSync(child.pidFile), 'the child runs');
+    const { child, ran } = await running(first.path, ['--quorate', '--once'], ...STUBBORN);
     await first.server.close();
-    const second = new ApiServer(fakeAgent({ view: leasedView(heldLease({ sessionNumber: 1_790_000_000_001 })) }), { access: 'admin' });
-    await second.listen(first.path);
-    later(() => second.close());
+    await serve(fakeAgent({ view: leasedView(heldLease({ sessionNumber: 1_790_000_000_001 })) }), {}, first.path);
     const { code } = await ran;
     expect([code, isAlive(child.pid())]).toEqual([124, false]);
   });
@@ -226,9 +212,7 @@ onLinux('run', () => {
     const ran = at(first.path, ['--quorate', '--', 'true']);
     await until(() => first.agent.leases.count === 1, 'it has registered');
     await first.server.close();
-    const second = new ApiServer(fakeAgent({ view: leasedView(heldLease()) }), { access: 'admin' });
-    await second.listen(first.path);
-    later(() => second.close());
+    await serve(fakeAgent({ view: leasedView(heldLease()) }), {}, first.path);
     expect((await ran).code).toBe(0);
   });
 
@@ -237,9 +221,7 @@ onLinux('run', () => {
     const serveIn = async (runtime: string, remainingMs: number) => {
       mkdirSync(join(runtime, 'quorate'), { recursive: true });
       const agent = fakeAgent({ view: leasedView(heldLease({ remainingMs })) });
-      const server = new ApiServer(agent, { access: 'admin' });
-      await server.listen(join(runtime, 'quorate', 'quorate.sock'));
-      later(() => server.close());
+      const { server } = await serve(agent, {}, join(runtime, 'quorate', 'quorate.sock'));
       return { agent, server };
     };
     const [own, other] = [scratchDirectory(), scratchDirectory()];
@@ -287,9 +269,7 @@ onLinux('run', () => {
 
   test('forwards signals to its command', async () => {
     const { path } = await agentWith();
-    const child = script(FOREVER, 'trap "exit 9" TERM');
-    const ran = at(path, ['--quorate', '--', ...child.words]);
-    await until(() => existsSync(child.pidFile), 'the child runs');
+    const { ran } = await running(path, ['--quorate'], FOREVER, 'trap "exit 9" TERM');
     process.emit('SIGTERM');
     expect(await ran).toMatchObject({ code: 9, err: '' });
   });
@@ -341,31 +321,20 @@ onLinux('run', () => {
     expect([code, err]).toEqual([77, expect.stringContaining('does not answer /v1/lease')]);
   });
 
-  test('distinguishes missing and non-executable commands', async () => {
-    const file = join(scratchDirectory(), 'plain');
-    writeFileSync(file, '');
-    chmodSync(file, 0o644);
-    const refusal = async (name: string) => {
-      const { code, err } = await at('/nowhere', ['--quorate', '--', name]);
-      return [code, err.replaceAll(file, 'FILE')];
-    };
-    const said = (name: string, reason: string, hint: string): string => `quorate: run: cannot run '${name}': ${reason}\n  → ${hint}\n`;
-    expect(await refusal('no-such-program')).toEqual([
+  test.each([
+    [
+      'no-such-program',
       127,
-      said(
-        'no-such-program',
-        "there is no directory in PATH with a program 'no-such-program'",
-        'use a path, such as ./worker; or check: echo $PATH',
-      ),
-    ]);
-    expect(await refusal('/no/such/program')).toEqual([
-      127,
-      said('/no/such/program', 'there is no file /no/such/program', 'check: ls -l /no/such'),
-    ]);
-    expect(await refusal(file)).toEqual([126, said('FILE', 'FILE is not executable', 'if it is a program: chmod +x FILE')]);
-    expect(await refusal('/tmp')).toEqual([126, said('/tmp', '/tmp is no file', 'name a program')]);
-    // A file cannot contain other files.
-    expect(await refusal(`${file}/x`)).toEqual([127, said('FILE/x', 'there is no file FILE/x', 'check: ls -l FILE')]);
+      "there is no directory in PATH with a program 'no-such-program'",
+      'use a path, such as ./worker; or check: echo $PATH',
+    ],
+    ['/no/such/program', 127, 'there is no file /no/such/program', 'check: ls -l /no/such'],
+    ['/etc/passwd/x', 127, 'there is no file /etc/passwd/x', 'check: ls -l /etc/passwd'],
+    ['/etc/passwd', 126, '/etc/passwd is not executable', 'if it is a program: chmod +x /etc/passwd'],
+    ['/tmp', 126, '/tmp is no file', 'name a program'],
+  ])('cannot run %s, and exits with %i', async (name, code, reason, hint) => {
+    const err = `quorate: run: cannot run '${name}': ${reason}\n  → ${hint}\n`;
+    expect(await at('/nowhere', ['--quorate', '--', name])).toEqual({ code, out: '', err });
   });
 
   test.each([
@@ -389,22 +358,19 @@ onLinux('run', () => {
 const isRoot = process.getuid?.() === 0;
 const { cgroup } = findHostFeatures();
 const NOBODY = 65534;
-
-test.skipIf(cgroup === null)('processes that left the session are killed if there is a cgroup', async () => {
-  const { path, fence } = await agentWith();
-  const mark = timeOfItsOwn();
-  const child = script(`setsid sleep ${mark} & wait`);
-  const ran = at(path, ['--quorate', '--once', '--', ...child.words]);
-  await until(() => processesWith(mark).length > 0, 'it runs');
-  fence();
-  expect([(await ran).code, processesWith(mark)]).toEqual([124, []]);
+/** The command line, for tests that need `run` as a process. */
+let file = '';
+beforeAll(async () => {
+  file = await bundleChild('cli', scratchDirectory());
 });
 
-test.skipIf(cgroup === null || !isRoot)('processes in another cgroup of a login session are killed as well', async () => {
+test.skipIf(cgroup === null || !isRoot).each([
+  ['have left the session', 'setsid sleep $mark & wait'],
+  ['are in another cgroup of a login session', `echo $$ >${cgroup}/cgroup.procs; trap "" TERM; while :; do sleep $mark; done`],
+])('with a cgroup, processes are killed that %s', async (_, text) => {
   const { path, fence } = await agentWith();
   const mark = timeOfItsOwn();
-  const child = script(`echo $$ >${cgroup}/cgroup.procs; while :; do sleep ${mark}; done`, 'trap "" TERM');
-  const ran = at(path, ['--quorate', '--once', '--', ...child.words]);
+  const { ran } = await running(path, ['--quorate', '--once'], `mark=${mark}; ${text}`);
   await until(() => processesWith(mark).length > 0, 'it runs');
   fence();
   expect([(await ran).code, processesWith(mark)]).toEqual([124, []]);
@@ -422,11 +388,6 @@ describe.runIf(existsSync('/proc/self/stat')).each([
   // Only root can create a cgroup.
   ...(isRoot && cgroup !== null ? [{ where: 'without a cgroup', user: NOBODY }] : []),
 ])('a supervisor that is killed, $where,', ({ user }) => {
-  let file = '';
-  beforeAll(async () => {
-    file = await bundleChild('cli', scratchDirectory());
-  });
-
   /** `run --quorate` for the command, as a process. */
   const begin = (path: string, ...words: readonly string[]) => {
     chmodSync(dirname(path), 0o755);
@@ -437,10 +398,9 @@ describe.runIf(existsSync('/proc/self/stat')).each([
   test('prints a warning about daemons only on a terminal', async () => {
     const { path } = await agentWith();
     const said = async (run: ChildProcess): Promise<string> => {
-      const texts: string[] = [];
-      for (const stream of [run.stdout, run.stderr]) stream?.on('data', (text) => texts.push(String(text)));
+      const output = outputOf(run);
       expect(await ended(run)).toBe(0);
-      return texts.join('');
+      return output();
     };
     expect(await said(begin(path, 'true'))).toBe('');
     const typed = `${process.execPath} ${file} run --quorate --socket ${path} -- true`;
@@ -536,7 +496,6 @@ test.each(GUARD_SHELLS)(
         return 2000;
       },
     });
-    const file = await bundleChild('cli', scratchDirectory());
     const mayEnd = join(scratchDirectory(), 'may-end');
     const child = script(`until [ -e ${mayEnd} ]; do sleep 0.02; done; exit 7`, `trap 'echo >>${mayEnd}.asked' TERM`);
     const env = { ...process.env, PATH: pathWith(shell) };
@@ -554,7 +513,6 @@ test.each(GUARD_SHELLS)(
 
 test('a waiting run exits immediately on TERM', async () => {
   const { path, agent } = await agentWith({ remainingMs: 0 });
-  const file = await bundleChild('cli', scratchDirectory());
   const supervisor = startChild(file, ['run', '--quorate', '--timeout', '600h', '--socket', path, '--', 'true'], { stdio: 'ignore' });
   await until(() => agent.leases.count === 1, 'it has registered');
   supervisor.kill('SIGTERM');

@@ -27,22 +27,22 @@ function refusal(line: string, env: Environment = {}): string {
   throw new Error(`${line} was accepted`);
 }
 
-function file(name: string, text: string, mode = 0o644): string {
-  const path = join(scratchDirectory(), name);
+function file(text: string, mode = 0o644): string {
+  const path = join(scratchDirectory(), 'q.toml');
   writeFileSync(path, text);
   chmodSync(path, mode);
   return path;
 }
 
 /** The error for a file, with a short path. */
-function fileRefusal(name: string, text: string): string {
-  const path = file(name, text);
-  return refusal('', { QUORATE_CONFIG: path }).replaceAll(path, name);
+function fileRefusal(text: string): string {
+  const path = file(text);
+  return refusal('', { QUORATE_CONFIG: path }).replaceAll(path, 'q.toml');
 }
 
 describe('the sources of settings', () => {
   test('have the order flag, environment, file, default', () => {
-    const path = file('q.toml', '# settings\nname = "file"\nzone = "file"\ncluster = "file"\n');
+    const path = file('# settings\nname = "file"\nzone = "file"\ncluster = "file"\n');
     const read = options(`--config ${path} --name flag`, { QUORATE_NAME: 'environment', QUORATE_ZONE: 'environment' });
     expect(read).toMatchObject({ name: 'flag', zone: 'environment', clusterName: 'file', profile: 'lan', configFile: path });
     expect(read.settings.name).toEqual({ value: 'flag', from: 'flag' });
@@ -103,76 +103,61 @@ describe('the sources of settings', () => {
 
 describe('the settings file', () => {
   test('is TOML, also with a byte order mark', () => {
-    const read = options('', { QUORATE_CONFIG: file('q.toml', '\ufeffjoin = ["a", "b"]\nno-vote = true\n') });
+    const read = options('', { QUORATE_CONFIG: file('\ufeffjoin = ["a", "b"]\nno-vote = true\n') });
     expect(read).toMatchObject({ seeds: ['a:7946', 'b:7946'], canVote: false });
   });
 
   test.each([
-    ['q.toml', 'name = "a"\n\nprofil = "lan"\n', "78 q.toml:3: unknown key 'profil' → did you mean 'profile'?"],
-    ['q.toml', 'xyzzy = 1\n', "78 q.toml:1: unknown key 'xyzzy' → quorate help agent lists the settings"],
-    ['q.toml', 'join = []\n', '78 q.toml:1: join: has no host name → for example: 10.0.0.1'],
-    ['q.toml', 'http = "7947"\n', "78 q.toml:1: http: '7947' is not an address → for a port without an address: :7947"],
+    ['name = "a"\n\nprofil = "lan"\n', "78 q.toml:3: unknown key 'profil' → did you mean 'profile'?"],
+    ['xyzzy = 1\n', "78 q.toml:1: unknown key 'xyzzy' → quorate help agent lists the settings"],
+    ['join = []\n', '78 q.toml:1: join: has no host name → for example: 10.0.0.1'],
+    ['http = "7947"\n', "78 q.toml:1: http: '7947' is not an address → for a port without an address: :7947"],
     [
-      'q.toml',
       '[[hook]]\nevent = "quorate"\n',
       '78 q.toml:1: hook 1: its command must be a text, or a list of texts: program and arguments → for example: /usr/local/bin/notify',
     ],
+    ['\n[[hook]]\nevent = "qorate"\ncommand = "x"\n', "78 q.toml:2: hook 1: there is no event 'qorate' → did you mean 'quorate'?"],
+    ['[[hook]]\nevents = "quorate"\n', "78 q.toml:1: hook 1: has no key 'events' → did you mean 'event'?"],
     [
-      'q.toml',
-      '\n[[hook]]\nevent = "qorate"\ncommand = "x"\n',
-      "78 q.toml:2: hook 1: there is no event 'qorate' → did you mean 'quorate'?",
-    ],
-    ['q.toml', '[[hook]]\nevents = "quorate"\n', "78 q.toml:1: hook 1: has no key 'events' → did you mean 'event'?"],
-    [
-      'q.toml',
       '[[hook]]\nevent = "quorate"\ncommand = ["a"]\nshell = true\n',
       '78 q.toml:1: hook 1: a shell takes its command as one text → write it as one, or leave shell out',
     ],
     [
-      'q.toml',
       '[[hook]]\nevent = "quorate"\ncommand = "a"\ntimeout = 5\n',
       '78 q.toml:1: hook 1: \'timeout\' is not a time → such as "5s", at most "1h"',
     ],
-    ['q.toml', 'hook = "fenced"\n', "78 q.toml:1: 'hook' must be a list of tables → write [[hook]] above each"],
+    ['hook = "fenced"\n', "78 q.toml:1: 'hook' must be a list of tables → write [[hook]] above each"],
     [
-      'q.toml',
       'max-voters = "many"\njoin = "a"\n',
       "78 q.toml:1: max-voters: 'many' is not a number from 1 to 15 → an odd number such as 5 or 7 tolerates most failures",
     ],
-    ['q.toml', 'join = [\n  "a",\n]\nname = 7\n', '78 q.toml:4: name: 7 is not a text → write it in quotes: "7"'],
-    ['q.toml', 'no-vote = "yes"', "78 q.toml:1: 'no-vote' must be true or false → write it without quotes"],
+    ['join = [\n  "a",\n]\nname = 7\n', '78 q.toml:4: name: 7 is not a text → write it in quotes: "7"'],
+    ['no-vote = "yes"', "78 q.toml:1: 'no-vote' must be true or false → write it without quotes"],
     [
-      'q.toml',
       'name = "a"\nname = "b"\n',
       '78 q.toml:2: not valid TOML: trying to redefine an already defined table or value → correct that line, then check the file: quorate config check --config q.toml',
     ],
+    ['zone = "a"\nprofile = "wam"\n', "78 q.toml:2: profile: cannot be 'wam' → did you mean 'wan'? One of: local, fast, lan, wan"],
     [
-      'q.toml',
-      'zone = "a"\nprofile = "wam"\n',
-      "78 q.toml:2: profile: cannot be 'wam' → did you mean 'wan'? One of: local, fast, lan, wan",
-    ],
-    [
-      'q.toml',
       'name = "a"\nzone = "\\ud800"\n',
       '78 q.toml:2: not valid TOML: invalid unicode escape → correct that line, then check the file: quorate config check --config q.toml',
     ],
     [
-      'q.toml',
       'name = "a"\nzone = "\\ufeffrack"\n',
       '78 q.toml:2: zone: contains half of a character, or begins with a byte order mark → use valid Unicode',
     ],
-    ['q.toml', 'bind = "10.0.0.1:x"\n', "78 q.toml:1: bind: 'x' is not a port → it is a number up to 65535"],
-  ])('%s is refused with its line: %j', (name, text, said) => {
-    expect(fileRefusal(name, text)).toBe(said);
+    ['bind = "10.0.0.1:x"\n', "78 q.toml:1: bind: 'x' is not a port → it is a number up to 65535"],
+  ])('is refused with its line: %j', (text, said) => {
+    expect(fileRefusal(text)).toBe(said);
   });
 
   test('is rejected if others can write it', () => {
-    const path = file('q.toml', 'name = "a"\n', 0o664);
+    const path = file('name = "a"\n', 0o664);
     expect(refusal(`--config ${path}`)).toBe(`78 the settings file ${path} can be written by others (mode 0664) → chmod go-w ${path}`);
   });
 
   test.runIf(process.getuid?.() === 0)('is rejected for root if it belongs to another user', () => {
-    const path = file('q.toml', 'on = ["quorate=/bin/true"]\n');
+    const path = file('on = ["quorate=/bin/true"]\n');
     chownSync(path, 65_534, 65_534);
     const reason = 'belongs to another user (uid 65534), who could make root run any command';
     expect(refusal(`--config ${path}`)).toBe(`78 the settings file ${path} ${reason} → chown root ${path}`);
@@ -185,8 +170,8 @@ describe('the settings file', () => {
   });
 
   test('rejects keys such as `constructor`', () => {
-    expect(fileRefusal('q.toml', '"__proto__" = { dev = true }')).toContain("unknown key '__proto__'");
-    expect(fileRefusal('q.toml', 'constructor = 1')).toContain("unknown key 'constructor'");
+    expect(fileRefusal('"__proto__" = { dev = true }')).toContain("unknown key '__proto__'");
+    expect(fileRefusal('constructor = 1')).toContain("unknown key 'constructor'");
   });
 });
 
@@ -266,7 +251,7 @@ describe('voters and leaders', () => {
 
   test('can be configured', () => {
     expect(options('--join a,b --max-voters 5 --witness')).toMatchObject({ maxVoters: 5, isWitness: true });
-    const path = file('q.toml', 'join = ["a"]\nmax-voters = 3\n');
+    const path = file('join = ["a"]\nmax-voters = 3\n');
     expect(options('', { QUORATE_CONFIG: path })).toMatchObject({ maxVoters: 3 });
   });
 
@@ -303,7 +288,7 @@ describe('hooks', () => {
   test('in a file are tables', () => {
     const toml =
       '[[hook]]\nevent = ["fenced"]\ncommand = ["a", "b c"]\ntimeout = "2s"\n\n[[hook]]\nevent = "quorate"\ncommand = "a | b"\nshell = true\n';
-    const path = file('q.toml', toml);
+    const path = file(toml);
     const { hooks, settings } = options('--dev --on problem=z', { QUORATE_CONFIG: path });
     expect(hooks.slice(1)).toEqual([
       { events: ['fenced'], command: { kind: 'program', words: ['a', 'b c'] }, timeoutMs: 2000 },

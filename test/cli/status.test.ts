@@ -5,17 +5,15 @@ import type { JobJson, LockJson, StatusJson, WorkJson } from '../../src/contract
 import {
   type Answer,
   ask,
-  type CliContext,
   clusterAnswer,
   clusterJson,
   fencedJson,
   memberJson,
   membersJson,
+  PLAIN,
   quorateJson,
-  replyJson,
+  routes,
 } from '../support/cli.ts';
-
-const plain: CliContext = { isTerminal: true, env: { NO_COLOR: '1' } };
 
 function work(name: string, change: Partial<WorkJson> = {}): WorkJson {
   return { name, isService: true, state: 'running', hosts: ['n1'], forMs: 60_000, note: '', addresses: [], next: ['n2'], ...change };
@@ -44,7 +42,7 @@ describe('the screen', () => {
       ],
       jobs: [job('backup', { state: 'failed', exitCode: 3 })],
     };
-    const { code, out } = await ask('status', clusterAnswer(quorateJson(), overview, members), plain);
+    const { code, out } = await ask('status', clusterAnswer(quorateJson(), overview, members), PLAIN);
     expect(out).toBe(
       [
         'mail does not run',
@@ -86,14 +84,14 @@ describe('the screen', () => {
   });
 
   test('of a fenced host does not say that it runs services', async () => {
-    expect((await ask('status', clusterAnswer(fencedJson(), { work: [work('web')] }), plain)).out).toContain(
+    expect((await ask('status', clusterAnswer(fencedJson(), { work: [work('web')] }), PLAIN)).out).toContain(
       'HOST       STATE   ADDRESS\nn1 (this)  fenced  10',
     );
   });
 
   test('lists at most 20 hosts, those with a problem first', async () => {
     const members = Array.from({ length: 50 }, (_, i) => memberJson({ name: `h${i}`, state: i === 49 ? 'failed' : 'alive' }));
-    const { out } = await ask('status', clusterAnswer(quorateJson(), {}, members), plain);
+    const { out } = await ask('status', clusterAnswer(quorateJson(), {}, members), PLAIN);
     expect(out).toContain('\nh49 ');
     expect(out).toContain('\nand 30 more: quorate members\n');
   });
@@ -148,12 +146,14 @@ describe('a name', () => {
     failures: 1,
   };
   const about = async (name: string, status: StatusJson = quorateJson()) => {
-    const answer: Answer = ({ url = '' }, response) => {
-      if (url === '/v1/cluster') return replyJson(response, clusterJson(status, {}));
-      if (url.startsWith('/v1/locks/')) return replyJson(response, past);
-      replyJson(response, url === '/v1/members' ? members : url === '/v1/locks' ? { locks } : status);
-    };
-    return await ask(`status ${name}`, answer, plain);
+    const answer = routes({
+      '/v1/cluster': clusterJson(status, {}),
+      '/v1/locks/': past,
+      '/v1/locks': { locks },
+      '/v1/members': members,
+      '/': status,
+    });
+    return await ask(`status ${name}`, answer, PLAIN);
   };
 
   test('of a lock: its holder, the waiting hosts, and the last holders', async () => {

@@ -5,12 +5,12 @@ import { dirname, join } from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { addressed } from '../../src/cli/failure.ts';
 import { isFoundPlainly } from '../../src/cli/find-agent.ts';
-import { type Answer, answering, clusterAnswer, fakeApi, membersJson, quorateJson, type Ran, replyJson, run } from '../support/cli.ts';
+import { clusterAnswer, eventStream, fakeApi, membersJson, quorateJson, type Ran, refusal, routes, run } from '../support/cli.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 
 /** Runs a command with --socket against an agent that always sends this answer. Its path is shown as PATH. */
-async function askAt(line: string, answer: unknown, status = 200): Promise<Ran> {
-  const { socketPath } = await fakeApi(answering(answer, status));
+async function askAt(line: string, answer: object): Promise<Ran> {
+  const { socketPath } = await fakeApi(answer);
   const [verb = '', ...rest] = line.split(' ');
   const { code, out, err } = await run([verb, '--socket', socketPath, ...rest]);
   return { code, out: out.replaceAll(socketPath, 'PATH'), err: err.replaceAll(socketPath, 'PATH') };
@@ -36,9 +36,7 @@ describe('a suggested command', () => {
   });
 
   test('contacts the same agent', async () => {
-    expect((await askAt('events --follow', (_: unknown, response: Parameters<Answer>[1]) => response.end())).err).toContain(
-      '→ when it is back: quorate events --socket PATH --follow\n',
-    );
+    expect((await askAt('events --follow', eventStream([]))).err).toContain('→ when it is back: quorate events --socket PATH --follow\n');
     const problem = { message: 'm', hint: 'bring them back: quorate members' };
     const { out } = await askAt('status', clusterAnswer(quorateJson(), { problems: [problem] }));
     expect(out).toContain('→ bring them back: quorate members --socket PATH\n');
@@ -56,7 +54,6 @@ describe('a suggested command', () => {
 
 describe('a refusal', () => {
   const hints: Readonly<Record<string, string>> = { 'no-such-member': 'list the names: quorate members' };
-  const problem = (code: string, detail: string) => ({ status: 400, code, detail, hint: hints[code] ?? 'POST /v1/x and send it again' });
 
   test.each([
     ['leave nobody', 'no-such-member', 'list the names: quorate members --socket PATH'],
@@ -65,8 +62,8 @@ describe('a refusal', () => {
     ['undrain n2', 'no-such-route', 'the agent has another version than this command: see quorate status --socket PATH'],
     ['leave', 'something-new', 'POST /v1/x and send it again'],
   ])('of %s as %s is told with a command, where there is one', async (line, code, hint) => {
-    const reply: Answer = (request, response) =>
-      request.method === 'GET' ? replyJson(response, { ...membersJson(), work: [] }) : replyJson(response, problem(code, 'it is so'), 400);
+    const POST = refusal(409, { code, detail: 'it is so', hint: hints[code] ?? 'POST /v1/x and send it again' });
+    const reply = routes({ GET: { ...membersJson(), work: [] }, POST });
     expect(await askAt(line, reply)).toEqual({ code: 1, out: '', err: `quorate: it is so\n  → ${hint}\n` });
   });
 });

@@ -5,18 +5,17 @@ import { describe, expect, test } from 'vitest';
 import {
   type Answer,
   ask,
-  type CliContext,
   clusterAnswer,
+  eventStream,
   fencedJson,
   memberJson,
   membersJson,
+  PLAIN,
   quorateJson,
   replyJson,
   run,
   statusJson,
 } from '../support/cli.ts';
-
-const plain: CliContext = { isTerminal: true, env: { NO_COLOR: '1' } };
 
 describe('members', () => {
   const members = membersJson([
@@ -25,7 +24,7 @@ describe('members', () => {
   ]);
 
   test('prints a table on a terminal, with this host marked', async () => {
-    const { code, out } = await ask('members', members, plain);
+    const { code, out } = await ask('members', members, PLAIN);
     expect(code).toBe(0);
     expect(out).toBe(
       [
@@ -69,10 +68,7 @@ describe('events', () => {
     [{ type: 'leader-changed', leader: null, token: null, reason: 'resigned' }, 'there is no leader: resigned'],
     [{ type: 'record-changed', version: 15, epoch: 4, reason: 'decided' }, 'version 15 of the record: decided'],
   ])('of the cluster say what changed: %j', async (event, text) => {
-    const one: Answer = (_request, response) => {
-      response.writeHead(200, { 'Content-Type': 'application/x-ndjson' });
-      response.end(`${JSON.stringify({ id: 1, time: '', ...event })}\n`);
-    };
+    const one = eventStream([{ id: 1, time: '', ...event }]);
     expect((await ask('events', one)).out.trimEnd().split('\t').at(-1)).toBe(text);
   });
 
@@ -89,11 +85,7 @@ describe('events', () => {
         reason: 'the majority got no heartbeats from it',
       },
     ];
-    const answer: Answer = (_request, response) => {
-      response.writeHead(200, { 'Content-Type': 'application/x-ndjson' });
-      response.end(told.map((event) => `${JSON.stringify(event)}\n`).join(''));
-    };
-    const { out } = await ask('events', answer, plain);
+    const { out } = await ask('events', eventStream(told), PLAIN);
     expect(out.split('\n')).toEqual([
       '12:03:04.567  web-1 is quorate: a majority of the voters acknowledges this agent',
       '12:03:04.567  web-2 joined',
@@ -103,17 +95,11 @@ describe('events', () => {
   });
 
   test('that were lost are reported with the reason', async () => {
-    const one: Answer = (_request, response) => {
-      response.writeHead(200, { 'Content-Type': 'application/x-ndjson' });
-      response.end(`${JSON.stringify({ id: 17, time: '', type: 'lost', reason: 'what came after 99 is not known' })}\n`);
-    };
+    const one = eventStream([{ id: 17, time: '', type: 'lost', reason: 'what came after 99 is not known' }]);
     expect((await ask('events --since 99', one)).out).toContain('\twhat came after 99 is not known\n');
   });
 
-  const stream: Answer = (_request, response) => {
-    response.writeHead(200, { 'Content-Type': 'application/x-ndjson' });
-    response.end(events.map((event) => `${JSON.stringify(event)}\n`).join(''));
-  };
+  const stream = eventStream(events);
 
   test('are those that are stored', async () => {
     const { code, out, asked } = await ask('events --since 16 --type member-failed,lost', stream);
@@ -126,22 +112,13 @@ describe('events', () => {
 
   test('are JSON lines with --json', async () => {
     const { out } = await ask('events --json', stream);
-    expect(
-      out
-        .trimEnd()
-        .split('\n')
-        .map((line) => JSON.parse(line)),
-    ).toEqual(events);
+    expect(out).toBe(events.map((event) => `${JSON.stringify(event)}\n`).join(''));
   });
 
   test('that are followed end with 3 when the agent stops, with a hint', async () => {
     const { code, err } = await ask('events --follow', stream);
     expect(code).toBe(3);
     expect(err).toBe('quorate: the agent ended the stream: it stopped\n  → when it is back: quorate events --follow --since 18\n');
-  });
-
-  test('reject an invalid id', async () => {
-    expect((await run('events --since yesterday')).code).toBe(64);
   });
 });
 
@@ -191,20 +168,14 @@ describe('wait', () => {
     const { code } = await ask('wait members=1 --timeout 200ms', () => {});
     expect(code).toBe(124);
   });
-
-  test('rejects unknown conditions', async () => {
-    expect((await run('wait members=many')).code).toBe(64);
-    expect((await run('wait leader --timeout soon')).code).toBe(64);
-  });
 });
 
-describe('commands that change something', () => {
-  test.each([['leave n2', 'POST /v1/forget {"name":"n2"}']])('%s', async (line, request) => {
-    const { code, out, asked } = await ask(line, { done: true, changed: [], needsRestart: [] });
-    expect({ code, out, asked }).toEqual({ code: 0, out: '', asked: [request] });
+describe('leave', () => {
+  test('of another host makes the cluster forget it', async () => {
+    expect(await ask('leave n2', { done: true })).toMatchObject({ code: 0, out: '', asked: ['POST /v1/forget {"name":"n2"}'] });
   });
 
-  test('leave the cluster', async () => {
+  test('ends the agent of this host', async () => {
     const asked = ['GET /v1/overview', 'POST /v1/leave'];
     expect(await ask('leave', clusterAnswer(statusJson()))).toEqual({
       ...{ code: 0, out: '', asked },
@@ -214,7 +185,7 @@ describe('commands that change something', () => {
     expect(alone).toEqual({ code: 0, out: '', err: 'n1 had not joined a cluster; its agent ends\n', asked });
   });
 
-  test('leave asks first if a service can run on no other host', async () => {
+  test('asks first if a service can run on no other host', async () => {
     const service = { isService: true, state: 'running', forMs: 1, note: '', addresses: [] } as const;
     const work = [
       { ...service, name: 'web', hosts: ['n1'], next: ['n2'] },
@@ -225,26 +196,6 @@ describe('commands that change something', () => {
     expect(err).toMatch(/^mail can run on no other host now/);
     expect((await ask('leave --yes', clusterAnswer(statusJson(), { work }))).code).toBe(0);
   });
-
-  test('exit with 1 and show the hint if they are rejected', async () => {
-    const problem = {
-      type: 'x',
-      title: 'Conflict',
-      status: 409,
-      detail: 'n2 is alive',
-      code: 'member-alive',
-      hint: 'stop its agent first',
-    };
-    const { code, err } = await ask('leave n2', ((_request, response) => replyJson(response, problem, 409)) satisfies Answer);
-    expect({ code, err }).toEqual({ code: 1, err: 'quorate: n2 is alive\n  → stop its agent first\n' });
-  });
-
-  test.each([['join 10.0.0'], ['config chek'], ['completion tcsh'], ['help xyzzy']])(
-    '%s is a usage error before any agent is asked',
-    async (line) => {
-      expect((await run(line)).code).toBe(64);
-    },
-  );
 });
 
 describe('commands without an agent', () => {

@@ -8,7 +8,7 @@ import { promisify } from 'node:util';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { executable, freePort } from '../support/agents.ts';
 import { startProgram } from '../support/child.ts';
-import { answering, fakeApi, memberJson, membersJson } from '../support/cli.ts';
+import { fakeApi, memberJson, membersJson } from '../support/cli.ts';
 import { exampleOf } from '../support/markdown.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 
@@ -29,7 +29,7 @@ beforeAll(() => {
 
 describe('the executable', () => {
   test.each(Object.entries(PLACES))('is a single file that runs as %s', async (_place, path) => {
-    const agent = await fakeApi(answering(membersJson()));
+    const agent = await fakeApi(membersJson());
     for (const [line, text] of [
       [['members', '--socket', agent.socketPath], /^n1\talive/],
       [['--version'], /^\d+\.\d+\.\d+/],
@@ -88,7 +88,7 @@ describe('the executable', () => {
 
   test('exits after all output is written', async () => {
     const members = membersJson(Array.from({ length: 10_000 }, (_, index) => memberJson({ name: `n${index}` })));
-    const agent = await fakeApi(answering(members));
+    const agent = await fakeApi(members);
     const line = ['members', '--json', '--socket', agent.socketPath];
     const { stdout } = await promisify(execFile)(executable, line, { maxBuffer: Number.POSITIVE_INFINITY });
     expect(stdout).toBe(`${JSON.stringify(members)}\n`);

@@ -20,8 +20,11 @@ export interface Served {
   readonly client: Client;
 }
 
-export async function serve(agent: AgentHandle, options: Partial<ApiServerOptions> = {}): Promise<Served> {
-  const path = join(temporaryDir(), 'quorate.sock');
+export async function serve(
+  agent: AgentHandle,
+  options: Partial<ApiServerOptions> = {},
+  path = join(temporaryDir(), 'quorate.sock'),
+): Promise<Served> {
   const server = new ApiServer(agent, { access: 'admin', ...options });
   await server.listen(path);
   later(() => server.close());

@@ -9,7 +9,16 @@ import { memberJson as memberOf, statusJson as statusOf } from '../../src/api/vi
 import { loadCommands } from '../../src/cli/commands.ts';
 import { type Io, main } from '../../src/cli/index.ts';
 import { type Parsed, parse } from '../../src/cli/parse.ts';
-import type { ClusterJson, LockJson, MemberJson, MembersJson, OverviewJson, ServiceJson, StatusJson } from '../../src/contract.ts';
+import type {
+  ClusterJson,
+  LockJson,
+  MemberJson,
+  MembersJson,
+  OverviewJson,
+  ProblemJson,
+  ServiceJson,
+  StatusJson,
+} from '../../src/contract.ts';
 import { address, at } from '../../src/core/index.ts';
 import { fakeAgent, memberView } from './fake-agent.ts';
 import { scratchDirectory } from './temporary.ts';
@@ -29,6 +38,9 @@ export interface CliContext {
   /** The answer to a question of the command. */
   readonly typed?: string;
 }
+
+/** A terminal without colours. */
+export const PLAIN: CliContext = { isTerminal: true, env: { NO_COLOR: '1' } };
 
 export async function run(line: string | readonly string[], context: CliContext = {}): Promise<Ran> {
   const { io, written } = keepingIo(context);
@@ -79,8 +91,8 @@ export interface FakeApi {
   close(): Promise<void>;
 }
 
-/** It is closed at the end of the test. */
-export async function fakeApi(answer: Answer, socketPath = join(scratchDirectory(), 'q.sock')): Promise<FakeApi> {
+/** `answer`: a function, or the document for all requests. The server is closed at the end of the test. */
+export async function fakeApi(answer: Answer | object, socketPath = join(scratchDirectory(), 'q.sock')): Promise<FakeApi> {
   const asked: string[] = [];
   const server = createServer((request, response) => {
     let body = '';
@@ -89,7 +101,7 @@ export async function fakeApi(answer: Answer, socketPath = join(scratchDirectory
     });
     request.on('end', () => {
       asked.push(`${request.method} ${request.url} ${body}`.trimEnd());
-      answer(request, response, body);
+      answering(answer)(request, response, body);
     });
   });
   await new Promise<void>((resolve) => server.listen(socketPath, resolve));
@@ -102,14 +114,33 @@ export async function fakeApi(answer: Answer, socketPath = join(scratchDirectory
   return { socketPath, asked, close };
 }
 
-/** Sends this document as the answer to all requests, or calls a function. */
-export function answering(answer: unknown, status = 200): Answer {
-  return typeof answer === 'function' ? (answer as Answer) : (_request, response) => replyJson(response, answer, status);
+function answering(answer: unknown): Answer {
+  return typeof answer === 'function' ? (answer as Answer) : (_request, response) => replyJson(response, answer);
+}
+
+/** Uses the first answer whose key is the beginning of the path, or of the method. Each is a function or a document. */
+export function routes(answers: Readonly<Record<string, unknown>>): Answer {
+  return (request, response, body) => {
+    const key = Object.keys(answers).find((start) => start === request.method || request.url?.startsWith(start));
+    answering(key === undefined ? refusal(404, { code: 'no-such-route' }) : answers[key])(request, response, body);
+  };
+}
+
+export function refusal(status: number, problem: Partial<ProblemJson>): Answer {
+  return (_request, response) => replyJson(response, { status, hint: '', ...problem }, status);
+}
+
+/** A stream of events that ends after these. */
+export function eventStream(events: readonly object[]): Answer {
+  return (_request, response) => {
+    response.writeHead(200, { 'Content-Type': 'application/x-ndjson' });
+    response.end(events.map((event) => `${JSON.stringify(event)}\n`).join(''));
+  };
 }
 
 /** Runs one command line against an agent that sends this answer. */
-export async function ask(line: string, answer: unknown, context: CliContext = {}): Promise<Ran & Pick<FakeApi, 'asked'>> {
-  const { socketPath, asked } = await fakeApi(answering(answer));
+export async function ask(line: string, answer: Answer | object, context: CliContext = {}): Promise<Ran & Pick<FakeApi, 'asked'>> {
+  const { socketPath, asked } = await fakeApi(answer);
   const ran = await run(line, { ...context, env: { ...context.env, QUORATE_SOCKET: socketPath } });
   return { ...ran, asked };
 }
@@ -139,7 +170,7 @@ export function clusterAnswer(status: StatusJson, change: Partial<OverviewJson> 
   const well = { tone: 'well', title: 'All is well', summary: 'Seen from n1: 3 of 3 voters answer, and 1 can fail.' } as const;
   const hosts = members.map((member) => hostJson(member, status, change.work ?? []));
   const overview: OverviewJson = { status, ...well, problems: [], work: [], jobs: [], hosts, timeline: [], ...change };
-  return ({ url }, response) => replyJson(response, url === '/v1/overview' ? overview : status);
+  return routes({ '/v1/overview': overview, '/': status });
 }
 
 /** The answer to GET /v1/cluster. `reports`: the services of each host, or null if it does not answer. */

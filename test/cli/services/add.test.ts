@@ -1,17 +1,18 @@
 // `quorate services add` with a fake systemctl and arping.
 
-import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { Failure } from '../../../src/cli/failure.ts';
 import { addService } from '../../../src/cli/services/add.ts';
 import { readServiceFile } from '../../../src/cli/supervise/service-file.ts';
 import type { ServiceJson } from '../../../src/contract.ts';
-import { clusterJson, fakeApi, keepingIo, memberJson, membersJson, parsed, quorateJson, replyJson, statusJson } from '../../support/cli.ts';
+import { clusterJson, fakeApi, keepingIo, memberJson, membersJson, parsed, quorateJson, routes, statusJson } from '../../support/cli.ts';
+import { fakePrograms } from '../../support/fake-programs.ts';
 import { serviceJson } from '../../support/services.ts';
 import { scratchDirectory } from '../../support/temporary.ts';
 
-const UNITS = `#!/bin/sh
+const UNITS = `
 case $2 in mysql.service) echo Id=mariadb.service ;; *) echo Id=$2 ;; esac
 case $2 in
   mysql.service) echo LoadState=loaded; echo ActiveState=active; echo Type=notify ;;
@@ -34,26 +35,16 @@ async function add(
     status = quorateJson(),
   } = {},
 ) {
-  const { socketPath } = await fakeApi(({ url = '' }, response) => {
-    if (url === '/v1/members')
-      replyJson(
-        response,
-        membersJson([
-          memberJson({ name: 'h1' }),
-          memberJson({ name: 'h2', address: '10.0.0.2:7946' }),
-          // It runs no services, so it needs no copy of the file.
-          memberJson({ name: 'h3', address: '10.0.0.3:7946', witness: true }),
-        ]),
-      );
-    else if (url === '/v1/locks') replyJson(response, { locks: [] });
-    else replyJson(response, clusterJson({ ...status, name: 'h1' }, { h1: onH1, h2: onH2 }));
-  });
-  const [programs, dir] = [scratchDirectory(), join(scratchDirectory(), 'services')];
-  writeFileSync(join(programs, 'systemctl'), UNITS, { mode: 0o755 });
-  writeFileSync(join(programs, 'arping'), `#!/bin/sh\n${arping}\n`, { mode: 0o755 });
-  // systemctl is found in the PATH of this process.
-  vi.stubEnv('PATH', `${programs}:${process.env.PATH}`);
-  onTestFinished(() => void vi.unstubAllEnvs());
+  const members = membersJson([
+    memberJson({ name: 'h1' }),
+    memberJson({ name: 'h2', address: '10.0.0.2:7946' }),
+    // It runs no services, so it needs no copy of the file.
+    memberJson({ name: 'h3', address: '10.0.0.3:7946', witness: true }),
+  ]);
+  const cluster = clusterJson({ ...status, name: 'h1' }, { h1: onH1, h2: onH2 });
+  const { socketPath } = await fakeApi(routes({ '/v1/members': members, '/v1/locks': { locks: [] }, '/v1/cluster': cluster }));
+  const programs = fakePrograms({ systemctl: UNITS, arping });
+  const dir = join(scratchDirectory(), 'services');
   const { io, written } = keepingIo({ env: { PATH: programs, QUORATE_SOCKET: socketPath }, isTerminal: true, typed: answer });
   const line = parsed(['services', 'add', ...words.split(' ')]).args as Parameters<typeof addService>[0] & { name: string };
   const refusal = await addService(line, io, line.name, dir).then(
@@ -92,12 +83,6 @@ test('a unit that runs is only restarted after a question, or with --yes', async
   expect(await add('web --unit nginx --yes')).toMatchObject({ files: ['web.toml'], said: expect.not.stringContaining('[y/N]') });
 });
 
-test('a check that fails on a healthy service is refused, because it would end the service again and again', async () => {
-  const { refusal, files } = await add('web --unit nginx --check no-such-program');
-  expect(refusal).toContain('services add: the check fails now: ');
-  expect(files).toEqual([]);
-});
-
 test('data is refused on a host without a disk for it, with the command that creates one', async () => {
   const data = join(scratchDirectory(), 'kuma');
   expect((await add(`kuma --run x --data ${data}`)).refusal).toMatch(/quorate services disk 20G|btrfs-progs/);
@@ -121,6 +106,10 @@ test.each([
   ['web --unit fsck', 'fsck.service does not keep running (Type=oneshot)'],
   ['web --unit ssh', 'ssh.socket accepts connections also where ssh.service does not run: systemctl disable --now ssh.socket'],
   ['web --unit vnc', 'vnc.service opens a login session (PAMName=login), which is outside of the cgroup of the service'],
+  // It would end a healthy service again and again.
+  ['web --unit nginx --check no-such-program', 'services add: the check fails now: '],
+  // `systemctl disable` removes such a name together with the lease.
+  ['db --unit mysql', 'mysql.service is another name of mariadb.service: use that one'],
   ['web', 'services add: there is nothing to run'],
   ['web --unit nginx --run ls', "services add: both 'run' and 'unit' are set"],
   ['a/b --unit nginx', 'services add: the name of the file is the name of the service'],
@@ -150,11 +139,6 @@ test('an address of another service is refused, because two hosts could have it'
   });
   expect(refusal).toContain('the service web already has the address 10.0.0.100');
   expect(files).toEqual([]);
-});
-
-test('another name of a unit is refused, because `systemctl disable` removes it together with the lease', async () => {
-  const { refusal } = await add('db --unit mysql');
-  expect(refusal).toContain('mysql.service is another name of mariadb.service: use that one');
 });
 
 test.runIf(process.getuid?.() === 0)('an address that another host uses is refused', async () => {

@@ -2,7 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import type { HostProblemJson, LockJson, MemberJson, ServiceJson } from '../../../src/contract.ts';
-import { type Answer, ask, type CliContext, clusterJson, memberJson, membersJson, quorateJson, replyJson } from '../../support/cli.ts';
+import { type Answer, ask, type CliContext, clusterJson, memberJson, membersJson, quorateJson, routes } from '../../support/cli.ts';
 import { serviceJson } from '../../support/services.ts';
 
 const DAY_MS = 86_400_000;
@@ -22,24 +22,23 @@ interface World {
 }
 
 function quorate(words: string, world: World, context: CliContext = {}) {
-  const answer: Answer = ({ method, url = '' }, response, body) => {
+  const answer: Answer = (request, response, body) => {
+    const { method, url = '' } = request;
     const { reports, locks = [], problems = [], standing = 'quorate' } = world;
     const members = (world.members ?? Object.keys(reports).map((name) => ({ name }))).map(memberJson);
     const [, host = '', name] = /^\/at\/(\w+)\/v1\/services\/(.+)$/.exec(url) ?? [];
     const status = quorateJson({ name: 'h1', standing, problems });
     const drained = members.flatMap((member) => (member.drained ? [member.name] : []));
-    if (url === '/v1/status') return replyJson(response, status);
-    if (url === '/v1/cluster') return replyJson(response, clusterJson(status, withoutOutput(reports), locks, drained));
-    if (url === '/v1/members') return replyJson(response, membersJson(members));
-    if (url === '/v1/locks') return replyJson(response, { locks });
-    if (method === 'GET' && url.startsWith('/v1/locks/')) return replyJson(response, { turns: [], unheldMs: 0, takeovers: 0, failures: 0 });
-    if (method !== 'POST')
-      return replyJson(
-        response,
-        reports[host]?.find((one) => one.name === name),
-      );
-    world.change?.(url, JSON.parse(body));
-    replyJson(response, { done: true });
+    if (method === 'POST') world.change?.(url, JSON.parse(body));
+    routes({
+      POST: { done: true },
+      '/v1/status': status,
+      '/v1/cluster': clusterJson(status, withoutOutput(reports), locks, drained),
+      '/v1/members': membersJson(members),
+      '/v1/locks/': { turns: [], unheldMs: 0, takeovers: 0, failures: 0 },
+      '/v1/locks': { locks },
+      '/at/': reports[host]?.find((one) => one.name === name),
+    })(request, response, body);
   };
   return ask(words, answer, { isTerminal: true, ...context, env: { NO_COLOR: '1', USER: 'root', ...context.env } });
 }
@@ -103,8 +102,7 @@ test('a unit that another host reports cannot put a command into the next step',
 });
 
 test('the holder of the lock does not answer, so the state is unknown', async () => {
-  const holder = { member: 'h2', slot: 1, token: 7, sinceMs: 5, isSelf: false, mayOverrun: false };
-  const world = { reports: { h1: [waits()], h2: null }, locks: [{ name: 'web', holders: [holder] }] };
+  const world = { reports: { h1: [waits()], h2: null }, locks: [{ name: 'web', holders: [holderOn('h2')] }] };
   expect(JSON.parse((await quorate('status web --json', world)).out).service).toMatchObject({ state: 'unknown', host: 'h2' });
 });
 

@@ -2,11 +2,12 @@
 
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test } from 'vitest';
 import { Failure } from '../../../src/cli/failure.ts';
 import { removeService, renameService } from '../../../src/cli/services/remove.ts';
 import type { ServiceJson, StoppedJson } from '../../../src/contract.ts';
 import { clusterJson, fakeApi, keepingIo, memberJson, membersJson, quorateJson, replyJson } from '../../support/cli.ts';
+import { fakePrograms } from '../../support/fake-programs.ts';
 import { serviceJson } from '../../support/services.ts';
 import { scratchDirectory } from '../../support/temporary.ts';
 
@@ -62,10 +63,7 @@ test('remove waits until the service has ended, deletes the file, and names the 
 
 test('remove names the unit that starts the one of the service again, as on Debian for PostgreSQL', async () => {
   const { dir, line, io, said } = await cluster();
-  const programs = scratchDirectory();
-  writeFileSync(join(programs, 'systemctl'), '#!/bin/sh\necho WantedBy=postgresql.service\necho RequiredBy=\n', { mode: 0o755 });
-  vi.stubEnv('PATH', `${programs}:${process.env.PATH}`);
-  onTestFinished(() => void vi.unstubAllEnvs());
+  fakePrograms({ systemctl: 'echo WantedBy=postgresql.service; echo RequiredBy=' });
   await removeService(line, io, 'web', dir);
   expect(said()).toContain(
     'nginx.service is stopped, but postgresql.service starts it again, for example at boot\n  → to prevent this: systemctl mask',

@@ -4,8 +4,9 @@ import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, onTestFinished, test } from 'vitest';
 import { SessionGuard, withoutSessions } from '../../../src/cli/supervise/login-sessions.ts';
+import { fakePrograms } from '../../support/fake-programs.ts';
 import { scratchDirectory } from '../../support/temporary.ts';
 
 const hasModule = withoutSessions() !== '';
@@ -13,10 +14,7 @@ if (!hasModule) console.warn('skipped, because pam_systemd is not installed');
 
 test.runIf(hasModule)('a unit without mounts of its own does not change the logins of its host', async () => {
   const directory = scratchDirectory();
-  writeFileSync(join(directory, 'systemctl'), `#!/bin/sh\necho MainPID=${process.pid}`, { mode: 0o755 });
-  writeFileSync(join(directory, 'perl'), `#!/bin/sh\ntouch ${directory}/mounted`, { mode: 0o755 });
-  vi.stubEnv('PATH', `${directory}:${process.env.PATH}`);
-  onTestFinished(() => void vi.unstubAllEnvs());
+  fakePrograms({ systemctl: `echo MainPID=${process.pid}`, perl: `touch ${directory}/mounted` });
   await new SessionGuard().look(() => ['web.service']);
   expect(existsSync(join(directory, 'mounted'))).toBe(false);
 });
@@ -34,9 +32,7 @@ test.runIf(hasModule && hasNamespaces).each([
   const unit = spawn('unshare', [...options.split(' '), 'sh', '-c', command]);
   onTestFinished(() => void unit.kill());
   await once(unit.stdout, 'data');
-  writeFileSync(join(directory, 'systemctl'), `#!/bin/sh\necho MainPID=${unit.pid}`, { mode: 0o755 });
-  vi.stubEnv('PATH', `${directory}:${process.env.PATH}`);
-  onTestFinished(() => void vi.unstubAllEnvs());
+  fakePrograms({ systemctl: `echo MainPID=${unit.pid}` });
   // Each supervisor looks once.
   for (let i = 0; i < 2; i++) await new SessionGuard().look(() => ['web.service']);
   expect(existsSync(join(directory, 'started'))).toBe(false);

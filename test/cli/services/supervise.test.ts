@@ -11,6 +11,7 @@ import { serve } from '../../support/api-server.ts';
 import { keepingIo } from '../../support/cli.ts';
 import { fakeAgent, heldLease, leasedView } from '../../support/fake-agent.ts';
 import { startingLease } from '../../support/lease-unit.ts';
+import { serviceJson } from '../../support/services.ts';
 import { until } from '../../support/until.ts';
 
 const { root, paths } = await vi.hoisted(async () => {
@@ -109,6 +110,19 @@ async function start({ name = 'n1', hasAgent = true, onOtherHost = [] as Service
   return { agent, locks, held, voter, reported, log: () => written().err };
 }
 
+/** Starts the supervisor with this file, and waits until the service runs. */
+async function running(name = 'web', text = 'unit = "nginx"') {
+  file(name, text);
+  const supervisor = await start();
+  await supervisor.reported(name, { state: 'running' });
+  return supervisor;
+}
+
+function setLink(state: string): void {
+  mkdirSync(join(root, 'links/eth9'), { recursive: true });
+  writeFileSync(join(root, 'links/eth9/operstate'), `${state}\n`);
+}
+
 function file(name: string, text: string, mode = 0o644): void {
   const path = join(root, 'files', `${name}.toml`);
   writeFileSync(path, text);
@@ -136,15 +150,11 @@ test('two files with the same address start nothing, because two hosts could hav
   await reported('web', { state: 'invalid', reason: expect.stringContaining('mail.toml also names 192.0.2.1') });
 });
 
-const OLD: ServiceJson = {
-  ...{ name: 'old', state: 'running', forMs: 0, reason: '', unit: 'nginx.service', addresses: ['192.0.2.1'], prefer: [], stopMs: 0 },
-  ...{ fileHash: '', warning: '', failures: 0, lastFailure: null, retryInMs: null },
-};
+const OLD = serviceJson({ name: 'old', addresses: ['192.0.2.1'] });
 
 // A service keeps its old settings until its next start, so two hosts had the address.
 test('a service waits while another one still runs with its address or its unit on another host', async () => {
-  mkdirSync(join(root, 'links/eth9'), { recursive: true });
-  writeFileSync(join(root, 'links/eth9/operstate'), 'up\n');
+  setLink('up');
   file('old', 'unit = "apache2"');
   file('gateway', 'address = "192.0.2.1/24@eth9"');
   file('web', 'unit = "nginx"');
@@ -176,9 +186,7 @@ test('hosts that share no service file can run units with the same name', async 
 
 // With a full or read-only disk, the supervisor crashed again and again, and all services of the host ended.
 test('a service whose drop-in cannot be written says so, and the others continue', async () => {
-  file('web', 'unit = "nginx"');
-  const { reported } = await start();
-  await reported('web', { state: 'running' });
+  const { reported } = await running();
   const obstacle = join(root, 'units/postfix.service.d');
   writeFileSync(obstacle, '');
   file('mail', 'unit = "postfix"');
@@ -199,9 +207,7 @@ test('a service does not start without its lease unit', async () => {
 });
 
 test('a lock is kept while a killed process still exists, and the report says so', async () => {
-  file('web', 'unit = "nginx"\nstop-time = "100ms"');
-  const { agent, reported } = await start();
-  await reported('web', { state: 'running' });
+  const { agent, reported } = await running('web', 'unit = "nginx"\nstop-time = "100ms"');
   writeFileSync(join(root, 'stuck'), '');
   rmSync(join(root, 'files/web.toml'));
   await reported('web', {
@@ -215,9 +221,7 @@ test('a lock is kept while a killed process still exists, and the report says so
 });
 
 test('a unit that has failed because it was stopped does not make its host `degraded`', async () => {
-  file('web', 'unit = "nginx"');
-  const { reported } = await start();
-  await reported('web', { state: 'running' });
+  await running();
   writeFileSync(join(root, 'failed'), '');
   rmSync(join(root, 'files/web.toml'));
   await until(() => !existsSync(join(root, 'failed')), 'the failure is reset');
@@ -228,9 +232,7 @@ test('a unit is started again if it has ended, and has left a process behind', a
   const main = spawn('sleep', ['600']);
   onTestFinished(() => void main.kill());
   writeFileSync(join(root, 'main-pid'), String(main.pid));
-  file('web', 'unit = "nginx"');
-  const { reported } = await start();
-  await reported('web', { state: 'running' });
+  const { reported } = await running();
   rmSync(join(root, 'active/nginx.service'));
   main.kill();
   const slice = join(root, 'cgroups/quorate.slice/quorate-web.slice');
@@ -243,9 +245,7 @@ test('a unit is started again if it has ended, and has left a process behind', a
 test('a process that was moved to another cgroup has ended before the lock is free', async () => {
   // Tests in other processes must not find it.
   const name = `web${process.pid}`;
-  file(name, 'unit = "nginx"');
-  const { agent, reported } = await start();
-  await reported(name, { state: 'running' });
+  const { agent } = await running(name);
   const [, mark] = /^LimitLOCKS=(\d+)$/m.exec(readFileSync(join(root, 'units/nginx.service.d/zz-quorate.conf'), 'utf8'))!;
   const child = spawn('prlimit', [`--locks=${mark}`, 'sh', '-c', 'echo started; trap "" TERM; while :; do sleep 0.1; done']);
   let wasHeldAtEnd = false;
@@ -261,11 +261,8 @@ test('a process that was moved to another cgroup has ended before the lock is fr
 
 test('a user who starts processes with the mark of a service cannot keep its lock', async () => {
   const name = `db${process.pid}`;
-  file(name, 'unit = "nginx"');
-  const { agent, reported } = await start();
-  await reported(name, { state: 'running' });
-  const [, mark] = /^LimitLOCKS=(\d+)$/m.exec(readFileSync(join(root, 'units/nginx.service.d/zz-quorate.conf'), 'utf8'))!;
-  const user = spawn('sh', ['-c', `while :; do prlimit --locks=${mark} sh -c 'echo started; exec sleep 9'; done`]);
+  const { agent } = await running(name);
+  const user = spawn('sh', ['-c', `while :; do prlimit --locks=${markOf(name)} sh -c 'echo started; exec sleep 9'; done`]);
   onTestFinished(() => void user.kill('SIGKILL'));
   await once(user.stdout, 'data');
   rmSync(join(root, `files/${name}.toml`));
@@ -281,9 +278,7 @@ test('a process with the mark of a service that survives SIGKILL prevents neithe
   const spy = vi.spyOn(process, 'kill').mockImplementation((id, signal) => id === survivor.pid || kill(id, signal));
   onTestFinished(() => void survivor.kill('SIGKILL'));
   onTestFinished(() => spy.mockRestore());
-  file(name, 'unit = "nginx"');
-  const { agent, reported } = await start();
-  await reported(name, { state: 'running' });
+  const { agent } = await running(name);
   rmSync(join(root, `files/${name}.toml`));
   await until(() => agent.leases.holdingCount === 0, 'the lock is free');
   expect(spy).toHaveBeenCalledWith(survivor.pid, 'SIGKILL');
@@ -292,12 +287,8 @@ test('a process with the mark of a service that survives SIGKILL prevents neithe
 // A host still reaches its own addresses without a link, so a health check does not notice.
 test.runIf(process.getuid?.() === 0)('a service ends while the network card of its address has no link', async () => {
   for (const name of ['ip', 'arping']) writeFileSync(join(root, 'bin', name), '#!/bin/sh\n', { mode: 0o755 });
-  mkdirSync(join(root, 'links/eth9'), { recursive: true });
-  const setLink = (state: string): void => writeFileSync(join(root, 'links/eth9/operstate'), `${state}\n`);
   setLink('up');
-  file('web', 'unit = "nginx"\naddress = "192.0.2.1/24@eth9"');
-  const { agent, reported } = await start();
-  await reported('web', { state: 'running' });
+  const { agent, reported } = await running('web', 'unit = "nginx"\naddress = "192.0.2.1/24@eth9"');
   setLink('lowerlayerdown');
   await reported('web', { state: 'invalid', reason: 'eth9 has no link, so nobody could reach 192.0.2.1', failures: 0 });
   expect([existsSync(join(root, 'active/nginx.service')), agent.leases.holdingCount]).toEqual([false, 0]);
@@ -313,15 +304,14 @@ test.runIf(process.getuid?.() === 0)(
   'while no majority answers, a service continues without a link, and with a check that fails',
   async () => {
     for (const name of ['ip', 'arping']) writeFileSync(join(root, 'bin', name), '#!/bin/sh\n', { mode: 0o755 });
-    mkdirSync(join(root, 'links/eth9'), { recursive: true });
-    writeFileSync(join(root, 'links/eth9/operstate'), 'up\n');
+    setLink('up');
     const check = `echo >>${root}/checks; grep -q up ${root}/links/eth9/operstate`;
     file('web', `unit = "nginx"\naddress = "192.0.2.1/24@eth9"\ncheck = "${check}"\ncheck-every = "200ms"`);
     const { voter, reported } = await start();
     const checkCount = (): number => statSync(join(root, 'checks'), { throwIfNoEntry: false })?.size ?? 0;
     await until(() => checkCount() >= 2, 'the check has passed');
     voter.ackAgeMs = 50_000;
-    writeFileSync(join(root, 'links/eth9/operstate'), 'down\n');
+    setLink('down');
     const countAtEnd = checkCount() + 12;
     await until(() => checkCount() >= countAtEnd, 'the link was tested twice');
     await reported('web', { state: 'running', failures: 0, warning: expect.stringContaining('its check fails') });
@@ -464,9 +454,7 @@ test('only units of files that the supervisor accepts are bound to a lease', asy
 });
 
 test('the slice that a command gives to Docker is bound to the lease', async () => {
-  file('web', 'run = "exec docker run --cgroup-parent=$QUORATE_SLICE nginx"');
-  const { reported } = await start();
-  await reported('web', { state: 'running' });
+  await running('web', 'run = "exec docker run --cgroup-parent=$QUORATE_SLICE nginx"');
   const [, slice] = /^QUORATE_SLICE="(.*)"$/m.exec(readFileSync(join(root, 'run/web/env'), 'utf8'))!;
   expect(readFileSync(join(root, `units/${slice}.d/zz-quorate.conf`), 'utf8')).toContain('BindsTo=quorate-lease@web.service');
 });
