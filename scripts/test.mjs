@@ -114,7 +114,7 @@ async function soak(minutes) {
 - a million messages are encrypted like the published reference
 - random faults on five to seven real hosts, for ${minutes} minutes: no service runs twice
 - random seeds of the simulator, for ${minutes} minutes: no invariant is violated`);
-  await tests('packages and a first round of random faults', ['--project=soak']);
+  await tests('packages and machines', ['--project=soak']);
   await step('random faults on real hosts', ['scripts/run.mjs', 'nemesis', `--minutes=${minutes}`]);
   // Uses other seeds each day.
   await proof('seeds', minutes * 60, {}, Math.floor(Date.now() / 86_400_000) * 10_000);

@@ -12,10 +12,11 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 /** These wait for half a minute or more, mostly for leases to end. */
 const SLOW = ['client/locks', 'cli/services/standby', 'client/schedule', 'cli/services/supervise', 'client/guard', 'cli/run'];
 
+/** These real agents wait for 40 seconds or more. */
+const SLOW_E2E = ['hosts/doctor', 'supervised', 'members', 'alerts', 'rotation', 'locks', 'start'].map((name) => `e2e/${name}`);
+
 /** Files that take longest begin first, so that no worker ends long after the others. */
-const LONGEST = [...SLOW, 'simulator/tests/scenes', 'simulator/tests/large', 'e2e/keys', 'e2e/rotation', 'e2e/hosts/split'].map(
-  (name) => `/test/${name}.test.ts`,
-);
+const LONGEST = [...SLOW, ...SLOW_E2E, 'simulator/tests/scenes', 'simulator/tests/large'].map((name) => `/test/${name}.test.ts`);
 
 /** Found by how they do it, so that none is forgotten. */
 const MOCKS = readdirSync('test', { recursive: true, encoding: 'utf8' })

@@ -1,15 +1,13 @@
 // When the guard kills a program that holds a lock, and when it does not.
 
 import { once } from 'node:events';
-import { createServer } from 'node:http';
 import { type AddressInfo, createConnection, createServer as createTcpServer } from 'node:net';
-import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
 import type { LeaseLineJson } from '../../src/contract.ts';
 import { startedAgent } from '../support/agent.ts';
 import { ended } from '../support/child.ts';
+import { fakeApi } from '../support/cli.ts';
 import { program } from '../support/library-program.ts';
-import { temporaryDir } from '../support/temporary.ts';
 
 test('a program can wait for a lock for longer than a lease, and then work for longer', async () => {
   const { socketPath } = await startedAgent();
@@ -29,13 +27,10 @@ test('a lock that is lost before its callback begins is requested again, and the
   const held = { ...lost, type: 'grant', remainingMs: 3000, sessionNumber: 1, token: 1 } as const;
   // The first grant arrives late, so its lease is nearly over.
   const grants: LeaseLineJson[] = [{ ...held, remainingMs: 1 }, held];
-  const agent = createServer((request, response) => {
+  const { socketPath } = await fakeApi((request, response) => {
     if (request.method === 'GET') return void response.write(`${JSON.stringify(grants.shift())}\n`);
     response.end(JSON.stringify({ ...lost, type: 'revoke' }));
   });
-  const socketPath = join(temporaryDir(), 'q.sock');
-  await once(agent.listen(socketPath), 'listening');
-  onTestFinished(() => void agent.close().closeAllConnections());
   const { child, said } = await program(socketPath, `say(await locks.request('billing', { overrun: 'kill' }, () => 'ran'));`);
   expect([await ended(child), said()]).toEqual([0, 'ran\n']);
 });

@@ -1,16 +1,13 @@
 // A member that has the key and sends anything: each field of each JSON message between agents is replaced by odd values, in requests and in
 // answers. Two real agents run in this process, and the test changes what arrives.
 
-import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { type AgentHandle, type OpenedApi, startAgent } from '../../src/agent/index.ts';
 import { CHANNELS, type PeerChannel } from '../../src/agent/peers/channels.ts';
 import { answerPeer } from '../../src/api/routes.ts';
-import { readOptions, type Sources } from '../../src/settings/index.ts';
 import { SealedTransport } from '../../src/transport/index.ts';
+import { startedAgent } from '../support/agent.ts';
 import { newKeyFile } from '../support/key-file.ts';
 import { serviceJson } from '../support/services.ts';
-import { temporaryDir } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 
 const STRANGE = { toString: 1, valueOf: 1 };
@@ -28,27 +25,6 @@ function* variants(message: unknown): Generator<unknown> {
     for (const odd of variants(field))
       yield Array.isArray(message) ? Object.assign([...message], { [key]: odd }) : { ...message, [key]: odd };
   }
-}
-
-const API: OpenedApi = { socketPath: '', listeners: {}, sockets: [], reload: async () => {}, close: async () => {} };
-
-async function start(name: string, host: string, keyFile: string, seeds: readonly string[]): Promise<AgentHandle> {
-  const settings = {
-    name,
-    seeds,
-    keyFile,
-    hooks: ['problem=true'],
-    bind: `${host}:0`,
-    stateDir: join(temporaryDir(), name),
-    logLevel: 'silent',
-  };
-  const sources = Object.entries(settings).map(([option, given]) => [option, [{ given, from: 'flag', label: option }]] as const);
-  const options = readOptions(seeds.length === 0, new Map(sources) as unknown as Sources, null);
-  const running = await startAgent(options, { openApi: async () => API, readOptions: () => options });
-  onTestFinished(() => running.stop());
-  const { handle } = running;
-  handle.peers.answerBy((target) => answerPeer(handle, target));
-  return handle;
 }
 
 test('no value in any field of a message between agents causes an exception, and long texts are not kept', async () => {
@@ -83,9 +59,10 @@ test('no value in any field of a message between agents causes an exception, and
   });
   onTestFinished(() => void vi.restoreAllMocks());
 
-  const keyFile = newKeyFile();
-  const n1 = await start('n1', '127.0.9.1', keyFile, []);
-  const n2 = await start('n2', '127.0.9.2', keyFile, [n1.view.address]);
+  const hook = { events: ['problem'], command: { kind: 'program', words: ['true'] }, timeoutMs: 30_000 } as const;
+  const options = { keyFile: newKeyFile(), hooks: [hook] };
+  const { handle: n1 } = await startedAgent(options);
+  const { handle: n2 } = await startedAgent({ ...options, name: 'n2', seeds: [n1.view.address] });
   const agents = [n1, n2];
   const other = () => n1.view.member('n2', n1.nowMs());
   await until(() => agents.every((one) => one.view.isQuorate(one.nowMs(), one.bootMs())) && other() !== null, 'both are quorate', 30_000);

@@ -1,7 +1,7 @@
 // Services of one host under a real systemd. `npm run soak` does more with three machines: test/soak/services.test.ts.
 
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import { describeMachines, type Machine, Machines } from '../support/machines/index.ts';
+import { beforeAll, expect, test } from 'vitest';
+import { describeMachines, sharedMachines } from '../support/machines/index.ts';
 import { ServiceRuns } from '../support/machines/service-runs.ts';
 import { until } from '../support/until.ts';
 
@@ -12,13 +12,11 @@ const LEASE_MS = 12_000;
 describeMachines(
   'a systemd unit as a service',
   () => {
-    let machines: Machines;
-    let host: Machine;
+    const machines = sharedMachines(1, COPY);
+    const host = machines.all[0]!;
     let runs: ServiceRuns;
 
     beforeAll(async () => {
-      machines = await Machines.open(1, COPY);
-      host = machines.all[0]!;
       runs = new ServiceRuns(machines);
       // With the long lease of this profile, a busy computer has enough time to start another supervisor.
       await host.run(`printf '%s\\n' 'max-voters = 1' 'profile = "wan"' >>/etc/quorate/quorate.toml
@@ -26,10 +24,6 @@ describeMachines(
         printf '%s\\n' [Service] 'ExecStart=/mnt/share/record web' Restart=always >/etc/systemd/system/web.service
         printf '%s\\n' 'unit = "web.service"' 'stop-time = "1s"' >/etc/quorate/services/web.toml`);
       await runs.started('web');
-    });
-
-    afterAll(async () => {
-      await machines?.close();
     });
 
     test('continues while its supervisor is killed ten times', async () => {

@@ -1,6 +1,6 @@
 // `quorate help cloud-address` on two hosts. A third machine votes, and is a stand-in for the providers.
 
-import { expect, onTestFailed, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
 import { createExample, writeFile } from '../support/machines/pages.ts';
 
@@ -35,9 +35,6 @@ describeMachines('an address of a provider', () => {
   test('is requested by one host, and by the other one after a power failure', async () => {
     const machines = await newMachines(3, { packages: ['hcloud-cli', 'python3'] });
     const [m1, m2, provider] = machines.all as [Machine, Machine, Machine];
-    onTestFailed(async () => {
-      for (const host of [m1, m2]) process.stderr.write(await host.run('journalctl --unit="quorate-se*" --lines=40').catch(String));
-    });
     await writeFile(provider, '/root/api.py', HETZNER_API);
     await provider.run('systemd-run python3 /root/api.py');
     await machines.createCluster();

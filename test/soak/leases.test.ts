@@ -1,7 +1,7 @@
 // No process of a service outlives its lease, whatever has started it, and whatever else fails on the host.
 
-import { afterAll, beforeAll, describe, expect, test } from 'vitest';
-import { describeMachines, type Machine, Machines, type MachinesOptions } from '../support/machines/index.ts';
+import { beforeAll, describe, expect, test } from 'vitest';
+import { describeMachines, type MachinesOptions, sharedMachines } from '../support/machines/index.ts';
 import { ServiceRuns } from '../support/machines/service-runs.ts';
 import { until } from '../support/until.ts';
 
@@ -21,21 +21,15 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
   describeMachines(
     `on Debian ${suite}`,
     () => {
-      let machines: Machines;
-      let host: Machine;
+      const machines = sharedMachines(1, options);
+      const host = machines.all[0]!;
       let runs: ServiceRuns;
 
       beforeAll(async () => {
-        machines = await Machines.open(1, options);
-        host = machines.all[0]!;
         runs = new ServiceRuns(machines);
         await host.run(`useradd --create-home app; chmod 777 /mnt/share/runs
           echo 'max-voters = 1' >>/etc/quorate/quorate.toml; systemctl enable --now quorate; quorate wait quorate`);
       }, 600_000);
-
-      afterAll(async () => {
-        await machines?.close();
-      });
 
       test('a service ends with its lease, whatever has started its processes', async () => {
         const names: string[] = [];

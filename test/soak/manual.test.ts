@@ -1,26 +1,24 @@
 // An operator types the commands of the manual on three machines. test/manual.test.ts only parses them. Pages with a setup of their own have
 // their own test in this folder.
 
-import { afterAll, beforeAll, expect, test } from 'vitest';
-import { describeMachines, type Machine, Machines } from '../support/machines/index.ts';
+import { beforeAll, expect, test } from 'vitest';
+import { describeMachines, type Machine, sharedMachines } from '../support/machines/index.ts';
 import { writeFile } from '../support/machines/pages.ts';
 import { exampleOf } from '../support/markdown.ts';
 
 const ENDLESS = '#!/bin/sh\nexec sleep infinity\n';
 
 describeMachines('the commands of the manual', () => {
-  let machines: Machines;
-  let [host1, host2, host3]: Machine[] = [];
+  const machines = sharedMachines(3);
+  const [host1, host2, host3] = machines.all as [Machine, Machine, Machine];
 
   /** Each line must succeed. Returns the output. */
-  const type = (text: string, host = host1!): Promise<string> => host.run(`set -eo pipefail; cd /root; exec 2>&1\n${text}`);
+  const type = (text: string, host = host1): Promise<string> => host.run(`set -eo pipefail; cd /root; exec 2>&1\n${text}`);
   const follow = (topic: string, part: string): Promise<string> => type(exampleOf(topic, part).replaceAll('10.0.0.', '10.77.0.'));
   const linesOf = (topic: string, part: string): string[] => exampleOf(topic, part).trimEnd().split('\n');
-  const inBackground = (line: string, host = host1!): Promise<string> => type(`systemd-run --same-dir ${line}`, host);
+  const inBackground = (line: string, host = host1): Promise<string> => type(`systemd-run --same-dir ${line}`, host);
 
   beforeAll(async () => {
-    machines = await Machines.open(3);
-    [host1, host2, host3] = machines.all;
     for (const [i, host] of machines.all.entries()) {
       await host.run(`echo 'name = "host-${i + 1}"' >>/etc/quorate/quorate.toml`);
       for (const path of ['/root/worker', '/root/scheduler', '/root/encoder', '/usr/bin/nginx'])
@@ -31,15 +29,11 @@ describeMachines('the commands of the manual', () => {
     await machines.createCluster();
   });
 
-  afterAll(async () => {
-    await machines?.close();
-  });
-
   test('services, and troubleshooting', async () => {
     await follow('start', 'quorate services add web');
     const file = '/etc/quorate/services/web.toml';
-    await writeFile(host2!, file, await host1!.run(`cat ${file}`));
-    await host1!.waitFor(`quorate status | grep -E '^web\\s+host-1.*host-2' || quorate status web | grep 'host-2.*wait'`);
+    await writeFile(host2, file, await host1.run(`cat ${file}`));
+    await host1.waitFor(`quorate status | grep -E '^web\\s+host-1.*host-2' || quorate status web | grep 'host-2.*wait'`);
     await follow('services', 'quorate services spread');
     await follow('services', 'quorate undrain');
     expect(await follow('trouble', 'quorate events')).toContain('web');
@@ -49,19 +43,19 @@ describeMachines('the commands of the manual', () => {
 
   test('services and jobs do not find an agent with --dev while the real one is stopped', async () => {
     await type('systemctl stop quorate', host2);
-    await host1!.waitFor('systemctl is-active nginx');
+    await host1.waitFor('systemctl is-active nginx');
     await inBackground(`--unit=dev ${exampleOf('start', 'quorate agent --dev')}`, host2);
-    await host2!.waitFor('journalctl --unit=dev | grep "try in another terminal"');
-    const found = await host2!.run('quorate status -q; echo $?');
+    await host2.waitFor('journalctl --unit=dev | grep "try in another terminal"');
+    const found = await host2.run('quorate status -q; echo $?');
     await type('systemctl stop dev; systemctl start quorate; quorate wait can-lose=1', host2);
     expect(found, 'the exit code if no agent is found').toBe('3\n');
   });
 
   test('renaming and removing a service', async () => {
     const [remove, rename] = linesOf('services', 'quorate services rename');
-    for (const host of [host1!, host2!]) await type(rename!, host);
-    await host1!.waitFor(`quorate status shop | grep 'shop runs on'`);
-    for (const host of [host1!, host2!]) await type(remove!.replace('web', 'shop'), host);
+    for (const host of [host1, host2]) await type(rename!, host);
+    await host1.waitFor(`quorate status shop | grep 'shop runs on'`);
+    for (const host of [host1, host2]) await type(remove!.replace('web', 'shop'), host);
   });
 
   test('locks, jobs and scripts', async () => {
@@ -69,11 +63,11 @@ describeMachines('the commands of the manual', () => {
     const lines = linesOf('run', 'quorate move billing');
     const slots = lines.pop();
     await inBackground(billing!);
-    await host1!.waitFor('quorate status -q --lock billing');
-    await host1!.waitFor('quorate status -q --leader || ! quorate move leader host-1');
+    await host1.waitFor('quorate status -q --lock billing');
+    await host1.waitFor('quorate status -q --leader || ! quorate move leader host-1');
     await follow('run', '--min-lease');
     for (const line of [billing, ...others, slots]) await inBackground(line!, host2);
-    await host1!.waitFor('quorate status billing | grep "waiting: host-2" && quorate status encode | grep "held by host-2"');
+    await host1.waitFor('quorate status billing | grep "waiting: host-2" && quorate status encode | grep "held by host-2"');
     await type(lines.join('\n'));
     await follow('cron-job', '--every 24h');
     await follow('cron-job', '--gone');
@@ -85,23 +79,23 @@ describeMachines('the commands of the manual', () => {
     await type('cp /etc/quorate/quorate.toml .');
     await follow('settings', 'quorate config check');
     await follow('voters', 'quorate voters remove');
-    await host1!.waitFor('quorate voters | grep host-2 && quorate wait can-lose=1');
+    await host1.waitFor('quorate voters | grep host-2 && quorate wait can-lose=1');
     await follow('security', 'quorate key rotate');
     await follow('security', 'quorate key new');
-    const key = await host1!.run('cat /root/new.key');
+    const key = await host1.run('cat /root/new.key');
     let added = '';
     for (const host of machines.all) {
       await writeFile(host, '/root/new.key', key, '600');
       added = await type(exampleOf('security', 'quorate key add'), host);
     }
     const [id] = /\b[0-9a-f]{6}\b/.exec(added)!;
-    await host1!.waitFor(exampleOf('security', 'quorate key use').replace('a1b2c3', id));
+    await host1.waitFor(exampleOf('security', 'quorate key use').replace('a1b2c3', id));
     const old = (await type('quorate key')).match(/^[0-9a-f]{6}\b/gm)!.find((one) => one !== id)!;
     await type(exampleOf('security', 'quorate key drop').replace('d4e5f6', old));
   });
 
   test('removing the package', async () => {
     await type(exampleOf('install', 'apt purge').replace('apt purge', 'apt purge --yes'), host3);
-    await host1!.waitFor('quorate members --state left | grep host-3');
+    await host1.waitFor('quorate members --state left | grep host-3');
   });
 });

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { commandNow } from '../support/netlab/command.ts';
+import { root } from '../support/source-copy.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
-const root = join(import.meta.dirname, '..', '..');
 const cache = join(root, '.cache', 'kernel');
 
 const missing = ['qemu-system-x86_64', 'busybox', 'mkfs.ext4', 'apt-get'].filter((program) => !commandNow(['which', program]).isDone);

@@ -3,13 +3,11 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { afterAll, beforeAll, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import type { StatusJson } from '../../src/contract.ts';
-import { describeMachines, type Machine, Machines } from '../support/machines/index.ts';
+import { describeMachines, type Machine, sharedMachines } from '../support/machines/index.ts';
+import { root, version } from '../support/source-copy.ts';
 import { temporaryDir } from '../support/temporary.ts';
-
-const root = join(import.meta.dirname, '..', '..');
-const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { readonly version: string };
 
 test('npm installs the package globally without warnings', () => {
   const prefix = temporaryDir();
@@ -23,17 +21,8 @@ test('npm installs the package globally without warnings', () => {
 
 describeMachines('the Debian package', () => {
   const install = 'dpkg --install /mnt/quorate.deb';
-  let machines: Machines;
-  let host: Machine;
-
-  beforeAll(async () => {
-    machines = await Machines.open(1);
-    host = machines.all[0]!;
-  });
-
-  afterAll(async () => {
-    await machines?.close();
-  });
+  const machines = sharedMachines(1);
+  const host = machines.all[0]!;
 
   test('has completions and a man page', async () => {
     expect(await host.run('. /usr/share/bash-completion/completions/quorate; complete -p quorate')).toContain('_quorate');

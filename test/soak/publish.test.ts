@@ -6,10 +6,9 @@ import { chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { ran } from '../support/programs.ts';
-import { copySource, root } from '../support/source-copy.ts';
+import { copySource, root, version } from '../support/source-copy.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
-const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { readonly version: string };
 const hasActionlint = ran('sh', ['-c', 'command -v actionlint']).status === 0;
 if (!hasActionlint) process.stderr.write('skipped: actionlint is not installed; it is a package of conda-forge\n');
 

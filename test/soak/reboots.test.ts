@@ -1,6 +1,6 @@
 // `quorate help reboots`: unattended-upgrades installs an update on three machines, and they reboot one at a time.
 
-import { expect, onTestFailed, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
 import { createExample, writeFile } from '../support/machines/pages.ts';
 import { exampleOf } from '../support/markdown.ts';
@@ -27,9 +27,6 @@ describeMachines('hosts with unattended-upgrades', () => {
   test('reboot one at a time, and stay as they are while an updated host does not return', async () => {
     const machines = await newMachines(3, { packages: ['unattended-upgrades'] });
     const { all } = machines;
-    onTestFailed(async () => {
-      for (const host of all) process.stderr.write(await host.run('journalctl --unit=reboot-in-turn --lines=40').catch(String));
-    });
     const update = async (host: Machine): Promise<void> => {
       await createExample(host, 'reboots', '/usr/local/sbin/reboot-in-turn');
       await createExample(host, 'reboots', '/etc/systemd/system/reboot-in-turn.service');

@@ -1,18 +1,12 @@
 // The files of `quorate help recipes` on two hosts and a witness. Each service runs on one of the hosts, and on the other one after that host
 // has lost power.
 
-import { readFileSync, writeFileSync } from 'node:fs';
-import { basename, join } from 'node:path';
-import { afterAll, beforeAll, expect, onTestFailed, test } from 'vitest';
-import { describeMachines, type Machine, Machines } from '../support/machines/index.ts';
-import { readPage } from '../support/markdown.ts';
-
-const manual = readPage(readFileSync(join(import.meta.dirname, '../../src/manual/recipes.md'), 'utf8'));
-
-/** The example that begins with the path of this file. */
-function exampleOf(path: string): string {
-  return manual.blocks.find(({ text }) => text.includes(`# ${path}\n`))!.text;
-}
+import { writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { beforeAll, expect, test } from 'vitest';
+import { describeMachines, type Machine, sharedMachines } from '../support/machines/index.ts';
+import { createExample, writeFile } from '../support/machines/pages.ts';
+import { exampleOf } from '../support/markdown.ts';
 
 /** A web server that answers with the name of the host, as an image for podman. */
 const CREATE_IMAGE = `
@@ -52,31 +46,23 @@ const RECIPES: readonly Recipe[] = [
 ];
 
 describeMachines('on two hosts and a witness', () => {
-  let machines: Machines;
-  let hosts: readonly Machine[];
-  let witness: Machine;
+  const machines = sharedMachines(3, { packages: ['busybox-static', 'celery', 'jq', 'podman', 'python3-redis', 'redis-server'] });
+  const hosts = machines.all.slice(0, 2);
+  const witness = machines.all[2]!;
 
   beforeAll(async () => {
-    machines = await Machines.open(3, { packages: ['busybox-static', 'celery', 'jq', 'podman', 'python3-redis', 'redis-server'] });
-    hosts = machines.all.slice(0, 2);
-    witness = machines.all[2]!;
     writeFileSync(join(machines.share, 'shop.py'), CELERY_APP);
     await machines.createCluster();
     for (const host of hosts) await host.run(`echo '${witness.address} ${witness.name}' >>/etc/hosts`);
     await witness.run(`redis-cli config set protected-mode no && redis-cli config set bind '*'`);
   }, 600_000);
 
-  afterAll(async () => {
-    await machines?.close();
-  });
-
   test.each(RECIPES)('$name moves when its host loses power', async ({ name, prepare = 'true', whoServes }) => {
     const path = `/etc/quorate/services/${name}.toml`;
     // Machines have fewer privileges than a host, so podman cannot load its filter for devices.
-    const text = exampleOf(path).replace('--cgroups=split', '--cgroups=split --privileged --pids-limit=0');
-    writeFileSync(join(machines.share, `${name}.toml`), text);
+    const text = exampleOf('recipes', `# ${path}\n`).replace('--cgroups=split', '--cgroups=split --privileged --pids-limit=0');
     for (const host of hosts) await host.run(prepare);
-    for (const host of hosts) await host.run(`install --mode=644 /mnt/share/${name}.toml ${path}`);
+    for (const host of hosts) await writeFile(host, path, text);
 
     const served = await witness.waitFor(`${whoServes} | grep -E 'm[12]'`);
     const [holder, other] = served.includes('m1') ? hosts : [...hosts].reverse();
@@ -87,14 +73,9 @@ describeMachines('on two hosts and a witness', () => {
   });
 
   test('Redis moves without losing a write, a copy takes over after a crash or a power failure, and old data never lead', async () => {
-    onTestFailed(async () => {
-      for (const host of hosts)
-        process.stderr.write(await host.run('journalctl --unit="quorate*" --unit=redis-standby --lines=100').catch(String));
-    });
     const paths = ['/usr/local/bin/redis-standby', '/etc/systemd/system/redis-standby.service', '/etc/quorate/services/redis.toml'];
-    for (const path of paths) writeFileSync(join(machines.share, basename(path)), exampleOf(path));
     for (const host of hosts) {
-      for (const path of paths) await host.run(`install --mode=755 /mnt/share/${basename(path)} ${path}`);
+      for (const path of paths) await createExample(host, 'recipes', path, '755');
       await host.run(`printf 'bind *\\nprotected-mode no\\nappendonly yes\\n' >>/etc/redis/redis.conf`);
       await host.run('systemctl disable --now redis-server; systemctl enable --now redis-standby');
     }

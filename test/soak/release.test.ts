@@ -5,10 +5,9 @@ import { appendFileSync, chmodSync, cpSync, mkdirSync, readdirSync, readFileSync
 import { dirname, join } from 'node:path';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { describeMachines, type Machine, type MachinesOptions, newMachines } from '../support/machines/index.ts';
-import { copySource, root } from '../support/source-copy.ts';
+import { copySource, root, version } from '../support/source-copy.ts';
 import { scratchDirectory, temporaryDir } from '../support/temporary.ts';
 
-const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')) as { readonly version: string };
 const [typed = ''] = /curl .*install\.sh \| sudo sh/.exec(readFileSync(join(root, 'README.md'), 'utf8')) ?? [];
 const URL = 'http://10.77.0.1:8000';
 const INSTALL = typed.replace(/http\S+(?=\/install\.sh)/, URL).replace('sudo ', '');

@@ -1,8 +1,9 @@
 // Services on three real machines: whatever fails, a service never runs on two of them, and soon runs again.
 
-import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, onTestFailed, test } from 'vitest';
-import { describeMachines, type Machine, Machines } from '../support/machines/index.ts';
+import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { describeMachines, type Machine, sharedMachines } from '../support/machines/index.ts';
 import { ServiceRuns } from '../support/machines/service-runs.ts';
+import { until } from '../support/until.ts';
 
 /** Ends a fault. */
 type Repair = () => unknown;
@@ -60,32 +61,18 @@ const UNITS: Readonly<Record<string, readonly string[]>> = {
 };
 
 describeMachines('services on three machines', () => {
-  let machines: Machines;
+  const machines = sharedMachines(3);
   let runs: ServiceRuns;
 
   beforeAll(async () => {
-    machines = await Machines.open(3);
     runs = new ServiceRuns(machines);
     await machines.createCluster();
-  });
-
-  afterAll(async () => {
-    await machines?.close();
-  });
-
-  beforeEach(() => {
-    onTestFailed(async () => {
-      for (const machine of machines.all) {
-        const log = await machine.run('journalctl --unit="quorate-*" --output=short-precise --lines=100').catch(String);
-        process.stderr.write(`the services of ${machine.name}:\n${log}\n`);
-      }
-    });
   });
 
   afterEach(async () => {
     const overlaps = runs.overlaps();
     await onAll('quorate wait can-lose=1; rm -f /etc/quorate/services/*');
-    await waitUntil('no service runs', () => runs.names().every((name) => runs.holderOf(name) === null));
+    await until(() => runs.names().every((name) => runs.holderOf(name) === null), 'no service runs', 90_000);
     for (const name of runs.names()) runs.forget(name);
     expect(overlaps).toEqual([]);
   });
@@ -143,7 +130,7 @@ describeMachines('services on three machines', () => {
     const resumedAtMs = Date.now();
     await holder.resume();
     const lastAtMs = (): number => runs.of('paused').find(({ host }) => host === holder.name)!.lastAtMs;
-    await waitUntil('it is dead', () => lastAtMs() < Date.now() - 2000);
+    await until(() => lastAtMs() < Date.now() - 2000, 'it is dead', 90_000);
     // No program can prevent this: help lease explains why no packet leaves the host in this time.
     process.stderr.write(
       `After a pause of the machine, the service ran for another ${Math.max(0, lastAtMs() - resumedAtMs).toFixed()} ms\n`,
@@ -310,7 +297,7 @@ describeMachines('services on three machines', () => {
     const holder = await runs.started('web-1');
     const before = runs.of('web-1').length;
     await holder.run('quorate stop web');
-    await waitUntil('web is dead', () => runs.holderOf('web') === null);
+    await until(() => runs.holderOf('web') === null, 'web is dead', 90_000);
     expect(runs.holderOf('web-1')).toBe(holder);
     expect(runs.of('web-1')).toHaveLength(before);
     await holder.run('quorate start web');
@@ -318,32 +305,21 @@ describeMachines('services on three machines', () => {
 
   test('ten services are distributed evenly after failures', async () => {
     const names = Array.from({ length: 10 }, (_, i) => `s${i}`);
+    const distributed = () => expect.poll(() => distribution(names), { timeout: 90_000, interval: 200 });
     await addServices(names, machines.all);
     for (const name of names) await runs.started(name);
     await Promise.all(machines.all.map((machine) => machine.powerOff()));
     await Promise.all(machines.all.map((machine) => machine.boot()));
-    await waitUntil(
-      'all run again',
-      () => distribution(names) === '4 3 3',
-      () => distribution(names),
-    );
+    await distributed().toBe('4 3 3');
 
     const [m1, m2] = machines.all as [Machine, Machine];
     await m2.powerOff();
-    await waitUntil(
-      'two hosts run them',
-      () => distribution(names) === '5 5',
-      () => distribution(names),
-    );
+    await distributed().toBe('5 5');
     await m2.boot();
     // Its supervisor starts after its agent.
     await m1.run(`until quorate status | grep -q '^s0 .*m2'; do sleep 0.2; done`);
     await m1.run('quorate services spread --yes');
-    await waitUntil(
-      'three hosts run them',
-      () => distribution(names) === '4 3 3',
-      () => distribution(names),
-    );
+    await distributed().toBe('4 3 3');
   });
 });
 
@@ -351,11 +327,3 @@ describeMachines('services on three machines', () => {
 const sumOf = (lines: string): number => lines.split('\n').reduce((sum, line) => sum + Number(/\d+/.exec(line) ?? 0), 0);
 
 const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;
-
-async function waitUntil(what: string, condition: () => boolean, found = (): string => ''): Promise<void> {
-  const deadlineMs = performance.now() + 90_000;
-  while (!condition()) {
-    if (performance.now() > deadlineMs) throw new Error(`timed out waiting until ${what}. ${found()}`);
-    await new Promise((resolve) => setTimeout(resolve, 200));
-  }
-}

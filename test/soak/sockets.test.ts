@@ -1,18 +1,14 @@
 // The socket for programs that hold locks, on a machine where the agent has its own user.
 
-import { readFileSync } from 'node:fs';
-import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { describeMachines, newMachines } from '../support/machines/index.ts';
-import { readPage } from '../support/markdown.ts';
-import { root } from '../support/source-copy.ts';
+import { exampleOf } from '../support/markdown.ts';
 
 describeMachines(
   'the socket for locks',
   () => {
     test('is open for root, and for a user after the line of the manual', async () => {
-      const { blocks } = readPage(readFileSync(join(root, 'src/manual/security.md'), 'utf8'));
-      const line = blocks.find(({ text }) => text.includes('quorate-locks'))!.text;
+      const line = exampleOf('security', 'quorate-locks');
       const machines = await newMachines(3, { areCopies: true });
       await machines.createCluster();
       const [machine] = machines.all;

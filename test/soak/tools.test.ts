@@ -6,11 +6,11 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { beforeAll, beforeEach, expect, test } from 'vitest';
 import { startedAgent } from '../support/agent.ts';
-import { readPage } from '../support/markdown.ts';
+import { exampleOf, examplesOf } from '../support/markdown.ts';
+import { root } from '../support/source-copy.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 
-const root = join(import.meta.dirname, '..', '..');
 const project = scratchDirectory();
 const socketPath = join(project, 'q.sock');
 const env = { ...process.env, QUORATE_SOCKET: socketPath, PM2_HOME: join(project, '.pm2') };
@@ -92,14 +92,13 @@ test.each(['threads', 'cluster'])('one of several workers at a time holds the lo
 });
 
 test('PostgreSQL rejects the writes of an earlier holder, as the manual describes', async () => {
-  const { blocks } = readPage(readFileSync(join(root, 'src/manual/library.md'), 'utf8'));
-  write('worker.js', blocks.find(({ text }) => text.startsWith('// worker.js'))!.text);
+  write('worker.js', exampleOf('library', '// worker.js'));
   write(
     'sql.js',
     `import { PGlite } from '@electric-sql/pglite';
     import { work } from './worker.js';
     const lite = await PGlite.create();
-    await lite.exec(${JSON.stringify(blocks.find(({ language }) => language === 'sql')!.text)});
+    await lite.exec(${JSON.stringify(examplesOf('library', 'sql')[0])});
     for (const [id, token] of [[1, 5], [2, 4], [2, 6]]) {
       await lite.query('INSERT INTO jobs VALUES ($1, $2) ON CONFLICT DO NOTHING', [id, 'job-' + id]);
       const ending = new AbortController();

@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
-import { startAgent } from '../../src/agent/index.ts';
+import { type AgentHandle, startAgent } from '../../src/agent/index.ts';
 import { openApi } from '../../src/api/index.ts';
 import { type Client, connect as connectApi } from '../../src/client/http-client.ts';
 import { type Cluster, connect } from '../../src/client/index.ts';
@@ -18,6 +18,7 @@ export interface TestAgent {
   /** The library, connected to this agent. */
   readonly cluster: Cluster;
   readonly api: Client;
+  readonly handle: AgentHandle;
   isQuorate(): boolean;
   /** Drops all packets between this agent and these. An empty list ends the partition. */
   cutOffFrom(others: readonly TestAgent[]): Promise<void>;
@@ -41,7 +42,7 @@ export async function startedAgent(options: Partial<AgentOptions> = {}): Promise
     expect(status).toBe(200);
   };
   if (all.isDev && all.seeds.length === 0) await until(isQuorate, 'the agent is a cluster of its own');
-  return { name: handle.view.name, address: handle.view.address, socketPath, cluster, api, isQuorate, cutOffFrom, stop };
+  return { name: handle.view.name, address: handle.view.address, socketPath, cluster, api, handle, isQuorate, cutOffFrom, stop };
 }
 
 export async function threeAgents(): Promise<readonly [TestAgent, TestAgent, TestAgent]> {

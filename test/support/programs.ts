@@ -1,9 +1,8 @@
 // Other programs that read data from agents, from Debian packages. If one is missing, its tests are skipped with a message.
 
-import { spawn, spawnSync } from 'node:child_process';
-import { once } from 'node:events';
-import { describe, onTestFinished } from 'vitest';
-import { outputOf } from './child.ts';
+import { spawnSync } from 'node:child_process';
+import { describe } from 'vitest';
+import { outputOf, startProgram } from './child.ts';
 
 /** Programs for administrators are not in every user's PATH. */
 const PATH = `${process.env.PATH}:/usr/sbin:/sbin`;
@@ -16,13 +15,7 @@ export function describeWith(program: string, tests: () => void): void {
 
 /** Runs until the test ends. Returns a function that gives its output so far. */
 export function begin(program: string, args: readonly string[]): () => string {
-  const child = spawn(program, args, { env: { PATH }, stdio: ['ignore', 'pipe', 'pipe'] });
-  const ended = once(child, 'close');
-  onTestFinished(async () => {
-    child.kill();
-    await ended;
-  });
-  return outputOf(child);
+  return outputOf(startProgram(program, args, { env: { PATH } }));
 }
 
 /** Runs a program and returns its exit code and output. */

@@ -26,7 +26,7 @@ import { existsSync, mkdtempSync, readFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
-import { describe, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, beforeEach, describe, onTestFailed, onTestFinished } from 'vitest';
 import { type Argv, command, commandNow } from '../netlab/command.ts';
 import { type Lift, Netlab, netlabObstacle } from '../netlab/index.ts';
 
@@ -51,12 +51,7 @@ export interface MachinesOptions {
 }
 
 /** Null if machines can be created here. Otherwise, the reason why not. */
-export function machinesObstacle({
-  suite = 'bookworm',
-  architecture,
-  areCopies = false,
-  hasData = false,
-}: MachinesOptions = {}): string | null {
+function machinesObstacle({ suite = 'bookworm', architecture, areCopies = false, hasData = false }: MachinesOptions = {}): string | null {
   const lab = netlabObstacle();
   if (lab !== null) return lab;
   if (!existsSync(join(cgroupRoot(), 'cgroup.procs'))) return 'cgroup version 2 is not mounted here';
@@ -81,47 +76,75 @@ export function describeMachines(title: string, tests: () => void, options?: Mac
 /** Machines for one test. They are removed at its end. */
 export async function newMachines(count: number, options?: MachinesOptions): Promise<Machines> {
   const machines = await Machines.open(count, options);
-  onTestFinished(() => machines.close());
+  // onTestFailed would run when the machines are gone.
+  onTestFinished(async ({ task }) => {
+    if (task.result?.state === 'fail') await machines.printLogs();
+    await machines.close();
+  });
+  return machines;
+}
+
+/** Machines for all tests of a `describeMachines`. They boot before the first one. */
+export function sharedMachines(count: number, options?: MachinesOptions): Machines {
+  const machines = new Machines(count);
+  beforeAll(() => machines.boot(options), 900_000);
+  beforeEach(() => onTestFailed(() => machines.printLogs()));
+  afterAll(() => machines.close());
   return machines;
 }
 
 export class Machines {
   readonly all: readonly Machine[];
-  readonly net: Netlab;
-  readonly share: string;
-  readonly #disks: ChildProcess;
+  #booted: (SetUp & { readonly holder: ChildProcess }) | null = null;
 
-  private constructor(net: Netlab, directory: string, disks: ChildProcess, cgroup: string, image: string, deb: string) {
-    this.net = net;
-    this.#disks = disks;
-    this.share = join(directory, 'share');
-    const setUp = { net, cgroup, image, deb, share: this.share, disks: join(directory, 'disks'), disksPid: disks.pid! };
-    this.all = Array.from({ length: net.hostCount }, (_, i) => new Machine(i + 1, setUp));
+  constructor(count: number) {
+    this.all = Array.from({ length: count }, (_, i) => new Machine(i + 1, () => this.#booted!));
   }
 
   /** Resolves when all machines have booted. The caller must close them. */
-  static async open(count: number, options: MachinesOptions = {}): Promise<Machines> {
-    const { suite = 'bookworm', architecture, packages = [], areCopies = false, hasData = false } = options;
+  static async open(count: number, options?: MachinesOptions): Promise<Machines> {
+    const machines = new Machines(count);
+    await machines.boot(options);
+    return machines;
+  }
+
+  get net(): Netlab {
+    return this.#booted!.net;
+  }
+
+  get share(): string {
+    return this.#booted!.share;
+  }
+
+  async boot({ suite = 'bookworm', architecture, packages = [], areCopies = false, hasData = false }: MachinesOptions = {}): Promise<void> {
     const from = areCopies ? ['--this-host'] : [suite, ...packages];
     const prepared = await command(['env', `ARCHITECTURE=${architecture ?? ''}`, script('prepare.sh'), cacheFor(architecture), ...from]);
     const [image, deb] = prepared.trim().split('\n') as [string, string];
     const directory = mkdtempSync(join(tmpdir(), 'quorate-machines-'));
     const cgroup = join(cgroupRoot(), `quorate-${process.pid}-${randomBytes(3).toString('hex')}`);
     // In a session of its own, so that Ctrl-C does not end it before it has cleaned up.
-    const disks = spawn('unshare', ['--mount', script('disks.sh'), directory, cgroup, image, deb, hasData ? 'data' : ''], {
+    const holder = spawn('unshare', ['--mount', script('disks.sh'), directory, cgroup, image, deb, hasData ? 'data' : ''], {
       stdio: ['pipe', 'pipe', 'inherit'],
       detached: true,
     });
-    const areDisksReady = firstOutput(disks);
+    const areDisksReady = firstOutput(holder);
     areDisksReady.catch(() => {});
-    const net = await Netlab.open(count);
-    const machines = new Machines(net, directory, disks, cgroup, image, deb);
+    const net = await Netlab.open(this.all.length);
+    this.#booted = {
+      net,
+      cgroup,
+      image,
+      deb,
+      share: join(directory, 'share'),
+      disks: join(directory, 'disks'),
+      disksPid: holder.pid!,
+      holder,
+    };
     try {
       await areDisksReady;
-      await Promise.all(machines.all.map((machine) => machine.boot()));
-      return machines;
+      await Promise.all(this.all.map((machine) => machine.boot()));
     } catch (error) {
-      await machines.close();
+      await this.close();
       throw error;
     }
   }
@@ -137,11 +160,20 @@ export class Machines {
     for (const machine of hosts) await machine.run(`quorate wait members=${hosts.length} && quorate wait can-lose=1`);
   }
 
+  async printLogs(): Promise<void> {
+    for (const machine of this.all) {
+      const log = await machine.run('journalctl --output=short-precise --lines=100').catch(String);
+      process.stderr.write(`the log of ${machine.name}:\n${log}\n`);
+    }
+  }
+
   async close(): Promise<void> {
-    const ended = this.#disks.exitCode === null ? once(this.#disks, 'exit') : null;
-    this.#disks.stdin?.end();
+    if (this.#booted === null) return;
+    const { holder, net } = this.#booted;
+    const ended = holder.exitCode === null ? once(holder, 'exit') : null;
+    holder.stdin?.end();
     await ended;
-    await this.net.close();
+    await net.close();
   }
 }
 
@@ -158,18 +190,23 @@ interface SetUp {
 
 export class Machine {
   readonly name: string;
-  readonly address: string;
   readonly #number: number;
-  readonly #setUp: SetUp;
-  readonly #cgroup: string;
+  /** Only known when the machines boot. */
+  readonly #setUp: () => SetUp;
   #system: { readonly pid: number; readonly ended: Promise<unknown> } | null = null;
 
-  constructor(number: number, setUp: SetUp) {
+  constructor(number: number, setUp: () => SetUp) {
     this.name = `m${number}`;
-    this.address = setUp.net.addressOf(number);
     this.#number = number;
     this.#setUp = setUp;
-    this.#cgroup = join(setUp.cgroup, this.name);
+  }
+
+  get address(): string {
+    return this.#setUp().net.addressOf(this.#number);
+  }
+
+  get #cgroup(): string {
+    return join(this.#setUp().cgroup, this.name);
   }
 
   /** The process id of systemd, as the test sees it. */
@@ -206,7 +243,7 @@ export class Machine {
 
   /** Resolves when all units have started. The disk is as before the machine went off. */
   async boot(): Promise<void> {
-    const { net, image, deb, share, disks, disksPid } = this.#setUp;
+    const { net, image, deb, share, disks, disksPid } = this.#setUp();
     const seesDisks = ['nsenter', '--target', String(disksPid), '--mount'];
     const namespaces = ['unshare', '--mount', '--pid', '--uts', '--ipc', '--cgroup', '--fork'];
     const init = [script('boot.sh'), join(disks, this.name), this.name, image, deb, share];
@@ -220,7 +257,7 @@ export class Machine {
 
   /** Drops all packets between this machine and the others, until the result is called. */
   cut(): Promise<Lift> {
-    const { net } = this.#setUp;
+    const { net } = this.#setUp();
     const others = Array.from({ length: net.hostCount }, (_, i) => i + 1).filter((number) => number !== this.#number);
     return net.split([this.#number], others);
   }
@@ -228,7 +265,7 @@ export class Machine {
   /** Power failure: everything ends at once, without a last packet. */
   async powerOff(): Promise<void> {
     await this.pause();
-    const { disks, disksPid, net } = this.#setUp;
+    const { disks, disksPid, net } = this.#setUp();
     const image = join(disks, 'data', `${this.name}.img`);
     const onImage = (script: string): Promise<string> =>
       command(['nsenter', '--target', String(disksPid), '--mount', 'sh', '-c', `[ ! -e "$0" ] || { ${script}; }`, image]);
@@ -260,7 +297,7 @@ export class Machine {
 
   /** Replaces the disk of a machine that is off by a new one, on which quorate is installed, but not configured. */
   async wipe(): Promise<void> {
-    const { disks, disksPid } = this.#setUp;
+    const { disks, disksPid } = this.#setUp();
     const paths = [join(disks, this.name), join(disks, 'data', `${this.name}.img`)];
     await command(['nsenter', '--target', String(disksPid), '--mount', 'rm', '-rf', ...paths]);
   }

@@ -8,6 +8,6 @@ export async function writeFile(machine: Machine, path: string, text: string, mo
 }
 
 /** Creates the file whose path is in a comment of an example. */
-export function createExample(machine: Machine, topic: string, path: string): Promise<void> {
-  return writeFile(machine, path, exampleOf(topic, `# ${path}\n`));
+export function createExample(machine: Machine, topic: string, path: string, mode?: string): Promise<void> {
+  return writeFile(machine, path, exampleOf(topic, `# ${path}\n`), mode);
 }
