@@ -41,8 +41,11 @@ describeHosts('quorate status', () => {
   test('names the connections that a firewall blocks, until they work again', async () => {
     const lab = await newHosts(3);
     const [n1, n2] = [lab.host(1), lab.host(2)];
-    const blockedAt = async ({ agent }: Host): Promise<string[]> =>
-      (await agent.status()).problems.flatMap(({ code, message }) => (code.endsWith('-blocked') ? [message] : [])).sort();
+    const blockedAt = async ({ agent }: Host): Promise<string[]> => {
+      // Like the command, this asks the other hosts now. The agent itself only does so once a minute.
+      await agent.get('/v1/overview');
+      return (await agent.status()).problems.flatMap(({ code, message }) => (code.endsWith('-blocked') ? [message] : [])).sort();
+    };
     const seenBy = (host: Host) => expect.poll(() => blockedAt(host), { timeout: 120_000, interval: 500 });
     // n3 forwards the heartbeats, so n1 and n2 stay quorate.
     await firewall(lab, 2, 'ip saddr 10.77.0.1 udp dport 7946 drop;');
