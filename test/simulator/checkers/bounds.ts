@@ -2,7 +2,8 @@
 
 import type { MemberView } from '../../../src/core/index.ts';
 import type { Host } from '../world/host.ts';
-import { type CheckedWorld, type Checker, POLL_MS } from './checker.ts';
+import type { World } from '../world/world.ts';
+import { type Checker, POLL_MS } from './checker.ts';
 
 /** A joining agent asks each address of its seeds. Other agents ask one or two peers. The others are long messages. */
 const EXCHANGES_MAX = 64 + 512;
@@ -17,10 +18,10 @@ const WAKEUPS_MAX = POLL_MS / 2;
 
 export class Bounds implements Checker {
   readonly rule = 'nothing-unbounded';
-  readonly #world: CheckedWorld;
+  readonly #world: World;
   readonly #wakeups: number[] = [];
 
-  constructor(world: CheckedWorld) {
+  constructor(world: World) {
     this.#world = world;
   }
 
@@ -37,19 +38,19 @@ export class Bounds implements Checker {
   polled(): string | null {
     const world = this.#world;
     let processCount = 0;
-    for (let i = 0; i < world.hosts.length; i++) {
-      const host = world.hosts[i]!;
+    for (const host of world.hosts) {
       const process = host.process;
       if (process === null) continue;
       processCount += 1;
-      const wakeups = process.wakeupCount - (this.#wakeups[i] ?? 0);
-      this.#wakeups[i] = process.wakeupCount;
+      const wakeups = process.wakeupCount - (this.#wakeups[host.index] ?? 0);
+      this.#wakeups[host.index] = process.wakeupCount;
       if (wakeups > WAKEUPS_MAX) return `${host.name} was woken by its timer ${wakeups} times in ${POLL_MS} ms`;
       if (process.openExchangeCount > EXCHANGES_MAX) return `${host.name} has ${process.openExchangeCount} exchanges open`;
       if (process.waitingCount > WAITING_MAX) return `${process.waitingCount} things wait for the paused ${host.name}`;
     }
     if (world.openTransportCount !== processCount) return `${world.openTransportCount} sockets are open for ${processCount} processes`;
-    if (world.pendingCount > PENDING_PER_HOST_MAX * world.hosts.length) return `${world.pendingCount} events are to come`;
+    if (world.scheduler.pendingCount > PENDING_PER_HOST_MAX * world.hosts.length)
+      return `${world.scheduler.pendingCount} events are to come`;
     return null;
   }
 }

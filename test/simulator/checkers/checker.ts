@@ -1,11 +1,9 @@
 // A rule of the simulator: it gets each change and returns null, or a sentence that describes the violation.
 // A checker never changes the simulation and uses no random numbers, so a seed always has the same result.
 
-import type { CoreEvent, Effect, Input, MemberView, NodeId } from '../../../src/core/index.ts';
+import type { CoreEvent, Effect, Envelope, Input, MemberView, Message } from '../../../src/core/index.ts';
 import type { Child } from '../world/client.ts';
-import type { End, Host, Identity } from '../world/host.ts';
-import type { LinkPolicy } from '../world/network.ts';
-import type { LeaseBook } from './lease-book.ts';
+import type { End, Host } from '../world/host.ts';
 
 export interface Checker {
   /** In kebab-case, as printed. */
@@ -24,28 +22,20 @@ export interface Checker {
 
 export const POLL_MS = 200;
 
-/** The parts of the simulation that checkers can read. */
-export interface CheckedWorld {
-  readonly nowMs: number;
-  readonly hosts: readonly Host[];
-  readonly identities: ReadonlyMap<NodeId, Identity>;
-  /** T_fail on the slowest clock. */
-  readonly failMsMax: number;
-  /** The longest delay of any packet so far. */
-  readonly delayMsMax: number;
-  /** The longest patience that an operator has asked for so far. */
-  readonly patienceMsMax: number;
-  readonly pendingCount: number;
-  readonly openTransportCount: number;
-  readonly leases: LeaseBook;
-  readonly links: Pick<LinkPolicy, 'isWhole' | 'isCut' | 'changeCount' | 'onChange' | 'replayedUntilMs'>;
-  /** The cluster that existed before the start of the simulation. Null if there was none. */
-  readonly foundedTogether: string | null;
-}
-
 export interface Violation {
   readonly rule: string;
   readonly atMs: number;
   readonly host: string;
   readonly message: string;
+}
+
+/** The envelope that this effect sends. Null if it sends none, or if the agent has no cluster and therefore no tag. */
+export function taggedEnvelope(effect: Effect): Envelope | null {
+  return 'envelope' in effect && effect.envelope.clusterHash !== 0 ? effect.envelope : null;
+}
+
+/** The message that a process says itself, also if it asks others to forward it. Null if it only forwards that of another one. */
+export function ownMessage({ message, sender }: Envelope): Message | null {
+  if (message.kind !== 'relayed') return message;
+  return message.originSender.lo === sender.lo && message.originSender.hi === sender.hi ? message.inner : null;
 }

@@ -1,9 +1,10 @@
 // Checks that all members agree when there are no faults. Within a time limit after the last fault, each member list shows exactly the
 // running processes as alive, with the right session and address. This must stay so until the next fault, except for short suspicions.
-// Each check compares the counts first, and complete lists of some hosts only if the counts are equal.
+// Each check compares the counts first, and complete lists only if the counts are equal.
 
 import type { Host } from '../world/host.ts';
-import type { CheckedWorld, Checker } from './checker.ts';
+import type { World } from '../world/world.ts';
+import type { Checker } from './checker.ts';
 
 /** No fault is active from `fromMs` on; all lists agree from `fromMs + withinMs` to `untilMs`. */
 export interface CalmSpell {
@@ -14,13 +15,11 @@ export interface CalmSpell {
 
 export class Convergence implements Checker {
   readonly rule = 'convergence';
-  readonly #world: CheckedWorld;
-  readonly #isWatched: (host: Host) => boolean;
+  readonly #world: World;
   readonly #spells: { readonly spell: CalmSpell; convergedMs: number | null }[] = [];
 
-  constructor(world: CheckedWorld, isWatched: (host: Host) => boolean) {
+  constructor(world: World) {
     this.#world = world;
-    this.#isWatched = isWatched;
   }
 
   add(spell: CalmSpell): void {
@@ -46,29 +45,18 @@ export class Convergence implements Checker {
   }
 
   #difference(isWhole: boolean): string | null {
-    const { hosts } = this.#world;
-    let livingCount = 0;
-    for (let i = 0; i < hosts.length; i++) if (hosts[i]!.process !== null) livingCount += 1;
-    for (let i = 0; i < hosts.length; i++) {
-      const host = hosts[i]!;
-      if (host.process === null) continue;
-      const { alive, suspect } = host.process.node.counts(host.clock.nowMs());
-      if (alive + suspect !== livingCount) return `${host.name} counts ${alive} alive and ${suspect} suspect of ${livingCount}`;
+    const living = this.#world.hosts.filter(({ process }) => process !== null);
+    for (const { name, process, clock } of living) {
+      const { alive, suspect } = process!.node.counts(clock.nowMs());
+      if (alive + suspect !== living.length) return `${name} counts ${alive} alive and ${suspect} suspect of ${living.length}`;
     }
-    if (!isWhole) return null;
-    for (let i = 0; i < hosts.length; i++) {
-      if (hosts[i]!.process === null || !this.#isWatched(hosts[i]!)) continue;
-      const problem = this.#wrongRow(hosts[i]!);
-      if (problem !== null) return problem;
-    }
-    return null;
+    return isWhole ? (living.map((host) => this.#wrongRow(host)).find((problem) => problem !== null) ?? null) : null;
   }
 
   // The counts are equal, so a list without a wrong member is complete.
   #wrongRow(host: Host): string | null {
     const members = host.process!.node.members(host.clock.nowMs());
-    for (let i = 0; i < members.length; i++) {
-      const member = members[i]!;
+    for (const member of members) {
       if (member.state === 'suspect') return `${host.name} suspects ${member.name}`;
       if (member.state !== 'alive') continue;
       const subject = this.#world.identities.get(member.id);

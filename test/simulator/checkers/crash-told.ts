@@ -4,7 +4,8 @@
 
 import { CLOCK_RATE_ERROR, type CoreEvent, extraWaitMs, type NodeId } from '../../../src/core/index.ts';
 import type { End, Host } from '../world/host.ts';
-import type { CheckedWorld, Checker } from './checker.ts';
+import type { World } from '../world/world.ts';
+import type { Checker } from './checker.ts';
 
 /** The time for one commit and its distribution, in heartbeat intervals, and at least this time. */
 const COMMIT_HEARTBEATS = 4;
@@ -22,13 +23,13 @@ interface Crash {
 
 export class CrashTold implements Checker {
   readonly rule = 'L2-crash-is-told';
-  readonly #world: CheckedWorld;
+  readonly #world: World;
   readonly #withinMs: number;
   #crashes: Crash[] = [];
   #wrongMs = 0;
   #linksSeen = 0;
 
-  constructor(world: CheckedWorld, gossipMs: number) {
+  constructor(world: World, gossipMs: number) {
     this.#world = world;
     this.#withinMs = world.failMsMax + Math.max(COMMIT_MS_MIN, COMMIT_HEARTBEATS * gossipMs);
   }
@@ -94,7 +95,7 @@ export class CrashTold implements Checker {
     if (record === null || dead.isCopy) return false;
     for (const other of others) {
       const node = other.process?.node;
-      if (node === undefined || node.record?.version !== record.version || !leases.isQuorate(leases.of(other))) return false;
+      if (node === undefined || node.record?.version !== record.version || !leases.isQuorate(other)) return false;
       const row = node.members(other.clock.nowMs()).find(({ id }) => id === dead.identity.id);
       if (row === undefined || row.sessionNumber !== leases.of(dead).sessionNumber || (row.state !== 'alive' && row.state !== 'suspect'))
         return false;

@@ -1,21 +1,27 @@
 // Each packet has the tag of its own process, and the id in it is on disk (R5). Otherwise a crash could use a tag twice, or lose a voter.
 
-import type { Effect, Input } from '../../../src/core/index.ts';
+import { type Effect, type Input, type Tag, tagOf } from '../../../src/core/index.ts';
 import type { Host } from '../world/host.ts';
-import type { Checker } from './checker.ts';
-import { EmittedTags, taggedEnvelope } from './emitted.ts';
+import { type Checker, taggedEnvelope } from './checker.ts';
 
 export class DurableSession implements Checker {
   readonly rule = 'id-durable-before-said';
-  readonly #tags = new EmittedTags();
+  /** Of the present process of each host. */
+  readonly #tags: Tag[] = [];
+
+  started(host: Host): void {
+    this.#tags[host.index] = tagOf(host.identity.id, host.nonce);
+  }
 
   stepped(host: Host, _input: Input, effects: readonly Effect[]): string | null {
-    for (let i = 0; i < effects.length; i++) {
-      const envelope = taggedEnvelope(effects[i]!);
+    const { lo, hi } = this.#tags[host.index]!;
+    for (const effect of effects) {
+      const envelope = taggedEnvelope(effect);
       if (envelope === null) continue;
-      if (!this.#tags.isOwn(host, envelope)) return `a ${envelope.message.kind} is sent under a tag that is not of this run`;
-      const { durable } = host.disk;
-      if (durable?.id !== host.process?.node.id) return `a ${envelope.message.kind} is sent, and its id is not on the disk`;
+      const { message, sender } = envelope;
+      if (sender.lo !== lo || sender.hi !== hi || host.process?.node.clusterId == null)
+        return `a ${message.kind} is sent under a tag that is not of this run`;
+      if (host.disk.durable?.id !== host.process.node.id) return `a ${message.kind} is sent, and its id is not on the disk`;
     }
     return null;
   }

@@ -1,6 +1,6 @@
 // All rules, in the order in which they are checked.
 
-export type { CheckedWorld, Checker, Violation } from './checker.ts';
+export type { Checker, Violation } from './checker.ts';
 export { POLL_MS } from './checker.ts';
 export { type CalmSpell, Convergence } from './convergence.ts';
 export { Inspector } from './inspector.ts';
@@ -8,8 +8,9 @@ export { LeaseBook } from './lease-book.ts';
 export { Recovery } from './recovery.ts';
 
 import type { Timings } from '../../../src/core/index.ts';
+import type { World } from '../world/world.ts';
 import { Bounds } from './bounds.ts';
-import type { CheckedWorld, Checker } from './checker.ts';
+import type { Checker } from './checker.ts';
 import { CrashTold } from './crash-told.ts';
 import { DurableSession } from './durable-session.ts';
 import { Exits } from './exits.ts';
@@ -28,7 +29,7 @@ import { Promises } from './promises.ts';
 import { Records } from './records.ts';
 
 /** Rules that hold at all times, for every scene. A scene must announce `Convergence` and `Recovery`. */
-export function safetyCheckers(world: CheckedWorld, timings: Timings): readonly Checker[] {
+export function safetyCheckers(world: World, timings: Timings): readonly Checker[] {
   const records = new Records(world, timings);
   return [
     records,
@@ -51,10 +52,8 @@ export function safetyCheckers(world: CheckedWorld, timings: Timings): readonly 
   ];
 }
 
-/**
- * For measurements: the rules above that cost O(1) per step and O(N) from time to time. The small clusters of scenes/ check the other ones.
- */
-export function scalingCheckers(world: CheckedWorld, timings: Timings): readonly Checker[] {
+/** For large clusters and the web page: the cheap rules. The small clusters of scenes/ check the other ones. */
+export function scalingCheckers(world: World, timings: Timings): readonly Checker[] {
   return [
     new Records(world, timings),
     new FailedMeansOver(world),

@@ -1,21 +1,19 @@
 // Calls the checkers, and decides which member lists are read when. The first violation ends the run.
-// With up to SMALL hosts, a list is read after each step that changed it, or every 500 ms. In larger clusters, WATCHED_MAX hosts are read
-// every 2 s. Node.checkInvariants() runs each time.
+// With up to SMALL hosts, a list is read after each step that changed it, or every 500 ms. In larger clusters, it is read every 2 s.
+// Node.checkInvariants() runs each time.
 
-import type { CoreEvent, Effect, Input } from '../../../src/core/index.ts';
+import type { Effect, Input } from '../../../src/core/index.ts';
 import type { Child } from '../world/client.ts';
 import type { End, Host } from '../world/host.ts';
-import type { CheckedWorld, Checker, Violation } from './checker.ts';
-import type { LeaseBook } from './lease-book.ts';
+import type { World } from '../world/world.ts';
+import type { Checker, Violation } from './checker.ts';
 
 const SMALL = 16;
-const WATCHED_MAX = 64;
 const READ_SMALL_MS = 500;
 const READ_BIG_MS = 2000;
 
 export class Inspector {
-  readonly #world: CheckedWorld;
-  readonly #leases: LeaseBook;
+  readonly #world: World;
   readonly #checkers: readonly Checker[];
   readonly #steppedBy: readonly Checker[];
   /** Whether any checker reads lists. */
@@ -24,9 +22,8 @@ export class Inspector {
   readonly #lastIndex: number[] = [];
   #violation: Violation | null = null;
 
-  constructor(world: CheckedWorld, leases: LeaseBook, checkers: readonly Checker[]) {
+  constructor(world: World, checkers: readonly Checker[]) {
     this.#world = world;
-    this.#leases = leases;
     this.#checkers = checkers;
     this.#steppedBy = checkers.filter((checker) => checker.stepped !== undefined);
     this.#isReading = checkers.some((checker) => checker.viewed !== undefined);
@@ -48,21 +45,16 @@ export class Inspector {
   }
 
   ended(host: Host, end: End): void {
-    this.#leases.ended(host);
+    this.#world.leases.ended(host);
     for (const checker of this.#checkers) this.#note(checker, host, checker.ended?.(host, end));
   }
 
   stepped(host: Host, input: Input, effects: readonly Effect[]): void {
-    this.#leases.read(host, input);
-    for (let i = 0; i < this.#steppedBy.length; i++) {
-      const checker = this.#steppedBy[i]!;
-      this.#note(checker, host, checker.stepped?.(host, input, effects));
-    }
+    this.#world.leases.read(host, input);
+    for (const checker of this.#steppedBy) this.#note(checker, host, checker.stepped?.(host, input, effects));
     // In the order of the effects, and before the list is read, because the list already contains their results.
-    for (let i = 0; i < effects.length; i++) {
-      const effect = effects[i]!;
-      if (effect.kind === 'event') this.#told(host, effect.event);
-    }
+    for (const effect of effects)
+      if (effect.kind === 'event') for (const checker of this.#checkers) this.#note(checker, host, checker.told?.(host, effect.event));
     if (this.#isReading && this.#isToBeRead(host)) this.#read(host);
   }
 
@@ -74,21 +66,9 @@ export class Inspector {
     for (const checker of this.#checkers) this.#note(checker, null, checker.polled?.());
   }
 
-  isWatched(host: Host): boolean {
-    const stride = Math.ceil(this.#world.hosts.length / WATCHED_MAX);
-    return this.#world.hosts.length <= SMALL || host.index % stride === 0;
-  }
-
-  #told(host: Host, event: CoreEvent): void {
-    for (let i = 0; i < this.#checkers.length; i++) {
-      const checker = this.#checkers[i]!;
-      if (checker.told !== undefined) this.#note(checker, host, checker.told(host, event));
-    }
-  }
-
   #isToBeRead(host: Host): boolean {
     const sinceMs = this.#world.nowMs - this.#lastReadMs[host.index]!;
-    if (this.#world.hosts.length > SMALL) return sinceMs >= READ_BIG_MS && this.isWatched(host);
+    if (this.#world.hosts.length > SMALL) return sinceMs >= READ_BIG_MS;
     return sinceMs >= READ_SMALL_MS || host.process?.node.index !== this.#lastIndex[host.index];
   }
 

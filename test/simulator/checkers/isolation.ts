@@ -5,9 +5,10 @@
 // recorded packets is a connection too, even for packets that the network has lost (seed 1980 of the proof): during a replay, nobody is
 // isolated.
 
-import { CLOCK_RESOLUTION_MS, type Effect, type Input, type NodeId, type Timings } from '../../../src/core/index.ts';
+import { CLOCK_RESOLUTION_MS, type NodeId, type Timings } from '../../../src/core/index.ts';
 import type { Host } from '../world/host.ts';
-import type { CheckedWorld, Checker } from './checker.ts';
+import type { World } from '../world/world.ts';
+import type { Checker } from './checker.ts';
 import type { Records } from './records.ts';
 
 /** The uptime has a low resolution, and sums of times are rounded. */
@@ -23,13 +24,13 @@ const HOSTS_MAX = 24;
 
 export class Isolation implements Checker {
   readonly rule = 'L3-isolated-means-fenced';
-  readonly #world: CheckedWorld;
+  readonly #world: World;
   readonly #records: Pick<Records, 'votersOf'>;
   readonly #timings: Timings;
   /** For each isolated host. */
   readonly #cut: (Cut | undefined)[] = [];
 
-  constructor(world: CheckedWorld, records: Pick<Records, 'votersOf'>, timings: Timings) {
+  constructor(world: World, records: Pick<Records, 'votersOf'>, timings: Timings) {
     this.#world = world;
     this.#records = records;
     this.#timings = timings;
@@ -46,7 +47,7 @@ export class Isolation implements Checker {
     return null;
   }
 
-  stepped(host: Host, _input: Input, _effects: readonly Effect[]): string | null {
+  stepped(host: Host): string | null {
     const { links, nowMs } = this.#world;
     if (nowMs <= links.replayedUntilMs) this.#look();
     const cut = this.#cut[host.index];

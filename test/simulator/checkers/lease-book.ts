@@ -3,9 +3,9 @@
 
 import type { Input } from '../../../src/core/index.ts';
 import type { Host } from '../world/host.ts';
+import type { World } from '../world/world.ts';
 
 export interface Lease {
-  readonly hostIndex: number;
   id: string;
   sessionNumber: number;
   /** The run of the host, because a restarted process is another one. */
@@ -16,52 +16,25 @@ export interface Lease {
   remainingMs: number;
   /** The patience in the record of the host. */
   patienceMs: number;
-  isLeader: boolean;
   /** The last step moved its end to later. */
   isRenewed: boolean;
   /** The epoch of the current record. It changes when the disk has written it. 0 without a record. */
   epoch: number;
 }
 
-export interface ClockedWorld {
-  readonly nowMs: number;
-  readonly hosts: readonly Host[];
-  readonly patienceMsMax: number;
-}
+const NO_LEASE = { untilMs: Number.NEGATIVE_INFINITY, remainingMs: 0, isRenewed: false };
 
 export class LeaseBook {
-  readonly #world: ClockedWorld;
+  readonly #world: World;
   readonly #leases: Lease[] = [];
-  /** The leaders at the last reading, so that a check does not have to search all hosts. */
-  readonly #leading = new Set<Lease>();
 
-  constructor(world: ClockedWorld) {
+  constructor(world: World) {
     this.#world = world;
   }
 
   of(host: Host): Lease {
-    let lease = this.#leases[host.index];
-    if (lease === undefined) {
-      lease = {
-        hostIndex: host.index,
-        id: '',
-        sessionNumber: 0,
-        run: 0,
-        untilMs: Number.NEGATIVE_INFINITY,
-        remainingMs: 0,
-        patienceMs: 0,
-        isLeader: false,
-        isRenewed: false,
-        epoch: 0,
-      };
-      this.#leases[host.index] = lease;
-    }
-    return lease;
-  }
-
-  /** All hosts except this one that may lead at this moment. */
-  *othersLeading(host: Host): Iterable<Lease> {
-    for (const lease of this.#leading) if (lease.hostIndex !== host.index && lease.untilMs > this.#world.nowMs) yield lease;
+    this.#leases[host.index] ??= { id: '', sessionNumber: 0, run: 0, patienceMs: 0, epoch: 0, ...NO_LEASE };
+    return this.#leases[host.index]!;
   }
 
   /** Call this after each step of a node. */
@@ -85,36 +58,18 @@ export class LeaseBook {
     lease.run = host.startCount;
     lease.remainingMs = remainingMs;
     lease.untilMs = untilMs;
-    this.#setLeader(lease, remainingMs > 0 && node.leader(now, bootMs)?.isSelf === true);
   }
 
   ended(host: Host): void {
-    const lease = this.of(host);
-    lease.untilMs = Number.NEGATIVE_INFINITY;
-    lease.remainingMs = 0;
-    lease.isRenewed = false;
-    this.#setLeader(lease, false);
+    Object.assign(this.of(host), NO_LEASE);
   }
 
-  /** Asks the node now, like any program on that host. */
-  isQuorate(lease: Lease): boolean {
-    const host = this.#world.hosts[lease.hostIndex];
-    const node = host?.process?.node;
-    return host !== undefined && node !== undefined && !host.isSuspended && node.isQuorate(host.clock.nowMs(), host.clock.bootMs());
+  /** A suspended machine does nothing with its lease. */
+  isQuorate(host: Host): boolean {
+    return !host.isSuspended && host.isQuorate;
   }
 
-  isLeader(lease: Lease): boolean {
-    const host = this.#world.hosts[lease.hostIndex];
-    const node = host?.process?.node;
-    return (
-      host !== undefined && node !== undefined && !host.isSuspended && node.leader(host.clock.nowMs(), host.clock.bootMs())?.isSelf === true
-    );
-  }
-
-  #setLeader(lease: Lease, isLeader: boolean): void {
-    if (lease.isLeader === isLeader) return;
-    lease.isLeader = isLeader;
-    if (isLeader) this.#leading.add(lease);
-    else this.#leading.delete(lease);
+  isLeader(host: Host): boolean {
+    return !host.isSuspended && host.isLeader;
   }
 }

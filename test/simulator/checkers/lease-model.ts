@@ -3,11 +3,11 @@
 // nodes that are quorate under consecutive epochs have a common voter.
 // This is checked when a step has renewed a lease. Between steps, leases only get older.
 
-import { CLOCK_RESOLUTION_MS, type Effect, type Envelope, type Input, type Timings } from '../../../src/core/index.ts';
+import { CLOCK_RESOLUTION_MS, type Effect, type Input, type Timings } from '../../../src/core/index.ts';
 import type { Host } from '../world/host.ts';
+import type { World } from '../world/world.ts';
 import { AckLedger } from './ack-ledger.ts';
-import type { CheckedWorld, Checker } from './checker.ts';
-import { taggedEnvelope } from './emitted.ts';
+import { type Checker, ownMessage, taggedEnvelope } from './checker.ts';
 import type { Records } from './records.ts';
 
 /** The resolution of the uptime. */
@@ -15,38 +15,29 @@ const ROUNDING_MS = CLOCK_RESOLUTION_MS + 1e-3;
 
 export class LeaseModel implements Checker {
   readonly rule = 'I4-I6-I8-leases-stand-on-acks';
-  readonly #world: CheckedWorld;
+  readonly #world: World;
   readonly #records: Records;
   readonly #timings: Timings;
-  readonly #ledger: AckLedger;
+  readonly #ledger = new AckLedger();
 
-  constructor(world: CheckedWorld, records: Records, timings: Timings) {
+  constructor(world: World, records: Records, timings: Timings) {
     this.#world = world;
     this.#records = records;
     this.#timings = timings;
-    this.#ledger = new AckLedger(records, (host) => this.#leaseMsOf(host));
   }
 
   stepped(host: Host, _input: Input, effects: readonly Effect[]): string | null {
-    for (let i = 0; i < effects.length; i++) {
-      const effect = effects[i]!;
+    for (const effect of effects) {
       if (effect.kind !== 'send') continue;
       const envelope = taggedEnvelope(effect);
       if (envelope === null) continue;
       if (envelope.message.kind === 'heartbeat') this.#ledger.noteEmission(host, envelope);
-      this.#hear(host, envelope);
+      const message = ownMessage(envelope);
+      if (message?.kind === 'ack') this.#ledger.noteAck(host.identity.id, message);
     }
     const lease = this.#world.leases.of(host);
-    this.#ledger.noteEpoch(host, host.process?.node.clusterId ?? null, lease.epoch);
+    this.#ledger.noteEpoch(host, lease.epoch);
     return lease.isRenewed ? this.#judge(host, lease.remainingMs, lease.epoch) : null;
-  }
-
-  #hear(host: Host, { message, sender }: Envelope): void {
-    if (message.kind === 'ack') this.#ledger.noteAck(host.identity.id, message);
-    else if (message.kind === 'relayed' && message.originSender.lo === sender.lo && message.originSender.hi === sender.hi) {
-      const { inner } = message;
-      if (inner.kind === 'ack') this.#ledger.noteAck(host.identity.id, inner);
-    }
   }
 
   #judge(host: Host, remainingMs: number, epoch: number): string | null {
@@ -60,15 +51,14 @@ export class LeaseModel implements Checker {
       const due = bestMs === Number.NEGATIVE_INFINITY ? 'no majority ever acked this run' : `its acks allow ${bestMs.toFixed(1)} ms`;
       return `claims a lease for ${remainingMs.toFixed(1)} ms, and ${due}`;
     }
-    return (
-      this.#disjoint(host, cluster, epoch) ??
-      this.#disjoint(host, cluster, epoch, epoch - 1) ??
-      this.#disjoint(host, cluster, epoch, epoch + 1)
-    );
+    return this.#disjoint(host, cluster, epoch);
   }
 
+  /** What is left of the lease that a majority of the voters of this epoch has acknowledged. */
   #allowedMs(host: Host, cluster: string, epoch: number): number {
-    return this.#leaseMsOf(host) - this.#ledger.majorityAgeMs(host, cluster, epoch);
+    const voters = this.#records.votersOf(cluster, epoch) ?? [];
+    const agesMs = voters.map((voter) => this.#ledger.ageMs(host, voter, epoch)).sort((a, b) => a - b);
+    return this.#leaseMsOf(host) - (agesMs[Math.floor(voters.length / 2)] ?? Number.POSITIVE_INFINITY);
   }
 
   #leaseMsOf(host: Host): number {
@@ -76,33 +66,26 @@ export class LeaseModel implements Checker {
   }
 
   /** I4: all quorate agents are in the same epoch or in two consecutive ones, and their majorities share a voter. */
-  #disjoint(host: Host, cluster: string, epoch: number, own = epoch): string | null {
-    for (const [theirs, hosts] of this.#ledger.standing) {
-      // Any two majorities share a voter.
-      if (theirs === own || (Math.abs(own - theirs) === 1 && this.#records.doMajoritiesMeet(cluster, own, theirs))) continue;
-      if (!this.#ledger.isLeased(host, cluster, own)) return null;
-      for (const index of hosts) {
-        const other = this.#world.hosts[index]!;
-        if (other === host || !this.#isQuorateUnder(other, cluster, theirs)) continue;
-        const lease = this.#world.leases.of(other);
-        // Hosts in the same epoch can have leases under the same two epochs.
-        if (lease.epoch === epoch || lease.untilMs <= this.#world.nowMs || !this.#world.leases.isQuorate(lease)) continue;
-        if (Math.abs(own - theirs) > 1) return `is quorate in epoch ${own}, and ${other.name} in epoch ${theirs}`;
-        const acking = this.#ledger.ackers(host, cluster, own);
-        if (!this.#ledger.ackers(other, cluster, theirs).some((voter) => acking.includes(voter)))
-          return `is quorate in epoch ${own}, ${other.name} in epoch ${theirs}, and no voter acks both`;
+  #disjoint(host: Host, cluster: string, epoch: number): string | null {
+    const { hosts, leases } = this.#world;
+    for (const other of hosts) {
+      const held = leases.of(other).epoch;
+      // Hosts in the same epoch can have leases under the same two epochs.
+      if (held === epoch || other.process?.node.clusterId !== cluster || !leases.isQuorate(other)) continue;
+      for (const own of [epoch - 1, epoch, epoch + 1].filter((one) => this.#allowedMs(host, cluster, one) > 0)) {
+        for (const theirs of [held - 1, held].filter((one) => this.#allowedMs(other, cluster, one) > 0)) {
+          if (Math.abs(own - theirs) > 1) return `is quorate in epoch ${own}, and ${other.name} in epoch ${theirs}`;
+          if (own === theirs || this.#records.doMajoritiesMeet(cluster, Math.min(own, theirs))) continue;
+          const acking = this.#ackers(host, cluster, own);
+          if (!this.#ackers(other, cluster, theirs).some((voter) => acking.includes(voter)))
+            return `is quorate in epoch ${own}, ${other.name} in epoch ${theirs}, and no voter acks both`;
+        }
       }
     }
     return null;
   }
 
-  #isQuorateUnder(other: Host, cluster: string, epoch: number): boolean {
-    const theirs = other.process?.node.clusterId ?? null;
-    const held = this.#world.leases.of(other).epoch;
-    if (theirs === null || (epoch !== held && epoch !== held - 1)) this.#ledger.dismiss(other, epoch);
-    else if (this.#ledger.isLeased(other, theirs, epoch)) return theirs === cluster;
-    // The voters of this epoch may become known later.
-    else if (this.#records.votersOf(theirs, epoch) !== undefined) this.#ledger.dismiss(other, epoch);
-    return false;
+  #ackers(host: Host, cluster: string, epoch: number): readonly string[] {
+    return this.#records.votersOf(cluster, epoch)!.filter((voter) => this.#ledger.ageMs(host, voter, epoch) <= this.#leaseMsOf(host));
   }
 }

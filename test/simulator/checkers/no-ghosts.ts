@@ -6,7 +6,8 @@
 
 import type { MemberView } from '../../../src/core/index.ts';
 import type { Host, Identity } from '../world/host.ts';
-import type { CheckedWorld, Checker } from './checker.ts';
+import type { World } from '../world/world.ts';
+import type { Checker } from './checker.ts';
 
 const SLACK_MS = 2000;
 /** In T_fail: the limit for a member that trusts the record. */
@@ -14,13 +15,13 @@ const UNHURRIED = 10;
 
 export class NoGhosts implements Checker {
   readonly rule = 'no-ghosts';
-  readonly #world: CheckedWorld;
+  readonly #world: World;
   /** For each observer and member that has ended: when the observer first showed it as alive. */
   readonly #firstMs = new Map<string, number>();
   /** When each host last had a lease. */
   readonly #trustingMs = new Map<number, number>();
 
-  constructor(world: CheckedWorld) {
+  constructor(world: World) {
     this.#world = world;
   }
 
@@ -30,8 +31,7 @@ export class NoGhosts implements Checker {
     const trustingMs = isTrusting ? Number.NEGATIVE_INFINITY : (this.#trustingMs.get(host.index) ?? Number.NEGATIVE_INFINITY);
     const boundMs =
       (isTrusting ? UNHURRIED : 2) * this.#world.failMsMax + 3 * this.#world.patienceMsMax + this.#world.delayMsMax + SLACK_MS;
-    for (let i = 0; i < members.length; i++) {
-      const member = members[i]!;
+    for (const member of members) {
       if (member.state !== 'alive') continue;
       const identity = this.#world.identities.get(member.id);
       if (identity === undefined) return `${member.name} (${member.id}) is shown, and no process ever had this id`;

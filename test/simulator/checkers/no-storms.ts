@@ -3,7 +3,8 @@
 
 import type { Effect, Input } from '../../../src/core/index.ts';
 import type { Host } from '../world/host.ts';
-import type { CheckedWorld, Checker } from './checker.ts';
+import type { World } from '../world/world.ts';
+import type { Checker } from './checker.ts';
 
 const WINDOW_MS = 5000;
 /**
@@ -17,11 +18,11 @@ const PACKETS_PER_PAIR_MAX = 32;
 
 export class NoStorms implements Checker {
   readonly rule = 'no-storms';
-  readonly #world: CheckedWorld;
+  readonly #world: World;
   readonly #windowMs: number[] = [];
   readonly #sent: number[] = [];
 
-  constructor(world: CheckedWorld) {
+  constructor(world: World) {
     this.#world = world;
   }
 
@@ -33,8 +34,7 @@ export class NoStorms implements Checker {
       this.#sent[index] = 0;
     }
     let sent = this.#sent[index]!;
-    for (let i = 0; i < effects.length; i++) {
-      const effect = effects[i]!;
+    for (const effect of effects) {
       if (effect.kind === 'send') sent += effect.to.length;
     }
     this.#sent[index] = sent;

@@ -1,22 +1,22 @@
 // I5 for each slot of a lock: at any time, one session holds it, and one process runs under it. Its token increases, and starts one
 // process. With `every`, one process starts per period.
 
-import type { Effect, Input } from '../../../src/core/index.ts';
 import type { Child } from '../world/client.ts';
 import type { Host } from '../world/host.ts';
-import type { CheckedWorld, Checker } from './checker.ts';
+import type { World } from '../world/world.ts';
+import type { Checker } from './checker.ts';
 
 export class OneHolder implements Checker {
   readonly rule = 'I5-one-holder';
-  readonly #world: CheckedWorld;
+  readonly #world: World;
   readonly #tokens = new Map<string, number>();
   readonly #periods = new Set<string>();
 
-  constructor(world: CheckedWorld) {
+  constructor(world: World) {
     this.#world = world;
   }
 
-  stepped(host: Host, _input: Input, _effects: readonly Effect[]): string | null {
+  stepped(host: Host): string | null {
     if (host.lockClients.length === 0) return null;
     const held = heldBy(host);
     if (held.length === 0) return null;

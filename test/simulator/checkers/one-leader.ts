@@ -1,32 +1,27 @@
 // I5: at any time, there is at most one leader, and commands for the leader run on at most one host. A token belongs to one session.
 
-import type { Effect, Input } from '../../../src/core/index.ts';
 import type { Child } from '../world/client.ts';
 import type { Host } from '../world/host.ts';
-import type { CheckedWorld, Checker } from './checker.ts';
+import type { World } from '../world/world.ts';
+import type { Checker } from './checker.ts';
 
 export class OneLeader implements Checker {
   readonly rule = 'I5-one-leader';
-  readonly #world: CheckedWorld;
+  readonly #world: World;
   readonly #tokens = new Map<string, string>();
 
-  constructor(world: CheckedWorld) {
+  constructor(world: World) {
     this.#world = world;
   }
 
-  stepped(host: Host, _input: Input, _effects: readonly Effect[]): string | null {
-    const { leases } = this.#world;
+  stepped(host: Host): string | null {
+    const { hosts, leases, nowMs } = this.#world;
     const lease = leases.of(host);
-    if (!lease.isLeader || !lease.isRenewed) return null;
-    const node = host.process?.node;
-    if (node === undefined) return null;
-    for (const other of leases.othersLeading(host)) {
-      if (!leases.isLeader(other)) continue;
-      // Two clusters may have one leader each.
-      const otherHost = this.#world.hosts[other.hostIndex]!;
-      if (otherHost.process?.node.clusterId !== node.clusterId) continue;
-      return `leads, and ${otherHost.name} leads for another ${(other.untilMs - this.#world.nowMs).toFixed(1)} ms`;
-    }
+    if (!lease.isRenewed || !host.isLeader) return null;
+    const { node } = host.process!;
+    // Two clusters may have one leader each.
+    const other = hosts.find((one) => one !== host && leases.isLeader(one) && one.process?.node.clusterId === node.clusterId);
+    if (other !== undefined) return `leads, and ${other.name} leads for another ${(leases.of(other).untilMs - nowMs).toFixed(1)} ms`;
     const token = node.leader(host.clock.nowMs(), host.clock.bootMs())?.token;
     const key = `${node.clusterId} ${token}`;
     const life = `${lease.id} ${lease.sessionNumber}`;

@@ -4,7 +4,8 @@
 import type { ClusterRecord, NodeId } from '../../../src/core/index.ts';
 import { majorityKeeps } from '../world/disk.ts';
 import type { End, Host } from '../world/host.ts';
-import type { CheckedWorld, Checker } from './checker.ts';
+import type { World } from '../world/world.ts';
+import type { Checker } from './checker.ts';
 import type { CalmSpell } from './convergence.ts';
 
 /** Enough time for each proposer to try. */
@@ -12,7 +13,7 @@ const STUCK_MS = 8000;
 
 export class Recovery implements Checker {
   readonly rule = 'L1-L5-recovery';
-  readonly #world: CheckedWorld;
+  readonly #world: World;
   readonly #spells: CalmSpell[] = [];
   /** Hosts whose last process left or stopped cleanly. */
   readonly #departed = new Set<number>();
@@ -20,7 +21,7 @@ export class Recovery implements Checker {
   /** By host: the version for which it has accepted a value that is not decided, and since when. */
   readonly #accepted = new Map<Host, { readonly version: number; readonly sinceMs: number }>();
 
-  constructor(world: CheckedWorld) {
+  constructor(world: World) {
     this.#world = world;
   }
 
@@ -58,9 +59,8 @@ export class Recovery implements Checker {
       if (node.standing === 'leaving') return `${host.name} has not left`;
       // Each voter that leaves takes a dwell time. A member that was wanted back after that is new, and gets the full time from its start.
       const isNew = this.#departed.has(host.index) && nowMs - host.runningSinceMs < withinMs;
-      const lease = leases.of(host);
-      if (!isNew && !leases.isQuorate(lease)) return `${host.name} is not quorate (${node.standing}); ${this.#situation()}`;
-      isLed ||= leases.isLeader(lease);
+      if (!isNew && !leases.isQuorate(host)) return `${host.name} is not quorate (${node.standing}); ${this.#situation()}`;
+      isLed ||= leases.isLeader(host);
       mayBeLed ||= host.launch.isWitness !== true;
       if (isNew) continue;
       const held = node.record?.version ?? 0;
@@ -109,7 +109,7 @@ export class Recovery implements Checker {
         record === null
           ? 'no record'
           : `v${record.version} voters ${record.voters.map(({ id }) => nameOf(id)).join(',')} ${record.assignments.map(({ lock, slot, id }) => `${lock} ${slot} ${nameOf(id)}`).join(', ')}`;
-      lines.push(`${host.name}${leases.isQuorate(leases.of(host)) ? '' : ` ${node.standing}`}: ${voters}`);
+      lines.push(`${host.name}${leases.isQuorate(host) ? '' : ` ${node.standing}`}: ${voters}`);
     }
     return lines.join('; ');
   }

@@ -23,18 +23,12 @@ export class HostClock implements Clock {
   /** The total time of all finished suspensions. */
   #frozenMs = 0;
   #frozenSinceMs: number | null = null;
-  #hasLeapt = false;
 
   constructor(scheduler: Scheduler, setting: ClockSetting) {
     this.#scheduler = scheduler;
     this.#originMs = setting.originMs;
     this.rate = setting.rate;
     this.#wallOriginMs = setting.wallOriginMs;
-  }
-
-  /** The two clocks may have diverged, so each of them may show too little. */
-  get hasLeapt(): boolean {
-    return this.#hasLeapt;
   }
 
   nowMs(): MonotonicMs {
@@ -58,7 +52,6 @@ export class HostClock implements Clock {
 
   /** Suspends the machine: hrtime stops, uptime does not. */
   freeze(): void {
-    this.#hasLeapt = true;
     this.#frozenSinceMs ??= this.#scheduler.nowMs;
   }
 
@@ -76,9 +69,7 @@ export class HostClock implements Clock {
 
   jumpWallClock(byMs: number): void {
     this.#wallOriginMs += byMs;
-    if (!this.followsWall) return;
-    this.#hasLeapt = true;
-    this.#uptimeJumpMs += byMs;
+    if (this.followsWall) this.#uptimeJumpMs += byMs;
   }
 
   /**
