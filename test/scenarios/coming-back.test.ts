@@ -54,7 +54,7 @@ describe('an agent that was killed', () => {
     cluster.restart(leader, { seeds: all.map(({ address }) => address as string) });
     cluster.pass(20_000);
     const namedAt = Math.min(
-      ...cluster.eventLog.filter(({ atMs, what }) => atMs > t0 && /^leader-changed to n/.test(what)).map(({ atMs }) => atMs),
+      ...cluster.eventLog.filter(({ atMs, what }) => atMs > t0 && /^leader-changed n\d/.test(what)).map(({ atMs }) => atMs),
     );
     expect(namedAt - t0).toBeGreaterThanOrEqual(leaseMs + lagMs + stopMs);
   });

@@ -20,7 +20,7 @@ describe('a copied state directory that is started elsewhere', () => {
     cluster.pass(5_000);
     expect(copy.problems().map(({ code }) => code)).toStrictEqual(['waiting-for-session']);
     cluster.pass(25_000);
-    expect(cluster.transcript(t0, (what) => /^(fenced|leader-changed to n|member-failed)/.test(what))).toStrictEqual([]);
+    expect(cluster.transcript(t0, (what) => /^(fenced|leader-changed n\d|member-failed)/.test(what))).toStrictEqual([]);
     expect([all.map(quorate), leads(leader)]).toStrictEqual([[true, true, true], true]);
     expect(copy.exit).toMatchObject({ reason: 'superseded', message: expect.stringContaining('copied to two hosts') });
     expect(copy.events.filter(({ type }) => type === 'quorate')).toStrictEqual([]);

@@ -22,7 +22,7 @@ describe.each([
     cluster.pass(1_500);
     const [deadAt] = cluster.told(leader, 'its workloads are dead', t0);
     const successor = all.find((one) => one !== leader && leads(one))!;
-    const [namedAt] = cluster.told(successor, `leader-changed to ${successor.node.name}`, t0);
+    const [namedAt] = cluster.told(successor, `leader-changed ${successor.node.name}`, t0);
     expect([deadAt! < namedAt!, namedAt! - t0 < 1_000]).toStrictEqual([true, true]);
     expect(tokenOf(successor)).toBeGreaterThan(token);
     cluster.pass(5_000);
@@ -82,8 +82,8 @@ test('a leader that was cut off does not lead again with its old record', () => 
     expect(named?.name === leader.node.name && !named.isSelf, 'names itself and does not lead').toBe(false);
   };
   cluster.pass(10_000);
-  expect(cluster.told(leader, 'leader-changed to nobody', t0)).toHaveLength(1);
-  expect(cluster.told(leader, `leader-changed to ${leader.node.name}`, t0)).toStrictEqual([]);
+  expect(cluster.told(leader, 'leader-changed nobody', t0)).toHaveLength(1);
+  expect(cluster.told(leader, `leader-changed ${leader.node.name}`, t0)).toStrictEqual([]);
   expect(tokenOf(leader)).toBe(tokenOf(rest.find(leads)!));
 });
 
@@ -102,7 +102,7 @@ test('a member that was cut off together with the leader does not report this le
   cluster.pass(10_000);
   const successor = rest.find(leads)!;
   expect(cluster.told(companion, 'leader-changed', healedAt)).toHaveLength(1);
-  expect(cluster.told(companion, `leader-changed to ${successor.node.name}`, healedAt)).toHaveLength(1);
+  expect(cluster.told(companion, `leader-changed ${successor.node.name}`, healedAt)).toHaveLength(1);
 });
 
 test('the start of a leadership is only known to agents that saw it', () => {

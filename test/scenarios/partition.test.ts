@@ -228,7 +228,7 @@ test('a lost lock is reported by its former holder, too', () => {
   cluster.heal();
   cluster.pass(10_000);
   for (const one of all) {
-    expect(cluster.told(one, `lock-lost billing by ${holder.node.name}`, t0)).toHaveLength(1);
+    expect(cluster.told(one, `lock-lost billing slot 1 by ${holder.node.name}`, t0)).toHaveLength(1);
     expect(cluster.told(one, 'lock-released', t0)).toStrictEqual([]);
   }
 });

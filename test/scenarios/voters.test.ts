@@ -33,7 +33,7 @@ describe('a growing cluster', () => {
     for (const one of all) expect(votersSeenBy(one).length).toBe(5);
     expect(cluster.eventLog.filter(({ what }) => what.startsWith('fenced'))).toStrictEqual([]);
     const epochs = [2, 3, 4].map(
-      (epoch) => cluster.eventLog.find(({ what }) => what.startsWith('record-changed') && what.endsWith(`of epoch ${epoch}`))!.atMs,
+      (epoch) => cluster.eventLog.find(({ what }) => what.startsWith('record-changed') && what.includes(`epoch ${epoch}`))!.atMs,
     );
     expect(epochs[0]).toBeLessThan(1000);
     for (let i = 1; i < epochs.length; i++) expect(epochs[i]! - epochs[i - 1]!).toBeGreaterThanOrEqual(dwellMs);

@@ -47,6 +47,10 @@ export class MemoryNetwork {
     return transport;
   }
 
+  get openCount(): number {
+    return this.#open.size;
+  }
+
   /** For MemoryTransport. */
   closed(transport: MemoryTransport): void {
     if (this.#open.get(transport.address) === transport) this.#open.delete(transport.address);
@@ -152,4 +156,15 @@ export class MemoryTransport implements Transport {
     this.#receiver = null;
     this.#network.closed(this);
   }
+}
+
+/** A transport that does the same as `inner`, except for these methods. */
+export function wrapped(inner: Transport, own: Partial<Transport>): Transport {
+  return {
+    send: (to, bytes) => inner.send(to, bytes),
+    exchange: (to, bytes, timeoutMs, done) => inner.exchange(to, bytes, timeoutMs, done),
+    listen: (receiver) => inner.listen(receiver),
+    close: () => inner.close(),
+    ...own,
+  };
 }

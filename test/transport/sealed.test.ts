@@ -5,7 +5,7 @@ import { type Address, address } from '../../src/core/index.ts';
 import { Envelopes, Key, Ring } from '../../src/seal/index.ts';
 import { type ExchangeAnswer, SealedTransport, type Transport } from '../../src/transport/index.ts';
 import { Scheduler } from '../simulator/world/scheduler.ts';
-import { MemoryNetwork } from '../support/memory-network.ts';
+import { MemoryNetwork, wrapped } from '../support/memory-network.ts';
 
 const RING = Ring.of(Key.draw(), 0);
 const [A, B, ELSEWHERE] = ['10.0.0.1:7946', '10.0.0.2:7946', '10.0.0.3:7946'].map(address) as [Address, Address, Address];
@@ -13,11 +13,13 @@ const [A, B, ELSEWHERE] = ['10.0.0.1:7946', '10.0.0.2:7946', '10.0.0.3:7946'].ma
 let scheduler: Scheduler;
 let network: MemoryNetwork;
 let heard: string[];
+let sent: Uint8Array[];
 
 beforeEach(() => {
   scheduler = new Scheduler();
   network = new MemoryNetwork(scheduler, { datagram: () => [1], exchange: () => 1 });
   heard = [];
+  sent = [];
 });
 
 function open(inner: Transport): SealedTransport {
@@ -34,6 +36,15 @@ function open(inner: Transport): SealedTransport {
     asked: (_from, bytes, answer) => answer(Buffer.from(`${Buffer.from(bytes)}!`)),
   });
   return transport;
+}
+
+/** Records the datagrams of this transport in `sent`. */
+function tapped(inner: Transport): Transport {
+  const send: Transport['send'] = (to, bytes) => {
+    sent.push(Uint8Array.from(bytes));
+    inner.send(to, bytes);
+  };
+  return wrapped(inner, { send });
 }
 
 function say(from: Transport, text: string): void {
@@ -82,17 +93,7 @@ test('a request is answered at the first contact, and after a restart of the rec
 });
 
 test('replayed packets from invented addresses get few answers, because these would fill the send buffer and delay heartbeats', () => {
-  const sent: Uint8Array[] = [];
   const [innerA, innerB] = [network.open(A), network.open(B)];
-  const tapped = (inner: Transport): Transport => ({
-    send: (to, bytes) => {
-      sent.push(Uint8Array.from(bytes));
-      inner.send(to, bytes);
-    },
-    exchange: (...question) => inner.exchange(...question),
-    listen: (receiver) => inner.listen(receiver),
-    close: () => inner.close(),
-  });
   const a = open(tapped(innerA));
   a.send(ELSEWHERE, Buffer.from('recorded'));
   const [recorded] = sent.splice(0);
@@ -106,13 +107,6 @@ test('replayed packets from invented addresses get few answers, because these wo
 });
 
 test('notices that an attacker forwards from invented addresses cause few datagrams to these addresses', () => {
-  const sent: Uint8Array[] = [];
-  const tapped = (inner: Transport): Transport => ({
-    send: (_, bytes) => sent.push(Uint8Array.from(bytes)),
-    exchange: (...question) => inner.exchange(...question),
-    listen: (receiver) => inner.listen(receiver),
-    close: () => inner.close(),
-  });
   const innerA = network.open(A);
   open(tapped(innerA)).send(B, Buffer.from('recorded'));
   const [recorded] = sent.splice(0);

@@ -5,6 +5,7 @@
 import type { Receiver, Transport } from '../../../src/agent/ports.ts';
 import type { Address } from '../../../src/core/index.ts';
 import { decode } from '../../../src/wire/index.ts';
+import { wrapped } from '../../support/memory-network.ts';
 import { injectFault } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';
 import { Trace, type TraceKind } from '../world/trace.ts';
@@ -145,23 +146,18 @@ export class Director implements Watcher {
     }
   }
 
-  told(): void {}
-
   traced(host: Host, kind: TraceKind, content: number): void {
     this.#histories[host.index] ??= new Trace();
     this.#histories[host.index]!.add(this.#world.nowMs, host.index, kind, content);
   }
 
   metered(host: Host, inner: Transport): Transport {
-    return {
-      send: (to, bytes) => inner.send(to, bytes),
-      exchange: (to, bytes, timeoutMs, done) => inner.exchange(to, bytes, timeoutMs, done),
-      close: () => inner.close(),
+    return wrapped(inner, {
       listen: (receiver) => {
         this.#receivers.set(host, receiver);
         inner.listen({ ...receiver, datagram: (from, bytes) => this.#arrived(host, from, bytes) });
       },
-    };
+    });
   }
 
   #arrived(host: Host, from: Address, bytes: Uint8Array): void {

@@ -26,7 +26,7 @@ export const READY_MS = 6000;
 export function command(sim: Simulation, host: number, given: Command): Act {
   const { kind, ...rest } = given;
   const what = `is told: ${[kind, ...Object.values(rest)].join(' ')}`;
-  return { host, what, happen: () => sim.host(host).process?.command(given, () => {}) };
+  return { host, what, happen: () => sim.host(host).command(given) };
 }
 
 export function powerLoss({ world }: Simulation, host: number): Act {

@@ -79,19 +79,18 @@ export class Game {
 
   /** `isWorst`: services need as long as possible to stop. */
   constructor(hosts: number, acts: readonly TimedAct[], isWorst: boolean) {
-    const world = new World({ seed: 4, profile: 'lan', hasWorkloads: false, rules: 'few', narrate: null });
+    const world = new World({ seed: 4, profile: 'lan', hasWorkloads: false, rules: 'few' });
     this.#world = world;
     this.timings = world.timings;
     this.names = range(0, hosts).map(nameOf);
     world.isWorst = isWorst;
     world.watcher = {
       told: (host, event) => this.#told(host, event),
-      metered: (_host, inner) => inner,
       traced: (host, kind) => {
         if (kind === 'child-start' || kind === 'child-end') this.#noteServices(host);
       },
     };
-    this.#recordPackets();
+    world.links.onSent = (from, to, isLost) => this.packets.push({ atMs: this.nowMs, from, to, isLost });
     for (const name of this.names) world.addHost({ name, isFounder: false, seeds: this.names.map(seedOf) });
     world.foundTogether(world.hosts);
     for (const host of world.hosts) world.scheduler.at(host.index, () => host.start());
@@ -141,7 +140,7 @@ export class Game {
     if (kind === 'move') {
       this.#say('you', `An operator moves web to ${name}.`);
       const holder = this.#world.hosts.find((one) => servicesOf(one).includes('web'));
-      holder?.process?.command({ kind: 'yield', lock: 'web', to: name }, () => {});
+      holder?.command({ kind: 'yield', lock: 'web', to: name });
       return;
     }
     this.#say('you', `${name} ${WHAT_HAPPENS[kind][this.#heals.has(key) ? 1 : 0]}`);
@@ -159,17 +158,6 @@ export class Game {
       this.#heals.delete(key);
       heal();
     }
-  }
-
-  #recordPackets(): void {
-    const { links } = this.#world;
-    const inner = links.datagram.bind(links);
-    links.datagram = (from, to, bytes) => {
-      const delays = inner(from, to, bytes);
-      const [a, b] = [from, to].map((address) => this.#world.hosts.findIndex((host) => host.address === address)) as [number, number];
-      this.packets.push({ atMs: this.nowMs, from: a, to: b, isLost: delays.length === 0 });
-      return delays;
-    };
   }
 
   #noteServices(host: Host): void {

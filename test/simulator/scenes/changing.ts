@@ -5,7 +5,7 @@ import type { Scene } from './scene.ts';
 import { nameOf, type Simulation } from './simulation.ts';
 
 function command(sim: Simulation, atMs: number, host: number, what: Command): void {
-  sim.at(atMs, () => sim.host(host).process?.command(what, () => {}));
+  sim.at(atMs, () => sim.host(host).command(what));
 }
 
 export const votersInAHurry: Scene = {
@@ -42,7 +42,7 @@ export const leaveWhileDown: Scene = {
     for (let ms = 10_000; ms < 50_000; ms += 500) sim.expectQuorate(ms, [0, 1, 2]);
     sim.at(50_000, () => sim.host(2).crash());
     sim.at(60_000, () =>
-      sim.host(1).process?.command({ kind: 'leave' }, (result) => {
+      sim.host(1).command({ kind: 'leave' }, (result) => {
         if (result.kind === 'done') sim.world.fail('expectation', 'n2', 'left, although the others lose their quorum by that');
       }),
     );

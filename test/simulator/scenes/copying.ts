@@ -108,7 +108,7 @@ export const copyVotes: Scene = {
       if (durable !== null) copy.disk.restore(durable);
       startCopy(original, copy);
     });
-    for (const index of [0, 1]) sim.at(10_500, () => sim.host(index).process?.command({ kind: 'use-key', keyId: index + 1 }, () => {}));
+    for (const index of [0, 1]) sim.at(10_500, () => sim.host(index).command({ kind: 'use-key', keyId: index + 1 }));
     sim.recovered(20_000, BACK_MS);
   },
 };
@@ -128,7 +128,7 @@ export const copySucceeds: Scene = {
       startCopy(original, copy);
     });
     sim.injectFault(11_000, 40_000, { kind: 'partition', side: [0], otherSide: [1, COPY] });
-    sim.at(13_200 + sim.random.between(0, 1200), () => original.process?.command({ kind: 'stop' }, () => {}));
+    sim.at(13_200 + sim.random.between(0, 1200), () => original.command({ kind: 'stop' }));
     sim.recovered(40_000, BACK_MS);
   },
 };

@@ -119,7 +119,7 @@ export class Client {
       else if (draw < 0.8) this.vanish();
       else {
         const to = random.chance(0.5) ? others[random.below(others.length)]! : null;
-        host.process?.command({ kind: 'yield', lock: random.chance(0.3) ? 'leader' : request!.lock, to }, () => {});
+        host.command({ kind: 'yield', lock: random.chance(0.3) ? 'leader' : request!.lock, to });
       }
       this.act(random, untilMs, others);
     });

@@ -4,7 +4,7 @@
 import { assertNever, type Command, type Random } from '../../../src/core/index.ts';
 import { type DiskHealth, majorityKeeps } from './disk.ts';
 import type { Host } from './host.ts';
-import { type Captured, hostMask, type LinkFault } from './network.ts';
+import type { Captured, LinkFault } from './network.ts';
 import type { World } from './world.ts';
 
 export interface Fault {
@@ -30,7 +30,7 @@ export type FaultAction =
   | { readonly kind: 'pause'; readonly host: number }
   /** Suspends the whole machine: hrtime stops, uptime does not. */
   | { readonly kind: 'suspend'; readonly host: number }
-  | { readonly kind: 'crash'; readonly host: number; readonly isWiped: boolean; readonly isMoved: boolean }
+  | { readonly kind: 'crash'; readonly host: number; readonly isWiped?: boolean; readonly isMoved?: boolean }
   | { readonly kind: 'power-loss'; readonly host: number }
   | { readonly kind: 'wall-clock'; readonly host: number; readonly byMs: number }
   /** Recorded packets arrive again, unchanged. */
@@ -57,7 +57,6 @@ export function describeAction(action: FaultAction, hosts: readonly Host[]): str
     indices.length === hosts.length ? 'all' : indices.map((index) => hosts[index]!.name).join(',');
   switch (action.kind) {
     case 'partition':
-      return `partition ${named(action.side)} | ${named(action.otherSide)}`;
     case 'udp-blocked':
     case 'tcp-blocked':
       return `${action.kind} ${named(action.side)} | ${named(action.otherSide)}`;
@@ -119,18 +118,18 @@ export function beginFault(world: World, action: FaultAction): () => void {
   switch (action.kind) {
     case 'partition':
     case 'bridge':
-      return cut(world, [link(world, action.side, action.otherSide, { loss: 1 }), link(world, action.otherSide, action.side, { loss: 1 })]);
+      return cut(world, { from: action.side, to: action.otherSide, loss: 1 }, { from: action.otherSide, to: action.side, loss: 1 });
     case 'udp-blocked':
     case 'tcp-blocked': {
       const blocked = { loss: 1, spares: action.kind === 'udp-blocked' ? 'streams' : 'datagrams' } as const;
-      return cut(world, [link(world, action.side, action.otherSide, blocked), link(world, action.otherSide, action.side, blocked)]);
+      return cut(world, { from: action.side, to: action.otherSide, ...blocked }, { from: action.otherSide, to: action.side, ...blocked });
     }
     case 'one-way':
-      return cut(world, [link(world, action.from, action.to, { loss: 1 })]);
+      return cut(world, { ...action, loss: 1 });
     case 'stall': {
       const { nowMs } = world;
       const held: Captured[] = [];
-      const heal = cut(world, [link(world, action.from, action.to, { loss: 1, held })]);
+      const heal = cut(world, { ...action, loss: 1, held });
       return () => {
         heal();
         world.delayMsMax = Math.max(world.delayMsMax, world.nowMs - nowMs);
@@ -138,12 +137,12 @@ export function beginFault(world: World, action: FaultAction): () => void {
       };
     }
     case 'loss':
-      return cut(world, [link(world, action.from, action.to, { loss: action.probability })]);
+      return cut(world, { ...action, loss: action.probability });
     case 'delay':
       world.delayMsMax = Math.max(world.delayMsMax, action.upToMs);
-      return cut(world, [link(world, action.from, action.to, { delayMsMax: action.upToMs })]);
+      return cut(world, { ...action, delayMsMax: action.upToMs });
     case 'duplication':
-      return cut(world, [link(world, action.from, action.to, { duplication: action.probability })]);
+      return cut(world, { ...action, duplication: action.probability });
     case 'replay':
       world.replay(action.count);
       return () => {};
@@ -152,9 +151,6 @@ export function beginFault(world: World, action: FaultAction): () => void {
       return () => {
         world.names.isDown = false;
       };
-    case 'operator-request':
-      operatorRequest(world, action);
-      return () => {};
     default:
       return beginAtHost(world, world.hosts[action.host]!, action);
   }
@@ -175,14 +171,14 @@ function beginAtHost(world: World, host: Host, action: Extract<FaultAction, { re
       return heldDown(host);
     case 'leave':
     case 'stop':
-      host.process?.command({ kind: action.kind }, () => {});
+      host.command({ kind: action.kind });
       return () => {
         host.isWantedUp = true;
         startIfDown(host);
       };
     case 'patience':
       world.patienceMsMax = Math.max(world.patienceMsMax, action.ms);
-      host.process?.command({ kind: 'patience', ms: action.ms, forMs: action.forMs }, () => {});
+      host.command({ kind: 'patience', ms: action.ms, forMs: action.forMs });
       return () => {};
     case 'join':
       startIfDown(host);
@@ -198,21 +194,16 @@ function beginAtHost(world: World, host: Host, action: Extract<FaultAction, { re
       };
     }
     case 'operator-request':
+      host.command(commandOf(action.request, world.hosts[action.of]!.launch.name));
       return () => {};
     default:
       return assertNever(action);
   }
 }
 
-function operatorRequest(world: World, action: Extract<FaultAction, { readonly kind: 'operator-request' }>): void {
-  const { name } = world.hosts[action.of]!.launch;
-  const command: Command =
-    action.request === 'forget'
-      ? { kind: 'forget', name }
-      : action.request === 'add'
-        ? { kind: 'voters', add: name }
-        : { kind: 'voters', remove: name };
-  world.hosts[action.host]!.process?.command(command, () => {});
+function commandOf(request: 'add' | 'remove' | 'forget', name: string): Command {
+  if (request === 'forget') return { kind: 'forget', name };
+  return request === 'add' ? { kind: 'voters', add: name } : { kind: 'voters', remove: name };
 }
 
 function startIfDown(host: Host): void {
@@ -227,19 +218,14 @@ function heldDown(host: Host): () => void {
   };
 }
 
-function link(world: World, from: Hosts, to: Hosts, what: Partial<Omit<LinkFault, 'from' | 'to'>>): LinkFault {
-  const count = world.hosts.length;
-  return { from: hostMask(from, count), to: hostMask(to, count), spares: 'nothing', loss: 0, delayMsMax: 0, duplication: 0, ...what };
-}
-
-function cut(world: World, faults: readonly LinkFault[]): () => void {
+function cut(world: World, ...faults: readonly LinkFault[]): () => void {
   for (const fault of faults) world.links.add(fault);
   return () => {
     for (const fault of faults) world.links.heal(fault);
   };
 }
 
-function crash(world: World, host: Host, how: { readonly isWiped: boolean; readonly isMoved: boolean }): () => void {
+function crash(world: World, host: Host, how: { readonly isWiped?: boolean; readonly isMoved?: boolean }): () => void {
   host.crash();
   const heal = heldDown(host);
   if (how.isWiped && mayLoseDisk(world, host)) host.wipe();
@@ -282,24 +268,14 @@ function drawAction(random: Random, hostCount: number): FaultAction {
       return { kind: 'partition', side: order.slice(0, sideCount).sort(ascending), otherSide: order.slice(sideCount).sort(ascending) };
     }
     case 3:
-      return { kind: 'one-way', from: drawSome(random, hostCount), to: drawSome(random, hostCount) };
+      return { kind: 'one-way', ...drawLinks(random, hostCount) };
     case 4:
-      return { kind: 'loss', from: drawSome(random, hostCount), to: drawSome(random, hostCount), probability: random.between(0.05, 0.7) };
+      return { kind: 'loss', ...drawLinks(random, hostCount), probability: random.between(0.05, 0.7) };
     case 5:
-      if (random.chance(0.5)) return { kind: 'stall', from: drawSome(random, hostCount), to: drawSome(random, hostCount) };
-      return {
-        kind: 'delay',
-        from: drawSome(random, hostCount),
-        to: drawSome(random, hostCount),
-        upToMs: Math.round(20_000 * random.unit() ** 3),
-      };
+      if (random.chance(0.5)) return { kind: 'stall', ...drawLinks(random, hostCount) };
+      return { kind: 'delay', ...drawLinks(random, hostCount), upToMs: Math.round(20_000 * random.unit() ** 3) };
     case 6:
-      return {
-        kind: 'duplication',
-        from: drawSome(random, hostCount),
-        to: drawSome(random, hostCount),
-        probability: random.between(0.05, 0.9),
-      };
+      return { kind: 'duplication', ...drawLinks(random, hostCount), probability: random.between(0.05, 0.9) };
     case 7:
     case 8:
       return { kind: 'pause', host };
@@ -356,6 +332,10 @@ function drawMachineAction(random: Random, host: number): FaultAction {
   }
 }
 
+function drawLinks(random: Random, hostCount: number): { readonly from: Hosts; readonly to: Hosts } {
+  return { from: drawSome(random, hostCount), to: drawSome(random, hostCount) };
+}
+
 /** Returns all hosts, or a random part of them. */
 function drawSome(random: Random, hostCount: number): number[] {
   const order = shuffled(random, hostCount);
@@ -363,8 +343,7 @@ function drawSome(random: Random, hostCount: number): number[] {
 }
 
 function shuffled(random: Random, hostCount: number): number[] {
-  const order = new Uint32Array(hostCount);
-  for (let i = 0; i < hostCount; i++) order[i] = i;
+  const order = Uint32Array.from({ length: hostCount }, (_, i) => i);
   random.shuffle(order, hostCount);
   return [...order];
 }

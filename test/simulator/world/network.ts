@@ -12,20 +12,18 @@ export interface Latency {
 
 export const LAN_LATENCY: Latency = { fromMs: 0.1, toMs: 1.2 };
 
-/** What a fault does not affect: a firewall may block only one kind of packet. */
-export type Spared = 'nothing' | 'datagrams' | 'streams';
-
 export interface LinkFault {
-  readonly spares: Spared;
-  /** Contains 1 at the index of each affected sender. `to` is the same for receivers. */
-  readonly from: Uint8Array;
-  readonly to: Uint8Array;
+  /** The indices of the affected senders and receivers. */
+  readonly from: readonly number[];
+  readonly to: readonly number[];
+  /** A firewall may block only one kind of packet. */
+  readonly spares?: 'datagrams' | 'streams';
   /** The probability that a packet is lost. 1 is a cut. */
-  readonly loss: number;
+  readonly loss?: number;
   /** The maximum additional delay of each packet. */
-  readonly delayMsMax: number;
+  readonly delayMsMax?: number;
   /** The probability that a packet arrives twice. */
-  readonly duplication: number;
+  readonly duplication?: number;
   /** Lost packets. They arrive when the fault ends. */
   readonly held?: Captured[];
 }
@@ -40,6 +38,7 @@ export interface Captured {
 /** The time until TCP repeats a lost packet. After several losses in a row, the connection fails. */
 const RETRANSMIT_MS = 200;
 const RETRANSMITS_MAX = 6;
+const NO_HOST = -1;
 
 export class LinkPolicy {
   readonly #random: Random;
@@ -48,20 +47,18 @@ export class LinkPolicy {
   #faults: readonly LinkFault[] = [];
   readonly #captured: Captured[] = [];
   #captureMax = 0;
-  /** Called for each datagram that leaves a host. */
-  onSent: ((from: Address) => void) | null = null;
   #captureEvery = 1;
   #seenCount = 0;
+  /** Called for each datagram that leaves a host, with the indices of the hosts. */
+  onSent: ((from: number, to: number, isLost: boolean) => void) | null = null;
+  /** An exact additional delay from one host to another. Null cuts this direction. */
+  extraMs: (from: number, to: number, kind: 'datagram' | 'stream') => number | null = () => 0;
   /** Until this time, recorded packets can arrive, including packets that were lost before. */
   replayedUntilMs = 0;
   /** The number of times that a fault has started or ended. */
   changeCount = 0;
   /** Called after each of them. */
   onChange: (() => void) | null = null;
-  // These arrays are reused, because the caller reads the delays before the next call.
-  readonly #lost: readonly number[] = [];
-  readonly #once: number[] = [0];
-  readonly #twice: number[] = [0, 0];
 
   constructor(random: Random, latency: Latency) {
     this.#random = random;
@@ -94,7 +91,7 @@ export class LinkPolicy {
   }
 
   isCut(from: number, to: number): boolean {
-    return this.#faults.some((fault) => fault.loss >= 1 && fault.spares === 'nothing' && fault.from[from] === 1 && fault.to[to] === 1);
+    return this.#faults.some((fault) => fault.loss === 1 && fault.spares === undefined && affects(fault, from, to));
   }
 
   /** Starts to record every n-th packet, for replays. Keeps the newest `countMax`. */
@@ -108,36 +105,16 @@ export class LinkPolicy {
   }
 
   /** Returns the delay of each copy that arrives. Empty if the datagram is lost. */
-  datagram(from: Address, to: Address, bytes?: Uint8Array): readonly number[] {
-    const random = this.#random;
-    this.onSent?.(from);
-    if (this.#captureMax > 0 && bytes !== undefined && ++this.#seenCount % this.#captureEvery === 0)
-      // slice() of a Buffer makes no copy, and the sender reuses its buffer.
-      this.#captured[(this.#seenCount / this.#captureEvery - 1) % this.#captureMax] = { from, to, bytes: new Uint8Array(bytes) };
-    let delayMs = random.between(this.#latency.fromMs, this.#latency.toMs);
-    let isDoubled = false;
-    if (this.#faults.length > 0) {
-      const fromHost = this.#hostOf.get(from);
-      const toHost = this.#hostOf.get(to);
-      if (fromHost === undefined || toHost === undefined) return this.#lost;
-      for (let i = 0; i < this.#faults.length; i++) {
-        const fault = this.#faults[i]!;
-        if (fault.from[fromHost] !== 1 || fault.to[toHost] !== 1 || fault.spares === 'datagrams') continue;
-        if (fault.loss > 0 && this.#random.chance(fault.loss)) {
-          if (bytes !== undefined) fault.held?.push({ from, to, bytes: new Uint8Array(bytes) });
-          return this.#lost;
-        }
-        if (fault.delayMsMax > 0) delayMs += random.unit() * fault.delayMsMax;
-        if (fault.duplication > 0 && random.chance(fault.duplication)) isDoubled = true;
-      }
-    }
-    if (isDoubled) {
-      this.#twice[0] = delayMs;
-      this.#twice[1] = delayMs + random.unit() * (delayMs + 10);
-      return this.#twice;
-    }
-    this.#once[0] = delayMs;
-    return this.#once;
+  datagram(from: Address, to: Address, bytes: Uint8Array): readonly number[] {
+    // The sender reuses its buffer, and slice() of a Buffer makes no copy.
+    const copy = (): Captured => ({ from, to, bytes: new Uint8Array(bytes) });
+    if (this.#captureMax > 0 && ++this.#seenCount % this.#captureEvery === 0)
+      this.#captured[(this.#seenCount / this.#captureEvery - 1) % this.#captureMax] = copy();
+    const fromHost = this.#hostOf.get(from) ?? NO_HOST;
+    const toHost = this.#hostOf.get(to) ?? NO_HOST;
+    const delaysMs = this.#delays(fromHost, toHost, copy);
+    this.onSent?.(fromHost, toHost, delaysMs.length === 0);
+    return delaysMs;
   }
 
   /** Returns the delay of one direction of a TCP exchange. Null if packets are blocked in either direction. */
@@ -146,25 +123,42 @@ export class LinkPolicy {
     const toHost = this.#hostOf.get(to);
     if (fromHost === undefined || toHost === undefined) return null;
     let delayMs = this.#random.between(this.#latency.fromMs, this.#latency.toMs);
-    for (let i = 0; i < this.#faults.length; i++) {
-      const fault = this.#faults[i]!;
-      const isOnWay = fault.from[fromHost] === 1 && fault.to[toHost] === 1;
-      const isOnWayBack = fault.from[toHost] === 1 && fault.to[fromHost] === 1;
-      if ((!isOnWay && !isOnWayBack) || fault.spares === 'streams') continue;
-      delayMs += this.#random.unit() * fault.delayMsMax;
+    for (const fault of this.#faults) {
+      const { loss = 0, delayMsMax = 0, spares } = fault;
+      if (!(affects(fault, fromHost, toHost) || affects(fault, toHost, fromHost)) || spares === 'streams') continue;
+      delayMs += this.#random.unit() * delayMsMax;
       let tries = 0;
-      while (fault.loss > 0 && this.#random.chance(fault.loss)) {
+      while (loss > 0 && this.#random.chance(loss)) {
         if (++tries > RETRANSMITS_MAX) return null;
         delayMs += RETRANSMIT_MS * tries;
       }
     }
-    return delayMs;
+    const extraMs = this.extraMs(fromHost, toHost, 'stream');
+    return extraMs === null || this.extraMs(toHost, fromHost, 'stream') === null ? null : delayMs + extraMs;
+  }
+
+  #delays(from: number, to: number, copy: () => Captured): readonly number[] {
+    const random = this.#random;
+    let delayMs = random.between(this.#latency.fromMs, this.#latency.toMs);
+    let isDoubled = false;
+    if (!this.isWhole && (from === NO_HOST || to === NO_HOST)) return [];
+    for (const fault of this.#faults) {
+      const { loss = 0, delayMsMax = 0, duplication = 0, spares } = fault;
+      if (!affects(fault, from, to) || spares === 'datagrams') continue;
+      if (loss > 0 && random.chance(loss)) {
+        fault.held?.push(copy());
+        return [];
+      }
+      if (delayMsMax > 0) delayMs += random.unit() * delayMsMax;
+      if (duplication > 0 && random.chance(duplication)) isDoubled = true;
+    }
+    const extraMs = this.extraMs(from, to, 'datagram');
+    if (extraMs === null) return [];
+    delayMs += extraMs;
+    return isDoubled ? [delayMs, delayMs + random.unit() * (delayMs + 10)] : [delayMs];
   }
 }
 
-/** Converts a list of hosts to the form that faults use. */
-export function hostMask(hosts: readonly number[], hostCount: number): Uint8Array {
-  const mask = new Uint8Array(hostCount);
-  for (const host of hosts) mask[host] = 1;
-  return mask;
+function affects(fault: LinkFault, from: number, to: number): boolean {
+  return fault.from.includes(from) && fault.to.includes(to);
 }

@@ -5,6 +5,7 @@ import { Driver } from '../../../src/agent/driver.ts';
 import { LeaseRegistry, type LeaseRegistryParts } from '../../../src/agent/leases/registry.ts';
 import type { ExchangeAnswer, Receiver, Resolver, Store, Transport, Workloads } from '../../../src/agent/ports.ts';
 import type { Address, Command, CommandResult, CoreEvent, ExitReason, Node } from '../../../src/core/index.ts';
+import { wrapped } from '../../support/memory-network.ts';
 import { EventLoop } from './event-loop.ts';
 import type { HostClock } from './host-clock.ts';
 import type { Scheduler } from './scheduler.ts';
@@ -110,8 +111,7 @@ export class AgentProcess {
   }
 
   #transport(inner: Transport): Transport {
-    return {
-      send: (to, bytes) => inner.send(to, bytes),
+    return wrapped(inner, {
       exchange: (to, bytes, timeoutMs, done) => {
         this.#openExchanges += 1;
         inner.exchange(to, bytes, timeoutMs, (answer) =>
@@ -123,8 +123,7 @@ export class AgentProcess {
         );
       },
       listen: (receiver) => inner.listen(this.#receiver(receiver)),
-      close: () => inner.close(),
-    };
+    });
   }
 
   #receiver(driver: Receiver): Receiver {

@@ -1,0 +1,30 @@
+// An event as a line of a transcript: type, member, and reason.
+
+import type { CoreEvent } from '../../../src/core/index.ts';
+
+type MemberEvent = Extract<CoreEvent, { readonly address: unknown }>;
+
+export function eventLine(event: CoreEvent, subjectOf = ({ member }: MemberEvent): string => member): string {
+  switch (event.type) {
+    case 'quorate':
+    case 'fenced':
+    case 'fence-done':
+    case 'fence-failed':
+      return `${event.type}: ${event.reason}`;
+    case 'leader-changed':
+      return `leader-changed ${event.leader ?? 'nobody'}${event.token === null ? '' : ` (token ${event.token})`}`;
+    case 'voter-added':
+      return `voter-added ${event.member}`;
+    case 'record-changed':
+      return `record-changed version ${event.version}, epoch ${event.epoch}${event.reason && `: ${event.reason}`}`;
+    case 'lock-stopped':
+    case 'lock-started':
+      return `${event.type} ${event.lock}: ${event.reason}`;
+    case 'lock-acquired':
+    case 'lock-released':
+    case 'lock-lost':
+      return `${event.type} ${event.lock} slot ${event.slot} by ${event.holder} (token ${event.token})`;
+    default:
+      return `${event.type} ${subjectOf(event)}`;
+  }
+}
