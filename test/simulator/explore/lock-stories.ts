@@ -9,20 +9,15 @@ export const twoRequests: Story = {
   name: 'two-requests',
   story: 'two hosts request a free lock at the same moment, and one of them holds it',
   nodes: 3,
-  beginMs: READY_MS,
-  lengthMs: 2000,
-  prepare: (sim) => sim.founded(3),
   acts: (sim) => [0, 1].map((host) => ({ host, what: 'requests the lock', happen: () => void sim.host(host).requestLock(A) })),
-  ending: (sim) => heldOnce(sim),
+  ending: heldOnce,
 };
 
 export const givenUp: Story = {
   name: 'given-up',
   story: 'a client gives up a lock while it is being assigned, and the host that requests it next holds it',
   nodes: 3,
-  beginMs: READY_MS,
   isRace: true,
-  lengthMs: 2000,
   prepare: (sim) => {
     sim.founded(3);
     sim.at(READY_MS + 1, () => command(sim, 0, { kind: 'request-lock', number: 1, ...A }).happen());
@@ -31,61 +26,52 @@ export const givenUp: Story = {
     command(sim, 0, { kind: 'release-lock', number: 1, isLast: false }),
     { host: 1, what: 'requests the lock', happen: () => void sim.host(1).requestLock(A) },
   ],
-  ending: (sim) => heldOnce(sim),
+  ending: heldOnce,
 };
 
 export const releasedAndMoved: Story = {
   name: 'released-and-moved',
   story: 'the work under a lock ends while an operator moves the lock to another host, and one host holds it afterwards',
   nodes: 3,
-  beginMs: READY_MS,
-  lengthMs: 2000,
-  prepare: (sim) => {
-    sim.founded(3);
-    for (const index of range(0, 3)) sim.at(2000 + 1000 * index, () => void sim.host(index).requestLock(A));
-  },
+  prepare: (sim) => requestedInTurn(sim, 3),
   acts: (sim) => {
     const holder = Math.max(0, holders(sim)[0] ?? 0);
-    const [other, next] = range(0, 3).filter((index) => index !== holder);
+    const [other, next] = sim.others(holder);
     const finish = (): void => sim.host(holder).lockClients[0]?.finish();
     return [
       { host: holder, what: 'ends what ran under the lock', happen: finish },
       command(sim, other!, { kind: 'yield', lock: 'a', to: nameOf(next!) }),
     ];
   },
-  ending: (sim) => heldOnce(sim),
+  ending: heldOnce,
 };
 
 export const holderLeaves: Story = {
   name: 'holder-leaves',
   story: 'the host that holds a lock leaves while another voter loses its power, and a host that waits gets the lock',
   nodes: 4,
-  beginMs: READY_MS,
-  lengthMs: 2000,
-  prepare: (sim) => {
-    sim.founded(4);
-    for (const index of range(0, 3)) sim.at(2000 + 1000 * index, () => void sim.host(index).requestLock(A));
-  },
+  prepare: (sim) => requestedInTurn(sim, 3),
   acts: (sim) => [command(sim, 0, { kind: 'leave' }), powerLoss(sim, 3)],
-  ending: (sim) => heldOnce(sim),
+  ending: heldOnce,
 };
 
 export const removedHolder: Story = {
   name: 'removed-holder',
   story: 'a voter that holds a lock loses its vote while its work ends, and one host holds the lock afterwards',
   nodes: 4,
-  beginMs: READY_MS,
-  lengthMs: 2000,
-  prepare: (sim) => {
-    sim.founded(4);
-    for (const index of range(0, 2)) sim.at(2000 + 1000 * index, () => void sim.host(index).requestLock(A));
-  },
+  prepare: (sim) => requestedInTurn(sim, 2),
   acts: (sim) => [
     command(sim, 2, { kind: 'voters', remove: nameOf(0) }),
     { host: 0, what: 'ends what ran under the lock', happen: () => sim.host(0).lockClients[0]?.finish() },
   ],
-  ending: (sim) => heldOnce(sim),
+  ending: heldOnce,
 };
+
+/** The first host holds the lock, and the next ones wait for it. */
+function requestedInTurn(sim: Simulation, count: number): void {
+  sim.founded(sim.nodes);
+  for (const index of range(0, count)) sim.at(2000 + 1000 * index, () => void sim.host(index).requestLock(A));
+}
 
 /** The hosts on which something runs under the lock. */
 function holders(sim: Simulation): readonly number[] {

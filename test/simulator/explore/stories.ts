@@ -1,37 +1,10 @@
 // Short stories: a few things happen at the same time in a stable cluster. Every schedule of them must end well.
 
-import { givenUp, holderLeaves, releasedAndMoved, removedHolder, twoRequests } from './lock-stories.ts';
-import {
-  condemnedAndBack,
-  forgottenAndBack,
-  founding,
-  leaveAndCrash,
-  mutualRemoval,
-  newVoter,
-  removedLeader,
-  resignation,
-  stoppedAndBack,
-  twoLeave,
-} from './member-stories.ts';
+import * as lockStories from './lock-stories.ts';
+import * as memberStories from './member-stories.ts';
 import type { Story } from './story.ts';
 
-export const STORIES: readonly Story[] = [
-  resignation,
-  removedLeader,
-  newVoter,
-  mutualRemoval,
-  leaveAndCrash,
-  twoLeave,
-  stoppedAndBack,
-  condemnedAndBack,
-  forgottenAndBack,
-  founding,
-  twoRequests,
-  givenUp,
-  releasedAndMoved,
-  holderLeaves,
-  removedHolder,
-];
+export const STORIES: readonly Story[] = [...Object.values(memberStories), ...Object.values(lockStories)];
 
 /** For each story, a rule that it tests: without this rule, some of its schedules find a violation, but not the first one. */
 export const PLANTED: readonly { readonly story: string; readonly mutant: string }[] = [

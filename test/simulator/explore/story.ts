@@ -9,15 +9,17 @@ export interface Story {
   readonly name: string;
   readonly story: string;
   readonly nodes: number;
-  readonly beginMs: number;
+  /** When the actions happen. Default: READY_MS. */
+  readonly beginMs?: number;
   /** The actions happen while something else is being decided: when a host writes its state for it. */
   readonly isRace?: true;
-  /** From the actions on, all events that influence a decision are held for this time. */
-  readonly lengthMs: number;
-  prepare(sim: Simulation): void;
+  /** From the actions on, all events that influence a decision are held for this time. Default: two seconds. */
+  readonly lengthMs?: number;
+  /** Default: the cluster exists, and all hosts vote. */
+  prepare?(sim: Simulation): void;
   acts(sim: Simulation): readonly Act[];
   /** Called when the cluster should be stable again. Returns null, or what is wrong. */
-  ending(sim: Simulation): string | null;
+  ending?(sim: Simulation): string | null;
 }
 
 /** After this time, there is a leader, and the voters may change. */

@@ -1,12 +1,7 @@
 // Scenes in which the cluster changes: several changes of voters in a short time, members that leave, and a slow disk.
 
-import type { Command } from '../../../src/core/index.ts';
 import type { Scene } from './scene.ts';
-import { nameOf, type Simulation } from './simulation.ts';
-
-function command(sim: Simulation, atMs: number, host: number, what: Command): void {
-  sim.at(atMs, () => sim.host(host).command(what));
-}
+import { nameOf } from './simulation.ts';
 
 export const votersInAHurry: Scene = {
   name: 'voters-in-a-hurry',
@@ -16,12 +11,12 @@ export const votersInAHurry: Scene = {
   untilMs: 120_000,
   play(sim) {
     sim.founded(3);
-    for (const atMs of [5000, 5001]) for (const name of [nameOf(3), nameOf(4)]) command(sim, atMs, 0, { kind: 'voters', add: name });
+    for (const atMs of [5000, 5001]) for (const name of [nameOf(3), nameOf(4)]) sim.command(atMs, 0, { kind: 'voters', add: name });
     // The partition starts during the changes: the old side still has the first epoch.
     sim.injectFault(9800, 24_000, { kind: 'partition', side: [0, 1], otherSide: [2, 3, 4] });
     sim.injectFault(16_000, 18_000, { kind: 'power-loss', host: 1 });
     sim.recovered(24_000, 30_000, 55_000);
-    for (const atMs of [55_000, 55_001]) for (const name of [nameOf(0), nameOf(1)]) command(sim, atMs, 2, { kind: 'voters', remove: name });
+    for (const atMs of [55_000, 55_001]) for (const name of [nameOf(0), nameOf(1)]) sim.command(atMs, 2, { kind: 'voters', remove: name });
     sim.injectFault(56_500, 75_000, { kind: 'partition', side: [0, 1], otherSide: [2, 3, 4] });
     sim.injectFault(62_000, 64_000, { kind: 'power-loss', host: 0 });
     sim.recovered(75_000, 30_000);
@@ -37,8 +32,8 @@ export const leaveWhileDown: Scene = {
   play(sim) {
     sim.founded(5);
     sim.at(10_000, () => sim.host(4).crash());
-    command(sim, 30_000, 3, { kind: 'leave' });
-    sim.expect(45_000, 'n4 has left', () => (sim.host(3).process === null ? null : 'it still runs'));
+    sim.command(30_000, 3, { kind: 'leave' });
+    sim.expectTrue(45_000, 'n4 has left', () => sim.host(3).process === null);
     for (let ms = 10_000; ms < 50_000; ms += 500) sim.expectQuorate(ms, [0, 1, 2]);
     sim.at(50_000, () => sim.host(2).crash());
     sim.at(60_000, () =>
@@ -68,6 +63,6 @@ export const slowDisk: Scene = {
       };
       sim.forbid('fenced');
     });
-    sim.expect(59_000, 'n4 and n5 vote', () => (slow.process?.node.record?.voters.length === 5 ? null : 'it does not'));
+    sim.expectTrue(59_000, 'n4 and n5 vote', () => slow.process?.node.record?.voters.length === 5);
   },
 };

@@ -1,8 +1,6 @@
 // Random faults in a small cluster, which all end at the same time, and then no faults.
 
-import { drawFaults } from '../world/faults.ts';
 import type { Scene } from './scene.ts';
-import { nameOf, range } from './simulation.ts';
 
 const JOINED_MS = 12_000;
 /** The time that the member lists need to agree, and some more to check that they stay so. */
@@ -17,11 +15,11 @@ export const chaos: Scene = {
   untilMs: 70_000,
   play(sim) {
     // All hosts are seeds of all others, so a host that lost its disk finds the cluster on any other host.
-    sim.addHosts(range(0, sim.nodes).map(nameOf));
+    sim.addHosts((index) => ({ isFounder: index === 0 }));
     sim.startHosts(1000 * sim.random.unit());
     sim.joined(JOINED_MS - 1);
     const healedMs = Math.max(JOINED_MS + 1000, sim.untilMs - CALM_MS);
-    for (const fault of drawFaults(sim.random, sim.nodes, { fromMs: JOINED_MS, toMs: healedMs })) sim.inject(fault);
+    sim.injectRandomFaults(JOINED_MS, healedMs);
     sim.calm(healedMs);
   },
 };

@@ -16,17 +16,8 @@ export const clonedState: Scene = {
   untilMs: 90_000,
   play(sim) {
     const copy = foundedWithSpare(sim, nameOf(3));
-    sim.at(20_000, () => {
-      const original = sim.host(Math.max(0, sim.leader));
-      const { durable } = original.disk;
-      if (durable !== null) copy.disk.restore(durable);
-      startCopy(original, copy);
-    });
-    sim.expect(60_000, 'one of the two has exited', () => {
-      const living = sim.world.hosts.filter((host) => host.isCopy && host.process !== null).length;
-      return living === 1 ? null : `${living} of them live`;
-    });
-    sim.recovered(60_000, BACK_MS);
+    sim.at(20_000, () => startCopy(sim.host(Math.max(0, sim.leader)), copy));
+    expectOneToExit(sim);
   },
 };
 
@@ -38,18 +29,14 @@ export const clonedAtOnce: Scene = {
   play(sim) {
     const copy = foundedWithSpare(sim, 'copy');
     const original = sim.host(1);
+    let disk = original.disk.durable;
     sim.at(10_000, () => original.losePower());
     sim.at(20_000, () => {
-      const { durable } = original.disk;
-      if (durable !== null) copy.disk.restore(durable);
+      disk = original.disk.durable;
       original.start();
     });
-    sim.at(20_000 + sim.random.between(0, 40), () => startCopy(original, copy));
-    sim.expect(60_000, 'one of the two has exited', () => {
-      const living = [original, copy].filter(({ process }) => process !== null).length;
-      return living === 1 ? null : `${living} of them live`;
-    });
-    sim.recovered(60_000, BACK_MS);
+    sim.at(20_000 + sim.random.between(0, 40), () => startCopy(original, copy, disk));
+    expectOneToExit(sim);
   },
 };
 
@@ -62,8 +49,17 @@ function foundedWithSpare(sim: Simulation, name: string): Host {
   return spare;
 }
 
+function expectOneToExit(sim: Simulation): void {
+  sim.expect(60_000, 'one of the two has exited', () => {
+    const living = sim.world.hosts.filter((host) => host.isCopy && host.process !== null).length;
+    return living === 1 ? null : `${living} of them live`;
+  });
+  sim.recovered(60_000, BACK_MS);
+}
+
 /** On another machine, commands of the original cannot run. */
-function startCopy(original: Host, copy: Host): void {
+function startCopy(original: Host, copy: Host, disk = original.disk.durable): void {
+  copy.disk.restore(disk!);
   original.isCopy = true;
   copy.isCopy = true;
   copy.launch = { ...original.launch };
@@ -82,11 +78,7 @@ export const copyAcknowledges: Scene = {
     const original = sim.host(2);
     sim.injectFault(10_000, 40_000, { kind: 'partition', side: [COPY], otherSide: [1, 2] });
     sim.injectFault(10_000, 40_000, { kind: 'partition', side: [0], otherSide: [2] });
-    sim.at(11_000, () => {
-      const { durable } = original.disk;
-      if (durable !== null) copy.disk.restore(durable);
-      startCopy(original, copy);
-    });
+    sim.at(11_000, () => startCopy(original, copy));
     copy.disk.hold = () => true;
     sim.injectFault(19_000, 40_000, { kind: 'partition', side: [0], otherSide: [1] });
     sim.at(39_000, () => copy.losePower());
@@ -103,12 +95,8 @@ export const copyVotes: Scene = {
     const copy = foundedWithSpare(sim, 'copy');
     const original = sim.host(2);
     sim.injectFault(10_000, 13_000, { kind: 'partition', side: [0, COPY], otherSide: [1, 2] });
-    sim.at(10_001, () => {
-      const { durable } = original.disk;
-      if (durable !== null) copy.disk.restore(durable);
-      startCopy(original, copy);
-    });
-    for (const index of [0, 1]) sim.at(10_500, () => sim.host(index).command({ kind: 'use-key', keyId: index + 1 }));
+    sim.at(10_001, () => startCopy(original, copy));
+    for (const index of [0, 1]) sim.command(10_500, index, { kind: 'use-key', keyId: index + 1 });
     sim.recovered(20_000, BACK_MS);
   },
 };
@@ -122,11 +110,7 @@ export const copySucceeds: Scene = {
   play(sim) {
     const copy = foundedWithSpare(sim, 'copy');
     const original = sim.host(2);
-    sim.at(10_000, () => {
-      const { durable } = original.disk;
-      if (durable !== null) copy.disk.restore(durable);
-      startCopy(original, copy);
-    });
+    sim.at(10_000, () => startCopy(original, copy));
     sim.injectFault(11_000, 40_000, { kind: 'partition', side: [0], otherSide: [1, COPY] });
     sim.at(13_200 + sim.random.between(0, 1200), () => original.command({ kind: 'stop' }));
     sim.recovered(40_000, BACK_MS);

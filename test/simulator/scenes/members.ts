@@ -69,9 +69,9 @@ export const leave: Scene = {
     const leaver = sim.nodes - 1;
     sim.usual();
     sim.joined(19_000);
-    sim.at(20_000, () => sim.host(leaver).command({ kind: 'leave' }));
+    sim.command(20_000, leaver, { kind: 'leave' });
     sim.expectShown(30_000, range(0, leaver), [leaver], 'left');
-    sim.expect(31_000, 'the process of the member that left has ended', () => (sim.host(leaver).process === null ? null : 'it still runs'));
+    sim.expectTrue(31_000, 'the process of the member that left has ended', () => sim.host(leaver).process === null);
     sim.calm(31_000);
     sim.forbid('member-failed', 'member-stopped');
   },

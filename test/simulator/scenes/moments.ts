@@ -1,6 +1,5 @@
 // Random faults that begin and end at the moments that matter. At random times, they reach such a history once in thousands of seeds, or never.
 
-import { promised, when } from './deciding.ts';
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
 
@@ -18,7 +17,7 @@ export const unknownSession: Scene = {
     const { random, world } = sim;
     const host = sim.nodes - 1;
     const voters = range(0, host);
-    const once = (isSo: () => boolean, then: () => void): void => when(sim, world.nowMs, isSo, then);
+    const once = (isSo: () => boolean, then: () => void): void => sim.when(world.nowMs, isSo, then);
 
     const cutOff = (): void => {
       const hear = sim.begin({ kind: 'one-way', from: voters, to: [host] });
@@ -42,10 +41,10 @@ export const unknownSession: Scene = {
     /** The proposal reaches only some voters. When they have accepted it, the host is back. */
     const interrupt = (hear: () => void, arrive: () => void): void => {
       const { nowMs } = world;
-      const proposer = voters.find((voter) => sim.host(voter).identity.id === promised(sim, voter)?.id) ?? 0;
+      const proposer = voters.find((voter) => sim.host(voter).identity.id === sim.promised(voter)?.id) ?? 0;
       const missed = voters.filter((voter) => voter !== proposer && random.chance(0.5));
       sim.injectFault(nowMs, nowMs + random.between(0, 2000), { kind: 'one-way', from: [proposer], to: missed });
-      const hasAccepted = (voter: number): boolean => sim.host(voter).disk.durable?.acceptor?.accepted?.change.ends.length === 1;
+      const hasAccepted = (voter: number): boolean => sim.accepted(voter)?.change.ends.length === 1;
       once(
         () => voters.filter(hasAccepted).length >= voters.length - missed.length || world.nowMs > nowMs + 500,
         () => {

@@ -1,6 +1,5 @@
 // Scenes with a patience (R13): random changes of it in any other scene, and the worst cases of its rules.
 
-import { when } from './deciding.ts';
 import type { Scene } from './scene.ts';
 import { range, type Simulation } from './simulation.ts';
 
@@ -61,7 +60,7 @@ export const patientWorstCase: Scene = {
       () => {
         for (let atMs = CUT_MS; atMs < sim.untilMs - 20_000; atMs += random.between(14_000, 15_000)) {
           const shortMs = atMs + 6000;
-          sim.at(atMs, () => when(sim, shortMs, knows, sim.begin({ kind: 'one-way', from: [SLOW], to: VOTERS })));
+          sim.at(atMs, () => sim.when(shortMs, knows, sim.begin({ kind: 'one-way', from: [SLOW], to: VOTERS })));
           set(sim, shortMs, 0);
           set(sim, atMs + 12_000, 120_000);
         }
@@ -69,7 +68,7 @@ export const patientWorstCase: Scene = {
       // It says that it knows, and then its agent hangs. Its commands only have their own deadlines.
       () => {
         set(sim, 20_000, 0);
-        when(sim, 20_000, knows, () => sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW).pause()));
+        sim.when(20_000, knows, () => sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW).pause()));
       },
     ];
     stories[sim.seed % stories.length]!();

@@ -1,7 +1,6 @@
 // The scene for thousands of seeds: a cluster of three to nine voters and some other members, and at least three random faults. All faults
 // end at the same time. Then all members must become quorate again, with one leader.
 
-import { drawFaults } from '../world/faults.ts';
 import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, range } from './simulation.ts';
@@ -23,13 +22,13 @@ export const proof: Scene = {
     const voters = Math.min(9, sim.nodes);
     const others = sim.nodes - voters + random.below(2);
     const seeds = range(0, voters).map(nameOf).map(seedOf);
-    for (const index of range(0, voters + others + 1)) world.addHost({ name: nameOf(index), isFounder: false, seeds });
+    sim.addHosts(() => ({ seeds }), voters + others + 1);
     world.foundTogether(world.hosts.slice(0, voters), world.hosts.slice(voters, voters + others));
     world.links.capture(256, 7);
     const healedMs = Math.max(QUIET_MS + 1000, sim.untilMs - CALM_MS);
     // The last host joins when a fault says so, or never.
     for (const index of range(0, voters + others)) sim.at(random.unit() * 500, () => sim.host(index).start());
-    for (const fault of drawFaults(random, world.hosts.length, { fromMs: QUIET_MS, toMs: healedMs })) sim.inject(fault);
+    sim.injectRandomFaults(QUIET_MS, healedMs);
     sim.calm(healedMs);
     sim.recovered(healedMs, RECOVERED_MS);
   },

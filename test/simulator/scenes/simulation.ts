@@ -1,15 +1,17 @@
 // Functions to write scenes: start hosts, cause faults, run commands, and check conditions at a time or during a period.
 // All time limits start when the cause has ended, on the clock of the simulation, and are the same in all scenes.
 
-import type { CoreEvent, Random, ShownState } from '../../../src/core/index.ts';
+import type { AcceptorState, Ballot, Command, CoreEvent, Random, ShownState } from '../../../src/core/index.ts';
 import type { CalmSpell } from '../checkers/index.ts';
-import { beginFault, describeAction, describeFault, type Fault, type FaultAction, injectFault } from '../world/faults.ts';
+import { beginFault, describeAction, describeFault, drawFaults, type FaultAction, injectFault } from '../world/faults.ts';
 import type { Host, Launch } from '../world/host.ts';
 import { seedOf, type World } from '../world/world.ts';
 
 /** After a failure, all live members show it within T_fail of the slowest clock plus this time for one more round and hop. */
 const VERDICT_SLACK_MS = 2000;
 const JOIN_MS = 10_000;
+/** Shorter than the minimum latency of the network, so that a scene sees the cause of a packet before its effect. */
+const LOOK_MS = 0.05;
 
 export class Simulation {
   readonly world: World;
@@ -43,9 +45,10 @@ export class Simulation {
     return this.world.failMsMax + VERDICT_SLACK_MS;
   }
 
-  /** Adds hosts n1, n2 and so on. The first one creates the cluster. */
-  addHosts(seeds: readonly string[]): void {
-    for (let i = 0; i < this.nodes; i++) this.world.addHost({ name: nameOf(i), isFounder: i === 0, seeds: seeds.map(seedOf) });
+  /** Adds hosts n1, n2 and so on with empty disks. By default, all of them are seeds. */
+  addHosts(launch: (index: number) => Partial<Launch> = () => ({}), count = this.nodes): void {
+    const seeds = range(0, this.nodes).map(nameOf).map(seedOf);
+    for (const index of range(0, count)) this.world.addHost({ name: nameOf(index), isFounder: false, seeds, ...launch(index) });
   }
 
   /** Starts the hosts in order, within this time. */
@@ -56,14 +59,13 @@ export class Simulation {
 
   /** Adds all hosts of the scene, and starts them within a second. They join through the first one. */
   usual(): void {
-    this.addHosts(['n1']);
+    this.addHosts((index) => ({ isFounder: index === 0, seeds: [seedOf('n1')] }));
     this.startHosts(1000);
   }
 
   /** Starts a cluster that already exists within a second. The first `voters` hosts are its voters. */
-  founded(voters: number, launch: (index: number) => Partial<Launch> = () => ({})): void {
-    const seeds = range(0, this.nodes).map(nameOf).map(seedOf);
-    for (const index of range(0, this.nodes)) this.world.addHost({ name: nameOf(index), isFounder: false, seeds, ...launch(index) });
+  founded(voters: number, launch?: (index: number) => Partial<Launch>): void {
+    this.addHosts(launch);
     this.world.foundTogether(this.world.hosts.slice(0, voters), this.world.hosts.slice(voters));
     this.startHosts(1000);
   }
@@ -76,13 +78,50 @@ export class Simulation {
     this.world.scheduler.at(ms, action);
   }
 
-  injectFault(startMs: number, endMs: number, action: FaultAction): void {
-    this.inject({ startMs, endMs, action });
+  /** The current leader, or -1. */
+  get leader(): number {
+    return this.world.hosts.findIndex(({ isLeader }) => isLeader);
   }
 
-  inject(fault: Fault): void {
+  /** All hosts of the scene except this one. */
+  others(host: number): number[] {
+    return range(0, this.nodes).filter((index) => index !== host);
+  }
+
+  /** The value that this voter has accepted on its disk. */
+  accepted(voter: number): AcceptorState['accepted'] {
+    return this.host(voter).disk.durable?.acceptor?.accepted ?? null;
+  }
+
+  promised(voter: number): Ballot | null {
+    return this.host(voter).disk.durable?.acceptor?.promised ?? null;
+  }
+
+  /** Calls `action` once, as soon as `isSo` returns true, from `fromMs` on. */
+  when(fromMs: number, isSo: () => boolean, action: () => void): void {
+    const look = (): void => (isSo() ? action() : this.at(this.world.nowMs + LOOK_MS, look));
+    this.at(fromMs, look);
+  }
+
+  command(atMs: number, host: number, command: Command): void {
+    this.at(atMs, () => this.host(host).command(command));
+  }
+
+  /** Disconnects one host from all others. */
+  isolate(startMs: number, endMs: number, host: number): void {
+    this.injectFault(startMs, endMs, { kind: 'partition', side: [host], otherSide: this.others(host) });
+  }
+
+  injectFault(startMs: number, endMs: number, action: FaultAction): void {
+    const fault = { startMs, endMs, action };
     this.faults.push(describeFault(fault, this.world.hosts));
     injectFault(this.world, fault);
+  }
+
+  /** Three to ten random faults within this period. */
+  injectRandomFaults(fromMs: number, toMs: number): void {
+    for (const { startMs, endMs, action } of drawFaults(this.random, this.world.hosts.length, { fromMs, toMs }))
+      this.injectFault(startMs, endMs, action);
   }
 
   /** Begins a fault now. Returns a function that ends it. */
@@ -128,54 +167,26 @@ export class Simulation {
     });
   }
 
+  expectTrue(atMs: number, claim: string, isSo: () => boolean): void {
+    this.expect(atMs, claim, () => (isSo() ? null : 'this is not so'));
+  }
+
   /** At this time, all of these hosts are quorate by their own clocks. */
   expectQuorate(atMs: number, hosts: readonly number[]): void {
-    this.#expectEach(atMs, hosts, 'quorate', (host) => (this.isQuorate(host) ? null : 'is not'));
-  }
-
-  /** The current leader, or -1. */
-  get leader(): number {
-    return this.world.hosts.findIndex((host) => this.isLeader(host));
-  }
-
-  isQuorate(host: Host): boolean {
-    return host.process?.node.isQuorate(host.clock.nowMs(), host.clock.bootMs()) ?? false;
-  }
-
-  isLeader(host: Host): boolean {
-    return host.process?.node.leader(host.clock.nowMs(), host.clock.bootMs())?.isSelf ?? false;
-  }
-
-  #expectEach(atMs: number, hosts: readonly number[], what: string, check: (host: Host) => string | null): void {
-    this.expect(atMs, `${(atMs / 1000).toFixed(1)} s: ${hosts.map(nameOf).join(',')} ${what}`, () => {
-      for (const index of hosts) {
-        const problem = check(this.host(index));
-        if (problem !== null) return `${this.host(index).name} ${problem}`;
-      }
-      return null;
-    });
+    for (const index of hosts) this.expectTrue(atMs, `${nameOf(index)} is quorate`, () => this.host(index).isQuorate);
   }
 
   /** At this time, all running observers show all subjects in this state. */
   expectShown(atMs: number, observers: readonly number[], subjects: readonly number[], state: ShownState): void {
-    const names = (indices: readonly number[]): string => indices.map((index) => this.host(index).name).join(',');
-    const claim = `${(atMs / 1000).toFixed(1)} s: ${names(observers)} show ${names(subjects)} as ${state}`;
-    this.expect(atMs, claim, () => {
-      for (const observer of observers) {
-        for (const subject of subjects) {
-          const shown = this.#shown(this.host(observer), this.host(subject));
-          if (shown !== null && shown !== state) return `${this.host(observer).name} shows ${this.host(subject).name} as ${shown}`;
-        }
+    for (const observer of observers.map((index) => this.host(index))) {
+      for (const subject of subjects.map((index) => this.host(index))) {
+        this.expect(atMs, `${observer.name} shows ${subject.name} as ${state}`, () => {
+          const rows = observer.process?.node.members(observer.clock.nowMs());
+          const shown = rows?.find(({ id }) => id === subject.identity.id)?.state ?? 'unknown';
+          return rows === undefined || shown === state ? null : `it shows it as ${shown}`;
+        });
       }
-      return null;
-    });
-  }
-
-  #shown(observer: Host, subject: Host): string | null {
-    const node = observer.process?.node;
-    if (node === undefined) return null;
-    const rows = node.members(observer.clock.nowMs()).filter((row) => row.id === subject.identity.id);
-    return rows[0]?.state ?? 'unknown';
+    }
   }
 }
 

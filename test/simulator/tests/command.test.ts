@@ -25,6 +25,6 @@ test('a mutant is caught, and an unknown name gets suggestions', () => {
   expect(caught.stdout).toMatch(/^half-is-enough caught by I4-I6-I8-leases-stand-on-acks, --scene=proof --seed=6/);
   expect(caught.status).toBe(0);
   const wrong = sim('--scene=crash-on');
-  expect(wrong.stderr).toMatch(/^--scene=crash-on: not one of steady .*crash-one/);
+  expect(wrong.stderr).toMatch(/^--scene=crash-on: not one of .*crash-one/);
   expect(wrong.status).toBe(64);
 });

@@ -14,8 +14,10 @@ import type { AgentProcess } from './process.ts';
 
 export interface RequestedLock {
   readonly lock: string;
-  readonly slots: number;
-  readonly priority: number;
+  /** Default: 1. */
+  readonly slots?: number;
+  /** Default: 0. */
+  readonly priority?: number;
   /** The command starts once per period of this length. */
   readonly everyS?: number;
 }
@@ -234,7 +236,7 @@ class Run {
         if (this.#stream === stream) this.#hear(next);
       });
     };
-    const lock = request === null ? null : { ...request, name: request.lock, period: this.period, mayOverrun: false, endMs: 0 };
+    const lock = request && { slots: 1, priority: 0, ...request, name: request.lock, period: this.period, mayOverrun: false, endMs: 0 };
     this.#request((leases) => {
       if (this.#stream === stream && !this.#isOver) stream.connection = leases.open({ scope, lock, reports: true, resume: this.#id, send });
     });
