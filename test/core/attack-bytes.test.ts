@@ -7,21 +7,14 @@ import { type Message, Random } from '../../src/core/index.ts';
 import { Envelopes, Key } from '../../src/seal/index.ts';
 import { decode, encodeFrame } from '../../src/wire/index.ts';
 import { messagesByKind } from '../support/arbitraries.ts';
-import { EncryptedCluster } from '../support/encrypted-cluster.ts';
-import { restartWhatGaveWay, type SimulatedAgent } from '../support/simulated-cluster.ts';
+import { type EncryptedCluster, recordedFounding } from '../support/encrypted-cluster.ts';
+import type { SimulatedAgent } from '../support/simulated-cluster.ts';
 
 /** A cluster that was created, joined, disconnected and changed, so that nearly every kind of message occurs. */
 function recorded(): { readonly cluster: EncryptedCluster; readonly all: SimulatedAgent[] } {
-  const cluster = new EncryptedCluster();
-  cluster.isCapturing = true;
-  const seeds = ['10.0.0.1:7946', '10.0.0.2:7946', '10.0.0.3:7946'];
-  const founders = [1, 2, 3].map((i) => cluster.addAgent({ name: `n${i}`, cluster: null, seeds }));
+  const { cluster, all, seeds } = recordedFounding((i) => i !== 5);
+  const [one, two, three, four, five] = all;
   cluster.pass(20_000);
-  restartWhatGaveWay(cluster, founders, seeds);
-  const more = [4, 5].map((i) => cluster.addAgent({ name: `n${i}`, cluster: null, seeds, canVote: i === 4 }));
-  cluster.pass(20_000);
-  const [one, two, three] = founders as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
-  const [four, five] = more as [SimulatedAgent, SimulatedAgent];
   // n1 and n2 do not receive each other's packets, so both propose to end the session of n4.
   cluster.cut([one], [two]);
   cluster.pass(10_000);

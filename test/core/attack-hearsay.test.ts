@@ -3,6 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { type Envelope, genesis, nodeId } from '../../src/core/index.ts';
 import { CLUSTER, envelopeOf, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { atRest } from '../support/watch.ts';
 
 const TAG = { lo: 0xffff0001, hi: 0xffff0001 };
 
@@ -28,23 +29,21 @@ describe('gossip', () => {
     const all = cluster.addAgents(2, () => ({ seeds: [address], peers: cluster.agents.map((one) => one.address) }));
     cluster.pass(600_000);
     expect(at).toBeGreaterThanOrEqual(answers.length);
-    expect(all[0]!.node.timings.profile).toBe('lan');
-    expect(all[0]!.shown()).toBe('n1:alive n2:alive');
+    expect(all[0].node.timings.profile).toBe('lan');
+    expect(all[0].shown()).toBe('n1:alive n2:alive');
   });
 });
 
 describe('ended members', () => {
   test('can return with swapped addresses', () => {
-    const cluster = new SimulatedCluster();
-    const all = cluster.addAgents(3);
-    cluster.pass(10_000);
+    const { cluster, all } = atRest(3, {}, 10_000);
     const [, a, b] = all;
-    a!.driver.halt();
-    b!.driver.halt();
-    const a2 = cluster.restart(a!, { address: b!.address });
-    const b2 = cluster.restart(b!, { address: a!.address });
+    a.driver.halt();
+    b.driver.halt();
+    const a2 = cluster.restart(a, { address: b.address });
+    const b2 = cluster.restart(b, { address: a.address });
     cluster.pass(10_000);
-    for (const one of [all[0]!, a2, b2]) {
+    for (const one of [all[0], a2, b2]) {
       expect(one.shown()).toBe('n1:alive n2:alive n3:alive');
       expect(one.view('n2')?.address).toBe(a2.address);
     }

@@ -1,20 +1,18 @@
 // Clocks at their allowed limits, pauses of any length, and one-way network failures.
 
 import { describe, expect, test } from 'vitest';
-import { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { atRest } from '../support/watch.ts';
 
 describe('clocks', () => {
   for (const pauseMs of [3000, 4600, 65_000]) {
     test(`a pause of ${pauseMs / 1000} s: the sleeper fails nobody, and all agree afterwards`, () => {
-      const cluster = new SimulatedCluster();
-      const all = cluster.addAgents(5);
-      cluster.pass(20_000);
-      all[2]!.pause();
+      const { cluster, all } = atRest(5);
+      all[2].pause();
       cluster.pass(pauseMs);
-      all[2]!.resume();
+      all[2].resume();
       cluster.pass(30_000);
       for (const one of all) expect(one.shown()).toBe('n1:alive n2:alive n3:alive n4:alive n5:alive');
-      expect(all[2]!.events.filter((event) => event.type === 'member-failed')).toEqual([]);
+      expect(all[2].events.filter((event) => event.type === 'member-failed')).toEqual([]);
       for (const one of all) {
         expect(one.events.filter((event) => event.type === 'member-failed' && event.member !== 'n3')).toEqual([]);
       }
@@ -22,13 +20,11 @@ describe('clocks', () => {
   }
 
   test('a machine that stood still for 3 s with its clock is suspected at most once, and soon cleared', () => {
-    const cluster = new SimulatedCluster();
-    const all = cluster.addAgents(5);
-    cluster.pass(20_000);
-    all[2]!.pause();
+    const { cluster, all } = atRest(5);
+    all[2].pause();
     cluster.pass(3000);
-    all[2]!.host.clock.stoodStill(3000);
-    all[2]!.resume();
+    all[2].host.clock.stoodStill(3000);
+    all[2].resume();
     cluster.pass(1000);
     expect(all.map((one) => one.view('n3')?.state)).toEqual(['alive', 'alive', 'alive', 'alive', 'alive']);
     cluster.pass(60_000);
@@ -39,15 +35,14 @@ describe('clocks', () => {
   });
 
   test('with a one-way cut between two members do not cause endless new sessions', () => {
-    const cluster = new SimulatedCluster();
-    const [a, b] = cluster.addAgents(2);
-    cluster.pass(10_000);
-    const before = a!.node.sessionNumber + b!.node.sessionNumber;
-    cluster.cuts.add(`${a!.address} > ${b!.address}`);
+    const { cluster, all } = atRest(2, {}, 10_000);
+    const [a, b] = all;
+    const before = a.node.sessionNumber + b.node.sessionNumber;
+    cluster.cutOneWay([a], [b]);
     cluster.pass(120_000);
-    expect(a!.node.sessionNumber + b!.node.sessionNumber - before).toBeLessThanOrEqual(120_000 / 4500);
+    expect(a.node.sessionNumber + b.node.sessionNumber - before).toBeLessThanOrEqual(120_000 / 4500);
     cluster.heal();
     cluster.pass(30_000);
-    for (const one of [a!, b!]) expect(one.shown()).toBe('n1:alive n2:alive');
+    for (const one of [a, b]) expect(one.shown()).toBe('n1:alive n2:alive');
   });
 });

@@ -2,67 +2,60 @@
 
 import { describe, expect, test } from 'vitest';
 import { type Address, Outbox, PROFILES } from '../../src/core/index.ts';
-import { decode } from '../../src/wire/index.ts';
+import { request, stopOf } from '../support/holders.ts';
 import { ballotOf, changeOf } from '../support/records.ts';
 import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
 import { atRest, failedAt, leads, quorate, watched } from '../support/watch.ts';
 
 const { fenceMs, lagMs, stopMs, failMs } = PROFILES.lan;
 
-function problemCodes(one: SimulatedAgent): string[] {
-  return one.problems().map(({ code }) => code);
-}
-
 describe('an agent that was killed', () => {
   test('says what it waits for, and gets its next session when the last one was silent for T_fail', () => {
-    const { cluster, all, t0, leader } = atRest(3);
+    const { cluster, t0, leader, seeds } = atRest(3);
     const last = leader.node.sessionNumber;
     leader.driver.halt();
     cluster.pass(100);
-    const again = cluster.restart(leader, { seeds: all.map(({ address }) => address as string) });
+    const again = cluster.restart(leader, { seeds });
     cluster.pass(2_000);
-    expect([again.node.standing, problemCodes(again)]).toStrictEqual(['joining', ['waiting-for-session']]);
+    expect([again.node.standing, again.problemCodes()]).toStrictEqual(['joining', ['waiting-for-session']]);
     cluster.pass(8_000);
-    expect([quorate(again), leads(again), problemCodes(again)]).toStrictEqual([true, false, []]);
+    expect([quorate(again), leads(again), again.problemCodes()]).toStrictEqual([true, false, []]);
     expect(again.node.sessionNumber).toBeGreaterThan(last);
     // Its last heartbeat was sent up to a third of a lease before.
     expect(cluster.told(again, 'quorate', t0)[0]! - t0).toBeGreaterThanOrEqual(failMs - fenceMs / 3);
   });
 
   test('does not wait for its last session if that has ended on this disk, also before the voters know it', () => {
-    const { cluster, all, leader } = atRest(3);
-    const others = all.filter((one) => one !== leader);
+    const { cluster, leader, others } = atRest(3);
     cluster.cut([leader], others);
     cluster.pass(fenceMs + lagMs + stopMs);
     leader.command({ kind: 'stop' });
     cluster.pass(1_000);
     expect(leader.exit?.reason).toBe('stopped');
-    const again = cluster.restart(leader, { seeds: others.map(({ address }) => address as string) });
+    const again = cluster.restart(leader, { seeds: others.map(({ address }) => address) });
     cluster.cut([again], others);
     cluster.pass(2_000);
-    expect([again.node.standing, problemCodes(again).includes('waiting-for-session')]).toStrictEqual(['joining', false]);
+    expect([again.node.standing, again.problemCodes().includes('waiting-for-session')]).toStrictEqual(['joining', false]);
     cluster.heal();
     cluster.pass(5_000);
     expect(quorate(again)).toBe(true);
   });
 
   test('may have left commands behind, so nobody takes over before their deadline', () => {
-    const { cluster, all, t0, leader } = atRest(3);
+    const { cluster, t0, leader, seeds } = atRest(3);
     const leaseMs = leader.node.leaseRemainingMs(leader.nowMs(), leader.nowMs());
     leader.driver.halt();
     cluster.pass(100);
-    cluster.restart(leader, { seeds: all.map(({ address }) => address as string) });
+    cluster.restart(leader, { seeds });
     cluster.pass(20_000);
-    const namedAt = Math.min(
-      ...cluster.eventLog.filter(({ atMs, what }) => atMs > t0 && /^leader-changed n\d/.test(what)).map(({ atMs }) => atMs),
-    );
+    const namedAt = cluster.eventLog.find(({ atMs, what }) => atMs > t0 && /^leader-changed n\d/.test(what))!.atMs;
     expect(namedAt - t0).toBeGreaterThanOrEqual(leaseMs + lagMs + stopMs);
   });
 
   test('does not say that its last session is over if it is stopped before it gets the next one', () => {
     const { cluster, all } = atRest(1);
-    all[0]!.driver.halt();
-    const stopped = cluster.restart(all[0]!);
+    all[0].driver.halt();
+    const stopped = cluster.restart(all[0]);
     cluster.pass(100);
     stopped.command({ kind: 'stop' });
     cluster.pass(100);
@@ -108,10 +101,9 @@ describe('after a pause of a minute with a full socket buffer', () => {
   });
 
   test('a machine that stood still with all its clocks believes its lease, and a fresh question does not (--confirm)', () => {
-    const cluster = new SimulatedCluster();
-    const all = cluster.addAgents(3);
-    cluster.pass(20_000);
-    const leader = all.find(leads)!;
+    const { cluster, leader } = atRest(3);
+    // Two agents are about to believe that they lead.
+    cluster.onInstant = null;
     leader.pause();
     cluster.pass(10_000);
     leader.host.clock.stoodStill(10_000);
@@ -124,10 +116,10 @@ describe('after a pause of a minute with a full socket buffer', () => {
 });
 
 test('a quorate agent with a disk error exits when its commands are dead', () => {
-  const { cluster, all, t0, leader } = atRest(3);
+  const { cluster, all, t0, leader, others } = atRest(3);
   leader.stopsInMs = 700;
   leader.host.disk.health = 'full';
-  all.find((one) => one !== leader)!.command({ kind: 'voters', remove: leader.node.name });
+  others[0].command({ kind: 'voters', remove: leader.node.name });
   cluster.pass(10_000);
   expect(leader.exit).toMatchObject({ reason: 'storage', message: expect.stringContaining('ENOSPC') });
   const [fencedAt] = cluster.told(leader, 'fenced', t0);
@@ -159,7 +151,7 @@ describe('a cluster', () => {
     for (const one of all) one.command({ kind: 'stop' });
     cluster.pass(5_000);
     const again: SimulatedAgent[] = [];
-    for (const one of [all[2]!, all[0]!, all[1]!]) {
+    for (const one of [all[2], all[0], all[1]]) {
       again.push(cluster.restart(one));
       cluster.pass(2_000);
     }
@@ -171,11 +163,9 @@ describe('a cluster', () => {
 });
 
 describe('hosts that are restarted in turn', () => {
-  const canLose = (one: SimulatedAgent): number => one.node.quorum(one.nowMs(), one.nowMs())?.canLose ?? 0;
-
   /** Restarts each agent when the previous one is `ready`. In the second round, every agent has been restarted before. */
   function inTurn(ready: (again: SimulatedAgent) => boolean): { cluster: SimulatedCluster; sinceMs: number; waitedMs: number[] } {
-    const { cluster, all, t0 } = atRest(3);
+    const { cluster, all, t0, seeds } = atRest(3);
     cluster.pass(30_000);
     const running = [...all];
     const waitedMs: number[] = [];
@@ -183,7 +173,7 @@ describe('hosts that are restarted in turn', () => {
       const one = running[turn % 3]!;
       one.command({ kind: 'stop' });
       cluster.pass(2_000);
-      const again = cluster.restart(one, { seeds: all.map(({ address }) => address as string) });
+      const again = cluster.restart(one, { seeds });
       running[turn % 3] = again;
       const startedAt = cluster.scheduler.nowMs;
       for (let tries = 0; tries < 200 && !ready(again); tries++) cluster.pass(50);
@@ -193,7 +183,7 @@ describe('hosts that are restarted in turn', () => {
   }
 
   test('fence nobody if each restart waits for `can-lose=1`', () => {
-    const { cluster, sinceMs, waitedMs } = inTurn((again) => quorate(again) && canLose(again) > 0);
+    const { cluster, sinceMs, waitedMs } = inTurn((again) => quorate(again) && (again.canLose() ?? 0) > 0);
     expect(cluster.transcript(sinceMs, (what) => what.startsWith('fenced'))).toStrictEqual([]);
     expect(Math.max(...waitedMs)).toBeLessThanOrEqual(failMs + 2_000);
   });
@@ -206,12 +196,9 @@ describe('hosts that are restarted in turn', () => {
 });
 
 test('a fenced agent shows no leader while it stops', () => {
-  const { cluster, all } = atRest(3);
-  const one = all.find((other) => !leads(other))!;
-  cluster.cut(
-    [one],
-    all.filter((other) => other !== one),
-  );
+  const { cluster, others } = atRest(3);
+  const [one] = others;
+  cluster.isolate(one);
   cluster.pass(5_000);
   expect(one.node.standing).toBe('fenced');
   const stoppedMs = cluster.scheduler.nowMs;
@@ -222,79 +209,67 @@ test('a fenced agent shows no leader while it stops', () => {
 });
 
 describe('recover', () => {
-  function survivor(): { cluster: SimulatedCluster; all: SimulatedAgent[]; again: SimulatedAgent } {
-    const { cluster, all } = atRest(3);
-    for (const one of all.slice(1)) one.driver.halt();
+  /** The other two hosts are lost, and this one continues alone. Returns its next process. */
+  function recovered(cluster: SimulatedCluster, survivor: SimulatedAgent): SimulatedAgent {
+    const lost = cluster.agents.filter((one) => one !== survivor);
+    for (const one of lost) one.driver.halt();
     cluster.pass(10_000);
-    const [last] = all;
-    expect(last!.node.standing).toBe('fenced');
-    last!.command({ kind: 'recover', lost: ['n2', 'n3'] });
+    expect(survivor.node.standing).toBe('fenced');
+    survivor.command({ kind: 'recover', lost: lost.map(({ node }) => node.name) });
     cluster.pass(1_000);
-    expect(last!.exit?.reason).toBe('recovered');
-    const again = cluster.restart(last!);
+    expect(survivor.exit?.reason).toBe('recovered');
+    const again = cluster.restart(survivor);
     cluster.pass(10_000);
-    return { cluster, all, again };
+    return again;
   }
 
   test('continues with only the survivor, and tokens keep growing', () => {
-    const { all, again } = survivor();
+    const { cluster, all } = atRest(3);
+    const again = recovered(cluster, all[0]);
     expect([quorate(again), leads(again)]).toStrictEqual([true, true]);
-    expect(again.node.clusterId).not.toBe(all[0]!.node.clusterId);
-    const now = again.nowMs();
-    expect(again.node.leader(now, now)!.token).toBeGreaterThan(all[0]!.node.record!.version);
+    expect(again.node.clusterId).not.toBe(all[0].node.clusterId);
+    expect(again.leaderToken()).toBeGreaterThan(all[0].node.record!.version);
   });
 
   test('gives no token that the lost majority may have used', () => {
     const { cluster, all } = atRest(3);
     const [a, b, cutOff] = all;
-    cluster.cut([cutOff!], [a!, b!]);
+    cluster.cut([cutOff], [a, b]);
     cluster.pass(10_000);
     for (let i = 0; i < 3; i++) {
-      const leader = [a!, b!].find(leads)!;
+      const leader = [a, b].find(leads)!;
       leader.pause();
       cluster.pass(10_000);
       leader.resume();
       cluster.pass(10_000);
     }
-    const given = Math.max(...[a!, b!].map(({ node }) => node.record!.version));
-    for (const lost of [a!, b!]) lost.driver.halt();
-    cluster.pass(10_000);
-    cutOff!.command({ kind: 'recover', lost: ['n1', 'n2'] });
-    cluster.pass(1_000);
-    const again = cluster.restart(cutOff!);
-    cluster.pass(10_000);
-    const now = again.nowMs();
-    expect(given).toBeGreaterThan(cutOff!.node.record!.version + 2);
-    expect(again.node.leader(now, now)!.token).toBeGreaterThan(given);
+    const given = Math.max(...[a, b].map(({ node }) => node.record!.version));
+    const again = recovered(cluster, cutOff);
+    expect(given).toBeGreaterThan(cutOff.node.record!.version + 2);
+    expect(again.leaderToken()).toBeGreaterThan(given);
   });
 
   test('is rejected while a named host answers, or another one does not', () => {
     const { cluster, all } = atRest(5);
     for (const one of all.slice(2)) one.driver.halt();
     cluster.pass(10_000);
-    const said = (...lost: string[]): unknown => all[0]!.command({ kind: 'recover', lost }).result;
+    const said = (...lost: string[]): unknown => all[0].command({ kind: 'recover', lost }).result;
     expect(said('n2', 'n3', 'n4', 'n5')).toMatchObject({ code: 'member-alive', message: 'n2 is not lost: it answers, or has no vote' });
     expect(said('n3', 'n4')).toMatchObject({ code: 'not-confirmed', message: expect.stringMatching(/^n5 did not answer either/) });
   });
 
   test('keeps the locks that an operator has stopped', () => {
     const { cluster, all } = atRest(3);
-    all[0]!.command({ kind: 'request-lock', number: 1, lock: 'web', slots: 1, priority: 0 });
+    request(all[0], 'web');
     cluster.pass(2_000);
-    all[0]!.command({ kind: 'note', note: { topic: 'stopped', name: 'web', value: '', by: 'anna on n1' } });
+    all[0].command(stopOf('web', 'anna on n1'));
     cluster.pass(2_000);
-    for (const one of all.slice(1)) one.driver.halt();
-    cluster.pass(10_000);
-    all[0]!.command({ kind: 'recover', lost: ['n2', 'n3'] });
-    cluster.pass(1_000);
-    const again = cluster.restart(all[0]!);
-    cluster.pass(10_000);
-    expect(again.saved.at(-1)!.record!.notes).toMatchObject([{ topic: 'stopped', name: 'web' }]);
+    expect(recovered(cluster, all[0]).state.record!.notes).toMatchObject([{ topic: 'stopped', name: 'web' }]);
   });
 
   test('is rejected for a quorate agent, and without a record', () => {
     const { all, cluster } = atRest(1);
-    expect(all[0]!.command({ kind: 'recover', lost: [] }).result).toMatchObject({ kind: 'refused', code: 'invalid' });
+    expect(all[0].command({ kind: 'recover', lost: [] }).result).toMatchObject({ kind: 'refused', code: 'invalid' });
     const joiner = cluster.addAgent({ name: 'j', cluster: null, seeds: ['10.9.9.9:7946'] });
     cluster.pass(1_000);
     expect(joiner.command({ kind: 'recover', lost: [] }).result).toMatchObject({ kind: 'refused', code: 'not-quorate' });
@@ -302,20 +277,20 @@ describe('recover', () => {
 
   test('is rejected while commands still run', () => {
     const { cluster, all } = atRest(3);
-    all[0]!.stopsInMs = 20_000;
+    all[0].stopsInMs = 20_000;
     for (const one of all.slice(1)) one.driver.halt();
     cluster.pass(10_000);
-    expect(all[0]!.node.standing).toBe('fence-failed');
-    expect(all[0]!.command({ kind: 'recover', lost: [] }).result).toMatchObject({ kind: 'refused', code: 'invalid' });
+    expect(all[0].node.standing).toBe('fence-failed');
+    expect(all[0].command({ kind: 'recover', lost: [] }).result).toMatchObject({ kind: 'refused', code: 'invalid' });
   });
 });
 
 describe('confirm', () => {
   test('is answered by a majority within a round trip', () => {
     const { cluster, all } = atRest(3);
-    const extra = cluster.addAgent({ name: 'n4', cluster: null, seeds: [all[0]!.address], canVote: false });
+    const extra = cluster.join('n4', all[0], { canVote: false });
     cluster.pass(10_000);
-    for (const one of [all[0]!, all[2]!, extra]) {
+    for (const one of [all[0], all[2], extra]) {
       const asked = one.command({ kind: 'confirm' });
       // Wait until the last heartbeat was handled.
       cluster.pass(20);
@@ -325,10 +300,10 @@ describe('confirm', () => {
 
   test('is rejected within T_fence if the agent is cut off', () => {
     const { cluster, all, t0 } = atRest(3);
-    cluster.cut([all[0]!], all.slice(1));
+    cluster.cut([all[0]], all.slice(1));
     cluster.pass(100);
-    const asked = all[0]!.command({ kind: 'confirm' });
-    expect(quorate(all[0]!)).toBe(true);
+    const asked = all[0].command({ kind: 'confirm' });
+    expect(quorate(all[0])).toBe(true);
     while (asked.result === null && cluster.scheduler.nowMs - t0 < fenceMs) cluster.pass(50);
     expect(asked.result).toMatchObject({ kind: 'refused', code: 'not-confirmed' });
     expect(cluster.scheduler.nowMs - t0).toBeLessThan(fenceMs);
@@ -336,7 +311,7 @@ describe('confirm', () => {
 
   test('succeeds for a single voter', () => {
     const { cluster, all } = atRest(1);
-    const asked = all[0]!.command({ kind: 'confirm' });
+    const asked = all[0].command({ kind: 'confirm' });
     cluster.pass(10);
     expect(asked.result).toStrictEqual({ kind: 'done' });
   });
@@ -344,13 +319,11 @@ describe('confirm', () => {
   test('needs one heartbeat for several requests', () => {
     const { cluster, all } = atRest(3);
     cluster.isCapturing = true;
-    const asked = [1, 2, 3, 4].map(() => all[0]!.command({ kind: 'confirm' }));
+    const asked = [1, 2, 3, 4].map(() => all[0].command({ kind: 'confirm' }));
     cluster.pass(20);
     expect(asked.map(({ result }) => result?.kind)).toStrictEqual(['done', 'done', 'done', 'done']);
-    const questions = cluster.captured.flatMap(({ from, to, bytes }) =>
-      from === all[0]!.address && to === all[1]!.address ? decode(bytes).envelopes : [],
-    );
-    expect(questions.filter(({ message }) => message.kind === 'heartbeat').length).toBeLessThanOrEqual(2);
+    const questions = cluster.messages().filter(({ from, to }) => from === all[0].address && to === all[1].address);
+    expect(questions.filter(({ kind }) => kind === 'heartbeat').length).toBeLessThanOrEqual(2);
   });
 });
 
@@ -358,16 +331,16 @@ describe('confirm', () => {
 // other voter knew about it, and the two did not complete the decision. They did not acknowledge the member until the voters decided
 // something else.
 test('restarted voters complete the end of a session that they had accepted', () => {
-  const { cluster, all, leader } = atRest(5);
-  const [member, one, other] = all.filter((candidate) => candidate !== leader) as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
-  const record = leader.saved.at(-1)!.record!;
+  const { cluster, leader, others } = atRest(5);
+  const [member, one, other] = others;
+  const record = leader.state.record!;
   const ballot = ballotOf(9);
   const change = changeOf({ ends: [{ id: member.node.id, how: 'silent' }] });
   for (const voter of [one, other]) voter.command({ kind: 'stop' });
   cluster.pass(2_000);
   for (const voter of [one, other]) {
     const acceptor = { version: record.version + 1, promised: ballot, accepted: { ballot, change } };
-    cluster.restart(voter, { state: { ...voter.saved.at(-1)!, acceptor }, seeds: [leader.address] });
+    cluster.restart(voter, { state: { ...voter.state, acceptor }, seeds: [leader.address] });
   }
   cluster.pass(20_000);
   expect(member.node.record?.voters.filter(({ ackAgeMs }) => ackAgeMs === null || ackAgeMs > fenceMs)).toStrictEqual([]);

@@ -1,12 +1,9 @@
 // A state directory that was copied or restored from a backup: there is one session for each id, and forgotten votes do no harm (R6).
 
 import { describe, expect, test } from 'vitest';
-import { type Address, newClusterId } from '../../src/core/index.ts';
-import { playOn, request } from '../support/holders.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
-import { atRest, leads, quorate, watched } from '../support/watch.ts';
-
-const ELSEWHERE = '10.0.0.77:7946' as Address;
+import { DATED, playOn, request } from '../support/holders.ts';
+import { type Agents, ELSEWHERE, type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { atRest, grown, leads, quorate } from '../support/watch.ts';
 
 describe('a copied state directory that is started elsewhere', () => {
   // The copy fenced the healthy original.
@@ -14,11 +11,10 @@ describe('a copied state directory that is started elsewhere', () => {
     ['while the original leads', 0],
     ['right after the original wrote', 1],
   ])('%s does not disturb the original, and exits with a hint', (_when, writesLater) => {
-    const { cluster, all, t0, leader } = atRest(3);
-    const seeds = all.map(({ address }) => address as string);
+    const { cluster, all, t0, leader, seeds } = atRest(3);
     const copy = cluster.restart(leader, { state: leader.saved.at(-1 - writesLater)!, address: ELSEWHERE, seeds });
     cluster.pass(5_000);
-    expect(copy.problems().map(({ code }) => code)).toStrictEqual(['waiting-for-session']);
+    expect(copy.problemCodes()).toStrictEqual(['waiting-for-session']);
     cluster.pass(25_000);
     expect(cluster.transcript(t0, (what) => /^(fenced|leader-changed n\d|member-failed)/.test(what))).toStrictEqual([]);
     expect([all.map(quorate), leads(leader)]).toStrictEqual([[true, true, true], true]);
@@ -27,11 +23,9 @@ describe('a copied state directory that is started elsewhere', () => {
   });
 
   test('does not disturb the original if that is the only voter', () => {
-    const cluster = watched(new SimulatedCluster());
-    const original = cluster.addAgent({ name: 'n1' });
-    const other = cluster.addAgent({ name: 'n2', cluster: null, seeds: [original.address as string] });
-    cluster.pass(20_000);
-    const copy = cluster.restart(original, { address: ELSEWHERE, seeds: [other.address as string] });
+    const { cluster, all } = grown(2, 20_000);
+    const [original, other] = all;
+    const copy = cluster.restart(original, { address: ELSEWHERE, seeds: [other.address] });
     cluster.pass(30_000);
     expect(copy.exit?.reason).toBe('superseded');
     expect([original, other].map(quorate)).toStrictEqual([true, true]);
@@ -39,8 +33,8 @@ describe('a copied state directory that is started elsewhere', () => {
   });
 
   test('and stopped does not end the leadership of the original', () => {
-    const { cluster, all, t0, leader } = atRest(3);
-    const copy = cluster.restart(leader, { address: ELSEWHERE, seeds: all.map(({ address }) => address as string) });
+    const { cluster, t0, leader, seeds } = atRest(3);
+    const copy = cluster.restart(leader, { address: ELSEWHERE, seeds });
     cluster.pass(60);
     copy.command({ kind: 'stop' });
     cluster.pass(20_000);
@@ -51,17 +45,16 @@ describe('a copied state directory that is started elsewhere', () => {
 
 describe('a restored backup', () => {
   /** The state of the last agent is older than some of its votes. */
-  function restored(): { cluster: SimulatedCluster; all: SimulatedAgent[]; again: () => SimulatedAgent } {
-    const { cluster, all } = atRest(3);
-    const victim = all[2]!;
+  function restored(): { cluster: SimulatedCluster; all: Agents; again: () => SimulatedAgent } {
+    const { cluster, all, seeds } = atRest(3);
+    const victim = all[2];
     const state = victim.saved[0]!;
     for (const kind of ['remove', 'add'] as const) {
-      all[0]!.command({ kind: 'voters', [kind]: 'n2' });
+      all[0].command({ kind: 'voters', [kind]: 'n2' });
       cluster.pass(8_000);
     }
     victim.driver.halt();
     cluster.pass(10_000);
-    const seeds = all.map(({ address }) => address as string);
     return { cluster, all, again: () => cluster.restart(victim, { state, seeds }) };
   }
 
@@ -71,42 +64,40 @@ describe('a restored backup', () => {
     cluster.pass(5_000);
     expect([...all.slice(0, 2), back].map(quorate)).toStrictEqual([true, true, true]);
     // From now on, it votes.
-    all[1]!.driver.halt();
+    all[1].driver.halt();
     cluster.pass(20_000);
-    expect([all[0]!, back].map(quorate)).toStrictEqual([true, true]);
+    expect([all[0], back].map(quorate)).toStrictEqual([true, true]);
   });
 
   test('does not vote if the majority needs its forgotten votes, and says so', () => {
     const { cluster, all, again } = restored();
-    all[1]!.driver.halt();
+    all[1].driver.halt();
     const back = again();
     cluster.pass(60_000);
-    expect([all[0]!, back].map(quorate)).toStrictEqual([false, false]);
-    expect(back.problems().map(({ code }) => code)).toContain('old-state');
-    const third = cluster.restart(all[1]!, { seeds: [all[0]!.address] });
+    expect([all[0], back].map(quorate)).toStrictEqual([false, false]);
+    expect(back.problemCodes()).toContain('old-state');
+    const third = cluster.restart(all[1], { seeds: [all[0].address] });
     cluster.pass(10_000);
-    expect([all[0]!, third, back].map(quorate)).toStrictEqual([true, true, true]);
+    expect([all[0], third, back].map(quorate)).toStrictEqual([true, true, true]);
   });
 });
 
 describe('restored virtual machines', () => {
-  const tokenOf = (all: readonly SimulatedAgent[]): number =>
-    Math.max(...all.flatMap((one) => one.node.held(one.nowMs(), one.nowMs()).map(({ token }) => token)));
+  const tokenOf = (all: readonly SimulatedAgent[]): number => Math.max(...all.flatMap((one) => one.held().map(({ token }) => token)));
   const hintsOf = (one: SimulatedAgent): string => one.problems().reduce((text, { hint }) => `${text}${hint}\n`, '');
 
   /** Since the backups, the record has changed. All hosts but the first are off. */
   function afterBackups() {
     const cluster = new SimulatedCluster();
-    const wallMs = 1_790_000_000_000;
-    const all = cluster.addAgents(3, () => ({ wallMs, cluster: newClusterId(wallMs, 'abcdef0123') }));
+    const all = cluster.addAgents(3, DATED);
     cluster.pass(15_000);
-    const seeds = all.map(({ address }) => address as string);
+    const seeds = all.map(({ address }) => address);
     const backups = all.map(({ saved }) => saved.at(-1)!);
     for (const kind of ['remove', 'add'] as const) {
-      all[0]!.command({ kind: 'voters', [kind]: 'n2' });
+      all[0].command({ kind: 'voters', [kind]: 'n2' });
       cluster.pass(8_000);
     }
-    request(all[0]!, 'web');
+    request(all[0], 'web');
     cluster.pass(2_000);
     const token = tokenOf(all);
     for (const one of all.slice(1)) one.driver.halt();
@@ -121,7 +112,7 @@ describe('restored virtual machines', () => {
       playOn(cluster, hosts, 30_000, { seeds });
       return hosts;
     };
-    return { cluster, first: all[0]!, token, restore, recoverOn };
+    return { cluster, first: all[0], token, restore, recoverOn };
   }
 
   test('two of three say how to continue, and that works', () => {

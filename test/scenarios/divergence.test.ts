@@ -12,13 +12,13 @@ test.each([
   const host = all[index]!;
   host.driver.halt();
   cluster.pass(10_000);
-  const state = host.saved.at(-1)!;
+  const state = host.state;
   // Its lock was given to another host, but not on this disk.
   const record: ClusterRecord = { ...state.record!, assignments: [], keyId: 99 };
   const again = cluster.restart(host, { state: { ...state, record } });
   cluster.pass(10_000);
   expect(quorate(again)).toBe(true);
-  expect(again.saved.at(-1)!.record).toStrictEqual(all[0]!.saved.at(-1)!.record);
+  expect(again.state.record).toStrictEqual(all[0].state.record);
   expect(again.node.record!.keyId).toBe(0);
   const reasons = again.events.flatMap((event) => (event.type === 'record-changed' ? event.reason : []));
   expect(reasons.filter((reason) => reason.includes('most voters had other data'))).toHaveLength(1);

@@ -2,9 +2,9 @@
 // The process exits once, with the first reason, and never before its commands have ended.
 
 import { describe, expect, test } from 'vitest';
-import { address, PROFILES } from '../../src/core/index.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
-import { leads, quorate, watched } from '../support/watch.ts';
+import { PROFILES } from '../../src/core/index.ts';
+import { ELSEWHERE, type SimulatedAgent, type SimulatedCluster } from '../support/simulated-cluster.ts';
+import { atRest, leads, quorate } from '../support/watch.ts';
 
 const { failMs, fenceMs, lagMs, stopMs } = PROFILES.lan;
 /** Commands take nearly as long to stop as they may. */
@@ -19,9 +19,7 @@ interface Fencing {
 
 /** Disconnects one member until it is fenced and its commands are being stopped. There are four voters and one member without a vote. */
 function fencing(ordinal: number, prepare: (one: SimulatedAgent, cluster: SimulatedCluster) => void = () => {}): Fencing {
-  const cluster = watched(new SimulatedCluster());
-  const all = cluster.addAgents(5, (at) => ({ canVote: at !== 5, maxVoters: 4 }));
-  cluster.pass(20_000);
+  const { cluster, all } = atRest(5, (at) => ({ canVote: at !== 5, maxVoters: 4 }));
   const one = all[ordinal - 1]!;
   const others = all.filter((other) => other !== one);
   one.stopsInMs = DYING_MS;
@@ -41,8 +39,8 @@ function ended({ cluster, one, fencedAtMs }: Fencing, reason: string): void {
 }
 
 /** Whether its disk says that its last session is over. Then the next one can begin immediately. */
-function isOver({ saved, node }: SimulatedAgent): boolean {
-  return saved.at(-1)!.endedSession >= node.sessionNumber;
+function isOver({ state, node }: SimulatedAgent): boolean {
+  return state.endedSession >= node.sessionNumber;
 }
 
 describe.each([
@@ -57,7 +55,7 @@ describe.each([
     expect([stop.result, isOver(scene.one)]).toStrictEqual([{ kind: 'done' }, true]);
     const lived = scene.one.node.sessionNumber;
     scene.cluster.heal();
-    const again = scene.cluster.restart(scene.one, { seeds: [scene.others[0]!.address as string] });
+    const again = scene.cluster.restart(scene.one, { seeds: [scene.others[0]!.address] });
     scene.cluster.pass(20_000);
     expect([again.node.sessionNumber > lived, quorate(again)]).toStrictEqual([true, true]);
   });
@@ -88,7 +86,7 @@ describe.each([
 test('a fenced member exits if another host has got its name in the meantime', () => {
   const scene = fencing(5);
   const { cluster, one, others } = scene;
-  const heir = cluster.addAgent({ name: one.node.name, seeds: [others[0]!.address as string], cluster: null });
+  const heir = cluster.join(one.node.name, others[0]!);
   cluster.cut([one], [heir]);
   cluster.pass(2 * failMs);
   expect(quorate(heir)).toBe(true);
@@ -114,36 +112,20 @@ describe('a leave during a fence', () => {
 });
 
 describe('an agent with a copy of the state directory', () => {
-  /** A stable cluster with three voters. One of them leaves slowly, and a copy of it starts on another host in the meantime. */
-  function departing(kind: 'leave' | 'stop'): {
-    cluster: SimulatedCluster;
-    one: SimulatedAgent;
-    copy: SimulatedAgent;
-    all: SimulatedAgent[];
-    isAnswered: () => boolean;
-  } {
-    const cluster = new SimulatedCluster();
-    const all = cluster.addAgents(4);
-    cluster.pass(20_000);
-    const one = all.find(leads)!;
+  test.each(['leave', 'stop'] as const)('that starts during a %s does not prevent its end', (kind) => {
+    const { cluster, leader: one, others } = atRest(4);
     one.stopsInMs = DYING_MS;
     const asked = one.command({ kind });
     cluster.pass(100);
-    const others = all.filter((other) => other !== one);
-    const copy = cluster.restart(one, { address: address('10.0.0.77:7946'), seeds: others.map((other) => other.address as string) });
-    return { cluster, one, copy, all: others, isAnswered: () => asked.result !== null };
-  }
-
-  test.each(['leave', 'stop'] as const)('that starts during a %s does not prevent its end', (kind) => {
-    const { cluster, one, copy, all, isAnswered } = departing(kind);
+    const copy = cluster.restart(one, { address: ELSEWHERE, seeds: others.map((other) => other.address) });
     cluster.pass(DYING_MS - 200);
     expect(one.exit).toBeNull();
     cluster.pass(60_000);
     // The copy has the same name.
     expect([one, copy].filter(({ exit }) => exit !== null).length).toBe(cluster.told(one, 'exits:').length);
     expect(one.exit).not.toBeNull();
-    expect(isAnswered()).toBe(true);
-    expect(all.map(quorate)).toStrictEqual([true, true, true]);
+    expect(asked.result).not.toBeNull();
+    expect(others.map(quorate)).toStrictEqual([true, true, true]);
     // The copy also reports only that it does not lead any more.
     expect(cluster.agents.filter(({ exit }) => exit === null).filter(leads).length).toBe(1);
   });
@@ -151,10 +133,9 @@ describe('an agent with a copy of the state directory', () => {
 
 // The agent compared the session whose commands had ended with the new one, and was `leaving` for ever.
 test('an agent that is stopped while its next session opens exits', () => {
-  const cluster = watched(new SimulatedCluster());
-  const [one, ...others] = cluster.addAgents(3, () => ({ diskMs: 5 })) as [SimulatedAgent, ...SimulatedAgent[]];
-  cluster.pass(15_000);
-  cluster.cut([one], others);
+  const { cluster, all } = atRest(3, { diskMs: 5 }, 15_000);
+  const [one] = all;
+  cluster.isolate(one);
   while (quorate(one)) cluster.pass(5);
   cluster.pass(200);
   cluster.heal();

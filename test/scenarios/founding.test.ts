@@ -2,15 +2,16 @@
 
 import { describe, expect, test } from 'vitest';
 import { nodeId } from '../../src/core/index.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { holds, playOn, request, WALL_MS } from '../support/holders.ts';
+import { type Agents, type SimulatedAgent, SimulatedCluster, seedsOf } from '../support/simulated-cluster.ts';
 import { quorate } from '../support/watch.ts';
 
-const SEEDS = ['10.0.0.1:7946', '10.0.0.2:7946', '10.0.0.3:7946'];
+const SEEDS = seedsOf(3);
 
 test.each([3, 4, 5, 6])('%i new hosts are quorate after a second, and an odd number of them has a vote', (count) => {
   for (let k = 0; k < 20; k++) {
     const cluster = new SimulatedCluster();
-    const seeds = Array.from({ length: count }, (_, i) => `10.0.0.${i + 1}:7946`);
+    const seeds = seedsOf(count);
     const all = seeds.map((_, i) => {
       // They start within half a second.
       cluster.pass((k * 37 + i * 61) % 90);
@@ -23,14 +24,6 @@ test.each([3, 4, 5, 6])('%i new hosts are quorate after a second, and an odd num
     expect(all[0]!.node.record?.voters.length).toBe(count - ((count + 1) % 2));
   }
 });
-
-/** Plays on, and starts agents again that gave way, like their service. */
-function playOn(cluster: SimulatedCluster, all: SimulatedAgent[], ms: number): void {
-  for (let passed = 0; passed < ms; passed += 500) {
-    cluster.pass(500);
-    for (const [i, one] of all.entries()) if (one.exit?.reason === 'gave-way') all[i] = cluster.restart(one, { seeds: SEEDS });
-  }
-}
 
 describe('a founder', () => {
   const started = (): { readonly cluster: SimulatedCluster; readonly all: SimulatedAgent[] } => {
@@ -45,14 +38,11 @@ describe('a founder', () => {
       const founders = all.filter(({ saved }) => saved.length > 0);
       if (founders.length < disks) return;
       cluster.onInstant = null;
-      cluster.cut(
-        [founders[0]!],
-        all.filter((one) => one !== founders[0]),
-      );
+      cluster.isolate(founders[0]!);
     };
-    playOn(cluster, all, 40_000);
+    playOn(cluster, all, 40_000, { seeds: SEEDS });
     cluster.heal();
-    playOn(cluster, all, 20_000);
+    playOn(cluster, all, 20_000, { seeds: SEEDS });
     expect([all.map(quorate), new Set(all.map(({ node }) => node.clusterId)).size]).toStrictEqual([[true, true, true], 1]);
   });
 
@@ -62,16 +52,13 @@ describe('a founder', () => {
       cluster.loses = ({ from, messages }) => {
         if (!messages.some(({ kind }) => kind === first)) return false;
         cluster.loses = null;
-        cluster.cut(
-          [from!],
-          all.filter((one) => one !== from),
-        );
+        cluster.isolate(from!);
         return true;
       };
-      playOn(cluster, all, cutMs);
+      playOn(cluster, all, cutMs, { seeds: SEEDS });
       expect(cluster.loses).toBeNull();
       cluster.heal();
-      playOn(cluster, all, 20_000);
+      playOn(cluster, all, 20_000, { seeds: SEEDS });
       expect([cutMs, all.map(quorate), new Set(all.map(({ node }) => node.clusterId)).size]).toStrictEqual([cutMs, [true, true, true], 1]);
     }
   });
@@ -85,7 +72,7 @@ describe('a founder', () => {
       founders[0]!.driver.halt();
       all.splice(all.indexOf(founders[0]!), 1, cluster.addAgent({ name: 'n4', cluster: null, seeds: SEEDS }));
     };
-    playOn(cluster, all, 20_000);
+    playOn(cluster, all, 20_000, { seeds: SEEDS });
     expect(all.map(quorate)).toStrictEqual([true, true, true]);
   });
 });
@@ -96,17 +83,40 @@ test('two hosts that create a cluster at once do not both begin', () => {
     const cluster = new SimulatedCluster();
     const seeds = [...SEEDS, '10.0.0.4:7946'];
     const all = seeds.map((_, i) => cluster.addAgent({ name: 'abcd'[i]!, cluster: null, seeds }));
-    const [a, b, c, d] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent, SimulatedAgent];
+    const [a, b, c, d] = all as Agents;
     cluster.cut([a], [b]);
     cluster.onInstant = () => {
       if (all.filter(({ saved }) => saved.length > 0).length >= disks) cluster.cut([a, c], [b, d]);
       const running = new Set(all.filter(quorate).map(({ node }) => node.clusterId));
       if (running.size > 1) throw new Error(`two clusters run at ${cluster.scheduler.nowMs}`);
     };
-    playOn(cluster, all, 60_000);
+    playOn(cluster, all, 60_000, { seeds: SEEDS });
     cluster.onInstant = null;
     cluster.heal();
-    playOn(cluster, all, 20_000);
+    playOn(cluster, all, 20_000, { seeds: SEEDS });
     expect(all.map(quorate)).toStrictEqual([true, true, true, true]);
   }
+});
+
+// More than half of the seeds create a cluster, so that there is only one.
+test.each([
+  [7, 7],
+  [11, 7],
+])('%i new hosts with at most %i voters do not create two clusters if one changes sides before it has joined', (count, maxVoters) => {
+  const cluster = new SimulatedCluster();
+  const seeds = seedsOf(count);
+  const all = seeds.map((_, i) => cluster.addAgent({ name: `n${i + 1}`, cluster: null, seeds, maxVoters, wallMs: WALL_MS }));
+  const half = (count - 1) / 2;
+  const [left, right, last] = [all.slice(0, half), all.slice(half, -1), all.slice(-1)];
+  cluster.cut([...left, ...last], right);
+  for (let ms = 0; ms < 5000 && left.every(({ saved }) => saved.length === 0); ms++) cluster.pass(1);
+  cluster.heal();
+  cluster.cut(left, [...right, ...last]);
+  playOn(cluster, all, 10_000, { seeds, maxVoters });
+  for (const one of all) request(one, 'web', 2);
+  playOn(cluster, all, 10_000, { seeds, maxVoters });
+  expect(all.filter(holds('web')).length).toBeLessThanOrEqual(1);
+  cluster.heal();
+  playOn(cluster, all, 20_000, { seeds, maxVoters });
+  expect(all.every(quorate)).toBe(true);
 });

@@ -1,27 +1,19 @@
 // Several clusters with one name and key: the rest of an old one, one that was recovered, and one that hosts with new disks have created (R11).
 
 import { expect, test } from 'vitest';
-import { newClusterId } from '../../src/core/index.ts';
-import { holds, playOn, request } from '../support/holders.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { address, nodeId } from '../../src/core/index.ts';
+import { DATED, holds, playOn, request, stopOf, WALL_MS, watchHolders } from '../support/holders.ts';
+import { ELSEWHERE, type SimulatedAgent, SimulatedCluster, seedsOf } from '../support/simulated-cluster.ts';
 import { quorate } from '../support/watch.ts';
 
-const WALL_MS = 1_790_000_000_000;
-
-const SEEDS = [1, 2, 3, 4].map((i) => `10.0.0.${i}:7946`);
+const SEEDS = seedsOf(4);
+/** A host with an empty disk. */
+const NEW = { cluster: null, seeds: SEEDS, wallMs: WALL_MS, diskMs: 5 };
 
 /** A host with the name and address of an old one, and an empty disk. */
 function reinstalled(cluster: SimulatedCluster, ordinal: number): SimulatedAgent {
-  return cluster.addAgent({
-    name: `n${ordinal}`,
-    cluster: null,
-    seeds: SEEDS,
-    wallMs: WALL_MS,
-    diskMs: 5,
-    address: `10.0.0.${ordinal}:7946` as never,
-    id: `${ordinal}a`.repeat(16) as never,
-    nonce: `${ordinal}b`.repeat(16),
-  });
+  const identity = { id: nodeId(`${ordinal}a`.repeat(16)), nonce: `${ordinal}b`.repeat(16) };
+  return cluster.addAgent({ ...NEW, ...identity, name: `n${ordinal}`, address: address(`10.0.0.${ordinal}:7946`) });
 }
 
 // A copy of the virtual machine of n1 recovers in a test network, which is later connected to production. Then n1 is restarted for an update.
@@ -32,24 +24,24 @@ test.each([
   ['removed with quorate leave', 'leave', 30_000],
 ] as const)('production does not give way to a copy of a host that is %s', (_how, how, awayMs) => {
   const cluster = new SimulatedCluster();
-  const all = cluster.addAgents(3, () => ({ diskMs: 5, wallMs: WALL_MS, cluster: newClusterId(WALL_MS, 'abcdef0123') }));
+  const all = cluster.addAgents(3, { ...DATED, diskMs: 5 });
   cluster.pass(15_000);
   for (const one of all) request(one, 'web');
   cluster.pass(5000);
-  const address = '10.0.0.77:7946' as never;
-  for (const one of all) for (const pair of [`${address} > ${one.address}`, `${one.address} > ${address}`]) cluster.cuts.add(pair);
-  const copy = [cluster.restart(all[0]!, { address, seeds: [], wallMs: WALL_MS })];
+  const options = { address: ELSEWHERE, seeds: [], wallMs: WALL_MS };
+  cluster.cut([options], all);
+  const copy = [cluster.restart(all[0], options)];
   cluster.pass(20_000);
   const recovered = copy[0]!.command({ kind: 'recover', lost: ['n2', 'n3'] });
-  playOn(cluster, copy, 20_000, { address, seeds: [], wallMs: WALL_MS });
+  playOn(cluster, copy, 20_000, options);
   expect([recovered.result?.kind, quorate(copy[0]!)]).toStrictEqual(['done', true]);
   cluster.heal();
   playOn(cluster, all, 60_000);
   expect(all.map((one) => [one.exit, quorate(one)])).toStrictEqual(Array(3).fill([null, true]));
-  if (how !== 'halt') all[0]!.command({ kind: how });
-  else all[0]!.driver.halt();
+  if (how !== 'halt') all[0].command({ kind: how });
+  else all[0].driver.halt();
   playOn(cluster, all, awayMs);
-  if (how !== 'leave') all[0] = cluster.restart(all[0]!, { wallMs: WALL_MS });
+  if (how !== 'leave') all[0] = cluster.restart(all[0], { wallMs: WALL_MS });
   playOn(cluster, all, 60_000);
   const { clusterId } = copy[0]!.node;
   expect(all.map((one) => one.node.clusterId === clusterId)).toStrictEqual([false, false, false]);
@@ -58,9 +50,9 @@ test.each([
 // n2 and n3 got new disks while n1 was off, and created a new cluster with n4. n1 has the only copy of the old record, and an operator continues with it.
 test.each([5, 300])('recover: the recovered cluster keeps its record, with a disk that needs %i ms', (diskMs) => {
   const cluster = new SimulatedCluster();
-  const old = cluster.addAgents(3, () => ({ diskMs: 5, wallMs: WALL_MS, cluster: newClusterId(WALL_MS, 'abcdef0123') }));
+  const old = cluster.addAgents(3, { ...DATED, diskMs: 5 });
   cluster.pass(15_000);
-  old[0]!.command({ kind: 'note', note: { topic: 'stopped', name: 'billing', value: '', by: 'anna' } });
+  old[0]!.command(stopOf('billing'));
   cluster.pass(10_000);
   for (const one of old) one.driver.halt();
   cluster.pass(60_000);
@@ -77,7 +69,7 @@ test.each([5, 300])('recover: the recovered cluster keeps its record, with a dis
 // n1 is the rest of an old cluster without a majority. Three hosts run another cluster with the same name and key. A new host n5 starts.
 test.each([0, 231, 385])('a new host joins the cluster that runs, and not the rest of an old one (%i ms)', (laterMs) => {
   const cluster = new SimulatedCluster();
-  const old = cluster.addAgents(3, () => ({ diskMs: 5, wallMs: WALL_MS, cluster: newClusterId(WALL_MS, 'abcdef0123') }));
+  const old = cluster.addAgents(3, { ...DATED, diskMs: 5 });
   cluster.pass(5_000);
   for (const one of old) one.driver.halt();
   cluster.pass(5_000);
@@ -85,14 +77,7 @@ test.each([0, 231, 385])('a new host joins the cluster that runs, and not the re
   cluster.pass(5_000 + laterMs);
   const n1 = cluster.restart(old[0]!, { seeds: SEEDS });
   cluster.pass(5_000);
-  let n5: SimulatedAgent = cluster.addAgent({
-    name: 'n5',
-    cluster: null,
-    seeds: SEEDS,
-    wallMs: WALL_MS,
-    diskMs: 5,
-    address: '10.0.0.5:7946' as never,
-  });
+  let n5 = cluster.addAgent({ ...NEW, name: 'n5', address: address('10.0.0.5:7946') });
   for (let i = 0; i < 60; i++) {
     cluster.pass(1000);
     if (n5.exit?.reason === 'gave-way') n5 = cluster.restart(n5, { seeds: SEEDS });
@@ -103,25 +88,59 @@ test.each([0, 231, 385])('a new host joins the cluster that runs, and not the re
 // n1 was cut off when n2 and n3 were destroyed. The operator continued with n1, while the lease of n4 was still valid.
 test.each(['lan', 'wan'] as const)('a recovered cluster runs nothing before the leases of the last generation are over (%s)', (profile) => {
   const cluster = new SimulatedCluster();
-  const all = cluster.addAgents(4, () => ({ maxVoters: 3, profile }));
+  const all = cluster.addAgents(4, { maxVoters: 3, profile });
   const [n1, n2, n3, n4] = all;
   cluster.pass(40_000);
-  request(n4!, 'web');
+  request(n4, 'web');
   cluster.pass(6000);
-  expect(holds('web')(n4!)).toBe(true);
-  cluster.cut([n1!], [n2!, n3!, n4!]);
+  expect(holds('web')(n4)).toBe(true);
+  cluster.cut([n1], [n2, n3, n4]);
   cluster.pass(60_000);
-  for (const lost of [n2!, n3!]) lost.driver.halt();
-  const recovery = n1!.command({ kind: 'recover', lost: ['n2', 'n3'] });
-  for (let ms = 0; ms < 5000 && n1!.exit === null; ms += 10) cluster.pass(10);
-  expect([recovery.result, n1!.exit?.reason]).toStrictEqual([{ kind: 'done' }, 'recovered']);
-  const again = cluster.restart(n1!);
+  for (const lost of [n2, n3]) lost.driver.halt();
+  const recovery = n1.command({ kind: 'recover', lost: ['n2', 'n3'] });
+  for (let ms = 0; ms < 5000 && n1.exit === null; ms += 10) cluster.pass(10);
+  expect([recovery.result, n1.exit?.reason]).toStrictEqual([{ kind: 'done' }, 'recovered']);
+  const again = cluster.restart(n1);
   cluster.pass(10);
   request(again, 'web');
-  let bothMs = 0;
-  for (let ms = 0; ms < 30_000; ms += 10) {
-    cluster.pass(10);
-    if (holds('web')(again) && holds('web')(n4!)) bothMs += 10;
-  }
-  expect([holds('web')(again), bothMs]).toStrictEqual([true, 0]);
+  const seen = watchHolders(cluster);
+  cluster.pass(30_000);
+  expect([holds('web')(again), seen.most]).toStrictEqual([true, 1]);
+});
+
+const HOUR_MS = 3_600_000;
+
+// The later one has to continue, and its tokens have to be higher.
+test.each([
+  [0, 1],
+  [1, 0],
+])('host %i recovers and fails, host %i recovers six hours later, and the first one returns', (first, second) => {
+  const cluster = new SimulatedCluster();
+  const all = cluster.addAgents(3, DATED);
+  cluster.pass(15_000);
+  for (const one of all) one.driver.halt();
+  const recoverOn = (index: number, wallMs: number): SimulatedAgent => {
+    const options = { seeds: seedsOf(3), wallMs };
+    const host = [cluster.restart(all[index]!, options)];
+    cluster.pass(20_000);
+    const { name } = host[0]!.node;
+    host[0]!.command({ kind: 'recover', lost: ['n1', 'n2', 'n3'].filter((one) => one !== name) });
+    playOn(cluster, host, 20_000, options);
+    expect(quorate(host[0]!)).toBe(true);
+    host[0]!.command({ kind: 'note', note: { topic: 'data', name: 'db', value: name, by: 'anna' } });
+    cluster.pass(2000);
+    return host[0]!;
+  };
+  const earlier = recoverOn(first, WALL_MS);
+  const earlierToken = earlier.leaderToken()!;
+  earlier.driver.halt();
+  const options = { seeds: seedsOf(3), wallMs: WALL_MS + 6 * HOUR_MS };
+  const later = recoverOn(second, options.wallMs);
+  const hasHigherToken = later.leaderToken()! > earlierToken;
+  const both = [later, cluster.restart(earlier, options)];
+  playOn(cluster, both, 60_000, options);
+  expect({ hasHigherToken, exit: later.exit?.reason, hostsWithData: both[0]!.node.notes('data').map(({ value }) => value) }).toEqual({
+    hasHigherToken: true,
+    hostsWithData: [later.node.name],
+  });
 });

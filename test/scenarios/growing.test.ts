@@ -2,43 +2,27 @@
 
 import { expect, test } from 'vitest';
 import { PROFILES } from '../../src/core/index.ts';
-import { decode } from '../../src/wire/index.ts';
-import { holds, request } from '../support/holders.ts';
+import { holds, request, watchHolders } from '../support/holders.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
-import { quorate } from '../support/watch.ts';
+import { grown, quorate } from '../support/watch.ts';
 
 test('adding a voter causes no forwarding and no suspicion', () => {
-  const cluster = new SimulatedCluster();
-  const first = cluster.addAgent({ name: 'n1' });
-  for (let i = 2; i <= 24; i++) cluster.addAgent({ name: `n${i}`, cluster: null, seeds: [first.address] });
-  cluster.pass(5000);
-  cluster.eventLog.length = 0;
+  const { cluster, all } = grown(24, 5000);
   cluster.isCapturing = true;
   cluster.pass(45_000);
-  let cries = 0;
-  for (const { bytes } of cluster.captured) {
-    for (const { message } of decode(bytes).envelopes) if (message.kind === 'relayed') cries += 1;
-  }
-  expect(first.node.record?.voters.length).toBe(7);
-  expect(cries).toBe(0);
+  expect(all[0].voters()).toHaveLength(7);
+  expect(cluster.messages().filter(({ kind }) => kind === 'relayed')).toStrictEqual([]);
 });
 
-/** Returns the number of voters for each second. First `atOnce` members join together, then one every two seconds. */
-function votersWhileMoreCome(atOnce: number, seconds: number): number[] {
-  const cluster = new SimulatedCluster();
-  const first = cluster.addAgent({ name: 'n1' });
-  for (let i = 2; i <= atOnce; i++) cluster.addAgent({ name: `n${i}`, cluster: null, seeds: [first.address] });
-  const counts: number[] = [];
-  for (let s = 0; s < seconds; s++) {
-    if (s % 2 === 0) cluster.addAgent({ name: `m${s}`, cluster: null, seeds: [first.address] });
-    cluster.pass(1000);
-    counts.push(first.node.record?.voters.length ?? 0);
-  }
-  return counts;
-}
-
 test('new members do not delay the second voter', () => {
-  const counts = votersWhileMoreCome(3, 20);
+  const { cluster, all } = grown(3, 0);
+  // The number of voters after each second, while another member joins every two seconds.
+  const counts: number[] = [];
+  for (let s = 0; s < 20; s++) {
+    if (s % 2 === 0) cluster.join(`m${s}`, all[0]);
+    cluster.pass(1000);
+    counts.push(all[0].voters().length);
+  }
   expect(counts.indexOf(2) * 1000).toBeLessThan(4 * PROFILES.lan.dwellMs);
   expect(counts.at(-1)).toBeGreaterThan(1);
 });
@@ -49,8 +33,7 @@ test.each([5, 100, 1000])('a host whose new voters leave again keeps its majorit
   const n1 = cluster.addAgent({ name: 'n1', diskMs });
   cluster.pass(20_000);
   expect(quorate(n1)).toBe(true);
-  const seeds = [n1.address as string];
-  const others = [2, 3].map((i) => cluster.addAgent({ name: `n${i}`, cluster: null, seeds }));
+  const others = [2, 3].map((i) => cluster.join(`n${i}`, n1));
   let haveLeft = false;
   for (let i = 0; i < 60_000 && !haveLeft; i++) {
     cluster.pass(1);
@@ -69,19 +52,19 @@ test('two new voters do not end the session of the only one at once', () => {
   request(n1, 'web');
   cluster.pass(10_000);
   expect(holds('web')(n1)).toBe(true);
-  const others = [2, 3].map((i) => cluster.addAgent({ name: `n${i}`, cluster: null, seeds: [n1.address] }));
-  let mostHolders = 0;
-  let cutAt = 0;
+  const others = [2, 3].map((i) => cluster.join(`n${i}`, n1));
+  const seen = watchHolders(cluster);
+  const watch = cluster.onInstant!;
+  let isCut = false;
   cluster.onInstant = () => {
-    mostHolders = Math.max(mostHolders, cluster.agents.filter(holds('web')).length);
-    if (cutAt > 0 || others.some(({ node }) => node.record?.voters.length !== 3)) return;
-    cutAt = cluster.scheduler.nowMs;
-    cluster.cut([n1], others);
+    watch();
+    isCut ||= others.every((one) => one.voters().length === 3);
+    if (isCut) cluster.cut([n1], others);
   };
-  for (let i = 0; i < 30 && cutAt === 0; i++) {
+  for (let i = 0; i < 30 && !isCut; i++) {
     cluster.pass(500);
     for (const one of others) request(one, 'web');
   }
   cluster.pass(20_000);
-  expect([mostHolders, others.some(holds('web'))]).toStrictEqual([1, true]);
+  expect([seen.most, others.some(holds('web'))]).toStrictEqual([1, true]);
 });

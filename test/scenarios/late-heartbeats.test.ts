@@ -1,10 +1,9 @@
 // The last heartbeats of a host are late: they arrive when some voters have already accepted that its session ends for its silence (R2, R3).
 
 import { expect, test } from 'vitest';
-import { holds, request, timeUntil } from '../support/holders.ts';
-import type { CapturedPacket, SimulatedAgent } from '../support/simulated-cluster.ts';
-import { SimulatedCluster } from '../support/simulated-cluster.ts';
-import { quorate } from '../support/watch.ts';
+import { release, request, stopOf, timeUntil, watchHolders } from '../support/holders.ts';
+import type { CapturedPacket, SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { atRest, quorate } from '../support/watch.ts';
 
 function isAbout({ messages }: CapturedPacket, ...kinds: readonly string[]): boolean {
   return messages.some((message) => kinds.includes(message.kind === 'relayed' ? message.inner.kind : message.kind));
@@ -62,14 +61,9 @@ class Unaware {
 // The voters acknowledged the late heartbeat, because it named no session. The host then learned of its session, and used these acknowledgements
 // for it: two hosts held the lock for 1.7 s.
 test('a host does not get a lease for a session that it does not know yet and that is ending', () => {
-  const cluster = new SimulatedCluster();
-  const all = cluster.addAgents(5, () => ({ maxVoters: 3, diskMs: 5 }));
-  const [n1, n2, n3, host, other] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent, SimulatedAgent, SimulatedAgent];
-  let mostHolders = 0;
-  cluster.onInstant = () => {
-    mostHolders = Math.max(mostHolders, all.filter(holds('web')).length);
-  };
-  cluster.pass(20_000);
+  const { cluster, all } = atRest(5, { maxVoters: 3, diskMs: 5 });
+  const [n1, n2, n3, host, other] = all;
+  const seen = watchHolders(cluster);
   request(other, 'web', 1);
   cluster.pass(3000);
   // One copy of its request for the lock is delayed for seconds.
@@ -94,12 +88,12 @@ test('a host does not get a lease for a session that it does not know yet and th
   cluster.pass(100);
   for (const [to, bytes] of requests) cluster.network.send(host.address, to.address, bytes);
   cluster.pass(100);
-  other.command({ kind: 'release-lock', number: 1, isLast: false });
+  release(other);
   cluster.pass(500);
   request(other, 'web', 2);
   unaware.returnAfter(2, [n1, n2, n3]);
   cluster.pass(15_000);
-  expect(mostHolders).toBe(1);
+  expect(seen.most).toBe(1);
 });
 
 // Some voters had accepted the end of the session, and could accept nothing else. The others had heard the host, and refused that for as long as it
@@ -108,10 +102,8 @@ test.each([
   [5, 2],
   [7, 3],
 ])('%i voters decide again soon after %i of them accepted the end of a session that is heard again', (count, accepting) => {
-  const cluster = new SimulatedCluster();
-  const all = cluster.addAgents(count + 1, () => ({ maxVoters: count, diskMs: 2 }));
+  const { cluster, all } = atRest(count + 1, { maxVoters: count, diskMs: 2 });
   const voters = all.slice(0, count);
-  cluster.pass(20_000);
   all[count]!.driver.halt();
   cluster.pass(10_000);
   const host = cluster.restart(all[count]!, { seeds: voters.map(({ address }) => address) });
@@ -127,7 +119,7 @@ test.each([
     return !reached.has(to!);
   };
   unaware.returnAfter(accepting, voters);
-  const asked = voters[0]!.command({ kind: 'note', note: { topic: 'stopped', name: 'web', value: '', by: 'anna' } });
+  const asked = voters[0]!.command(stopOf('web'));
   cluster.pass(5000);
   expect(asked.result).toStrictEqual({ kind: 'done' });
 });
@@ -137,10 +129,8 @@ test.each([
   [5, 2],
   [7, 3],
 ])('%i voters decide again soon after %i of them accepted the end of two sessions that are heard again', (count, accepting) => {
-  const cluster = new SimulatedCluster();
-  const all = cluster.addAgents(count + 2, () => ({ maxVoters: count, diskMs: 2 }));
+  const { cluster, all } = atRest(count + 2, { maxVoters: count, diskMs: 2 });
   const [voters, away] = [all.slice(0, count), all.slice(count)];
-  cluster.pass(20_000);
   // The hosts are cut off. Packets between the voters are late, so both sessions end in one version.
   cluster.cut(away, voters);
   cluster.loses = (packet) => isAbout(packet, 'prepare');
@@ -167,4 +157,43 @@ test.each([
   const before = version();
   const takesMs = timeUntil(cluster, () => version() > before, 300_000);
   expect(takesMs).toBeLessThan(10_000);
+});
+
+// A voter that has refused the end of a session supports it no more, until the version is decided. Somebody has to decide that version.
+test('a host survives the loss of a voter, long after another one has refused the end of its session', () => {
+  const { cluster, all } = atRest(4, { maxVoters: 3 });
+  const voters = all.slice(0, 3);
+  all[3].driver.halt();
+  cluster.pass(10_000);
+  const host = cluster.restart(all[3], { seeds: [all[0].address] });
+  // It is cut off when it has asked for a session.
+  let hasAsked = false;
+  cluster.loses = ({ from, to, messages }) => {
+    hasAsked ||= from === host && messages.some((one) => one.kind === 'heartbeat' && one.wantsSession);
+    return hasAsked && to === host;
+  };
+  while (!hasAsked) cluster.pass(1);
+  cluster.cut([host], voters);
+  // The answers to the first poll are a second late, and the host is back by then.
+  const late: (() => void)[] = [];
+  let proposer = voters[0]!;
+  cluster.loses = ({ from, to, messages, bytes }) => {
+    if (!messages.some((one) => one.kind === 'promise' && one.leftMs[0] === 0)) return false;
+    proposer = to!;
+    late.push(() => cluster.network.send(from!.address, to!.address, bytes));
+    return true;
+  };
+  for (let ms = 0; ms < 10_000 && late.length === 0; ms++) cluster.pass(1);
+  cluster.heal();
+  cluster.loses = (packet) => isAbout(packet, 'accept', 'prepare');
+  cluster.pass(1100);
+  for (const send of late) send();
+  cluster.pass(1000);
+  cluster.loses = null;
+  cluster.pass(120_000);
+  expect(quorate(host)).toBe(true);
+  const sinceMs = cluster.scheduler.nowMs;
+  voters.find((one) => one !== proposer)!.driver.halt();
+  cluster.pass(10_000);
+  expect(cluster.told(host, 'fenced', sinceMs)).toStrictEqual([]);
 });

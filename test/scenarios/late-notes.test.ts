@@ -1,6 +1,7 @@
 // The answer to a change of a note, on a host whose record is old: its packets are late, its disk hangs, or it was cut off (R9).
 
 import { expect, test } from 'vitest';
+import { stopOf } from '../support/holders.ts';
 import type { SimulatedAgent } from '../support/simulated-cluster.ts';
 import { atRest, quorate } from '../support/watch.ts';
 
@@ -9,15 +10,10 @@ function change(on: SimulatedAgent, name: string, value: string | null) {
 }
 
 test('a stop that is typed after a stop and a start have succeeded does not report success while the lock is not stopped', () => {
-  const { cluster, all, leader } = atRest(3);
-  const late = all.find((one) => one !== leader)!;
+  const { cluster, leader, others } = atRest(3);
+  const late = others[0];
   // All packets to one host need a second. None is lost, and they stay in order.
-  const send = cluster.network.send.bind(cluster.network);
-  cluster.network.send = (from, to, bytes) => {
-    const kept = new Uint8Array(bytes);
-    if (to === late.address) cluster.scheduler.schedule(1000, () => send(from, to, kept));
-    else send(from, to, bytes);
-  };
+  cluster.delayMs = (_from, to) => (to === late.address ? 1001 : 1);
   const first = change(leader, 'web', '');
   cluster.pass(300);
   const second = change(leader, 'web', null);
@@ -29,10 +25,10 @@ test('a stop that is typed after a stop and a start have succeeded does not repo
 });
 
 test('starting one lock does not make the stop of another one fail', () => {
-  const { cluster, all, leader } = atRest(3);
+  const { cluster, leader, others } = atRest(3);
   change(leader, 'db', '');
   cluster.pass(1000);
-  const results = [change(leader, 'db', null), change(all.find((one) => one !== leader)!, 'web', '')];
+  const results = [change(leader, 'db', null), change(others[0], 'web', '')];
   cluster.pass(5000);
   expect(results.map(({ result }) => result)).toStrictEqual([{ kind: 'done' }, { kind: 'done' }]);
 });
@@ -40,7 +36,7 @@ test('starting one lock does not make the stop of another one fail', () => {
 // The answer was `done`, because the old record said that the lock is stopped. The service ran.
 test.each(['its disk hangs', 'it was cut off'])('stopping a lock that was started a moment ago does not report success while %s', (why) => {
   const { cluster, all } = atRest(3);
-  const [a, b, c] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
+  const [a, b, c] = all;
   change(a, 'web', '');
   cluster.pass(2000);
   if (why === 'its disk hangs') b.isDiskHeld = true;
@@ -58,10 +54,9 @@ test.each(['its disk hangs', 'it was cut off'])('stopping a lock that was starte
 
 test('stopping a lock that is stopped keeps the name of the first operator', () => {
   const { cluster, all } = atRest(3);
-  const stop = (by: string) => all[0]!.command({ kind: 'note', note: { topic: 'stopped', name: 'web', value: '', by } });
-  stop('anna on n1');
+  change(all[0], 'web', '');
   cluster.pass(2000);
-  const again = stop('ben on n2');
+  const again = all[0].command(stopOf('web', 'ben on n2'));
   cluster.pass(2000);
   expect(again.result).toStrictEqual({ kind: 'done' });
   expect(all.map(({ node }) => node.notes('stopped').map(({ by }) => by))).toStrictEqual(all.map(() => ['anna on n1']));

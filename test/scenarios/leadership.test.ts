@@ -2,21 +2,16 @@
 // increases.
 
 import { describe, expect, test } from 'vitest';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
-import { atRest, leads, quorate, watched } from '../support/watch.ts';
-
-function tokenOf(agent: SimulatedAgent): number | undefined {
-  const now = agent.nowMs();
-  return agent.node.leader(now, now)?.token;
-}
+import type { SimulatedAgent } from '../support/simulated-cluster.ts';
+import { atRest, leads, quorate } from '../support/watch.ts';
 
 describe.each([
   ['stop', 'stopped'],
   ['leave', 'left'],
 ] as const)('on %s the leader', (kind, end) => {
   test('ends its workloads first, and another leads within a second', () => {
-    const { cluster, all, t0, leader } = atRest(3);
-    const token = tokenOf(leader)!;
+    const { cluster, all, t0, leader, others } = atRest(3);
+    const token = leader.leaderToken()!;
     leader.stopsInMs = 300;
     leader.command({ kind });
     cluster.pass(1_500);
@@ -24,10 +19,10 @@ describe.each([
     const successor = all.find((one) => one !== leader && leads(one))!;
     const [namedAt] = cluster.told(successor, `leader-changed ${successor.node.name}`, t0);
     expect([deadAt! < namedAt!, namedAt! - t0 < 1_000]).toStrictEqual([true, true]);
-    expect(tokenOf(successor)).toBeGreaterThan(token);
+    expect(successor.leaderToken()).toBeGreaterThan(token);
     cluster.pass(5_000);
     expect(leader.exit?.reason).toBe(end);
-    for (const one of all.filter((other) => other !== leader)) expect(one.view(leader.node.name)?.state).toBe(end);
+    for (const one of others) expect(one.view(leader.node.name)?.state).toBe(end);
     // It resigned, so this is not a fence, and the disk says that its session is over.
     expect(cluster.told(leader, 'fenced', t0)).toStrictEqual([]);
     expect(leader.saved.at(-1)).toMatchObject({ endedSession: leader.node.sessionNumber, fence: null });
@@ -35,8 +30,7 @@ describe.each([
 });
 
 test.each([0, 300, 900])('a leader that leaves %s ms after two others is replaced immediately', (ms) => {
-  const { cluster, all, leader } = atRest(5);
-  const others = all.filter((one) => one !== leader);
+  const { cluster, all, leader, others } = atRest(5);
   for (const one of others.slice(0, 2)) one.command({ kind: 'leave' });
   cluster.pass(ms);
   leader.command({ kind: 'leave' });
@@ -50,8 +44,8 @@ test.each([0, 300, 900])('a leader that leaves %s ms after two others is replace
 // Only the leader itself could propose to end its leadership, but a member without a vote cannot propose anything. So there was no leader
 // ever again. Found by seed 939 of the scene `locks`.
 test('a leader that lost its vote and is asked to yield is followed by another', () => {
-  const { cluster, all, leader } = atRest(4);
-  all.find((one) => one !== leader)!.command({ kind: 'voters', remove: leader.node.name });
+  const { cluster, all, leader, others } = atRest(4);
+  others[0].command({ kind: 'voters', remove: leader.node.name });
   cluster.pass(10_000);
   expect([leader.node.record?.voters.length, leads(leader)]).toStrictEqual([3, true]);
   leader.command({ kind: 'yield', lock: 'leader', to: null });
@@ -60,8 +54,8 @@ test('a leader that lost its vote and is asked to yield is followed by another',
 });
 
 test('a member that waits for its turn to lead can be named as the next leader', () => {
-  const { cluster, all, leader } = atRest(3);
-  for (const next of all.filter((one) => one !== leader)) {
+  const { cluster, all, others } = atRest(3);
+  for (const next of others) {
     expect(all.find(leads)!.command({ kind: 'yield', lock: 'leader', to: next.node.name }).result).toStrictEqual({ kind: 'done' });
     cluster.pass(5_000);
     expect(all.filter(leads)).toStrictEqual([next]);
@@ -69,9 +63,9 @@ test('a member that waits for its turn to lead can be named as the next leader',
 });
 
 test('a leader that was cut off does not lead again with its old record', () => {
-  const { cluster, all, t0, leader } = atRest(5);
-  const [companion, ...rest] = all.filter((one) => one !== leader);
-  cluster.cut([leader, companion!], rest);
+  const { cluster, t0, leader, others } = atRest(5);
+  const [companion, ...rest] = others;
+  cluster.cut([leader, companion], rest);
   cluster.pass(10_000);
   cluster.heal();
   const watch = cluster.onInstant;
@@ -84,13 +78,13 @@ test('a leader that was cut off does not lead again with its old record', () => 
   cluster.pass(10_000);
   expect(cluster.told(leader, 'leader-changed nobody', t0)).toHaveLength(1);
   expect(cluster.told(leader, `leader-changed ${leader.node.name}`, t0)).toStrictEqual([]);
-  expect(tokenOf(leader)).toBe(tokenOf(rest.find(leads)!));
+  expect(leader.leaderToken()).toBe(rest.find(leads)!.leaderToken());
 });
 
 // After the partition, its lease returned before the new record arrived: after many changes, that takes a TCP request.
 test('a member that was cut off together with the leader does not report this leader again', () => {
-  const { cluster, all, leader } = atRest(5);
-  const [companion, ...rest] = all.filter((one) => one !== leader) as [SimulatedAgent, ...SimulatedAgent[]];
+  const { cluster, leader, others } = atRest(5);
+  const [companion, ...rest] = others;
   cluster.cut([leader, companion], rest);
   cluster.pass(10_000);
   for (let number = 1; number <= 8; number++) {
@@ -110,7 +104,7 @@ test('the start of a leadership is only known to agents that saw it', () => {
   leader.command({ kind: 'stop' });
   cluster.pass(10_000);
   const successor = cluster.agents.find(leads)!;
-  cluster.addAgent({ name: 'n4', cluster: null, seeds: [successor.address] });
+  cluster.join('n4', successor);
   cluster.pass(50_000);
   const ledForSeconds = (agent: SimulatedAgent): number | null => {
     const now = agent.nowMs();
@@ -122,9 +116,6 @@ test('the start of a leadership is only known to agents that saw it', () => {
 });
 
 test('a witness never leads', () => {
-  const cluster = watched(new SimulatedCluster());
-  const all = cluster.addAgents(3, () => ({ isWitness: true }));
-  cluster.pass(30_000);
-  expect(all.map(quorate)).toStrictEqual([true, true, true]);
+  const { all } = atRest(3, { isWitness: true }, 30_000);
   expect(all.filter(leads)).toStrictEqual([]);
 });

@@ -1,26 +1,23 @@
 // A voter that leaves never leaves the others without a majority: it waits until the others have removed its vote (R7).
 
 import { expect, test } from 'vitest';
-import { SimulatedCluster } from '../support/simulated-cluster.ts';
-import { atRest, quorate, watched } from '../support/watch.ts';
+import { atRest, grown, quorate } from '../support/watch.ts';
 
 test.each([2, 500, 1_000])('a leaving voter keeps its vote if another one died %i ms before', (ms) => {
-  const { cluster, all } = atRest(3);
+  const { cluster, all, seeds } = atRest(3);
   const [n1, n2, n3] = all;
-  n3!.driver.halt();
+  n3.driver.halt();
   cluster.pass(ms);
-  const leave = n1!.command({ kind: 'leave' });
+  const leave = n1.command({ kind: 'leave' });
   cluster.pass(120_000);
-  expect([n1!.node.standing, leave.result, quorate(n2!)]).toStrictEqual(['leaving', null, true]);
-  cluster.restart(n3!, { seeds: all.map(({ address }) => address as string) });
+  expect([n1.node.standing, leave.result, quorate(n2)]).toStrictEqual(['leaving', null, true]);
+  cluster.restart(n3, { seeds });
   cluster.pass(20_000);
-  expect([n1!.exit?.reason, leave.result, quorate(n2!)]).toStrictEqual(['left', { kind: 'done' }, true]);
+  expect([n1.exit?.reason, leave.result, quorate(n2)]).toStrictEqual(['left', { kind: 'done' }, true]);
 });
 
 test.each([3, 50, 2_000])('the cluster continues if all voters leave and the network fails %i ms later', (ms) => {
-  const cluster = watched(new SimulatedCluster());
-  const all = cluster.addAgents(5, () => ({ maxVoters: 3 }));
-  cluster.pass(20_000);
+  const { cluster, all } = atRest(5, { maxVoters: 3 });
   for (const one of all.slice(0, 3)) one.command({ kind: 'leave' });
   cluster.pass(ms);
   cluster.cut(all, all);
@@ -33,32 +30,28 @@ test.each([3, 50, 2_000])('the cluster continues if all voters leave and the net
 
 test.each([10, 11, 12])('a leave of one of two voters survives a power failure %i ms later', (ms) => {
   const { cluster, all } = atRest(2);
-  all[0]!.command({ kind: 'leave' });
+  all[0].command({ kind: 'leave' });
   cluster.pass(ms);
-  all[1]!.driver.halt();
+  all[1].driver.halt();
   cluster.pass(60_000);
-  const back = cluster.restart(all[1]!, { seeds: [all[0]!.address as string] });
+  const back = cluster.restart(all[1], { seeds: [all[0].address] });
   cluster.pass(20_000);
-  expect([all[0]!.exit?.reason, quorate(back)]).toStrictEqual(['left', true]);
+  expect([all[0].exit?.reason, quorate(back)]).toStrictEqual(['left', true]);
 });
 
 test.each([0, 2, 4])('the vote goes to a member that stays if another one leaves %i ms later', (ms) => {
-  const cluster = watched(new SimulatedCluster());
-  const n1 = cluster.addAgent({ name: 'n1' });
-  const [n2, n3] = ['n2', 'n3'].map((name) => cluster.addAgent({ name, cluster: null, seeds: [n1.address as string] }));
-  cluster.pass(5_000);
+  const { cluster, all } = grown(3, 5_000);
+  const [n1, n2, n3] = all;
   n1.command({ kind: 'leave' });
   cluster.pass(ms);
-  n2!.command({ kind: 'leave' });
+  n2.command({ kind: 'leave' });
   cluster.pass(60_000);
-  expect([n1.exit?.reason, n2!.exit?.reason, quorate(n3!)]).toStrictEqual(['left', 'left', true]);
+  expect([n1.exit?.reason, n2.exit?.reason, quorate(n3)]).toStrictEqual(['left', 'left', true]);
 });
 
 test('the only voter cannot leave while another member is only stopped', () => {
-  const cluster = watched(new SimulatedCluster());
-  const n1 = cluster.addAgent({ name: 'n1' });
-  const n2 = cluster.addAgent({ name: 'n2', cluster: null, seeds: [n1.address as string] });
-  cluster.pass(10_000);
+  const { cluster, all } = grown(2, 10_000);
+  const [n1, n2] = all;
   n2.command({ kind: 'stop' });
   cluster.pass(3_000);
   expect(n1.command({ kind: 'leave' }).result).toMatchObject({ code: 'would-lose-quorum', message: expect.stringContaining('n2 would') });
@@ -73,37 +66,36 @@ test('the only voter cannot leave while another member is only stopped', () => {
 test('a waiting leave is reported, and a stop ends it', () => {
   const { cluster, all } = atRest(3);
   const [n1, n2, n3] = all;
-  n3!.driver.halt();
+  n3.driver.halt();
   cluster.pass(1_000);
-  const leave = n1!.command({ kind: 'leave' });
+  const leave = n1.command({ kind: 'leave' });
   cluster.pass(10_000);
-  expect(n1!.problems().map(({ code }) => code)).toContain('leave-waits');
-  n1!.command({ kind: 'stop' });
+  expect(n1.problemCodes()).toContain('leave-waits');
+  n1.command({ kind: 'stop' });
   cluster.pass(1_000);
-  expect([n1!.exit?.reason, leave.result]).toMatchObject(['stopped', { kind: 'refused', code: 'leaving' }]);
-  const back = cluster.restart(n1!, { seeds: [n2!.address as string] });
+  expect([n1.exit?.reason, leave.result]).toMatchObject(['stopped', { kind: 'refused', code: 'leaving' }]);
+  const back = cluster.restart(n1, { seeds: [n2.address] });
   cluster.pass(20_000);
-  expect([quorate(back), quorate(n2!)]).toStrictEqual([true, true]);
+  expect([quorate(back), quorate(n2)]).toStrictEqual([true, true]);
 });
 
 test('a stopped leave without a majority keeps the vote', () => {
-  const { cluster, all } = atRest(4);
+  const { cluster, all, seeds } = atRest(4);
   const [n1, n2, ...lost] = all;
   for (const one of lost) one.driver.halt();
-  n1!.command({ kind: 'leave' });
+  n1.command({ kind: 'leave' });
   cluster.pass(15_000);
-  n1!.command({ kind: 'stop' });
+  n1.command({ kind: 'stop' });
   cluster.pass(1_500);
-  const seeds = all.map(({ address }) => address as string);
-  const back = [n1!, ...lost].map((one) => cluster.restart(one, { seeds }));
+  const back = [n1, ...lost].map((one) => cluster.restart(one, { seeds }));
   cluster.pass(60_000);
-  expect([n2!, ...back].map(quorate)).toStrictEqual([true, true, true, true]);
-  expect(n2!.node.record!.voters).toHaveLength(4);
+  expect([n2, ...back].map(quorate)).toStrictEqual([true, true, true, true]);
+  expect(n2.node.record!.voters).toHaveLength(4);
 });
 
 test('the last leaving voter waits for a stopped member', () => {
   const { cluster, all } = atRest(3);
-  const n4 = cluster.addAgent({ name: 'n4', cluster: null, seeds: [all[0]!.address as string], canVote: false });
+  const n4 = cluster.join('n4', all[0], { canVote: false });
   cluster.pass(5_000);
   n4.command({ kind: 'stop' });
   cluster.pass(3_000);
@@ -120,37 +112,33 @@ test('the last leaving voter waits for a stopped member', () => {
 test('a replaced member does not delay a leave', () => {
   const { cluster, all } = atRest(3);
   const [n1, n2, n3] = all;
-  n3!.driver.halt();
+  n3.driver.halt();
   cluster.pass(10_000);
-  const again = cluster.addAgent({ name: 'n3', address: n3!.address, seeds: [n1!.address as string], cluster: null });
+  const again = cluster.addAgent({ name: 'n3', address: n3.address, seeds: [n1.address], cluster: null });
   cluster.pass(40_000);
-  for (const one of [again, n2!, n1!]) {
+  for (const one of [again, n2, n1]) {
     one.command({ kind: 'leave' });
     cluster.pass(20_000);
   }
-  expect([again, n2!, n1!].map(({ exit }) => exit?.reason)).toStrictEqual(['left', 'left', 'left']);
+  expect([again, n2, n1].map(({ exit }) => exit?.reason)).toStrictEqual(['left', 'left', 'left']);
 });
 
 test('the only voter stays if no other member can vote', () => {
-  const cluster = watched(new SimulatedCluster());
-  const n1 = cluster.addAgent({ name: 'n1' });
-  const [n2, n3] = [true, false].map((canVote, i) =>
-    cluster.addAgent({ name: `n${i + 2}`, cluster: null, seeds: [n1.address as string], canVote }),
-  );
-  cluster.pass(5_000);
+  const { cluster, all } = grown(3, 5_000, (i) => ({ canVote: i !== 3 }));
+  const [n1, n2, n3] = all;
   n1.command({ kind: 'leave' });
   cluster.pass(4);
-  n2!.command({ kind: 'leave' });
+  n2.command({ kind: 'leave' });
   cluster.pass(30_000);
-  expect([n1.node.standing, n2!.exit?.reason, quorate(n3!)]).toStrictEqual(['leaving', 'left', true]);
-  n3!.command({ kind: 'leave' });
+  expect([n1.node.standing, n2.exit?.reason, quorate(n3)]).toStrictEqual(['leaving', 'left', true]);
+  n3.command({ kind: 'leave' });
   cluster.pass(5_000);
-  expect([n1.exit?.reason, n3!.exit?.reason]).toStrictEqual(['left', 'left']);
+  expect([n1.exit?.reason, n3.exit?.reason]).toStrictEqual(['left', 'left']);
 });
 
 test.each([0, 2])('n%i of three in a chain can leave', (who) => {
   const { cluster, all } = atRest(3);
-  cluster.cut([all[0]!], [all[2]!]);
+  cluster.cut([all[0]], [all[2]]);
   cluster.pass(10_000);
   all[who]!.command({ kind: 'leave' });
   cluster.pass(10_000);

@@ -1,33 +1,29 @@
 // Named locks (R8) when agents come and go.
 
 import { describe, expect, test } from 'vitest';
-import { decode } from '../../src/wire/index.ts';
-import type { SimulatedAgent } from '../support/simulated-cluster.ts';
+import { holds, release, stopOf } from '../support/holders.ts';
 import { atRest } from '../support/watch.ts';
 
 const REQUEST = { kind: 'request-lock', number: 1, lock: 'a', slots: 1, priority: 0 } as const;
 
-function holds(agent: SimulatedAgent): boolean {
-  const now = agent.nowMs();
-  return agent.node.held(now, now).some(({ lock }) => lock === REQUEST.lock);
-}
+const holdsIt = holds(REQUEST.lock);
 
 test.each(['leave', 'stop'] as const)(
   'on %s an agent gives back a lock as soon as its command is dead, while other commands still end',
   (kind) => {
     const { cluster, all } = atRest(3);
-    const [holder, next] = all as [SimulatedAgent, SimulatedAgent];
+    const [holder, next] = all;
     holder.command(REQUEST);
     cluster.pass(1_000);
-    expect(holds(holder)).toBe(true);
+    expect(holdsIt(holder)).toBe(true);
     next.command(REQUEST);
     cluster.pass(1_000);
     holder.stopsInMs = 900;
     holder.command({ kind });
     cluster.pass(10);
-    expect(holder.command({ kind: 'release-lock', number: 1, isLast: false }).result).toStrictEqual({ kind: 'done' });
+    expect(release(holder).result).toStrictEqual({ kind: 'done' });
     cluster.pass(200);
-    expect([holder.exit, holds(next)]).toStrictEqual([null, true]);
+    expect([holder.exit, holdsIt(next)]).toStrictEqual([null, true]);
   },
 );
 
@@ -37,16 +33,16 @@ test('an idle cluster with waiting requests only sends heartbeats, acknowledgeme
   cluster.pass(5_000);
   cluster.isCapturing = true;
   cluster.pass(60_000);
-  const kinds = cluster.captured.flatMap(({ bytes }) => decode(bytes).envelopes).map(({ message }) => message.kind);
+  const kinds = cluster.messages().map(({ kind }) => kind);
   expect(new Set(kinds)).toStrictEqual(new Set(['heartbeat', 'ack', 'push']));
-  all.find(holds)!.command({ kind: 'release-lock', number: 1, isLast: false });
+  release(all.find(holdsIt)!);
   cluster.pass(200);
-  expect(all.filter(holds)).toHaveLength(1);
+  expect(all.filter(holdsIt)).toHaveLength(1);
 });
 
 test('a request reaches the voters although its packets are lost', () => {
   const { cluster, all } = atRest(3);
-  const [n1, n2, n3] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
+  const [n1, n2, n3] = all;
   n1.command(REQUEST);
   cluster.pass(1_000);
   cluster.cut([n2], [n1, n3]);
@@ -54,19 +50,19 @@ test('a request reaches the voters although its packets are lost', () => {
   cluster.pass(100);
   cluster.heal();
   cluster.pass(2_000);
-  n1.command({ kind: 'release-lock', number: 1, isLast: false });
+  release(n1);
   cluster.pass(200);
-  expect(holds(n2)).toBe(true);
+  expect(holdsIt(n2)).toBe(true);
 });
 
 describe('a lock that an operator stopped', () => {
-  const STOP = { kind: 'note', note: { topic: 'stopped', name: 'a', value: '', by: 'anna on n3' } } as const;
+  const STOP = stopOf('a', 'anna on n3');
   const START = { kind: 'note', note: { ...STOP.note, value: null } } as const;
   const DONE = { kind: 'done' };
 
   test('is released when its command has ended, and is given to nobody until it is started again', () => {
     const { cluster, all, t0 } = atRest(3);
-    const [holder, next, other] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
+    const [holder, next, other] = all;
     holder.command(REQUEST);
     cluster.pass(1000);
     next.command(REQUEST);
@@ -74,8 +70,8 @@ describe('a lock that an operator stopped', () => {
     cluster.pass(1000);
     expect(stopped.result).toStrictEqual(DONE);
     // The lease continues while the command ends.
-    expect(holder.node.held(holder.nowMs(), holder.nowMs()).find(({ lock }) => lock === 'a')).toMatchObject({ mustEnd: true });
-    holder.command({ kind: 'release-lock', number: 1, isLast: false });
+    expect(holder.held().find(({ lock }) => lock === 'a')).toMatchObject({ mustEnd: true });
+    release(holder);
     holder.command({ ...REQUEST, number: 2 });
     cluster.pass(10_000);
     expect(next.node.locks(next.nowMs()).find(({ name }) => name === 'a')).toMatchObject({ holders: [], stop: { by: 'anna on n3' } });
@@ -84,7 +80,7 @@ describe('a lock that an operator stopped', () => {
     expect(again.result).toStrictEqual(DONE);
     const started = holder.command(START);
     cluster.pass(1000);
-    expect([started.result, all.filter(holds).length]).toStrictEqual([DONE, 1]);
+    expect([started.result, all.filter(holdsIt).length]).toStrictEqual([DONE, 1]);
     expect(cluster.transcript(t0, (what) => /^lock-st/.test(what)).filter((line) => line.includes(' n2 '))).toStrictEqual([
       expect.stringContaining('lock-stopped a: anna on n3 stopped it'),
       expect.stringContaining('lock-started a: an operator started it again'),
@@ -93,22 +89,22 @@ describe('a lock that an operator stopped', () => {
 
   test('cannot be `leader`', () => {
     const { all } = atRest(3);
-    expect(all[0]!.command({ ...STOP, note: { ...STOP.note, name: 'leader' } }).result).toMatchObject({ kind: 'refused', code: 'invalid' });
+    expect(all[0].command({ ...STOP, note: { ...STOP.note, name: 'leader' } }).result).toMatchObject({ kind: 'refused', code: 'invalid' });
   });
 
   test('is not stopped by a host that is cut off, which is told so', () => {
     const { cluster, all } = atRest(3);
-    cluster.cut([all[0]!], all.slice(1));
-    const early = all[0]!.command(STOP);
+    cluster.cut([all[0]], all.slice(1));
+    const early = all[0].command(STOP);
     cluster.pass(20_000);
     expect(early.result).toMatchObject({ kind: 'refused', code: 'not-confirmed' });
-    expect(all[0]!.command(STOP).result).toMatchObject({ kind: 'refused', code: 'not-quorate' });
+    expect(all[0].command(STOP).result).toMatchObject({ kind: 'refused', code: 'not-quorate' });
   });
 });
 
 test('many locks of a host that fails move also while a firewall blocks TCP between the voters', () => {
   const { cluster, all } = atRest(3);
-  const [holder, next] = all as [SimulatedAgent, SimulatedAgent];
+  const [holder, next] = all;
   const requests = Array.from({ length: 60 }, (_, i) => ({ ...REQUEST, number: i + 1, lock: `service-${i}` }));
   for (const request of requests) holder.command(request);
   cluster.pass(5_000);
@@ -117,6 +113,5 @@ test('many locks of a host that fails move also while a firewall blocks TCP betw
   cluster.pass(1_000);
   holder.driver.halt();
   cluster.pass(10_000);
-  const now = next.nowMs();
-  expect(next.node.held(now, now).filter(({ lock }) => lock !== 'leader')).toHaveLength(60);
+  expect(next.held().filter(({ lock }) => lock !== 'leader')).toHaveLength(60);
 });

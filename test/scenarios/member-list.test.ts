@@ -3,7 +3,8 @@
 import { expect, test } from 'vitest';
 import { type Address, LIMITS, type MemberView, PROFILES, type Tag } from '../../src/core/index.ts';
 import { factsOf, idOf } from '../support/members.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { type Agents, type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { atRest } from '../support/watch.ts';
 
 const SEEDS = ['10.0.0.1:7946', '10.0.0.2:7946'];
 const { failMs } = PROFILES.lan;
@@ -46,20 +47,13 @@ test.each([
 });
 
 test('in a minority, all hosts list a new one, also if only one of them reaches it', () => {
-  const cluster = new SimulatedCluster();
-  const [, , , d, e] = cluster.addAgents(5) as SimulatedAgent[] as [
-    SimulatedAgent,
-    SimulatedAgent,
-    SimulatedAgent,
-    SimulatedAgent,
-    SimulatedAgent,
-  ];
-  cluster.pass(20_000);
+  const { cluster, all } = atRest(5);
+  const [, , , d, e] = all;
   for (const dead of cluster.agents.slice(0, 3)) dead.driver.halt();
   const haltedMs = cluster.scheduler.nowMs;
   cluster.pass(20_000);
   const address = '10.0.0.9:7946' as Address;
-  for (const cut of [`${address} > ${d.address}`, `${d.address} > ${address}`]) cluster.cuts.add(cut);
+  cluster.cut([{ address }], [d]);
   const fresh = cluster.addAgent({ name: 'n9', address, cluster: null, seeds: [e.address] });
   const list = 'n1:suspect n2:suspect n3:suspect n4:alive n5:alive n9:alive';
   expect(msUntil(cluster, list, d, e)).toBeLessThanOrEqual(2000);
@@ -72,11 +66,9 @@ test('in a minority, all hosts list a new one, also if only one of them reaches 
 });
 
 test('no time is missing for hosts that were never heard', () => {
-  const cluster = new SimulatedCluster();
-  const all = cluster.addAgents(3);
-  cluster.pass(10_000);
+  const { cluster, all } = atRest(3, {}, 10_000);
   for (const one of all) one.driver.halt();
-  const back = cluster.restart(all[0]!);
+  const back = cluster.restart(all[0]);
   cluster.pass(1000);
   for (const { ageMs, since } of back.members()) expect([ageMs >= 0, ageMs <= 1100, since >= 0]).toStrictEqual([true, true, true]);
 });
@@ -84,7 +76,7 @@ test('no time is missing for hosts that were never heard', () => {
 test('a host that has ended does not come back through one that was paused', () => {
   const cluster = new SimulatedCluster();
   const all = ['a', 'b', 'c'].map((name) => cluster.addAgent({ name, cluster: null, seeds: SEEDS, canVote: false }));
-  const [a, b, c] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
+  const [a, b, c] = all as Agents;
   msUntil(cluster, 'a:alive b:alive c:alive', a, b, c);
   c.driver.halt();
   cluster.pass(1000);
@@ -100,26 +92,25 @@ test('a host that has ended does not come back through one that was paused', () 
 });
 
 test('a member that invents hosts cannot fill the list, nor displace others', () => {
-  const cluster = new SimulatedCluster();
-  const [member] = cluster.addAgents(1);
-  cluster.pass(5000);
+  const { cluster, all } = atRest(1, {}, 5000);
+  const [member] = all;
   const tell = (by: number, first: number, count: number): void => {
     const processes = Array.from({ length: count }, (_, i) => {
       return { id: idOf(first + i), tag: { lo: first + i, hi: 7 }, ...factsOf(first + i), clusterHash: 0, counter: 1, ageMs: 0 };
     });
     const tag: Tag = { lo: by, hi: by };
-    cluster.rawPeer().rawPeer.say(member!.address, tag, 1, { kind: 'tell', processes });
+    cluster.rawPeer().rawPeer.say(member.address, tag, 1, { kind: 'tell', processes });
     cluster.pass(1);
   };
   tell(2, 50, 2);
   for (let first = 100; first < 2000; first += LIMITS.hearsayMax) tell(1, first, LIMITS.hearsayMax);
   tell(2, 60, 2);
-  expect(member!.members().length).toBeLessThanOrEqual(1025);
-  expect(['n50', 'n51', 'n60', 'n61'].map((name) => member!.view(name)?.state)).toStrictEqual(Array(4).fill('alive'));
-  const fresh = cluster.addAgent({ name: 'fresh', cluster: null, seeds: [member!.address] });
+  expect(member.members().length).toBeLessThanOrEqual(1025);
+  expect(['n50', 'n51', 'n60', 'n61'].map((name) => member.view(name)?.state)).toStrictEqual(Array(4).fill('alive'));
+  const fresh = cluster.join('fresh', member);
   cluster.pass(1000);
-  expect([member!.view('fresh')?.state, fresh.view('fresh')?.state]).toStrictEqual(['alive', 'alive']);
+  expect([member.view('fresh')?.state, fresh.view('fresh')?.state]).toStrictEqual(['alive', 'alive']);
   // Without news about them, they are forgotten.
   cluster.pass(3 * failMs);
-  expect(member!.shown()).toBe('fresh:alive n1:alive');
+  expect(member.shown()).toBe('fresh:alive n1:alive');
 });

@@ -2,8 +2,9 @@
 
 import { describe, expect, test } from 'vitest';
 import { PROFILES } from '../../src/core/index.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
-import { atRest, failedAt, leads, quorate, watched } from '../support/watch.ts';
+import { request } from '../support/holders.ts';
+import type { SimulatedAgent } from '../support/simulated-cluster.ts';
+import { atRest, failedAt, leads, quorate } from '../support/watch.ts';
 
 const { fenceMs, lagMs, stopMs, failMs } = PROFILES.lan;
 
@@ -50,7 +51,7 @@ describe.each([
 describe('an even split', () => {
   test('fences both halves, and recovers without help', () => {
     const { cluster, all, t0 } = atRest(4);
-    const version = all[0]!.node.record?.version;
+    const version = all[0].node.record?.version;
     cluster.cut(all.slice(0, 2), all.slice(2));
     cluster.pass(60_000);
     expect(all.map(quorate)).toStrictEqual([false, false, false, false]);
@@ -70,11 +71,11 @@ describe('an even split', () => {
 
 test('a fence of an earlier run is shown after a restart', () => {
   const { cluster, all } = atRest(3);
-  cluster.cut([all[0]!], all.slice(1));
+  cluster.cut([all[0]], all.slice(1));
   cluster.pass(10_000);
-  all[0]!.driver.halt();
+  all[0].driver.halt();
   cluster.heal();
-  const again = cluster.restart(all[0]!, { seeds: [all[1]!.address] });
+  const again = cluster.restart(all[0], { seeds: [all[1].address] });
   cluster.pass(10_000);
   expect([quorate(again), again.node.fence]).toMatchObject([true, { since: null, reason: 'lease-lapsed' }]);
 });
@@ -86,9 +87,9 @@ describe('a fenced agent reports certain causes first', () => {
     const { cluster, all } = atRest(5);
     for (const one of all.slice(3)) one.command({ kind: 'stop' });
     cluster.pass(5_000);
-    cluster.cut([all[0]!], all.slice(1, 3));
+    cluster.cut([all[0]], all.slice(1, 3));
     cluster.pass(10_000);
-    expect(told(all[0]!)).toStrictEqual([
+    expect(told(all[0])).toStrictEqual([
       expect.stringMatching(/^voters-stopped: n4, n5 were stopped: /),
       expect.stringMatching(/^hears-few: none of the 2 other members answers/),
     ]);
@@ -96,15 +97,15 @@ describe('a fenced agent reports certain causes first', () => {
 
   test('a silent network does not cause a hint to use `recover`', () => {
     const { cluster, all } = atRest(5);
-    all[4]!.command({ kind: 'stop' });
+    all[4].command({ kind: 'stop' });
     cluster.pass(5_000);
-    cluster.cut([all[0]!], all.slice(1));
+    cluster.cut([all[0]], all.slice(1));
     cluster.pass(10_000);
-    expect(told(all[0]!)).toStrictEqual([
+    expect(told(all[0])).toStrictEqual([
       expect.stringMatching(/^no-majority: .*; still missing: n2, n3, n4, n5 \(stopped\)$/),
       expect.stringMatching(/^hears-few: none of the 3 other members answers/),
     ]);
-    expect(JSON.stringify(all[0]!.problems())).not.toContain('recover');
+    expect(JSON.stringify(all[0].problems())).not.toContain('recover');
   });
 });
 
@@ -112,23 +113,23 @@ test('if two of four hosts fail, the others do not look for the cause in their o
   const { cluster, all } = atRest(4);
   for (const one of all.slice(2)) one.driver.halt();
   cluster.pass(10_000);
-  for (const one of all.slice(0, 2)) expect(one.problems().map(({ code }) => code)).toStrictEqual(['no-majority']);
+  for (const one of all.slice(0, 2)) expect(one.problemCodes()).toStrictEqual(['no-majority']);
 });
 
 test('an agent that can lose no voter names the stopped ones', () => {
   const { cluster, all } = atRest(5);
   for (const one of all.slice(3)) one.command({ kind: 'stop' });
   cluster.pass(10_000);
-  expect(all[0]!.problems()).toMatchObject([
+  expect(all[0].problems()).toMatchObject([
     { code: 'can-lose-none', hint: 'start the agents that were stopped: n4, n5. If one is gone for good: quorate leave n4' },
   ]);
 });
 
 test('an agent that can lose no voter names the failed ones', () => {
   const { cluster, all } = atRest(3);
-  all[2]!.driver.halt();
+  all[2].driver.halt();
   cluster.pass(10_000);
-  expect(all[0]!.problems()).toMatchObject([
+  expect(all[0].problems()).toMatchObject([
     { code: 'can-lose-none', hint: 'start the hosts that failed: n3. If one is gone for good: quorate leave n3' },
   ]);
 });
@@ -138,42 +139,37 @@ describe('with two voters', () => {
     const { cluster, all } = atRest(2);
     const [one, other] = all;
     const hintOf = (of: SimulatedAgent): string | undefined => of.problems().find(({ code }) => code === 'no-majority')?.hint;
-    other!.driver.halt();
+    other.driver.halt();
     const codes = new Set<string>();
     for (let ms = 0; ms < 10_000; ms += 100) {
       cluster.pass(100);
-      for (const { code } of one!.problems()) codes.add(code);
+      for (const { code } of one.problems()) codes.add(code);
     }
     expect([...codes]).toStrictEqual(['can-lose-none', 'no-majority']);
-    expect([quorate(one!), one!.shown()]).toStrictEqual([false, 'n1:alive n2:suspect']);
-    expect(hintOf(one!)).not.toContain('recover');
+    expect([quorate(one), one.shown()]).toStrictEqual([false, 'n1:alive n2:suspect']);
+    expect(hintOf(one)).not.toContain('recover');
     cluster.pass(300_000);
-    expect(hintOf(one!)).toMatch(/lost for good: quorate recover$/);
-    expect(JSON.stringify(one!.problems(false))).not.toContain('recover');
-    one!.driver.halt();
-    const again = cluster.restart(one!);
+    expect(hintOf(one)).toMatch(/lost for good: quorate recover$/);
+    expect(JSON.stringify(one.problems(false))).not.toContain('recover');
+    one.driver.halt();
+    const again = cluster.restart(one);
     cluster.pass(310_000);
     expect(hintOf(again)).toMatch(/lost for good: quorate recover$/);
   });
 
   test('and a witness, a crash is survived', () => {
-    const cluster = watched(new SimulatedCluster());
-    const all = cluster.addAgents(3, (ordinal) => ({ isWitness: ordinal === 3 }));
-    cluster.pass(20_000);
-    const leader = all.find(leads)!;
-    const [other] = all.slice(0, 2).filter((one) => one !== leader);
+    const { cluster, all, leader, others } = atRest(3, (ordinal) => ({ isWitness: ordinal === 3 }));
+    const [other] = others;
     leader.driver.halt();
     cluster.pass(10_000);
-    expect([quorate(other!), leads(other!), quorate(all[2]!), leads(all[2]!)]).toStrictEqual([true, true, true, false]);
+    expect([quorate(other), leads(other), quorate(all[2]), leads(all[2])]).toStrictEqual([true, true, true, false]);
   });
 });
 
 describe('a one-way failure', () => {
   test('a leader that receives nothing is fenced and replaced', () => {
-    const { cluster, all, t0 } = atRest(3);
-    const leader = all.find(leads)!;
-    const others = all.filter((one) => one !== leader);
-    for (const other of others) cluster.cuts.add(`${other.address} > ${leader.address}`);
+    const { cluster, all, t0, leader, others } = atRest(3);
+    cluster.cutOneWay(others, [leader]);
     cluster.pass(10_000);
     const [fencedAt] = cluster.told(leader, 'fenced', t0);
     expect(fencedAt! - t0).toBeLessThanOrEqual(fenceMs + lagMs);
@@ -187,10 +183,8 @@ describe('a one-way failure', () => {
   });
 
   test('a link that is down between two of three fences nobody: the third passes on what they say (L1)', () => {
-    const { cluster, all, t0 } = atRest(3);
-    const leader = all.find(leads)!;
-    const [one] = all.filter((other) => other !== leader);
-    cluster.cut([leader], [one!]);
+    const { cluster, all, t0, leader, others } = atRest(3);
+    cluster.cut([leader], [others[0]]);
     cluster.pass(120_000);
     expect(all.map(quorate)).toStrictEqual([true, true, true]);
     expect(leads(leader)).toBe(true);
@@ -201,26 +195,26 @@ describe('a one-way failure', () => {
 test('a command that cannot be killed keeps its agent fenced', () => {
   const { cluster, all, t0 } = atRest(3);
   const [stuck] = all;
-  stuck!.stopsInMs = 30_000;
-  cluster.cut([stuck!], all.slice(1));
+  stuck.stopsInMs = 30_000;
+  cluster.cut([stuck], all.slice(1));
   cluster.pass(10_000);
   cluster.heal();
   cluster.pass(10_000);
-  expect([stuck!.node.standing, quorate(stuck!)]).toStrictEqual(['fence-failed', false]);
-  expect(cluster.told(stuck!, 'fence-failed', t0).length).toBe(1);
-  const hasProblem = (): boolean => stuck!.problems().some(({ code }) => code === 'fence-failed');
+  expect([stuck.node.standing, quorate(stuck)]).toStrictEqual(['fence-failed', false]);
+  expect(cluster.told(stuck, 'fence-failed', t0).length).toBe(1);
+  const hasProblem = (): boolean => stuck.problems().some(({ code }) => code === 'fence-failed');
   expect(hasProblem()).toBe(true);
-  expect(all[1]!.view('n1')?.state).toBe('failed');
+  expect(all[1].view('n1')?.state).toBe('failed');
   cluster.pass(20_000);
-  expect([stuck!.node.standing, quorate(stuck!)]).toStrictEqual(['quorate', true]);
+  expect([stuck.node.standing, quorate(stuck)]).toStrictEqual(['quorate', true]);
   expect(hasProblem()).toBe(false);
 });
 
 test('a lost lock is reported by its former holder, too', () => {
   const { cluster, all, t0 } = atRest(3);
-  const [holder, other, third] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
+  const [holder, other, third] = all;
   for (const one of [holder, other]) {
-    one.command({ kind: 'request-lock', number: 1, lock: 'billing', slots: 1, priority: 0 });
+    request(one, 'billing');
     cluster.pass(3_000);
   }
   cluster.cut([holder], [other, third]);

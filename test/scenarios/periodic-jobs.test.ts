@@ -4,7 +4,6 @@ import { expect, test } from 'vitest';
 import type { RequestedLock } from '../../src/agent/leases/registry.ts';
 import type { LeaseLineJson } from '../../src/contract.ts';
 import type { AgentProcess } from '../simulator/world/process.ts';
-import type { SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
 import { atRest } from '../support/watch.ts';
 
 const HOUR_S = 3600;
@@ -23,14 +22,10 @@ function run({ leases }: AgentProcess, hour = NOW): { readonly client: string; r
 }
 
 /** `command` of a host can be replaced, to change what the commands of its leases do. */
-function start(): {
-  readonly cluster: SimulatedCluster;
-  readonly agents: readonly SimulatedAgent[];
-  readonly hosts: readonly AgentProcess[];
-} {
+function start() {
   const { cluster, all } = atRest(3);
   for (const { host } of all) host.clock.jumpWallClock(1000 * HOUR_S * NOW);
-  return { cluster, agents: all, hosts: all.map(({ host }) => host.process!) };
+  return { cluster, agents: all, hosts: all.map(({ host }) => host.process!) as [AgentProcess, AgentProcess, AgentProcess] };
 }
 
 test('a job runs once per period, and never in an earlier one', () => {
@@ -41,23 +36,23 @@ test('a job runs once per period, and never in an earlier one', () => {
   expect(runs.filter(({ heard }) => heard().at(-1) === 'begun')).toHaveLength(2);
   for (const [i, { client }] of runs.entries()) hosts[i]!.leases.ended(client);
   cluster.pass(1000);
-  const later = [run(hosts[0]!), run(hosts[1]!, NOW - 1), run(hosts[2]!, NOW + 1)];
+  const later = [run(hosts[0]), run(hosts[1], NOW - 1), run(hosts[2], NOW + 1)];
   cluster.pass(2000);
   expect(later.map(({ heard }) => heard().at(-1))).toEqual(['begun', 'begun', 'grant']);
 });
 
 test('a job that was granted, but has not started, runs on another host, and leaves no trace', () => {
   const { cluster, agents, hosts } = start();
-  const earlier = run(hosts[0]!, NOW - 3);
+  const earlier = run(hosts[0], NOW - 3);
   cluster.pass(2000);
-  hosts[0]!.leases.ended(earlier.client);
-  const late = run(hosts[1]!);
+  hosts[0].leases.ended(earlier.client);
+  const late = run(hosts[1]);
   cluster.pass(2000);
   expect(late.heard()).toContain('grant');
-  hosts[1]!.leases.ended(late.client, { isUnused: true });
+  hosts[1].leases.ended(late.client, { isUnused: true });
   cluster.pass(2000);
-  expect(agents[2]!.node.notes('period')).toMatchObject([{ name: 'backup', sinceS: (NOW - 3) * HOUR_S }]);
-  const next = run(hosts[2]!);
+  expect(agents[2].node.notes('period')).toMatchObject([{ name: 'backup', sinceS: (NOW - 3) * HOUR_S }]);
+  const next = run(hosts[2]);
   cluster.pass(2000);
   expect(next.heard()).toContain('grant');
 });
@@ -70,12 +65,12 @@ test('hosts that wait for the lock do not get it after the job has run', () => {
   const sinceMs = cluster.scheduler.nowMs;
   hosts[holder]!.leases.ended(runs[holder]!.client);
   cluster.pass(5000);
-  expect(cluster.told(agents[0]!, 'lock-acquired', sinceMs)).toEqual([]);
+  expect(cluster.told(agents[0], 'lock-acquired', sinceMs)).toEqual([]);
 });
 
 test('a host that fails before its period is in the record does not use it up', () => {
   const { cluster, agents, hosts } = start();
-  const [first, second] = hosts as [AgentProcess, AgentProcess];
+  const [first, second] = hosts;
   const command = first.command.bind(first);
   const late: (() => void)[] = [];
   first.command = (asked, done) => (asked.kind === 'note' ? late.push(() => command(asked, done)) : command(asked, done));
@@ -84,7 +79,7 @@ test('a host that fails before its period is in the record does not use it up', 
   const next = run(second);
   cluster.pass(1000);
   expect([failed.heard().at(-1), next.heard().at(-1)]).toEqual(['deciding', 'taken']);
-  cluster.cut([agents[0]!], agents.slice(1));
+  cluster.cut([agents[0]], agents.slice(1));
   cluster.pass(10_000);
   expect(next.heard()).toContain('grant');
   cluster.heal();
@@ -117,7 +112,7 @@ test.each([
   ['was lost', false],
 ])('a job starts once if the answer to its note is missing, and the note %s', (_, isSent) => {
   const { cluster, hosts } = start();
-  const [host] = hosts as [AgentProcess];
+  const [host] = hosts;
   const command = host.command.bind(host);
   let notes = 0;
   host.command = (asked, done) => {

@@ -2,78 +2,61 @@
 
 import { describe, expect, test } from 'vitest';
 import { REPLACE_AFTER_MS } from '../support/simulated-agent.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { type SimulatedAgent, SimulatedCluster, seedsOf } from '../support/simulated-cluster.ts';
 import { atRest, quorate, watched } from '../support/watch.ts';
-
-function votersSeenBy(agent: SimulatedAgent): string[] {
-  return (agent.node.record?.voters.map(({ name }) => name) ?? []).sort();
-}
-
-/** Three voters, which is the maximum, and a fourth member. */
-function full(): { cluster: SimulatedCluster; all: SimulatedAgent[] } {
-  const cluster = watched(new SimulatedCluster());
-  const all = cluster.addAgents(4, () => ({ maxVoters: 3 }));
-  cluster.pass(20_000);
-  expect([all.map(quorate), votersSeenBy(all[0]!)]).toStrictEqual([
-    [true, true, true, true],
-    ['n1', 'n2', 'n3'],
-  ]);
-  return { cluster, all };
-}
 
 describe('with the maximum number of voters', () => {
   test('a failed voter is replaced after ten minutes, and can become a voter again', () => {
-    const { cluster, all } = full();
+    const { cluster, all } = atRest(4, { maxVoters: 3 });
     const [n1, n2, n3, n4] = all;
-    cluster.cut([n3!], [n1!, n2!, n4!]);
+    cluster.cut([n3], [n1, n2, n4]);
     cluster.pass(REPLACE_AFTER_MS - 10_000);
-    expect(votersSeenBy(n1!)).toStrictEqual(['n1', 'n2', 'n3']);
+    expect(n1.voters()).toStrictEqual(['n1', 'n2', 'n3']);
     cluster.pass(40_000);
     cluster.heal();
     cluster.pass(20_000);
-    expect([quorate(n3!), votersSeenBy(n3!)]).toStrictEqual([true, ['n1', 'n2', 'n4']]);
-    n4!.driver.halt();
+    expect([quorate(n3), n3.voters()]).toStrictEqual([true, ['n1', 'n2', 'n4']]);
+    n4.driver.halt();
     cluster.pass(REPLACE_AFTER_MS + 30_000);
-    expect(votersSeenBy(n1!)).toStrictEqual(['n1', 'n2', 'n3']);
+    expect(n1.voters()).toStrictEqual(['n1', 'n2', 'n3']);
   });
 });
 
 describe('a voter that was removed while it was down can become a voter again', () => {
   // On a slow disk, it is quorate before it has the new record.
   test.each([1, 500])('with disk writes of %d ms', (diskMs) => {
-    const { cluster, all } = atRest(3);
+    const { cluster, all, seeds } = atRest(3);
     const [n1, , n3] = all;
-    n3!.command({ kind: 'stop' });
+    n3.command({ kind: 'stop' });
     cluster.pass(5_000);
-    n1!.command({ kind: 'forget', name: 'n3' });
+    n1.command({ kind: 'forget', name: 'n3' });
     cluster.pass(2_000);
-    expect(votersSeenBy(n1!)).toStrictEqual(['n1', 'n2']);
-    cluster.restart(n3!, { seeds: all.map(({ address }) => address as string), diskMs });
+    expect(n1.voters()).toStrictEqual(['n1', 'n2']);
+    cluster.restart(n3, { seeds, diskMs });
     cluster.pass(40_000);
-    expect(votersSeenBy(n1!)).toStrictEqual(['n1', 'n2', 'n3']);
+    expect(n1.voters()).toStrictEqual(['n1', 'n2', 'n3']);
   });
 });
 
 describe('after a power cut', () => {
   /** All agents end at the same time. Only the first two are restarted. */
-  function cutShort(): { cluster: SimulatedCluster; back: SimulatedAgent[]; lost: SimulatedAgent; seeds: string[] } {
-    const { cluster, all } = atRest(3);
+  function cutShort(): { cluster: SimulatedCluster; back: SimulatedAgent[]; lost: SimulatedAgent; seeds: readonly string[] } {
+    const { cluster, all, seeds } = atRest(3);
     for (const one of all) one.driver.halt();
     cluster.pass(10_000);
-    const seeds = all.map(({ address }) => address as string);
     const back = all.slice(0, 2).map((one) => cluster.restart(one, { seeds }));
     cluster.pass(15_000);
     expect(back.map(quorate)).toStrictEqual([true, true]);
-    return { cluster, back, lost: all[2]!, seeds };
+    return { cluster, back, lost: all[2], seeds };
   }
 
   test('a missing voter can be forgotten by name', () => {
     const { cluster, back } = cutShort();
-    expect(votersSeenBy(back[0]!)).toStrictEqual(['n1', 'n2', 'n3']);
+    expect(back[0]!.voters()).toStrictEqual(['n1', 'n2', 'n3']);
     const forget = back[1]!.command({ kind: 'forget', name: 'n3' });
     cluster.pass(10_000);
     expect(forget.result).toStrictEqual({ kind: 'done' });
-    expect(votersSeenBy(back[0]!)).toStrictEqual(['n1', 'n2']);
+    expect(back[0]!.voters()).toStrictEqual(['n1', 'n2']);
   });
 
   test('a voter that returns with an empty disk is replaced immediately', () => {
@@ -89,35 +72,20 @@ test('one of two failed voters can return with an empty disk', () => {
   const { cluster, all } = atRest(5);
   for (const one of all.slice(3)) one.driver.halt();
   cluster.pass(10_000);
-  cluster.addAgent({ name: 'n5', address: all[4]!.address, seeds: [all[0]!.address as string], cluster: null });
+  cluster.addAgent({ name: 'n5', address: all[4].address, seeds: [all[0].address], cluster: null });
   cluster.pass(60_000);
   // Four of five are alive: one more can be removed.
-  expect(votersSeenBy(all[0]!)).toStrictEqual(['n1', 'n2', 'n3', 'n4', 'n5']);
+  expect(all[0].voters()).toStrictEqual(['n1', 'n2', 'n3', 'n4', 'n5']);
 });
 
-function problemsOf(agent: SimulatedAgent): string[] {
-  return agent.problems().map(({ code, message, hint }) => `${code}: ${message} → ${hint}`);
-}
-
 describe('without a majority', () => {
-  /** Two of three voters came back without their state. */
-  function emptied(): { cluster: SimulatedCluster; all: SimulatedAgent[]; back: SimulatedAgent[] } {
-    const { cluster, all } = atRest(3);
-    for (const one of all.slice(1)) one.driver.halt();
-    cluster.pass(10_000);
-    const seeds = all.map(({ address }) => address as string);
-    const back = all.slice(1).map(({ node, address }) => cluster.addAgent({ name: node.name, address, seeds, cluster: null }));
-    cluster.pass(20_000);
-    return { cluster, all, back };
-  }
-
   test('a joining member reports what it waits for', () => {
     const { cluster, all } = atRest(3);
     for (const one of all.slice(1)) one.driver.halt();
     cluster.pass(10_000);
-    const joiner = cluster.addAgent({ name: 'n4', seeds: [all[0]!.address as string], cluster: null });
+    const joiner = cluster.join('n4', all[0]);
     cluster.pass(10_000);
-    expect([joiner.node.standing, problemsOf(joiner)]).toStrictEqual([
+    expect([joiner.node.standing, joiner.problemLines()]).toStrictEqual([
       'joining',
       [
         expect.stringMatching(
@@ -128,9 +96,13 @@ describe('without a majority', () => {
   });
 
   test('because two of three disks were lost, all agents report that with a hint', () => {
-    const { all, back } = emptied();
-    for (const one of [all[0]!, ...back])
-      expect(problemsOf(one)).toContainEqual(
+    const { cluster, all, seeds } = atRest(3);
+    for (const one of all.slice(1)) one.driver.halt();
+    cluster.pass(10_000);
+    const back = all.slice(1).map(({ node, address }) => cluster.addAgent({ name: node.name, address, seeds, cluster: null }));
+    cluster.pass(20_000);
+    for (const one of [all[0], ...back])
+      expect(one.problemLines()).toContainEqual(
         expect.stringMatching(
           /^votes-lost: n2, n3 came back without the old state: 1 of 3 voters are left, .* on n1: quorate recover n2 n3$/,
         ),
@@ -140,18 +112,18 @@ describe('without a majority', () => {
   test('because three of five disks were lost, `recover` is suggested on a live host', () => {
     const { cluster, all } = atRest(5);
     const [dead, alive, ...emptied] = all;
-    for (const one of [dead!, ...emptied]) one.driver.halt();
+    for (const one of [dead, ...emptied]) one.driver.halt();
     cluster.pass(10_000);
-    const seeds = [alive!.address as string];
+    const seeds = [alive.address];
     for (const { node, address } of emptied) cluster.addAgent({ name: node.name, address, seeds, cluster: null });
     cluster.pass(20_000);
-    expect(problemsOf(alive!)).toContainEqual(expect.stringMatching(/^votes-lost: .* on n2: quorate recover( n\d){3}$/));
+    expect(alive.problemLines()).toContainEqual(expect.stringMatching(/^votes-lost: .* on n2: quorate recover( n\d){3}$/));
   });
 });
 
 test('duplicate names in a new cluster do not cause a hint to use `recover`', () => {
   const cluster = watched(new SimulatedCluster());
-  const seeds = [1, 2, 3].map((i) => `10.0.0.${i}:7946`);
+  const seeds = seedsOf(3);
   const all = seeds.map(() => cluster.addAgent({ name: 'a', seeds, cluster: null }));
   cluster.pass(30_000);
   // Two of them created a cluster at once, so one gave way. It starts again, like the service of the agent.
@@ -159,7 +131,7 @@ test('duplicate names in a new cluster do not cause a hint to use `recover`', ()
   cluster.pass(30_000);
   expect(all.map(({ exit }) => exit?.reason ?? '').sort()).toStrictEqual(['', 'name-clash', 'name-clash']);
   const kept = all.find(({ exit }) => exit === null)!;
-  expect(problemsOf(kept).join()).not.toContain('votes-lost');
+  expect(kept.problemLines().join()).not.toContain('votes-lost');
   const renamed = all.filter((one) => one !== kept).map((one, i) => cluster.restart(one, { seeds, name: `b${i}` }));
   cluster.pass(30_000);
   expect([kept, ...renamed].map(quorate)).toStrictEqual([true, true, true]);
@@ -168,20 +140,22 @@ test('duplicate names in a new cluster do not cause a hint to use `recover`', ()
 test('a cluster with a single voter says that it depends on this host', () => {
   const { cluster, all } = atRest(3);
   for (const remove of ['n3', 'n2']) {
-    all[0]!.command({ kind: 'voters', remove });
+    all[0].command({ kind: 'voters', remove });
     cluster.pass(60_000);
   }
-  expect(problemsOf(all[0]!)).toStrictEqual([
+  expect(all[0].problemLines()).toStrictEqual([
     expect.stringContaining('there is only one voter: if it fails, all hosts stop their services'),
   ]);
 });
 
 test('a vote that an operator removed is only given back by an operator', () => {
   const { cluster, all } = atRest(3);
-  all[0]!.command({ kind: 'voters', remove: 'n3' });
+  all[0].command({ kind: 'voters', remove: 'n3' });
   cluster.pass(60_000);
-  expect(votersSeenBy(all[0]!)).toStrictEqual(['n1', 'n2']);
-  expect(problemsOf(all[0]!)).toStrictEqual([expect.stringMatching(/^can-lose-none: .* → make it a voter again: quorate voters add n3$/)]);
+  expect(all[0].voters()).toStrictEqual(['n1', 'n2']);
+  expect(all[0].problemLines()).toStrictEqual([
+    expect.stringMatching(/^can-lose-none: .* → make it a voter again: quorate voters add n3$/),
+  ]);
 });
 
 describe('a voter that is forgotten while there is no majority, and is back before there is one, keeps its vote', () => {
@@ -189,19 +163,18 @@ describe('a voter that is forgotten while there is no majority, and is back befo
     ['where it was known to have failed', false],
     ['where it has not been heard since the start', true],
   ])('%s', (_where, isPowerCut) => {
-    const { cluster, all } = atRest(3);
-    const seeds = all.map(({ address }) => address as string);
+    const { cluster, all, seeds } = atRest(3);
     for (const one of all.slice(isPowerCut ? 0 : 1).reverse()) {
       one.driver.halt();
       cluster.pass(isPowerCut ? 0 : 10_000);
     }
     cluster.pass(5_000);
-    const n1 = isPowerCut ? cluster.restart(all[0]!, { seeds }) : all[0]!;
+    const n1 = isPowerCut ? cluster.restart(all[0], { seeds }) : all[0];
     cluster.pass(3_000);
     expect(n1.command({ kind: 'forget', name: 'n3' }).result).toStrictEqual({ kind: 'done' });
     cluster.pass(5_000);
     for (const one of all.slice(1)) cluster.restart(one, { seeds });
     cluster.pass(60_000);
-    expect(votersSeenBy(n1)).toStrictEqual(['n1', 'n2', 'n3']);
+    expect(n1.voters()).toStrictEqual(['n1', 'n2', 'n3']);
   });
 });

@@ -1,31 +1,19 @@
 // Commands and restarts at unusual times, and with copies of a state directory.
 
 import { describe, expect, test } from 'vitest';
-import { address, nodeId } from '../../src/core/index.ts';
-import { SimulatedCluster } from '../support/simulated-cluster.ts';
-import { leads, quorate } from '../support/watch.ts';
-
-/** The state of n2 is copied; afterwards the original continues to vote and to adopt records. */
-function outdatedCopy() {
-  const cluster = new SimulatedCluster();
-  const all = cluster.addAgents(3);
-  cluster.pass(10_000);
-  const original = all[1]!;
-  const copied = original.saved.at(-1)!;
-  all[0]!.command({ kind: 'voters', remove: 'n3' });
-  cluster.pass(10_000);
-  return { cluster, all, original, copied };
-}
+import { nodeId } from '../../src/core/index.ts';
+import { ELSEWHERE, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { atRest, leads, quorate } from '../support/watch.ts';
 
 describe('commands at unusual times', () => {
   test('a leave is answered when the disk fails', () => {
     const cluster = new SimulatedCluster();
     const [one] = cluster.addAgents(1);
     cluster.pass(1000);
-    one!.host.disk.health = 'full';
-    const leave = one!.command({ kind: 'leave' });
+    one.host.disk.health = 'full';
+    const leave = one.command({ kind: 'leave' });
     cluster.pass(1000);
-    expect(one!.exit?.reason).toBe('storage');
+    expect(one.exit?.reason).toBe('storage');
     expect(leave.result?.kind).toBe('refused');
   });
 
@@ -46,19 +34,18 @@ describe('commands at unusual times', () => {
 
 describe('a copied state directory', () => {
   test('that is started repeatedly exits each time', () => {
-    const { cluster, original, copied } = outdatedCopy();
-    let state = copied;
+    const { cluster, all } = atRest(3, {}, 10_000);
+    const original = all[1];
+    let { state } = original;
+    // The original continues to vote and to adopt records.
+    all[0].command({ kind: 'voters', remove: 'n3' });
+    cluster.pass(10_000);
     for (let i = 0; i < 5; i++) {
-      const copy = cluster.addAgent({
-        name: 'n2',
-        address: address('10.0.0.77:7946'),
-        state,
-        nonce: `c${i}`.repeat(16),
-      });
+      const copy = cluster.addAgent({ name: 'n2', address: ELSEWHERE, state, nonce: `c${i}`.repeat(16) });
       cluster.pass(25_000);
       expect(copy.exit?.reason).toBe('superseded');
       expect([original.exit, original.node.standing]).toStrictEqual([null, 'quorate']);
-      state = copy.saved.at(-1)!;
+      state = copy.state;
     }
   });
 
@@ -66,7 +53,7 @@ describe('a copied state directory', () => {
     const cluster = new SimulatedCluster();
     const [founder] = cluster.addAgents(1);
     const image = { id: nodeId('e'.repeat(32)), cluster: null };
-    const one = cluster.addAgent({ name: 'n8', ...image, seeds: [founder!.address], nonce: 'a'.repeat(32) });
+    const one = cluster.addAgent({ name: 'n8', ...image, seeds: [founder.address], nonce: 'a'.repeat(32) });
     cluster.pass(2000);
     // Its seed is the other copy.
     const other = cluster.addAgent({ name: 'n9', ...image, seeds: [one.address], nonce: 'b'.repeat(32) });
@@ -78,10 +65,7 @@ describe('a copied state directory', () => {
 // Two others reported different last counters of a dead process, and the higher one looked like a sign of life. That doubled the outage.
 test('voters that restart when the leader has died are soon quorate and replace it, at any time', () => {
   for (let k = 32; k < 40; k++) {
-    const cluster = new SimulatedCluster();
-    const all = cluster.addAgents(5, () => ({ maxVoters: 3 }));
-    cluster.pass(20_000 + 97 * k);
-    const leader = all.find(leads)!;
+    const { cluster, all, leader } = atRest(5, { maxVoters: 3 }, 20_000 + 97 * k);
     leader.driver.halt();
     const back = all
       .slice(0, 3)
@@ -89,7 +73,7 @@ test('voters that restart when the leader has died are soon quorate and replace 
       .map((one) => {
         one.driver.halt();
         cluster.pass(100);
-        return cluster.restart(one, { seeds: [all[4]!.address] });
+        return cluster.restart(one, { seeds: [all[4].address] });
       });
     cluster.pass(7000);
     expect([k, back.map(quorate)]).toStrictEqual([k, [true, true]]);

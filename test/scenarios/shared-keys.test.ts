@@ -2,8 +2,8 @@
 
 import { expect, test } from 'vitest';
 import { SharedValues, type SharedValuesParts, type Written } from '../../src/agent/standby/shared-values.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
-import { atRest, watched } from '../support/watch.ts';
+import type { SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { atRest } from '../support/watch.ts';
 
 let drawn = 0;
 
@@ -61,7 +61,7 @@ test('a write needs the version that was read, and answers with the new one', as
 
 test('a service cannot use up the space of the others, and does not see their values', async () => {
   const { cluster, all } = atRest(3);
-  const keys = keysOf(all[0]!);
+  const keys = keysOf(all[0]);
   for (const key of 'abcdefgh') await answers(cluster, keys.write({ ...SYNC, key, value: 'x' }));
   expect(await answers(cluster, keys.write({ ...SYNC, value: 'x' }))).toMatchObject([{ code: 'invalid' }]);
   expect(await answers(cluster, keys.write({ ...SYNC, name: 'main.b', value: 'y' }))).toMatchObject([{ kind: 'done' }]);
@@ -69,10 +69,8 @@ test('a service cannot use up the space of the others, and does not see their va
 });
 
 test('a long value is written while two of the voters only reach each other through another host', async () => {
-  const cluster = watched(new SimulatedCluster());
-  const all = cluster.addAgents(4, () => ({ maxVoters: 3 }));
-  cluster.pass(20_000);
-  const [one, other, third, helper] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent, SimulatedAgent];
+  const { cluster, all } = atRest(4, { maxVoters: 3 });
+  const [one, other, third, helper] = all;
   third.driver.halt();
   cluster.cut([one], [other]);
   cluster.pass(10_000);
@@ -104,7 +102,7 @@ test('settings with 200 rules of pg_hba are stored, and longer ones are refused 
 
 test('a write without an answer can still happen, so this host does not show the keys until that is certain', async () => {
   const { cluster, all } = atRest(3);
-  const [cut, ...others] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
+  const [cut, ...others] = all;
   const keys = keysOf(cut);
   await answers(cluster, keys.write({ ...SYNC, value: 'a' }));
   const write = keys.write({ ...SYNC, value: 'b' });
@@ -113,21 +111,21 @@ test('a write without an answer can still happen, so this host does not show the
   expect(keys.read('main')).toBeNull();
   cluster.heal();
   cluster.pass(30_000);
-  expect(keys.read('main')?.keys.sync?.value).toBe(keysOf(others[0]).read('main')?.keys.sync?.value);
+  expect(keys.read('main')?.keys.sync?.value).toBe(keysOf(all[1]).read('main')?.keys.sync?.value);
 });
 
 test('during a patience, a host that is cut off does not show a value that its own write has replaced', async () => {
   const { cluster, all } = atRest(3);
-  const [cut, ...others] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
+  const [cut, ...others] = all;
   const keys = keysOf(cut);
   cut.command({ kind: 'patience', ms: 300_000, forMs: null });
   cluster.pass(5000);
   await answers(cluster, keys.write({ ...SYNC, value: 'a' }), keys.write({ ...SYNC, name: 'other', value: 'a' }));
   // The voters get the request, but no answer arrives.
-  for (const other of others) cluster.cuts.add(`${other.address} > ${cut.address}`);
+  cluster.cutOneWay(others, [cut]);
   void keys.write({ ...SYNC, value: 'b' });
   cluster.pass(4000);
-  expect(keysOf(others[0]).read('main')?.keys.sync?.value).toBe('b');
+  expect(keysOf(all[1]).read('main')?.keys.sync?.value).toBe('b');
   for (let second = 0; second < 90; second++) {
     expect(keys.read('main')).toBeNull();
     cluster.pass(1000);
@@ -140,7 +138,7 @@ test('during a patience, a host that is cut off does not show a value that its o
 
 test('a host that waits for the voters for longer than its service does not show the old value', () => {
   const { cluster, all } = atRest(3);
-  const keys = keysOf(all[0]!, () => {});
+  const keys = keysOf(all[0], () => {});
   void keys.write({ ...SYNC, value: 'a' });
   cluster.pass(1000);
   expect(keys.read('main')).not.toBeNull();

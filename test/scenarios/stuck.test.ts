@@ -4,15 +4,15 @@ import { expect, test } from 'vitest';
 import type { DurableState } from '../../src/core/index.ts';
 import { timeUntil } from '../support/holders.ts';
 import { ballotOf, changeOf } from '../support/records.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import type { SimulatedAgent } from '../support/simulated-cluster.ts';
 import { atRest, quorate } from '../support/watch.ts';
 
 test('two voters that each accepted the end of the other become quorate again', () => {
   const { cluster, all } = atRest(2);
-  const [a, b] = all as [SimulatedAgent, SimulatedAgent];
+  const [a, b] = all;
   for (const one of all) one.driver.halt();
   const accepting = (self: SimulatedAgent, other: SimulatedAgent, ordinal: number): DurableState => {
-    const state = self.saved.at(-1)!;
+    const state = self.state;
     const ballot = ballotOf(100 + ordinal, ordinal);
     const change = changeOf({ ends: [{ id: other.node.id, how: 'silent' }] });
     return { ...state, acceptor: { version: state.record!.version + 1, promised: ballot, accepted: { ballot, change } } };
@@ -25,10 +25,8 @@ test('two voters that each accepted the end of the other become quorate again', 
 
 // The voters proposed to remove its session from the list, and also to end it. That was refused each time, so no host got a session for a minute.
 test('after a partition in which an operator has forgotten a fenced host, the voters are quorate soon', () => {
-  const cluster = new SimulatedCluster();
-  const all = cluster.addAgents(4, () => ({ maxVoters: 3 }));
-  const [n1, n2, n3, n4] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent, SimulatedAgent];
-  cluster.pass(20_000);
+  const { cluster, all } = atRest(4, { maxVoters: 3 });
+  const [n1, n2, n3, n4] = all;
   cluster.cut([n4], [n1, n2, n3]);
   while (quorate(n4)) cluster.pass(5);
   cluster.pass(100);
@@ -52,14 +50,13 @@ test('after a partition in which an operator has forgotten a fenced host, the vo
 
 // It doubted its vote after the pause, but never asked the others, because it had a session. So it never voted again, and was never quorate.
 test('a voter that was paused before its first lease is quorate soon', () => {
-  const cluster = new SimulatedCluster();
-  const [n1, n2, n3] = cluster.addAgents(3);
-  cluster.pass(20_000);
-  n3!.driver.halt();
-  for (const one of [n1!, n2!]) one.command({ kind: 'stop' });
+  const { cluster, all } = atRest(3);
+  const [n1, n2, n3] = all;
+  n3.driver.halt();
+  for (const one of [n1, n2]) one.command({ kind: 'stop' });
   cluster.pass(3000);
-  const a = cluster.restart(n1!, { seeds: [n2!.address] });
-  const b = cluster.restart(n2!, { seeds: [n1!.address] });
+  const a = cluster.restart(n1, { seeds: [n2.address] });
+  const b = cluster.restart(n2, { seeds: [n1.address] });
   const before = a.node.sessionNumber;
   const hasSession = (): boolean => a.node.sessionNumber > before;
   for (let ms = 0; ms < 20_000 && !hasSession(); ms++) cluster.pass(1);
@@ -70,7 +67,7 @@ test('a voter that was paused before its first lease is quorate soon', () => {
   cluster.pass(10_000);
   a.resume();
   cluster.pass(1000);
-  const all = [a, cluster.restart(b), cluster.restart(n3!)];
+  const back = [a, cluster.restart(b), cluster.restart(n3)];
   cluster.pass(120_000);
-  expect(all.map(quorate)).toStrictEqual([true, true, true]);
+  expect(back.map(quorate)).toStrictEqual([true, true, true]);
 });

@@ -1,30 +1,15 @@
 // Two clusters with the same name and key that meet (R11): one of them continues, and no service runs twice.
 
 import { describe, expect, test } from 'vitest';
-import { type NodeId, newClusterId } from '../../src/core/index.ts';
-import { holds, playOn, request } from '../support/holders.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
+import { DATED, holds, playOn, request, WALL_MS, watchHolders } from '../support/holders.ts';
+import { type Agents, type SimulatedAgent, SimulatedCluster, seedsOf } from '../support/simulated-cluster.ts';
 import { quorate } from '../support/watch.ts';
 
-const WALL_MS = 1_790_000_000_000;
 const DAY_MS = 86_400_000;
-
-/** For how long two agents have held the lock. */
-function watchHolders(cluster: SimulatedCluster): { twiceMs: number } {
-  const box = { twiceMs: 0 };
-  let lastMs = cluster.scheduler.nowMs;
-  let wasTwice = false;
-  cluster.onInstant = () => {
-    if (wasTwice) box.twiceMs += cluster.scheduler.nowMs - lastMs;
-    lastMs = cluster.scheduler.nowMs;
-    wasTwice = cluster.agents.filter(holds('web')).length > 1;
-  };
-  return box;
-}
 
 test('a cluster does not give way to a new one that was created with a wrong clock', () => {
   const cluster = new SimulatedCluster();
-  const names = Array.from({ length: 6 }, (_, i) => `10.0.0.${i + 1}:7946`);
+  const names = seedsOf(6);
   const found = (ordinals: readonly number[], wallMs: number): SimulatedAgent[] => {
     const seeds = ordinals.map((i) => names[i]!);
     return ordinals.map((i) => cluster.addAgent({ name: `n${i + 1}`, cluster: null, seeds, wallMs }));
@@ -44,11 +29,11 @@ test('a cluster does not give way to a new one that was created with a wrong clo
 });
 
 describe('quorate recover', () => {
-  const options = { maxVoters: 5, diskMs: 5, wallMs: WALL_MS, cluster: newClusterId(WALL_MS, 'abcdef0123') };
+  const options = { maxVoters: 5, diskMs: 5, ...DATED };
 
-  function running(count: number): { readonly cluster: SimulatedCluster; readonly all: SimulatedAgent[] } {
+  function running(count: number): { readonly cluster: SimulatedCluster; readonly all: Agents } {
     const cluster = new SimulatedCluster();
-    const all = cluster.addAgents(count, () => options);
+    const all = cluster.addAgents(count, options);
     cluster.pass(15_000);
     for (const one of all) request(one, 'web');
     cluster.pass(5000);
@@ -109,13 +94,13 @@ describe('quorate recover', () => {
     for (const one of lost) one.driver.halt();
     cluster.pass(60_000);
     const box = watchHolders(cluster);
-    const rest = [n1!, n2!];
+    const rest = [n1, n2];
     const names = lost.map(({ node }) => node.name);
     rest[0]!.command({ kind: 'recover', lost: names });
     playOn(cluster, rest, apartMs);
     rest[1]!.command({ kind: 'recover', lost: names });
     playOn(cluster, rest, 30_000);
-    const clusters = new Set<NodeId | string | null>(rest.map(({ node }) => node.clusterId));
+    const clusters = new Set(rest.map(({ node }) => node.clusterId));
     expect([box.twiceMs, rest.map(quorate), clusters.size]).toStrictEqual([0, [true, true], 1]);
   });
 });

@@ -15,7 +15,7 @@ function levelAt(agent: SimulatedAgent): number {
 
 test('a new version can be removed for an hour; then the record uses it, and old members run nothing and say why', () => {
   const cluster = watched(new SimulatedCluster());
-  let [a, b, c] = cluster.addAgents(3, () => PROFILE) as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
+  let [a, b, c] = cluster.addAgents(3, PROFILE);
   cluster.pass(60_000);
   const restartWith = (level: number, agent: SimulatedAgent): SimulatedAgent => {
     agent.command({ kind: 'stop' });
@@ -24,7 +24,7 @@ test('a new version can be removed for an hour; then the record uses it, and old
     cluster.pass(30_000);
     return again;
   };
-  const old = cluster.addAgent({ name: 'n4', cluster: null, seeds: [a.address], canVote: false, ...PROFILE });
+  const old = cluster.join('n4', a, { canVote: false, ...PROFILE });
   cluster.pass(10_000);
 
   a = restartWith(2, a);
@@ -50,9 +50,9 @@ test('a new version can be removed for an hour; then the record uses it, and old
   expect([a, b, c].map(levelAt)).toStrictEqual([2, 2, 2]);
 
   const returned = cluster.restart(old, { ...PROFILE, canVote: false, level: 1 });
-  const fresh = cluster.addAgent({ name: 'n5', cluster: null, seeds: [a.address], ...PROFILE, level: 1 });
+  const fresh = cluster.join('n5', a, { ...PROFILE, level: 1 });
   cluster.pass(60_000);
   expect([a, b, c, returned, fresh].map(quorate)).toStrictEqual([true, true, true, false, false]);
-  for (const agent of [returned, fresh]) expect(agent.problems().map(({ code }) => code)).toContain('outdated');
+  for (const agent of [returned, fresh]) expect(agent.problemCodes()).toContain('outdated');
   expect(quorate(restartWith(2, returned))).toBe(true);
 }, 180_000);

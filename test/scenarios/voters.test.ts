@@ -2,35 +2,21 @@
 
 import { describe, expect, test } from 'vitest';
 import { PROFILES } from '../../src/core/index.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
-import { atRest, leads, quorate, watched } from '../support/watch.ts';
+import { SimulatedCluster } from '../support/simulated-cluster.ts';
+import { atRest, grown, leads, quorate } from '../support/watch.ts';
 
 const { dwellMs } = PROFILES.lan;
-
-function votersSeenBy(agent: SimulatedAgent): string[] {
-  return agent.node.record?.voters.map(({ name }) => name) ?? [];
-}
-
-/** One agent that creates the cluster, and others that join it. */
-function grown(count: number, ms = 60_000): { cluster: SimulatedCluster; all: SimulatedAgent[] } {
-  const cluster = watched(new SimulatedCluster());
-  const founder = cluster.addAgent({ name: 'n1' });
-  const all = [founder];
-  for (let i = 2; i <= count; i++) all.push(cluster.addAgent({ name: `n${i}`, seeds: [founder.address], cluster: null }));
-  cluster.pass(ms);
-  return { cluster, all };
-}
 
 describe('a growing cluster', () => {
   test('has one voter with two members', () => {
     const { all } = grown(2, 120_000);
-    expect(all.map(votersSeenBy)).toStrictEqual([['n1'], ['n1']]);
+    expect(all.map((one) => one.voters())).toStrictEqual([['n1'], ['n1']]);
     expect(all.map(quorate)).toStrictEqual([true, true]);
   });
 
   test('gets two voters at once, and then one by one, without a fence', () => {
-    const { cluster, all } = grown(5);
-    for (const one of all) expect(votersSeenBy(one).length).toBe(5);
+    const { cluster, all } = grown(5, 60_000);
+    for (const one of all) expect(one.voters().length).toBe(5);
     expect(cluster.eventLog.filter(({ what }) => what.startsWith('fenced'))).toStrictEqual([]);
     const epochs = [2, 3, 4].map(
       (epoch) => cluster.eventLog.find(({ what }) => what.startsWith('record-changed') && what.includes(`epoch ${epoch}`))!.atMs,
@@ -65,21 +51,15 @@ describe('a growing cluster', () => {
   });
 
   test('increases its index with each voter', () => {
-    const cluster = new SimulatedCluster();
-    const all = cluster.addAgents(3, () => ({ maxVoters: 3 }));
-    cluster.pass(20_000);
-    const shown = (): string =>
-      all[0]!.node
-        .members(all[0]!.nowMs())
-        .map(({ name, isVoter }) => `${name} ${isVoter}`)
-        .join();
-    let [index, was, changes] = [all[0]!.node.index, shown(), 0];
-    all[1]!.command({ kind: 'leave' });
+    const { cluster, all } = atRest(3, { maxVoters: 3 });
+    const shown = (): string => JSON.stringify(all[0].members().map(({ name, isVoter }) => [name, isVoter]));
+    let [index, was, changes] = [all[0].node.index, shown(), 0];
+    all[1].command({ kind: 'leave' });
     for (let ms = 0; ms < 20_000; ms += 10) {
       cluster.pass(10);
       if (shown() === was) continue;
-      expect(all[0]!.node.index).toBeGreaterThan(index);
-      [index, was, changes] = [all[0]!.node.index, shown(), changes + 1];
+      expect(all[0].node.index).toBeGreaterThan(index);
+      [index, was, changes] = [all[0].node.index, shown(), changes + 1];
     }
     expect(changes).toBeGreaterThanOrEqual(1);
   });
@@ -91,16 +71,12 @@ describe('a growing cluster', () => {
     for (const name of ['a2', 'a3', 'b1', 'b2', 'c1'])
       cluster.addAgent({ name, zone: name[0]!, cluster: null, seeds: [first.address], maxVoters: 3 });
     cluster.pass(60_000);
-    expect(
-      votersSeenBy(first)
-        .map((name) => name[0]!)
-        .sort(),
-    ).toStrictEqual(['a', 'b', 'c']);
+    expect(first.voters().map((name) => name[0])).toStrictEqual(['a', 'b', 'c']);
   });
 
   test('has at most seven voters', () => {
     const { all } = grown(9, 90_000);
-    for (const one of all) expect(votersSeenBy(one).length).toBe(7);
+    for (const one of all) expect(one.voters().length).toBe(7);
     expect(all.map(quorate)).toStrictEqual(all.map(() => true));
   });
 });
@@ -108,59 +84,57 @@ describe('a growing cluster', () => {
 describe('a voter that leaves', () => {
   test('goes only when a majority of those who remain has the record without it', () => {
     const { cluster, all, t0 } = atRest(5);
-    all[2]!.command({ kind: 'leave' });
+    all[2].command({ kind: 'leave' });
     let known = 0;
-    for (let i = 0; i < 2_000 && cluster.told(all[2]!, 'member-left', t0).length === 0; i++) {
+    for (let i = 0; i < 2_000 && cluster.told(all[2], 'member-left', t0).length === 0; i++) {
       cluster.pass(5);
-      known = all.filter((one) => one !== all[2] && votersSeenBy(one).length === 4).length;
+      known = all.filter((one) => one !== all[2] && one.voters().length === 4).length;
     }
     expect(known).toBeGreaterThanOrEqual(3);
     cluster.pass(5_000);
-    expect(all[2]!.exit?.reason).toBe('left');
+    expect(all[2].exit?.reason).toBe('left');
     for (const one of all.filter((other) => other !== all[2])) {
-      expect([votersSeenBy(one), one.view('n3')?.state]).toStrictEqual([['n1', 'n2', 'n4', 'n5'], 'left']);
+      expect([one.voters(), one.view('n3')?.state]).toStrictEqual([['n1', 'n2', 'n4', 'n5'], 'left']);
     }
   });
 
   test('waits until the others are reachable', () => {
     const { cluster, all } = atRest(5);
-    cluster.cut([all[2]!], [all[0]!, all[1]!, all[3]!, all[4]!]);
-    const leave = all[2]!.command({ kind: 'leave' });
+    cluster.isolate(all[2]);
+    const leave = all[2].command({ kind: 'leave' });
     cluster.pass(60_000);
-    expect([all[2]!.exit, leave.result]).toStrictEqual([null, null]);
+    expect([all[2].exit, leave.result]).toStrictEqual([null, null]);
     cluster.heal();
     cluster.pass(15_000);
-    expect([all[2]!.exit?.reason, leave.result]).toStrictEqual(['left', { kind: 'done' }]);
-    expect(cluster.told(all[2]!, 'exits:')).toHaveLength(1);
-    expect(votersSeenBy(all[0]!)).toStrictEqual(['n1', 'n2', 'n4', 'n5']);
+    expect([all[2].exit?.reason, leave.result]).toStrictEqual(['left', { kind: 'done' }]);
+    expect(cluster.told(all[2], 'exits:')).toHaveLength(1);
+    expect(all[0].voters()).toStrictEqual(['n1', 'n2', 'n4', 'n5']);
   });
 
   test('is rejected if the others would have no majority', () => {
     const { cluster, all } = atRest(3);
-    all[2]!.driver.halt();
+    all[2].driver.halt();
     cluster.pass(10_000);
     const [one] = all;
-    expect(one!.command({ kind: 'leave' }).result).toStrictEqual({
+    expect(one.command({ kind: 'leave' }).result).toStrictEqual({
       kind: 'refused',
       code: 'would-lose-quorum',
       message: 'only 1 of the 2 voters that would remain are alive, and 2 are needed',
     });
-    expect(quorate(one!)).toBe(true);
+    expect(quorate(one)).toBe(true);
   });
 
   test('gives its vote to another member if it is the only voter', () => {
     const { cluster, all } = grown(2, 10_000);
-    const leave = all[0]!.command({ kind: 'leave' });
+    const leave = all[0].command({ kind: 'leave' });
     cluster.pass(30_000);
-    expect([all[0]!.exit?.reason, leave.result]).toStrictEqual(['left', { kind: 'done' }]);
-    expect([quorate(all[1]!), leads(all[1]!), votersSeenBy(all[1]!)]).toStrictEqual([true, true, ['n2']]);
+    expect([all[0].exit?.reason, leave.result]).toStrictEqual(['left', { kind: 'done' }]);
+    expect([quorate(all[1]), leads(all[1]), all[1].voters()]).toStrictEqual([true, true, ['n2']]);
   });
 
   test('is rejected if no other member can vote', () => {
-    const cluster = watched(new SimulatedCluster());
-    const one = cluster.addAgent({ name: 'n1' });
-    const other = cluster.addAgent({ name: 'n2', cluster: null, seeds: [one.address as string], canVote: false });
-    cluster.pass(10_000);
+    const { cluster, all } = grown(2, 10_000, (i) => ({ canVote: i === 1 }));
+    const [one, other] = all;
     expect(one.command({ kind: 'leave' }).result).toMatchObject({ kind: 'refused', code: 'would-lose-quorum' });
     expect(quorate(one)).toBe(true);
     other.command({ kind: 'leave' });
@@ -175,9 +149,7 @@ describe('a voter that leaves', () => {
     [2, 4],
     [3, 4],
   ])('at once with all others, %i voters of %i members, leaves a voter behind, and the rest its quorum', (maxVoters, count) => {
-    const cluster = watched(new SimulatedCluster());
-    const all = cluster.addAgents(count, () => ({ maxVoters }));
-    cluster.pass(20_000);
+    const { cluster, all } = atRest(count, { maxVoters });
     for (const one of all.slice(0, maxVoters)) one.command({ kind: 'leave' });
     cluster.pass(60_000);
     expect(all.slice(0, maxVoters).map(({ exit }) => exit?.reason)).toStrictEqual(Array.from({ length: maxVoters }, () => 'left'));
@@ -196,12 +168,10 @@ describe('a voter that leaves', () => {
 
 describe('a leader that is no longer a voter', () => {
   test('continues to lead, and can leave although it cannot propose changes (L5)', () => {
-    const { cluster, all } = atRest(5);
-    const leader = all.find(leads)!;
-    const others = all.filter((one) => one !== leader);
+    const { cluster, leader, others } = atRest(5);
     others[0]!.command({ kind: 'voters', remove: leader.node.name });
     cluster.pass(10_000);
-    expect([votersSeenBy(leader).length, leads(leader)]).toStrictEqual([4, true]);
+    expect([leader.voters().length, leads(leader)]).toStrictEqual([4, true]);
     leader.command({ kind: 'leave' });
     cluster.pass(5_000);
     expect(leader.exit?.reason).toBe('left');
@@ -212,14 +182,14 @@ describe('a leader that is no longer a voter', () => {
 describe('a returning voter', () => {
   test.each(['crashed', 'stopped'])('without its state replaces its old id, where it %s', (how) => {
     const { cluster, all } = atRest(3);
-    const lost = all[2]!;
+    const lost = all[2];
     if (how === 'crashed') lost.driver.halt();
     else lost.command({ kind: 'stop' });
     cluster.pass(10_000);
-    const again = cluster.addAgent({ name: 'n3', address: lost.address, seeds: [all[0]!.address], cluster: null });
+    const again = cluster.addAgent({ name: 'n3', address: lost.address, seeds: [all[0].address], cluster: null });
     cluster.pass(40_000);
     expect(again.node.id).not.toBe(lost.node.id);
-    const ids = all[0]!.node.record?.voters.map(({ id }) => id);
+    const ids = all[0].node.record?.voters.map(({ id }) => id);
     expect(ids).toContain(again.node.id);
     expect(ids).not.toContain(lost.node.id);
     expect([quorate(again), ids?.length]).toStrictEqual([true, 3]);
@@ -229,14 +199,14 @@ describe('a returning voter', () => {
   test('that was stopped keeps its vote until an operator removes it', () => {
     for (const isTold of [false, true]) {
       const { cluster, all } = atRest(3);
-      const ghost = all[2]!;
+      const ghost = all[2];
       ghost.command({ kind: 'stop' });
       cluster.pass(3_700_000);
-      expect([all[0]!.shown(), votersSeenBy(all[0]!)]).toStrictEqual(['n1:alive n2:alive', ['n1', 'n2', 'n3']]);
-      if (isTold) all[0]!.command({ kind: 'voters', remove: 'n3' });
-      else cluster.addAgent({ name: 'n4', seeds: [all[0]!.address], cluster: null });
+      expect([all[0].shown(), all[0].voters()]).toStrictEqual(['n1:alive n2:alive', ['n1', 'n2', 'n3']]);
+      if (isTold) all[0].command({ kind: 'voters', remove: 'n3' });
+      else cluster.join('n4', all[0]);
       cluster.pass(60_000);
-      expect(votersSeenBy(all[0]!)).toStrictEqual(isTold ? ['n1', 'n2'] : ['n1', 'n2', 'n3']);
+      expect(all[0].voters()).toStrictEqual(isTold ? ['n1', 'n2'] : ['n1', 'n2', 'n3']);
       expect(all.slice(0, 2).map(quorate)).toStrictEqual([true, true]);
     }
   });
@@ -245,16 +215,16 @@ describe('a returning voter', () => {
 describe('an operator', () => {
   test('can add and remove voters', () => {
     const { cluster, all } = atRest(3);
-    const extra = cluster.addAgent({ name: 'n4', seeds: [all[0]!.address], cluster: null });
+    const extra = cluster.join('n4', all[0]);
     cluster.pass(3_000);
     // Sent to a member that does not vote.
     expect(extra.command({ kind: 'voters', add: 'n4' }).result).toStrictEqual({ kind: 'done' });
     cluster.pass(3_000);
-    expect(votersSeenBy(all[0]!)).toStrictEqual(['n1', 'n2', 'n3', 'n4']);
-    all[1]!.command({ kind: 'voters', remove: 'n3' });
+    expect(all[0].voters()).toStrictEqual(['n1', 'n2', 'n3', 'n4']);
+    all[1].command({ kind: 'voters', remove: 'n3' });
     cluster.pass(6_000);
-    expect(votersSeenBy(all[0]!)).toStrictEqual(['n1', 'n2', 'n4']);
-    expect(quorate(all[2]!)).toBe(true);
+    expect(all[0].voters()).toStrictEqual(['n1', 'n2', 'n4']);
+    expect(quorate(all[2])).toBe(true);
   });
 
   test.each([
@@ -263,57 +233,52 @@ describe('an operator', () => {
     ['add nobody', { kind: 'voters', add: 'n9' }, 'no-such-member'],
   ] as const)('cannot %s', (_what, command, code) => {
     const { cluster, all } = atRest(3);
-    cluster.addAgent({ name: 'n4', seeds: [all[0]!.address], cluster: null });
+    cluster.join('n4', all[0]);
     cluster.pass(3_000);
-    expect(all[0]!.command(command).result).toMatchObject({ kind: 'refused', code });
+    expect(all[0].command(command).result).toMatchObject({ kind: 'refused', code });
   });
 });
 
 describe('the record’s number of voters (--max-voters)', () => {
   /** Three voters, which is the maximum, and two more members. */
-  function full(): { cluster: SimulatedCluster; all: SimulatedAgent[] } {
-    const cluster = watched(new SimulatedCluster());
-    const all = cluster.addAgents(5, (ordinal) => ({ maxVoters: 3, canVote: ordinal !== 5 }));
-    cluster.pass(20_000);
-    return { cluster, all };
-  }
+  const full = () => atRest(5, (ordinal) => ({ maxVoters: 3, canVote: ordinal !== 5 }));
 
   test('binds the operator too, who is told what to do first; then it is done', () => {
     const { cluster, all } = full();
-    expect(all[3]!.command({ kind: 'voters', add: 'n4' }).result).toStrictEqual({
+    expect(all[3].command({ kind: 'voters', add: 'n4' }).result).toStrictEqual({
       kind: 'refused',
       code: 'voters-full',
       message: 'this cluster already has 3 voters, its maximum',
     });
-    expect(votersSeenBy(all[0]!)).toStrictEqual(['n1', 'n2', 'n3']);
-    all[0]!.command({ kind: 'voters', remove: 'n3' });
+    expect(all[0].voters()).toStrictEqual(['n1', 'n2', 'n3']);
+    all[0].command({ kind: 'voters', remove: 'n3' });
     cluster.pass(10_000);
-    all[0]!.command({ kind: 'voters', add: 'n4' });
+    all[0].command({ kind: 'voters', add: 'n4' });
     cluster.pass(10_000);
-    expect(votersSeenBy(all[1]!)).toStrictEqual(['n1', 'n2', 'n4']);
+    expect(all[1].voters()).toStrictEqual(['n1', 'n2', 'n4']);
     expect(all.map(quorate)).toStrictEqual(all.map(() => true));
   });
 
   test('is respected for two requests at once', () => {
     const { cluster, all } = full();
-    all[0]!.command({ kind: 'voters', remove: 'n3' });
+    all[0].command({ kind: 'voters', remove: 'n3' });
     cluster.pass(3_000);
-    all[0]!.command({ kind: 'voters', add: 'n4' });
-    all[1]!.command({ kind: 'voters', add: 'n3' });
+    all[0].command({ kind: 'voters', add: 'n4' });
+    all[1].command({ kind: 'voters', add: 'n3' });
     cluster.pass(60_000);
-    expect(votersSeenBy(all[0]!).length).toBe(3);
+    expect(all[0].voters().length).toBe(3);
   });
 
   test('applies to members with --no-vote', () => {
     const { cluster, all } = full();
-    all[0]!.command({ kind: 'voters', remove: 'n3' });
+    all[0].command({ kind: 'voters', remove: 'n3' });
     cluster.pass(10_000);
-    expect(all[0]!.command({ kind: 'voters', add: 'n5' }).result).toStrictEqual({
+    expect(all[0].command({ kind: 'voters', add: 'n5' }).result).toStrictEqual({
       kind: 'refused',
       code: 'invalid',
       message: 'n5 cannot vote: it was started with --no-vote, or without its own state directory',
     });
     cluster.pass(10_000);
-    expect(votersSeenBy(all[0]!)).not.toContain('n5');
+    expect(all[0].voters()).not.toContain('n5');
   });
 });

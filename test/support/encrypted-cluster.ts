@@ -4,9 +4,11 @@ import { randomBytes } from 'node:crypto';
 import { type Address, address } from '../../src/core/index.ts';
 import { Envelopes, Key, Ring } from '../../src/seal/index.ts';
 import { type Receiver, SealedTransport, type Transport } from '../../src/transport/index.ts';
-import { type SimulatedAgent, SimulatedCluster } from './simulated-cluster.ts';
+import { playOn } from './holders.ts';
+import { wrapped } from './memory-network.ts';
+import { type Agents, type SimulatedAgent, SimulatedCluster, seedsOf } from './simulated-cluster.ts';
 
-export const KEY = Key.draw();
+const KEY = Key.draw();
 const RING = Ring.of(KEY, 0);
 const STRANGER = address('10.9.9.9:7946');
 
@@ -28,21 +30,10 @@ export class EncryptedCluster extends SimulatedCluster {
   override attach(at: Address): Transport {
     const inner = super.attach(at);
     const envelopes = this.#newEnvelopes();
-    const tapped: Transport = {
-      send: (to, bytes) => {
-        this.#write(this.sealed, { use: 'datagram', bytes, from: at });
-        inner.send(to, bytes);
-      },
-      exchange: (to, bytes, timeoutMs, done) => {
-        this.#write(this.sealed, { use: 'question', bytes, from: at });
-        inner.exchange(to, bytes, timeoutMs, done);
-      },
-      listen: (receiver) => {
-        this.#doors.set(at, { receiver, envelopes });
-        inner.listen(receiver);
-      },
-      close: () => inner.close(),
-    };
+    const tapped = this.#recording(inner, at, this.sealed, (receiver) => {
+      this.#doors.set(at, { receiver, envelopes });
+      return receiver;
+    });
     const outer = new SealedTransport(tapped, {
       envelopes,
       ring: () => RING,
@@ -52,31 +43,34 @@ export class EncryptedCluster extends SimulatedCluster {
       },
       onRefusal: () => {},
     });
-    return {
+    return this.#recording(outer, at, this.plain, (receiver) => ({
+      datagram: (from, bytes) => {
+        this.openedCount += 1;
+        receiver.datagram(from, bytes);
+      },
+      asked: (from, bytes, answer) => {
+        this.openedCount += 1;
+        receiver.asked(from, bytes, (said) => {
+          this.#write(this.plain, { use: 'question', bytes: said, from: at });
+          answer(said);
+        });
+      },
+    }));
+  }
+
+  /** Records what this transport sends. `hear` returns the receiver that it gets. */
+  #recording(inner: Transport, from: Address, tape: Packet[], hear: (receiver: Receiver) => Receiver): Transport {
+    return wrapped(inner, {
       send: (to, bytes) => {
-        this.#write(this.plain, { use: 'datagram', bytes, from: at });
-        outer.send(to, bytes);
+        this.#write(tape, { use: 'datagram', bytes, from });
+        inner.send(to, bytes);
       },
       exchange: (to, bytes, timeoutMs, done) => {
-        this.#write(this.plain, { use: 'question', bytes, from: at });
-        outer.exchange(to, bytes, timeoutMs, done);
+        this.#write(tape, { use: 'question', bytes, from });
+        inner.exchange(to, bytes, timeoutMs, done);
       },
-      listen: (receiver) =>
-        outer.listen({
-          datagram: (from, bytes) => {
-            this.openedCount += 1;
-            receiver.datagram(from, bytes);
-          },
-          asked: (from, bytes, answer) => {
-            this.openedCount += 1;
-            receiver.asked(from, bytes, (said) => {
-              this.#write(this.plain, { use: 'question', bytes: said, from: at });
-              answer(said);
-            });
-          },
-        }),
-      close: () => outer.close(),
-    };
+      listen: (receiver) => inner.listen(hear(receiver)),
+    });
   }
 
   /** Delivers a packet unchanged. By default, it comes from a host without the key. */
@@ -99,4 +93,15 @@ export class EncryptedCluster extends SimulatedCluster {
   #write(all: Packet[], packet: Packet): void {
     if (this.isCapturing) all.push({ ...packet, bytes: Uint8Array.from(packet.bytes) });
   }
+}
+
+/** Five hosts whose packets are recorded from their first start: the first three create the cluster, and the others join it. */
+export function recordedFounding(canVote: (ordinal: number) => boolean = () => true) {
+  const cluster = new EncryptedCluster();
+  cluster.isCapturing = true;
+  const seeds = seedsOf(3);
+  const start = (i: number): SimulatedAgent => cluster.addAgent({ name: `n${i}`, cluster: null, seeds, canVote: canVote(i) });
+  const founders = [1, 2, 3].map(start);
+  playOn(cluster, founders, 40_000, { seeds });
+  return { cluster, all: [...founders, ...[4, 5].map(start)] as Agents, seeds };
 }

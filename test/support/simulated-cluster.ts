@@ -20,6 +20,12 @@ import { type AgentEnvironment, hexOf, SimulatedAgent, type SimulatedAgentOption
 
 export { CLUSTER, envelopeOf, helloFrom, hexOf, SimulatedAgent, type SimulatedAgentOptions };
 
+/** Tests know how many agents they have started, so they can name the first ones without a check. */
+export type Agents = SimulatedAgent[] & Record<0 | 1 | 2 | 3 | 4, SimulatedAgent>;
+
+/** The options of all agents, or of the one with this ordinal. */
+export type About = Partial<SimulatedAgentOptions> | ((ordinal: number) => Partial<SimulatedAgentOptions>);
+
 /** Undefined: not from or to an agent. */
 export interface CapturedPacket {
   readonly from: SimulatedAgent | undefined;
@@ -27,6 +33,8 @@ export interface CapturedPacket {
   readonly messages: readonly Message[];
   readonly bytes: Uint8Array;
 }
+
+type Hosts = readonly { readonly address: Address }[];
 
 export class SimulatedCluster implements AgentEnvironment {
   readonly scheduler = new Scheduler();
@@ -37,8 +45,8 @@ export class SimulatedCluster implements AgentEnvironment {
   /** All datagrams that were sent. */
   readonly captured: { readonly atMs: number; readonly from: Address; readonly to: Address; readonly bytes: Uint8Array }[] = [];
   isCapturing = false;
-  /** How long each packet takes. */
-  delayMs = 1;
+  /** How long a packet takes. */
+  delayMs: (from: Address, to: Address) => number = () => 1;
   /** Whether a datagram is lost, by its content. */
   loses: ((packet: CapturedPacket) => boolean) | null = null;
   /** False: TCP is blocked. */
@@ -57,10 +65,10 @@ export class SimulatedCluster implements AgentEnvironment {
         this.datagramCount += 1;
         if (this.isCapturing) this.captured.push({ atMs: this.scheduler.nowMs, from, to, bytes: new Uint8Array(bytes) });
         if (this.cuts.has(`${from} > ${to}`)) return [];
-        return this.loses?.(this.#describe(from, to, bytes)) === true ? [] : [this.delayMs];
+        return this.loses?.(this.#describe(from, to, bytes)) === true ? [] : [this.delayMs(from, to)];
       },
       exchange: (from, to) =>
-        !this.hasStreams || this.cuts.has(`${from} > ${to}`) || this.cuts.has(`${to} > ${from}`) ? null : this.delayMs,
+        !this.hasStreams || this.cuts.has(`${from} > ${to}`) || this.cuts.has(`${to} > ${from}`) ? null : this.delayMs(from, to),
     });
   }
 
@@ -75,12 +83,18 @@ export class SimulatedCluster implements AgentEnvironment {
     return agent;
   }
 
+  /** Adds a host with an empty disk, which has this agent as its seed. */
+  join(name: string, seed: SimulatedAgent, options: Partial<SimulatedAgentOptions> = {}): SimulatedAgent {
+    return this.addAgent({ name, cluster: null, seeds: [seed.address], ...options });
+  }
+
   attach(address: Address): Transport {
     return this.network.open(address);
   }
 
   /** Adds `count` members that know each other. The first seven are voters. */
-  addAgents(count: number, about: (ordinal: number) => Partial<SimulatedAgentOptions> = () => ({})): SimulatedAgent[] {
+  addAgents(count: number, options: About = {}): Agents {
+    const about = typeof options === 'function' ? options : () => options;
     const all: SimulatedAgent[] = [];
     const first = this.agents.length + 1;
     const voters = Array.from({ length: Math.min(count, 7) }, (_, i) => {
@@ -93,12 +107,12 @@ export class SimulatedCluster implements AgentEnvironment {
       const seeds = i === 1 ? [] : [all[0]!.address as string];
       all.push(this.addAgent({ name: `n${i}`, seeds, ...(about(i).cluster === null ? {} : { record }), ...about(i) }));
     }
-    return all;
+    return all as Agents;
   }
 
   /** Restarts an agent that has ended, with the same state directory. */
   restart(of: SimulatedAgent, change: Partial<SimulatedAgentOptions> = {}): SimulatedAgent {
-    const state = of.saved.at(-1)!;
+    const { state } = of;
     return this.addAgent({
       name: of.node.name,
       address: of.address,
@@ -142,13 +156,24 @@ export class SimulatedCluster implements AgentEnvironment {
       .map(({ atMs, who, what }) => `${((atMs - sinceMs) / 1000).toFixed(1)} ${who} ${what}`);
   }
 
-  cut(a: readonly SimulatedAgent[], b: readonly SimulatedAgent[]): void {
-    for (const one of a) {
-      for (const other of b) {
-        this.cuts.add(`${one.address} > ${other.address}`);
-        this.cuts.add(`${other.address} > ${one.address}`);
-      }
-    }
+  /** The messages of all captured datagrams. */
+  messages(): { readonly from: Address; readonly to: Address; readonly kind: Message['kind'] }[] {
+    return this.captured.flatMap(({ from, to, bytes }) => decode(bytes).envelopes.map(({ message }) => ({ from, to, kind: message.kind })));
+  }
+
+  cutOneWay(senders: Hosts, receivers: Hosts): void {
+    for (const from of senders) for (const to of receivers) this.cuts.add(`${from.address} > ${to.address}`);
+  }
+
+  cut(a: Hosts, b: Hosts): void {
+    this.cutOneWay(a, b);
+    this.cutOneWay(b, a);
+  }
+
+  /** Disconnects this agent from all others. */
+  isolate(one: SimulatedAgent): void {
+    const others = this.agents.filter(({ address }) => address !== one.address);
+    this.cut([one], others);
   }
 
   heal(): void {
@@ -170,8 +195,10 @@ export class SimulatedCluster implements AgentEnvironment {
   }
 }
 
-/** Two hosts can create a cluster at once. One of them gives way, and starts again, like the service of the agent. */
-export function restartWhatGaveWay(cluster: SimulatedCluster, all: SimulatedAgent[], seeds: readonly string[]): void {
-  for (const [i, one] of all.entries()) if (one.exit?.reason === 'gave-way') all[i] = cluster.restart(one, { seeds });
-  cluster.pass(20_000);
+/** The addresses of the first agents of a cluster. */
+export function seedsOf(count: number): string[] {
+  return Array.from({ length: count }, (_, i) => `10.0.0.${i + 1}:7946`);
 }
+
+/** An address that no other agent has. */
+export const ELSEWHERE = address('10.0.0.77:7946');

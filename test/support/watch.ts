@@ -1,7 +1,7 @@
 // Checks a small simulated cluster after every event: there is at most one leader (I5), and no two agents with the same id are quorate.
 
 import { expect } from 'vitest';
-import { type SimulatedAgent, SimulatedCluster } from './simulated-cluster.ts';
+import { type About, type Agents, type SimulatedAgent, type SimulatedAgentOptions, SimulatedCluster } from './simulated-cluster.ts';
 
 export function quorate(agent: SimulatedAgent): boolean {
   const now = agent.nowMs();
@@ -25,20 +25,33 @@ export function watched(cluster: SimulatedCluster): SimulatedCluster {
 
 export interface Rest {
   readonly cluster: SimulatedCluster;
-  readonly all: SimulatedAgent[];
+  readonly all: Agents;
   readonly t0: number;
   readonly leader: SimulatedAgent;
+  /** All agents except the leader. */
+  readonly others: Agents;
+  /** The addresses of all agents. */
+  readonly seeds: readonly string[];
 }
 
 /** Creates a watched cluster, and waits until all agents are quorate and one of them leads. */
-export function atRest(count: number): Rest {
+export function atRest(count: number, about: About = {}, ms = 20_000): Rest {
   const cluster = watched(new SimulatedCluster());
-  const all = cluster.addAgents(count);
-  cluster.pass(20_000);
+  const all = cluster.addAgents(count, about);
+  cluster.pass(ms);
   expect(all.map(quorate)).toStrictEqual(all.map(() => true));
-  const [leader, ...others] = all.filter(leads);
-  expect(others).toStrictEqual([]);
-  return { cluster, all, t0: cluster.scheduler.nowMs, leader: leader! };
+  const leader = all.find(leads)!;
+  const others = all.filter((one) => one !== leader) as Agents;
+  return { cluster, all, t0: cluster.scheduler.nowMs, leader, others, seeds: all.map(({ address }) => address) };
+}
+
+/** Creates a watched cluster that one agent has begun alone, and that the others join at once. */
+export function grown(count: number, ms: number, about: (ordinal: number) => Partial<SimulatedAgentOptions> = () => ({})) {
+  const cluster = watched(new SimulatedCluster());
+  const all = [cluster.addAgent({ name: 'n1', ...about(1) })] as Agents;
+  for (let i = 2; i <= count; i++) all.push(cluster.join(`n${i}`, all[0], about(i)));
+  cluster.pass(ms);
+  return { cluster, all };
 }
 
 /** When the first agent reported this member as failed. Infinity if none did. */
