@@ -95,36 +95,28 @@ async function play(given: Given, workers: Workers): Promise<boolean> {
     return true;
   }
   if (given.mutate !== undefined) {
-    const { isCaught, words } = await workers.do({ kind: 'mutant', name: mutantOf(given.mutate) });
+    const { isCaught, words } = await workers.do('hunt', mutantOf(given.mutate));
     for (const line of words) say(line);
     return isCaught;
   }
-  const [scene] = chosen(
-    'scene',
-    given.scene ?? 'chaos',
-    [...SCENES, ...PATIENT_SCENES].map(({ name }) => name),
-  );
+  const [scene] = named('scene', given.scene ?? 'chaos', [...SCENES, ...PATIENT_SCENES]);
   const settings = { seed, scene: scene!, nodes, untilMs: given.until === undefined ? null : duration(given.until) };
   say(`sim ${settingsText(settings)}${runs === null ? '' : ` --runs=${runs}`} (Node ${process.versions.node})`);
   return runs === null ? playOne(settings, given.narrate === true) : playMany(settings, runs, workers);
 }
 
 async function exploreStories(stories: string, seed: number, given: Given, workers: Workers): Promise<boolean> {
-  const names = chosen(
-    'explore',
-    stories,
-    STORIES.map(({ name }) => name),
-  );
+  const names = named('explore', stories, STORIES);
   if (given.schedule !== undefined) return playStory(names[0]!, seed, given.schedule);
   const schedulesMax = whole('schedules', given.schedules ?? '1000', 1, RUNS_MAX);
   const oks = await Promise.all(
     names.map(async (name) => {
       if (given.mutate !== undefined) {
-        const { isCaught, words } = await workers.do({ kind: 'plant', name, mutant: mutantOf(given.mutate), seed, schedulesMax });
+        const { isCaught, words } = await workers.do('plant', mutantOf(given.mutate), name, seed, schedulesMax);
         for (const line of words) say(line);
         return isCaught;
       }
-      const explored = await workers.do({ kind: 'story', name, seed, schedulesMax });
+      const explored = await workers.do('explore', name, seed, schedulesMax);
       for (const line of coverage(explored)) say(line);
       return explored.broken === null;
     }),
@@ -139,13 +131,13 @@ function playStory(name: string, seed: number, text: string): boolean {
   return conclude(violation === null ? [] : [`VIOLATION of ${violation.rule} on ${violation.host}: ${violation.message}`]);
 }
 
+function named(flag: string, given: string, known: readonly { readonly name: string }[]): readonly string[] {
+  const names = known.map(({ name }) => name);
+  return chosen(flag, given, names);
+}
+
 function mutantOf(given: string): string {
-  const [name] = chosen(
-    'mutate',
-    given,
-    MUTANTS.map((one) => one.name),
-  );
-  return name!;
+  return named('mutate', given, MUTANTS)[0]!;
 }
 
 function playOne(settings: Settings, isNarrated: boolean): boolean {
@@ -157,7 +149,7 @@ function playOne(settings: Settings, isNarrated: boolean): boolean {
 }
 
 async function playMany(settings: Settings, runs: number, workers: Workers): Promise<boolean> {
-  const sum = await workers.playSeeds(settings, runs, Number.POSITIVE_INFINITY);
+  const sum = await workers.playSeeds(settings, runs);
   say(`${sum.runs} seeds, ${(sum.virtualMs / 3_600_000).toFixed(1)} virtual hours`);
   return conclude(sum.problem);
 }

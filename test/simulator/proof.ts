@@ -54,12 +54,7 @@ type Note = (isOk: boolean, words: readonly string[]) => void;
 async function scenes(seed: number, workers: Workers, note: Note): Promise<void> {
   await Promise.all(
     [...LONG_SCENES].map(async ([scene, size]) => {
-      const { problem } = await workers.do({
-        kind: 'seeds',
-        settings: { seed, scene, ...size },
-        count: 1,
-        untilMs: Number.POSITIVE_INFINITY,
-      });
+      const { problem } = await workers.do('playSeeds', { seed, scene, ...size });
       note(problem.length === 0, [`scene ${scene}`, ...problem]);
     }),
   );
@@ -69,10 +64,7 @@ async function scenes(seed: number, workers: Workers, note: Note): Promise<void>
 async function patience(seed: number, workers: Workers, note: Note): Promise<void> {
   const short = SCENES.filter(({ name, untilMs }) => untilMs <= PATIENT_MS_MAX && findScene(`${name}+patience`) !== null);
   const sums = await Promise.all(
-    short.map(({ name }) => {
-      const settings = { seed, scene: `${name}+patience`, nodes: null, untilMs: null };
-      return workers.do({ kind: 'seeds', settings, count: 1, untilMs: Number.POSITIVE_INFINITY });
-    }),
+    short.map(({ name }) => workers.do('playSeeds', { seed, scene: `${name}+patience`, nodes: null, untilMs: null })),
   );
   const problems = sums.flatMap(({ problem }) => problem);
   note(problems.length === 0, [`${short.length} scenes with a random patience`, ...problems]);
@@ -83,7 +75,7 @@ async function mutants(workers: Workers, note: Note): Promise<void> {
   const inOrder = [...MUTANTS].sort((a, b) => Number(b.isLong ?? false) - Number(a.isLong ?? false));
   await Promise.all(
     inOrder.map(async ({ name }) => {
-      const { isCaught, words } = await workers.do({ kind: 'mutant', name });
+      const { isCaught, words } = await workers.do('hunt', name);
       note(isCaught, words);
     }),
   );
@@ -91,17 +83,17 @@ async function mutants(workers: Workers, note: Note): Promise<void> {
 
 async function graphs(workers: Workers, note: Note): Promise<void> {
   const settings = { seed: 0, scene: 'graph', nodes: null, untilMs: null };
-  const { runs, problem } = await workers.playSeeds(settings, GRAPHS, Number.POSITIVE_INFINITY);
+  const { runs, problem } = await workers.playSeeds(settings, GRAPHS);
   note(problem.length === 0, [`${runs} of ${GRAPHS} directed graphs of four voters`, ...problem]);
 }
 
 async function stories(seed: number, workers: Workers, note: Note): Promise<void> {
   const planted = PLANTED.map(async ({ story, mutant }) => {
-    const { isCaught, words } = await workers.do({ kind: 'plant', name: story, mutant, seed: 1, schedulesMax: SCHEDULES });
+    const { isCaught, words } = await workers.do('plant', mutant, story, 1, SCHEDULES);
     note(isCaught, words);
   });
   const explored = STORIES.map(async ({ name }) => {
-    const story = await workers.do({ kind: 'story', name, seed, schedulesMax: SCHEDULES });
+    const story = await workers.do('explore', name, seed, SCHEDULES);
     note(story.broken === null, coverage(story));
   });
   await Promise.all([...planted, ...explored]);

@@ -1,32 +1,15 @@
-// Runs simulations on several cores. Tasks are plain data, and each free worker takes the next one.
+// Runs simulations on several cores. Each free worker takes the next task.
 
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import { parentPort, Worker } from 'node:worker_threads';
-import { type Explored, explore } from './explore/index.ts';
-import { hunt, plant, type Verdict } from './hunt.ts';
+import { explore } from './explore/index.ts';
+import { hunt, plant } from './hunt.ts';
 import { run, type Settings, told } from './run.ts';
 
-/** Consecutive seeds, until one violates a rule or the time is over. All threads use the same clock. */
-interface Seeds {
-  readonly kind: 'seeds';
-  readonly settings: Settings;
-  readonly count: number;
-  readonly untilMs: number;
-}
-
-interface Results {
-  readonly seeds: Sum;
-  readonly mutant: Verdict;
-  readonly story: Explored;
-  readonly plant: Verdict;
-}
-
-type Task =
-  | Seeds
-  | { readonly kind: 'mutant'; readonly name: string }
-  | { readonly kind: 'story'; readonly name: string; readonly seed: number; readonly schedulesMax: number }
-  | { readonly kind: 'plant'; readonly name: string; readonly mutant: string; readonly seed: number; readonly schedulesMax: number };
+/** The functions that a worker can call. Their arguments and results are plain data. */
+const TASKS = { playSeeds, hunt, explore, plant };
+type Tasks = typeof TASKS;
 
 export interface Sum {
   readonly runs: number;
@@ -49,10 +32,10 @@ export class Workers {
     this.#idle = [...this.#threads];
   }
 
-  async do<K extends Task['kind']>(task: Extract<Task, { kind: K }>): Promise<Results[K]> {
+  async do<Name extends keyof Tasks>(name: Name, ...args: Parameters<Tasks[Name]>): Promise<Awaited<ReturnType<Tasks[Name]>>> {
     const worker = this.#idle.pop() ?? (await new Promise<Worker>((resolve) => this.#waiting.push(resolve)));
     try {
-      worker.postMessage(task);
+      worker.postMessage({ name, args });
       const [result] = await once(worker, 'message');
       return result;
     } finally {
@@ -63,7 +46,7 @@ export class Workers {
   }
 
   /** Plays seeds from `settings.seed` on, until the time is over or one violates a rule. */
-  async playSeeds(settings: Settings, runs: number, untilMs: number): Promise<Sum> {
+  async playSeeds(settings: Settings, runs: number, untilMs = Number.POSITIVE_INFINITY): Promise<Sum> {
     let next = 0;
     let sum: Sum = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
     const keepOn = async (): Promise<void> => {
@@ -71,7 +54,7 @@ export class Workers {
         const from = next;
         next += BATCH;
         const count = Math.min(BATCH, runs - from);
-        const part = await this.do({ kind: 'seeds', settings: { ...settings, seed: settings.seed + from }, count, untilMs });
+        const part = await this.do('playSeeds', { ...settings, seed: settings.seed + from }, count, untilMs);
         sum = added(sum, part);
       }
     };
@@ -86,23 +69,13 @@ export class Workers {
 
 /** Handles tasks in a worker thread, one after the other. */
 export function serve(): void {
-  parentPort?.on('message', async (task: Task) => parentPort?.postMessage(await carryOut(task)));
+  parentPort?.on('message', async ({ name, args }: { name: keyof Tasks; args: unknown[] }) => {
+    parentPort?.postMessage(await Reflect.apply(TASKS[name], null, args));
+  });
 }
 
-function carryOut(task: Task): Results[keyof Results] | Promise<Results[keyof Results]> {
-  switch (task.kind) {
-    case 'seeds':
-      return playSeeds(task);
-    case 'mutant':
-      return hunt(task.name);
-    case 'story':
-      return explore(task.name, task.seed, task.schedulesMax);
-    case 'plant':
-      return plant(task.mutant, task.name, task.seed, task.schedulesMax);
-  }
-}
-
-function playSeeds({ settings, count, untilMs }: Seeds): Sum {
+/** Consecutive seeds, until one violates a rule or the time is over. All threads use the same clock. */
+function playSeeds(settings: Settings, count = 1, untilMs = Number.POSITIVE_INFINITY): Sum {
   let sum: Sum = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
   for (let i = 0; i < count && Date.now() < untilMs && sum.problem.length === 0; i++) {
     const report = run({ ...settings, seed: settings.seed + i });
