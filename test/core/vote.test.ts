@@ -41,6 +41,11 @@ class History {
     for (const input of inputs) this.play(input);
   }
 
+  /** Only a write that has begun can end. */
+  isPossible(input: Input): boolean {
+    return input === 'written' ? this.#voter.isWriting : input !== 'a second' || this.now < SECONDS_MAX;
+  }
+
   play(input: Input): void {
     const now = at(this.now);
     switch (input) {
@@ -78,40 +83,41 @@ class History {
 }
 
 /** All histories with up to `length` inputs. Returns the first that is not as it should be. */
-function explore(length: number, isRight: (inputs: readonly Input[]) => boolean): readonly Input[] | null {
-  const extended = (inputs: readonly Input[], seconds: number): readonly Input[] | null => {
-    if (!isRight(inputs)) return inputs;
-    if (inputs.length === length) return null;
-    for (const input of INPUTS) {
-      if (input === 'a second' && seconds === SECONDS_MAX) continue;
-      const found = extended([...inputs, input], seconds + Number(input === 'a second'));
-      if (found !== null) return found;
-    }
-    return null;
-  };
-  return extended([], 0);
+function explore(
+  fault: Fault,
+  length: number,
+  isRight: (history: History) => boolean,
+  inputs: readonly Input[] = [],
+): readonly Input[] | null {
+  const history = new History(fault, inputs);
+  const next = inputs.length === length ? [] : INPUTS.filter((input) => history.isPossible(input));
+  if (!isRight(history)) return inputs;
+  for (const input of next) {
+    const found = explore(fault, length, isRight, [...inputs, input]);
+    if (found !== null) return found;
+  }
+  return null;
 }
 
 describe('a voter that has accepted the end of a session for its silence', () => {
   test('supports no lease that is still valid, before and after', () => {
-    expect(explore(7, (inputs) => !new History('none', inputs).isViolated)).toBeNull();
+    expect(explore('none', 7, (history) => !history.isViolated)).toBeNull();
   });
 
   test.each(['counts-all-answers', 'no-wait-after-crash', 'forgets-what-it-accepted'] as const)(
     'with the bug %s, supports one, which this test detects',
     (fault) => {
-      expect(explore(7, (inputs) => !new History(fault, inputs).isViolated)).not.toBeNull();
+      expect(explore(fault, 7, (history) => !history.isViolated)).not.toBeNull();
     },
   );
 });
 
 // Another voter may have accepted the end, and then nothing else can be decided.
 test('a voter that refuses the end of a session accepts it soon, also if the member lives', () => {
-  const acceptsSoon = (inputs: readonly Input[]): boolean => {
-    const history = new History('none', inputs);
+  const acceptsSoon = (history: History): boolean => {
     for (let second = 0; second <= TIMINGS.failMs; second++)
       for (const input of ['proposal', 'written', 'heartbeat', 'unaware heartbeat', 'a second'] as const) history.play(input);
     return history.hasAccepted;
   };
-  expect(explore(4, acceptsSoon)).toBeNull();
+  expect(explore('none', 4, acceptsSoon)).toBeNull();
 });

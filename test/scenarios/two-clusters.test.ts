@@ -15,7 +15,7 @@ test('a cluster does not give way to a new one that was created with a wrong clo
     return ordinals.map((i) => cluster.addAgent({ name: `n${i + 1}`, cluster: null, seeds, wallMs }));
   };
   const old = found([0, 1, 2], WALL_MS);
-  cluster.pass(3_600_000);
+  cluster.pass(600_000);
   const { clusterId } = old[0]!.node;
   const fresh = found([3, 4, 5], WALL_MS - 200 * DAY_MS);
   cluster.pass(60_000);

@@ -197,18 +197,17 @@ describe('a returning voter', () => {
 
   // It lost its vote after ten minutes, although the manual says that it keeps it.
   test('that was stopped keeps its vote until an operator removes it', () => {
-    for (const isTold of [false, true]) {
-      const { cluster, all } = atRest(3);
-      const ghost = all[2];
-      ghost.command({ kind: 'stop' });
-      cluster.pass(3_700_000);
-      expect([all[0].shown(), all[0].voters()]).toStrictEqual(['n1:alive n2:alive', ['n1', 'n2', 'n3']]);
-      if (isTold) all[0].command({ kind: 'voters', remove: 'n3' });
-      else cluster.join('n4', all[0]);
-      cluster.pass(60_000);
-      expect(all[0].voters()).toStrictEqual(isTold ? ['n1', 'n2'] : ['n1', 'n2', 'n3']);
-      expect(all.slice(0, 2).map(quorate)).toStrictEqual([true, true]);
-    }
+    const { cluster, all } = atRest(3);
+    all[2].command({ kind: 'stop' });
+    cluster.pass(3_700_000);
+    expect([all[0].shown(), all[0].voters()]).toStrictEqual(['n1:alive n2:alive', ['n1', 'n2', 'n3']]);
+    const spare = cluster.join('n4', all[0]);
+    cluster.pass(60_000);
+    expect([all[0].voters(), quorate(all[0]), quorate(all[1])]).toStrictEqual([['n1', 'n2', 'n3'], true, true]);
+    spare.command({ kind: 'leave' });
+    all[0].command({ kind: 'voters', remove: 'n3' });
+    cluster.pass(60_000);
+    expect([all[0].voters(), quorate(all[0]), quorate(all[1])]).toStrictEqual([['n1', 'n2'], true, true]);
   });
 });
 

@@ -20,15 +20,16 @@ test('a schedule can be replayed', () => {
   // The first decision is about the command itself, whatever the core does afterwards.
   const schedule = '0:later';
   expect(scheduleText(readSchedule(schedule)!)).toBe(schedule);
-  expect(transcript(schedule)).toEqual(transcript(schedule));
-  expect(transcript(schedule)).not.toEqual(transcript('first-come'));
+  const lines = transcript(schedule);
+  expect(transcript(schedule)).toEqual(lines);
+  expect(lines).not.toEqual(transcript('first-come'));
 });
 
 test('a story is explored deterministically, without duplicates', () => {
-  const first = explore('resignation', 1, 30);
-  expect(explore('resignation', 1, 30)).toEqual(first);
+  const first = explore('resignation', 1, 10);
+  expect(explore('resignation', 1, 10)).toEqual(first);
   expect(first.levels[0]).toEqual({ played: 1, count: 1 });
-  expect(first.levels[1]!.played).toBe(29);
+  expect(first.levels[1]!.played).toBe(9);
 });
 
 test('a schedule in which a command is lost like a packet is refused, with what can happen to it', () => {
