@@ -3,6 +3,8 @@
 import type { Address, ClusterId, Envelope, NodeId, Session } from '../../src/core/index.ts';
 import { genesis, Random } from '../../src/core/index.ts';
 
+const HEAD = { clusterHash: 1, sender: { lo: 3, hi: 4 }, counter: 75_000_000, recordVersion: 0 };
+
 /** All members have a similar age, as in a cluster that was started within a week. */
 export function pushOfBeats(count: number): Envelope {
   const random = new Random(1);
@@ -10,29 +12,15 @@ export function pushOfBeats(count: number): Envelope {
     tagLo: random.uint32(),
     counter: 60_000_000 + random.below(30_000_000),
   }));
-  const message = { kind: 'push', pulses } as const;
-  return { clusterHash: 1, sender: { lo: 3, hi: 4 }, counter: 75_000_000, recordVersion: 0, message };
+  return { ...HEAD, message: { kind: 'push', pulses } };
 }
 
 export function welcomeOf(count: number): Envelope {
   const random = new Random(2);
   const sessions = Array.from({ length: count }, (_, i) => session(random, i)).sort((a, b) => (a.id < b.id ? -1 : 1));
-  const record = {
-    ...genesis(
-      sessions.slice(0, 7).map(({ id, name }) => ({ id, name })),
-      'lan',
-      7,
-    ),
-    version: count + 1,
-    sessions,
-  };
-  return {
-    clusterHash: 1,
-    sender: { lo: 3, hi: 4 },
-    counter: 75_000_000,
-    recordVersion: 0,
-    message: { kind: 'welcome', clusterId: random.hex32() as ClusterId, record, voters: [], hasMajority: true },
-  };
+  const voters = sessions.slice(0, 7).map(({ id, name }) => ({ id, name }));
+  const record = { ...genesis(voters, 'lan', 7), version: count + 1, sessions };
+  return { ...HEAD, message: { kind: 'welcome', clusterId: random.hex32() as ClusterId, record, voters: [], hasMajority: true } };
 }
 
 function session(random: Random, ordinal: number): Session {

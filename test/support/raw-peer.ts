@@ -35,14 +35,8 @@ export class RawPeer {
     });
   }
 
-  say(to: Address, sender: Tag, counter: number, message: Envelope['message'], recordVersion = 0): void {
-    this.#transport.send(to, encodeFrame({ ...envelopeOf(sender, counter, message), recordVersion }));
-  }
-
-  ask(to: Address, sender: Tag, message: Envelope['message']): void {
-    this.#transport.exchange(to, encodeFrame(envelopeOf(sender, 1, message)), 3000, (answer) => {
-      if (answer.kind === 'answer') this.heard.push(...decode(answer.bytes).envelopes);
-    });
+  say(to: Address, sender: Tag, counter: number, message: Envelope['message']): void {
+    this.#transport.send(to, encodeFrame(envelopeOf(sender, counter, message)));
   }
 }
 

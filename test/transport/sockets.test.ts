@@ -38,6 +38,14 @@ function ask(of: OpenTransport, to: Address, question: Uint8Array, timeoutMs = 5
   return new Promise((resolve) => of.transport.exchange(to, question, timeoutMs, resolve));
 }
 
+/** Returns the port of a TCP server that never answers. */
+async function silentServer(): Promise<number> {
+  const server = createServer();
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+  opened.push(server);
+  return (server.address() as { port: number }).port;
+}
+
 function textOf(answer: ExchangeAnswer): string {
   return answer.kind === 'answer' ? Buffer.from(answer.bytes).toString() : `failed: ${answer.reason}`;
 }
@@ -111,24 +119,12 @@ describe('a transport on all addresses', () => {
   });
 });
 
-describe('errors of `bind`', () => {
-  async function errorOf(host: string, port: number): Promise<unknown> {
-    return openTransport({ host, port }).then(
-      (open) => open.close().then(() => 'opened'),
-      (error: unknown) => error,
-    );
-  }
-
-  test('release the UDP port if the TCP port is in use', async () => {
-    const taken = createServer();
-    await new Promise<void>((resolve) => taken.listen(0, '127.0.0.1', resolve));
-    opened.push(taken);
-    const { port } = taken.address() as { port: number };
-    expect(await errorOf('127.0.0.1', port)).toMatchObject({ code: 'EADDRINUSE', protocol: 'tcp' });
-    const udp = createSocket('udp4');
-    await new Promise<void>((resolve) => udp.bind(port, '127.0.0.1', resolve));
-    opened.push(udp);
-  });
+test('the UDP port is released if the TCP port is in use', async () => {
+  const port = await silentServer();
+  await expect(openTransport({ host: '127.0.0.1', port })).rejects.toMatchObject({ code: 'EADDRINUSE', protocol: 'tcp' });
+  const udp = createSocket('udp4');
+  await new Promise<void>((resolve) => udp.bind(port, '127.0.0.1', resolve));
+  opened.push(udp);
 });
 
 describe('errors of `send`', () => {
@@ -158,23 +154,17 @@ describe('errors of `send`', () => {
 });
 
 test('closing ends pending requests and releases the port', async () => {
-  const silent = createServer(() => {});
-  await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
-  const { port } = silent.address() as { port: number };
+  const port = await silentServer();
   const one = await openOne('127.0.0.1');
   const waiting = ask(one, `127.0.0.1:${port}` as Address, Buffer.from('?'));
   await one.close();
   expect(textOf(await waiting)).toBe('failed: closed');
-  silent.close();
   const again = await openOne('127.0.0.1', portOf(one.boundAddress));
   expect(again.boundAddress).toBe(one.boundAddress);
 });
 
 test('a request without an answer times out', async () => {
-  const silent = createServer(() => {});
-  await new Promise<void>((resolve) => silent.listen(0, '127.0.0.1', resolve));
-  opened.push(silent);
-  const { port } = silent.address() as { port: number };
+  const port = await silentServer();
   const one = await openOne('127.0.0.1');
   expect(textOf(await ask(one, `127.0.0.1:${port}` as Address, Buffer.from('?'), 30))).toBe('failed: timeout');
 });

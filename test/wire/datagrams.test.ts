@@ -59,17 +59,10 @@ test('all messages arrive unchanged and in order', () => {
 
 test('messages to one address share a datagram', () => {
   const { sent } = sendAll(send([HERE], numbered(1)), send([THERE], numbered(2)), send([HERE], numbered(3)));
+  const packetOf = (...bases: number[]): Uint8Array => Uint8Array.from(encode(bases.map((base) => ({ ...head, message: numbered(base) }))));
   expect(sent).toStrictEqual([
-    {
-      to: HERE,
-      bytes: Uint8Array.from(
-        encode([
-          { ...head, message: numbered(1) },
-          { ...head, message: numbered(3) },
-        ]),
-      ),
-    },
-    { to: THERE, bytes: Uint8Array.from(encode([{ ...head, message: numbered(2) }])) },
+    { to: HERE, bytes: packetOf(1, 3) },
+    { to: THERE, bytes: packetOf(2) },
   ]);
 });
 

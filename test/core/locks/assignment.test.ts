@@ -2,29 +2,30 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type Assignment, LIMITS, type NodeId, PROGRAM_REQUESTS } from '../../../src/core/index.ts';
+import { type Assignment, type ClusterRecord, LIMITS, PROGRAM_REQUESTS } from '../../../src/core/index.ts';
 import { chooseHolders } from '../../../src/core/locks/assignment.ts';
 import type { LockRequest } from '../../../src/core/locks/index.ts';
 import { applyChange, NO_CHANGE } from '../../../src/core/record/index.ts';
 import { idOf } from '../../support/members.ts';
 import { recordOfVoters, sessionFor } from '../../support/records.ts';
 
-const someRequest: fc.Arbitrary<LockRequest> = fc
-  .record({
-    ordinal: fc.nat(3),
-    number: fc.nat(3),
-    lock: fc.constantFrom('a', 'b'),
-    slots: fc.integer({ min: 1, max: 3 }),
-    priority: fc.nat(1),
-  })
-  .map(({ ordinal, ...request }) => ({
-    id: idOf(ordinal),
-    ...request,
-    host: 'n1',
-    passedOver: 0,
-    sinceMs: 0,
-    untilMs: 1000,
-  }));
+function requestOf(ordinal: number, lock: string, more: Partial<LockRequest> = {}): LockRequest {
+  return { id: idOf(ordinal), number: 1, lock, slots: 1, priority: 0, host: 'n1', passedOver: 0, sinceMs: 0, untilMs: 1000, ...more };
+}
+
+function heldBy(ordinal: number, count: number): Assignment[] {
+  const lockOf = (i: number): string => `${ordinal}-${String(i).padStart(4, '0')}`;
+  return Array.from({ length: count }, (_, i) => ({ id: idOf(ordinal), lock: lockOf(i), slot: 1, slots: 1, request: i, token: 1 }));
+}
+
+/** No host is named as a successor, and none comes last. */
+function proposal(record: ClusterRecord, waiting: readonly LockRequest[], isFree: (assignment: Assignment) => boolean) {
+  return chooseHolders(record, { waiting, isFree, successorOf: () => null, comesLast: () => false });
+}
+
+const someRequest = fc
+  .tuple(fc.nat(3), fc.constantFrom('a', 'b'), fc.record({ number: fc.nat(3), slots: fc.integer({ min: 1, max: 3 }), priority: fc.nat(1) }))
+  .map((parts) => requestOf(...parts));
 
 test('acceptors accept every proposal for any set of requests and releases', () => {
   const steps = fc.array(fc.record({ waiting: fc.array(someRequest, { maxLength: 8 }), freed: fc.array(fc.nat(5)) }), { maxLength: 6 });
@@ -34,13 +35,7 @@ test('acceptors accept every proposal for any set of requests and releases', () 
       for (const { waiting, freed } of all) {
         const { assignments } = record;
         const isFree = (assignment: Assignment): boolean => freed.some((i) => assignments[i] === assignment);
-        const proposed = chooseHolders(record, {
-          waiting,
-          isFree,
-          successorOf: () => null,
-          comesLast: () => false,
-        });
-        const applied = applyChange(record, { ...NO_CHANGE, locks: proposed });
+        const applied = applyChange(record, { ...NO_CHANGE, locks: proposal(record, waiting, isFree) });
         expect(applied).toMatchObject({ kind: 'record' });
         if (applied.kind === 'record') record = applied.record;
       }
@@ -54,23 +49,8 @@ test.each([
   { heldCount: LIMITS.heldLocksMax / 2, by: 'a program', number: PROGRAM_REQUESTS + 1, isAssigned: false },
   { heldCount: LIMITS.heldLocksMax / 2 - 1, by: 'a program', number: PROGRAM_REQUESTS + 1, isAssigned: true },
 ])('while $heldCount locks are held, a further one for $by is assigned: $isAssigned', ({ heldCount, number, isAssigned }) => {
-  const assignments = Array.from({ length: heldCount }, (_, i) => {
-    return { id: idOf(1), lock: `l${String(i).padStart(4, '0')}`, slot: 1, slots: 1, request: i, token: 1 };
-  });
-  const record = recordOfVoters([0, 1, 2], { assignments, sessions: [sessionFor(1), sessionFor(2)] });
-  const request: LockRequest = {
-    id: idOf(2),
-    number,
-    lock: 'a',
-    slots: 1,
-    priority: 0,
-    host: 'n1',
-    passedOver: 0,
-    sinceMs: 0,
-    untilMs: 1000,
-  };
-  const situation = { waiting: [request], successorOf: (): NodeId | null => null, comesLast: () => false };
-  expect(chooseHolders(record, { ...situation, isFree: () => false })).toHaveLength(isAssigned ? 1 : 0);
+  const record = recordOfVoters([0, 1, 2], { assignments: heldBy(1, heldCount), sessions: [sessionFor(1), sessionFor(2)] });
+  expect(proposal(record, [requestOf(2, 'a', { number })], () => false)).toHaveLength(isAssigned ? 1 : 0);
 });
 
 test('locks that change in each version do not block others', () => {
@@ -78,16 +58,9 @@ test('locks that change in each version do not block others', () => {
   let record = recordOfVoters([0, 1, 2], { sessions: [0, 1, 2, 3].map((ordinal) => sessionFor(ordinal)) });
   const assigned = new Set<string>();
   for (let number = 0; number < 3; number++) {
-    const waiting = names.map((lock): LockRequest => {
-      return { id: idOf(2), number, lock, slots: 1, priority: 0, host: 'n1', passedOver: 0, sinceMs: 0, untilMs: 1000 };
-    });
+    const waiting = names.map((lock) => requestOf(2, lock, { number }));
     // Each holder releases its lock at once.
-    const proposed = chooseHolders(record, {
-      waiting,
-      isFree: () => true,
-      successorOf: () => null,
-      comesLast: () => false,
-    });
+    const proposed = proposal(record, waiting, () => true);
     for (const { lock } of proposed) assigned.add(lock);
     const applied = applyChange(record, { ...NO_CHANGE, locks: proposed });
     if (applied.kind === 'record') record = applied.record;
@@ -96,30 +69,11 @@ test('locks that change in each version do not block others', () => {
 });
 
 test('the locks of a failed host are distributed evenly, although one of the others was passed over before', () => {
-  const hold = (ordinal: number, count: number) =>
-    Array.from({ length: count }, (_, i) => ({ id: idOf(ordinal), lock: `${ordinal}-${i}`, slot: 1, slots: 1, request: i, token: 1 }));
-  const record = recordOfVoters([0, 1, 2], { assignments: [...hold(0, 3), ...hold(1, 4), ...hold(2, 3)] });
-  const waiting = hold(2, 3).flatMap(({ lock }, i) =>
-    [0, 1].map((ordinal): LockRequest => {
-      const passedOver = ordinal === 1 ? 2 : 0;
-      return {
-        id: idOf(ordinal),
-        number: 10 + i,
-        lock,
-        slots: 1,
-        priority: 0,
-        host: 'n1',
-        passedOver,
-        sinceMs: 0,
-        untilMs: 1000,
-      };
-    }),
-  );
-  const changes = chooseHolders(record, {
-    waiting,
-    isFree: ({ id }) => id === idOf(2),
-    successorOf: () => null,
-    comesLast: () => false,
-  });
+  const record = recordOfVoters([0, 1, 2], { assignments: [...heldBy(0, 3), ...heldBy(1, 4), ...heldBy(2, 3)] });
+  const waiting = heldBy(2, 3).flatMap(({ lock }, i) => [
+    requestOf(0, lock, { number: 10 + i }),
+    requestOf(1, lock, { number: 10 + i, passedOver: 2 }),
+  ]);
+  const changes = proposal(record, waiting, ({ id }) => id === idOf(2));
   expect(changes.filter(({ holder }) => holder?.id === idOf(0))).toHaveLength(2);
 });

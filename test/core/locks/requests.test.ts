@@ -13,14 +13,7 @@ test('releases of unknown locks are not stored forever', () => {
   const MANY = 3 * LIMITS.heldLocksMax;
   for (let round = 0; round < 5; round++) {
     const places = Array.from({ length: MANY }, (_, i) => ({ lock: `${round}-${i}`, slot: 1, token: 1 }));
-    const requested = places.map(({ lock }, number) => ({
-      number: MANY * round + number,
-      lock,
-      slots: 1,
-      priority: 0,
-      passedOver: 0,
-      waitedMs: 0,
-    }));
+    const requested = places.map(({ lock }, number) => request(MANY * round + number, lock));
     const released = places.map((place) => ({ ...place, next: null, isLast: true }));
     lockRequests.hear(peer(1), { kind: 'lock-requests', requested, withdrawn: [], released }, 1000);
     lockRequests.settle(recordOfVoters([1], { version: 2 + round }));

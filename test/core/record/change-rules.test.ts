@@ -8,15 +8,14 @@ import {
   type Assignment,
   type Change,
   type ClusterRecord,
-  ENDS,
   type End,
   isVoter,
   type Note,
   TOPIC_NAMES,
 } from '../../../src/core/record-shapes.ts';
-import { somePatienceChange } from '../../support/arbitraries.ts';
 import { idOf, plainTag } from '../../support/members.ts';
-import { changeOf, noteAbout, recordOfVoters, sessionFor, voterOf } from '../../support/records.ts';
+import { nearChanges } from '../../support/near-messages.ts';
+import { changeOf, noteAbout, recordOfVoters, sessionFor } from '../../support/records.ts';
 
 function applied(old: ClusterRecord, change: Partial<Change>): ClusterRecord {
   const result = applyChange(old, changeOf(change));
@@ -92,47 +91,9 @@ describe('a note', () => {
 });
 
 test('with any changes, versions step by one, tokens only grow, and no session opens again (I3)', () => {
-  const someId = fc.nat(4).map(idOf);
-  const someChange: fc.Arbitrary<Change> = fc.record(
-    {
-      ends: fc.array(fc.record({ id: someId, how: fc.constantFrom(...ENDS, null) }), { maxLength: 2 }),
-      opens: fc.array(
-        fc.tuple(fc.nat(4), fc.nat(2)).map(([ordinal, process]) => {
-          const { number: _, end: __, ...opened } = sessionFor(ordinal, { tag: plainTag(ordinal, process) });
-          return opened;
-        }),
-        { maxLength: 2 },
-      ),
-      voters: fc.option(
-        fc.oneof(
-          fc.nat(4).map((ordinal) => ({ kind: 'add', voters: [voterOf(ordinal)] }) as const),
-          fc.nat(4).map((ordinal) => ({ kind: 'remove', id: idOf(ordinal) }) as const),
-        ),
-      ),
-      keyId: fc.option(fc.nat(2)),
-      patience: somePatienceChange,
-      note: fc.option(
-        fc.record({
-          topic: fc.constantFrom(...TOPIC_NAMES),
-          name: fc.constantFrom('a', 'b'),
-          value: fc.constantFrom('', null),
-          by: fc.constant('anna'),
-          token: fc.nat(3),
-          sinceS: fc.nat(3),
-          untilS: fc.nat(3),
-        }),
-      ),
-      locks: fc.array(
-        fc.record({
-          lock: fc.constantFrom('a', 'b'),
-          slot: fc.integer({ min: 1, max: 3 }),
-          begins: fc.option(fc.record({ startS: fc.nat(3), lengthS: fc.constant(1) })),
-          holder: fc.option(someId.map((id) => ({ id, slots: 2, request: 1 }))),
-        }),
-        { maxLength: 2 },
-      ),
-    },
-    { noNullPrototype: true },
+  const someChange = nearChanges(
+    [0, 1, 2, 3, 4].map(idOf),
+    fc.nat(2).map((process) => plainTag(0, process)),
   );
   fc.assert(
     fc.property(fc.array(someChange, { maxLength: 30 }), (changes) => {
