@@ -6,11 +6,11 @@ import { holds, request, watchHolders } from '../support/holders.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 import { grown, quorate } from '../support/watch.ts';
 
-test('adding a voter causes no forwarding and no suspicion', () => {
+test('24 hosts get seven voters, without forwarding and without suspicion', () => {
   const { cluster, all } = grown(24, 5000);
   cluster.isCapturing = true;
   cluster.pass(45_000);
-  expect(all[0].voters()).toHaveLength(7);
+  expect(all.map((one) => [one.voters().length, quorate(one)])).toStrictEqual(all.map(() => [7, true]));
   expect(cluster.messages().filter(({ kind }) => kind === 'relayed')).toStrictEqual([]);
 });
 

@@ -73,12 +73,6 @@ describe('a growing cluster', () => {
     cluster.pass(60_000);
     expect(first.voters().map((name) => name[0])).toStrictEqual(['a', 'b', 'c']);
   });
-
-  test('has at most seven voters', () => {
-    const { all } = grown(9, 90_000);
-    for (const one of all) expect(one.voters().length).toBe(7);
-    expect(all.map(quorate)).toStrictEqual(all.map(() => true));
-  });
 });
 
 describe('a voter that leaves', () => {

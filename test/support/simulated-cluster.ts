@@ -16,7 +16,7 @@ import { decode } from '../../src/wire/index.ts';
 import { Scheduler } from '../simulator/world/scheduler.ts';
 import { MemoryNetwork } from './memory-network.ts';
 import { CLUSTER, envelopeOf, helloFrom, RawPeer } from './raw-peer.ts';
-import { type AgentEnvironment, hexOf, SimulatedAgent, type SimulatedAgentOptions } from './simulated-agent.ts';
+import { hexOf, SimulatedAgent, type SimulatedAgentOptions } from './simulated-agent.ts';
 
 export { CLUSTER, envelopeOf, helloFrom, hexOf, SimulatedAgent, type SimulatedAgentOptions };
 
@@ -36,7 +36,7 @@ export interface CapturedPacket {
 
 type Hosts = readonly { readonly address: Address }[];
 
-export class SimulatedCluster implements AgentEnvironment {
+export class SimulatedCluster {
   readonly scheduler = new Scheduler();
   readonly names = new Map<string, readonly Address[]>();
   readonly agents: SimulatedAgent[] = [];
@@ -88,6 +88,7 @@ export class SimulatedCluster implements AgentEnvironment {
     return this.addAgent({ name, cluster: null, seeds: [seed.address], ...options });
   }
 
+  /** Opens the socket of an agent. */
   attach(address: Address): Transport {
     return this.network.open(address);
   }
