@@ -6,7 +6,8 @@
 // - soak: tests that take minutes, for `npm run soak`
 
 import { readdirSync, readFileSync } from 'node:fs';
-import { defineConfig } from 'vitest/config';
+import { build } from 'esbuild';
+import { defineConfig, type Plugin } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 /** These wait for half a minute or more, mostly for leases to end. */
@@ -29,6 +30,21 @@ const SIMULATED = ['test/{core,scenarios,simulator}/**/*.test.ts'];
 /** Without `isolate`, modules are loaded once, which saves a third of the time. Two workers also on two cores, where the default is one. */
 const computing = { setupFiles: ['test/support/remove-scratch.ts'], isolate: false, maxWorkers: 2, testTimeout: 60_000 };
 
+/**
+ * Vitest turns each use of an import into a call of a getter, and simulations spend much of their time there. So they get the core and the
+ * codec as one module each.
+ */
+const bundled: Plugin = {
+  name: 'bundled',
+  enforce: 'pre',
+  async load(file) {
+    if (!/\/src\/(core|wire)\/index\.ts$/.test(file)) return null;
+    const how = { bundle: true, write: false, format: 'esm', platform: 'node', packages: 'external', sourcemap: 'external' } as const;
+    const [map, code] = (await build({ ...how, entryPoints: [file], outfile: `${file}.js` })).outputFiles;
+    return { code: code!.text, map: map!.text };
+  },
+};
+
 class LongestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number => LONGEST.findIndex((end) => moduleId.endsWith(end)) + 1 || LONGEST.length + 1;
@@ -44,7 +60,7 @@ export default defineConfig({
         root: '.',
         test: { ...computing, name: 'unit', include: ['test/**/*.test.ts'], exclude: ['test/{e2e,soak}/**', ...SIMULATED, ...WAITING] },
       },
-      { root: '.', test: { ...computing, name: 'simulated', include: SIMULATED, exclude: WAITING } },
+      { root: '.', plugins: [bundled], test: { ...computing, name: 'simulated', include: SIMULATED, exclude: WAITING } },
       { root: '.', test: { ...computing, name: 'waiting', include: WAITING, isolate: true, maxWorkers: 4, sequence: { groupOrder: 1 } } },
       {
         root: '.',
