@@ -1,16 +1,20 @@
 // The event stream: its order and filters, how a client resumes, and the memory for a client that never reads.
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { LIMITS } from '../../src/api/index.ts';
 import type { EventJson } from '../../src/contract.ts';
 import { EVENT_TYPES } from '../../src/event-types.ts';
-import { eventually, raw, serve } from '../support/api-server.ts';
+import { hasHeaders, raw, serve } from '../support/api-server.ts';
 import { type FakeAgent, FIRST_EVENT_ID, fakeAgent, WALL_OF_ZERO_MS } from '../support/fake-agent.ts';
+import { until } from '../support/until.ts';
 
-async function all(events: AsyncIterable<EventJson>, count = Number.POSITIVE_INFINITY): Promise<EventJson[]> {
+/** Reads up to `count` events, and leaves the stream open. */
+async function read(events: AsyncIterator<EventJson>, count = Number.POSITIVE_INFINITY): Promise<EventJson[]> {
   const seen: EventJson[] = [];
-  for await (const event of events) {
-    seen.push(event);
-    if (seen.length === count) break;
+  while (seen.length < count) {
+    const { done, value } = await events.next();
+    if (done) break;
+    seen.push(value);
   }
   return seen;
 }
@@ -33,12 +37,8 @@ describe('NDJSON', () => {
     const response = await client.request('GET', '/v1/events?follow=false');
     expect(response.headers.get('content-type')).toBe('application/x-ndjson; charset=utf-8');
     expect(response.headers.get('x-quorate')).toBe('false');
-    expect(
-      response.body
-        .split('\n')
-        .slice(0, 2)
-        .map((line) => JSON.parse(line)),
-    ).toEqual([
+    const lines = response.body.trimEnd().split('\n');
+    expect(lines.map((line) => JSON.parse(line))).toEqual([
       {
         id: FIRST_EVENT_ID,
         time: '2026-01-01T00:00:00.000Z',
@@ -54,55 +54,40 @@ describe('NDJSON', () => {
   });
 
   test('without `since` starts with the stored events, and continues with new ones', async () => {
-    const agent = withEvents(3);
-    const { client, server } = await serve(agent);
+    const { agent, client, server } = await serve(withEvents(3));
     const events = client.events();
-    expect(numbersOf(await all(take(events, 3)))).toEqual([1, 2, 3]);
+    expect(numbersOf(await read(events, 3))).toEqual([1, 2, 3]);
     agent.append({});
     expect((await events.next()).value).toMatchObject({ id: FIRST_EVENT_ID + 3 });
     expect(server.streamCount).toBe(1);
     await events.return();
-    await eventually(() => server.streamCount === 0);
+    await until(() => server.streamCount === 0);
   });
 
   test('includes the last events of a stopping agent', async () => {
-    const agent = withEvents(3);
-    const { client, server } = await serve(agent);
+    const { agent, client, server } = await serve(withEvents(3));
     const events = client.events();
-    await all(take(events, 3));
+    await read(events, 3);
     for (let i = 0; i < 100; i++) agent.append({});
     agent.append({ type: 'member-stopped' });
-    const [rest] = await Promise.all([all(events), server.close()]);
+    const [rest] = await Promise.all([read(events), server.close()]);
     expect(rest).toHaveLength(101);
     expect(rest.at(-1)).toMatchObject({ type: 'member-stopped' });
   });
 
-  test('sends its headers immediately, and ends with the signal', async () => {
-    const { client, server } = await serve(fakeAgent());
-    const controller = new AbortController();
-    const events = all(client.events({ signal: controller.signal }));
-    await eventually(() => server.streamCount === 1);
-    controller.abort();
-    expect(await events).toEqual([]);
-    await eventually(() => server.streamCount === 0);
-  });
-
-  test('continues after an id with `since`', async () => {
-    const { client } = await serve(withEvents(5));
-    expect(numbersOf(await all(client.events({ ...kept, since: FIRST_EVENT_ID + 2 })))).toEqual([4, 5]);
-    expect(await all(client.events({ ...kept, since: FIRST_EVENT_ID + 4 }))).toEqual([]);
-  });
-
-  test('returns many events in order', async () => {
+  test('continues after an id with `since`, and returns many events in order', async () => {
     const { client } = await serve(withEvents(1000));
-    expect(numbersOf(await all(client.events(kept)))).toEqual(Array.from({ length: 1000 }, (_, i) => i + 1));
+    expect(numbersOf(await read(client.events({ ...kept, since: FIRST_EVENT_ID + 2 })))).toEqual(
+      Array.from({ length: 997 }, (_, i) => i + 4),
+    );
+    expect(await read(client.events({ ...kept, since: FIRST_EVENT_ID + 999 }))).toEqual([]);
   });
 
   test('can be filtered by types', async () => {
     const agent = fakeAgent();
     for (const type of EVENT_TYPES) if (type !== 'lost') agent.append({ type });
     const { client } = await serve(agent);
-    const types = (await all(client.events({ ...kept, types: ['quorate', 'fenced'] }))).map((one) => one.type);
+    const types = (await read(client.events({ ...kept, types: ['quorate', 'fenced'] }))).map((one) => one.type);
     expect(types).toEqual(['quorate', 'fenced']);
     const { body } = await client.request('GET', '/v1/events?type=fenced&type=quorate&follow=false');
     expect(body.trim().split('\n')).toHaveLength(2);
@@ -112,7 +97,7 @@ describe('NDJSON', () => {
 describe('events that are no longer stored', () => {
   test('are reported as one event `lost` with their number', async () => {
     const { client } = await serve(withEvents(20, 8));
-    const [lost, next, ...rest] = await all(client.events({ ...kept, since: FIRST_EVENT_ID + 4 }));
+    const [lost, next, ...rest] = await read(client.events({ ...kept, since: FIRST_EVENT_ID + 4 }));
     expect(lost).toMatchObject({ type: 'lost', count: 7, id: FIRST_EVENT_ID + 11 });
     expect(Date.parse(lost!.time)).toBeGreaterThan(WALL_OF_ZERO_MS);
     expect(next).toMatchObject({ id: FIRST_EVENT_ID + 12 });
@@ -120,10 +105,9 @@ describe('events that are no longer stored', () => {
   });
 
   test('are reported once with a reason if their number is unknown', async () => {
-    const agent = withEvents(2);
-    const { client } = await serve(agent);
+    const { agent, client } = await serve(withEvents(2));
     const events = client.events({ since: 2_000_000_017 });
-    const [lost, ...rest] = await all(take(events, 3));
+    const [lost, ...rest] = await read(events, 3);
     expect(lost).toMatchObject({ type: 'lost', id: FIRST_EVENT_ID - 1, reason: expect.stringContaining('2000000017 are not known') });
     expect(lost).not.toHaveProperty('count');
     expect(numbersOf(rest)).toEqual([1, 2]);
@@ -134,7 +118,7 @@ describe('events that are no longer stored', () => {
 
   test('are reported for an id of the future', async () => {
     const { client } = await serve(withEvents(2));
-    const [lost] = await all(client.events({ ...kept, since: FIRST_EVENT_ID + 70 }));
+    const [lost] = await read(client.events({ ...kept, since: FIRST_EVENT_ID + 70 }));
     expect(lost).toMatchObject({
       type: 'lost',
       reason: `the events after ${FIRST_EVENT_ID + 70} are not known: this id is higher than the newest, ${FIRST_EVENT_ID + 1}`,
@@ -143,18 +127,18 @@ describe('events that are no longer stored', () => {
 
   test('are reported even with a filter', async () => {
     const { client } = await serve(fakeAgent());
-    const events = await all(client.events({ ...kept, since: 17, types: ['quorate'] }));
+    const events = await read(client.events({ ...kept, since: 17, types: ['quorate'] }));
     expect(events.map((one) => [one.type, one.id])).toEqual([['lost', FIRST_EVENT_ID - 1]]);
   });
 });
 
 describe('server-sent events', () => {
-  const ask = (headers: string, query = ''): string =>
+  const request = (headers: string, query = ''): string =>
     `GET /v1/events${query} HTTP/1.0\r\nHost: q\r\nAccept: text/event-stream\r\n${headers}\r\n`;
 
   test('have id, type and data', async () => {
     const { path } = await serve(withEvents(1));
-    const answer = await raw(path, ask('', '?follow=false')).closed();
+    const answer = await raw(path, request('', '?follow=false')).closed();
     expect(answer).toContain('Content-Type: text/event-stream; charset=utf-8\r\n');
     const [, body] = answer.split('\r\n\r\n');
     expect(body).toMatch(/^id: 3000000001\nevent: member-joined\ndata: \{"id":3000000001,.*\}\n\n$/);
@@ -162,17 +146,17 @@ describe('server-sent events', () => {
 
   test('resume after Last-Event-ID, which overrides `since`', async () => {
     const { path } = await serve(withEvents(5));
-    const answer = await raw(path, ask(`Last-Event-ID: ${FIRST_EVENT_ID + 3}\r\n`, '?since=0&follow=false')).closed();
+    const answer = await raw(path, request(`Last-Event-ID: ${FIRST_EVENT_ID + 3}\r\n`, '?since=0&follow=false')).closed();
     expect(answer.match(/^id: \d+/gm)).toEqual([`id: ${FIRST_EVENT_ID + 4}`]);
-    expect(await raw(path, ask('Last-Event-ID: x\r\n')).closed()).toMatch(/^HTTP\/1\.1 400 /);
+    expect(await raw(path, request('Last-Event-ID: x\r\n')).closed()).toMatch(/^HTTP\/1\.1 400 /);
   });
 
   test('include comments that keep a quiet connection open', async () => {
     vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval'] });
     onTestFinished(() => void vi.useRealTimers());
     const { path } = await serve(fakeAgent());
-    const stream = raw(path, ask(''));
-    await stream.until((text) => text.includes('\r\n\r\n'));
+    const stream = raw(path, request(''));
+    await stream.until(hasHeaders);
     vi.advanceTimersByTime(60_000);
     await stream.until((text) => text.split(': keep-alive\n\n').length > 3);
   });
@@ -180,11 +164,10 @@ describe('server-sent events', () => {
 
 describe('a client that never reads', () => {
   test('uses no memory, and is told how many events it missed', async () => {
-    const agent = fakeAgent();
-    const { path, server } = await serve(agent);
-    const reader = raw(path, 'GET /v1/events HTTP/1.1\r\nHost: q\r\n\r\n');
+    const { agent, open, server } = await serve(fakeAgent());
+    const reader = open('GET /v1/events');
     reader.socket.pause();
-    await eventually(() => server.streamCount === 1);
+    await until(() => server.streamCount === 1);
     for (let i = 0; i < 20_000; i++) {
       agent.append({ reason: 'x'.repeat(100) });
       if (i % 100 === 0) await new Promise((resolve) => setImmediate(resolve));
@@ -198,35 +181,26 @@ describe('a client that never reads', () => {
   });
 
   test('is disconnected eventually', async () => {
-    const { path, server } = await serve(withEvents(4096), { limits: { stallMs: 100 } });
-    raw(path, 'GET /v1/events HTTP/1.1\r\nHost: q\r\n\r\n').socket.pause();
-    await eventually(() => server.streamCount === 1);
-    await eventually(() => server.streamCount === 0);
+    const { open, server } = await serve(withEvents(4096), { limits: { stallMs: 100 } });
+    open('GET /v1/events').socket.pause();
+    await until(() => server.streamCount === 1);
+    await until(() => server.streamCount === 0);
   });
 });
 
-describe('too many streams', () => {
-  test('are rejected with 503 until another one ends', async () => {
-    const { client, server } = await serve(fakeAgent(), { limits: { streams: 2 } });
-    const first = new AbortController();
-    const streams = [all(client.events({ signal: first.signal })), all(client.events())];
-    await eventually(() => server.streamCount === 2);
-    // The hint also appears for requests that do not follow the stream, so it must not suggest to end one there.
-    const refusal = { status: 503, code: 'too-many-streams', hint: 'close one' };
-    await expect(all(client.events(kept))).rejects.toMatchObject(refusal);
-    first.abort();
-    await eventually(() => server.streamCount === 1);
-    await expect(all(client.events(kept))).resolves.toEqual([]);
-    await server.close();
-    await Promise.all(streams);
-  });
+test('too many streams are rejected with 503 until another one ends, and leave room for requests', async () => {
+  expect(LIMITS.streams).toBeLessThan(LIMITS.connections);
+  const { client, server } = await serve(fakeAgent(), { limits: { connections: 4, streams: 2 } });
+  const first = new AbortController();
+  const streams = [read(client.events({ signal: first.signal })), read(client.events())];
+  await until(() => server.streamCount === 2);
+  // The hint also appears for requests that do not follow the stream, so it must not suggest to end one there.
+  await expect(read(client.events(kept))).rejects.toMatchObject({ status: 503, code: 'too-many-streams', hint: 'close one' });
+  for (let i = 0; i < 5; i++) expect((await client.status()).name).toBe('n1');
+  expect(server.streamCount).toBe(2);
+  first.abort();
+  await until(() => server.streamCount === 1);
+  await expect(read(client.events(kept))).resolves.toEqual([]);
+  await server.close();
+  expect(await Promise.all(streams)).toEqual([[], []]);
 });
-
-/** Returns the first `count` elements, and leaves the iterator open. */
-async function* take<T>(from: AsyncIterator<T>, count: number): AsyncGenerator<T> {
-  for (let i = 0; i < count; i++) {
-    const next = await from.next();
-    if (next.done === true) return;
-    yield next.value;
-  }
-}

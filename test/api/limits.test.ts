@@ -2,19 +2,28 @@
 
 import { rmSync } from 'node:fs';
 import { Server } from 'node:net';
-import { join } from 'node:path';
 import { setImmediate } from 'node:timers/promises';
 import { describe, expect, test, vi } from 'vitest';
-import { ApiServer, LIMITS } from '../../src/api/index.ts';
+import type { LIMITS } from '../../src/api/index.ts';
 import { answerPeer } from '../../src/api/routes.ts';
 import { connect } from '../../src/client/http-client.ts';
 import type { CommandResult } from '../../src/core/index.ts';
-import { eventually, type Raw, raw, serve } from '../support/api-server.ts';
+import { hasHeaders, type Raw, raw, serve } from '../support/api-server.ts';
 import { fakeAgent, heldLease, leasedView, memberView } from '../support/fake-agent.ts';
-import { temporaryDir } from '../support/temporary.ts';
+import { until } from '../support/until.ts';
 
 const GET = 'GET /v1/leader HTTP/1.1\r\nHost: q\r\n\r\n';
 const isAnswered = (text: string): boolean => text.endsWith('{"leader":null}\n');
+
+/** A server with a request that runs until `finish` is called. */
+async function leaving(limits: Partial<typeof LIMITS> = {}) {
+  let finish = (): void => {};
+  const answer = () => new Promise<CommandResult>((resolve) => (finish = () => resolve({ kind: 'done' })));
+  const served = await serve(fakeAgent({ answer }), { limits });
+  const request = served.open('POST /v1/leave');
+  await until(() => served.agent.commands.length === 1);
+  return { ...served, request, finish };
+}
 
 describe('requests that are too slow', () => {
   test.each([
@@ -24,14 +33,12 @@ describe('requests that are too slow', () => {
   ])('a connection %s gets 408 and is closed', async (_, bytes) => {
     const { path, server } = await serve(fakeAgent(), { limits: { headersMs: 100, checkMs: 20 } });
     expect(await raw(path, bytes).closed()).toMatch(/^HTTP\/1\.1 408 [\s\S]*"code":"request-timeout"/);
-    await eventually(() => server.connectionCount === 0);
+    await until(() => server.connectionCount === 0);
   });
 
   test('an incomplete body gets 408 after a timeout', async () => {
-    const agent = fakeAgent();
-    const { path } = await serve(agent, { limits: { headersMs: 100, requestMs: 150, checkMs: 20 } });
-    const bytes = 'POST /v1/forget HTTP/1.1\r\nHost: q\r\nContent-Length: 20\r\n\r\n{"na';
-    expect(await raw(path, bytes).closed()).toMatch(/^HTTP\/1\.1 408 /);
+    const { agent, open } = await serve(fakeAgent(), { limits: { headersMs: 100, requestMs: 150, checkMs: 20 } });
+    expect(await open('POST /v1/forget', 'Content-Length: 20\r\n', '{"na').closed()).toMatch(/^HTTP\/1\.1 408 /);
     expect(agent.commands).toEqual([]);
   });
 
@@ -53,13 +60,10 @@ describe('requests that are too large', () => {
   });
 
   test('a body over 64 KiB gets 413', async () => {
-    const agent = fakeAgent();
-    const { client, path } = await serve(agent);
+    const { agent, ask, path } = await serve(fakeAgent());
     const name = 'x'.repeat(64 * 1024 - '{"name":""}'.length);
-    expect((await client.request('POST', '/v1/forget', { name })).status).toBe(200);
-    const declared = await client.request('POST', '/v1/forget', { name: `${name}x` });
-    expect(declared.status).toBe(413);
-    expect(JSON.parse(declared.body)).toMatchObject({ code: 'body-too-large' });
+    expect(await ask('POST /v1/forget', { name })).toMatchObject({ status: 200 });
+    expect(await ask('POST /v1/forget', { name: `${name}x` })).toMatchObject({ status: 413, code: 'body-too-large' });
     const chunked = raw(path, 'POST /v1/forget HTTP/1.1\r\nHost: q\r\nTransfer-Encoding: chunked\r\n\r\n');
     for (let i = 0; i < 65; i++) chunked.socket.write(`400\r\n${'y'.repeat(1024)}\r\n`);
     await chunked.until((text) => /^HTTP\/1\.1 413 /.test(text));
@@ -93,8 +97,7 @@ describe('requests that are too large', () => {
     '\x16\x03\x01\x02\x00\x01',
     'POST /v1/leave HTTP/1.1\r\nHost: q\r\nContent-Length: 1\r\nTransfer-Encoding: chunked\r\n\r\n',
   ])('what is no request gets 400: %j', async (bytes) => {
-    const agent = fakeAgent();
-    const { path } = await serve(agent);
+    const { agent, path } = await serve(fakeAgent());
     expect(await raw(path, bytes).closed()).toMatch(/^HTTP\/1\.1 400 [\s\S]*"code":"invalid-request"/);
     expect(agent.commands).toEqual([]);
   });
@@ -124,33 +127,18 @@ describe('many clients', () => {
   });
 
   test('incomplete requests count as idle, running ones do not', async () => {
-    let finish = (_: CommandResult): void => {};
-    const answer = () => new Promise<CommandResult>((resolve) => (finish = resolve));
-    const agent = fakeAgent({ answer });
-    const { path, server } = await serve(agent, { limits: { connections: 3 } });
-    const request = raw(path, 'POST /v1/leave HTTP/1.1\r\nHost: q\r\n\r\n');
-    await eventually(() => agent.commands.length === 1);
+    const { path, server, request, finish } = await leaving({ connections: 3 });
     const slowHeaders = raw(path, 'GET /v1/st');
     const slowBody = raw(path, 'POST /v1/forget HTTP/1.1\r\nHost: q\r\nContent-Length: 9\r\n\r\n{');
-    await eventually(() => server.connectionCount === 3);
+    await until(() => server.connectionCount === 3);
     for (let i = 0; i < 5; i++) await raw(path, GET).until(isAnswered);
     await Promise.all([slowHeaders.closed(), slowBody.closed()]);
-    finish({ kind: 'done' });
+    finish();
     await request.until((text) => text.endsWith('{"done":true}\n'));
   });
 
-  test('the maximum number of streams leaves room for requests', async () => {
-    const { path, client, server } = await serve(fakeAgent(), { limits: { connections: 12, streams: 10 } });
-    const ask = 'GET /v1/events HTTP/1.1\r\nHost: q\r\n\r\n';
-    const heads = Array.from({ length: 11 }, () => raw(path, ask).until((text) => text.includes('\r\n\r\n')));
-    expect((await Promise.all(heads)).filter((text) => text.startsWith('HTTP/1.1 503'))).toHaveLength(1);
-    for (let i = 0; i < 5; i++) expect((await client.status()).name).toBe('n1');
-    expect(server.streamCount).toBe(10);
-    expect(LIMITS.streams).toBeLessThan(LIMITS.connections);
-  });
-
   test('many incomplete requests do not block other clients', async () => {
-    const { path, server, client } = await serve(fakeAgent(), { limits: { connections: 50 } });
+    const { client, path, server } = await serve(fakeAgent(), { limits: { connections: 50 } });
     for (let i = 0; i < 20; i++) {
       for (let k = 0; k < 50; k++) raw(path, 'GET /v1/st');
       expect((await client.status()).name).toBe('n1');
@@ -174,10 +162,9 @@ test('a lease is renewed at once while 1,600 requests wait at the read-only sock
     });
   }
   const answeredCount = (): number => [...answered.values()].reduce((sum, count) => sum + count, 0);
-  await eventually(() => answered.size === 200);
+  await until(() => answered.size === 200);
   const before = answeredCount();
-  const renewal = await admins.client.request('POST', '/v1/lease/renew', { client: value?.client });
-  expect(JSON.parse(renewal.body)).toMatchObject({ type: 'renew' });
+  expect(await admins.ask('POST /v1/lease/renew', { client: value?.client })).toMatchObject({ type: 'renew' });
   expect(answeredCount() - before).toBeLessThan(400);
   stop.abort();
 });
@@ -209,17 +196,16 @@ describe('clients that never read', () => {
   const members = Array.from({ length: 2000 }, (_, i) => memberView(`n${i}`));
 
   test('are disconnected eventually', async () => {
-    const { path, server } = await serve(fakeAgent({ members }), { limits: { stallMs: 100 } });
-    const reader = raw(path, 'GET /v1/members HTTP/1.1\r\nHost: q\r\n\r\n');
-    reader.socket.pause();
-    await eventually(() => server.connectionCount === 1);
-    await eventually(() => server.connectionCount === 0);
+    const { open, server } = await serve(fakeAgent({ members }), { limits: { stallMs: 100 } });
+    open('GET /v1/members').socket.pause();
+    await until(() => server.connectionCount === 1);
+    await until(() => server.connectionCount === 0);
   });
 
   test('cannot exceed the memory limit together', async () => {
-    const { path, server } = await serve(fakeAgent({ members }), { limits: { bufferedBytes: 2_000_000 } });
-    for (let i = 0; i < 20; i++) raw(path, 'GET /v1/members HTTP/1.1\r\nHost: q\r\n\r\n').socket.pause();
-    await eventually(() => server.connectionCount <= 5);
+    const { open, path, server } = await serve(fakeAgent({ members }), { limits: { bufferedBytes: 2_000_000 } });
+    for (let i = 0; i < 20; i++) open('GET /v1/members').socket.pause();
+    await until(() => server.connectionCount <= 5);
     expect((await connect(path).members()).members).toHaveLength(2000);
   });
 
@@ -229,6 +215,38 @@ describe('clients that never read', () => {
     expect(answer.split('HTTP/1.1 200')).toHaveLength(17);
     expect(answer).toContain('"code":"too-many-pipelined"');
   });
+});
+
+// `nc -N` and `socat` do this.
+describe('a client that closes its side of the connection after the request', () => {
+  test('gets the answer to a slow request', async () => {
+    const { server, request, finish } = await leaving();
+    request.socket.end();
+    // Wait until the server has noticed it.
+    for (let i = 0; i < 10; i++) await setImmediate();
+    finish();
+    expect(await request.closed()).toContain('{"done":true}');
+    await until(() => server.connectionCount === 0);
+  });
+
+  test('gets the stored events, and then the end of the stream', async () => {
+    const { agent, open, server } = await serve(fakeAgent());
+    for (let i = 0; i < 200; i++) agent.append({});
+    const stream = open('GET /v1/events');
+    stream.socket.end();
+    const answer = await stream.closed();
+    expect(answer.match(/"member":/g)).toHaveLength(200);
+    expect(answer).toMatch(/0\r\n\r\n$/);
+    await until(() => server.connectionCount === 0 && server.streamCount === 0);
+  });
+});
+
+test.each(['/v1/events', '/v1/lease?for=quorate'])('a client of %s that disconnects is noticed without a write', async (target) => {
+  const { open, server } = await serve(fakeAgent({ view: leasedView(heldLease({ remainingMs: 0 })) }));
+  const reader = open(`GET ${target}`);
+  await reader.until(hasHeaders);
+  reader.socket.destroy();
+  await until(() => server.connectionCount === 0);
 });
 
 describe('keep-alive and the end', () => {
@@ -243,17 +261,13 @@ describe('keep-alive and the end', () => {
   });
 
   test('closing completes pending answers, and ends idle connections and streams', async () => {
-    let finish = (_: CommandResult): void => {};
-    const agent = fakeAgent({ answer: () => new Promise<CommandResult>((resolve) => (finish = resolve)) });
-    const { path, server } = await serve(agent);
+    const { open, path, server, request, finish } = await leaving();
     const idle = raw(path, GET);
     await idle.until(isAnswered);
-    const stream = raw(path, 'GET /v1/events HTTP/1.1\r\nHost: q\r\n\r\n');
-    await stream.until((text) => text.includes('\r\n\r\n'));
-    const request = raw(path, 'POST /v1/leave HTTP/1.1\r\nHost: q\r\n\r\n');
-    await eventually(() => agent.commands.length === 1);
+    const stream = open('GET /v1/events');
+    await stream.until(hasHeaders);
     const closing = server.close();
-    finish({ kind: 'done' });
+    finish();
     expect(await request.closed()).toContain('{"done":true}');
     expect(await stream.closed()).toMatch(/0\r\n\r\n$/);
     await idle.closed();
@@ -261,11 +275,9 @@ describe('keep-alive and the end', () => {
   });
 
   test('closing ends streams even if the socket file is missing', async () => {
-    const path = join(temporaryDir(), 's');
-    const server = new ApiServer(fakeAgent(), { access: 'admin' });
-    const file = await server.listen(path);
-    const stream = raw(path, 'GET /v1/events HTTP/1.1\r\nHost: q\r\n\r\n');
-    await stream.until((text) => text.includes('\r\n\r\n'));
+    const { file, open, path, server } = await serve(fakeAgent());
+    const stream = open('GET /v1/events');
+    await stream.until(hasHeaders);
     rmSync(path);
     vi.spyOn(Server.prototype, 'listen').mockImplementationOnce(function (this: Server) {
       process.nextTick(() => this.emit('error', new Error('no room')));
@@ -277,10 +289,7 @@ describe('keep-alive and the end', () => {
   });
 
   test('closing has a timeout', async () => {
-    const agent = fakeAgent({ answer: () => new Promise<CommandResult>(() => {}) });
-    const { path, server } = await serve(agent, { limits: { closeMs: 50 } });
-    const request = raw(path, 'POST /v1/leave HTTP/1.1\r\nHost: q\r\n\r\n');
-    await eventually(() => agent.commands.length === 1);
+    const { server, request } = await leaving({ closeMs: 50 });
     await server.close();
     await request.closed();
   });

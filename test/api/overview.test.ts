@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { mergeServices } from '../../src/agent/cluster-services.ts';
 import { clusterServices, type PeerReads } from '../../src/agent/index.ts';
 import { serviceProblems } from '../../src/agent/problems/service-problems.ts';
-import type { OverviewJson, ServiceJson } from '../../src/contract.ts';
+import type { ServiceJson } from '../../src/contract.ts';
 import { address, at, type LockView, type MemberView, type NodeView } from '../../src/core/index.ts';
 import { serve } from '../support/api-server.ts';
 import { fakeAgent, heldLease, leasedView, memberView } from '../support/fake-agent.ts';
@@ -35,8 +35,8 @@ test('the overview merges the services of all hosts with the locks', async () =>
     serviceJson({ name: 'web', state: 'waiting' }),
     serviceJson({ name: 'mail', state: 'pausing', reason: 'no disk' }),
   ]);
-  const { client } = await serve(agent);
-  const { work } = JSON.parse((await client.request('GET', '/v1/overview')).body) as OverviewJson;
+  const { ask } = await serve(agent);
+  const { work } = await ask('GET /v1/overview');
   expect(work).toMatchObject([
     { name: 'backup', isService: false, state: 'done', hosts: [] },
     { name: 'billing', isService: false, state: 'running', hosts: ['n3'], next: ['n1'] },
@@ -47,22 +47,17 @@ test('the overview merges the services of all hosts with the locks', async () =>
 
 test('the overview groups problems, and survives a wrong answer of another host', async () => {
   const answers = ['{"locks":[null,{"name":7}]}'];
-  const ask: PeerReads['ask'] = async () => ({ status: 200, contentType: 'application/json', body: answers.pop()! });
+  const askPeer: PeerReads['ask'] = async () => ({ status: 200, contentType: 'application/json', body: answers.pop()! });
   const missing = (subject: string, minutes: number) => {
-    return {
-      code: 'host-missing',
-      host: null,
-      subject,
-      message: `${subject} has been down for ${minutes} minutes`,
-      hint: `quorate leave ${subject}`,
-    };
+    const message = `${subject} has been down for ${minutes} minutes`;
+    return { code: 'host-missing', host: null, subject, message, hint: `quorate leave ${subject}` };
   };
   const full = (host: string) => ({ code: 'disk-full', host, message: 'the disk is full', hint: 'df -h' });
   const problems = [full('n1'), full('n2'), missing('n8', 7), missing('n9', 12)];
-  const handle = { peers: { ask, answerBy: () => {} }, problems: () => problems };
+  const handle = { peers: { ask: askPeer, answerBy: () => {} }, problems: () => problems };
   const members = [memberView('n1'), memberView('n2'), memberView('n3')];
-  const { client } = await serve(fakeAgent({ members, view: leasedView(heldLease()), handle }));
-  expect(JSON.parse((await client.request('GET', '/v1/overview')).body)).toMatchObject({
+  const { ask } = await serve(fakeAgent({ members, view: leasedView(heldLease()), handle }));
+  expect(await ask('GET /v1/overview')).toMatchObject({
     tone: 'doubt',
     title: 'There are 2 problems',
     problems: [

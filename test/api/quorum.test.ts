@@ -1,9 +1,19 @@
 // Answers that depend on the lease are correct at the time of the request (R3).
 
 import { describe, expect, test } from 'vitest';
-import { at } from '../../src/core/index.ts';
-import { problemOf, serve } from '../support/api-server.ts';
+import { at, type NodeView } from '../../src/core/index.ts';
+import { serve } from '../support/api-server.ts';
 import { fakeAgent, heldLease, leasedView, memberView } from '../support/fake-agent.ts';
+
+const FENCE: NodeView['fence'] = {
+  since: at(3_000),
+  reason: 'lease-lapsed',
+  message: 'no majority answered',
+  evidence: [
+    { voter: 'n2', ackAgeMs: 3001.6 },
+    { voter: 'n3', ackAgeMs: null },
+  ],
+};
 
 describe('while the lease holds', () => {
   test('the status shows quorum, lease, leader and record', async () => {
@@ -21,22 +31,11 @@ describe('while the lease holds', () => {
 
   test('GET /v1/quorum returns 200, and 503 after it has ended', async () => {
     const lease = heldLease();
-    const fence = { since: at(3_000), reason: 'lease-lapsed' as const, message: 'no majority answered', evidence: [] };
-    const { client } = await serve(
-      fakeAgent({ view: Object.defineProperty(leasedView(lease), 'fence', { value: fence, enumerable: true }) }),
-    );
-    const response = await client.request('GET', '/v1/quorum');
-    expect([response.status, JSON.parse(response.body)]).toMatchObject([
-      200,
-      { quorate: true, standing: 'quorate', lease: { remainingMs: 2710 } },
-    ]);
+    const { ask } = await serve(fakeAgent({ view: { ...leasedView(lease), fence: FENCE } }));
+    expect(await ask('GET /v1/quorum')).toMatchObject({ status: 200, quorate: true, standing: 'quorate', lease: { remainingMs: 2710 } });
     lease.remainingMs = 0;
-    const refusal = await problemOf(client.request('GET', '/v1/quorum'));
-    expect(refusal).toMatchObject({
-      status: 503,
-      code: 'not-quorate',
-      detail: 'n1 is not quorate, its standing is fenced: no majority answered',
-    });
+    const detail = 'n1 is not quorate, its standing is fenced: no majority answered';
+    expect(await ask('GET /v1/quorum')).toMatchObject({ status: 503, code: 'not-quorate', detail });
   });
 
   test('an expired lease is reported as fenced before the agent has noticed it', async () => {
@@ -64,18 +63,7 @@ describe('while the lease holds', () => {
 
   test('a fence is shown with its evidence', async () => {
     const lease = heldLease({ remainingMs: 0, standing: 'fenced' });
-    const fence = {
-      since: at(3_000),
-      reason: 'lease-lapsed' as const,
-      message: 'no majority answered',
-      evidence: [
-        { voter: 'n2', ackAgeMs: 3001.6 },
-        { voter: 'n3', ackAgeMs: null },
-      ],
-    };
-    const { client } = await serve(
-      fakeAgent({ view: Object.defineProperty(leasedView(lease), 'fence', { value: fence, enumerable: true }) }),
-    );
+    const { client } = await serve(fakeAgent({ view: { ...leasedView(lease), fence: FENCE } }));
     expect((await client.status()).fence).toEqual({
       since: '2026-01-01T00:00:03.000Z',
       reason: 'lease-lapsed',

@@ -2,9 +2,9 @@
 
 import { expect, test } from 'vitest';
 import { mergeServices } from '../../src/agent/cluster-services.ts';
-import { Services } from '../../src/agent/own-services.ts';
 import { serviceProblems, supervisorProblems } from '../../src/agent/problems/service-problems.ts';
 import { SERVICE_LIMITS, type ServiceJson } from '../../src/contract.ts';
+import { at } from '../../src/core/index.ts';
 import { serve } from '../support/api-server.ts';
 import { fakeAgent } from '../support/fake-agent.ts';
 import { serviceJson } from '../support/services.ts';
@@ -18,37 +18,30 @@ const failing: Partial<ServiceJson> = {
   retryInMs: 40_000,
 };
 
-async function reporting(clock = { nowMs: () => 0 }) {
-  const services = new Services({ clock: clock as never });
-  const { client } = await serve(fakeAgent({ handle: { services } }));
-  const ask = async (method: 'GET' | 'PUT', path: string, body?: unknown) => {
-    const answer = await client.request(method, path, body);
-    return { status: answer.status, ...JSON.parse(answer.body) };
-  };
-  return { services, ask };
-}
+/** The clock stands still, so durations are shown as they were reported. */
+const served = () => serve(fakeAgent({ handle: { nowMs: () => at(0) } }));
 
 test('everybody can read the services of a host, but only admins read their output', async () => {
-  const { ask } = await reporting();
+  const { ask } = await served();
   const [web, mail] = [serviceJson(), serviceJson(failing)];
-  expect(await ask('PUT', '/v1/services', { services: [web, mail] })).toEqual({ status: 200, done: true });
-  const { services } = await ask('GET', '/v1/services');
+  expect(await ask('PUT /v1/services', { services: [web, mail] })).toEqual({ status: 200, done: true });
+  const { services } = await ask('GET /v1/services');
   expect(services).toEqual([web, { ...mail, lastFailure: { ...mail.lastFailure, output: [] } }]);
-  expect(await ask('GET', '/v1/services/mail')).toEqual({ status: 200, ...mail });
-  expect(await ask('GET', '/v1/services/wiki')).toMatchObject({ status: 404, detail: 'n1 has no service "wiki"' });
+  expect(await ask('GET /v1/services/mail')).toEqual({ status: 200, ...mail });
+  expect(await ask('GET /v1/services/wiki')).toMatchObject({ status: 404, detail: 'n1 has no service "wiki"' });
 });
 
 test('a report counts for 30 seconds, and its durations continue', async () => {
   let nowMs = 5_000;
-  const { services, ask } = await reporting({ nowMs: () => nowMs });
-  await ask('PUT', '/v1/services', { services: [serviceJson({ ...failing, forMs: 1_000 })] });
+  const { agent, ask } = await serve(fakeAgent({ handle: { nowMs: () => at(nowMs) } }));
+  await ask('PUT /v1/services', { services: [serviceJson({ ...failing, forMs: 1_000 })] });
   nowMs += 30_000;
-  expect((await ask('GET', '/v1/services')).services).toMatchObject([{ forMs: 31_000, retryInMs: 10_000 }]);
+  expect((await ask('GET /v1/services')).services).toMatchObject([{ forMs: 31_000, retryInMs: 10_000 }]);
   nowMs += 1;
-  expect(await ask('GET', '/v1/services')).toEqual({ status: 200, services: [], isSilent: true });
-  expect(supervisorProblems(services, '')).toMatchObject([{ code: 'services-unsupervised' }]);
-  await ask('PUT', '/v1/services', { services: [] });
-  expect(supervisorProblems(services, '')).toEqual([]);
+  expect(await ask('GET /v1/services')).toEqual({ status: 200, services: [], isSilent: true });
+  expect(supervisorProblems(agent.services, '')).toMatchObject([{ code: 'services-unsupervised' }]);
+  await ask('PUT /v1/services', { services: [] });
+  expect(supervisorProblems(agent.services, '')).toEqual([]);
 });
 
 test('services that cannot run here, or continue with an earlier file, are problems of this host', () => {
@@ -68,10 +61,10 @@ test('services that cannot run here, or continue with an earlier file, are probl
 });
 
 test('a file whose name cannot be a lock is reported as invalid, beside the services that run', async () => {
-  const { ask } = await reporting();
+  const { ask } = await served();
   const report = [serviceJson(), serviceJson({ name: 'my shop', state: 'invalid', reason: "'my shop' cannot be a name" })];
-  expect((await ask('PUT', '/v1/services', { services: report })).status).toBe(200);
-  expect((await ask('GET', '/v1/services')).services).toEqual(report);
+  expect((await ask('PUT /v1/services', { services: report })).status).toBe(200);
+  expect((await ask('GET /v1/services')).services).toEqual(report);
 });
 
 test('a host where a service has just failed three times is not one that can run it', () => {
@@ -143,15 +136,15 @@ test('if the only host with the latest data of a service is drained, the reason 
 });
 
 test('a report can contain 256 failing services with long output, which is cut', async () => {
-  const { ask } = await reporting();
+  const { ask } = await served();
   const output = Array.from({ length: 40 }, (_, i) => `${i} ${'x'.repeat(400)}`);
   const lastFailure = { time: '2026-10-01T00:00:00.000Z', reason: 'x', output: output.slice(0, 21) };
   const many = Array.from({ length: SERVICE_LIMITS.count }, (_, i) => serviceJson({ name: `s${i}`, lastFailure }));
-  expect((await ask('PUT', '/v1/services', { services: many })).status).toBe(200);
-  const shown: ServiceJson = await ask('GET', '/v1/services/s255');
+  expect((await ask('PUT /v1/services', { services: many })).status).toBe(200);
+  const shown: Partial<ServiceJson> = await ask('GET /v1/services/s255');
   expect(shown.lastFailure?.output).toHaveLength(SERVICE_LIMITS.outputLines);
   expect(shown.lastFailure?.output[0]).toMatch(/^1 x{297}…$/);
-  expect(await ask('PUT', '/v1/services', { services: [...many, serviceJson()] })).toMatchObject({ status: 400, code: 'invalid-body' });
+  expect(await ask('PUT /v1/services', { services: [...many, serviceJson()] })).toMatchObject({ status: 400, code: 'invalid-body' });
 });
 
 test.each([
@@ -163,10 +156,10 @@ test.each([
   ['a failure without a reason', { services: [{ ...serviceJson(), lastFailure: { output: [] } }] }],
   ['null instead of a service', { services: [null] }],
 ])('a report with %s is rejected, and the last one stays', async (_, report) => {
-  const { ask } = await reporting();
-  await ask('PUT', '/v1/services', { services: [serviceJson()] });
-  expect(await ask('PUT', '/v1/services', report)).toMatchObject({ status: 400, code: 'invalid-body' });
-  expect((await ask('GET', '/v1/services')).services).toEqual([serviceJson()]);
+  const { ask } = await served();
+  await ask('PUT /v1/services', { services: [serviceJson()] });
+  expect(await ask('PUT /v1/services', report)).toMatchObject({ status: 400, code: 'invalid-body' });
+  expect((await ask('GET /v1/services')).services).toEqual([serviceJson()]);
 });
 
 test('a host that cannot be reached for copies of the data is reported with the unit to look at', () => {

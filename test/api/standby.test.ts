@@ -1,72 +1,53 @@
 // The routes for services that run on all hosts. Only the supervisor of services uses them.
 
 import { expect, test } from 'vitest';
-import type { SharedWrite } from '../../src/agent/index.ts';
+import type { AgentHandle } from '../../src/agent/index.ts';
 import { serve } from '../support/api-server.ts';
 import { fakeAgent, heldLease, leasedView } from '../support/fake-agent.ts';
 
-async function served({ isUndecided = false } = {}) {
+const SHARED = { version: 9, leader: { host: 'n1', address: '10.0.0.1', token: 7 }, keys: { sync: { version: 5, value: 'a' } } };
+const MEMBERS = [{ host: 'n2', state: 'failed', value: 'b', ageMs: 5 }] as const;
+
+/** `shared`: null while a write is undecided. */
+async function served(shared: typeof SHARED | null = SHARED) {
   const told: unknown[] = [];
   const lease = heldLease();
-  const agent = fakeAgent({
-    view: leasedView(lease),
-    handle: {
-      standby: {
-        keys: {
-          read: () =>
-            isUndecided
-              ? null
-              : { version: 9, leader: { host: 'n1', address: '10.0.0.1', token: 7 }, keys: { sync: { version: 5, value: 'a' } } },
-          write: async (write: SharedWrite) => {
-            told.push(write);
-            return write.ifVersion === 4
-              ? { kind: 'refused', code: 'conflict', message: 'sync has version 5 now' }
-              : { kind: 'done', version: 10 };
-          },
-        },
-        values: {
-          read: () => [{ host: 'n2', state: 'failed', value: 'b', ageMs: 5 }],
-          tell: (...all: unknown[]) => void told.push(all),
-        },
-      },
-    },
-  });
-  const { client } = await serve(agent);
-  const ask = async (method: string, path: string, body?: object) => {
-    const answer = await client.request(method, path, body);
-    return [answer.status, JSON.parse(answer.body)];
+  const write: AgentHandle['standby']['keys']['write'] = async (write) => {
+    told.push(write);
+    return write.ifVersion === 4 ? { kind: 'refused', code: 'conflict', message: 'sync has version 5 now' } : { kind: 'done', version: 10 };
   };
+  const standby = {
+    keys: { read: () => shared, write },
+    values: { read: () => MEMBERS, tell: (...all: unknown[]) => void told.push(all) },
+  };
+  const { ask } = await serve(fakeAgent({ view: leasedView(lease), handle: { standby } }));
   return { told, lease, ask };
 }
 
 test('a read has the leader and the keys of one version', async () => {
   const { ask, lease } = await served();
-  const state = {
-    ...{ version: 9, host: 'n1', leader: { host: 'n1', address: '10.0.0.1', token: 7 }, keys: { sync: { version: 5, value: 'a' } } },
-    ...{ members: [{ host: 'n2', state: 'failed', value: 'b', ageMs: 5 }] },
-  };
-  expect(await ask('GET', '/v1/standby/main')).toEqual([200, state]);
+  expect(await ask('GET /v1/standby/main')).toEqual({ status: 200, host: 'n1', ...SHARED, members: MEMBERS });
   lease.remainingMs = 0;
-  expect(await ask('GET', '/v1/standby/main')).toMatchObject([503, { code: 'not-quorate' }]);
+  expect(await ask('GET /v1/standby/main')).toMatchObject({ status: 503, code: 'not-quorate' });
 });
 
 test('a read waits for the end of an undecided write', async () => {
-  const { ask } = await served({ isUndecided: true });
-  expect(await ask('GET', '/v1/standby/main')).toMatchObject([503, { code: 'not-confirmed' }]);
+  const { ask } = await served(null);
+  expect(await ask('GET /v1/standby/main')).toMatchObject({ status: 503, code: 'not-confirmed' });
 });
 
 test('a write is passed on, and answered with the new version or the reason', async () => {
   const { ask, told } = await served();
   const write = { name: 'main', key: 'sync', value: 'x' };
-  expect(await ask('POST', '/v1/standby/write', { ...write, if: 5 })).toEqual([200, { version: 10 }]);
-  expect(await ask('POST', '/v1/standby/write', { ...write, value: null })).toEqual([200, { version: 10 }]);
-  expect(await ask('POST', '/v1/standby/write', { ...write, if: 4 })).toMatchObject([409, { code: 'conflict' }]);
+  expect(await ask('POST /v1/standby/write', { ...write, if: 5 })).toEqual({ status: 200, version: 10 });
+  expect(await ask('POST /v1/standby/write', { ...write, value: null })).toEqual({ status: 200, version: 10 });
+  expect(await ask('POST /v1/standby/write', { ...write, if: 4 })).toMatchObject({ status: 409, code: 'conflict' });
   expect(told).toMatchObject([{ ifVersion: 5 }, { value: null, ifVersion: null }, { ifVersion: 4 }]);
 });
 
 test('a value for the other hosts is passed on', async () => {
   const { ask, told } = await served();
-  expect(await ask('POST', '/v1/standby/tell', { name: 'main', value: 'x' })).toEqual([200, { done: true }]);
+  expect(await ask('POST /v1/standby/tell', { name: 'main', value: 'x' })).toEqual({ status: 200, done: true });
   expect(told).toEqual([['main', 'x']]);
 });
 
@@ -80,9 +61,7 @@ test.each([
   ['tell', {}, 'value is missing'],
 ])('%s with %j is refused', async (what, body, reason) => {
   const { ask, told } = await served();
-  expect(await ask('POST', `/v1/standby/${what}`, { name: 'main', ...body })).toMatchObject([
-    400,
-    { detail: expect.stringContaining(reason) },
-  ]);
+  const answer = await ask(`POST /v1/standby/${what}`, { name: 'main', ...body });
+  expect(answer).toMatchObject({ status: 400, detail: expect.stringContaining(reason) });
   expect(told).toEqual([]);
 });

@@ -5,7 +5,7 @@ import type { Cut } from '../../src/agent/network/partition.ts';
 import { OperationalError } from '../../src/base/errors.ts';
 import type { ProblemJson } from '../../src/contract.ts';
 import { address, type CommandResult, TOPICS } from '../../src/core/index.ts';
-import { raw, serve } from '../support/api-server.ts';
+import { CLOSE, serve } from '../support/api-server.ts';
 import { fakeAgent, memberView } from '../support/fake-agent.ts';
 import { noteAbout } from '../support/records.ts';
 
@@ -23,13 +23,9 @@ test.each([
   ['/v1/services/remove', { name: 'web', by: 'anna on n1' }, note('stopped', 'web', 'removed', 'anna on n1')],
   ['/v1/undrain', { name: 'n2' }, note('drained', 'n2', null, '')],
   ['/v1/recover', { lost: ['n2', 'n3'] }, { kind: 'recover', lost: ['n2', 'n3'] }],
-])('POST %s with %j reaches the agent', async (path, body, command) => {
-  const agent = fakeAgent();
-  const { client } = await serve(agent);
-  const response = await client.request('POST', path, body);
-  expect(response.status).toBe(200);
-  expect(JSON.parse(response.body)).toEqual({ done: true });
-  expect(response.headers.get('content-length')).toBe(String(response.body.length));
+])('POST %s with %j reaches the agent', async (target, body, command) => {
+  const { agent, ask } = await serve(fakeAgent());
+  expect(await ask(`POST ${target}`, body)).toEqual({ status: 200, done: true });
   expect(agent.commands).toEqual([command]);
 });
 
@@ -41,20 +37,18 @@ test.each([
 ])('POST /v1/dev/partition with %j drops the packets of these members', async (body, dropIn, dropOut) => {
   const cuts: Cut[] = [];
   const members = ['n1', 'n2', 'n3'].map((name, i) => memberView(name, { address: address(`10.0.0.${i + 1}:7946`) }));
-  const { client } = await serve(fakeAgent({ members, handle: { partition: { cut: (cut) => cuts.push(cut) } } }));
+  const { ask } = await serve(fakeAgent({ members, handle: { partition: { cut: (cut) => cuts.push(cut) } } }));
   const addressesOf = (names: readonly string[]) => new Set(names.map((name) => members.find((one) => one.name === name)!.address));
-  const response = await client.request('POST', '/v1/dev/partition', body);
-  expect(JSON.parse(response.body)).toEqual({ dropIn, dropOut });
+  expect(await ask('POST /v1/dev/partition', body)).toEqual({ status: 200, dropIn, dropOut });
   expect(cuts).toEqual([{ dropIn: addressesOf(dropIn), dropOut: addressesOf(dropOut) }]);
-  expect((await client.request('POST', '/v1/dev/partition', { drop: ['n7'] })).status).toBe(404);
+  expect(await ask('POST /v1/dev/partition', { drop: ['n7'] })).toMatchObject({ status: 404 });
   expect(cuts).toHaveLength(1);
 });
 
 test('the holder of a lock cannot undo the choice of an operator for the data of another host (R9)', async () => {
   let chosen = noteAbout('data', 'kuma', { value: 'n2' });
-  const agent = fakeAgent({ view: { notes: () => [chosen], record: { version: 9, voters: [] } as never } });
-  const { client } = await serve(agent);
-  const write = async (body: object) => (await client.request('POST', '/v1/services/data', { name: 'kuma', ...body })).status;
+  const { agent, ask } = await serve(fakeAgent({ view: { notes: () => [chosen], record: { version: 9, voters: [] } as never } }));
+  const write = async (body: object) => (await ask('POST /v1/services/data', { name: 'kuma', ...body })).status;
   expect([await write({ hosts: ['n1'], token: 8 }), await write({ hosts: [], token: 8 }), await write({ hosts: [] })]).toEqual([
     409, 409, 400,
   ]);
@@ -68,51 +62,36 @@ test('the holder of a lock cannot undo the choice of an operator for the data of
   ]);
 });
 
-test('a POST with no Content-Length and no body is accepted', async () => {
-  const agent = fakeAgent();
-  const { path } = await serve(agent);
-  const answer = await raw(path, 'POST /v1/leave HTTP/1.1\r\nHost: q\r\nConnection: close\r\n\r\n').closed();
-  expect(answer).toMatch(/^HTTP\/1\.1 200 /);
-  expect(agent.commands).toEqual([{ kind: 'leave' }]);
-});
-
 test('a chunked body is read like any other', async () => {
-  const agent = fakeAgent();
-  const { path } = await serve(agent);
-  const head = 'POST /v1/forget HTTP/1.1\r\nHost: q\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n';
-  expect(await raw(path, `${head}8\r\n{"name":\r\n5\r\n"n2"}\r\n0\r\n\r\n`).closed()).toMatch(/^HTTP\/1\.1 200 /);
+  const { agent, open } = await serve(fakeAgent());
+  const request = open('POST /v1/forget', `${CLOSE}Transfer-Encoding: chunked\r\n`, '8\r\n{"name":\r\n5\r\n"n2"}\r\n0\r\n\r\n');
+  expect(await request.closed()).toMatch(/^HTTP\/1\.1 200 /);
   expect(agent.commands).toEqual([{ kind: 'forget', name: 'n2' }]);
 });
 
 describe('a body with a wrong format gets 400, and changes nothing', () => {
+  const TOO_LONG = 'x'.repeat(TOPICS.drained.bytesMax + 1);
+
   test.each([
-    ['POST', '/v1/forget', '{"name":"n2"', 'invalid-json', 'JSON'],
-    ['POST', '/v1/forget', '["n2"]', 'invalid-body', 'object'],
-    ['POST', '/v1/forget', 'null', 'invalid-body', 'object'],
-    ['POST', '/v1/leave', '{"force":true}', 'unknown-key', 'send no body'],
-    ['POST', '/v1/forget', '{}', 'invalid-body', '{"name":"n2"}'],
-    ['POST', '/v1/forget', '{"name":7}', 'invalid-body', '{"name":"n2"}'],
-    ['POST', '/v1/forget', '{"__proto__":{"name":"n2"}}', 'unknown-key', 'name'],
-    [
-      'POST',
-      '/v1/drain',
-      JSON.stringify({ name: 'n2', by: 'anna', reason: 'x'.repeat(TOPICS.drained.bytesMax + 1) }),
-      'invalid-body',
-      '"reason":"new disk"',
-    ],
-    ['POST', '/v1/locks/stop', '{"name":"a"}', 'invalid-body', '"by":"anna on h1"'],
-    ['POST', '/v1/locks/stop', '{"name":"a b","by":"anna"}', 'invalid-body', 'up to 64 letters'],
-    ['POST', '/v1/locks/stop', JSON.stringify({ name: 'a', by: 'ä'.repeat(33) }), 'invalid-body', 'anna'],
-    ...['{}', '{"lost":"n2"}', '{"lost":[1]}'].map((body) => ['POST', '/v1/recover', body, 'invalid-body', 'lost for good']),
-    ...['{}', '{"add":"a","remove":"b"}', '{"add":""}'].map((body) => ['POST', '/v1/voters', body, 'invalid-body', '{"add":"n4"}']),
-    ['POST', '/v1/dev/partition', '{}', 'invalid-body', '{"drop":[]} heals'],
-    ['POST', '/v1/dev/partition', '{"drop":"n2"}', 'invalid-body', 'heals'],
-    ['POST', '/v1/dev/partition', '{"dropin":[]}', 'unknown-key', 'did you mean dropIn?'],
-  ])('%s %s %s', async (method, path, body, code, hint) => {
-    const agent = fakeAgent();
-    const { path: socket } = await serve(agent);
-    const head = `${method} ${path} HTTP/1.1\r\nHost: q\r\nConnection: close\r\nContent-Length: ${Buffer.byteLength(body)}\r\n\r\n`;
-    const answer = await raw(socket, head + body).closed();
+    ['/v1/forget', '{"name":"n2"', 'invalid-json', 'JSON'],
+    ['/v1/forget', '["n2"]', 'invalid-body', 'object'],
+    ['/v1/forget', 'null', 'invalid-body', 'object'],
+    ['/v1/leave', '{"force":true}', 'unknown-key', 'send no body'],
+    ['/v1/forget', '{}', 'invalid-body', '{"name":"n2"}'],
+    ['/v1/forget', '{"name":7}', 'invalid-body', '{"name":"n2"}'],
+    ['/v1/forget', '{"__proto__":{"name":"n2"}}', 'unknown-key', 'name'],
+    ['/v1/drain', JSON.stringify({ name: 'n2', by: 'anna', reason: TOO_LONG }), 'invalid-body', '"reason":"new disk"'],
+    ['/v1/locks/stop', '{"name":"a"}', 'invalid-body', '"by":"anna on h1"'],
+    ['/v1/locks/stop', '{"name":"a b","by":"anna"}', 'invalid-body', 'up to 64 letters'],
+    ['/v1/locks/stop', JSON.stringify({ name: 'a', by: 'ä'.repeat(33) }), 'invalid-body', 'anna'],
+    ...['{}', '{"lost":"n2"}', '{"lost":[1]}'].map((body) => ['/v1/recover', body, 'invalid-body', 'lost for good']),
+    ...['{}', '{"add":"a","remove":"b"}', '{"add":""}'].map((body) => ['/v1/voters', body, 'invalid-body', '{"add":"n4"}']),
+    ['/v1/dev/partition', '{}', 'invalid-body', '{"drop":[]} heals'],
+    ['/v1/dev/partition', '{"drop":"n2"}', 'invalid-body', 'heals'],
+    ['/v1/dev/partition', '{"dropin":[]}', 'unknown-key', 'did you mean dropIn?'],
+  ])('POST %s %s', async (target, body, code, hint) => {
+    const { agent, open } = await serve(fakeAgent());
+    const answer = await open(`POST ${target}`, `${CLOSE}Content-Length: ${Buffer.byteLength(body)}\r\n`, body).closed();
     expect(answer).toMatch(/^HTTP\/1\.1 400 /);
     const problem = JSON.parse(answer.slice(answer.indexOf('\r\n\r\n'))) as ProblemJson;
     expect(problem.code).toBe(code);
@@ -121,14 +100,17 @@ describe('a body with a wrong format gets 400, and changes nothing', () => {
   });
 
   test('with invalid UTF-8', async () => {
-    const { path } = await serve(fakeAgent());
-    const connection = raw(path, 'POST /v1/forget HTTP/1.1\r\nHost: q\r\nConnection: close\r\nContent-Length: 3\r\n\r\n');
+    const { open } = await serve(fakeAgent());
+    const connection = open('POST /v1/forget', `${CLOSE}Content-Length: 3\r\n`);
     connection.socket.write(Buffer.from([0x22, 0xff, 0x22]));
     expect(await connection.closed()).toMatch(/^HTTP\/1\.1 400 [\s\S]*UTF-8/);
   });
 });
 
 describe('a request that the agent rejects', () => {
+  type Code = Extract<CommandResult, { kind: 'refused' }>['code'];
+  const refusing = (code: Code) => fakeAgent({ answer: () => ({ kind: 'refused', code, message: 'because of it' }) });
+
   test.each([
     ['no-such-member', 404],
     ['member-alive', 409],
@@ -139,67 +121,43 @@ describe('a request that the agent rejects', () => {
     ['would-lose-quorum', 409],
     ['voters-full', 409],
   ] as const)('%s is %i with the agent’s own words', async (code, status) => {
-    const refusal: CommandResult = { kind: 'refused', code, message: 'because of it' };
-    const { client } = await serve(fakeAgent({ answer: () => refusal }));
-    const response = await client.request('POST', '/v1/forget', { name: 'n2' });
-    expect(response.status).toBe(status);
-    expect(JSON.parse(response.body)).toMatchObject({ status, code, detail: 'because of it' });
+    const { ask } = await serve(refusing(code));
+    expect(await ask('POST /v1/forget', { name: 'n2' })).toMatchObject({ status, code, detail: 'because of it' });
   });
 
-  // It said `quorate leave`, which cannot succeed without a majority.
-  test('to recover without a voter that answers says to stop it', async () => {
-    const refusal: CommandResult = { kind: 'refused', code: 'member-alive', message: 'n2 is not lost' };
-    const { client } = await serve(fakeAgent({ answer: () => refusal }));
-    const response = await client.request('POST', '/v1/recover', { lost: ['n2'] });
-    expect(JSON.parse(response.body)).toMatchObject({ status: 409, hint: expect.stringContaining('stop its agent') });
-  });
-
-  test('to add too many voters gets a hint', async () => {
-    const refusal: CommandResult = { kind: 'refused', code: 'voters-full', message: '3 vote already' };
-    const { client } = await serve(fakeAgent({ answer: () => refusal }));
-    const { body } = await client.request('POST', '/v1/voters', { add: 'n4' });
-    expect(JSON.parse(body)).toMatchObject({
-      detail: '3 vote already',
-      hint: 'remove another voter first: quorate voters remove NAME',
-    });
+  test.each([
+    // It said `quorate leave`, which cannot succeed without a majority.
+    ['/v1/recover', { lost: ['n2'] }, 'member-alive', 'stop its agent'],
+    ['/v1/voters', { add: 'n4' }, 'voters-full', 'remove another voter first: quorate voters remove NAME'],
+  ] as const)('POST %s %j with %s gets a hint of its own', async (target, body, code, hint) => {
+    const { ask } = await serve(refusing(code));
+    expect(await ask(`POST ${target}`, body)).toMatchObject({ status: 409, hint: expect.stringContaining(hint) });
   });
 
   test('because of a system error gets 500 with code and hint', async () => {
-    const answer = (): never => {
-      throw new OperationalError('state-unwritable', 'the disk is full', 'make room');
-    };
-    const { client } = await serve(fakeAgent({ answer }));
-    const response = await client.request('POST', '/v1/leave');
-    expect(response.status).toBe(500);
-    expect(JSON.parse(response.body)).toMatchObject({ code: 'state-unwritable', detail: 'the disk is full', hint: 'make room' });
+    const answer = () => Promise.reject(new OperationalError('state-unwritable', 'the disk is full', 'make room'));
+    const { ask } = await serve(fakeAgent({ answer }));
+    expect(await ask('POST /v1/leave')).toMatchObject({
+      status: 500,
+      code: 'state-unwritable',
+      detail: 'the disk is full',
+      hint: 'make room',
+    });
   });
 
   test('to simulate a partition gets 403 without --dev', async () => {
-    const agent = fakeAgent({ handle: { partition: null } });
-    const { client } = await serve(agent);
-    const response = await client.request('POST', '/v1/dev/partition', { drop: ['n2'] });
-    expect(response.status).toBe(403);
-    expect(JSON.parse(response.body)).toMatchObject({ code: 'dev-only' });
+    const { agent, ask } = await serve(fakeAgent({ handle: { partition: null } }));
+    expect(await ask('POST /v1/dev/partition', { drop: ['n2'] })).toMatchObject({ status: 403, code: 'dev-only' });
     expect(agent.commands).toEqual([]);
   });
 });
 
-describe('the read-only socket', () => {
-  test('rejects everything except GET and HEAD', async () => {
-    const agent = fakeAgent();
-    const { client, path } = await serve(agent, { access: 'read-only' });
-    expect((await client.request('GET', '/v1/members')).status).toBe(200);
-    expect((await client.request('HEAD', '/v1/members')).status).toBe(200);
-    for (const [method, target] of [
-      ['POST', '/v1/leave'],
-      ['PUT', '/v1/services'],
-    ] as const) {
-      const response = await client.request(method, target, {});
-      expect(response.status).toBe(403);
-      expect(JSON.parse(response.body)).toMatchObject({ code: 'read-only', detail: `${path} answers GET and HEAD only` });
-    }
-    expect((await client.request('DELETE', '/v1/members', {})).status).toBe(405);
-    expect((await client.request('POST', '/nowhere', {})).status).toBe(404);
-    expect(agent.commands).toEqual([]);
-  });
+test('the read-only socket rejects everything except GET and HEAD', async () => {
+  const { agent, ask, path } = await serve(fakeAgent(), { access: 'read-only' });
+  for (const request of ['GET /v1/members', 'HEAD /v1/members']) expect(await ask(request)).toMatchObject({ status: 200 });
+  for (const request of ['POST /v1/leave', 'PUT /v1/services'])
+    expect(await ask(request, {})).toMatchObject({ status: 403, code: 'read-only', detail: `${path} answers GET and HEAD only` });
+  expect(await ask('DELETE /v1/members', {})).toMatchObject({ status: 405 });
+  expect(await ask('POST /nowhere', {})).toMatchObject({ status: 404 });
+  expect(agent.commands).toEqual([]);
 });

@@ -27,7 +27,7 @@ async function agentWith(over: Partial<FakeLease> = {}) {
     lease.standing = 'fenced';
     agent.leases.stop({ sessionNumber: lease.sessionNumber, deadMs: 300 }, (areDead) => told.push(areDead));
   };
-  return { lease, agent, told, fence, ...served };
+  return { lease, told, fence, ...served };
 }
 
 function at(path: string, words: readonly string[]) {

@@ -4,6 +4,7 @@ import { createConnection, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { expect, onTestFinished } from 'vitest';
 import type { AgentHandle } from '../../src/agent/handle.ts';
+import type { SocketFile } from '../../src/agent/index.ts';
 import { ApiServer, type ApiServerOptions } from '../../src/api/index.ts';
 import { type Client, connect } from '../../src/client/http-client.ts';
 import type { ProblemJson } from '../../src/contract.ts';
@@ -14,27 +15,50 @@ export function later(cleanup: () => void | Promise<void>): void {
   onTestFinished(cleanup);
 }
 
-export interface Served {
+export interface Served<Agent extends AgentHandle = AgentHandle> {
+  readonly agent: Agent;
   readonly server: ApiServer;
   readonly path: string;
+  readonly file: SocketFile;
   readonly client: Client;
+  /** Sends a request such as `GET /v1/status`. Returns the status with the fields of the answer, and checks the format of errors. */
+  ask(request: string, body?: unknown): Promise<Record<string, unknown>>;
+  /** Sends a request such as `GET /v1/events` on a connection of its own. `headers`: each one ends with CRLF. */
+  open(request: string, headers?: string, body?: string): Raw;
 }
 
-export async function serve(
-  agent: AgentHandle,
+export async function serve<Agent extends AgentHandle>(
+  agent: Agent,
   options: Partial<ApiServerOptions> = {},
   path = join(temporaryDir(), 'quorate.sock'),
-): Promise<Served> {
+): Promise<Served<Agent>> {
   const server = new ApiServer(agent, { access: 'admin', ...options });
-  await server.listen(path);
+  const file = await server.listen(path);
   later(() => server.close());
-  return { server, path, client: connect(path) };
+  const client = connect(path);
+  const ask: Served['ask'] = async (request, body) => {
+    const [method, target] = request.split(' ') as [string, string];
+    const response = await client.request(method, target, body);
+    const answer = response.body === '' ? {} : JSON.parse(response.body);
+    if (response.status >= 400) checkProblem(answer, response.status);
+    return { ...answer, status: response.status };
+  };
+  const open: Served['open'] = (request, headers = '', body = '') => raw(path, `${request} HTTP/1.1\r\nHost: q\r\n${headers}\r\n${body}`);
+  return { agent, server, path, file, client, ask, open };
 }
+
+function checkProblem(problem: ProblemJson, status: number): void {
+  expect(problem).toMatchObject({ status, type: `urn:quorate:problem:${problem.code}` });
+  expect([problem.title, problem.detail, problem.hint]).not.toContain('');
+}
+
+/** The header with which the server closes the connection after its answer. */
+export const CLOSE = 'Connection: close\r\n';
+
+export const hasHeaders = (text: string): boolean => text.includes('\r\n\r\n');
 
 export interface Raw {
   readonly socket: Socket;
-  /** Everything that was received so far. */
-  text(): string;
   /** Resolves when the received text satisfies `isThere`. Rejects if the connection closes before. */
   until(isThere: (text: string) => boolean): Promise<string>;
   /** Resolves with everything that was received when the connection is closed. */
@@ -76,23 +100,7 @@ export function raw(path: string, send = ''): Raw {
     });
   return {
     socket,
-    text: () => received,
     until: (isThere) => when(() => isThere(received), true),
     closed: () => when(() => isClosed, false),
   };
-}
-
-/** Resolves when the condition is true. Checks it in each turn of the event loop. */
-export async function eventually(isTrue: () => boolean): Promise<void> {
-  while (!isTrue()) await new Promise((resolve) => setTimeout(resolve, 2));
-}
-
-/** Checks the format of an error, and returns it. */
-export async function problemOf(response: Promise<{ status: number; body: string }>): Promise<ProblemJson> {
-  const { status, body } = await response;
-  const problem = JSON.parse(body) as ProblemJson;
-  expect(problem.status).toBe(status);
-  expect(problem.type).toBe(`urn:quorate:problem:${problem.code}`);
-  for (const text of [problem.title, problem.detail, problem.hint]) expect(text).not.toBe('');
-  return problem;
 }

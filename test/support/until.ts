@@ -3,7 +3,11 @@
 const PAUSE_MS_MAX = 100;
 
 /** `what` can be a function, to say what was seen last. The pauses grow, so that a long wait leaves the CPU to what it waits for. */
-export async function until(condition: () => boolean | Promise<boolean>, what: string | (() => string), timeoutMs = 10_000): Promise<void> {
+export async function until(
+  condition: () => boolean | Promise<boolean>,
+  what: string | (() => string) = String(condition),
+  timeoutMs = 10_000,
+): Promise<void> {
   const startMs = performance.now();
   while (!(await condition())) {
     const waitedMs = performance.now() - startMs;
