@@ -5,18 +5,17 @@ import type { LoggedEvent } from '../../src/agent/events/event-log.ts';
 import { LockHistory } from '../../src/agent/leases/lock-history.ts';
 import { ClusterProblems } from '../../src/agent/problems/cluster-problems.ts';
 import type { ServiceJson } from '../../src/contract.ts';
-import { type LockView, type NodeView, PROFILES } from '../../src/core/index.ts';
+import type { LockView } from '../../src/core/index.ts';
 import { memberView } from '../support/fake-agent.ts';
-import { ManualTime } from '../support/manual-time.ts';
+import { FakePeers } from '../support/fake-peers.ts';
 import { serviceJson } from '../support/services.ts';
 
 const MINUTE_MS = 60_000;
 
 function watched(earlier: readonly Partial<LoggedEvent>[] = []) {
-  const time = new ManualTime();
+  const peers = new FakePeers('n1', 'n2');
+  const { time } = peers;
   const state = {
-    isQuorate: true,
-    members: [memberView('n1'), memberView('n2')],
     voters: ['n1', 'n2'],
     locks: [] as LockView[],
     services: [] as ServiceJson[],
@@ -25,15 +24,7 @@ function watched(earlier: readonly Partial<LoggedEvent>[] = []) {
     failingOn: [] as string[],
   };
   const history = new LockHistory({ earlier: [], aliveAtMs: null }, () => 0);
-  const view = (): NodeView =>
-    ({
-      name: 'n1',
-      isQuorate: () => state.isQuorate,
-      members: () => state.members,
-      record: { voters: state.voters.map((name) => ({ name })) },
-      locks: () => state.locks,
-      timings: PROFILES.lan,
-    }) as unknown as NodeView;
+  const view = () => peers.viewOf('n1', { locks: () => state.locks, record: new FakePeers(...state.voters).viewOf('n1').record });
   const cluster = new ClusterProblems({
     ...{ view, clock: time, services: { list: () => state.services }, earlier: earlier as LoggedEvent[] },
     lockHistory: { unheldMs: () => state.unheldMs, locks: history.locks },
@@ -63,16 +54,21 @@ function watched(earlier: readonly Partial<LoggedEvent>[] = []) {
     history.follow({ ...event, type: 'lock-acquired', member, token }, timeMs);
     state.locks = [heldBy(member)];
   };
-  return { state, time, cluster, codes, pass, heldBy, moveTo };
+  /** The service has just failed on this host, or `agoMs` ago. */
+  const fail = (change: Partial<ServiceJson> = {}, agoMs = 0): void => {
+    const lastFailure = { time: new Date(time.wallClockMs(time.nowMs()) - agoMs).toISOString(), reason: 'exit code 1', output: [] };
+    state.services = [serviceJson({ state: 'waiting', failures: 3, lastFailure, ...change })];
+  };
+  return { peers, fail, state, time, cluster, codes, pass, heldBy, moveTo };
 }
 
 test('a host that is down for longer than a restart is missing', () => {
-  const { state, time, pass, cluster } = watched();
-  state.members = [memberView('n1'), memberView('n2', { state: 'failed', since: time.nowMs() })];
+  const { peers, time, pass, cluster } = watched();
+  peers.change('n2', { state: 'failed', since: time.nowMs() });
   expect(pass(4 * MINUTE_MS)).toEqual([]);
   expect(pass(2 * MINUTE_MS)).toEqual(['host-missing n2']);
   expect(cluster.problems()[0]).toMatchObject({ message: 'n2 has been down for 6m', hint: expect.stringContaining('leave n2') });
-  state.members = [memberView('n1'), memberView('n2')];
+  peers.change('n2', { state: 'alive' });
   expect(pass(0)).toEqual([]);
 });
 
@@ -94,9 +90,9 @@ test('hosts that did not return after a power failure of all hosts are missing, 
 });
 
 test('a host without a majority does not report that the others are missing', () => {
-  const { state, time, pass } = watched();
-  state.isQuorate = false;
-  state.members = [memberView('n1'), memberView('n2', { state: 'failed', since: time.nowMs() })];
+  const { peers, time, pass } = watched();
+  peers.fenced.add('n1');
+  peers.change('n2', { state: 'failed', since: time.nowMs() });
   expect(pass(10 * MINUTE_MS)).toEqual([]);
 });
 
@@ -129,15 +125,11 @@ test('a lock that was used meanwhile is no problem, although hosts waited for it
 });
 
 test('a service that fails on each host is down after a minute, although its lock moves all the time', () => {
-  const { state, time, codes, moveTo } = watched();
+  const { fail, state, time, codes, moveTo } = watched();
   state.failingOn = ['n2'];
-  const failNow = (): void => {
-    const lastFailure = { time: new Date(time.wallClockMs(time.nowMs())).toISOString(), reason: 'exit code 127', output: [] };
-    state.services = [serviceJson({ state: 'waiting', failures: 3, lastFailure })];
-  };
   const seen: string[][] = [];
   for (let second = 0; second <= 70; second += 5) {
-    if (second === 0 || second % 2 === 1) failNow();
+    if (second === 0 || second % 2 === 1) fail();
     moveTo(second % 2 === 0 ? 'n1' : 'n2');
     seen.push(codes());
     time.pass(5_000);
@@ -150,12 +142,11 @@ test('a service that fails on each host is down after a minute, although its loc
 });
 
 test('a service that failed twice, and that an operator then moves again and again, is not down', () => {
-  const { state, time, codes, moveTo } = watched();
+  const { fail, time, codes, moveTo } = watched();
   const seen: string[][] = [];
   moveTo('n1');
   for (let second = 0; second <= 180; second += 5) {
-    const lastFailure = { time: new Date(time.wallClockMs(time.nowMs())).toISOString(), reason: 'killed by KILL', output: [] };
-    if (second === 5 || second === 30) state.services = [serviceJson({ state: 'waiting', failures: second === 5 ? 1 : 2, lastFailure })];
+    if (second === 5 || second === 30) fail({ failures: second === 5 ? 1 : 2 });
     if (second % 20 === 10) moveTo(['n2', 'n3', 'n1'][Math.floor(second / 20) % 3]!);
     seen.push(codes());
     time.pass(5000);
@@ -164,19 +155,17 @@ test('a service that failed twice, and that an operator then moves again and aga
 });
 
 test('a service that another host runs after a failure is not down', () => {
-  const { state, time, pass, heldBy } = watched();
-  const lastFailure = { time: new Date(time.wallClockMs(time.nowMs())).toISOString(), reason: 'exit code 1', output: [] };
-  state.services = [serviceJson({ state: 'pausing', failures: 3, lastFailure })];
+  const { fail, state, pass, heldBy } = watched();
+  fail({ state: 'pausing' });
   state.locks = [heldBy('n2')];
   expect(pass(MINUTE_MS)).toEqual(['service-failing web']);
-  state.services = [serviceJson({ state: 'waiting', failures: 3, lastFailure })];
+  fail({}, MINUTE_MS);
   expect(pass(10 * MINUTE_MS)).toEqual([]);
 });
 
 test('a service that another host takes over some seconds after a failure is never down', () => {
-  const { state, time, codes, heldBy } = watched();
-  const lastFailure = { time: new Date(time.wallClockMs(time.nowMs())).toISOString(), reason: 'exit code 1', output: [] };
-  state.services = [serviceJson({ state: 'waiting', failures: 3, lastFailure })];
+  const { fail, state, time, codes, heldBy } = watched();
+  fail();
   const seen = new Set(codes());
   for (let second = 0; second <= 120; second += 5) {
     if (second === 15) state.locks = [heldBy('n2')];
@@ -187,14 +176,12 @@ test('a service that another host takes over some seconds after a failure is nev
 });
 
 test('a service that runs for some seconds again and again on the same host is down', () => {
-  const { state, time, codes, heldBy } = watched();
+  const { fail, state, time, codes, heldBy } = watched();
   const lock = heldBy('n1');
   state.locks = [{ ...lock, holders: [{ ...lock.holders[0]!, isSelf: true, since: null }] }];
   const seen: string[][] = [];
   for (let second = 0; second <= 80; second += 5) {
-    const failedAtMs = time.wallClockMs(time.nowMs()) - 5_000;
-    const lastFailure = { time: new Date(failedAtMs).toISOString(), reason: 'exit code 1', output: [] };
-    state.services = [serviceJson({ failures: 3, lastFailure, forMs: 4_000 })];
+    fail({ state: 'running', forMs: 4_000 }, 5_000);
     seen.push(codes());
     time.pass(5_000);
   }

@@ -3,30 +3,21 @@
 import { expect, test } from 'vitest';
 import { ConnectionProblems } from '../../src/agent/problems/connection-problems.ts';
 import type { ConnectionTestJson, DirectionJson } from '../../src/contract.ts';
-import type { MemberView, NodeView } from '../../src/core/index.ts';
-import { memberView } from '../support/fake-agent.ts';
-import { ManualTime } from '../support/manual-time.ts';
+import { NO_DIAGNOSIS } from '../support/fake-agent.ts';
+import { FakePeers } from '../support/fake-peers.ts';
 
 const OPEN: DirectionJson = { tcpMs: 1, problem: null, small: 3, large: 3 };
 const NO_UDP: DirectionJson = { ...OPEN, small: 0, large: 0 };
 const NO_TCP: DirectionJson = { tcpMs: null, problem: 'no answer', small: null, large: null };
 
 class Host {
-  readonly time = new ManualTime();
+  readonly peers = new FakePeers('n1', 'n2', 'n3');
   readonly tested: string[] = [];
   readonly unanswered = new Set<string>();
   readonly paths = new Map<string, ConnectionTestJson>();
-  members: readonly MemberView[] = [memberView('n1'), ...['n2', 'n3'].map((name) => memberView(name, { isVoter: true }))];
   readonly #connections = new ConnectionProblems({
-    ...{ after: this.time.after, clock: this.time, unanswered: () => this.unanswered },
-    view: () =>
-      ({
-        name: 'n1',
-        address: '10.0.0.1:7946',
-        timings: { failMs: 4500 },
-        members: () => this.members,
-        diagnosis: () => ({ seeds: ['n4.lan'] }),
-      }) as unknown as NodeView,
+    ...{ after: this.peers.time.after, clock: this.peers.time, unanswered: () => this.unanswered },
+    view: () => this.peers.viewOf('n1', { diagnosis: () => ({ ...NO_DIAGNOSIS, seeds: ['n4.lan'] }) }),
     probes: {
       path: async (name) => {
         this.tested.push(name);
@@ -36,20 +27,17 @@ class Host {
   });
 
   constructor() {
+    for (const name of ['n2', 'n3']) this.peers.change(name, { isVoter: true });
     this.#connections.begin();
   }
 
   /** Lets time pass for `count` tests, and returns the problems. */
   async after(count: number): Promise<string[]> {
     for (let i = 0; i < count; i++) {
-      this.time.pass(10_000);
+      this.peers.time.pass(10_000);
       await new Promise(setImmediate);
     }
     return this.#connections.problems().map(({ code, message }) => `${code} ${message}`);
-  }
-
-  change(name: string, change: Partial<MemberView>): void {
-    this.members = this.members.map((member) => (member.name === name ? { ...member, ...change } : member));
   }
 }
 
@@ -67,19 +55,19 @@ test.each([
 ])('a firewall that blocks %s is reported until packets arrive again', async (_blocked, way, problems) => {
   const host = new Host();
   host.paths.set('n2', { address: '10.0.0.2:7946', ...way });
-  host.change('n2', { isHeardDirectly: false });
+  host.peers.change('n2', { isHeardDirectly: false });
   expect(await host.after(1)).toEqual(problems);
-  host.change('n2', { isHeardDirectly: true });
+  host.peers.change('n2', { isHeardDirectly: true });
   expect(await host.after(0)).toEqual([]);
 });
 
 test('a host that nobody hears is down, which is no problem of the connection', async () => {
   const host = new Host();
   host.paths.set('n2', { address: '10.0.0.2:7946', there: NO_TCP, back: null });
-  host.change('n2', { isHeardDirectly: false, state: 'suspect' });
+  host.peers.change('n2', { isHeardDirectly: false, state: 'suspect' });
   expect(await host.after(1)).toEqual([]);
   // The voters cannot declare it failed, because the disk of one hangs.
-  host.change('n2', { state: 'alive', ageMs: 12_000 });
+  host.peers.change('n2', { state: 'alive', ageMs: 12_000 });
   expect(await host.after(1)).toEqual([]);
 });
 
@@ -94,17 +82,17 @@ test('a member that sends heartbeats, but does not answer over TCP, is reported 
 
 test('if many members are silent, one of them is tested at a time', async () => {
   const host = new Host();
-  for (const name of ['n2', 'n3']) host.change(name, { isHeardDirectly: false });
+  for (const name of ['n2', 'n3']) host.peers.change(name, { isHeardDirectly: false });
   await host.after(5);
   expect(host.tested).toEqual(['n2', 'n3', 'n2', 'n3', 'n2']);
-  host.change('n2', { state: 'left' });
+  host.peers.change('n2', { state: 'left' });
   await host.after(2);
   expect(host.tested.slice(5)).toEqual(['n3', 'n3']);
 });
 
 test('an agent that knows no members tests its seeds', async () => {
   const host = new Host();
-  host.members = host.members.slice(0, 1);
+  host.peers.members = host.peers.members.slice(0, 1);
   host.paths.set('n4.lan', { address: '10.0.0.4:7946', there: OPEN, back: NO_UDP });
   expect(await host.after(1)).toEqual(['udp-blocked n4.lan→n1: UDP is blocked, and TCP works']);
 });

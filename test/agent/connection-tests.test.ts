@@ -1,41 +1,25 @@
 // Connection tests that another agent can request from this one.
 
 import { expect, test } from 'vitest';
-import { Probes, type ProbesParts } from '../../src/agent/peers/connection-tests.ts';
+import { HostResolver } from '../../src/agent/network/resolver.ts';
+import { Probes } from '../../src/agent/peers/connection-tests.ts';
 import { address } from '../../src/core/index.ts';
-import type { OnRequest, SealedTransport } from '../../src/transport/index.ts';
-import { messagesOver } from '../support/peer-messages.ts';
-
-const PEER = address('10.0.0.2:7946');
+import { FakePeers } from '../support/fake-peers.ts';
 
 test('an agent tests connections for others at a limited rate, and only to the requester', async () => {
-  let ask: OnRequest = () => {};
+  const peers = new FakePeers('n1', 'n2');
+  const { address: own } = peers.member('n1');
   let sentCount = 0;
-  const transport: Partial<SealedTransport> = {
-    receiveProbes: () => {},
-    respond: (_channel, onAsked) => {
-      ask = onAsked;
-    },
-    sendProbe: () => {
-      sentCount += 1;
-    },
-    request: (_channel, _to, _packet, _timeoutMs, done) => {
-      done({ kind: 'answer', bytes: Buffer.from(JSON.stringify({ small: 0, large: 0 })) });
-    },
-  };
-  const messages = messagesOver(transport);
-  const parts: Partial<ProbesParts> = {
-    transport: transport as SealedTransport,
-    messages,
-    nowMs: () => 0,
-    drawId: () => 'id',
-    members: () => [],
-  };
-  new Probes(parts as ProbesParts);
-  const request = (back: string) => ask(Buffer.from(JSON.stringify({ back })), () => {}, 0, PEER);
-  for (let i = 0; i < 100; i++) request('10.0.0.3:7946');
-  expect(sentCount).toBe(0);
-  for (let i = 0; i < 100; i++) request(PEER);
+  new Probes({
+    ...{ stateDir: '', resolver: new HostResolver(), nowMs: () => 0, drawId: () => 'id', address: () => own, members: () => [] },
+    transport: { receiveProbes: () => {}, sendProbe: () => void sentCount++ },
+    messages: peers.messagesOf('n1'),
+  });
+  const requester = peers.messagesOf('n2');
+  requester.respond('probes', (_, reply) => reply({ small: 0, large: 0 }));
+  for (let i = 0; i < 100; i++) requester.request('probes', own, { back: address('10.9.0.3:7946') }, 0, () => {});
+  expect(new Set(peers.asked)).toEqual(new Set(['n1']));
+  for (let i = 0; i < 100; i++) requester.request('probes', own, { back: peers.member('n2').address }, 0, () => {});
   await new Promise(setImmediate);
   // Three small and three large datagrams each time.
   expect(sentCount).toBe(16 * 6);

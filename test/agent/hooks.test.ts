@@ -6,15 +6,9 @@ import type { Problem } from '../../src/agent/context.ts';
 import type { LoggedEvent } from '../../src/agent/events/event-log.ts';
 import type { HookEnd, HookRunOptions } from '../../src/agent/hooks/hook-process.ts';
 import { Hooks } from '../../src/agent/hooks/hooks.ts';
-import type { HookTask } from '../../src/agent/peers/channels.ts';
 import type { HostProblemJson } from '../../src/contract.ts';
-import type { MemberView, NodeView } from '../../src/core/index.ts';
 import type { HookOptions } from '../../src/settings/agent-options.ts';
-import { memberView } from '../support/fake-agent.ts';
-import { ManualTime } from '../support/manual-time.ts';
-import { messagesOver } from '../support/peer-messages.ts';
-
-type OnAsked = (packet: Uint8Array, reply: (packet: Uint8Array) => void, keyId: number, from: string) => void;
+import { FakePeers } from '../support/fake-peers.ts';
 
 type Told = Partial<LoggedEvent> & Pick<LoggedEvent, 'type'>;
 
@@ -28,68 +22,44 @@ const full = (host: string): Told => ({ type: 'problem', code: 'disk-full', host
 
 /** n1 is the leader. */
 class Cluster {
-  readonly time = new ManualTime();
+  readonly peers: FakePeers;
   /** As `HOST TYPE`. */
   readonly ran: string[] = [];
   /** The texts for people. */
   readonly texts: string[] = [];
-  /** When they ran, in seconds. */
-  readonly ranAt: number[] = [];
   /** On these hosts the command fails, or never ends. */
   readonly broken = new Map<string, 'fails' | 'hangs'>();
-  readonly down = new Set<string>();
-  readonly fenced = new Set<string>();
   readonly #hosts = new Map<string, Hooks>();
-  readonly #answers = new Map<string, OnAsked>();
-  /** What each host has stored. */
-  readonly #kept = new Map<string, readonly HookTask[]>();
-  readonly #startedAt = this.time.nowMs();
-  #members: readonly MemberView[];
 
   constructor(...names: readonly string[]) {
-    this.#members = names.map((name) => memberView(name));
+    this.peers = new FakePeers(...names);
     this.lead('n1');
     for (const name of names) this.start(name);
   }
 
   /** `told`: the problems that it reported before it was restarted. */
   start(name: string, hooks: readonly HookOptions[] = [mail], told: readonly HostProblemJson[] = []): void {
-    const { id, sessionNumber, address } = memberView(name);
-    const isUp = (one: MemberView): boolean => !this.down.has(one.name);
-    const view = (): NodeView =>
-      ({
-        ...{ name, id, sessionNumber },
-        isQuorate: () => !this.fenced.has(name),
-        members: () => this.#members.filter(isUp).map((one) => ({ ...one, isSelf: one.name === name })),
-      }) as unknown as NodeView;
-    const transport = {
-      respond: (_: string, onAsked: OnAsked) => this.#answers.set(address, onAsked),
-      request: (_: string, to: string, packet: Uint8Array, _timeoutMs: number, done: (answer: object) => void) => {
-        const isLost = this.down.has(name) || !this.#members.some((one) => one.address === to && isUp(one));
-        if (isLost) done({ kind: 'failed', reason: 'timeout' });
-        else this.#answers.get(to)!(packet, (bytes) => done({ kind: 'answer', bytes }), 0, address);
-      },
-    };
+    const { peers } = this;
+    const view = () => peers.viewOf(name, { members: () => peers.seenBy(name).filter((one) => !peers.unreachable.has(one.name)) });
     const endOf = ({ env }: HookRunOptions): Promise<HookEnd> => {
       const failed: HookEnd = { kind: 'failed', reason: 'it ended with 7', output: 'SECRET', isOutputCut: false };
-      if (this.down.has(name)) return Promise.resolve(failed);
+      if (peers.unreachable.has(name)) return Promise.resolve(failed);
       this.ran.push(`${name} ${env.QUORATE_EVENT}`);
       this.texts.push(env.QUORATE_TEXT!);
-      this.ranAt.push((this.time.nowMs() - this.#startedAt) / 1000);
       if (this.broken.get(name) === 'hangs') return new Promise(() => {});
       return Promise.resolve(this.broken.has(name) ? failed : { ...failed, kind: 'done', reason: '' });
     };
     const host = new Hooks(hooks, told, {
-      ...{ view, clock: this.time, after: this.time.after, messages: messagesOver(transport), socketPath: () => '' },
+      ...{ view, clock: peers.time, after: peers.time.after, messages: peers.messagesOf(name), socketPath: () => '' },
       logger: { info: () => {}, warn: () => {} },
-      kept: { earlier: this.#kept.get(name) ?? null, write: (tasks) => void this.#kept.set(name, tasks) },
+      kept: peers.fileOf(name),
       start: (_, options) => ({ ended: endOf(options), kill: () => {} }),
     });
     this.#hosts.set(name, host);
   }
 
   lead(name: string): void {
-    this.#members = this.#members.map((one) => ({ ...one, isLeader: one.name === name }));
+    for (const one of this.peers.members) this.peers.change(one.name, { isLeader: one.name === name });
   }
 
   /** The problems that a host reports about its hooks. */
@@ -104,7 +74,7 @@ class Cluster {
   async pass(seconds: number): Promise<void> {
     for (let passedMs = 0; passedMs < 1000 * seconds; passedMs += 500) {
       await setImmediate();
-      this.time.pass(500);
+      this.peers.time.pass(500);
       await setImmediate();
     }
   }
@@ -124,9 +94,10 @@ test('if the command fails, the next host runs it within seconds', async () => {
   const cluster = new Cluster('n1', 'n2', 'n3');
   cluster.broken.set('n1', 'fails');
   cluster.tell(failed('n4'));
-  await cluster.pass(300);
+  await cluster.pass(9.5);
   expect(cluster.ran).toEqual(['n1 member-failed', 'n2 member-failed']);
-  expect(cluster.ranAt[1]).toBeLessThan(10);
+  await cluster.pass(300);
+  expect(cluster.ran).toHaveLength(2);
 });
 
 test('if the command fails everywhere, it is repeated every minute, for an hour', async () => {
@@ -147,7 +118,7 @@ test('if the leader dies while it runs the command, the next host runs it', asyn
   cluster.broken.set('n1', 'hangs');
   cluster.tell(failed('n4'));
   await cluster.pass(5);
-  cluster.down.add('n1');
+  cluster.peers.unreachable.add('n1');
   await cluster.pass(300);
   expect(cluster.ran).toEqual(['n1 member-failed', 'n2 member-failed']);
 });
@@ -217,7 +188,7 @@ test('an event that only one host sees is also told by the leader, or by another
 
 test('without a majority anywhere, one of the remaining hosts runs the command after a minute', async () => {
   const cluster = new Cluster('n1', 'n2', 'n3');
-  for (const name of ['n1', 'n2', 'n3']) cluster.fenced.add(name);
+  for (const name of ['n1', 'n2', 'n3']) cluster.peers.fenced.add(name);
   cluster.tell(full('n2'));
   await cluster.pass(59);
   expect(cluster.ran).toEqual([]);
@@ -243,13 +214,13 @@ test('after a failure of the mail server, the end of a problem is not told befor
 test('a failing hook is a problem without its command line and output, until it succeeds on any host', async () => {
   const cluster = new Cluster('n1', 'n2');
   cluster.broken.set('n1', 'fails');
-  cluster.down.add('n2');
+  cluster.peers.unreachable.add('n2');
   cluster.tell(full('n1'), ['n1']);
   await cluster.pass(10);
   const [problem] = cluster.problemsOf('n1');
   expect(problem?.message).toBe('the hook for problem,problem-solved,member-failed,job-failed (mail) failed on n1: it ended with 7');
   expect(JSON.stringify(problem)).not.toContain('SECRET');
-  cluster.down.delete('n2');
+  cluster.peers.unreachable.delete('n2');
   await cluster.pass(100);
   expect(cluster.ran.at(-1)).toBe('n2 problem');
   expect(cluster.problemsOf('n1')).toEqual([]);
@@ -257,7 +228,7 @@ test('a failing hook is a problem without its command line and output, until it 
 
 test('after the failure of the leader, the next one runs the command, also if the hosts notice this at different times', async () => {
   const cluster = new Cluster('n1', 'n2', 'n3');
-  cluster.down.add('n1');
+  cluster.peers.unreachable.add('n1');
   cluster.tell(failed('n1'), ['n3']);
   await cluster.pass(1);
   cluster.lead('n3');

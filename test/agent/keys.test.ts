@@ -5,40 +5,35 @@ import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { DecryptionErrors } from '../../src/agent/keys/decryption-errors.ts';
 import { AgentKeys } from '../../src/agent/keys/index.ts';
-import { address, type Command, type CommandResult, type MemberView, type NodeView } from '../../src/core/index.ts';
+import { address, type Command, type CommandResult } from '../../src/core/index.ts';
 import { Envelopes, Key, keyIdText, Ring } from '../../src/seal/index.ts';
 import { SealedTransport } from '../../src/transport/index.ts';
-import { memberView } from '../support/fake-agent.ts';
-import { ManualTime } from '../support/manual-time.ts';
-import { MemoryNetwork, type MemoryTransport } from '../support/memory-network.ts';
+import { FakePeers } from '../support/fake-peers.ts';
+import { MemoryNetwork } from '../support/memory-network.ts';
 import { temporaryDir } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 
 const MINUTE_MS = 60_000;
-const CLUSTER = 'c'.repeat(32);
-const ATTACKER = address('10.9.9.9:7946');
 /** Replaces the core, which is not tested here. */
 const NOBODY = { datagram: () => {}, asked: () => {} };
-const NAMES = ['n1', 'n2', 'n3', 'mallory'] as const;
+const HOSTS = ['n1', 'n2', 'n3'];
 
 class Cluster {
-  readonly time = new ManualTime();
+  readonly peers = new FakePeers(...HOSTS, 'mallory');
   readonly leaked = Key.draw();
-  readonly #members = NAMES.map((name) => memberView(name));
   readonly #network = new MemoryNetwork(
     // A failed request is reported immediately, so nothing has to wait for its timeout.
     { schedule: (delayMs, fn) => void (delayMs < 1000 && setImmediate().then(fn)) },
     { datagram: () => [], exchange: () => 1 },
   );
-  /** The number of times that agents have requested the member list. */
+  /** The key in the record. */
   #keyId = 0;
   /** The attacker has joined as a member, which needs only the key. */
   #isAttacked = false;
-  readonly #transports: MemoryTransport[] = [];
   readonly agents: readonly AgentKeys[];
 
   constructor() {
-    this.agents = NAMES.filter((name) => name !== 'mallory').map((name) => this.#agent(name));
+    this.agents = HOSTS.map((name) => this.#agent(name));
     for (const agent of this.agents) {
       agent.transport.listen(NOBODY);
       agent.begin();
@@ -52,21 +47,16 @@ class Cluster {
 
   pass(ms: number): void {
     vi.setSystemTime(Date.now() + ms);
-    this.time.pass(ms);
-  }
-
-  /** Sends the same packet to all agents, `count` times. */
-  flood(packet: Uint8Array, count: number): void {
-    for (const { receiver } of this.#transports) for (let i = 0; i < count; i++) receiver!.datagram(ATTACKER, packet);
+    this.peers.time.pass(ms);
   }
 
   /** An attacker who knows `key` offers another key to all members, and answers their requests. */
   async offerAs(key: Key, offered: Key): Promise<void> {
-    const { id, address } = this.#member('mallory');
+    const { id, address } = this.peers.member('mallory');
     const transport = new SealedTransport(this.#network.open(address), {
       envelopes: new Envelopes(),
       ring: () => Ring.of(key, 0),
-      nowMs: this.time.nowMs,
+      nowMs: this.peers.time.nowMs,
       onUnopened: () => {},
       onRefusal: () => {},
     });
@@ -77,8 +67,8 @@ class Cluster {
       questionCount += 1;
       reply(json({ holds: [], key: offered.reveal() }));
     });
-    const question = json({ cluster: CLUSTER, member: id, offers: keyIdText(offered.id), wants: null });
-    const others = this.#members.filter(({ name }) => name !== 'mallory');
+    const question = json({ cluster: this.peers.viewOf('mallory').clusterId, member: id, offers: keyIdText(offered.id), wants: null });
+    const others = HOSTS.map((name) => this.peers.member(name));
     await Promise.all(
       others.map((one) => new Promise<void>((done) => transport.request('keys', one.address, question, 3000, () => done()))),
     );
@@ -90,31 +80,18 @@ class Cluster {
     this.#isAttacked = false;
   }
 
-  #member(name: string): MemberView {
-    return this.#members.find((one) => one.name === name)!;
-  }
-
   #agent(name: string): AgentKeys {
-    const { id, address } = this.#member(name);
-    const transport = this.#network.open(address);
-    this.#transports.push(transport);
+    const { peers } = this;
+    const members = () => peers.seenBy(name).filter((one) => one.name !== 'mallory' || this.#isAttacked);
     return new AgentKeys({
       chosen: { ring: Ring.of(this.leaked, 0), overruled: [] },
       stateDir: temporaryDir(),
-      transport,
+      transport: this.#network.open(peers.member(name).address),
       logger: { info: () => {}, warn: () => {} } as never,
-      clock: this.time,
-      view: () =>
-        ({
-          ...{ name, id, clusterId: CLUSTER, record: { keyId: this.#keyId }, isQuorate: () => true },
-          members: () => {
-            return this.#members
-              .filter((one) => one.name !== 'mallory' || this.#isAttacked)
-              .map((one) => ({ ...one, isSelf: one.name === name }));
-          },
-        }) as unknown as NodeView,
+      clock: this.peers.time,
+      view: () => peers.viewOf(name, { members, record: { ...peers.viewOf(name).record!, keyId: this.#keyId } }),
       command: (command) => Promise.resolve(this.#decide(command)),
-      after: this.time.after,
+      after: this.peers.time.after,
       tell: () => {},
     });
   }
@@ -157,7 +134,7 @@ test('a rotation makes a new key, though an attacker has offered one', async () 
     id = made;
   });
   await until(() => {
-    cluster.time.pass(20);
+    cluster.peers.time.pass(20);
     return id !== '';
   }, 'all agents have the new key');
   expect(id).not.toBe(keyIdText(evil.id));

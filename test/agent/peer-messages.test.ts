@@ -1,20 +1,27 @@
 // JSON that no agent sends. test/e2e/odd-messages.test.ts changes real messages.
 
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { CHANNELS, type PeerChannel } from '../../src/agent/peers/channels.ts';
-import { PeerMessages } from '../../src/agent/peers/peer-messages.ts';
+import { PeerMessages, type PeerMessagesParts } from '../../src/agent/peers/peer-messages.ts';
+import { PeerReads } from '../../src/agent/peers/peer-reads.ts';
 import { address, at } from '../../src/core/index.ts';
-import type { OnRequest, SealedTransport } from '../../src/transport/index.ts';
+import type { OnRequest } from '../../src/transport/index.ts';
+import { fakeAgent, memberView } from '../support/fake-agent.ts';
 
 const DEEP = Buffer.from('{"status":'.concat('['.repeat(1e5), ']'.repeat(1e5), ',"contentType":"","body":""}'));
 
-test('deeply nested JSON is dropped, in requests and in answers', () => {
+/** Each request gets this answer. `requests` are the functions that handle the requests of other agents. */
+function answeredWith(bytes: Uint8Array) {
   const requests: OnRequest[] = [];
-  const transport = {
-    respond: (_: string, onRequest: OnRequest) => void requests.push(onRequest),
-    request: (...[, , , , done]: Parameters<SealedTransport['request']>) => done({ kind: 'answer', bytes: DEEP }),
+  const transport: PeerMessagesParts['transport'] = {
+    respond: (_, onRequest) => void requests.push(onRequest),
+    request: (_channel, _to, _packet, _timeoutMs, done) => done({ kind: 'answer', bytes }),
   };
-  const messages = new PeerMessages({ transport, clock: { nowMs: () => at(0) }, logger: { warn: () => {} } });
+  return { requests, messages: new PeerMessages({ transport, clock: { nowMs: () => at(0) }, logger: { warn: () => {} } }) };
+}
+
+test('deeply nested JSON is dropped, in requests and in answers', () => {
+  const { messages, requests } = answeredWith(DEEP);
   const answers: unknown[] = [];
   for (const channel of Object.keys(CHANNELS) as PeerChannel[]) {
     messages.respond(channel, () => void answers.push('request'));
@@ -24,4 +31,27 @@ test('deeply nested JSON is dropped, in requests and in answers', () => {
   const count = Object.keys(CHANNELS).length;
   expect(answers).toEqual(Array(count).fill('its answer cannot be read'));
   expect([...messages.dropped]).toEqual([['peer-message-invalid', 2 * count]]);
+});
+
+describe('the answer to a read, which the agent forwards to HTTP clients and browsers,', () => {
+  const VALID = { status: 200, contentType: 'application/json; charset=utf-8', body: '{}' };
+  const read = (answer: object) => {
+    const { messages } = answeredWith(Buffer.from(JSON.stringify(answer)));
+    return new PeerReads(messages, () => fakeAgent().view).ask(memberView('n2'), '/v1/status');
+  };
+
+  test.each([{}, { status: 404 }, { status: 204, contentType: '', body: '' }, { contentType: 'text/plain; version=0.0.4' }])(
+    'is accepted with %j',
+    async (change) => expect(await read({ ...VALID, ...change })).toEqual({ ...VALID, ...change }),
+  );
+
+  test.each<[string, object]>([
+    ['a status that no HTTP server can send', { status: 1000 }],
+    ['an informational status', { status: 101 }],
+    ['a redirect', { status: 302 }],
+    ['a header with a line break', { contentType: 'text/plain\r\nSet-Cookie: a=b' }],
+    ['a web page', { contentType: 'text/html' }],
+  ])('is refused with %s', async (_what, change) => {
+    expect(await read({ ...VALID, ...change })).toBe('its answer cannot be read');
+  });
 });

@@ -7,20 +7,17 @@ import type { NewEvent } from '../../src/agent/events/event-log.ts';
 import { Reports } from '../../src/agent/peers/reports.ts';
 import { Problems } from '../../src/agent/problems/problems.ts';
 import { serviceProblems } from '../../src/agent/problems/service-problems.ts';
-import type { HostProblemJson, ServiceJson } from '../../src/contract.ts';
-import type { MemberView, NodeView } from '../../src/core/index.ts';
-import { memberView } from '../support/fake-agent.ts';
-import { ManualTime } from '../support/manual-time.ts';
-import { messagesOver } from '../support/peer-messages.ts';
+import type { ServiceJson } from '../../src/contract.ts';
+import { FakePeers } from '../support/fake-peers.ts';
+import type { ManualTime } from '../support/manual-time.ts';
 import { serviceJson } from '../support/services.ts';
-
-type OnAsked = (packet: Uint8Array, reply: (packet: Uint8Array) => void, keyId: number, from: string) => void;
 
 const MINUTE_MS = 60_000;
 
 class Cluster {
-  readonly time = new ManualTime();
-  readonly startedAt = this.time.nowMs();
+  readonly peers: FakePeers;
+  readonly time: ManualTime;
+  readonly #startedAt: number;
   readonly problems = new Map<string, readonly Problem[]>();
   readonly dropped = new Map<string, number>();
   /** As `SECONDS HOST EVENT CODE: MESSAGE`, without the events of other hosts. */
@@ -35,56 +32,25 @@ class Cluster {
   readonly ownSessions = new Map<string, number>();
   /** The host that a host does not list. */
   readonly unlisted = new Map<string, string>();
-  /** Their connections fail. */
-  readonly unreachable = new Set<string>();
-  requestCount = 0;
-  isQuorate = true;
-  members: MemberView[];
-  readonly #answers = new Map<string, OnAsked>();
-  /** What each host has stored. */
-  readonly #kept = new Map<string, readonly HostProblemJson[]>();
 
   constructor(...names: readonly string[]) {
-    this.members = names.map((name) => memberView(name));
+    this.peers = new FakePeers(...names);
+    this.time = this.peers.time;
+    this.#startedAt = this.time.nowMs();
     for (const name of names) this.start(name);
   }
 
   start(name: string): void {
-    const { address } = memberView(name);
-    const own = (): MemberView => this.members.find((one) => one.name === name)!;
-    const view = (): NodeView => {
-      const { id } = own();
-      const sessionNumber = this.ownSessions.get(name) ?? own().sessionNumber;
-      const listed = this.members.filter((one) => one.name !== this.unlisted.get(name));
-      const members = (): object[] => listed.map((one) => ({ ...one, isSelf: one.name === name }));
-      const isQuorate = (): boolean => this.isQuorate;
-      return {
-        name,
-        id,
-        sessionNumber,
-        members,
-        isQuorate,
-        held: () => [],
-        locks: () => [],
-        record: { voters: this.members },
-      } as unknown as NodeView;
-    };
-    const transport = {
-      respond: (_: string, onAsked: OnAsked) => this.#answers.set(address, onAsked),
-      request: (_: string, to: string, packet: Uint8Array, _timeoutMs: number, done: (answer: object) => void) => {
-        this.requestCount += 1;
-        const isLost = [...this.unreachable].some((one) => one === name || memberView(one).address === to);
-        if (isLost) done({ kind: 'failed', reason: 'timeout' });
-        else this.#answers.get(to)?.(packet, (bytes) => done({ kind: 'answer', bytes }), 0, address);
-      },
-    };
-    const clock = {
-      nowMs: this.time.nowMs,
-      bootMs: this.time.bootMs,
-      wallClockMs: () => this.time.nowMs() + (this.aheadMs.get(name) ?? 0),
-    };
+    const { peers } = this;
+    const view = () =>
+      peers.viewOf(name, {
+        sessionNumber: this.ownSessions.get(name) ?? peers.member(name).sessionNumber,
+        members: () => peers.seenBy(name).filter((one) => one.name !== this.unlisted.get(name)),
+      });
+    const { nowMs, bootMs } = this.time;
+    const clock = { nowMs, bootMs, wallClockMs: () => nowMs() + (this.aheadMs.get(name) ?? 0) };
     const services = { list: () => this.services.get(name) ?? [] };
-    const reports = new Reports({ messages: messagesOver(transport), view, clock, services });
+    const reports = new Reports({ messages: peers.messagesOf(name), view, clock, services });
     const agent = new Problems({
       problems: () => [...(this.problems.get(name) ?? []), ...reports.clockProblems()],
       ofServices: () => serviceProblems(clusterServices({ view: view(), services, reports }, clock.nowMs(), 0), true),
@@ -94,7 +60,7 @@ class Cluster {
       after: this.time.after,
       tell: ({ type, member, code, reason }: NewEvent) => this.#tell(`${name} ${type} of ${member}: ${code}: ${reason}`),
       ...{ reports, view, clock },
-      kept: { earlier: this.#kept.get(name) ?? null, write: (problems) => void this.#kept.set(name, problems) },
+      kept: peers.fileOf(name),
     });
     reports.onChange = () => agent.update();
     this.reports.set(name, reports);
@@ -111,11 +77,21 @@ class Cluster {
   }
 
   #tell(line: string): void {
-    this.told.push(`${(this.time.nowMs() - this.startedAt) / 1000} ${line}`);
+    this.told.push(`${(this.time.nowMs() - this.#startedAt) / 1000} ${line}`);
   }
 }
 
 const full: Problem = { code: 'disk-full', message: 'the disk is full', hint: 'free some space' };
+const missing: Problem = { code: 'host-missing', subject: 'n2', message: 'n2 is down', hint: '' };
+const noReserve: Problem = { code: 'can-lose-none', message: '2 of 3', hint: '' };
+
+/** A cluster that has known for a minute that the disk of n2 is full. */
+function withFullDisk(...names: readonly string[]): Cluster {
+  const cluster = new Cluster(...names);
+  cluster.problems.set('n2', [full]);
+  cluster.time.pass(MINUTE_MS);
+  return cluster;
+}
 
 test('a problem that two checks find is an event, and another one when it is over', () => {
   const { problems, time, told } = new Cluster('n1');
@@ -146,7 +122,7 @@ test('a problem that disappears before the next check is not an event', () => {
 
 test('a lost reserve of the quorum is only an event if it lasts longer than a restart', () => {
   const { problems, time, told } = new Cluster('n1');
-  problems.set('n1', [{ code: 'can-lose-none', message: '2 of 3', hint: '' }]);
+  problems.set('n1', [noReserve]);
   time.pass(5 * MINUTE_MS);
   expect(told).toEqual([]);
   time.pass(2 * MINUTE_MS);
@@ -155,8 +131,7 @@ test('a lost reserve of the quorum is only an event if it lasts longer than a re
 
 test('a missing host is one event, although the quorum has no reserve without it', () => {
   const { problems, time, told } = new Cluster('n1');
-  const missing: Problem = { code: 'host-missing', subject: 'n2', message: 'n2 is down', hint: '' };
-  problems.set('n1', [{ code: 'can-lose-none', message: '2 of 3', hint: '' }]);
+  problems.set('n1', [noReserve]);
   time.pass(5 * MINUTE_MS);
   problems.set('n1', [missing, ...problems.get('n1')!]);
   time.pass(10 * MINUTE_MS);
@@ -187,9 +162,7 @@ test('packets that were dropped since the last check are logged at the level deb
 });
 
 test('all hosts show the problem of one host, with its name', () => {
-  const cluster = new Cluster('n1', 'n2', 'n3');
-  cluster.problems.set('n2', [full]);
-  cluster.time.pass(MINUTE_MS);
+  const cluster = withFullDisk('n1', 'n2', 'n3');
   for (const name of ['n1', 'n2', 'n3']) expect(cluster.shownBy(name)).toEqual(['n2 disk-full']);
   expect(cluster.told.sort()).toEqual([
     '6 n1 problem of n2: disk-full: the disk is full',
@@ -204,17 +177,16 @@ test('all hosts show the problem of one host, with its name', () => {
 
 test('a problem of the whole cluster is shown once, and has no host', () => {
   const cluster = new Cluster('n1', 'n2', 'n3');
-  for (const name of ['n1', 'n2', 'n3']) cluster.problems.set(name, [{ code: 'can-lose-none', message: '2 of 3', hint: '' }]);
+  for (const name of ['n1', 'n2', 'n3']) cluster.problems.set(name, [noReserve]);
   cluster.time.pass(7 * MINUTE_MS);
   expect(cluster.shownBy('n1')).toEqual(['null can-lose-none']);
   expect(cluster.told).toHaveLength(3);
 });
 
 test('an agent that has just started gets the problems of the others within seconds', () => {
-  const cluster = new Cluster('n1', 'n2');
-  cluster.problems.set('n2', [full]);
+  const cluster = withFullDisk('n1', 'n2');
   cluster.time.pass(10 * MINUTE_MS);
-  cluster.members = [{ ...cluster.members[0]!, sessionNumber: 1_790_000_000_001 as MemberView['sessionNumber'] }, cluster.members[1]!];
+  cluster.peers.change('n1', { sessionNumber: 1_790_000_000_001 });
   cluster.start('n1');
   expect(cluster.shownBy('n1')).toEqual([]);
   cluster.time.pass(2000);
@@ -222,23 +194,18 @@ test('an agent that has just started gets the problems of the others within seco
 });
 
 test('the problems of a host that has failed are not shown any more', () => {
-  const cluster = new Cluster('n1', 'n2');
-  cluster.problems.set('n2', [full]);
-  cluster.time.pass(MINUTE_MS);
-  cluster.members = [cluster.members[0]!, { ...cluster.members[1]!, state: 'failed' }];
+  const cluster = withFullDisk('n1', 'n2');
+  cluster.peers.change('n2', { state: 'failed' });
   expect(cluster.shownBy('n1')).toEqual([]);
 });
 
 test('a problem is not solved because its host restarts, or has failed', () => {
-  const cluster = new Cluster('n1', 'n2');
-  const [n1, n2] = cluster.members as [MemberView, MemberView];
+  const cluster = withFullDisk('n1', 'n2');
   const toldByN1 = (): string[] => cluster.told.filter((line) => line.includes(' n1 '));
-  cluster.problems.set('n2', [full]);
-  cluster.time.pass(MINUTE_MS);
   for (const state of ['stopped', 'failed'] as const) {
-    cluster.members = [n1, { ...n2, state, since: cluster.time.nowMs() }];
+    cluster.peers.change('n2', { state, since: cluster.time.nowMs() });
     cluster.time.pass(10 * MINUTE_MS);
-    cluster.members = [n1, { ...n2, since: cluster.time.nowMs() }];
+    cluster.peers.change('n2', { state: 'alive', since: cluster.time.nowMs() });
     cluster.time.pass(10 * MINUTE_MS);
   }
   expect(toldByN1()).toEqual(['6 n1 problem of n2: disk-full: the disk is full']);
@@ -248,9 +215,7 @@ test('a problem is not solved because its host restarts, or has failed', () => {
 });
 
 test('a problem has one beginning and one end, also if its agent or all agents restart in between', () => {
-  const cluster = new Cluster('n1', 'n2');
-  cluster.problems.set('n2', [full]);
-  cluster.time.pass(MINUTE_MS);
+  const cluster = withFullDisk('n1', 'n2');
   const begun = [...cluster.told];
   for (const name of ['n1', 'n2']) cluster.start(name);
   cluster.time.pass(5 * MINUTE_MS);
@@ -267,13 +232,12 @@ test('a problem has one beginning and one end, also if its agent or all agents r
 
 test('a problem of the whole cluster is not solved because this host has no majority', () => {
   const cluster = new Cluster('n1');
-  const missing: Problem = { code: 'host-missing', subject: 'n2', message: 'n2 is down', hint: '' };
   cluster.problems.set('n1', [missing]);
   cluster.time.pass(MINUTE_MS);
-  cluster.isQuorate = false;
+  cluster.peers.fenced.add('n1');
   cluster.problems.set('n1', []);
   cluster.time.pass(10 * MINUTE_MS);
-  cluster.isQuorate = true;
+  cluster.peers.fenced.clear();
   cluster.problems.set('n1', [missing]);
   cluster.time.pass(10 * MINUTE_MS);
   expect(cluster.told).toEqual([expect.stringContaining('problem of n1: host-missing')]);
@@ -285,9 +249,9 @@ test('a problem of the whole cluster is not solved because this host has no majo
 test('hosts without problems send few requests, also in a large cluster', () => {
   const cluster = new Cluster(...Array.from({ length: 50 }, (_, i) => `n${i}`));
   cluster.time.pass(MINUTE_MS);
-  cluster.requestCount = 0;
+  cluster.peers.asked.length = 0;
   cluster.time.pass(10 * MINUTE_MS);
-  expect(cluster.requestCount).toBeLessThanOrEqual(50 * 3 * 11);
+  expect(cluster.peers.asked.length).toBeLessThanOrEqual(50 * 3 * 11);
 });
 
 test('a service file that differs between hosts is a problem of the cluster until it is the same everywhere', () => {
@@ -324,12 +288,12 @@ test('names that other hosts have chosen cannot put a command into a hint', () =
 
 test('hosts that all start at once soon know which services the others have', () => {
   const cluster = new Cluster('n1', 'n2');
-  const all = cluster.members;
+  const all = cluster.peers.members;
   cluster.services.set('n1', [serviceJson({ fileHash: 'old' })]).set('n2', [serviceJson({ fileHash: 'new' })]);
   // Each one first sees itself only.
-  cluster.members = all.map((one) => ({ ...one, state: 'stopped' }));
+  cluster.peers.members = all.map((one) => ({ ...one, state: 'stopped' }));
   cluster.time.pass(10_000);
-  cluster.members = all;
+  cluster.peers.members = all;
   cluster.time.pass(15_000);
   for (const name of ['n1', 'n2']) expect(cluster.shownBy(name)).toEqual(['null service-differs']);
 });
@@ -346,13 +310,13 @@ test('a report arrives while the session of its host changes, although the other
 test('a report that is lost, or comes from a host that is not listed yet, is repeated within seconds', () => {
   const cluster = new Cluster('n1', 'n2', 'n3');
   cluster.time.pass(MINUTE_MS);
-  cluster.unreachable.add('n1');
+  cluster.peers.unreachable.add('n1');
   cluster.unlisted.set('n3', 'n2');
   cluster.services.set('n2', [serviceJson()]);
   cluster.time.pass(20_000);
   const knowWeb = (): boolean[] => ['n1', 'n3'].map((name) => cluster.reports.get(name)!.hasService('web'));
   expect(knowWeb()).toEqual([false, false]);
-  cluster.unreachable.clear();
+  cluster.peers.unreachable.clear();
   cluster.unlisted.clear();
   cluster.time.pass(10_000);
   expect(knowWeb()).toEqual([true, true]);
@@ -360,11 +324,10 @@ test('a report that is lost, or comes from a host that is not listed yet, is rep
 
 test('a host does not blame its own clock before it has compared it with two others', () => {
   const cluster = new Cluster('n1', 'n2', 'n3');
-  const [n1, n2, n3] = cluster.members as [MemberView, MemberView, MemberView];
   cluster.aheadMs.set('n3', 90_000);
-  cluster.members = [n1, { ...n2, state: 'stopped' }, n3];
+  cluster.peers.change('n2', { state: 'stopped' });
   cluster.time.pass(10_000);
-  cluster.members = [n1, n2, n3];
+  cluster.peers.change('n2', { state: 'alive' });
   expect(cluster.shownBy('n1')).toEqual([]);
 });
 
