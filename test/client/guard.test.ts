@@ -52,7 +52,7 @@ test('a program that continues without its lock is killed, and the message names
   const agent = await startedAgent();
   const { child, says } = await program(
     agent.socketPath,
-    `await locks.request('billing', { overrun: 'kill' }, async () => { say('held'); await pause(60_000); });`,
+    `await locks.request('billing', { overrun: 'kill', endMs: 0 }, async () => { say('held'); await pause(60_000); });`,
   );
   await says('held');
   // The agent waits for the work, and then ends without it.

@@ -7,7 +7,7 @@ import type { Random } from '../../src/core/index.ts';
 import type { Running } from '../support/agents.ts';
 import type { Host, Hosts } from '../support/hosts.ts';
 import { command, type Lift, type Noise } from '../support/netlab/index.ts';
-import { childrenOf } from '../support/processes.ts';
+import { childrenOf, isAlive } from '../support/processes.ts';
 import { NEEDS, type Services } from './services.ts';
 
 export interface Trouble {
@@ -313,7 +313,8 @@ function down(all: readonly Running[], name: NodeJS.Signals, services: Services)
 
 async function ifAlive(agent: Running, act: () => Promise<unknown>): Promise<void> {
   await act().catch((error: unknown) => {
-    if (!agent.hasEnded) throw error;
+    // `hasEnded` only becomes true a moment after the process is gone.
+    if (isAlive(agent.pid)) throw error;
   });
 }
 
