@@ -7,7 +7,7 @@ import { describe, expect, test } from 'vitest';
 import { failureOf } from '../../src/cli/failure.ts';
 import { readAgentOptions } from '../../src/cli/settings/index.ts';
 import { nameFromHost } from '../../src/settings/agent-options.ts';
-import { parsed, run } from '../support/cli.ts';
+import { ask, parsed, run } from '../support/cli.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 
 type Environment = Readonly<Record<string, string>>;
@@ -308,5 +308,28 @@ describe('hooks', () => {
     ['lost=x', "64 --on: there is no event 'lost' → one of: member-joined, "],
   ])('--on %s is refused', (text, reason) => {
     expect(refusal(`--dev --on ${text}`)).toContain(reason);
+  });
+});
+
+describe('quorate config', () => {
+  test('check validates the settings', async () => {
+    expect(await run('config check --name n1')).toMatchObject({ code: 0, out: '' });
+    expect((await run('config check', { env: { QUORATE_PROFILE: 'x' } })).code).toBe(78);
+  });
+
+  test('show lists all settings with their sources', async () => {
+    const { out } = await run('config show --name a', { env: { QUORATE_ZONE: 'z' } });
+    expect(out).toContain('zone\tenvironment QUORATE_ZONE\tz\n');
+    expect(out).toContain('name\tflag\ta\n');
+    expect(out).toContain('profile\tdefault\tlan\n');
+    // The state directory, unless a dev agent creates a temporary one.
+    expect(out).toMatch(/^state-dir\tdefault\t\/\S+\/quorate$/m);
+    expect((await run('config show --dev')).out).toContain('state-dir\tdefault\t-\n');
+    expect((await run('config show --state-dir here')).out).toContain('state-dir\tflag\there\n');
+  });
+
+  test('show --running shows the settings of the running agent', async () => {
+    const { out } = await ask('config show --running', { settings: { zone: { value: 'z', from: 'flag' } } });
+    expect(out).toBe('zone\tflag\tz\n');
   });
 });

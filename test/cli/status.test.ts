@@ -12,6 +12,7 @@ import {
   membersJson,
   PLAIN,
   quorateJson,
+  refusal,
   routes,
 } from '../support/cli.ts';
 
@@ -218,5 +219,47 @@ describe('a name', () => {
     });
     expect((await about('kubernetes')).err).toContain('→ list them: quorate status\n');
     expect((await about('kubernetes', fencedJson())).err).toContain('→ n1 is fenced, so it may not know it: type this on a quorate host\n');
+  });
+});
+
+describe('for scripts, status', () => {
+  test('exits with 0 while there is a lease, and with 2 after it has ended', async () => {
+    expect((await ask('status -q', quorateJson())).code).toBe(0);
+    expect((await ask('status -q', fencedJson())).code).toBe(2);
+    expect((await ask('status -q', quorateJson({ lease: { remainingMs: 0, fenceMs: 3000, failMs: 4500, stopMs: 1000 } }))).code).toBe(2);
+  });
+
+  test('exits with 3 after two seconds if the agent hangs', async () => {
+    const { code, err } = await ask('status -q', () => {});
+    expect(code).toBe(3);
+    expect(err).toContain('no answer within 2000 ms');
+  });
+
+  test('with --min-lease requires a remaining lease', async () => {
+    expect((await ask('status -q --min-lease 2000', quorateJson())).code).toBe(0);
+    expect((await ask('status -q --min-lease 2s', quorateJson())).code).toBe(0);
+    // The remaining time is calculated from the time of the request.
+    expect((await ask('status -q --min-lease 2710', quorateJson())).code).toBe(2);
+    expect(await ask('status --min-lease 5s', clusterAnswer(quorateJson()))).toMatchObject({
+      code: 2,
+      err: 'the remaining time of the lease is too short\n',
+    });
+  });
+
+  test('with --confirm asks a majority', async () => {
+    const confirming = await ask('status -q --confirm', quorateJson());
+    expect(confirming).toMatchObject({ code: 0, asked: ['POST /v1/confirm', 'GET /v1/status'] });
+    const refusing = routes({
+      GET: clusterAnswer(quorateJson()),
+      POST: refusal(503, { code: 'not-confirmed', detail: 'only 1 of 5 voters answered' }),
+    });
+    expect(await ask('status --confirm', refusing)).toMatchObject({ code: 2, err: 'not confirmed: only 1 of 5 voters answered\n' });
+  });
+
+  test('with --confirm exits with 77 on the read-only socket, like all commands that change something', async () => {
+    const refused = refusal(403, { code: 'read-only', detail: 'q-ro.sock answers GET and HEAD only', hint: 'send it to q.sock' });
+    const readOnly = routes({ '/v1/status': quorateJson(), '/': refused });
+    const told = { code: 77, err: 'quorate: q-ro.sock answers GET and HEAD only\n  → send it to q.sock\n' };
+    for (const line of ['status -q --confirm', 'leave', 'run --quorate -- true']) expect(await ask(line, readOnly)).toMatchObject(told);
   });
 });

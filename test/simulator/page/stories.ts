@@ -1,5 +1,5 @@
 // What the page plays: a network to play with, three questions, and for each rule a failure that only this rule prevents. The page stops at
-// each step, so that the reader has time. test/e2e/simulator-page.test.ts plays all of them.
+// each step, so that the reader has time. ../tests/page.test.ts plays all of them.
 
 import type { Cable, TimedAct } from './game.ts';
 

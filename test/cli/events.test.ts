@@ -1,0 +1,66 @@
+import { describe, expect, test } from 'vitest';
+import { ask, eventStream, PLAIN } from '../support/cli.ts';
+
+describe('events', () => {
+  const events = [
+    { id: 17, time: '2026-10-01T00:00:00.000Z', type: 'member-failed', member: 'n2', address: '10.0.0.2:7946', reason: 'silent' },
+    { id: 18, time: '2026-10-01T00:00:01.000Z', type: 'lost', count: 3 },
+  ];
+  test.each([
+    [{ type: 'leader-changed', leader: 'n2', token: 14, reason: 'decided' }, 'n2 leads: decided'],
+    [{ type: 'leader-changed', leader: null, token: null, reason: 'resigned' }, 'there is no leader: resigned'],
+    [{ type: 'record-changed', version: 15, epoch: 4, reason: 'decided' }, 'version 15 of the record: decided'],
+  ])('of the cluster say what changed: %j', async (event, text) => {
+    const one = eventStream([{ id: 1, time: '', ...event }]);
+    expect((await ask('events', one)).out.trimEnd().split('\t').at(-1)).toBe(text);
+  });
+
+  test('are sentences on a terminal', async () => {
+    const time = `${new Date().toISOString().slice(0, 10)}T12:03:04.567Z`;
+    const told = [
+      { id: 1_000_000_017, time, type: 'quorate', member: 'web-1', reason: 'a majority of the voters acknowledges this agent' },
+      { id: 1_000_000_018, time, type: 'member-joined', member: 'web-2', address: '10.0.0.2:7946', reason: 'heard' },
+      {
+        id: 1_000_000_019,
+        time: '2026-10-01T00:00:00.000Z',
+        type: 'member-failed',
+        member: 'web-2',
+        reason: 'the majority got no heartbeats from it',
+      },
+    ];
+    const { out } = await ask('events', eventStream(told), PLAIN);
+    expect(out.split('\n')).toEqual([
+      '12:03:04.567  web-1 is quorate: a majority of the voters acknowledges this agent',
+      '12:03:04.567  web-2 joined',
+      '10-01 00:00   web-2 failed: the majority got no heartbeats from it',
+      '',
+    ]);
+  });
+
+  test('that were lost are reported with the reason', async () => {
+    const one = eventStream([{ id: 17, time: '', type: 'lost', reason: 'what came after 99 is not known' }]);
+    expect((await ask('events --since 99', one)).out).toContain('\twhat came after 99 is not known\n');
+  });
+
+  const stream = eventStream(events);
+
+  test('are those that are stored', async () => {
+    const { code, out, asked } = await ask('events --since 16 --type member-failed,lost', stream);
+    expect(code).toBe(0);
+    expect(asked).toEqual(['GET /v1/events?since=16&type=member-failed%2Clost&follow=false']);
+    expect(out).toBe(
+      '17\t2026-10-01T00:00:00.000Z\tmember-failed\tn2\t10.0.0.2:7946\tn2 failed: silent\n18\t2026-10-01T00:00:01.000Z\tlost\t-\t-\t3 events are no longer stored\n',
+    );
+  });
+
+  test('are JSON lines with --json', async () => {
+    const { out } = await ask('events --json', stream);
+    expect(out).toBe(events.map((event) => `${JSON.stringify(event)}\n`).join(''));
+  });
+
+  test('that are followed end with 3 when the agent stops, with a hint', async () => {
+    const { code, err } = await ask('events --follow', stream);
+    expect(code).toBe(3);
+    expect(err).toBe('quorate: the agent ended the stream: it stopped\n  → when it is back: quorate events --follow --since 18\n');
+  });
+});

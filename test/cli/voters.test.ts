@@ -1,0 +1,85 @@
+import { describe, expect, test } from 'vitest';
+import { ask, clusterAnswer, fencedJson, quorateJson, routes, statusJson } from '../support/cli.ts';
+
+describe('voters', () => {
+  test('are listed with the age of their latest acknowledgement', async () => {
+    const record = {
+      version: 14,
+      epoch: 4,
+      maxVoters: 7,
+      voters: [
+        { id: 'a1', name: 'n1', ackAgeMs: 12 },
+        { id: 'b2', name: 'n2', ackAgeMs: null },
+      ],
+    };
+    expect((await ask('voters', quorateJson({ record }))).out).toBe('n1\ta1\t12\nn2\tb2\t-\n');
+    expect(await ask('voters', statusJson())).toMatchObject({ code: 0, out: '', err: expect.stringContaining('no voters') });
+  });
+
+  test.each([
+    ['voters add n4', 'POST /v1/voters {"add":"n4"}', 'n4 will be a voter when the voters have decided it. To see when: quorate voters\n'],
+    [
+      'voters remove n2',
+      'POST /v1/voters {"remove":"n2"}',
+      'n2 will no longer be a voter when the voters have decided it. To see when: quorate voters\n',
+    ],
+  ])('%s', async (line, request, words) => {
+    expect(await ask(line, { done: true })).toMatchObject({ code: 0, asked: [request], err: words });
+  });
+});
+
+describe('leave', () => {
+  test('of another host makes the cluster forget it', async () => {
+    expect(await ask('leave n2', { done: true })).toMatchObject({ code: 0, out: '', asked: ['POST /v1/forget {"name":"n2"}'] });
+  });
+
+  test('ends the agent of this host', async () => {
+    const asked = ['GET /v1/overview', 'POST /v1/leave'];
+    expect(await ask('leave', clusterAnswer(statusJson()))).toEqual({
+      ...{ code: 0, out: '', asked },
+      err: 'n1 left the cluster; its agent ends\n',
+    });
+    const alone = await ask('leave', clusterAnswer(statusJson({ clusterId: null })));
+    expect(alone).toEqual({ code: 0, out: '', err: 'n1 had not joined a cluster; its agent ends\n', asked });
+  });
+
+  test('asks first if a service can run on no other host', async () => {
+    const service = { isService: true, state: 'running', forMs: 1, note: '', addresses: [] } as const;
+    const work = [
+      { ...service, name: 'web', hosts: ['n1'], next: ['n2'] },
+      { ...service, name: 'mail', hosts: ['n1'], next: [] },
+    ];
+    const { code, err, asked } = await ask('leave', clusterAnswer(statusJson(), { work }), { typed: '' });
+    expect({ code, asked }).toEqual({ code: 1, asked: ['GET /v1/overview'] });
+    expect(err).toMatch(/^mail can run on no other host now/);
+    expect((await ask('leave --yes', clusterAnswer(statusJson(), { work }))).code).toBe(0);
+  });
+});
+
+describe('recover', () => {
+  const answer = routes({ GET: fencedJson(), POST: { done: true } });
+
+  test('asks whether the hosts are only cut off, because then all services would run twice', async () => {
+    const refused = await ask('recover n2 n3', answer, { typed: 'n' });
+    expect(refused).toMatchObject({ code: 1, asked: ['GET /v1/status'], err: expect.stringMatching(/only cut off, .* run twice/) });
+    const unanswered = await ask('recover n2 n3', answer);
+    expect(unanswered).toMatchObject({ code: 64, asked: ['GET /v1/status'], err: expect.stringContaining('quorate recover n2 n3 --yes') });
+    expect((await ask('recover n2 n3', answer, { typed: 'y' })).asked).toHaveLength(2);
+  });
+
+  test('sends the names of the lost hosts', async () => {
+    const { code, asked, err } = await ask('recover n2 n3 --yes', answer);
+    expect([code, asked[1]]).toEqual([0, 'POST /v1/recover {"lost":["n2","n3"]}']);
+    expect(err).toContain('continues the cluster without n2, n3');
+  });
+
+  test('without names only shows which voters do not answer', async () => {
+    const { code, asked, err } = await ask('recover', clusterAnswer(fencedJson()));
+    expect([code, asked]).toEqual([64, ['GET /v1/status', 'GET /v1/members']]);
+    expect(err).toMatch(/These do not answer: .*\n.*quorate recover/);
+  });
+
+  test('is rejected if the majority is not lost', async () => {
+    expect(await ask('recover n2', quorateJson())).toMatchObject({ code: 1, asked: ['GET /v1/status'] });
+  });
+});

@@ -1,0 +1,68 @@
+import { describe, expect, test } from 'vitest';
+import { type Answer, ask, fakeApi, fencedJson, memberJson, membersJson, quorateJson, replyJson, run, statusJson } from '../support/cli.ts';
+
+describe('wait', () => {
+  test('ends immediately if the condition is met', async () => {
+    expect((await ask('wait members=3', membersJson(Array(3).fill(memberJson())))).code).toBe(0);
+    expect((await ask('wait member=n1', membersJson())).code).toBe(0);
+    expect((await ask('wait member=n1 --timeout 0', membersJson())).code).toBe(0);
+  });
+
+  test('waits until the condition is met', async () => {
+    let alive = 0;
+    const answer: Answer = (_request, response) => {
+      alive += 1;
+      // A host without a session is only heard.
+      replyJson(response, membersJson([...Array(alive).fill(memberJson()), memberJson({ sessionNumber: 0 })]));
+    };
+    const { code, asked } = await ask('wait members=3', answer);
+    expect({ code, times: asked.length }).toEqual({ code: 0, times: 3 });
+  });
+
+  test.each([
+    ['wait quorate --timeout 1ms', statusJson(), 'standing is joining'],
+    ['wait quorate --timeout 1ms', fencedJson(), 'standing is fenced: 1 of 5 voters acknowledge it, and a majority is 3'],
+    ['wait leader --timeout 1ms', { leader: null }, 'there is no leader'],
+    ['wait can-lose=1 --timeout 1ms', fencedJson(), 'standing is fenced'],
+    ['wait can-lose=3 --timeout 1ms', quorateJson(), 'at most 2 can be lost'],
+    ['wait can-lose=1 --timeout 1ms', quorateJson({ quorum: null }), 'no voter can be lost'],
+    ['wait member=n9 --timeout 1ms', membersJson(), 'there is no member with this name'],
+    ['wait member=n1 --timeout 1ms', membersJson([memberJson({ state: 'failed' })]), 'it is failed'],
+    ['wait members=2 --timeout 1ms', membersJson(), '1 has joined'],
+  ])('%s ends with 124 and what holds instead', async (line, document, reason) => {
+    const { code, err } = await ask(line, document);
+    expect(code).toBe(124);
+    expect(err).toMatch(/^quorate: timed out after 1ms waiting for /);
+    expect(err).toContain(`: ${reason}\n`);
+  });
+
+  test('waits for an agent', async () => {
+    const { code, err } = await run('wait members=1 --timeout 150ms', { env: { QUORATE_SOCKET: '/nowhere/q.sock' } });
+    expect(code).toBe(124);
+    expect(err).toContain('/nowhere/q.sock  no such file');
+    expect(err).toContain('→ to create or join a cluster: quorate up');
+  });
+
+  test('is not blocked by a hanging agent', async () => {
+    const { code } = await ask('wait members=1 --timeout 200ms', () => {});
+    expect(code).toBe(124);
+  });
+});
+
+async function waitFor(isTerminal: boolean): Promise<string> {
+  let askedAtMs: number | null = null;
+  const { socketPath } = await fakeApi((_, response) => {
+    askedAtMs ??= performance.now();
+    replyJson(response, performance.now() - askedAtMs < 1500 ? fencedJson() : quorateJson());
+  });
+  const { code, err } = await run('wait quorate --timeout 20s', { isTerminal, env: { QUORATE_SOCKET: socketPath } });
+  expect(code).toBe(0);
+  return err;
+}
+
+test('a wait shows the current state, the elapsed time and the timeout, and the line disappears afterwards', async () => {
+  const [before, ...shown] = (await waitFor(true)).split('\r\u001b[K');
+  expect([before, shown.at(-1)]).toEqual(['', '']);
+  expect(shown[0]).toMatch(/^waiting for 'quorate': standing is fenced: 1 of 5 voters acknowledge/);
+  expect(await waitFor(false)).toBe('');
+});
