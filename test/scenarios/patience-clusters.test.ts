@@ -2,55 +2,66 @@
 
 import { expect, test } from 'vitest';
 import { newClusterId } from '../../src/core/index.ts';
-import { holds, playOn, request } from '../support/holders.ts';
+import { playOn, request } from '../support/holders.ts';
+import { heldTwiceMs, holdsWeb, withPatience } from '../support/patience.ts';
 import { SimulatedCluster } from '../support/simulated-cluster.ts';
 
 const WALL_MS = 1_790_000_000_000;
+const OLD = { wallMs: WALL_MS, cluster: newClusterId(WALL_MS, 'abcdef0123') };
+const YOUNG = { wallMs: WALL_MS, cluster: newClusterId(WALL_MS + 1e7, 'fedcba0123') };
 
-test.each([0, 40_000])('with %i ms, an older cluster that returns does not start what a host of the other one still runs', (ms) => {
+test.each([
+  [0, 1000, 'nothing else'],
+  [40_000, 0, 'nothing else'],
+  [40_000, 1000, 'nothing else'],
+  [40_000, 2000, 'nothing else'],
+  [40_000, 4000, 'nothing else'],
+  [40_000, 10_000, 'nothing else'],
+  [40_000, 10_000, 'two pauses of a second'],
+  [0, 10_000, 'a second without packets'],
+  [40_000, 10_000, 'a second without packets'],
+] as const)('with %i ms, an older cluster does not start what a host runs that was cut off %i ms ago (and %s)', (ms, agoMs, and) => {
   const cluster = new SimulatedCluster();
-  const old = cluster.addAgents(3, (i) => ({ name: `a${i}`, diskMs: 2, wallMs: WALL_MS, cluster: newClusterId(WALL_MS, 'abcdef0123') }));
+  const old = cluster.addAgents(3, (i) => ({ name: `a${i}`, diskMs: 2, ...OLD }));
   cluster.pass(15_000);
   for (const one of old) one.command({ kind: 'stop' });
   cluster.pass(10_000);
-  const young = cluster.addAgents(3, () => ({ diskMs: 2, wallMs: WALL_MS, cluster: newClusterId(WALL_MS + 1e7, 'fedcba0123') }));
-  cluster.pass(15_000);
-  const holder = young[2]!;
-  request(holder, 'web');
-  young[0]!.command({ kind: 'patience', ms, forMs: null });
-  cluster.pass(5000);
-  expect(holds('web')(holder)).toBe(true);
-  cluster.cut([holder], [...old, young[0]!, young[1]!]);
-  cluster.pass(10_000);
-  const seeds = [...old, ...young].map(({ address }) => address);
-  const rest = [...old.map((one) => cluster.restart(one, { seeds, wallMs: WALL_MS })), young[0]!, young[1]!];
+  const { n1, n2, holder, isolate } = withPatience(ms, { beside: cluster, ...YOUNG });
+  cluster.pass(1000);
+  isolate(holder);
+  cluster.pass(agoMs);
+  const options = { seeds: cluster.agents.map(({ address }) => address), wallMs: WALL_MS };
+  const all = [...old.map((one) => cluster.restart(one, options)), n1, n2, holder];
   cluster.pass(10);
-  for (const one of rest) request(one, 'web');
-  let bothMs = 0;
-  for (let passed = 0; passed < ms + 20_000; passed += 100) {
-    playOn(cluster, rest, 100, { seeds, wallMs: WALL_MS });
-    if ([...rest, holder].filter(holds('web')).length > 1) bothMs += 100;
+  for (const one of all.slice(0, 3)) request(one, 'web');
+  if (and === 'a second without packets') {
+    playOn(cluster, all, 5000, options);
+    cluster.cut(all.slice(0, 3), all.slice(3));
+    cluster.pass(1000);
+    cluster.heal();
+    isolate(holder);
   }
-  expect([bothMs, new Set(rest.map(({ node }) => node.clusterId)).size, rest.some(holds('web'))]).toStrictEqual([0, 1, true]);
+  if (and === 'two pauses of a second') {
+    cluster.pass(5000);
+    for (const one of [n1, n2]) {
+      one.pause();
+      cluster.pass(1100);
+      one.resume();
+    }
+  }
+  expect(heldTwiceMs(cluster, all, ms + 20_000, options)).toBe(0);
+  const reached = all.slice(0, -1);
+  expect([new Set(reached.map(({ node }) => node.clusterId)).size, reached.some(holdsWeb)]).toStrictEqual([1, true]);
 });
 
 test('a host that only has its patience left stops its services when it hears another cluster that has a majority', () => {
-  const cluster = new SimulatedCluster();
-  const old = cluster.addAgents(3, (i) => ({ name: `a${i}`, wallMs: WALL_MS, cluster: newClusterId(WALL_MS, 'abcdef0123') }));
-  cluster.pass(15_000);
-  request(old[0]!, 'web');
-  old[0]!.command({ kind: 'patience', ms: 600_000, forMs: null });
-  cluster.pass(3000);
-  for (const lost of old.slice(1)) lost.driver.halt();
-  const young = cluster.addAgents(3, (i) => ({
-    wallMs: WALL_MS,
-    cluster: newClusterId(WALL_MS + 1e7, 'fedcba0123'),
-    ...(i === 3 && { seeds: [old[0]!.address, '10.0.0.4:7946'] }),
-  }));
-  cluster.cut(old, young);
+  const { cluster, all, n1, n2, holder } = withPatience(600_000, { beside: new SimulatedCluster(), ...OLD });
+  for (const lost of [n1, n2]) lost.driver.halt();
+  const young = cluster.addAgents(3, (i) => ({ name: `b${i}`, ...YOUNG, ...(i === 3 && { seeds: [holder.address, '10.0.0.4:7946'] }) }));
+  cluster.cut(all, young);
   cluster.pass(10_000);
-  expect(holds('web')(old[0]!)).toBe(true);
+  expect(holdsWeb(holder)).toBe(true);
   cluster.heal();
   cluster.pass(40_000);
-  expect([holds('web')(old[0]!), young.map(({ exit }) => exit)]).toStrictEqual([false, [null, null, null]]);
+  expect([holdsWeb(holder), young.map(({ exit }) => exit)]).toStrictEqual([false, [null, null, null]]);
 });

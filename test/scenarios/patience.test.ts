@@ -2,44 +2,20 @@
 
 import { expect, test } from 'vitest';
 import { at } from '../../src/core/index.ts';
-import { holds, playOn, request, timeUntil } from '../support/holders.ts';
+import { playOn, timeUntil } from '../support/holders.ts';
 import { LoneVoter } from '../support/lone-voter.ts';
 import { idOf, plainTag } from '../support/members.ts';
+import { holdsWeb, patienceOf, withPatience } from '../support/patience.ts';
 import { recordOfVoters, sessionFor } from '../support/records.ts';
-import { type SimulatedAgent, SimulatedCluster } from '../support/simulated-cluster.ts';
-import { quorate, watched } from '../support/watch.ts';
+import type { SimulatedAgent } from '../support/simulated-cluster.ts';
+import { quorate } from '../support/watch.ts';
 
-const holdsWeb = holds('web');
-const patienceOf = (agent: SimulatedAgent) => agent.node.patience(agent.nowMs(), agent.nowMs())!;
 const codesOf = (agent: SimulatedAgent): string[] => agent.problems().map(({ code }) => code);
 
-/** The last host holds the lock `web`, and the others wait for it. */
-function withPatience(ms: number, { forMs = null as number | null, count = 3 } = {}) {
-  const cluster = watched(new SimulatedCluster());
-  const all = cluster.addAgents(count, () => ({ maxVoters: 3 }));
-  const [n1, n2] = all as [SimulatedAgent, SimulatedAgent];
-  const holder = all.at(-1)!;
-  cluster.pass(15_000);
-  request(holder, 'web');
-  const set = n1.command({ kind: 'patience', ms, forMs });
-  cluster.pass(3000);
-  for (const one of all.slice(0, -1)) request(one, 'web');
-  cluster.pass(1000);
-  expect([set.result, holdsWeb(holder)]).toStrictEqual([{ kind: 'done' }, true]);
-  const switchOff = (): void => {
-    for (const one of all)
-      cluster.cut(
-        [one],
-        all.filter((other) => other !== one),
-      );
-  };
-  return { cluster, all, n1, n2, holder, switchOff };
-}
-
 test.each([0, 330, 670])('with 20 s, no host is fenced when the switch is off for 20 s (%i ms after a heartbeat)', (laterMs) => {
-  const { cluster, all, switchOff } = withPatience(20_000, { count: 4 });
+  const { cluster, all, isolate } = withPatience(20_000, { count: 4 });
   cluster.pass(laterMs);
-  switchOff();
+  isolate(...all);
   cluster.pass(20_000);
   cluster.heal();
   cluster.pass(30_000);
@@ -48,8 +24,8 @@ test.each([0, 330, 670])('with 20 s, no host is fenced when the switch is off fo
 });
 
 test.each([0, 20_000])('with %i ms, a host that is cut off stops its services at the moment that it has named', (ms) => {
-  const { cluster, holder, switchOff } = withPatience(ms);
-  switchOff();
+  const { cluster, all, holder, isolate } = withPatience(ms);
+  isolate(...all);
   cluster.pass(1500);
   const { leaseMs } = patienceOf(holder);
   expect(leaseMs).toBeLessThanOrEqual(ms + 1500);
@@ -57,8 +33,8 @@ test.each([0, 20_000])('with %i ms, a host that is cut off stops its services at
 });
 
 test('without a majority, a host says that its services continue, and refuses changes at once', () => {
-  const { cluster, n1, switchOff } = withPatience(20_000);
-  switchOff();
+  const { cluster, all, n1, isolate } = withPatience(20_000);
+  isolate(...all);
   cluster.pass(6000);
   expect(n1.problems()[0]?.message).toMatch(
     /^no majority of the voters answers: the services of this host continue, and stop at .*, in 1[67]s$/,
@@ -128,9 +104,24 @@ test('after its time, the last permanent value returns, also if the time was ext
   expect(all.map(patienceOf)).toMatchObject(Array(3).fill({ ms: 20_000, longestMs: 20_000, untilS: 0 }));
 });
 
+test.each(['each host', 'the holder'] as const)(
+  'nobody is fenced at the return of the network, if --for ran out while %s was cut off',
+  (who) => {
+    for (const laterMs of [0, 330, 670]) {
+      const { cluster, all, n1, holder, isolate } = withPatience(1_800_000, { forMs: 30_000 });
+      cluster.pass(16_000);
+      isolate(...(who === 'each host' ? all : [holder]));
+      cluster.pass(20_000 + laterMs);
+      cluster.heal();
+      cluster.pass(10_000);
+      expect([patienceOf(n1).longestMs, all.flatMap((one) => cluster.told(one, 'fenced'))]).toStrictEqual([0, []]);
+    }
+  },
+);
+
 test('after an outage that was longer than the patience, services start again at once', () => {
-  const { cluster, all, switchOff } = withPatience(60_000);
-  switchOff();
+  const { cluster, all, isolate } = withPatience(60_000);
+  isolate(...all);
   cluster.pass(70_000);
   cluster.heal();
   expect(timeUntil(cluster, () => all.every(quorate) && all.some(holdsWeb), 60_000)).toBeLessThan(5000);
@@ -144,6 +135,47 @@ test('a voter cannot leave during a long patience, and can when it is withdrawn'
   n1.command({ kind: 'leave' });
   cluster.pass(10_000);
   expect(n1.exit?.reason).toBe('left');
+});
+
+// A voter that has lost power keeps its session for the patience. It must not count as alive for that long.
+function withDeadVoter(ms: number) {
+  const { cluster, n1, n3 } = withPatience(ms, { maxVoters: 7 });
+  cluster.pass(ms + 6000);
+  n3.driver.halt();
+  cluster.pass(15_000);
+  return { cluster, n1 };
+}
+
+test.each([0, 120_000])('with %i ms, a voter cannot leave if the others would have no majority', (ms) => {
+  const { cluster, n1 } = withDeadVoter(ms);
+  const leave = n1.command({ kind: 'leave' });
+  cluster.pass(10_000);
+  expect([leave.result, n1.node.standing]).toMatchObject([{ code: 'would-lose-quorum' }, 'quorate']);
+});
+
+test.each([0, 120_000])('with %i ms, three voters do not become four while one is down', (ms) => {
+  const { cluster, n1 } = withDeadVoter(ms);
+  for (const name of ['n4', 'n5']) cluster.addAgent({ name, cluster: null, seeds: [n1.address] });
+  cluster.pass(60_000);
+  expect(n1.saved.at(-1)!.record!.voters.length).toBe(3);
+});
+
+// The agent is stopped while the voters open its session, so it cannot say that this session is over.
+test.each([50, 1000])('with disks of %i ms, a clean stop just after the start does not cost the patience', (diskMs) => {
+  for (let afterMs = 5; afterMs < 2 * diskMs; afterMs += diskMs / 8) {
+    const { cluster, n1, n2, n3 } = withPatience(120_000);
+    for (const one of [n1, n2]) one.diskMs = diskMs;
+    let agent = n3;
+    for (const runMs of [afterMs, 0]) {
+      agent.command({ kind: 'stop' });
+      cluster.pass(4000);
+      expect(agent.exit?.reason).toBe('stopped');
+      agent = cluster.restart(agent, { diskMs: 2 });
+      cluster.pass(runMs);
+    }
+    const tookMs = timeUntil(cluster, () => quorate(agent), 60_000);
+    expect(tookMs, `after ${afterMs} ms`).toBeLessThan(60_000);
+  }
 });
 
 test('a host with a new disk waits for the session with its name, and does not exit', () => {

@@ -1,0 +1,73 @@
+// R6, R13: a copy of the disk of a voter gets its vote, while the session of the original lasts for the patience. Neither process knows what the
+// other one has promised.
+
+import { expect, test } from 'vitest';
+import { address } from '../../src/core/index.ts';
+import { request } from '../support/holders.ts';
+import { heldTwiceMs, holdsWeb, withPatience } from '../support/patience.ts';
+
+const ELSEWHERE = { address: address('10.0.0.77:7946') };
+
+test.each([0, 60_000])('with %i ms, a copy that gets the vote after the original has died waits for its promises', (ms) => {
+  const { cluster, n1, n2, n3, holder, isolate } = withPatience(ms, { count: 4 });
+  cluster.pass(70_000);
+  // A clone of n1 runs without a network. n3 loses its network for less than the patience.
+  const copy = cluster.restart(n1, ELSEWHERE);
+  isolate(copy, n3);
+  cluster.pass(55_000);
+  expect(holdsWeb(holder)).toBe(true);
+  // n1 is switched off, and the holder loses its network. n3 returns, and five seconds later the clone is connected.
+  n1.driver.halt();
+  cluster.heal();
+  isolate(copy, holder);
+  cluster.pass(5500);
+  cluster.heal();
+  isolate(holder);
+  expect([heldTwiceMs(cluster, [n2, n3, holder], 80_000), [n2, n3].some(holdsWeb)]).toStrictEqual([0, true]);
+});
+
+test.each([0, 60_000])('with %i ms, a voter whose copy has got its vote supports no lease', (ms) => {
+  const { cluster, n1, n2, n3, holder, isolate } = withPatience(ms, { count: 4 });
+  cluster.pass(4000);
+  // n1 is away for seven seconds, and a clone of it is started. The holder reaches neither the clone nor, from then on, n3.
+  const copy = cluster.restart(n1, ELSEWHERE);
+  isolate(n1);
+  cluster.cut([holder], [copy]);
+  cluster.pass(7000);
+  cluster.heal();
+  cluster.cut([holder], [n3, copy]);
+  cluster.pass(50_000);
+  isolate(holder);
+  expect([heldTwiceMs(cluster, [n2, n3, holder], 80_000), [n2, n3].some(holdsWeb)]).toStrictEqual([0, true]);
+});
+
+test.each([0, 60_000])('with %i ms, a voter that returns after its copy has voted does not decide a version again', (ms) => {
+  const { cluster, n1, n2, n3, isolate } = withPatience(ms);
+  for (const one of [n1, n2, n3]) one.command({ kind: 'release-lock', number: 1, isLast: false });
+  cluster.pass(1000);
+  // n1 loses its network, and a clone of it is started. Both other voters hear it.
+  const copy = cluster.restart(n1, ELSEWHERE);
+  isolate(n1);
+  cluster.pass(12_000);
+  request(n2, 'first', 2);
+  cluster.pass(3000);
+  // n3 misses one decision.
+  isolate(n3);
+  request(n2, 'web', 3);
+  cluster.pass(1500);
+  expect(holdsWeb(n2)).toBe(true);
+  // The clone is switched off for good. Then n2 is cut off, and the original returns.
+  copy.driver.halt();
+  cluster.heal();
+  isolate(n2);
+  request(n3, 'web', 3);
+  const twiceMs = heldTwiceMs(cluster, [n2, n3], 80_000);
+  const records = cluster.agents.flatMap(({ saved }) => saved.flatMap(({ record }) => record ?? []));
+  const values = new Set(
+    records.map(({ version, assignments }) => JSON.stringify([version, assignments.map(({ lock, id }) => [lock, id])])),
+  );
+  expect([twiceMs, values.size]).toStrictEqual([0, new Set(records.map(({ version }) => version)).size]);
+  cluster.heal();
+  cluster.pass(80_000);
+  expect([n2, n3].filter(holdsWeb).length).toBe(1);
+});
