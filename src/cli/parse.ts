@@ -69,6 +69,9 @@ export interface Parsed {
 
 /** Throws a Failure with exit code 64 if the line is wrong. */
 export function parse(argv: readonly string[], commands: readonly CommandModule[], io: Io): Parsed {
+  // Yargs would read `-1h` as the options -1 and -h.
+  const negative = argv.slice(0, [...argv, '--'].indexOf('--')).find((word) => /^-[\d.]+[a-z]+$/.test(word));
+  if (negative !== undefined) throw new Failure(EXIT.usage, `'${negative}' is negative`, `did you mean ${negative.slice(1)}?`);
   let [output, run] = ['', async (): Promise<number> => EXIT.done];
   const parser = parserOf(commands, argv, io, (work) => {
     run = work;

@@ -52,6 +52,8 @@ describe('a wrong command line gets a suggestion', () => {
     ['wait quorate --timeout 1s --timeout 2s', '--timeout occurs more than once → it takes one value: keep one of 1s, 2s'],
     ['members n2', "'n2' is not expected here → the form is: quorate members"],
     ['agent 10.0.0.1', "'10.0.0.1' is not expected here → the form is: quorate agent"],
+    ['patience -1s', "'-1s' is negative → did you mean 1s?"],
+    ['patience 30m --for -1h', "'-1h' is negative → did you mean 1h?"],
     ['wait', 'an argument is missing → the form is: quorate wait <condition>'],
     ['run --leader make', 'the command to run comes after two hyphens → the form is: quorate run --lock NAME [OPTIONS] -- COMMAND…'],
     ['run --leader sh -c ls', 'the command to run comes after two hyphens → the form is: quorate run --lock NAME [OPTIONS] -- COMMAND…'],
