@@ -17,6 +17,8 @@ test.each([
   [40_000, 2000, 'nothing else'],
   [40_000, 4000, 'nothing else'],
   [40_000, 10_000, 'nothing else'],
+  [40_000, 0, 'the majority is lost'],
+  [40_000, 1000, 'the majority is lost'],
   [40_000, 10_000, 'two pauses of a second'],
   [0, 10_000, 'a second without packets'],
   [40_000, 10_000, 'a second without packets'],
@@ -28,7 +30,8 @@ test.each([
   cluster.pass(10_000);
   const { n1, n2, holder, isolate } = withPatience(ms, { beside: cluster, ...YOUNG });
   cluster.pass(1000);
-  isolate(holder);
+  const away = and === 'the majority is lost' ? [n2, holder] : [holder];
+  isolate(...away);
   cluster.pass(agoMs);
   const options = { seeds: cluster.agents.map(({ address }) => address), wallMs: WALL_MS };
   const all = [...old.map((one) => cluster.restart(one, options)), n1, n2, holder];
@@ -50,7 +53,7 @@ test.each([
     }
   }
   expect(heldTwiceMs(cluster, all, ms + 20_000, options)).toBe(0);
-  const reached = all.slice(0, -1);
+  const reached = all.filter((one) => !away.includes(one));
   expect([new Set(reached.map(({ node }) => node.clusterId)).size, reached.some(holdsWeb)]).toStrictEqual([1, true]);
 });
 

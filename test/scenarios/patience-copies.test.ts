@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest';
 import { address } from '../../src/core/index.ts';
-import { request } from '../support/holders.ts';
+import { request, timeUntil } from '../support/holders.ts';
 import { heldTwiceMs, holdsWeb, withPatience } from '../support/patience.ts';
 
 const ELSEWHERE = { address: address('10.0.0.77:7946') };
@@ -26,6 +26,28 @@ test.each([0, 60_000])('with %i ms, a copy that gets the vote after the original
   expect([heldTwiceMs(cluster, [n2, n3, holder], 80_000), [n2, n3].some(holdsWeb)]).toStrictEqual([0, true]);
 });
 
+// The original supports leases for T_fence after the other voters have last heard it.
+test.each([0, 10_000])('with %i ms, a copy that is connected T_fail after the original was cut off waits for its last promises', (ms) => {
+  const { cluster, n1, n2, n3, holder, isolate } = withPatience(ms, { count: 4 });
+  const copy = cluster.restart(n1, ELSEWHERE);
+  isolate(copy);
+  cluster.cut([holder], [n3]);
+  cluster.pass(ms + 10_000);
+  // For three seconds, only the holder hears n1, and its gossip is lost. Then it is cut off.
+  cluster.cut([n1], [n2, n3]);
+  cluster.loses = ({ from, to, messages }) => from === holder && to === n2 && messages.every(({ kind }) => kind !== 'heartbeat');
+  cluster.pass(2900);
+  n1.driver.halt();
+  isolate(holder);
+  cluster.pass(1700);
+  cluster.heal();
+  isolate(holder);
+  timeUntil(cluster, () => !holdsWeb(holder), 20_000);
+  const freeMs = timeUntil(cluster, () => [n2, n3].some(holdsWeb), 20_000);
+  expect(freeMs).toBeGreaterThan(holder.node.timings.stopMs);
+  expect(freeMs).toBeLessThan(6000);
+});
+
 test.each([0, 60_000])('with %i ms, a voter whose copy has got its vote supports no lease', (ms) => {
   const { cluster, n1, n2, n3, holder, isolate } = withPatience(ms, { count: 4 });
   cluster.pass(4000);
@@ -41,14 +63,19 @@ test.each([0, 60_000])('with %i ms, a voter whose copy has got its vote supports
   expect([heldTwiceMs(cluster, [n2, n3, holder], 80_000), [n2, n3].some(holdsWeb)]).toStrictEqual([0, true]);
 });
 
-test.each([0, 60_000])('with %i ms, a voter that returns after its copy has voted does not decide a version again', (ms) => {
-  const { cluster, n1, n2, n3, isolate } = withPatience(ms);
+test.each([
+  [0, 1],
+  [60_000, 1],
+  [60_000, 2],
+])('with %i ms, a voter that returns after %i processes on a copy have voted does not decide a version again', (ms, count) => {
+  const { cluster, n1, n2, n3, isolate, restart } = withPatience(ms);
   for (const one of [n1, n2, n3]) one.command({ kind: 'release-lock', number: 1, isLast: false });
   cluster.pass(1000);
   // n1 loses its network, and a clone of it is started. Both other voters hear it.
-  const copy = cluster.restart(n1, ELSEWHERE);
+  let copy = cluster.restart(n1, ELSEWHERE);
   isolate(n1);
   cluster.pass(12_000);
+  if (count === 2) copy = restart(copy);
   request(n2, 'first', 2);
   cluster.pass(3000);
   // n3 misses one decision.

@@ -40,9 +40,9 @@ export class ClusterMembers {
   readonly #byTag = new Map<string, ClusterMember>();
   /**
    * R6: other processes with the id of a member that is alive: its next one after a crash, or one on a copy of its disk. They wait for a session,
-   * and have no vote.
+   * and have no vote. One that was replaced stays here until its session ends.
    */
-  readonly #strangers = new Map<NodeId, ClusterMember>();
+  readonly #strangers = new Set<ClusterMember>();
   /** When this agent learned that a session has ended. */
   readonly #endedAt = new Map<NodeId, MonotonicMs>();
   #own: ClusterMember | null = null;
@@ -74,7 +74,7 @@ export class ClusterMembers {
 
   /** Those that ask for a session, also if another process still uses their id. */
   get waiting(): readonly ClusterMember[] {
-    return [...this.all, ...this.#strangers.values()].filter(({ wantsSession, hasSession }) => wantsSession && !hasSession);
+    return [...this.all, ...this.#strangers].filter(({ wantsSession, hasSession }) => wantsSession && !hasSession);
   }
 
   get size(): number {
@@ -110,9 +110,10 @@ export class ClusterMembers {
   silentMs(now: MonotonicMs): number {
     const extraMs = extraWaitOf(this.#self.record);
     if (extraMs === 0) return 0;
+    // A majority is lost before the voters that were cut off are suspect.
     const isSilent = (member: ClusterMember): boolean =>
-      this.#self.hasMajority ? this.isSuspect(member, now) : now - member.freshAt >= SUSPECT_AFTER * this.#failMs;
-    const silent = [...this.others, ...this.#strangers.values()].filter((member) => member.hasSession && isSilent(member));
+      this.#self.hasMajority ? this.isSuspect(member, now) : now - member.freshAt >= this.#fenceMs / 2;
+    const silent = [...this.others, ...this.#strangers].filter((member) => member.hasSession && isSilent(member));
     return Math.ceil(Math.max(0, ...silent.map(({ freshAt }) => Math.max(freshAt, this.#startedAt) + this.#failMs + extraMs - now)));
   }
 
@@ -167,10 +168,9 @@ export class ClusterMembers {
       member.session = this.#sessionOf(member);
       // A late packet: a process that is alive knows that its session has ended.
       if (member.session !== null && member.session.end !== null && endedSession < member.session.number) return step.refuse('past');
-      const stranger = this.#strangers.get(id);
-      if (stranger !== undefined) this.#remove(stranger);
+      for (const other of this.#strangers) if (other.id === id && !other.hasSession) this.#remove(other);
       this.#tagged(member);
-      this.#strangers.set(id, member);
+      this.#strangers.add(member);
     }
     if (facts.meta.version > member.facts.meta.version) member.facts = facts;
     member.endedSession = Math.max(member.endedSession, endedSession);
@@ -189,8 +189,8 @@ export class ClusterMembers {
 
   /** R6: whether another process uses the id of this one. */
   useOfId(member: ClusterMember, now: MonotonicMs): Recalled['use'] {
-    const replaced = this.#strangers.get(member.id);
-    if (this.holds(member) && replaced?.hasSession && isVoter(this.#self.record, member.id)) replaced.hasLostVote = true;
+    if (this.holds(member) && isVoter(this.#self.record, member.id))
+      for (const other of this.#strangers) if (other.id === member.id && other.hasSession) other.hasLostVote = true;
     if (this.holds(member)) return now - member.directSince >= this.#failMs ? 'free' : 'new';
     const present = this.#byId.get(member.id);
     return present !== undefined && this.#hasLived(present) ? 'in-use' : 'unclear';
@@ -259,8 +259,7 @@ export class ClusterMembers {
     const { id, tag, name, address, meta } = session;
     this.#list.add(new Process(id, tag, { name, address, meta }, this.#self.clusterHash));
     const member = this.ofTag(tag) ?? new ClusterMember(id, tag, session, this.#list, openedAt);
-    for (const other of [this.#byId.get(session.id), this.#strangers.get(session.id)])
-      if (other !== undefined && other !== member) other.session = null;
+    for (const other of [this.#byId.get(id), ...this.#strangers]) if (other?.id === id) other.session = null;
     member.session = session;
     member.facts = session;
     this.#tagged(member);
@@ -269,7 +268,7 @@ export class ClusterMembers {
 
   /** Removes processes without a session that nobody has heard lately. */
   sweep(now: MonotonicMs): void {
-    for (const member of [...this.others, ...this.#strangers.values()])
+    for (const member of [...this.others, ...this.#strangers])
       if (!member.hasSession && now - member.freshAt > 2 * this.#failMs) this.#remove(member);
   }
 
@@ -286,9 +285,9 @@ export class ClusterMembers {
 
   #put(member: ClusterMember): void {
     const before = this.#byId.get(member.id);
-    if (this.#strangers.get(member.id) === member) this.#strangers.delete(member.id);
+    this.#strangers.delete(member);
     // Its session is still open, so it may be alive.
-    if (before?.hasSession && !this.#strangers.has(member.id)) this.#strangers.set(member.id, before);
+    if (before?.hasSession) this.#strangers.add(before);
     else if (before !== undefined) this.#remove(before);
     this.#byId.set(member.id, member);
     this.#tagged(member);
@@ -301,7 +300,7 @@ export class ClusterMembers {
 
   #remove(member: ClusterMember): void {
     this.#byTag.delete(keyOf(member.tag));
-    if (this.#strangers.get(member.id) === member) this.#strangers.delete(member.id);
+    this.#strangers.delete(member);
     if (this.holds(member)) this.#byId.delete(member.id);
     this.#others = null;
   }

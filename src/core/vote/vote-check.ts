@@ -129,9 +129,10 @@ export class VoteCheck {
 
   #begin(now: MonotonicMs): void {
     this.#diskWrites.writeCount = Math.max(this.#diskWrites.writeCount, this.#writesKnown);
+    const heardSince = [...this.#uses.keys()].map((id) => Math.min(now, this.#members.get(id)?.directSince ?? now));
     if (this.#wasInUse) this.#vote.countFrom(now);
-    // R13: another process that nobody has heard for T_fail may have supported leases until then.
-    else if (!this.#vote.isOwn) this.#vote.countFrom(at(now - this.#failMs));
+    // Until this process heard the voters, it could not learn that another one supports leases.
+    else if (!this.#vote.isOwn) this.#vote.countFrom(at(Math.max(now - this.#failMs, ...heardSince)));
     this.#vote.begin();
     this.#wasInUse = false;
   }
