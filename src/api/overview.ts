@@ -101,7 +101,7 @@ function headOf(
     return {
       tone: 'alarm',
       title: `${name} has no majority`,
-      summary: `${counted}, and ${needed}. Its services continue until ${timeOfDay(patience.servicesStopAt)}.`,
+      summary: `Its services continue until ${timeOfDay(patience.servicesStopAt)}.`,
     };
   const more = quorum.acking < quorum.voters ? ' more' : '';
   const summary = `Seen from ${name}: ${counted}, ${quorum.canLose === 0 ? 'and none can fail' : `and ${quorum.canLose}${more} can fail`}.`;

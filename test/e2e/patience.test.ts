@@ -18,7 +18,7 @@ test('status says when a silent host is replaced, and until when a host without 
   expect((await n1.run('status')).stdout).toMatch(/n3 may still run its services, because of the patience: they can start again at/);
   await n2.kill();
   await n1.until('has no majority', ({ patience }) => Boolean(patience?.servicesStopAt));
-  expect((await n1.run('status')).stdout).toMatch(/^n1 has no majority\n.*Its services continue until [\d:]{8}/);
+  expect((await n1.run('status')).stdout).toMatch(/^n1 has no majority\nIts services continue until [\d:]{8}/);
   expect((await n1.status()).standing).toBe('quorate');
 });
 

@@ -65,6 +65,27 @@ test.each(['nothing else happens', 'a voter restarts', 'the patience is withdraw
   },
 );
 
+// A voter that has restarted waits for longer, and does not know since when the host is silent.
+test.each(['the host returns', 'one of five voters restarts'] as const)(
+  'a failover is not later than any host has named, if %s',
+  (what) => {
+    const count = what === 'the host returns' ? 3 : 5;
+    const { cluster, all, n1, n2, holder, restart } = withPatience(60_000, { count, maxVoters: count });
+    cluster.pass(50_000);
+    holder.driver.halt();
+    cluster.pass(30_000);
+    const restarted = what === 'the host returns' ? cluster.restart(holder) : restart(n2);
+    // It answers before the other voters.
+    for (const one of all) one.diskMs = 20;
+    cluster.pass(10_000);
+    const [named = 0, namedThere = 0] = [n1, restarted].map((one) => patienceOf(one).silent[0]!.endsInMs);
+    const tookMs = timeUntil(cluster, () => all.slice(0, -1).some(holdsWeb), 100_000);
+    expect(Math.abs(tookMs - named)).toBeLessThan(1500);
+    expect(namedThere).toBeGreaterThan(tookMs - 1500);
+    expect(namedThere).toBeLessThan(what === 'the host returns' ? tookMs + 1500 : 60_000);
+  },
+);
+
 test('after a power failure of the two other voters, a host says why its services will stop, and they start again', () => {
   const { cluster, n1, n2, holder } = withPatience(60_000);
   for (const one of [n1, n2]) one.driver.halt();
@@ -135,6 +156,28 @@ test('a voter cannot leave during a long patience, and can when it is withdrawn'
   n1.command({ kind: 'leave' });
   cluster.pass(10_000);
   expect(n1.exit?.reason).toBe('left');
+});
+
+test('a voter does not begin to leave while the others, which have restarted, would not let it', () => {
+  const { cluster, n1, n2, holder, restart } = withPatience(60_000);
+  cluster.pass(60_000);
+  for (const one of [n1, n2]) {
+    restart(one);
+    cluster.pass(3000);
+  }
+  expect(holder.command({ kind: 'leave' }).result).toMatchObject({ code: 'patience', message: expect.stringMatching(/in 5\d s$/) });
+});
+
+test('a failed host cannot be removed while it may still run its services, and can at the time that was named', () => {
+  const { cluster, n1, holder } = withPatience(60_000, { count: 4 });
+  holder.driver.halt();
+  cluster.pass(10_000);
+  const forget = () => n1.command({ kind: 'forget', name: 'n4' });
+  expect(forget().result).toMatchObject({ code: 'patience', message: expect.stringMatching(/n4 can only be removed in 5\d s$/) });
+  cluster.pass(56_000);
+  const later = forget();
+  cluster.pass(2000);
+  expect(later.result).toStrictEqual({ kind: 'done' });
 });
 
 // A voter that has lost power keeps its session for the patience. It must not count as alive for that long.

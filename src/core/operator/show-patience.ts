@@ -12,30 +12,35 @@ export function patienceOf(parts: Parts, now: MonotonicMs, bootMs: number): Pati
   const majorityMs = heartbeats.remainingMs(now, bootMs);
   const leaseMs = self.standing.isQuorate && self.session !== null ? Math.max(0, majorityMs + record.patience.ms) : 0;
   const isHeardByMajority = heartbeats.isHeardByMajority({ now, bootMs });
+  const waitMs = majorityWaitMs(record, parts, now);
   return {
     ...record.patience,
     isHeardByMajority,
     failoverMs: timings.failMs + extraWaitOf(record),
     leaseMs,
     isCutOff: leaseMs > 0 && majorityMs <= 0,
-    silent: record.patience.longestMs > 0 && isHeardByMajority ? silentOf(record, parts, now) : [],
-    dwellLeftMs: replica.isVoter ? vote.dwellLeftMs(now) : 0,
+    silent: record.patience.longestMs > 0 && isHeardByMajority ? silentOf(record, parts, waitMs, now) : [],
+    dwellLeftMs: record.voters.length === 1 ? 0 : Math.max(waitMs, vote.dwellLeftMs(now)),
     recoversInMs: nextChange.waitsAfterRecoveryMs(now),
   };
 }
 
-/** A session ends when the waits of a majority are over. A voter that has restarted waits for longer than the others. */
-function silentOf(record: ClusterRecord, { self, members, vote, timings }: Parts, now: MonotonicMs): PatienceView['silent'] {
+/** For how long no majority ends a session or changes the voters. A voter that has restarted waits for longer than the others. */
+function majorityWaitMs(record: ClusterRecord, { self, members, vote }: Parts, now: MonotonicMs): number {
   const waits = record.voters.flatMap(({ id }) => {
     if (id === self.id) return vote.waitsMs(now);
     const voter = members.get(id);
     return voter === undefined || members.isSuspect(voter, now) ? [] : voter.waitsUntil - now;
   });
-  const waitMs = waits.sort((a, b) => a - b)[majorityOf(record.voters.length) - 1] ?? 0;
-  return record.sessions.flatMap(({ tag, name, end }) => {
+  return Math.max(0, waits.sort((a, b) => a - b)[majorityOf(record.voters.length) - 1] ?? 0);
+}
+
+/** If this process has never heard a host, it names the latest possible moment. */
+function silentOf(record: ClusterRecord, { self, members, timings }: Parts, waitMs: number, now: MonotonicMs): PatienceView['silent'] {
+  return record.sessions.flatMap(({ id, tag, name, end }) => {
     const member = members.ofTag(tag);
     if (end !== null || (member !== undefined && !members.isSuspect(member, now))) return [];
-    const endsAt = (member?.freshAt ?? LONG_AGO) + timings.failMs + extraWaitOf(record);
-    return { name, endsInMs: Math.max(0, waitMs, endsAt - now) };
+    const endsAt = Math.max(member?.freshAt ?? LONG_AGO, self.beganAt) + timings.failMs + extraWaitOf(record);
+    return { name, endsInMs: id === self.id ? waitMs : Math.max(waitMs, endsAt - now) };
   });
 }
