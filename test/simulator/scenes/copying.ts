@@ -116,3 +116,42 @@ export const copySucceeds: Scene = {
     sim.recovered(40_000, BACK_MS);
   },
 };
+
+export const patientCopy: Scene = {
+  name: 'patient-copy',
+  story: 'during a patience, a copy of a voter gets the vote while the original has its session: neither breaks a promise of the other one',
+  nodes: 4,
+  untilMs: 100_000,
+  play(sim) {
+    const [n1, n2, n3, member, copy] = [0, 1, 2, 3, 4] as const;
+    const cut = (fromMs: number, untilMs: number, host: number, ...otherSide: number[]): void =>
+      sim.injectFault(fromMs, untilMs, { kind: 'partition', side: [host], otherSide });
+    const spare = foundedWithSpare(sim, 'copy');
+    sim.injectFault(8000, 8000, { kind: 'patience', host: n1, ms: 30_000, forMs: null });
+    sim.at(12_000, () => startCopy(sim.host(n1), spare));
+    const stories = [
+      // The copy has run without a network for longer than the patience.
+      () => {
+        cut(0, 55_500, copy, n1, n2, n3, member);
+        cut(25_000, 50_000, n3, n1, n2, member);
+        sim.at(50_000, () => sim.host(n1).losePower());
+        cut(50_000, sim.untilMs, member, n2, n3, copy);
+      },
+      // The original returns, and a member only reaches it and one other voter.
+      () => {
+        cut(12_000, 19_000, n1, n2, n3, member, copy);
+        cut(12_000, sim.untilMs, member, n3, copy);
+        cut(40_000, sim.untilMs, member, n1, n2);
+      },
+      // The original returns to a voter that has missed a decision of the copy.
+      () => {
+        cut(12_000, 26_000, n1, n2, n3, member, copy);
+        cut(24_000, sim.untilMs, n3, n2, member, copy);
+        cut(26_000, sim.untilMs, n1, n2, member);
+        sim.at(26_000, () => spare.losePower());
+        for (const host of [n2, n3]) sim.at(24_500, () => sim.host(host).process?.command({ kind: 'use-key', keyId: host }, () => {}));
+      },
+    ];
+    stories[sim.seed % stories.length]!();
+  },
+};

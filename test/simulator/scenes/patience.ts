@@ -70,6 +70,17 @@ export const patientWorstCase: Scene = {
         set(sim, 20_000, 0);
         sim.when(20_000, knows, () => sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW).pause()));
       },
+      // It hears of the patience, and the voters never learn that.
+      () => sim.injectFault(SET_MS, sim.untilMs, { kind: 'one-way', from: [SLOW], to: VOTERS }),
+      // A voter is paused, and must vote again afterwards.
+      () => {
+        sim.injectFault(CUT_MS, 20_000, { kind: 'pause', host: 1 });
+        sim.injectFault(30_000, sim.untilMs, { kind: 'partition', side: [SLOW], otherSide: VOTERS });
+        sim.expect(29_000, 'all voters acknowledge', () => {
+          const { process, clock } = sim.host(0);
+          return process?.node.quorum(clock.nowMs(), clock.bootMs())?.acking === 3 ? null : 'one does not';
+        });
+      },
     ];
     stories[sim.seed % stories.length]!();
     sim.expectQuorate(sim.untilMs - 1, range(0, SLOW));
