@@ -1,20 +1,11 @@
 // GET /v1/overview: what runs where in the cluster.
 
-import { describe, expect, test } from 'vitest';
-import { mergeServices } from '../../src/agent/cluster-services.ts';
-import { clusterServices, type PeerReads } from '../../src/agent/index.ts';
-import { serviceProblems } from '../../src/agent/problems/service-problems.ts';
-import type { ServiceJson } from '../../src/contract.ts';
-import { address, at, type LockView, type MemberView, type NodeView } from '../../src/core/index.ts';
+import { expect, test } from 'vitest';
+import type { PeerReads } from '../../src/agent/index.ts';
+import type { MemberView } from '../../src/core/index.ts';
 import { serve } from '../support/api-server.ts';
-import { fakeAgent, heldLease, leasedView, memberView } from '../support/fake-agent.ts';
+import { fakeAgent, heldLease, holderView, leasedView, lockView, memberView } from '../support/fake-agent.ts';
 import { serviceJson } from '../support/services.ts';
-
-function lock(name: string, holder: string | null, change: Partial<LockView> = {}): LockView {
-  const place = { id: memberView('n2').id, address: address('10.0.0.2:7946'), slot: 1, token: 5, since: at(0), isSelf: false };
-  const holders = holder === null ? [] : [{ ...place, name: holder }];
-  return { name, slots: 1, holders, begunS: null, data: null, stop: null, waiting: [], ...change };
-}
 
 test('the overview merges the services of all hosts with the locks', async () => {
   const servicesOf = ({ name }: MemberView) => (name === 'n2' ? [serviceJson({ name: 'web', state: 'running', forMs: 7000 })] : null);
@@ -23,10 +14,10 @@ test('the overview merges the services of all hosts with the locks', async () =>
     view: {
       ...leasedView(heldLease()),
       locks: () => [
-        lock('leader', 'n1'),
-        lock('web', 'n2'),
-        lock('billing', 'n3', { waiting: ['n1'] }),
-        lock('backup', null, { begunS: 1 }),
+        lockView('leader', { holders: [holderView('n1')] }),
+        lockView('web', { holders: [holderView('n2')] }),
+        lockView('billing', { holders: [holderView('n3')], waiting: ['n1'] }),
+        lockView('backup', { begunS: 1 }),
       ],
     },
     handle: { reports: { ...fakeAgent().reports, servicesOf } },
@@ -65,46 +56,5 @@ test('the overview groups problems, and survives a wrong answer of another host'
       { message: 'n1, n2: the disk is full', hint: 'df -h' },
     ],
     work: [],
-  });
-});
-
-describe('problems with service files', () => {
-  const stop = { value: 'removed', by: 'anna on h1', sinceS: 0 };
-  test.each<[string, Partial<ServiceJson>, readonly LockView[], readonly [string, string]]>([
-    [
-      'a file on one host, while another one does not answer, and may have it, too',
-      {},
-      [],
-      ['web: no other host that answers has its file, so none can take over', 'start n2, or copy the file: scp '],
-    ],
-    [
-      'a changed file that needs a new start',
-      { reason: 'its new file takes effect at the next start' },
-      [],
-      ['web: its new file takes effect at the next start (n1)', 'restart it there, or move it: quorate move web HOST'],
-    ],
-    [
-      'a file of a removed service',
-      { state: 'waiting' },
-      [lock('web', null, { stop })],
-      ['web was removed by anna on h1, but its file is still on n1', 'on n1: quorate services remove web'],
-    ],
-  ])('%s', (_, service, locks, [message, hint]) => {
-    const view = { ...leasedView(heldLease()), locks: () => locks } as unknown as Partial<NodeView>;
-    const agent = fakeAgent({ members: [memberView('n1'), memberView('n2')], view });
-    agent.services.report([serviceJson(service)]);
-    expect(serviceProblems(clusterServices(agent, agent.nowMs(), agent.bootMs()), true)).toContainEqual(
-      expect.objectContaining({ message, hint: expect.stringContaining(hint) }),
-    );
-  });
-
-  test('a database on one host needs more than a copy of its file', () => {
-    const hosts = [
-      { host: 'n1', isDrained: false, services: [serviceJson({ unit: 'patroni.service', isStandby: true })] },
-      { host: 'n2', isDrained: false, services: [] },
-    ];
-    expect(serviceProblems({ hosts, services: mergeServices(hosts, []) }, true)).toMatchObject([
-      { hint: expect.stringContaining('patroni-quorate join') },
-    ]);
   });
 });

@@ -10,6 +10,7 @@ import type {
   Command,
   CommandResult,
   Diagnosis,
+  LockView,
   MemberView,
   MonotonicMs,
   NodeId,
@@ -68,6 +69,18 @@ export function memberView(name: string, over: Partial<MemberView> = {}): Member
     isLeader: false,
     ...over,
   };
+}
+
+/** A lock that nobody holds or waits for. */
+export function lockView(name: string, over: Partial<LockView> = {}): LockView {
+  return { name, slots: 1, holders: [], begunS: null, data: null, stop: null, waiting: [], ...over };
+}
+
+type Holder = LockView['holders'][number];
+
+export function holderView(name: string, over: Partial<Holder> = {}): Holder {
+  const { id, address, isSelf } = memberView(name);
+  return { id, name, address, isSelf, slot: 1, token: 5, since: at(0), ...over };
 }
 
 export function fakeAgent(options: FakeOptions = {}): FakeAgent {
