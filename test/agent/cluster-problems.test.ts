@@ -6,7 +6,7 @@ import { LockHistory } from '../../src/agent/leases/lock-history.ts';
 import { ClusterProblems } from '../../src/agent/problems/cluster-problems.ts';
 import type { ServiceJson } from '../../src/contract.ts';
 import type { LockView } from '../../src/core/index.ts';
-import { memberView } from '../support/fake-agent.ts';
+import { holderView, lockView } from '../support/fake-agent.ts';
 import { FakePeers } from '../support/fake-peers.ts';
 import { serviceJson } from '../support/services.ts';
 
@@ -39,10 +39,7 @@ function watched(earlier: readonly Partial<LoggedEvent>[] = []) {
     }
     return codes();
   };
-  const heldBy = (name: string, waiting: readonly string[] = []): LockView => ({
-    ...{ name: 'web', slots: 1, begunS: null, data: null, stop: null, waiting },
-    holders: [{ ...memberView(name), address: null, slot: 0, token: 7, since: time.nowMs() }],
-  });
+  const heldBy = (name: string): LockView => lockView('web', { holders: [holderView(name, { since: time.nowMs() })] });
   let token = 7;
   /** A host gets the lock from another one. */
   const moveTo = (member: string): void => {
@@ -97,21 +94,21 @@ test('a host without a majority does not report that the others are missing', ()
 });
 
 test('a lock that hosts wait for, and nobody gets, is a problem after the time of a take-over', () => {
-  const { state, cluster, pass, heldBy } = watched();
-  const free: LockView = { ...heldBy('n1', ['n1', 'n2']), holders: [] };
+  const { state, cluster, pass } = watched();
+  const free = lockView('web', { waiting: ['n1', 'n2'] });
   state.locks = [free];
   expect(pass(20_000)).toEqual([]);
   expect(pass(20_000)).toEqual(['lock-free web']);
   expect(cluster.problems()[0]?.message).toBe('nobody has held the lock web for 30.0s, although n1, n2 wait for it');
-  state.locks = [{ ...free, stop: { value: '', by: 'anna', sinceS: 0 } as LockView['stop'] }];
+  state.locks = [{ ...free, stop: { value: '', by: 'anna', sinceS: 0 } }];
   expect(pass(MINUTE_MS)).toEqual([]);
   state.locks = [{ ...free, waiting: [] }];
   expect(pass(MINUTE_MS)).toEqual([]);
 });
 
 test('a lock that was used meanwhile is no problem, although hosts waited for it some minutes ago', () => {
-  const { state, pass, heldBy } = watched();
-  const free: LockView = { ...heldBy('n1', ['n1']), holders: [] };
+  const { state, pass } = watched();
+  const free = lockView('web', { waiting: ['n1'] });
   state.locks = [free];
   expect(pass(0)).toEqual([]);
   // Nobody requests it any more, so it is not listed.
@@ -176,9 +173,8 @@ test('a service that another host takes over some seconds after a failure is nev
 });
 
 test('a service that runs for some seconds again and again on the same host is down', () => {
-  const { fail, state, time, codes, heldBy } = watched();
-  const lock = heldBy('n1');
-  state.locks = [{ ...lock, holders: [{ ...lock.holders[0]!, isSelf: true, since: null }] }];
+  const { fail, state, time, codes } = watched();
+  state.locks = [lockView('web', { holders: [holderView('n1', { since: null })] })];
   const seen: string[][] = [];
   for (let second = 0; second <= 80; second += 5) {
     fail({ state: 'running', forMs: 4_000 }, 5_000);
