@@ -6,74 +6,16 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeState, encodeState, loadState, STATE_FILE } from '../../../src/agent/state/state-file.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
-import { address, clusterId, type DurableState, ENDS, nodeId, RECORD_LEVEL, TOPIC_NAMES } from '../../../src/core/index.ts';
-import { somePatience, somePatienceChange } from '../../support/arbitraries.ts';
+import { address, type DurableState, RECORD_LEVEL } from '../../../src/core/index.ts';
+import { someBallot, someChange, someClusterId, someNodeId, someRecord } from '../../support/arbitraries.ts';
 import { durableState } from '../../support/durable-state.ts';
-import { noteAbout, recordOfVoters, sessionFor } from '../../support/records.ts';
+import { noteAbout, recordOfVoters } from '../../support/records.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 
-const hex32 = fc.string({ unit: fc.constantFrom(...'0123456789abcdef'), minLength: 32, maxLength: 32 });
-
-const anyTag = fc.record({ lo: fc.nat(), hi: fc.nat() });
-const anyVoter = fc.record({ id: hex32.map(nodeId), name: fc.string() });
-const anySession = fc
-  .record({ ordinal: fc.nat(99), tag: anyTag, number: fc.nat(), end: fc.constantFrom(null, ...ENDS) })
-  .map(({ ordinal, ...rest }) => sessionFor(ordinal, rest));
-const anyBallot = fc.record({
-  round: fc.nat(),
-  id: hex32.map(nodeId),
-  tag: anyTag,
-  sequence: fc.nat(),
-});
-const anySlot = { lock: fc.string(), slot: fc.nat() };
-const anyHolder = { id: hex32.map(nodeId), slots: fc.nat(), request: fc.nat() };
-const anyNote = {
-  topic: fc.constantFrom(...TOPIC_NAMES),
-  token: fc.nat(),
-  untilS: fc.nat(),
-  name: fc.string(),
-  value: fc.string(),
-  by: fc.string(),
-  sinceS: fc.nat(),
-};
-const anyRecord: fc.Arbitrary<NonNullable<DurableState['record']>> = fc.record({
-  version: fc.nat(),
-  epoch: fc.nat(),
-  voters: fc.array(anyVoter, { minLength: 1, maxLength: 5 }),
-  profile: fc.constantFrom('local' as const, 'fast' as const, 'lan' as const, 'wan' as const),
-  maxVoters: fc.nat(15),
-  sessions: fc.array(anySession, { maxLength: 3 }),
-  keyId: fc.nat(),
-  patience: somePatience(1),
-  assignments: fc.array(fc.record({ ...anySlot, ...anyHolder, token: fc.nat() }), { maxLength: 2 }),
-  notes: fc.array(fc.record({ ...anyNote, version: fc.nat() }), { maxLength: 2 }),
-  notesRemovedAt: fc.nat(),
-});
-const anyChange = fc.record({
-  ends: fc.array(fc.record({ id: hex32.map(nodeId), how: fc.constantFrom(null, ...ENDS) }), { maxLength: 2 }),
-  opens: fc.constant([]),
-  voters: fc.option(
-    fc.oneof(
-      fc.record({ kind: fc.constant('add' as const), voters: fc.array(anyVoter, { maxLength: 2 }) }),
-      fc.record({ kind: fc.constant('remove' as const), id: hex32.map(nodeId) }),
-    ),
-  ),
-  keyId: fc.option(fc.nat()),
-  patience: somePatienceChange,
-  note: fc.option(fc.record({ ...anyNote, value: fc.option(fc.string()) })),
-  locks: fc.array(
-    fc.record({
-      ...anySlot,
-      begins: fc.option(fc.record({ startS: fc.nat(), lengthS: fc.nat() })),
-      holder: fc.option(fc.record(anyHolder)),
-    }),
-    { maxLength: 2 },
-  ),
-});
 const anyAcceptor = fc.record({
   version: fc.nat(),
-  promised: fc.option(anyBallot),
-  accepted: fc.option(fc.record({ ballot: anyBallot, change: anyChange })),
+  promised: fc.option(someBallot),
+  accepted: fc.option(fc.record({ ballot: someBallot, change: someChange })),
 });
 const anyFence = fc.record({
   reason: fc.constantFrom('lease-lapsed' as const, 'storage' as const),
@@ -81,13 +23,13 @@ const anyFence = fc.record({
 });
 
 const anyState: fc.Arbitrary<DurableState> = fc.record({
-  id: hex32.map(nodeId),
+  id: someNodeId,
   clusterName: fc.string({ unit: 'binary' }),
-  clusterId: fc.option(hex32.map(clusterId)),
+  clusterId: fc.option(someClusterId),
   profile: fc.constantFrom('local' as const, 'fast' as const, 'lan' as const, 'wan' as const),
   endedSession: fc.nat(),
   writeCount: fc.nat(),
-  record: fc.option(anyRecord),
+  record: fc.option(someRecord),
   acceptor: fc.option(anyAcceptor),
   fence: fc.option(anyFence),
   peers: fc.constantFrom([], [address('10.0.0.1:7946')]),
@@ -96,7 +38,7 @@ const anyState: fc.Arbitrary<DurableState> = fc.record({
 describe('the state file', () => {
   test('can be read again', () => {
     fc.assert(
-      fc.property(anyState, fc.option(hex32), (state, bootId) => {
+      fc.property(anyState, fc.option(fc.uuid()), (state, bootId) => {
         expect(decodeState(encodeState(state, bootId))).toEqual({ kind: 'state', state, bootId });
       }),
     );
