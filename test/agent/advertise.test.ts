@@ -9,8 +9,8 @@ import {
   routeSource,
 } from '../../src/agent/network/advertise.ts';
 import { HostResolver } from '../../src/agent/network/resolver.ts';
-import { OperationalError } from '../../src/base/errors.ts';
 import { address } from '../../src/core/index.ts';
+import { refusal } from '../support/refusal.ts';
 
 const everywhere = { host: null, port: 7946 };
 const interfaces = [
@@ -20,16 +20,7 @@ const interfaces = [
   { interfaceName: 'eth0', host: '10.0.0.5' },
   { interfaceName: 'eth1', host: 'fe80::2' },
 ];
-
-function refusalOf(act: () => unknown): OperationalError {
-  try {
-    act();
-  } catch (thrown) {
-    if (thrown instanceof OperationalError) return thrown;
-    throw thrown;
-  }
-  throw new Error('it was not refused');
-}
+const onlySix = interfaces.filter(({ host }) => host.includes(':'));
 
 describe('the configured address', () => {
   test.each([
@@ -46,38 +37,28 @@ describe('the configured address', () => {
     });
   });
 
-  test('defaults to the bound address', () => {
-    expect(advertisedByOption(null, { host: '127.0.0.1', port: 40123 }, interfaces)).toEqual({
-      address: '127.0.0.1:40123',
-      reason: '--bind names it',
-    });
-  });
-
   test('of an interface is IPv6 if it has no IPv4 address', () => {
-    const onlySix = interfaces.filter(({ host }) => host.includes(':'));
     expect(advertisedByOption('@eth0', everywhere, onlySix)?.address).toBe('[fd00::5]:7946');
   });
 
   test('is rejected for an unknown interface, with a list of all interfaces', () => {
-    const refusal = refusalOf(() => advertisedByOption('@wlan0', everywhere, interfaces));
-    expect(refusal.code).toBe('usage');
-    expect(refusal.message).toBe('--advertise @wlan0: there is no interface with this name and an address');
-    expect(refusal.hint).toContain('lo, eth0, eth1');
+    const act = () => advertisedByOption('@wlan0', everywhere, interfaces);
+    expect(act).toThrow('--advertise @wlan0: there is no interface with this name and an address');
+    expect(act).toThrow(refusal('usage', 'lo, eth0, eth1'));
   });
 
   test('is rejected for an interface without a reachable address', () => {
-    expect(refusalOf(() => advertisedByOption('@eth1', everywhere, interfaces)).message).toContain('fe80::2');
+    expect(() => advertisedByOption('@eth1', everywhere, interfaces)).toThrow('fe80::2');
     const bound = { host: '0.0.0.0', port: 7946 };
-    const onlySix = interfaces.filter(({ host }) => host.includes(':'));
-    expect(refusalOf(() => advertisedByOption('@eth0', bound, onlySix)).message).toContain('fit what --bind names (0.0.0.0)');
+    expect(() => advertisedByOption('@eth0', bound, onlySix)).toThrow('fit what --bind names (0.0.0.0)');
   });
 
   test.each(['n1.example', '0.0.0.0', '255.255.255.255', 'ff02::1', '10.0.0.1:99999', ''])('is rejected if it is %j', (advertise) => {
-    expect(refusalOf(() => advertisedByOption(advertise, everywhere, interfaces)).code).toBe('usage');
+    expect(() => advertisedByOption(advertise, everywhere, interfaces)).toThrow(refusal('usage'));
   });
 
   test('is the flag first, then a specific bound address', () => {
-    expect(advertisedByOption(null, { host: '0:0::1', port: 5 }, interfaces)?.address).toBe('[::1]:5');
+    expect(advertisedByOption(null, { host: '0:0::1', port: 5 }, interfaces)).toEqual({ address: '[::1]:5', reason: '--bind names it' });
     expect(advertisedByOption('10.0.0.9', { host: '10.0.0.5', port: 5 }, interfaces)?.address).toBe('10.0.0.9:5');
     for (const host of [null, '0.0.0.0', '::']) expect(advertisedByOption(null, { host, port: 5 }, interfaces)).toBeNull();
   });
@@ -133,11 +114,10 @@ describe('the detected address', () => {
   });
 
   test('is an error with all candidates if the choice is unclear', () => {
-    const several = refusalOf(() => advertisedByRoute({ ...none, interfaces }));
-    expect(several.code).toBe('address-unavailable');
-    expect(several.message).toContain('there are several addresses (fd00::5 on eth0, 10.0.0.5 on eth0)');
-    expect(several.hint).toContain('--advertise @INTERFACE');
-    expect(refusalOf(() => advertisedByRoute(none)).message).toContain('there are only loopback addresses');
+    const several = () => advertisedByRoute({ ...none, interfaces });
+    expect(several).toThrow('there are several addresses (fd00::5 on eth0, 10.0.0.5 on eth0)');
+    expect(several).toThrow(refusal('address-unavailable', '--advertise @INTERFACE'));
+    expect(() => advertisedByRoute(none)).toThrow('there are only loopback addresses');
   });
 });
 

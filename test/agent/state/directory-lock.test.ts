@@ -6,8 +6,8 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { acquireLock } from '../../../src/agent/state/directory-lock.ts';
-import { OperationalError } from '../../../src/base/errors.ts';
 import { bundleChild, ended, startChild } from '../../support/child.ts';
+import { refusal } from '../../support/refusal.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 
 async function starters(count: number): Promise<ChildProcess[]> {
@@ -21,12 +21,6 @@ async function acquireIn(child: ChildProcess, dir: string): Promise<string> {
   child.send(dir);
   const [outcome] = await once(child, 'message');
   return outcome;
-}
-
-async function refusalOf(dir: string): Promise<OperationalError> {
-  const outcome: unknown = await acquireLock(dir).catch((thrown: unknown) => thrown);
-  if (outcome instanceof OperationalError) return outcome;
-  throw new Error('it was locked');
 }
 
 function withoutPrograms(platform: NodeJS.Platform): void {
@@ -45,7 +39,7 @@ describe('the lock of a state directory', () => {
     const [child] = (await starters(1)) as [ChildProcess];
     expect(await acquireIn(child, dir)).toBe('won');
     child.kill('SIGSTOP');
-    expect((await refusalOf(dir)).message).toContain(`is in use by the agent with process id ${child.pid}`);
+    await expect(acquireLock(dir)).rejects.toThrow(`is in use by the agent with process id ${child.pid}`);
     child.kill('SIGKILL');
     await ended(child);
     (await acquireLock(dir)).release();
@@ -63,10 +57,8 @@ describe('the lock of a state directory', () => {
   test('requires flock on Linux', async () => {
     const dir = temporaryDir();
     withoutPrograms('linux');
-    const refusal = await refusalOf(dir);
-    expect(refusal.code).toBe('state-unwritable');
-    expect(refusal.message).toBe(`cannot lock the state directory ${dir}: the program flock is not installed`);
-    expect(refusal.hint).toContain('util-linux');
+    await expect(acquireLock(dir)).rejects.toThrow(`cannot lock the state directory ${dir}: the program flock is not installed`);
+    await expect(acquireLock(dir)).rejects.toThrow(refusal('state-unwritable', 'util-linux'));
     withoutPrograms('darwin');
     const lock = await acquireLock(dir);
     expect(lock.warning).toContain('a second agent could use');
@@ -76,6 +68,6 @@ describe('the lock of a state directory', () => {
   test('is an error with a reason if the file cannot be created', async () => {
     const dir = temporaryDir();
     mkdirSync(join(dir, 'lock'));
-    expect((await refusalOf(dir)).message).toBe(`cannot lock the state directory ${dir}: it is a directory (EISDIR)`);
+    await expect(acquireLock(dir)).rejects.toThrow(`cannot lock the state directory ${dir}: it is a directory (EISDIR)`);
   });
 });

@@ -2,19 +2,14 @@
 
 import { chmodSync, chownSync, existsSync, mkdirSync, readdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test, vi } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { makeDirectories, openState, readBootId } from '../../../src/agent/state/directory.ts';
-import { OperationalError } from '../../../src/base/errors.ts';
 import { chooseStateDir } from '../../../src/settings/agent-options.ts';
-import { bundleChild, startChild } from '../../support/child.ts';
 import { durableState } from '../../support/durable-state.ts';
+import { refusal } from '../../support/refusal.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 
-async function refusalOf(path: string): Promise<OperationalError> {
-  const outcome: unknown = await openState({ kind: 'path', path }).catch((thrown: unknown) => thrown);
-  if (outcome instanceof OperationalError) return outcome;
-  throw new Error('it was opened');
-}
+const openAt = (path: string) => openState({ kind: 'path', path });
 
 describe('the location of the state directory', () => {
   const path = (of: string): unknown => ({ kind: 'path', path: of });
@@ -36,23 +31,16 @@ describe('a state directory', () => {
     const cwd = vi.spyOn(process, 'cwd').mockImplementation(() => {
       throw new Error('ENOENT: no such file or directory, uv_cwd');
     });
-    try {
-      expect(() => chooseStateDir('state', false, {}, true)).toThrow(
-        new OperationalError(
-          'state-unwritable',
-          'the state directory state cannot be found: the working directory was removed',
-          'Change to an existing directory, or use an absolute path with --state-dir.',
-        ),
-      );
-      expect(chooseStateDir('/state', false, {}, true)).toEqual({ kind: 'path', path: '/state' });
-    } finally {
-      cwd.mockRestore();
-    }
+    onTestFinished(() => cwd.mockRestore());
+    const relative = () => chooseStateDir('state', false, {}, true);
+    expect(relative).toThrow('the state directory state cannot be found: the working directory was removed');
+    expect(relative).toThrow(refusal('state-unwritable', 'Change to an existing directory, or use an absolute path with --state-dir.'));
+    expect(chooseStateDir('/state', false, {}, true)).toEqual({ kind: 'path', path: '/state' });
   });
 
   test('is created with its parents, for this user only', async () => {
     const dir = join(temporaryDir(), 'a', 'b');
-    const open = await openState({ kind: 'path', path: dir });
+    const open = await openAt(dir);
     expect(open.loaded).toEqual({ kind: 'empty' });
     expect(statSync(dir).mode & 0o777).toBe(0o700);
     await open.close();
@@ -61,10 +49,10 @@ describe('a state directory', () => {
 
   test('returns the state of the previous run', async () => {
     const dir = temporaryDir();
-    const before = await openState({ kind: 'path', path: dir });
+    const before = await openAt(dir);
     before.store.save(durableState(), () => {});
     await before.close();
-    const open = await openState({ kind: 'path', path: dir });
+    const open = await openAt(dir);
     expect(open.loaded).toEqual({ kind: 'state', state: durableState(), bootId: open.bootId });
     await open.close();
   });
@@ -72,30 +60,28 @@ describe('a state directory', () => {
   test('with a damaged state is rejected and unlocked', async () => {
     const dir = temporaryDir();
     writeFileSync(join(dir, 'state.json'), 'garbage');
-    expect((await refusalOf(dir)).code).toBe('state-unreadable');
-    expect((await refusalOf(dir)).code).toBe('state-unreadable');
+    for (let i = 0; i < 2; i++) await expect(openAt(dir)).rejects.toThrow(refusal('state-unreadable'));
   });
 
   test('below a file is rejected with path, reason and hint', async () => {
     const file = join(temporaryDir(), 'file');
     writeFileSync(file, '');
-    const refusal = await refusalOf(join(file, 'state'));
-    expect(refusal.code).toBe('state-unwritable');
-    expect(refusal.message).toBe(`the state directory ${file}/state cannot be made: ${file} is not a directory`);
-    expect(refusal.hint).toBe('Choose another one with --state-dir DIR.');
-    expect((await refusalOf(file)).message).toBe(`the state directory ${file} cannot be made: ${file} is not a directory`);
+    for (const path of [file, join(file, 'state')]) {
+      await expect(openAt(path)).rejects.toThrow(`the state directory ${path} cannot be made: ${file} is not a directory`);
+      await expect(openAt(path)).rejects.toThrow(refusal('state-unwritable', 'Choose another one with --state-dir DIR.'));
+    }
   });
 
   // Node 20 does not return from a recursive mkdir there.
   test.runIf(existsSync('/proc/self'))('in /proc is rejected immediately', async () => {
-    expect((await refusalOf('/proc/foo/bar')).message).toBe(
+    await expect(openAt('/proc/foo/bar')).rejects.toThrow(
       'the state directory /proc/foo/bar cannot be made: /proc does not allow new directories',
     );
   });
 
   test('that is not writable is rejected with the reason', async () => {
-    expect((await refusalOf('/proc/self')).code).toBe('state-unwritable');
-    expect((await refusalOf('/proc/self')).message).toContain('/proc/self');
+    await expect(openAt('/proc/self')).rejects.toThrow(refusal('state-unwritable'));
+    await expect(openAt('/proc/self')).rejects.toThrow('/proc/self');
   });
 
   // Root can write everywhere, so the test runs as another user.
@@ -106,16 +92,11 @@ describe('a state directory', () => {
     mkdirSync(readOnly, { mode: 0o555 });
     const nobody = 65_534;
     chownSync(readOnly, nobody, nobody);
-    const file = await bundleChild('open-state', temporaryDir());
+    process.seteuid!(nobody);
+    onTestFinished(() => process.seteuid!(0));
     for (const path of [join(dir, 'new'), readOnly]) {
-      const child = startChild(file, [path], { stdio: ['ignore', 'pipe', 'inherit'], uid: nobody, gid: nobody });
-      let said = '';
-      child.stdout?.setEncoding('utf8').on('data', (text: string) => {
-        said += text;
-      });
-      await new Promise((resolve) => child.once('close', resolve));
-      expect(JSON.parse(said)).toMatchObject({ kind: 'state-unwritable', message: expect.stringContaining('permission denied (EACCES)') });
-      expect(said).toContain(path);
+      await expect(openAt(path)).rejects.toThrow(new RegExp(`${path}.*permission denied \\(EACCES\\)`));
+      await expect(openAt(path)).rejects.toThrow(refusal('state-unwritable'));
     }
   });
 

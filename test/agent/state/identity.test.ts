@@ -3,9 +3,9 @@
 import { describe, expect, test } from 'vitest';
 import { decideIdentity, type IdentityOptions, type RandomSource, SYSTEM_RANDOM } from '../../../src/agent/state/identity.ts';
 import type { LoadedState } from '../../../src/agent/state/state-file.ts';
-import { OperationalError } from '../../../src/base/errors.ts';
 import { genesis } from '../../../src/core/index.ts';
 import { durableState } from '../../support/durable-state.ts';
+import { refusal } from '../../support/refusal.ts';
 
 const empty: LoadedState = { kind: 'empty' };
 const boot = 'b0000000-0000-4000-8000-000000000000';
@@ -32,9 +32,7 @@ function decided(part: Partial<IdentityOptions>, loaded: LoadedState) {
 
 test('a state directory that was given up is rejected before anything is sent', () => {
   const given = { kind: 'state', state: durableState({ writeCount: 0 }), bootId: boot } as const;
-  expect(() => decided({}, given)).toThrow(
-    expect.objectContaining({ code: 'superseded', hint: expect.stringContaining('remove the *.json files') }),
-  );
+  expect(() => decided({}, given)).toThrow(refusal('superseded', 'remove the *.json files'));
   expect(decided({}, { ...given, state: durableState({ writeCount: 1 }) }).identity.writeCount).toBe(1);
 });
 
@@ -69,11 +67,7 @@ describe('a first start', () => {
   });
 
   test('without the names of other hosts is rejected with a hint', () => {
-    for (const loaded of [empty, strayed]) {
-      const act = (): unknown => decided({ hasSeeds: false }, loaded);
-      expect(act).toThrow(OperationalError);
-      expect(act).toThrow(expect.objectContaining({ code: 'usage', hint: expect.stringContaining('--join') }));
-    }
+    for (const loaded of [empty, strayed]) expect(() => decided({ hasSeeds: false }, loaded)).toThrow(refusal('usage', '--join'));
   });
 });
 

@@ -5,11 +5,11 @@ import { join } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { decodeState, encodeState, loadState, STATE_FILE } from '../../../src/agent/state/state-file.ts';
-import { OperationalError } from '../../../src/base/errors.ts';
 import { address, type DurableState, RECORD_LEVEL } from '../../../src/core/index.ts';
 import { someBallot, someChange, someClusterId, someNodeId, someRecord } from '../../support/arbitraries.ts';
 import { durableState } from '../../support/durable-state.ts';
 import { noteAbout, recordOfVoters } from '../../support/records.ts';
+import { refusal } from '../../support/refusal.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 
 const anyAcceptor = fc.record({
@@ -107,10 +107,10 @@ describe('loading a state directory', () => {
     const dir = temporaryDir();
     const path = join(dir, STATE_FILE);
     writeFileSync(path, '{"format":');
-    const refusal = refusalOf(dir);
-    expect(refusal.code).toBe('state-unreadable');
-    expect(refusal.message).toBe(`the state file ${path} cannot be used: it is not a complete JSON document: truncated or overwritten`);
-    expect(refusal.hint).toContain('backup');
+    expect(() => loadState(dir)).toThrow(
+      `the state file ${path} cannot be used: it is not a complete JSON document: truncated or overwritten`,
+    );
+    expect(() => loadState(dir)).toThrow(refusal('state-unreadable', 'backup'));
     expect(readFileSync(path, 'utf8')).toBe('{"format":');
   });
 
@@ -119,27 +119,17 @@ describe('loading a state directory', () => {
     const note = noteAbout('level', 'record', { value: `${RECORD_LEVEL + 1}` });
     const text = encodeState(durableState({ record: recordOfVoters([1], { notes: [note] }) }));
     writeFileSync(join(dir, STATE_FILE), text);
-    expect(refusalOf(dir).message).toContain('is too old for the state file');
-    expect(refusalOf(dir).hint).toContain('quorate help upgrades');
+    expect(() => loadState(dir)).toThrow('is too old for the state file');
+    expect(() => loadState(dir)).toThrow(refusal('state-unreadable', 'quorate help upgrades'));
     expect(readFileSync(join(dir, STATE_FILE), 'utf8')).toBe(text);
   });
 
   test('with a state that is a directory or too long is rejected', () => {
     const dir = temporaryDir();
     mkdirSync(join(dir, STATE_FILE));
-    expect(refusalOf(dir).message).toContain('it is not a regular file');
+    expect(() => loadState(dir)).toThrow('it is not a regular file');
     const other = temporaryDir();
     writeFileSync(join(other, STATE_FILE), 'x'.repeat(5_000_000));
-    expect(refusalOf(other).message).toContain('it is 5000000 bytes long');
+    expect(() => loadState(other)).toThrow('it is 5000000 bytes long');
   });
 });
-
-function refusalOf(dir: string): OperationalError {
-  try {
-    loadState(dir);
-  } catch (thrown) {
-    if (thrown instanceof OperationalError) return thrown;
-    throw thrown;
-  }
-  throw new Error('it was loaded');
-}
