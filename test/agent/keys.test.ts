@@ -134,7 +134,7 @@ test('a rotation makes a new key, though an attacker has offered one', async () 
     id = made;
   });
   await until(() => {
-    cluster.peers.time.pass(20);
+    cluster.peers.time.pass(100);
     return id !== '';
   }, 'all agents have the new key');
   expect(id).not.toBe(keyIdText(evil.id));

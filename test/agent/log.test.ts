@@ -4,32 +4,31 @@ import { execFileSync, type StdioOptions, spawnSync } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import fc from 'fast-check';
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { harmlessLine, readableLine } from '../../src/agent/log/format.ts';
 import { escapeText } from '../../src/base/escape.ts';
 import { bundleChild, ended, startChild, startProgram } from '../support/child.ts';
-import { temporaryDir } from '../support/temporary.ts';
+import { scratchDirectory, temporaryDir } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 
 describe('the log on standard output', () => {
-  test.each(['a file', 'a pipe'])('has one JSON object per line in %s, and is complete after kill -9', async (place) => {
-    const dir = temporaryDir();
-    const child = await bundleChild('chatter', dir);
-    const path = join(dir, 'log');
-    const command = place === 'a file' ? '"$0" "$1" die >"$2"' : '"$0" "$1" die | cat >"$2"';
-    spawnSync('sh', ['-c', command, process.execPath, child, path]);
+  let chatter: string;
+  beforeAll(async () => {
+    chatter = await bundleChild('chatter', scratchDirectory());
+  });
+
+  test.each([
+    ['a file', '>"$2"'],
+    ['a pipe', '| cat >"$2"'],
+  ])('has one JSON object per line in %s, is complete after kill -9, and does not mix with other lines', (_place, redirection) => {
+    const path = join(temporaryDir(), 'log');
+    spawnSync('sh', ['-c', `{ "$0" "$1" die; echo bye; } ${redirection}`, process.execPath, chatter, path]);
     const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
+    expect(lines.pop()).toBe('bye');
     expect(lines.map((line) => JSON.parse(line))).toEqual([
       { level: 'warn', time: expect.stringMatching(/^\d{4}-.*Z$/), reason: 'no majority answered', msg: 'fenced' },
       { level: 'error', time: expect.any(String), reason: 'what ran here does not end', msg: 'fence-failed' },
     ]);
-  });
-
-  test('does not mix with lines of other processes in the same file', async () => {
-    const dir = temporaryDir();
-    const path = join(dir, 'log');
-    spawnSync('sh', ['-c', '{ "$0" "$1" die; echo bye; } >"$2"', process.execPath, await bundleChild('chatter', dir), path]);
-    expect(readFileSync(path, 'utf8').split('\n')).toEqual([expect.stringMatching(/^{.*}$/), expect.stringMatching(/^{.*}$/), 'bye', '']);
   });
 
   // Node creates a socket when a child process should have a pipe, and so does systemd. A named pipe is a real pipe. Ctrl-S pauses a
@@ -38,9 +37,8 @@ describe('the log on standard output', () => {
     'never blocks the event loop or the exit if nobody reads it: %s',
     { timeout: 30_000 },
     async (kind) => {
-      const dir = temporaryDir();
-      const reportPath = join(dir, 'report');
-      const words = [await bundleChild('chatter', dir), 'flood', reportPath];
+      const reportPath = join(temporaryDir(), 'report');
+      const words = [chatter, 'flood', reportPath];
       const stdio: StdioOptions = ['ignore', kind === 'socket' ? 'pipe' : unreadPipe(), 'inherit'];
       // `script` runs its command in a terminal, and only reads as much from it as it can write.
       const inTerminal = ['-qec', [process.execPath, ...words].join(' '), '/dev/null'];
@@ -57,11 +55,8 @@ describe('the log on standard output', () => {
   );
 
   test.runIf(existsSync('/dev/full'))('counts lines that a full disk rejects, and continues', async () => {
-    const dir = temporaryDir();
-    const reportPath = join(dir, 'report');
-    const child = startChild(await bundleChild('chatter', dir), ['flood', reportPath], {
-      stdio: ['ignore', openFor('/dev/full', 'w'), 'inherit'],
-    });
+    const reportPath = join(temporaryDir(), 'report');
+    const child = startChild(chatter, ['flood', reportPath], { stdio: ['ignore', openFor('/dev/full', 'w'), 'inherit'] });
     expect(await ended(child)).toBe(0);
     const { turns, dropped, logged } = JSON.parse(readFileSync(reportPath, 'utf8'));
     expect(turns).toBe(20);

@@ -15,63 +15,57 @@ function jobsOf(agent: SimulatedAgent, key: string | null = null): Jobs {
   });
 }
 
-function started(): { readonly cluster: SimulatedCluster; readonly all: SimulatedAgent[]; readonly problems: () => string[][] } {
+function started() {
   const cluster = new SimulatedCluster();
   const all = cluster.addAgents(3);
   cluster.pass(20_000);
-  const problems = () =>
-    all.map((agent) =>
-      jobsOf(agent)
-        .problems()
-        .map(({ code, subject }) => `${code} ${subject}`),
-    );
-  return { cluster, all, problems };
-}
-
-/** The answer to a report, as soon as the voters have decided. */
-async function reported({ cluster }: Pick<ReturnType<typeof started>, 'cluster'>, agent: SimulatedAgent, text: string): Promise<string> {
-  const result = jobsOf(agent).report(text, true);
-  cluster.pass(2000);
-  const answer = await result;
-  return answer.kind === 'refused' ? answer.code : answer.kind;
+  const problemsOf = (jobs: Jobs): string[] => jobs.problems().map(({ code, subject }) => `${code} ${subject}`);
+  /** The answer of this host to a report, as soon as the voters have decided. */
+  const report = async (host: number, text: string): Promise<string> => {
+    const result = jobsOf(all[host]!).report(text, true);
+    cluster.pass(250);
+    const answer = await result;
+    return answer.kind === 'refused' ? answer.code : answer.kind;
+  };
+  return { cluster, all, report, problems: () => all.map((agent) => problemsOf(jobsOf(agent))) };
 }
 
 test('every host knows when a job is late, until it reports again', async () => {
-  const { cluster, all, problems } = started();
-  expect(await reported({ cluster }, all[1]!, 'backup?every=10m&grace=5m')).toBe('done');
-  cluster.pass(14 * MINUTE_MS);
+  const { cluster, report, problems } = started();
+  expect(await report(1, 'backup?every=2m&grace=1m')).toBe('done');
+  cluster.pass(3 * MINUTE_MS - 5000);
   expect(problems()).toEqual([[], [], []]);
-  cluster.pass(2 * MINUTE_MS);
+  cluster.pass(10_000);
   expect(problems()).toEqual([['job-late backup'], ['job-late backup'], ['job-late backup']]);
   // It reports to another host now, and its times are still known.
-  expect(await reported({ cluster }, all[2]!, 'backup')).toBe('done');
+  expect(await report(2, 'backup')).toBe('done');
   expect(problems()).toEqual([[], [], []]);
-  cluster.pass(16 * MINUTE_MS);
+  cluster.pass(3 * MINUTE_MS + 5000);
   expect(problems()[0]).toEqual(['job-late backup']);
-  expect(await reported({ cluster }, all[0]!, 'backup/gone')).toBe('done');
+  expect(await report(0, 'backup/gone')).toBe('done');
   expect(problems()).toEqual([[], [], []]);
 });
 
 test('a job that fails is a problem until it succeeds', async () => {
-  const { cluster, all, problems } = started();
-  expect(await reported({ cluster }, all[0]!, 'backup/3?every=1h')).toBe('done');
+  const { report, problems } = started();
+  expect(await report(0, 'backup/3?every=1h')).toBe('done');
   expect(problems()).toEqual([['job-failed backup'], ['job-failed backup'], ['job-failed backup']]);
-  await reported({ cluster }, all[0]!, 'backup/0');
+  await report(0, 'backup/0');
   expect(problems()).toEqual([[], [], []]);
 });
 
 test('a host without a majority accepts no report, and says nothing about jobs', async () => {
-  const { cluster, all, problems } = started();
-  await reported({ cluster }, all[0]!, 'backup?every=1m&grace=1m');
+  const { cluster, all, report, problems } = started();
+  await report(0, 'backup?every=1m&grace=1m');
   cluster.cut([all[0]!], all.slice(1));
-  cluster.pass(5 * MINUTE_MS);
+  cluster.pass(2 * MINUTE_MS + 5000);
   expect(problems()).toEqual([[], ['job-late backup'], ['job-late backup']]);
-  expect(await reported({ cluster }, all[0]!, 'backup')).toBe('not-quorate');
+  expect(await report(0, 'backup')).toBe('not-quorate');
 });
 
 test('a device that reports every second does not keep the voters busy', async () => {
-  const { cluster, all } = started();
-  await reported({ cluster }, all[0]!, 'door?every=1m');
+  const { cluster, all, report } = started();
+  await report(0, 'door?every=1m');
   const { version } = all[0]!.node.record!;
   for (let i = 0; i < 60; i++) {
     void jobsOf(all[i % 3]!).report('door?every=1m', true);
@@ -82,10 +76,10 @@ test('a device that reports every second does not keep the voters busy', async (
 });
 
 test('the number of jobs is limited', async () => {
-  const { cluster, all } = started();
-  for (let i = 0; i < 128; i++) await reported({ cluster }, all[0]!, `job-${i}`);
-  expect(await reported({ cluster }, all[0]!, 'one-more')).toBe('invalid');
-  expect(await reported({ cluster }, all[0]!, 'job-5')).toBe('done');
+  const { report } = started();
+  for (let i = 0; i < 128; i++) await report(0, `job-${i}`);
+  expect(await report(0, 'one-more')).toBe('invalid');
+  expect(await report(0, 'job-5')).toBe('done');
 });
 
 test.each([
@@ -96,12 +90,8 @@ test.each([
   ['backup?every=1s', 'every is a time from 1m to 366d'],
   ['backup?evry=1h', 'the only parameters'],
 ])('the report %j is refused', async (text, reason) => {
-  const { all } = started();
-  expect(await jobsOf(all[0]!).report(text, true)).toMatchObject({
-    kind: 'refused',
-    code: 'invalid',
-    message: expect.stringContaining(reason),
-  });
+  const agent = new SimulatedCluster().addAgent({ name: 'n1' });
+  expect(await jobsOf(agent).report(text, true)).toMatchObject({ code: 'invalid', message: expect.stringContaining(reason) });
 });
 
 test('clients on other hosts have to send the secret', async () => {

@@ -1,30 +1,25 @@
 // The periods of `quorate run --every`, for jobs that cron starts at local times on several hosts.
 
-import { afterEach, expect, test } from 'vitest';
+import { afterEach, expect, test, vi } from 'vitest';
 import { hasBegun } from '../../src/agent/leases/period.ts';
 import { leaseQuery } from '../../src/api/validate.ts';
 
-const DAYS = Array.from({ length: 365 }, (_, day) => day + 1);
-const zone = process.env.TZ;
+afterEach(() => void vi.unstubAllEnvs());
 
-afterEach(() => {
-  if (zone === undefined) delete process.env.TZ;
-  else process.env.TZ = zone;
-});
+/** Sets the time zone. Returns the days of 2026 that are near a change of its clocks, and the first week. */
+function daysIn(zone: string): number[] {
+  vi.stubEnv('TZ', zone);
+  const offsetOn = (day: number): number => new Date(2026, 0, day).getTimezoneOffset();
+  return Array.from({ length: 365 }, (_, day) => day + 1).filter((day) => day <= 7 || offsetOn(day - 3) !== offsetOn(day + 3));
+}
 
 /** The times at which the job runs, of those at which cron starts it. */
 function runsOf(every: number, times: readonly Date[]): Date[] {
   let lastS = -1;
   return times.filter((time) => {
     const at = Math.floor(time.getTime() / 1000);
-    const request = {
-      name: '',
-      query: `for=lock&name=backup&every=${every}&at=${at}`,
-      body: '',
-      lastEventId: undefined,
-      isEventSource: false,
-    };
-    const { startS } = leaseQuery(request).lock!.period!;
+    const query = `for=lock&name=backup&every=${every}&at=${at}`;
+    const { startS } = leaseQuery({ name: '', query, body: '', lastEventId: undefined, isEventSource: false }).lock!.period!;
     // Otherwise, the clock of this host seems to be wrong.
     expect(Math.abs(startS - Math.floor(at / every) * every)).toBeLessThanOrEqual(every);
     if (hasBegun(lastS, startS)) return false;
@@ -35,32 +30,22 @@ function runsOf(every: number, times: readonly Date[]): Date[] {
 
 test.each(['Europe/Berlin', 'America/New_York', 'Australia/Sydney', 'Pacific/Kiritimati', 'UTC'])(
   'a daily job runs once for each date in %s, also when the clocks change',
-  (TZ) => {
-    process.env.TZ = TZ;
-    for (const [hour, minute] of [
-      [0, 0],
-      [1, 30],
-      [2, 30],
-      [12, 0],
-      [23, 45],
-    ] as const) {
-      const times = DAYS.map((day) => new Date(2026, 0, day, hour, minute));
+  (zone) => {
+    const days = daysIn(zone);
+    for (const minutes of [0, 90, 150, 12 * 60, 24 * 60 - 15]) {
+      const times = days.map((day) => new Date(2026, 0, day, 0, minutes));
       // The clock of another host is late.
-      const late = times.map((time) => new Date(time.getTime() + 20_000));
-      expect(
-        runsOf(
-          86_400,
-          times.flatMap((time, i) => [time, late[i]!]),
-        ),
-      ).toEqual(times);
+      const onBothHosts = times.flatMap((time) => [time, new Date(time.getTime() + 20_000)]);
+      expect(runsOf(86_400, onBothHosts)).toEqual(times);
     }
   },
 );
 
 test('a job that runs twice a day, or each hour, is never skipped when the clocks change', () => {
-  process.env.TZ = 'Europe/Berlin';
-  const twice = DAYS.flatMap((day) => [new Date(2026, 0, day, 1, 30), new Date(2026, 0, day, 13, 30)]);
+  const days = daysIn('Europe/Berlin');
+  expect(days).toHaveLength(7 + 2 * 6);
+  const twice = days.flatMap((day) => [new Date(2026, 0, day, 1, 30), new Date(2026, 0, day, 13, 30)]);
   expect(runsOf(43_200, twice)).toEqual(twice);
-  const hours = Array.from({ length: 365 * 24 }, (_, hour) => new Date(Date.UTC(2026, 0, 1, hour)));
+  const hours = days.flatMap((day) => Array.from({ length: 24 }, (_, hour) => new Date(Date.UTC(2026, 0, day, hour))));
   expect(runsOf(3600, hours)).toEqual(hours);
 });

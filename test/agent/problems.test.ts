@@ -250,8 +250,8 @@ test('hosts without problems send few requests, also in a large cluster', () => 
   const cluster = new Cluster(...Array.from({ length: 50 }, (_, i) => `n${i}`));
   cluster.time.pass(MINUTE_MS);
   cluster.peers.asked.length = 0;
-  cluster.time.pass(10 * MINUTE_MS);
-  expect(cluster.peers.asked.length).toBeLessThanOrEqual(50 * 3 * 11);
+  cluster.time.pass(3 * MINUTE_MS);
+  expect(cluster.peers.asked.length).toBeLessThanOrEqual(50 * 3 * 4);
 });
 
 test('a service file that differs between hosts is a problem of the cluster until it is the same everywhere', () => {

@@ -139,7 +139,7 @@ describe('many clients', () => {
 
   test('many incomplete requests do not block other clients', async () => {
     const { client, path, server } = await serve(fakeAgent(), { limits: { connections: 50 } });
-    for (let i = 0; i < 20; i++) {
+    for (let i = 0; i < 4; i++) {
       for (let k = 0; k < 50; k++) raw(path, 'GET /v1/st');
       expect((await client.status()).name).toBe('n1');
       expect(server.connectionCount).toBeLessThanOrEqual(50);

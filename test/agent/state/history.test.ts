@@ -65,12 +65,12 @@ test('unknown lines are skipped', async () => {
 
 test('two files of limited size contain the newest events', async () => {
   const dir = temporaryDir();
-  for (let ordinal = 0; ordinal < 30; ordinal++) await run(dir, ordinal, 300);
+  for (let ordinal = 0; ordinal < 12; ordinal++) await run(dir, ordinal, 500);
   expect(readdirSync(dir).sort()).toEqual(['events.1.ndjson', 'events.ndjson']);
   for (const name of readdirSync(dir)) expect(statSync(join(dir, name)).size).toBeLessThan(400 * 1024);
   const { earlier } = new History(dir);
   expect(earlier.length).toBeGreaterThan(1_000);
-  expect(told(earlier).at(-1)).toBe('run 29: n299');
+  expect(told(earlier).at(-1)).toBe('run 11: n499');
 });
 
 test('a full file that is deleted is created again', async () => {

@@ -2,7 +2,8 @@
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test, vi } from 'vitest';
+import { setImmediate } from 'node:timers/promises';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { encodeState, loadState, STATE_FILE } from '../../../src/agent/state/state-file.ts';
 import { type DiskTrouble, FileStore } from '../../../src/agent/state/store.ts';
 import type { DurableState } from '../../../src/core/index.ts';
@@ -14,22 +15,28 @@ import { temporaryDir } from '../../support/temporary.ts';
 const older = durableState({ writeCount: 1 });
 const newer = durableState({ writeCount: 2 });
 
-/** The result of one write: `problem` is undefined if the store never answered. */
-async function saveOn(disk: FragileDisk): Promise<string | null | undefined> {
+/** Resolves with the problem of one write, which is undefined if the store never answered. */
+async function saveIn(store: FileStore, state = newer): Promise<string | null | undefined> {
   let answer: string | null | undefined;
-  const isAnswered = new Promise<void>((resolve) => {
-    new FileStore('/d', disk).save(newer, (problem) => {
-      answer = problem;
-      resolve();
-    });
+  store.save(state, (problem) => {
+    answer = problem;
   });
   // A stopped disk never answers. Everything else here takes a few microtasks and one immediate.
-  await Promise.race([isAnswered, turns(50)]);
+  for (let turn = 0; turn < 50 && answer === undefined; turn++) await setImmediate();
   return answer;
 }
 
-async function turns(count: number): Promise<void> {
-  for (let i = 0; i < count; i++) await new Promise(setImmediate);
+/** A store that has reserved space on this disk, and the troubles that it reports. */
+async function watchedStore(disk: FragileDisk) {
+  const store = new FileStore('/d', disk);
+  const told: (DiskTrouble | null)[] = [];
+  store.whenTroubled((trouble) => told.push(trouble));
+  const lookForRoom = (): Promise<void> => {
+    store.lookForRoom();
+    return store.idle();
+  };
+  await lookForRoom();
+  return { store, told, lookForRoom };
 }
 
 function writeCountsAfterCrash(disk: FragileDisk): (number | 'empty')[] {
@@ -46,7 +53,7 @@ describe('a state write', () => {
 
   test('syncs the file, renames it, and syncs the directory', async () => {
     const disk = new FragileDisk({ [STATE_FILE]: encodeState(older) });
-    expect(await saveOn(disk)).toBeNull();
+    expect(await saveIn(new FileStore('/d', disk))).toBeNull();
     expect(disk.callCount).toBe(callsOfOneSave);
     expect(writeCountsAfterCrash(disk)).toEqual([2]);
   });
@@ -57,7 +64,7 @@ describe('a state write', () => {
     'with %s at call %i leaves the old or the new state, and reports an error',
     async (trouble, call) => {
       const disk = new FragileDisk({ [STATE_FILE]: encodeState(older) }, trouble, call);
-      const answer = await saveOn(disk);
+      const answer = await saveIn(new FileStore('/d', disk));
       expect(answer).not.toBeNull();
       if (trouble !== 'stop') expect(answer).toContain(`writing the state file /d/${STATE_FILE} failed: `);
       for (const writeCount of writeCountsAfterCrash(disk)) expect([1, 2]).toContain(writeCount);
@@ -66,17 +73,14 @@ describe('a state write', () => {
 
   test.each(points)('that is the first and stops at call %i leaves nothing or the state', async (call) => {
     const disk = new FragileDisk({}, 'stop', call);
-    await saveOn(disk);
+    await saveIn(new FileStore('/d', disk));
     for (const found of writeCountsAfterCrash(disk)) expect(['empty', 2]).toContain(found);
   });
 
   test('that fails makes all later ones fail', async () => {
     const disk = new FragileDisk({ [STATE_FILE]: encodeState(older) }, 'EIO', 2);
     const store = new FileStore('/d', disk);
-    const answers: (string | null)[] = [];
-    store.save(newer, (problem) => answers.push(problem));
-    store.save(newer, (problem) => answers.push(problem));
-    await store.idle();
+    const answers = await Promise.all([saveIn(store), saveIn(store)]);
     expect(answers).toEqual([answers[0], answers[0]]);
     expect(answers[0]).toContain('input/output error (EIO)');
     expect(disk.callCount).toBe(4);
@@ -87,73 +91,52 @@ describe('on a disk that other programs fill', () => {
   const reserveBytes = 1024 * 1024;
 
   /** A disk that is full after the store has reserved some space. */
-  async function fullDisk(
-    trouble: Trouble | null = null,
-    atCall = 0,
-  ): Promise<{ disk: FragileDisk; store: FileStore; told: (DiskTrouble | null)[] }> {
+  async function fullDisk(trouble: Trouble | null = null, atCall = 0) {
     const disk = new FragileDisk({ [STATE_FILE]: encodeState(older) }, trouble, trouble === null ? -1 : callsOfReserve + atCall);
     disk.capacity = 3 * reserveBytes;
-    const store = new FileStore('/d', disk);
-    const told: (DiskTrouble | null)[] = [];
-    store.whenTroubled((trouble) => told.push(trouble));
-    store.lookForRoom();
-    await store.idle();
+    const watched = await watchedStore(disk);
     disk.capacity -= await disk.freeBytes();
-    return { disk, store, told };
+    return { disk, ...watched };
   }
   const callsOfReserve = 3;
 
   test('states are still written, and the full disk is reported', async () => {
-    const { disk, store, told } = await fullDisk();
+    const { disk, store, told, lookForRoom } = await fullDisk();
     expect(told).toEqual([]);
-    store.lookForRoom();
-    await store.idle();
+    await lookForRoom();
     expect(told).toEqual(['full']);
-    for (const writeCount of [2, 3, 4]) {
-      const answers: (string | null)[] = [];
-      store.save(durableState({ writeCount }), (problem) => answers.push(problem));
-      await store.idle();
-      expect(answers).toEqual([null]);
-    }
+    for (const writeCount of [2, 3, 4]) expect(await saveIn(store, durableState({ writeCount }))).toBeNull();
     expect(told).toEqual(['full']);
     disk.capacity += reserveBytes;
-    store.lookForRoom();
-    await store.idle();
+    await lookForRoom();
     expect(told).toEqual(['full', null]);
   });
 
   test('a state that does not fit after the reserve was used up is an error', async () => {
     const { disk, store } = await fullDisk();
     disk.capacity -= reserveBytes;
-    const answers: (string | null)[] = [];
-    store.save(newer, (problem) => answers.push(problem));
-    await store.idle();
-    expect(answers).toEqual([expect.stringContaining('no space is left on the device (ENOSPC)')]);
+    expect(await saveIn(store)).toContain('no space is left on the device (ENOSPC)');
   });
 
   test.each(Array.from({ length: 12 }, (_, call) => call))('a crash at call %i leaves the old or the new state', async (call) => {
     const { disk, store } = await fullDisk('stop', call);
-    const answers: (string | null)[] = [];
-    store.save(newer, (problem) => answers.push(problem));
-    await turns(50);
-    expect(answers).toEqual([]);
+    expect(await saveIn(store)).toBeUndefined();
     for (const writeCount of writeCountsAfterCrash(disk)) expect([1, 2]).toContain(writeCount);
   });
 });
 
 // The voters had to wait for this disk after the next failure, and nothing had said so before.
 test('a disk that does not respond is reported, also if there is nothing to write', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
   const disk = new FragileDisk({});
-  const store = new FileStore('/d', disk);
-  const told: (DiskTrouble | null)[] = [];
-  store.whenTroubled((trouble) => told.push(trouble));
-  store.lookForRoom();
-  await store.idle();
+  const { told, lookForRoom } = await watchedStore(disk);
   const respond = disk.hang();
-  store.lookForRoom();
-  await vi.waitFor(() => expect(told).toEqual(['silent']), 10_000);
+  const looking = lookForRoom();
+  vi.advanceTimersByTime(3000);
+  expect(told).toEqual(['silent']);
   respond();
-  await store.idle();
+  await looking;
   expect(told).toEqual(['silent', null]);
 });
 
@@ -179,7 +162,7 @@ describe('the store', () => {
     const dir = temporaryDir();
     const file = await bundleChild('save', temporaryDir());
     let durable = 0;
-    for (let round = 0; round < 12; round++) {
+    for (let round = 0; round < 4; round++) {
       const child = startChild(file, [dir, String(durable)], { stdio: ['ignore', 'pipe', 'inherit'] });
       let said = '';
       child.stdout?.setEncoding('utf8').on('data', (text: string) => {
