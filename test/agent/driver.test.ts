@@ -17,18 +17,20 @@ import {
 } from '../../src/core/index.ts';
 import { pushOfBeats } from '../support/large-messages.ts';
 
-const LIFE = 7;
+const SESSION = 7;
 const PEER = '10.0.0.2:7946' as Address;
 const SELF = '10.0.0.1:7946' as Address;
 const ANY_PORT = '10.0.0.1:49152' as Address;
 
-function setup(effectsOf: (input: Input) => readonly Effect[]) {
+/** A driver that has started. Its node answers the first tick with `effects`, and each command with `ofCommands`. */
+function started(effects: readonly Effect[] = [], ofCommands: readonly Effect[] = []) {
   const inputs: (readonly [Input, MonotonicMs, number])[] = [];
   const stops: { readonly request: StopRequest; readonly ended: (areDead: boolean) => void }[] = [];
   const node = {
     step: (input: Input, now: MonotonicMs, outbox: Outbox, bootMs: number) => {
       inputs.push([input, now, bootMs]);
-      for (const effect of effectsOf(input)) outbox.push(effect);
+      if (input.kind === 'tick') for (const effect of effects) outbox.push(effect);
+      if (input.kind === 'command') for (const effect of ofCommands) outbox.push(effect);
     },
     nextWakeupMs: () => NEVER,
     address: SELF,
@@ -55,61 +57,53 @@ function setup(effectsOf: (input: Input) => readonly Effect[]) {
   };
   // Only the methods that these tests use exist.
   const driver = new Driver(node as unknown as Node, ports as DriverPorts);
+  driver.start();
   const hear = (bytes: Uint8Array): void => receiver?.datagram(PEER, bytes);
   const hearStream = (bytes: Uint8Array, answer: (bytes: Uint8Array) => void): void => receiver?.asked(ANY_PORT, bytes, answer);
   return { driver, inputs, stops, sent, streams, calls, hear, hearStream };
 }
 
-const STOP: Effect = { kind: 'stop-workloads', sessionNumber: LIFE, deadMs: 1000 };
+const STOP: Effect = { kind: 'stop-workloads', sessionNumber: SESSION, deadMs: 1000 };
+const send = (envelope: Envelope): Effect => ({ kind: 'send', to: [PEER], envelope });
+
+function envelope(base: number): Envelope {
+  return { clusterHash: 1, sender: { lo: 2, hi: 3 }, counter: 4, recordVersion: 5, message: { kind: 'deltas', base, changes: [] } };
+}
 
 test('each step gets both clocks', () => {
-  const { driver, inputs } = setup(() => []);
-  driver.start();
+  const { inputs } = started();
   expect(inputs).toEqual([[{ kind: 'tick' }, 100, 9000]]);
 });
 
 test('stopped workloads are reported for the right session', () => {
-  const { driver, inputs, stops } = setup(({ kind }) => (kind === 'tick' ? [STOP] : []));
-  driver.start();
-  expect(stops.map(({ request }) => request)).toEqual([{ sessionNumber: LIFE, deadMs: 1000 }]);
+  const { inputs, stops } = started([STOP]);
+  expect(stops.map(({ request }) => request)).toEqual([{ sessionNumber: SESSION, deadMs: 1000 }]);
   stops[0]?.ended(false);
   stops[0]?.ended(true);
   expect(inputs.slice(1).map(([input]) => input)).toEqual([
-    { kind: 'workloads-ended', sessionNumber: LIFE, areDead: false },
-    { kind: 'workloads-ended', sessionNumber: LIFE, areDead: true },
+    { kind: 'workloads-ended', sessionNumber: SESSION, areDead: false },
+    { kind: 'workloads-ended', sessionNumber: SESSION, areDead: true },
   ]);
 });
 
 test('leases are looked at once, after all events of a step', () => {
   const event: Effect = { kind: 'event', event: { type: 'record-changed', version: 2, epoch: 1, reason: '' } };
-  const { driver, calls } = setup(({ kind }) => (kind === 'tick' ? [event, event] : []));
-  driver.start();
+  const { calls } = started([event, event]);
   expect(calls).toEqual(['event', 'event', 'events']);
 });
 
 test('results after the end of the node are ignored', () => {
-  const { driver, inputs, stops } = setup(({ kind }) => (kind === 'tick' ? [STOP] : []));
-  driver.start();
+  const { driver, inputs, stops } = started([STOP]);
   driver.halt();
   stops[0]?.ended(true);
   expect(inputs).toHaveLength(1);
 });
 
 test('all messages of a step to one peer share a datagram', () => {
-  const envelope = (base: number): Envelope => ({
-    clusterHash: 1,
-    sender: { lo: 2, hi: 3 },
-    counter: 4,
-    recordVersion: 5,
-    message: { kind: 'deltas', base, changes: [] },
-  });
-  const send = (base: number): Effect => ({ kind: 'send', to: [PEER], envelope: envelope(base) });
-  const sender = setup(({ kind }) => (kind === 'tick' ? [send(6), STOP, send(7)] : []));
-  sender.driver.start();
+  const sender = started([send(envelope(6)), STOP, send(envelope(7))]);
   expect(sender.sent.map(({ to }) => to)).toEqual([PEER]);
 
-  const hearer = setup(() => []);
-  hearer.driver.start();
+  const hearer = started();
   hearer.hear(sender.sent[0]!.bytes);
   expect(hearer.inputs.slice(1).map(([input]) => input)).toEqual([
     { kind: 'datagram', from: PEER, envelope: envelope(6) },
@@ -119,13 +113,10 @@ test('all messages of a step to one peer share a datagram', () => {
 
 describe('a message that is too long for a datagram', () => {
   const long = pushOfBeats(1000);
-  const send: Effect = { kind: 'send', to: [PEER], envelope: long };
 
   test('is sent over TCP, and handled like a datagram', () => {
-    const sender = setup(() => [send]);
-    sender.driver.start();
-    const hearer = setup(() => []);
-    hearer.driver.start();
+    const sender = started([send(long)]);
+    const hearer = started();
     const answers: Uint8Array[] = [];
     hearer.hearStream(sender.streams[0]!.bytes, (answer) => answers.push(answer));
     expect(hearer.inputs.at(-1)![0]).toEqual({ kind: 'datagram', from: SELF, envelope: long });
@@ -134,8 +125,7 @@ describe('a message that is too long for a datagram', () => {
   });
 
   test('is dropped if four others are still on their way to a peer that does not answer', () => {
-    const { driver, streams } = setup(() => [send]);
-    driver.start();
+    const { driver, streams } = started([send(long)], [send(long)]);
     for (let i = 0; i < 9; i++) driver.command({ kind: 'confirm' }, () => {});
     expect([streams.length, driver.droppedCount]).toEqual([4, 6]);
     streams[0]!.done({ kind: 'failed', reason: 'timeout' });
@@ -145,21 +135,15 @@ describe('a message that is too long for a datagram', () => {
 });
 
 test('the last messages are sent before the socket is closed', () => {
-  const message = { kind: 'deltas', base: 1, changes: [] } as const;
-  const envelope: Envelope = { clusterHash: 1, sender: { lo: 2, hi: 3 }, counter: 4, recordVersion: 5, message };
-  const { driver, sent } = setup(() => [
-    { kind: 'send', to: [PEER], envelope },
-    { kind: 'exit', reason: 'left', message: '' },
-  ]);
-  driver.start();
+  const { sent } = started([send(envelope(1)), { kind: 'exit', reason: 'left', message: '' }]);
   expect(sent).toHaveLength(1);
 });
 
 test('too many pending commands are rejected, except releases of locks', () => {
-  const { driver, inputs } = setup(() => []);
+  const { driver, inputs } = started();
   const results: CommandResult[] = [];
   for (let i = 0; i < 1100; i++) driver.command({ kind: 'confirm' }, (result) => results.push(result));
-  expect(inputs).toHaveLength(1024);
+  expect(inputs.slice(1)).toHaveLength(1024);
   expect(results).toHaveLength(76);
   expect(results[0]).toMatchObject({ kind: 'refused', code: 'busy' });
   // A release that is lost would keep the lock from everybody.

@@ -1,29 +1,29 @@
 // Leases for clients on this host, and how their end is confirmed, with simulated clocks.
 
 import { spawnSync } from 'node:child_process';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, test, vi } from 'vitest';
 import type { NewEvent } from '../../src/agent/events/event-log.ts';
 import { LeaseRegistry, type LeaseRequest } from '../../src/agent/leases/registry.ts';
 import { ownProcess } from '../../src/base/process-id.ts';
 import type { LeaseLineJson } from '../../src/contract.ts';
 import {
-  type Address,
-  at,
+  address,
   type Command,
   type CommandResult,
   LEADER_REQUEST,
   type LockView,
-  type NodeId,
   type NodeView,
   type Note,
 } from '../../src/core/index.ts';
-import { type FakeLease, fakeAgent, heldLease, leasedView } from '../support/fake-agent.ts';
+import { type FakeLease, fakeAgent, heldLease, holderView, leasedView, lockView } from '../support/fake-agent.ts';
 import { ManualTime } from '../support/manual-time.ts';
 import { noteAbout } from '../support/records.ts';
 
 // The lan profile: T_fence 3000, T_stop 1000, T_lag 250.
-const LIFE = 1_790_000_000_000;
+const SESSION = 1_790_000_000_000;
 const LOCK = { name: 'a', slots: 1, priority: 0, period: null, mayOverrun: false, endMs: 10_000 };
+/** This host holds LOCK. */
+const held = () => [{ request: 1, lock: 'a', slot: 1, token: 5, mustEnd: false }];
 
 function setup(over: Partial<FakeLease> = {}, shown: Partial<NodeView> = {}) {
   const time = new ManualTime();
@@ -67,26 +67,28 @@ function setup(over: Partial<FakeLease> = {}, shown: Partial<NodeView> = {}) {
       time.pass(Math.min(500, leftMs));
     }
   };
-  return { time, lease, leases, commands, answers, events, open, stop, live };
+  /** The lease of the agent changes, and the agent notices it. */
+  const change = (next: Partial<FakeLease>): void => {
+    Object.assign(lease, next);
+    leases.look();
+  };
+  return { change, time, lease, leases, commands, answers, events, open, stop, live };
 }
 
 describe('a lease', () => {
   test('is granted with its remaining time and the timings of the cluster', () => {
-    const { open, lease } = setup();
-    lease.remainingMs = 2700.9;
+    const { open } = setup({ remainingMs: 2700.9 });
     expect(open().lines).toEqual([
-      { type: 'grant', client: 'c1', remainingMs: 2700, fenceMs: 3000, stopMs: 1000, node: 'n1', sessionNumber: LIFE, token: null },
+      { type: 'grant', client: 'c1', remainingMs: 2700, fenceMs: 3000, stopMs: 1000, node: 'n1', sessionNumber: SESSION, token: null },
     ]);
   });
 
   test('is granted when the agent gets it', () => {
-    const { open, lease, leases } = setup({ remainingMs: 0, standing: 'fenced' });
+    const { open, change } = setup({ remainingMs: 0, standing: 'fenced' });
     const client = open();
     expect(client.lines).toMatchObject([{ type: 'wait', remainingMs: 0 }]);
-    lease.remainingMs = 0.4;
-    leases.look();
-    lease.remainingMs = 1500;
-    leases.look();
+    change({ remainingMs: 0.4 });
+    change({ remainingMs: 1500 });
     expect(client.lines.at(-1)).toMatchObject({ type: 'grant', remainingMs: 1500 });
     expect(client.types().filter((type) => type === 'grant')).toHaveLength(1);
   });
@@ -122,38 +124,30 @@ describe('a lease', () => {
   });
 
   test('is revoked at the first check after it has ended', () => {
-    const { open, lease, leases, live } = setup();
+    const { open, change, lease, leases, live } = setup();
     const client = open();
     lease.remainingMs = 0;
     expect(leases.renew(client.client)).toMatchObject({ type: 'revoke', remainingMs: 0 });
-    lease.remainingMs = 2000;
-    leases.look();
+    change({ remainingMs: 2000 });
     live(5000, client);
     expect(client.types()).toEqual(['grant']);
     expect(leases.renew(client.client)).toMatchObject({ type: 'revoke' });
   });
 
-  test('of one session does not continue in the next', () => {
-    const { open, lease, leases } = setup();
-    const client = open();
-    lease.sessionNumber += 1;
-    leases.look();
-    expect(client.types()).toEqual(['grant', 'revoke']);
-  });
-
-  test('of one leadership does not continue in the next', () => {
-    const { open, lease, leases } = setup();
-    const client = open({ scope: 'leader' });
-    lease.leader = { name: 'n1', token: 20, isSelf: true };
-    leases.look();
+  test.each<[string, LeaseRequest['scope'], Partial<FakeLease>]>([
+    ['session', 'quorate', { sessionNumber: SESSION + 1 }],
+    ['leadership', 'leader', { leader: { name: 'n1', token: 20, isSelf: true } }],
+  ])('of one %s does not continue in the next', (_what, scope, next) => {
+    const { open, change } = setup();
+    const client = open({ scope });
+    change(next);
     expect(client.types()).toEqual(['grant', 'revoke']);
   });
 
   test('of a leader that resigns is renewed for up to 10 s, and the lock is released when its last client is dead', () => {
-    const { open, lease, leases, commands, live } = setup();
+    const { open, change, leases, commands, live } = setup();
     const clients = [open({ scope: 'leader' }), open({ scope: 'leader' }), open()];
-    lease.isYielding = true;
-    leases.look();
+    change({ isYielding: true });
     expect(clients.map(({ types }) => types())).toEqual([['grant', 'renew'], ['grant', 'renew'], ['grant']]);
     expect(clients[0]!.lines.at(-1)).toMatchObject({ remainingMs: 2700, mustEnd: 'another host is next' });
     live(9000, ...clients);
@@ -166,13 +160,9 @@ describe('a lease', () => {
 
   // A supervisor that hung kept the lock of its database, which had been killed, until it continued.
   test('of a client that hangs ends when its work has been killed, and another host gets the lock', () => {
-    const held = () => [{ request: 1, lock: 'a', slot: 1, token: 5, mustEnd: false }];
     const { open, commands, leases, live, time } = setup({}, { held });
-    let isClosed = false;
-    const over = (): void => {
-      isClosed = true;
-    };
-    const client = open({ scope: 'lock', lock: LOCK, endStream: over });
+    const endStream = vi.fn();
+    const client = open({ scope: 'lock', lock: LOCK, endStream });
     live(10_000, client);
     commands.length = 0;
     // Its last request was 500 ms ago, and got a lease of 2700 ms. T_stop is 1000 ms.
@@ -182,11 +172,11 @@ describe('a lease', () => {
     // It does not ask for the lock again before it continues.
     time.pass(60_000);
     expect(commands).toEqual([{ kind: 'release-lock', number: 1, isLast: true }]);
-    expect([isClosed, leases.renew(client.client)]).toEqual([true, null]);
+    expect(endStream).toHaveBeenCalled();
+    expect(leases.renew(client.client)).toBeNull();
   });
 
   test('of a program that stands at a breakpoint continues', () => {
-    const held = () => [{ request: 1, lock: 'a', slot: 1, token: 5, mustEnd: false }];
     const { open, commands, leases, time } = setup({}, { held });
     const client = open({ scope: 'lock', lock: LOCK, process: 'its own' });
     commands.length = 0;
@@ -195,11 +185,10 @@ describe('a lease', () => {
   });
 
   test('is not granted again after a fence of the same session', () => {
-    const { open, stop, lease, leases } = setup();
+    const { open, stop, change } = setup();
     stop();
     expect(open().types()).toEqual(['wait']);
-    lease.sessionNumber += 1;
-    leases.look();
+    change({ sessionNumber: SESSION + 1 });
     expect(open().types()).toEqual(['grant']);
   });
 
@@ -218,7 +207,6 @@ describe('a lease', () => {
   });
 
   test('of a lock is renewed for as long as its client asked for, while the agent stops', () => {
-    const held = () => [{ request: 1, lock: 'a', slot: 1, token: 5, mustEnd: false }];
     const { open, leases, live } = setup({}, { held });
     const client = open({ scope: 'lock', lock: { ...LOCK, endMs: 60_000 } });
     const idle: string[] = [];
@@ -232,8 +220,7 @@ describe('a lease', () => {
   test('of a periodic job is granted when its period has started, even if the lock should move', () => {
     let mustEnd = false;
     const notes: Note[] = [];
-    const held = () => [{ request: 1, lock: 'a', slot: 1, token: 5, mustEnd }];
-    const { open, leases, commands } = setup({}, { held, notes: () => notes });
+    const { open, leases, commands } = setup({}, { held: () => held().map((one) => ({ ...one, mustEnd })), notes: () => notes });
     const { lines } = open({ scope: 'lock', lock: { ...LOCK, period: { startS: 0, lengthS: 60 } } });
     const note = { topic: 'period', name: 'a', value: '60', by: '', token: 5, sinceS: 0, untilS: 86_520 } as const;
     expect(commands).toContainEqual({ kind: 'note', note });
@@ -246,7 +233,6 @@ describe('a lease', () => {
   });
 
   test('of a periodic job that its program did not wait for leaves the period to another host', () => {
-    const held = () => [{ request: 1, lock: 'a', slot: 1, token: 5, mustEnd: false }];
     const { open, commands, answers } = setup({}, { held, notes: () => [] });
     const { lost } = open({ scope: 'lock', lock: { ...LOCK, period: { startS: 60, lengthS: 60 } } });
     lost();
@@ -259,7 +245,6 @@ describe('a lease', () => {
   });
 
   test('of a periodic job whose program dies is reported as a failure, before another host gets the lock', () => {
-    const held = () => [{ request: 1, lock: 'a', slot: 1, token: 5, mustEnd: false }];
     const note = noteAbout('period', 'a', { value: '60', token: 5, sinceS: 0 });
     const started = (pid: number) => {
       const notes: Note[] = [];
@@ -286,12 +271,12 @@ describe('a lease', () => {
   });
 
   test('of a lock has a new `wait` line when another host gets it, or when an operator stops it', () => {
-    const [shown]: [LockView] = [{ name: 'a', slots: 1, holders: [], begunS: null, data: null, stop: null, waiting: null }];
-    const heldBy = (name: string, token: number): LockView => {
-      const address = `10.0.0.${token}:7946` as Address;
-      return { ...shown, holders: [{ id: name as NodeId, name, address, slot: 1, token, since: at(0), isSelf: false }] };
-    };
-    let view = heldBy('n2', 5);
+    const shown = lockView('a', { waiting: null });
+    const heldBy = (name: string, token: number) => ({
+      ...shown,
+      holders: [holderView(name, { address: address(`10.0.0.${token}:7946`), token })],
+    });
+    let view: LockView = heldBy('n2', 5);
     const { open, leases } = setup({}, { locks: () => [view] });
     const client = open({ scope: 'lock', lock: LOCK });
     for (const next of [heldBy('n2', 5), heldBy('n2', 7), shown, { ...shown, stop: { value: '', by: 'anna on n3', sinceS: 1 } }]) {
@@ -309,7 +294,7 @@ describe('a lease', () => {
   test('can be requested by a program as often as it leaves room for others', () => {
     const { leases, open } = setup();
     for (let i = 0; i < 256; i++) open({ process: 'greedy' });
-    expect(leases.open({ scope: 'quorate', reports: true, resume: null, process: 'greedy', send: () => {} })).toBeNull();
+    expect(() => open({ process: 'greedy' })).toThrow('there was no room');
     expect(leases.whyFull({ process: 'greedy', reports: true })).toBe(
       'this program holds or requests 256 locks, which is its limit while the others of this host have 0',
     );
@@ -324,22 +309,18 @@ describe('a lease', () => {
   });
 
   test('is renewed for hundreds of clients with one look at the record', () => {
-    let lookCount = 0;
-    const held = (): [] => {
-      lookCount += 1;
-      return [];
-    };
-    const { open, leases } = setup({}, { held, locks: held });
+    const look = vi.fn(() => []);
+    const { open, leases } = setup({}, { held: look, locks: look });
     const ids = Array.from({ length: 100 }, (_, i) => open({ scope: 'lock', lock: { ...LOCK, name: `a${i}` } }).client);
-    lookCount = 0;
+    look.mockClear();
     expect(leases.renewAll(ids)).toHaveLength(100);
-    expect(lookCount).toBeLessThan(5);
+    expect(look.mock.calls.length).toBeLessThan(5);
   });
 
   test('can be requested by at most 512 clients', () => {
     const { leases, open } = setup();
     for (let i = 0; i < 512; i++) open();
-    expect(leases.open({ scope: 'quorate', reports: true, resume: null, send: () => {} })).toBeNull();
+    expect(open).toThrow('there was no room');
     leases.ended('c1');
     open();
   });
@@ -347,9 +328,8 @@ describe('a lease', () => {
 
 describe('a stop', () => {
   test('without running commands is confirmed immediately', () => {
-    const { open, stop, lease } = setup({ remainingMs: 0 });
+    const { open, stop } = setup({ remainingMs: 0 });
     open();
-    lease.remainingMs = 0;
     expect(stop()).toEqual([true]);
   });
 
@@ -357,10 +337,7 @@ describe('a stop', () => {
     const { open, stop, leases } = setup();
     const [one, other] = [open(), open()];
     const told = stop();
-    expect([one.types(), other.types()]).toEqual([
-      ['grant', 'revoke'],
-      ['grant', 'revoke'],
-    ]);
+    for (const { types } of [one, other]) expect(types()).toEqual(['grant', 'revoke']);
     leases.ended(one.client);
     expect(told).toEqual([]);
     leases.ended(other.client);

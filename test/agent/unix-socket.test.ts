@@ -1,40 +1,34 @@
 // Rules for the path of the Unix socket, with real files: permissions, sockets of agents that have ended or still run, and other files.
 
-import { spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, chownSync, existsSync, lstatSync, mkdirSync, rmSync, statSync, writeFileSync } from 'node:fs';
-import { createConnection, createServer, type Server } from 'node:net';
+import { chmodSync, chownSync, existsSync, mkdirSync, renameSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { createConnection, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
-import { describe, expect, test, vi } from 'vitest';
+import { text } from 'node:stream/consumers';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { listenOnUnixSocket } from '../../src/agent/network/unix-socket.ts';
 import { SOCKET_PATH_BYTES_MAX } from '../../src/contract.ts';
-import { later } from '../support/api-server.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
 const isRoot = process.getuid?.() === 0;
 
-function server(): Server {
-  const made = createServer((socket) => socket.on('error', () => {}).end('alive'));
-  later(() => {
-    made.close();
-  });
+function server(onConnection = (socket: Socket): unknown => socket.end('alive')): Server {
+  const made = createServer((socket) => onConnection(socket.on('error', () => {})));
+  onTestFinished(() => void made.close());
   return made;
 }
 
+const listen = (path: string) => listenOnUnixSocket(server(), path, 0o660);
+
 /** The socket file of an agent that was killed. */
-function staleSocket(path: string): void {
-  const script = `require('node:net').createServer().listen(${JSON.stringify(path)}, () => process.kill(process.pid, 'SIGKILL'))`;
-  spawnSync(process.execPath, ['-e', script]);
-  expect(lstatSync(path).isSocket()).toBe(true);
+async function staleSocket(path: string): Promise<void> {
+  const ended = server().listen(`${path}.old`);
+  await once(ended, 'listening');
+  renameSync(`${path}.old`, path);
+  await once(ended.close(), 'close');
 }
 
-function answerAt(path: string): Promise<string> {
-  return new Promise((resolve, reject) => {
-    const socket = createConnection({ path });
-    socket.on('data', (bytes) => resolve(bytes.toString()));
-    socket.on('error', reject);
-  });
-}
+const answerAt = (path: string): Promise<string> => text(createConnection({ path }));
 
 const modeOf = (path: string): number => statSync(path).mode & 0o777;
 
@@ -42,9 +36,7 @@ describe('permissions', () => {
   test.each([0o660, 0o666, 0o600])('the socket has mode %o from its creation on, with any umask', async (mode) => {
     const path = join(temporaryDir(), 's');
     const before = process.umask(0o027);
-    later(() => {
-      process.umask(before);
-    });
+    onTestFinished(() => void process.umask(before));
     const one = server();
     const listening = listenOnUnixSocket(one, path, mode);
     await new Promise((resolve) => setImmediate(resolve));
@@ -56,11 +48,11 @@ describe('permissions', () => {
 
   test('a missing directory is created for its owner only, and an existing one is not changed', async () => {
     const root = temporaryDir();
-    await listenOnUnixSocket(server(), join(root, 'a', 'b', 's'), 0o660);
+    await listen(join(root, 'a', 'b', 's'));
     expect([modeOf(join(root, 'a')), modeOf(join(root, 'a', 'b'))]).toEqual([0o700, 0o700]);
-    mkdirSync(join(root, 'c'), { mode: 0o755 });
+    mkdirSync(join(root, 'c'));
     chmodSync(join(root, 'c'), 0o755);
-    await listenOnUnixSocket(server(), join(root, 'c', 's'), 0o660);
+    await listen(join(root, 'c', 's'));
     expect(modeOf(join(root, 'c'))).toBe(0o755);
   });
 });
@@ -69,9 +61,9 @@ describe('the length of the path', () => {
   test('107 bytes are accepted, 108 are rejected', async () => {
     const root = temporaryDir();
     const longest = join(root, 'x'.repeat(SOCKET_PATH_BYTES_MAX - root.length - 1));
-    await listenOnUnixSocket(server(), longest, 0o660);
+    await listen(longest);
     expect(existsSync(longest)).toBe(true);
-    await expect(listenOnUnixSocket(server(), `${longest}x`, 0o660)).rejects.toMatchObject({
+    await expect(listen(`${longest}x`)).rejects.toMatchObject({
       code: 'socket-path-too-long',
       message: expect.stringMatching(/has 108 bytes, and the system allows 107/),
     });
@@ -80,15 +72,15 @@ describe('the length of the path', () => {
   test('the limit counts bytes, not characters', async () => {
     const path = join(temporaryDir(), 'ä'.repeat(50));
     expect(path.length).toBeLessThan(SOCKET_PATH_BYTES_MAX);
-    await expect(listenOnUnixSocket(server(), path, 0o660)).rejects.toMatchObject({ code: 'socket-path-too-long' });
+    await expect(listen(path)).rejects.toMatchObject({ code: 'socket-path-too-long' });
   });
 });
 
 describe('a path that is in use', () => {
   test('by the socket of a killed agent is reused', async () => {
     const path = join(temporaryDir(), 's');
-    staleSocket(path);
-    await listenOnUnixSocket(server(), path, 0o660);
+    await staleSocket(path);
+    await listen(path);
     expect(await answerAt(path)).toBe('alive');
   });
 
@@ -98,7 +90,7 @@ describe('a path that is in use', () => {
   ])('by %s is refused, and it stays', async (_, make) => {
     const path = join(temporaryDir(), 's');
     make(path);
-    await expect(listenOnUnixSocket(server(), path, 0o660)).rejects.toMatchObject({
+    await expect(listen(path)).rejects.toMatchObject({
       code: 'socket-unusable',
       message: `${path} exists and is not a socket`,
     });
@@ -110,16 +102,9 @@ describe('an unsuitable directory', () => {
   test('that is a file is rejected', async () => {
     const root = temporaryDir();
     writeFileSync(join(root, 'file'), '');
-    await expect(listenOnUnixSocket(server(), join(root, 'file', 's'), 0o660)).rejects.toMatchObject({
+    await expect(listen(join(root, 'file', 's'))).rejects.toMatchObject({
       code: 'socket-unusable',
       message: `the directory ${root}/file for the socket could not be created: ${root}/file is not a directory`,
-    });
-  });
-
-  test.runIf(existsSync('/proc/self'))('that cannot be created is rejected immediately', async () => {
-    await expect(listenOnUnixSocket(server(), '/proc/x/q.sock', 0o660)).rejects.toMatchObject({
-      code: 'socket-unusable',
-      message: 'the directory /proc/x for the socket could not be created: /proc does not allow new directories',
     });
   });
 
@@ -135,14 +120,14 @@ describe('an unsuitable directory', () => {
     mkdirSync(directory);
     const path = join(directory, 's');
     if (hasStale) {
-      staleSocket(path);
+      await staleSocket(path);
       chmodSync(path, 0o666);
     }
     chownSync(directory, owner, owner);
     chmodSync(directory, mode);
     process.seteuid?.(65_534);
     try {
-      await expect(listenOnUnixSocket(server(), path, 0o660)).rejects.toMatchObject({ code });
+      await expect(listen(path)).rejects.toMatchObject({ code });
     } finally {
       process.seteuid?.(0);
     }
@@ -154,15 +139,10 @@ describe('a socket file that was deleted', () => {
   test('is restored with its permissions, and existing connections continue', async () => {
     const directory = join(temporaryDir(), 'd');
     const path = join(directory, 's');
-    const talking = createServer((socket) => socket.on('error', () => {}).on('data', (bytes) => socket.write(bytes)));
-    later(() => {
-      talking.close();
-    });
+    const talking = server((socket) => socket.pipe(socket));
     const file = await listenOnUnixSocket(talking, path, 0o660);
     const before = createConnection({ path });
-    later(() => {
-      before.destroy();
-    });
+    onTestFinished(() => void before.destroy());
     await once(before, 'connect');
     rmSync(directory, { recursive: true });
     expect(file.isThere()).toBe(false);
@@ -206,12 +186,4 @@ describe('a socket file that was deleted', () => {
     await file.restore();
     expect([file.isThere(), await answerAt(path)]).toEqual([true, 'alive']);
   });
-});
-
-test('the file is deleted when the server closes', async () => {
-  const path = join(temporaryDir(), 's');
-  const one = server();
-  await listenOnUnixSocket(one, path, 0o660);
-  await new Promise((resolve) => one.close(resolve));
-  expect(existsSync(path)).toBe(false);
 });

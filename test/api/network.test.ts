@@ -1,11 +1,12 @@
 // Requests that are allowed over TCP, and requests that browsers must not send.
 
+import { once } from 'node:events';
 import { request } from 'node:http';
-import { describe, expect, test } from 'vitest';
+import { text } from 'node:stream/consumers';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import { ApiServer } from '../../src/api/index.ts';
 import { ROUTES } from '../../src/api/routes.ts';
 import { hostOf, portOf } from '../../src/core/index.ts';
-import { later } from '../support/api-server.ts';
 import { fakeAgent, heldLease, leasedView } from '../support/fake-agent.ts';
 
 const NAMES = ['beats.example.com'];
@@ -15,20 +16,13 @@ type Ask = (target: string, headers?: Readonly<Record<string, string>>, method?:
 async function served(hasKey = false): Promise<Ask> {
   const jobs = { hasKey, report: async () => ({ kind: 'done' }) as const, list: () => [] };
   const server = new ApiServer(fakeAgent({ view: leasedView(heldLease()), handle: { jobs } }), { access: 'read-only' });
-  later(() => server.close());
+  onTestFinished(() => server.close());
   const address = await server.listenOnNetwork({ host: '127.0.0.1', port: 0 }, { httpNames: NAMES });
-  return (path, headers = {}, method = 'GET') =>
-    new Promise((resolve, reject) => {
-      const asked = request({ host: hostOf(address), port: portOf(address), path, headers, method, agent: false }, (response) => {
-        let body = '';
-        response.setEncoding('utf8').on('data', (text: string) => {
-          body += text;
-        });
-        response.on('end', () => resolve({ status: response.statusCode!, body }));
-      });
-      asked.on('error', reject);
-      asked.end();
-    });
+  return async (path, headers = {}, method = 'GET') => {
+    const asked = request({ host: hostOf(address), port: portOf(address), path, headers, method, agent: false }).end();
+    const [response] = await once(asked, 'response');
+    return { status: response.statusCode, body: await text(response) };
+  };
 }
 
 describe('over TCP', () => {
@@ -82,7 +76,7 @@ describe('over TCP', () => {
     ['example.com', 403],
     ['beats.example.com.evil.org:7947', 403],
     ['127.0.0.1.evil.org', 403],
-  ])('who calls the agent %s gets %i: a stranger may give his own name our address', async (host, status) => {
+  ])('the host name %s gets %i, which protects against DNS rebinding', async (host, status) => {
     const ask = await served();
     expect((await ask('/v1/leader', { host })).status).toBe(status);
   });

@@ -10,11 +10,6 @@ import { type Client, connect } from '../../src/client/http-client.ts';
 import type { ProblemJson } from '../../src/contract.ts';
 import { temporaryDir } from './temporary.ts';
 
-/** Not an `afterEach` in this file, because it would only apply to the first test file of a process. */
-export function later(cleanup: () => void | Promise<void>): void {
-  onTestFinished(cleanup);
-}
-
 export interface Served<Agent extends AgentHandle = AgentHandle> {
   readonly agent: Agent;
   readonly server: ApiServer;
@@ -34,7 +29,7 @@ export async function serve<Agent extends AgentHandle>(
 ): Promise<Served<Agent>> {
   const server = new ApiServer(agent, { access: 'admin', ...options });
   const file = await server.listen(path);
-  later(() => server.close());
+  onTestFinished(() => server.close());
   const client = connect(path);
   const ask: Served['ask'] = async (request, body) => {
     const [method, target] = request.split(' ') as [string, string];
@@ -67,40 +62,20 @@ export interface Raw {
 
 export function raw(path: string, send = ''): Raw {
   const socket = createConnection({ path });
-  later(() => {
-    socket.destroy();
-  });
+  onTestFinished(() => void socket.destroy());
   let received = '';
-  let isClosed = false;
-  const waiters = new Set<() => void>();
-  const wake = (): void => {
-    for (const waiter of [...waiters]) waiter();
-  };
-  socket.on('data', (bytes: Buffer) => {
-    received += bytes.toString('utf8');
-    wake();
+  socket.setEncoding('utf8').on('data', (text: string) => {
+    received += text;
   });
   socket.on('error', () => {});
-  socket.on('close', () => {
-    isClosed = true;
-    wake();
-  });
+  const closed = new Promise<string>((resolve) => socket.once('close', () => resolve(received)));
   if (send !== '') socket.write(send);
-  const when = (isDone: () => boolean, mustBeOpen: boolean): Promise<string> =>
-    new Promise((resolve, reject) => {
-      const look = (): void => {
-        const isFinished = isDone();
-        if (!isFinished && !(mustBeOpen && isClosed)) return;
-        waiters.delete(look);
-        if (isFinished) resolve(received);
-        else reject(new Error(`closed after ${JSON.stringify(received)}`));
-      };
-      waiters.add(look);
-      look();
-    });
-  return {
-    socket,
-    until: (isThere) => when(() => isThere(received), true),
-    closed: () => when(() => isClosed, false),
+  const until: Raw['until'] = async (isThere) => {
+    while (!isThere(received)) {
+      if (socket.closed) throw new Error(`closed after ${JSON.stringify(received)}`);
+      await Promise.race([closed, new Promise((resolve) => socket.once('data', resolve))]);
+    }
+    return received;
   };
+  return { socket, until, closed: () => closed };
 }
