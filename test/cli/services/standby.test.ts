@@ -347,6 +347,21 @@ test.each([
   ]);
 });
 
+// PostgreSQL was started with pg_ctl, and remained a primary after its lease had ended.
+test('a process that was started by hand moves into the unit, but none of another user', async () => {
+  const { ask } = await start();
+  const list = join(SLICE, 'patroni.service/cgroup.procs');
+  mkdirSync(dirname(list));
+  writeFileSync(list, '');
+  const other = process.getuid!() === 0 ? spawn('sleep', ['60'], { uid: 65534 }) : null;
+  onTestFinished(() => void other?.kill());
+  for (const pid of [other?.pid ?? 1, 0, 'self', undefined])
+    expect(await ask('POST', '/adopt', { pid })).toMatchObject([400, { code: 'invalid-body' }]);
+  expect(readFileSync(list, 'utf8')).toBe('');
+  expect(await ask('POST', '/adopt', { pid: process.pid })).toEqual([200, { done: true }]);
+  expect(readFileSync(list, 'utf8')).toBe(String(process.pid));
+});
+
 test('a superuser of the database cannot keep the voters busy', async () => {
   const { ask, writes } = await start();
   const endsAtMs = performance.now() + 1000;
