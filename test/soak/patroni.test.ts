@@ -286,6 +286,32 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     await primary.boot();
   });
 
+  test('a server that was started with pg_ctl during a pause ends with the lease', async () => {
+    const { database } = get();
+    const primary = await database.complete();
+    const restart = '/usr/lib/postgresql/17/bin/pg_ctl restart --pgdata=/var/lib/postgresql/17/postgresql --log=/tmp/by-hand.log';
+    await primary.run(`patronictl pause --wait; su postgres -c '${restart}'; patronictl resume --wait`);
+    await database.complete();
+    const failedAtMs = Date.now();
+    const heal = await primary.cut();
+    await database.pauseMs(failedAtMs);
+    const servers = await primary.run('pgrep --exact postgres || true');
+    await heal();
+    expect(servers).toBe('');
+  });
+
+  test('a host that copies the database gives up a source that has stopped answering', async () => {
+    const { machines, database } = get();
+    const primary = await database.complete();
+    const copy = machines.all.find((machine) => machine !== primary)!;
+    const slow = `sed --in-place 's/^  - checkpoint: fast$/&\\n  - max-rate: 1M/' /etc/patroni/config.yml; systemctl reload patroni`;
+    await copy.run(`${slow}; patronictl reinit --force postgresql ${copy.name}`);
+    const process = (await copy.waitFor('[ $(pgrep --count pg_basebackup) = 2 ] && pgrep --oldest pg_basebackup')).trim();
+    const heal = await primary.cut();
+    await copy.run(`sed --in-place /max-rate/d /etc/patroni/config.yml; systemctl reload patroni`);
+    await copy.waitFor(`[ ! -e /proc/${process} ]`).finally(heal);
+  });
+
   test('the primary has an address that moves with it', async () => {
     const { machines, database } = get();
     const client = machines.all[3]!;

@@ -247,9 +247,11 @@ test.skipIf(spawnSync('dpkg-deb', ['--version']).status !== 0 || process.getuid?
 const PLUGIN = `
 import json, sys, types
 from collections import namedtuple
-names = ('patroni', 'patroni.dcs', 'patroni.exceptions', 'patroni.version', 'patroni.postgresql.postmaster', 'click', 'psutil', 'yaml')
+names = ('patroni', 'patroni.dcs', 'patroni.exceptions', 'patroni.version', 'click', 'psutil', 'yaml')
+names += ('patroni.postgresql.config', 'patroni.postgresql.postmaster')
 sys.modules.update({name: types.ModuleType(name) for name in names})
 sys.modules['patroni.postgresql.postmaster'].PostmasterProcess = None
+sys.modules['patroni.postgresql.config'].ConfigHandler = types.SimpleNamespace(format_dsn=None)
 sys.modules['patroni'].dcs = sys.modules['patroni.dcs']
 for name in ('AbstractDCS', 'Cluster', 'ClusterConfig', 'Failover', 'Leader', 'SyncState', 'TimelineHistory'):
     setattr(sys.modules['patroni.dcs'], name, object)
