@@ -8,6 +8,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, expect, onTestFailed, test } from 'vitest';
 import { DATABASE_MACHINES, Database } from '../support/machines/database.ts';
 import { describeMachines, type Machine, Machines } from '../support/machines/index.ts';
+import { readPage } from '../support/markdown.ts';
 
 interface Fault {
   readonly title: string;
@@ -402,7 +403,7 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     await database.pauseMs(switchedAtMs);
   });
 
-  test('an existing database continues under Patroni with its rows and settings, and gets a copy', async () => {
+  test('an existing database continues under Patroni with its rows and settings, gets a copy, and can run without Patroni again', async () => {
     const { machines, database } = get();
     const [, , first, second] = machines.all as readonly [Machine, Machine, Machine, Machine];
     const sql = (host: Machine, text: string): Promise<string> => host.run(`su postgres -c 'psql --no-align --tuples-only' <<<"${text}"`);
@@ -426,5 +427,14 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     await second.waitFor('patronictl list | grep "Standby .* streaming"');
     expect(await sql(second, 'SELECT count(*) FROM old; SHOW max_connections; SHOW shop.tenant')).toBe('1000\n150\none\n');
     expect(await second.run('ls /var/lib/postgresql/17')).toBe('main\nshop\n');
+
+    // The way back, as in the manual.
+    const { blocks } = readPage(readFileSync(join(import.meta.dirname, '../../src/manual/postgresql.md'), 'utf8'));
+    const { text: back } = blocks.find(({ text }) => text.includes('postgresql.conf.old'))!;
+    await second.run(`patronictl switchover --force --candidate ${first.name}`);
+    await first.waitFor(`patronictl list | grep "${second.name} .* Standby .* streaming"`);
+    await second.run(back.split('\n')[0]!);
+    await first.run(`set -e\n${back.replace('postgresql.toml', 'shop.toml').replace('db_2', second.name)}`);
+    expect(await sql(first, 'SELECT count(*), pg_is_in_recovery() FROM old; TABLE pg_replication_slots')).toBe('1000|f\n');
   });
 });

@@ -130,7 +130,7 @@ ask = lambda method, path, body=None: {'keys': keys, 'standing': 'quorate', **mo
 clusters = lambda: [('15', 'main', '5432', status, folder)]
 sql = lambda text: json.dumps({
     'data': folder, 'rules': folder + '/pg_hba.conf', 'users': folder + '/pg_ident.conf', 'isCopy': False, 'roles': None,
-    'slots': {'cdc': {'type': 'logical'}}, 'errors': more.get('errors'),
+    'slots': {'cdc': {'type': 'logical'}}, 'errors': more.get('errors'), 'commit': more.get('commit', 'on'),
     'parameters': {'max_connections': '500', 'wal_sender_timeout': '1min', 'ssl_cert_file': '/etc/own.pem'}})
 as_postgres = lambda *command: open(command[-1]).read()
 glob.glob = lambda path: ['/usr/lib/postgresql/15/bin', '/usr/lib/postgresql/17/bin']
@@ -171,8 +171,9 @@ test.skipIf(!hasPython).each([
   ['include shop.conf', {}, "uses another file, which the other hosts would not have: 'include shop.conf'"],
   ['host all anna,@admins all md5', {}, 'uses another file'],
   ['', { errors: ['line 7 of own.conf: setting could not be applied'] }, 'apply it: pg_ctlcluster 15 main restart'],
+  ['', { commit: 'local' }, 'has synchronous_commit = local, so a failover would lose acknowledged writes'],
   ['', { standing: 'joining' }, 'first type the line that `quorate up` prints on the other hosts'],
-])('an existing database is not stopped if it could not start under Patroni: %j %j', (rule, more, reason) => {
+])('an existing database is not stopped if it would not work under Patroni: %j %j', (rule, more, reason) => {
   const directory = temporaryDir();
   writeFileSync(join(directory, 'pg_hba.conf'), rule);
   const { stdout, stderr } = runPython(ADOPT, directory, '{}', 'first', 'online', JSON.stringify(more));
