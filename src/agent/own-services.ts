@@ -5,7 +5,9 @@ import type { KernelFenceJson, ServiceJson } from '../contract.ts';
 import type { Clock } from './ports.ts';
 
 /** The supervisor repeats its report every 10 s. */
-const REPORT_LASTS_MS = 30_000;
+const REPORT_LASTS_MS = 15_000;
+const SILENT =
+  'its supervisor does not respond. If it hangs, systemd restarts it within two minutes. See why: journalctl -u quorate-services';
 
 /** A service that has run for so long works. */
 export const STEADY_MS = 60_000;
@@ -48,24 +50,15 @@ export class Services {
     this.#reportedAtMs = this.#clock.nowMs();
   }
 
-  /** Empty if the supervisor does not run. Durations are those of this moment. */
+  /** Empty if the supervisor has ended. Durations are those of this moment. */
   list(): readonly ServiceJson[] {
-    const ageMs = this.#ageMs;
-    if (ageMs > REPORT_LASTS_MS) return [];
-    return this.#services.map((service) => aged(service, ageMs));
+    const ageMs = this.#clock.nowMs() - this.#reportedAtMs;
+    const silent = ageMs > REPORT_LASTS_MS ? ({ state: 'invalid', reason: SILENT } as const) : {};
+    return this.#services.map((service) => ({ ...aged(service, ageMs), ...silent }));
   }
 
   get kernelFence(): KernelFenceJson | undefined {
     return this.#kernelFence;
-  }
-
-  /** The supervisor has stopped without a last, empty report. */
-  get isSilent(): boolean {
-    return this.#services.length > 0 && this.#ageMs > REPORT_LASTS_MS;
-  }
-
-  get #ageMs(): number {
-    return this.#clock.nowMs() - this.#reportedAtMs;
   }
 }
 

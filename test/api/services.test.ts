@@ -1,7 +1,7 @@
 // The report of the supervisor of a host about its services.
 
 import { expect, test } from 'vitest';
-import { supervisorProblems } from '../../src/agent/problems/service-problems.ts';
+import { serviceProblems } from '../../src/agent/problems/service-problems.ts';
 import { SERVICE_LIMITS, type ServiceJson } from '../../src/contract.ts';
 import { at } from '../../src/core/index.ts';
 import { serve } from '../support/api-server.ts';
@@ -30,17 +30,18 @@ test('everybody can read the services of a host, but only admins read their outp
   expect(await ask('GET /v1/services/wiki')).toMatchObject({ status: 404, detail: 'n1 has no service "wiki"' });
 });
 
-test('a report counts for 30 seconds, and its durations continue', async () => {
+test('the durations of a report continue, and after 15 seconds without the next one, all hosts see a problem', async () => {
   let nowMs = 5_000;
   const { agent, ask } = await serve(fakeAgent({ handle: { nowMs: () => at(nowMs) } }));
   await ask('PUT /v1/services', { services: [serviceJson({ ...failing, forMs: 1_000 })] });
-  nowMs += 30_000;
-  expect((await ask('GET /v1/services')).services).toMatchObject([{ forMs: 31_000, retryInMs: 10_000 }]);
+  nowMs += 15_000;
+  expect((await ask('GET /v1/services')).services).toMatchObject([{ state: 'pausing', forMs: 16_000, retryInMs: 25_000 }]);
   nowMs += 1;
-  expect(await ask('GET /v1/services')).toEqual({ status: 200, services: [], isSilent: true });
-  expect(supervisorProblems(agent.services, '')).toMatchObject([{ code: 'services-unsupervised' }]);
+  const hosts = () => [{ host: 'n1', isDrained: false, services: agent.services.list() }];
+  const problems = () => serviceProblems({ hosts: hosts(), services: [] }, true);
+  expect(problems()).toMatchObject([{ host: 'n1', message: expect.stringContaining('its supervisor does not respond') }]);
   await ask('PUT /v1/services', { services: [] });
-  expect(supervisorProblems(agent.services, '')).toEqual([]);
+  expect(problems()).toEqual([]);
 });
 
 test('a file whose name cannot be a lock is reported as invalid, beside the services that run', async () => {

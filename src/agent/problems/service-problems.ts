@@ -154,16 +154,11 @@ function hintForCopy(host: string, problem: string): string {
 }
 
 /** The supervisor starts when there is the first file. `socketPath`: other agents of this host have no supervisor. */
-export function supervisorProblems(services: Pick<Services, 'isSilent' | 'list'>, socketPath: string): Problem[] {
-  const code = 'services-unsupervised';
-  if (services.isSilent) {
-    const message = 'the supervisor of the services on this host does not respond, so this host cannot run a service';
-    return [{ code, message, hint: 'see why: journalctl -u quorate-services. If it hangs, systemd restarts it within two minutes' }];
-  }
+export function supervisorProblems(services: Pick<Services, 'list'>, socketPath: string): Problem[] {
   if (dirname(socketPath) !== '/run/quorate' || services.list().length > 0 || ageOfFilesMs() < READ_WITHIN_MS) return [];
   return [
     {
-      code,
+      code: 'services-unsupervised',
       message: 'the supervisor on this host does not run, so this host cannot run services',
       hint: 'systemctl status quorate-services',
     },
