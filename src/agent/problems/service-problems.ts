@@ -155,7 +155,7 @@ function hintForCopy(host: string, problem: string): string {
 
 /** The supervisor starts when there is the first file. `socketPath`: other agents of this host have no supervisor. */
 export function supervisorProblems(services: Pick<Services, 'list'>, socketPath: string): Problem[] {
-  if (dirname(socketPath) !== '/run/quorate' || services.list().length > 0 || ageOfFilesMs() < READ_WITHIN_MS) return [];
+  if (dirname(socketPath) !== '/run/quorate' || services.list().length > 0 || isTooEarly()) return [];
   return [
     {
       code: 'services-unsupervised',
@@ -165,7 +165,13 @@ export function supervisorProblems(services: Pick<Services, 'list'>, socketPath:
   ];
 }
 
-const READ_WITHIN_MS = 10_000;
+/** The supervisor reports every 10 s. */
+const READ_WITHIN_MS = 12_000;
+
+/** The first file is new, or this agent has just started. */
+function isTooEarly(): boolean {
+  return Math.min(ageOfFilesMs(), 1000 * process.uptime()) < READ_WITHIN_MS;
+}
 
 function ageOfFilesMs(): number {
   try {

@@ -372,7 +372,8 @@ class Up {
     const names = members.map((member) => escapeText(member.name)).sort();
     const spare = (quorum?.canLose ?? 0) > 0 ? '. Any one of them can fail' : '';
     err.write(names.length === 1 ? `the cluster works, with ${name} alone\n` : `the cluster works: ${names.join(', ')}${spare}\n`);
-    for (const problem of problems)
+    // Other hosts report a problem for some seconds after its end, also one that this command has just solved.
+    for (const problem of problems.filter(({ host }) => host === name || (host === null && spare === '')))
       err.write(`${escapeText(problemText(problem, name))}\n${problem.hint === '' ? '' : `  → ${escapeText(problem.hint)}\n`}`);
     if (this.#seed === null && !this.#hasShownLine && names.length > 1) {
       err.write('To add a host, type there, as root:\n\n');
