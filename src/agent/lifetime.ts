@@ -1,6 +1,7 @@
 // The open resources of an agent, and its result. They are closed once, in reverse order.
 
 import type { Finished } from '../base/errors.ts';
+import type { AgentContext } from './context.ts';
 import type { Logger } from './log/log.ts';
 
 export class Lifetime {
@@ -21,6 +22,14 @@ export class Lifetime {
   get isEnding(): boolean {
     return this.#isEnding;
   }
+
+  /** The timer for repeated checks. It does not call back once the agent is ending, so the checks need no end of their own. */
+  readonly after: AgentContext['after'] = (ms, callback) => {
+    const timeout = setTimeout(() => {
+      if (!this.#isEnding) callback();
+    }, ms).unref();
+    return () => clearTimeout(timeout);
+  };
 
   onClose(close: () => unknown): void {
     this.#closers.push(close);

@@ -97,6 +97,8 @@ async function assemble(options: AgentOptions, dependencies: StartDependencies, 
   const view = (): Node => node;
   const command: AgentContext['command'] = (request, done) => driver.command(request, done);
   const shared: Common = { view, command, tell: (event) => tell(event), clock, after, drawId: SYSTEM_RANDOM.hex32, logger };
+  // Leases and hooks still need their timers while the agent ends.
+  const forChecks: Common = { ...shared, after: lifetime.after };
 
   const nodeOptions = nodeOptionsOf(options, host);
   const node = createNode(nodeOptions, clock.nowMs());
@@ -110,7 +112,7 @@ async function assemble(options: AgentOptions, dependencies: StartDependencies, 
     isReleasingJob: () => lockHistory.isReleasingJob(),
   });
   const keys = new AgentKeys({
-    ...shared,
+    ...forChecks,
     chosen: host.chosenKeys,
     stateDir: state.dir,
     transport: opened.transport,
@@ -144,7 +146,7 @@ async function assemble(options: AgentOptions, dependencies: StartDependencies, 
   const peers = openPeers(host, keys, shared);
   const jobs = new Jobs({ ...shared, key: options.beatsKeyFile === null ? null : readBeatsKey(options.beatsKeyFile) });
   const dropped = () => new Map([...opened.counters, ...keys.unopened, ...keys.messages.dropped, ...driver.unreadable, ...node.refusals]);
-  const network = watchNetwork(host, () => api.sockets, shared);
+  const network = watchNetwork(host, () => api.sockets, forChecks);
   const lockHistory = new LockHistory(state.history, () => node.patience(clock.nowMs(), clock.bootMs())?.failoverMs ?? node.timings.failMs);
   const [told, tasks] = [
     new BestEffortFile(state.dir, 'problems.json', keptProblems),
@@ -162,8 +164,8 @@ async function assemble(options: AgentOptions, dependencies: StartDependencies, 
   let refused: string | null = null;
   const sources = { told, link: network.link, keys, services, jobs, hooks, lockHistory, dropped, refused: () => refused };
   const reports = new Reports({ ...shared, services, messages: keys.messages });
-  const connections = new ConnectionProblems({ ...shared, probes: peers.probes, unanswered: () => reports.unanswered });
-  const problems = openProblems(host, { ...sources, reports, connections, socketPath: () => handle.socketPath }, shared);
+  const connections = new ConnectionProblems({ ...forChecks, probes: peers.probes, unanswered: () => reports.unanswered });
+  const problems = openProblems(host, { ...sources, reports, connections, socketPath: () => handle.socketPath }, forChecks);
   const standby = {
     keys: new SharedValues(shared),
     values: new StandbyValues({ ...shared, messages: keys.messages, hasService: (member, service) => reports.hasService(service, member) }),
@@ -211,10 +213,7 @@ async function assemble(options: AgentOptions, dependencies: StartDependencies, 
   lifetime.onClose(() => hooks.close());
 
   logStart(options, host, api, logger);
-  for (const watch of [problems, connections, network.addressWatch, network.socketWatch, keys]) {
-    watch.begin();
-    lifetime.onClose(() => watch.end());
-  }
+  for (const watch of [problems, connections, network.addressWatch, network.socketWatch, keys]) watch.begin();
   driver.start();
   state.store.whenTroubled((trouble) => command({ kind: 'set-full-disk', isFull: trouble !== null }, () => {}));
   return { handle, socketPath: api.socketPath, finished: lifetime.finished, ...ending };
@@ -248,7 +247,7 @@ function openPeers({ state, resolver }: OpenedHost, { transport, messages }: Age
 }
 
 function watchNetwork({ addressOptions }: OpenedHost, sockets: () => readonly SocketFile[], shared: Common) {
-  const { view, command, logger } = shared;
+  const { view, command, logger, after } = shared;
   const link = new Link(addressOptions.bound.host, listInterfaces);
   const addressWatch = new AddressWatch({
     mayMove: followsHost(addressOptions),

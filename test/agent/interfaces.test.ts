@@ -4,6 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { Advertised } from '../../src/agent/network/advertise.ts';
 import { AddressWatch, Link } from '../../src/agent/network/interfaces.ts';
 import { OperationalError } from '../../src/base/errors.ts';
+import { after } from '../../src/base/time.ts';
 import type { Address } from '../../src/core/index.ts';
 
 beforeEach(() => void vi.useFakeTimers());
@@ -28,10 +29,7 @@ function host(mayMove = true) {
       state.said.push(address);
     },
     lost: (address, reason, hint) => state.said.push(`${address} lost: ${reason}, ${hint}`),
-    after: (ms, callback) => {
-      const timeout = setTimeout(callback, ms);
-      return () => clearTimeout(timeout);
-    },
+    after,
   });
   watch.begin();
   return { state, watch };
@@ -82,13 +80,11 @@ test('a host without an address reports this once, and continues when it has one
 });
 
 test('a configured address is never changed', async () => {
-  const named = host(false);
-  const ended = host();
-  for (const { state } of [named, ended]) state.hosts = ['127.0.0.1', '10.0.0.7'];
-  ended.watch.end();
-  for (const { watch } of [named, ended]) watch.look();
+  const { state, watch } = host(false);
+  state.hosts = ['127.0.0.1', '10.0.0.7'];
+  watch.look();
   await vi.advanceTimersByTimeAsync(60_000);
-  expect([...named.state.said, ...ended.state.said]).toStrictEqual([]);
+  expect(state.said).toStrictEqual([]);
 });
 
 describe('the network link of this agent', () => {

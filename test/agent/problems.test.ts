@@ -51,20 +51,20 @@ class Cluster {
     const clock = { nowMs, bootMs, wallClockMs: () => nowMs() + (this.aheadMs.get(name) ?? 0) };
     const services = { list: () => this.services.get(name) ?? [] };
     const reports = new Reports({ messages: peers.messagesOf(name), view, clock, services });
-    const agent = new Problems({
+    const agent: Problems = new Problems({
       problems: () => [...(this.problems.get(name) ?? []), ...reports.clockProblems()],
       ofServices: () => serviceProblems(clusterServices({ view: view(), services, reports }, clock.nowMs(), 0), true),
       dropped: () => this.dropped,
       logger: { debug: (fields: object, event: string) => void this.#tell(`${name} ${event} ${JSON.stringify(fields)}`) },
       forget: () => false,
-      after: this.time.after,
+      // The checks of an agent end when the next one starts.
+      after: (ms, check) => this.time.after(ms, () => this.agents.get(name) === agent && check()),
       tell: ({ type, member, code, reason }: NewEvent) => this.#tell(`${name} ${type} of ${member}: ${code}: ${reason}`),
       ...{ reports, view, clock },
       kept: peers.fileOf(name),
     });
     reports.onChange = () => agent.update();
     this.reports.set(name, reports);
-    this.agents.get(name)?.end();
     agent.begin();
     this.agents.set(name, agent);
   }

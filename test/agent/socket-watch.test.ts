@@ -23,7 +23,7 @@ function watched() {
     time.pass(ms);
     await new Promise((resolve) => setImmediate(resolve));
   };
-  return { time, state, watch, pass };
+  return { state, pass };
 }
 
 const BACK = ['listening-again', { socket: '/q.sock', reason: 'its file had been removed' }];
@@ -47,12 +47,4 @@ test('a socket whose path is in use is reported once, and restored when the path
   state.isTaken = false;
   await pass(500);
   expect(state.said).toEqual([lost, BACK]);
-});
-
-test('nothing happens after the end', async () => {
-  const { time, watch, pass } = watched();
-  time.pass(500);
-  watch.end();
-  await pass(0);
-  expect(time.timerCount).toBe(0);
 });

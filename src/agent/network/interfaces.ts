@@ -33,7 +33,6 @@ export class AddressWatch {
   #lost: Address | null = null;
   #cancel: () => void = () => {};
   #isChoosing = false;
-  #hasEnded = false;
 
   constructor(parts: AddressWatchParts) {
     this.#parts = parts;
@@ -44,14 +43,9 @@ export class AddressWatch {
     if (this.#parts.mayMove) this.#lookAfter(LOOK_EVERY_MS);
   }
 
-  end(): void {
-    this.#hasEnded = true;
-    this.#cancel();
-  }
-
   /** Also called when the majority is unreachable, because a changed address may be the cause. */
   look(): void {
-    if (!this.#parts.mayMove || this.#isChoosing || this.#hasEnded) return;
+    if (!this.#parts.mayMove || this.#isChoosing) return;
     const { advertised, ownHosts, moved } = this.#parts;
     const address = advertised();
     const hosts = ownHosts();
@@ -71,10 +65,10 @@ export class AddressWatch {
     this.#isChoosing = true;
     try {
       const chosen = await this.#parts.choose();
-      if (!this.#hasEnded && chosen.address !== gone) this.#parts.moved(chosen);
+      if (chosen.address !== gone) this.#parts.moved(chosen);
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown;
-      if (!this.#hasEnded && this.#lost !== gone) this.#parts.lost(gone, thrown.message, thrown.hint);
+      if (this.#lost !== gone) this.#parts.lost(gone, thrown.message, thrown.hint);
       this.#lost = gone;
     }
     this.#isChoosing = false;
@@ -83,7 +77,7 @@ export class AddressWatch {
 
   #lookAfter(ms: number): void {
     this.#cancel();
-    if (!this.#hasEnded) this.#cancel = this.#parts.after(ms, () => this.look());
+    this.#cancel = this.#parts.after(ms, () => this.look());
   }
 }
 

@@ -17,20 +17,13 @@ export class SocketWatch {
   readonly #parts: SocketWatchParts;
   /** Sockets that could not be restored. Each is reported once. */
   readonly #lost = new Set<string>();
-  #cancel: () => void = () => {};
-  #hasEnded = false;
 
   constructor(parts: SocketWatchParts) {
     this.#parts = parts;
   }
 
   begin(): void {
-    if (!this.#hasEnded) this.#cancel = this.#parts.after(this.#parts.everyMs(), () => void this.#look());
-  }
-
-  end(): void {
-    this.#hasEnded = true;
-    this.#cancel();
+    this.#parts.after(this.#parts.everyMs(), () => void this.#look());
   }
 
   async #look(): Promise<void> {

@@ -29,21 +29,16 @@ export class ConnectionProblems {
   readonly #parts: ConnectionsParts;
   /** The last result for each host. The oldest is first. */
   readonly #results = new Map<string, ConnectionTestJson>();
-  #cancel: () => void = () => {};
 
   constructor(parts: ConnectionsParts) {
     this.#parts = parts;
   }
 
   begin(): void {
-    this.#cancel = this.#parts.after(TEST_EVERY_MS, () => {
+    this.#parts.after(TEST_EVERY_MS, () => {
       this.begin();
       void this.#test();
     });
-  }
-
-  end(): void {
-    this.#cancel();
   }
 
   problems(): readonly Problem[] {

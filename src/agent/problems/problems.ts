@@ -76,7 +76,6 @@ export class Problems {
   /** When this agent was last not quorate, so that it could not see the problems of the whole cluster. */
   #blindAtMs = Number.NEGATIVE_INFINITY;
   #dropped: ReadonlyMap<string, number> = new Map();
-  #cancel: () => void = () => {};
 
   readonly #startedAtMs: number;
 
@@ -88,10 +87,6 @@ export class Problems {
 
   begin(): void {
     this.#lookAfter(FIRST_LOOK_MS);
-  }
-
-  end(): void {
-    this.#cancel();
   }
 
   /** The problems of this host at this moment, then those that other hosts have reported. */
@@ -147,7 +142,7 @@ export class Problems {
   }
 
   #lookAfter(ms: number): void {
-    this.#cancel = this.#parts.after(ms, () => {
+    this.#parts.after(ms, () => {
       this.#look();
       this.#lookAfter(Math.min(LOOK_EVERY_MAX_MS, 2 * ms));
     });
