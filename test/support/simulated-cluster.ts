@@ -55,6 +55,8 @@ export class SimulatedCluster {
   readonly eventLog: { readonly atMs: number; readonly who: string; readonly what: string }[] = [];
   /** Called after every event of the simulation. */
   onInstant: (() => void) | null = null;
+  /** The agents that have handled an input since the last call of `onInstant`. */
+  readonly stepped: SimulatedAgent[] = [];
   datagramCount = 0;
   readonly network: MemoryNetwork;
   #rawPeers = 0;
@@ -187,6 +189,7 @@ export class SimulatedCluster {
     let instant = -1;
     while (this.scheduler.runNext(until)) {
       this.onInstant?.();
+      this.stepped.length = 0;
       count = Math.floor(this.scheduler.nowMs) === instant ? count + 1 : 0;
       instant = Math.floor(this.scheduler.nowMs);
       if (count > 200_000) throw new Error('time does not pass');

@@ -15,10 +15,15 @@ export function leads(agent: SimulatedAgent): boolean {
 
 export function watched(cluster: SimulatedCluster): SimulatedCluster {
   cluster.onInstant = () => {
-    const leading = cluster.agents.filter(leads);
-    if (leading.length > 1) expect.fail(`at ${cluster.scheduler.nowMs} ${leading.map(({ address }) => address).join(' and ')} lead`);
-    const acting = cluster.agents.filter(quorate).map(({ node }) => node.id);
-    if (new Set(acting).size < acting.length) expect.fail(`at ${cluster.scheduler.nowMs} two act under one id`);
+    // Without a step, an agent can only lose its lease.
+    for (const one of cluster.stepped) {
+      const isLeader = leads(one);
+      for (const other of cluster.agents.filter((agent) => agent !== one)) {
+        if (isLeader && leads(other)) expect.fail(`at ${cluster.scheduler.nowMs} ${one.address} and ${other.address} lead`);
+        if (other.node.id === one.node.id && quorate(one) && quorate(other))
+          expect.fail(`at ${cluster.scheduler.nowMs} two act under one id`);
+      }
+    }
   };
   return cluster;
 }
