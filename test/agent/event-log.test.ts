@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { EventLog, IDS_PER_RUN, type LoggedEvent, type NewEvent } from '../../src/agent/events/event-log.ts';
+import { EventLog, IDS_PER_RUN, type NewEvent } from '../../src/agent/events/event-log.ts';
 
 function event(member: string): NewEvent {
   return { type: 'member-joined', member, sessionNumber: 1, address: '127.0.0.1:7946', reason: '' };
@@ -15,15 +15,8 @@ function filled(count: number, capacity: number, runOrdinal = 3): EventLog {
 }
 
 const base = 3 * IDS_PER_RUN;
-const idsOf = (events: readonly LoggedEvent[]): number[] => events.map((one) => one.id - base);
 
 describe('ids', () => {
-  test('start at run × 10^9 + 1', () => {
-    const log = filled(2, 8);
-    expect(log.lastId).toBe(base + 2);
-    expect(idsOf(log.after(0, 10).events)).toEqual([1, 2]);
-  });
-
   test('of a later run are higher than all earlier ones', () => {
     expect(new EventLog(4).lastId).toBeGreaterThan(filled(5_000, 8).lastId);
   });

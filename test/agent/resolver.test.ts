@@ -4,12 +4,7 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { HostResolver, type Lookup } from '../../src/agent/network/resolver.ts';
 import { parseEndpoint } from '../../src/settings/endpoint.ts';
 
-interface Answer {
-  readonly addresses: readonly string[];
-  readonly problem: string | null;
-}
-
-function resolved(resolver: HostResolver, seed: string): Promise<Answer> {
+function resolved(resolver: HostResolver, seed: string): Promise<{ addresses: readonly string[]; problem: string | null }> {
   return new Promise((resolve) => resolver.resolve(seed, (addresses, problem) => resolve({ addresses, problem })));
 }
 

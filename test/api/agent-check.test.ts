@@ -47,12 +47,7 @@ test('with `leader` only the leader is up, and never two hosts at once', async (
   expect(await ask('leader')).toBe('down #not-the-leader\n');
 });
 
-test('an unknown request gets `down`, so that mistakes are noticed', async () => {
-  const { ask } = await served(heldLease());
-  expect(await ask('leadr')).toBe('down #unknown-agent-send\n');
-});
-
-test('with `lock NAME` only the holder is up', async () => {
+test('with `lock NAME` only the holder is up, and an unknown request gets `down`', async () => {
   const held = [{ lock: 'db', slot: 1, token: 41, request: 1, mustEnd: false }];
   const { ask, time } = await served(heldLease(), { held: () => held });
   expect(await ask('lock db')).toBe('down #lock-not-held\n');

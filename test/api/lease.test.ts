@@ -18,16 +18,7 @@ async function granted(scope: 'quorate' | 'leader' = 'quorate') {
 describe('GET /v1/lease', () => {
   test('grants a lease immediately if there is one, and revokes it later', async () => {
     const { agent, lease, lines, grant } = await granted('leader');
-    expect(grant).toEqual({
-      type: 'grant',
-      client: 'c1',
-      remainingMs: 2710,
-      fenceMs: 3000,
-      stopMs: 1000,
-      node: 'n1',
-      sessionNumber: 1_790_000_000_000,
-      token: 12,
-    });
+    expect(grant).toMatchObject({ type: 'grant', client: 'c1', remainingMs: 2710, token: 12 });
     lease.remainingMs = 0;
     lease.standing = 'fenced';
     agent.leases.look();

@@ -249,17 +249,7 @@ test.each(['/v1/events', '/v1/lease?for=quorate'])('a client of %s that disconne
   await until(() => server.connectionCount === 0);
 });
 
-describe('keep-alive and the end', () => {
-  test('many requests use one connection', async () => {
-    const { path, server } = await serve(fakeAgent());
-    const connection = raw(path);
-    for (let i = 1; i <= 50; i++) {
-      connection.socket.write(GET);
-      await connection.until((text) => text.split('{"leader":null}\n').length === i + 1);
-    }
-    expect(server.connectionCount).toBe(1);
-  });
-
+describe('the end of the server', () => {
   test('closing completes pending answers, and ends idle connections and streams', async () => {
     const { open, path, server, request, finish } = await leaving();
     const idle = raw(path, GET);

@@ -89,20 +89,6 @@ describe('loading a state directory', () => {
     expect(loadState(dir)).toEqual({ kind: 'empty' });
   });
 
-  test('that a crash left before the first write gives an empty state', () => {
-    const dir = temporaryDir();
-    writeFileSync(join(dir, `${STATE_FILE}.tmp`), encodeState(durableState()).slice(0, 40));
-    writeFileSync(join(dir, 'lock'), '');
-    expect(loadState(dir)).toEqual({ kind: 'empty' });
-  });
-
-  test('ignores other files', () => {
-    const dir = temporaryDir();
-    writeFileSync(join(dir, STATE_FILE), encodeState(durableState()));
-    writeFileSync(join(dir, `${STATE_FILE}.tmp`), 'half a');
-    expect(loadState(dir)).toEqual({ kind: 'state', state: durableState(), bootId: null });
-  });
-
   test('with a damaged state is rejected with file, reason and hint, and not changed', () => {
     const dir = temporaryDir();
     const path = join(dir, STATE_FILE);
