@@ -6,7 +6,7 @@ import { EXIT, Failure } from '../failure.ts';
 import type { Io } from '../output.ts';
 import { DATA_ROOT, UNITS_DIR } from '../units/paths.ts';
 import { systemctl } from '../units/systemd.ts';
-import { isBtrfs } from './obstacle.ts';
+import { isBtrfs } from './path-problems.ts';
 import { outputOf } from './run-program.ts';
 
 const FILE = `${DATA_ROOT}.btrfs`;

@@ -4,7 +4,7 @@ import { existsSync, mkdtempSync, readdirSync, renameSync, rmdirSync } from 'nod
 import { join } from 'node:path';
 import { shellWord } from '../../base/shell-word.ts';
 import { prepareMountPoint, readMounts } from './mounts.ts';
-import { hasFiles } from './obstacle.ts';
+import { hasFiles } from './path-problems.ts';
 import { outputOf } from './run-program.ts';
 import { CHOSEN, type Volume } from './volume.ts';
 

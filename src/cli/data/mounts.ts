@@ -21,7 +21,7 @@ export function isMounted(path: string): boolean {
   return /\/live\/\w+(\/\/deleted)?$/.test(readMounts().get(path) ?? '');
 }
 
-/** `path`: only root can change its parents (obstacle.ts). */
+/** `path`: only root can change its parents (path-problems.ts). */
 export async function mountData(live: string, path: string): Promise<void> {
   if (readMounts().get(path)?.endsWith(live.slice(DATA_ROOT.length))) return;
   await unmountData(path);

@@ -10,7 +10,7 @@ import { NAME_PATTERN } from '../../core/index.ts';
 import { readServiceFile, serviceFileOf } from '../supervise/service-file.ts';
 import { Slice } from '../units/slice.ts';
 import { prepareMountPoint } from './mounts.ts';
-import { dataObstacle } from './obstacle.ts';
+import { dataObstacle } from './path-problems.ts';
 import { giveWay, outputOf } from './run-program.ts';
 import { COPY_PATTERN, CopyRefused, SHARE_FREE, tokenOf, Volume } from './volume.ts';
 

@@ -21,7 +21,7 @@ import { DATA_PORT, listen } from './channel.ts';
 import { Copier, type CopierParts, type Peer } from './copier.ts';
 import { reserveAgain } from './disk.ts';
 import { mountData, unmountData } from './mounts.ts';
-import { dataObstacle, isOverlap } from './obstacle.ts';
+import { dataObstacle, isOverlap } from './path-problems.ts';
 import { CopyReceiver } from './receiver.ts';
 import { outputOf } from './run-program.ts';
 import { CopyRefused, Volume } from './volume.ts';

@@ -1,5 +1,5 @@
 // A service whose unit runs on all hosts that have the file. One of them leads, and holds the lock of the service. The units decide which host
-// that should be, for example Patroni. This file answers their requests, and lead.ts owns the lock.
+// that should be, for example Patroni. This file answers their requests, and leader-lease.ts owns the lock.
 
 import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +16,7 @@ import { CGROUPS } from '../units/paths.ts';
 import { Slice } from '../units/slice.ts';
 import { propertiesOf } from '../units/systemd.ts';
 import { Health, type Shown } from './health.ts';
-import { clientFile, Lead, type NotHeld } from './lead.ts';
+import { clientFile, Lead, type NotHeld } from './leader-lease.ts';
 import { type StandbyAnswer, StandbySocket } from './socket.ts';
 
 /** Longer than Patroni waits for an answer. */

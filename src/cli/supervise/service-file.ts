@@ -9,11 +9,11 @@ import { shellWord } from '../../base/shell-word.ts';
 import { readDurationMs } from '../../base/time.ts';
 import { LEADER_LOCK } from '../../core/index.ts';
 import { readCount, readList, readName, readText } from '../../settings/values.ts';
-import { isOverlap } from '../data/obstacle.ts';
+import { isOverlap } from '../data/path-problems.ts';
 import { EXIT, Failure } from '../failure.ts';
 import { type FileEntry, readConfigFile } from '../settings/config-file.ts';
 import { DATA_ROOT, SERVICES_DIR } from '../units/paths.ts';
-import type { Check } from './check.ts';
+import type { Check } from './health-check.ts';
 import { CHECK_EVERY_MS, CHECK_FAILS, type CheckTest, readAddressToTest } from './probe.ts';
 import { readAddress, type VirtualAddress } from './virtual-address.ts';
 

@@ -6,9 +6,9 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { bootMs } from '../../base/boot-clock.ts';
 import type { ChildHooks } from '../run/group.ts';
+import { markOf } from './escaped-processes.ts';
 import { RUN_DIR } from './paths.ts';
 import { resetTimeMs } from './reset.ts';
-import { markOf } from './strays.ts';
 import { escapeUnitName, systemctl } from './systemd.ts';
 
 /** Deadlines are only sent if they are this much later. */

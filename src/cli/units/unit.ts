@@ -8,10 +8,10 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { ChildGroup, ChildHooks } from '../run/group.ts';
 import type { KernelFence } from '../run/kernel-fence.ts';
+import { Strays } from './escaped-processes.ts';
 import { endLease, LeaseUnit } from './lease-unit.ts';
 import { RUN_DIR } from './paths.ts';
 import { Slice } from './slice.ts';
-import { Strays } from './strays.ts';
 import { outputOfRun, stateOf, systemctl } from './systemd.ts';
 
 export interface UnitWork {

@@ -1,7 +1,7 @@
 import { chmodSync, chownSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { dataObstacle, hasFiles } from '../../../src/cli/data/obstacle.ts';
+import { dataObstacle, hasFiles } from '../../../src/cli/data/path-problems.ts';
 import { scratchDirectory } from '../../support/temporary.ts';
 
 test('a path at which the data cannot be mounted is refused, with what to do', () => {

@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { type PlannedService, planServices } from '../../../src/cli/supervise/plan.ts';
+import { type PlannedService, planServices } from '../../../src/cli/supervise/spread-services.ts';
 
 const HOSTS = ['h1', 'h2', 'h3'];
 

@@ -38,7 +38,7 @@ vi.mock('../../../src/cli/supervise/login-sessions.ts', async (original) => ({
   withoutSessions: () => 'BindReadOnlyPaths=pam\n',
 }));
 const { supervise } = await import('../../../src/cli/supervise/supervise.ts');
-const { markOf } = await import('../../../src/cli/units/strays.ts');
+const { markOf } = await import('../../../src/cli/units/escaped-processes.ts');
 
 const SYSTEMCTL = `#!/bin/sh
 cd ${root}

@@ -6,7 +6,7 @@ import type { Envelope, Message } from '../message.ts';
 import { levelOf } from '../record-shapes.ts';
 import type { Self } from '../self.ts';
 import type { IoState, Purpose, Step } from '../step.ts';
-import type { Joining } from './joining.ts';
+import type { Joining } from './find-cluster.ts';
 
 const ANSWERS: Readonly<Record<Purpose['kind'], readonly Message['kind'][]>> = {
   join: ['welcome', 'refused'],

@@ -3,7 +3,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { type Assignment, type ClusterRecord, LIMITS, PROGRAM_REQUESTS } from '../../../src/core/index.ts';
-import { chooseHolders } from '../../../src/core/locks/assignment.ts';
+import { chooseHolders } from '../../../src/core/locks/choose-leader-and-holders.ts';
 import type { LockRequest } from '../../../src/core/locks/index.ts';
 import { applyChange, NO_CHANGE } from '../../../src/core/record/index.ts';
 import { idOf } from '../../support/members.ts';
