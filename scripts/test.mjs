@@ -3,7 +3,7 @@
 // `npm test -- test/api/load.test.ts` only runs these tests. Arguments are passed to vitest.
 // `npm run check`, before each commit: the same without the tests that start agents, and without seeds.
 // `.ci/run` passes --ci: the same as `npm test`, without skipping anything, and then the complete proof by simulation.
-// `npm run soak`: tests that take longer. It prints what they cover.
+// `npm run soak`: tests that take longer. It prints what they cover. With files, it only runs these.
 // The last line is `N passed, N failed`. Each step that is not a test run counts as one test.
 
 import { spawn } from 'node:child_process';
@@ -22,6 +22,7 @@ const AGAIN_MAX = 5;
 const outcomes = [];
 
 if (mode === '--check') await check(rest);
+else if (mode === '--soak' && rest.some((word) => !/^\d+$/.test(word))) await chosen(rest);
 else if (mode === '--soak') await soak(Number(rest[0] ?? 10));
 else if (mode === undefined) await all();
 else if (mode === '--ci') await ci();
