@@ -47,7 +47,7 @@ export class OwnLocks {
   readonly #released = new Map<string, RequestLocks['released'][number] & { sendAt: MonotonicMs }>();
   /** Numbers of withdrawn requests. They are sent to the voters until these would have forgotten the requests anyway. */
   readonly #withdrawn = new Map<number, { readonly until: MonotonicMs; sendAt: MonotonicMs }>();
-  /** OwnLocks that an operator wants to move from other members. */
+  /** Locks that an operator wants to move from other members. */
   readonly #asked = new Set<{
     readonly holder: NodeId;
     readonly message: Yield;
@@ -134,7 +134,7 @@ export class OwnLocks {
     this.#send(step);
   }
 
-  /** This agent has become quorate. OwnLocks of earlier sessions are over, and existing requests are sent again. */
+  /** This agent has become quorate. Locks of earlier sessions are over, and existing requests are sent again. */
   begin(now: MonotonicMs): void {
     if (!this.#own.has(LEADER_REQUEST)) this.#requestLeadership(now);
     for (const own of this.#own.values()) {
