@@ -1,6 +1,6 @@
 // `npm test`: type check, linter, all tests, and random seeds of the simulator, in about five minutes on two cores. Simulated tests and
 // seeds are skipped if nothing that they depend on has changed since they passed.
-// `npm test -- test/api/load.test.ts` only runs these tests. Arguments are passed to vitest.
+// `npm test -- test/api/reads.test.ts` only runs these tests. Arguments are passed to vitest.
 // `npm run check`, before each commit: the same without the tests that start agents, and without seeds.
 // `.ci/run` passes --ci: the same as `npm test`, without skipping anything, and then the complete proof by simulation.
 // `npm run soak`: tests that take longer. It prints what they cover. With files, it only runs these.

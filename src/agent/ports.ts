@@ -5,7 +5,7 @@ import type { Address, DurableState, Effect, MonotonicMs } from '../core/index.t
 
 export type { ExchangeAnswer, Receiver, Transport } from '../transport/index.ts';
 
-/** The clocks. All decisions use the monotonic clock, except the periods of periodic jobs. */
+/** The clocks. Leases and timeouts never use the wall clock. */
 export interface Clock {
   nowMs(): MonotonicMs;
   /**

@@ -87,7 +87,10 @@ export class AgentCheck {
     return [...this.#since].some(([place, sinceMs]) => place.startsWith(`${lock} `) && nowMs - sinceMs >= TAKE_OVER_MS);
   }
 
-  /** Called at every event, so that the time counts from the takeover. */
+  /**
+   * Notes since when this host has held each lock. Called at every event, so that TAKE_OVER_MS counts from the takeover, and not from the
+   * first check.
+   */
   #look(): void {
     const { view } = this.#agent;
     const now = [this.#agent.nowMs(), this.#agent.bootMs()] as const;

@@ -5,7 +5,10 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 
 const last = { reads: Promise.resolve(), leases: Promise.resolve() };
 
-/** Resolves one turn of the event loop after the caller before. `leases`: programs that only hold locks do not wait for reads. */
+/**
+ * Resolves one turn of the event loop after the previous caller in this queue. `leases`: programs that only hold locks do not wait for
+ * reads.
+ */
 export function ownTurn(queue: keyof typeof last = 'reads'): Promise<void> {
   last[queue] = last[queue].then(() => nextTurn());
   return last[queue];

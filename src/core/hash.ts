@@ -1,4 +1,4 @@
-// A 64-bit hash of two 32-bit halves, for tags and for the hash of the member list. It is not cryptographic, because encryption already
+// Hashes for the tags of processes, for cluster ids and for the record. They are not cryptographic, because encryption already
 // authenticates all packets.
 
 /** Two unsigned 32-bit halves, because numbers only have 53 bits, and bigints are slow. */
@@ -52,7 +52,7 @@ export function hashOfData(data: unknown): number {
   return hash;
 }
 
-/** For maps. */
+/** The tag as the key of a Map. */
 export function keyOf({ lo, hi }: Tag): string {
   return `${hi} ${lo}`;
 }

@@ -32,7 +32,7 @@ describe('XAES-256-GCM', () => {
     expect(decrypt(gcmKey, NONCE.subarray(12), Buffer.from(sealed, 'hex'), associated)).toEqual(PLAINTEXT);
   });
 
-  // test/e2e/xaes.test.ts runs a million of them.
+  // test/soak/xaes.test.ts runs a million of them.
   test('encrypts 10,000 random messages like the reference', () => {
     expect(accumulated(10_000)).toBe('e6b9edf2df6cec60c8cbd864e2211b597fb69a529160cd040d56c0c210081939');
   });

@@ -1,4 +1,5 @@
-// The clock and the timer of the agent. All decisions use the monotonic clock. The wall clock is only used for display.
+// The clock and the timer of the agent. Leases and timeouts never use the wall clock. It is for display, and for times that users set, such
+// as the periods of jobs.
 
 import { performance } from 'node:perf_hooks';
 import { bootMs } from '../../base/boot-clock.ts';
@@ -9,7 +10,7 @@ import type { Clock, Timer } from '../ports.ts';
 const WORTH_SHOWING_MS = 20;
 
 export class HostClock implements Clock {
-  /** The offset of the wall clock from the monotonic clock that is used for display. */
+  /** The offset of the wall clock from the monotonic clock. It is only updated when it changes by WORTH_SHOWING_MS or more. */
   #shownAheadMs = Number.NEGATIVE_INFINITY;
 
   nowMs(): MonotonicMs {
@@ -21,8 +22,8 @@ export class HostClock implements Clock {
   }
 
   /**
-   * Converts a monotonic instant to wall-clock time. The result stays the same until the wall clock is set: with its rounded milliseconds,
-   * it would otherwise change with each call.
+   * Converts a monotonic instant to wall-clock time. The offset is cached: `Date.now()` is rounded to milliseconds, so the same instant
+   * would otherwise give a slightly different result in each call.
    */
   wallClockMs(instant: MonotonicMs): number {
     const aheadMs = Date.now() - performance.now();

@@ -25,8 +25,7 @@ export interface EventPage {
 /** An event id is run × 10^9 + a number within the run. So ids grow across restarts without a disk write per event. */
 export const IDS_PER_RUN = 1_000_000_000;
 /**
- * After this many runs, ids start again, and readers are told that they missed events. Only a malicious member can make an agent skip so
- * many.
+ * The number of runs that fit into an id, about nine million. After that, ids wrap around, and readers are told that they missed events.
  */
 const RUNS = Math.floor(Number.MAX_SAFE_INTEGER / IDS_PER_RUN);
 

@@ -13,7 +13,7 @@ const LOG_EVERY_MS = 60_000;
 const REFUSAL_FOR_MS = 60_000;
 const REFUSALS_MAX = 16;
 
-/** Problems of the core that a refusal explains better. */
+/** The codes of other problems that a refusal explains better. */
 const EXPLAINED: ReadonlySet<string> = new Set(['waiting-for-seeds', 'alone', 'tcp-blocked']);
 
 export interface DecryptionErrorsParts {
@@ -67,7 +67,7 @@ export class DecryptionErrors {
     return [...this.#refusals].filter(([, { atMs }]) => nowMs - atMs < REFUSAL_FOR_MS);
   }
 
-  /** `others`: the problems of the core. */
+  /** `others`: the problems that this agent has found so far. */
   problems(others: readonly Problem[], isQuorate: boolean): readonly Problem[] {
     const [first] = this.#fresh;
     if (first === undefined) return others;

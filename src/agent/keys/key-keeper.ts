@@ -1,4 +1,4 @@
-// The key ring of a running agent. Each change is written to disk before it takes effect.
+// The key ring of a running agent. Each change is written to disk before it takes effect. Only `follow` continues if that write fails.
 
 import { OperationalError } from '../../base/errors.ts';
 import { KEYS_MAX, keyIdText, parseKeyId, type Ring, type RingKey } from '../../seal/index.ts';

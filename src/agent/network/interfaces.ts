@@ -95,7 +95,7 @@ export class Link {
     this.#interfaces = interfaces;
   }
 
-  /** `host`: the address of this agent. `others`: the problems of the core. */
+  /** `host`: the address of this agent. `others`: the problems that this agent has found so far. */
   problems(host: string, others: readonly Problem[]): readonly Problem[] {
     // On Linux all addresses in 127.0.0.0/8 work, but only 127.0.0.1 is listed.
     if (isLoopbackHost(host)) return others;

@@ -53,7 +53,7 @@ function lateProblems({ diagnosis: { lagMs }, view: { timings } }: Facts): Probl
   ];
 }
 
-/** What this agent waits for before it can have a lease (R7, R5), or before it can leave (R4). */
+/** What this agent waits for before it can have a lease, or before it can leave. */
 function waitProblems({ view: { standing, timings }, failoverMs, diagnosis: { waitsFor, hasOldState, leavingMs } }: Facts): Problem[] {
   const problems: Problem[] = [];
   if (standing === 'fence-failed')

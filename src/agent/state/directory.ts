@@ -160,10 +160,7 @@ function isDirectory(path: string): boolean {
 
 const BOOT_ID_FILE = '/proc/sys/kernel/random/boot_id';
 
-/**
- * Identifies the current boot. After a reboot, no process of an earlier run is alive (R2). Null if the system has no boot id; then all
- * runs count as the same boot.
- */
+/** Identifies the current boot, so that the next run can report a reset of the host. Null if the system has no boot id. */
 export function readBootId(path = BOOT_ID_FILE): string | null {
   const text = readText(path);
   return /^[0-9a-f-]{32,36}$/.test(text) ? text : null;

@@ -46,7 +46,7 @@ export function listen(
     socket.setTimeout(silentMs, () => socket.destroy());
     readLine(socket)
       .then(({ line, rest }) => {
-        // Some answers take long. The other host notices if this one dies.
+        // No timeout, because some answers take long. If this host dies, the other one notices it by TCP keepalive.
         socket.setTimeout(0);
         return answer(JSON.parse(line), socket, rest);
       })

@@ -42,8 +42,8 @@ export function wayBack(volume: Volume, path: string): string | null {
 }
 
 /**
- * A program that still runs could put links into the directory. Root must not follow them. `view` has no other mounts, but btrfs subvolumes, which
- * become normal directories.
+ * Copies through a read-only bind mount that does not follow symbolic links: a running program could create one, and root must not follow
+ * it. The bind mount hides other mounts below `from`. Nested btrfs subvolumes are copied as normal directories.
  */
 export async function copyFiles(from: string, to: string): Promise<void> {
   const view = mkdtempSync('/run/quorate-import-');

@@ -174,7 +174,7 @@ export class Lead {
     this.#primary?.keep(forMs);
   }
 
-  /** The last sign of the unit said that it needs to send no other. */
+  /** The unit has said that it leads without further signs of life, for example because Patroni is paused. */
   get needsNoSign(): boolean {
     return this.#primary?.needsNoSign === true;
   }

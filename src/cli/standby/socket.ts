@@ -1,5 +1,5 @@
-// The HTTP server for the unit of one service. Its user, such as `postgres`, must not use the socket of the agent: any superuser of the database
-// could stop other services then. Here, he can only do what the unit does. The answers are those of standby-service.ts.
+// The HTTP server for the unit of one service. Its user, such as `postgres`, must not use the socket of the agent: any superuser of the
+// database could stop other services then. This socket only offers what the unit needs. The answers are those of standby-service.ts.
 
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdirSync } from 'node:fs';

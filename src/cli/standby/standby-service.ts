@@ -132,7 +132,10 @@ export class StandbyService implements SupervisedService {
     this.#parts.onChange();
   }
 
-  /** While Patroni is paused, it may be stopped. After `patronictl resume` on another host, it has to lead again, or another host must. */
+  /**
+   * A paused Patroni keeps the lock without signs of life, and may be stopped. If the pause is then ended on another host (`patronictl
+   * resume`), this restores the deadline: Patroni has to lead here again, or another host gets the lock.
+   */
   async #endPause(): Promise<void> {
     const lead = this.#lead;
     if (lead?.needsNoSign !== true || performance.now() - this.#askedAtMs <= SILENT_MS) return;

@@ -95,7 +95,7 @@ export interface DataKeeperParts {
   /** Continues the service if it stands still for too long. */
   readonly slice: { readonly isFrozen: boolean; thaw(): void };
   readonly log: (text: string) => void;
-  /** The service has ended, and its last changes are copied. */
+  /** The service has ended, and its last changes are being copied. */
   readonly onLastCopy: () => void;
   /** No other host can take over, or one can again. Empty: nothing is wrong. */
   readonly onWarning: (problem: string) => void;
@@ -119,7 +119,7 @@ export class DataKeeper {
     this.#parts = parts;
   }
 
-  /** The last changes are copied. */
+  /** The last changes are being copied. */
   get isCopying(): boolean {
     return this.#phase === 'finishing';
   }

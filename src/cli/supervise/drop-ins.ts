@@ -40,7 +40,8 @@ export async function updateDropIns(names: readonly string[], files: readonly Se
   const present = new Map(presentDropIns().map((path) => [path, readFileSync(path, 'utf8')]));
   const unused = [...present].filter(([path, text]) => {
     const [, name = ''] = /^# (\S+) /.exec(text) ?? [];
-    // An invalid file does not tell its unit. After a change of the unit, the earlier one can still run.
+    // Keep the drop-in if its service file is invalid, because the unit is unknown then. Also keep it while the service has processes: the
+    // file may name another unit by now, and the old one may still run.
     const mayBeUsed = names.includes(name) && (!files.some((file) => file.name === name) || new Slice(name).hasProcesses);
     return !wanted.has(path) && !mayBeUsed;
   });

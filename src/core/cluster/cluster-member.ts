@@ -32,13 +32,13 @@ export class ClusterMember {
   // lease/
   /** The newest heartbeat that arrived here, directly or forwarded. */
   heartbeat: { readonly counter: number; readonly at: MonotonicMs } = { counter: 0, at: LONG_AGO };
-  /** Since when they arrive without a long gap. */
+  /** Since when its heartbeats have arrived without a long gap. */
   steadySince: MonotonicMs = NEVER;
-  /** What it said. */
+  /** Whether it can become a voter, according to its last heartbeat. */
   candidacy: { readonly mayGetVote: boolean; readonly isStable: boolean } | null = null;
   /** If it is a voter: the time until it acknowledges a heartbeat, smoothed. */
   roundTripMs: number | null = null;
-  /** If it is a voter: until then, it ends no session. */
+  /** If it is a voter: it accepts the end of no session before this time. */
   waitsUntil: number = LONG_AGO;
   /** It asks for a session. */
   wantsSession = false;
@@ -83,7 +83,7 @@ export class ClusterMember {
     return at(Math.max(this.#openedAt, this.#process?.freshAt ?? LONG_AGO));
   }
 
-  /** Since when its packets arrive here, without a pause of T_fail. */
+  /** Since when its packets have arrived directly, without a gap of T_fail. */
   get directSince(): MonotonicMs {
     return this.#process?.directSince ?? NEVER;
   }

@@ -21,7 +21,7 @@ const EVENT_OF: Readonly<Record<Exclude<End, 'fenced'>, MemberEventType>> = {
   left: 'member-left',
 };
 
-/** In T_fail. */
+/** In T_fail: a member that has been silent for this long is suspect. */
 const SUSPECT_AFTER = 0.75;
 
 /** How long a host is listed after its session has ended. */
@@ -34,7 +34,7 @@ export class ClusterMembers {
   readonly #failMs: number;
   readonly #fenceMs: number;
   readonly #startedAt: MonotonicMs;
-  /** Earlier silence does not count. */
+  /** The silence of a member is measured from this time at the earliest. */
   #listeningSince: MonotonicMs;
   readonly #byId = new Map<NodeId, ClusterMember>();
   readonly #byTag = new Map<string, ClusterMember>();
@@ -100,7 +100,8 @@ export class ClusterMembers {
    */
   isSuspect(member: ClusterMember, now: MonotonicMs): boolean {
     const { id, record, standing, hasMajority } = this.#self;
-    // Two members without a vote only hear each other by gossip, which is slow in a calm cluster.
+    // With a patience, a member without a vote still trusts the record about others without a vote. It only hears them by gossip, which is
+    // slow in a stable cluster, so they would look silent.
     const isTrusted = record?.patience.longestMs === 0 || (hasMajority && !isVoter(record, id) && !isVoter(record, member.id));
     if (member === this.#own || (standing.isQuorate && isTrusted)) return false;
     return now - Math.max(member.freshAt, this.#listeningSince) >= SUSPECT_AFTER * this.#failMs;
@@ -110,7 +111,7 @@ export class ClusterMembers {
   silentMs(now: MonotonicMs): number {
     const extraMs = extraWaitOf(this.#self.record);
     if (extraMs === 0) return 0;
-    // A majority is lost before the voters that were cut off are suspect.
+    // Without a majority, use a shorter limit: this agent loses the majority before the unreachable voters become suspect.
     const isSilent = (member: ClusterMember): boolean =>
       this.#self.hasMajority ? this.isSuspect(member, now) : now - member.freshAt >= this.#fenceMs / 2;
     const silent = [...this.others, ...this.#strangers].filter((member) => member.hasSession && isSilent(member));
@@ -176,7 +177,10 @@ export class ClusterMembers {
     member.endedSession = Math.max(member.endedSession, endedSession);
   }
 
-  /** An open session is no reason: with a patience, it lasts for long after another process has begun to vote for this id (R13). */
+  /**
+   * Whether this process may become the one that uses its id. Its open session is not enough: with a patience, that session stays open long
+   * after another process has begun to vote for this id (R13).
+   */
   #mayUseId({ id, endedSession, hasSession, hasLostVote }: ClusterMember, now: MonotonicMs): boolean {
     // It does not know what the other one has promised, and would vote without asking.
     if (hasSession && hasLostVote) return false;
@@ -196,7 +200,7 @@ export class ClusterMembers {
     return present !== undefined && this.#hasLived(present) ? 'in-use' : 'unclear';
   }
 
-  /** Whether this process has lived since this agent began to listen. Others also tell about earlier times. */
+  /** Whether this process was alive after this agent started. Gossip also reports earlier signs of life. */
   #hasLived({ freshAt }: ClusterMember): boolean {
     return freshAt >= this.#startedAt;
   }
@@ -226,7 +230,7 @@ export class ClusterMembers {
       if (last?.number !== session.number || last.end !== session.end || last.meta.version !== session.meta.version)
         this.#change(session, last, step);
     }
-    // A host with a new disk has replaced them in the list, or there are newer ones.
+    // These sessions are no longer in the record: their host returned with a new disk, or newer ended sessions displaced them.
     for (const { id } of known.values()) {
       this.#endedAt.delete(id);
       const member = this.#byId.get(id);

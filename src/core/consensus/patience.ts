@@ -20,7 +20,8 @@ export function patienceChange(
     if (request.kind === 'patience' && !isSettled(request, record))
       return { kind: 'set', ms: request.ms, untilS: request.untilS, thenMs: request.thenMs };
   const { ms, longestMs, untilS, thenMs, version } = record.patience;
-  // The work may take longer than planned. A host that heard of the end before its lease is renewed would stop its services.
+  // An outage can last longer than planned. Wait until all hosts are back: one that learned of the shorter patience before its lease was
+  // renewed would stop its services.
   const isBack = ({ tag, end }: Session): boolean => {
     const member = members.ofTag(tag);
     return end !== null || (member !== undefined && now - member.heartbeat.at < fenceMs / 2 && now - member.steadySince >= fenceMs);

@@ -26,7 +26,7 @@ export class Process {
   isReplaced = false;
   /** When its last direct packet arrived. */
   directAt: MonotonicMs = LONG_AGO;
-  /** Since when they arrive without a long pause. */
+  /** Since when its direct packets have arrived without a long gap. */
   directSince: MonotonicMs = NEVER;
   /** If only others hear it: the agent that told this one about it. */
   toldBy: Tag | null = null;

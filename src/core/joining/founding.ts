@@ -96,9 +96,12 @@ export class Founding {
   }
 
   /**
-   * The founders that have not joined. None while the cluster may still begin, or may have begun without this agent: most of the founders have to be
-   * here without knowing of a decision, or outside of this cluster. If one has promised something, all were here, and the first decision may be on its
-   * way. Then most votes have to be lost, because their hosts have started again with other ids.
+   * The founders that have not joined, if it is safe to give up the new cluster. Empty while it may still begin, or may have begun without
+   * this agent.
+   *
+   * It is safe if most founders are in this cluster and know of no decision, or are outside of it. If this agent has already made a
+   * promise, all founders were here, and the first decision may be on its way. Then it is only safe if most founders have restarted with
+   * other ids.
    */
   #missing({ version, voters }: ClusterRecord, { members, vote }: Parts, now: MonotonicMs): readonly string[] {
     const { self, list } = this.#basis;

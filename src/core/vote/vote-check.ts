@@ -108,7 +108,8 @@ export class VoteCheck {
     const answers = others.flatMap((id) => this.#uses.get(id) ?? []).filter(({ at }) => now - at < this.#failMs);
     const free = answers.filter(({ use }) => use === 'free').length;
     const hearOnlyThis = free + answers.filter(({ use }) => use === 'new').length;
-    // Another process cannot hear the same from most of the others, too. From fewer it could, until they have heard both.
+    // Two processes of one id cannot both get this answer from most of the other voters. With fewer answers they could, so those only count
+    // if they are `free`: the voter has heard this process for T_fail.
     const isSure = hearOnlyThis >= majorityOf(others.length) || free + 1 >= majorityOf(others.length + 1);
     if (this.isInUse(now)) this.#doubt();
     else if (!this.#vote.isOwn && !this.isOutdated && isSure) this.#begin(now);
