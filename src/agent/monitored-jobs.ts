@@ -98,7 +98,9 @@ export class Jobs {
           },
         ];
       if (exitCode === 0) return [];
-      return [{ code: 'job-failed', subject: name, message: `the job ${name} ended with ${exitCode}, as reported to ${by}`, hint }];
+      return [
+        { code: 'job-failed', subject: name, message: `the job ${name} ended with exit code ${exitCode}, as reported to ${by}`, hint },
+      ];
     });
   }
 }

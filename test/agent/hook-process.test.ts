@@ -29,7 +29,7 @@ describe('a hook command', () => {
   });
 
   test('reports how it failed', async () => {
-    expect(await startHook(shell('exit 3'), OPTIONS).ended).toMatchObject({ kind: 'failed', reason: 'it ended with 3' });
+    expect(await startHook(shell('exit 3'), OPTIONS).ended).toMatchObject({ kind: 'failed', reason: 'it ended with exit code 3' });
     expect(await startHook(shell('kill -9 $$'), OPTIONS).ended).toMatchObject({ kind: 'failed', reason: 'it was ended by SIGKILL' });
     const absent: HookCommand = { kind: 'program', words: ['/nowhere/program'] };
     expect(await startHook(absent, OPTIONS).ended).toMatchObject({

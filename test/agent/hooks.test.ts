@@ -42,7 +42,7 @@ class Cluster {
     const { peers } = this;
     const view = () => peers.viewOf(name, { members: () => peers.seenBy(name).filter((one) => !peers.unreachable.has(one.name)) });
     const endOf = ({ env }: HookRunOptions): Promise<HookEnd> => {
-      const failed: HookEnd = { kind: 'failed', reason: 'it ended with 7', output: 'SECRET', isOutputCut: false };
+      const failed: HookEnd = { kind: 'failed', reason: 'it ended with exit code 7', output: 'SECRET', isOutputCut: false };
       if (peers.unreachable.has(name)) return Promise.resolve(failed);
       this.ran.push(`${name} ${env.QUORATE_EVENT}`);
       this.texts.push(env.QUORATE_TEXT!);
@@ -218,7 +218,9 @@ test('a failing hook is a problem without its command line and output, until it 
   cluster.tell(full('n1'), ['n1']);
   await cluster.pass(10);
   const [problem] = cluster.problemsOf('n1');
-  expect(problem?.message).toBe('the hook for problem,problem-solved,member-failed,job-failed (mail) failed on n1: it ended with 7');
+  expect(problem?.message).toBe(
+    'the hook for problem,problem-solved,member-failed,job-failed (mail) failed on n1: it ended with exit code 7',
+  );
   expect(JSON.stringify(problem)).not.toContain('SECRET');
   cluster.peers.unreachable.delete('n2');
   await cluster.pass(100);

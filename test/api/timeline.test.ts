@@ -42,8 +42,8 @@ describe('the timeline', () => {
       { type: 'lock-released' as const, lock: 'backup', s: 60 * i + 5 },
     ]).flat();
     expect(told(...job)).toEqual(['h1 released backup']);
-    const ended = { type: 'job-failed' as const, lock: 'backup', reason: 'it ended with 1', s: 1206 };
-    expect(told(...job, ended, { ...ended, s: 1266 })).toEqual(['backup failed on h1: it ended with 1']);
+    const ended = { type: 'job-failed' as const, lock: 'backup', reason: 'it ended with exit code 1', s: 1206 };
+    expect(told(...job, ended, { ...ended, s: 1266 })).toEqual(['backup failed on h1: it ended with exit code 1']);
   });
 
   test('shows a service that an operator stopped once', () => {

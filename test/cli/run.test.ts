@@ -288,7 +288,7 @@ onLinux('run', () => {
     ]);
     expect(err.split('\n').slice(3)).toEqual([
       `  → ${start}`,
-      'quorate: run: got no lease for --quorate in time: no agent can be reached',
+      'quorate: run: timed out waiting for --quorate: no agent can be reached',
       `  → ${start}`,
       '',
     ]);
@@ -302,7 +302,7 @@ onLinux('run', () => {
       .mockImplementation(((callback: () => void, ms: number) => wait(callback, ms === 60_000 ? 100 : ms)) as typeof setTimeout);
     onTestFinished(() => minutes.mockRestore());
     const { code, err } = await at(path, ['--lock', 'backup', '--if-free', '--', 'true']);
-    expect([code, err]).toEqual([124, expect.stringContaining('got no lease for --lock backup in time')]);
+    expect([code, err]).toEqual([124, expect.stringContaining('timed out waiting for --lock backup')]);
   });
 
   test('suggests a command after a timeout', async () => {
@@ -310,7 +310,7 @@ onLinux('run', () => {
     const { code, err } = await at(path, ['--leader', '--timeout', '800ms', '--', 'true']);
     expect(code).toBe(124);
     expect(err).toBe(
-      `quorate: waiting: n2 leads\n${ADVICE}quorate: run: got no lease for --leader in time: n2 leads\n  → to see why: quorate status --socket ${path} leader\n`,
+      `quorate: waiting: n2 leads\n${ADVICE}quorate: run: timed out waiting for --leader: n2 leads\n  → to see why: quorate status --socket ${path} leader\n`,
     );
   });
 

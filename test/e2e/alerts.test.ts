@@ -20,7 +20,7 @@ test('a hook that fails is a problem on all hosts, which does not show its comma
     code: 'hook-failed',
     host: null,
     subject: 'quorate',
-    message: 'the hook for quorate (ls) failed on n1: it ended with 2',
+    message: 'the hook for quorate (ls) failed on n1: it ended with exit code 2',
     hint: 'see its output in the log of that host: journalctl -u quorate --grep hook-failed',
   });
   await lab.waitFor('n2 has the event', async () => (await n2.events()).some(({ code }) => code === 'hook-failed'));

@@ -119,7 +119,7 @@ describe('restored virtual machines', () => {
     const { cluster, first, restore, recoverOn } = afterBackups();
     const restored = [restore(1), restore(2)];
     cluster.pass(20_000);
-    expect(restored.map(hintsOf).join()).toContain('stop their agents, type on another voter `quorate recover`');
+    expect(restored.map(hintsOf).join()).toContain('stop their agents, type `quorate recover` with their names');
     for (const one of restored) one.driver.halt();
     expect(recoverOn(first).map(quorate)).toStrictEqual([true, true, true]);
   });
@@ -137,6 +137,6 @@ describe('restored virtual machines', () => {
     recoverOn(first)[0]!.driver.halt();
     const back = restore(0);
     cluster.pass(30_000);
-    expect(hintsOf(back)).toContain('To return to it: systemctl stop quorate && rm /var/lib/quorate/*.json');
+    expect(hintsOf(back)).toContain('To return to that cluster: systemctl stop quorate && rm /var/lib/quorate/*.json');
   });
 });

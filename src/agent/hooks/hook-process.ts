@@ -71,7 +71,7 @@ function endOf(child: ChildProcess, options: HookRunOptions, kill: () => void): 
         clearTimeout(lastWords);
         child.off('close', finish);
         if (code === 0) settle('done', '');
-        else settle('failed', code === null ? `it was ended by ${signal}` : `it ended with ${code}`);
+        else settle('failed', code === null ? `it was ended by ${signal}` : `it ended with exit code ${code}`);
       };
       // Wait briefly for output that is still in the pipe. A background process can keep the pipe open, so the wait is limited.
       const lastWords = setTimeout(finish, LAST_WORDS_MS);

@@ -72,7 +72,7 @@ function overruledBy(ring: Ring, path: string, { keyFile }: KeyOptions): ChosenK
   return [
     {
       setting: 'key-file',
-      sentence: `the key ${keyIdText(id)} of ${keyFile} is not among those in ${path}, which decide; to add it: quorate key add ${keyFile}`,
+      sentence: `the key ${keyIdText(id)} of ${keyFile} is not among those in ${path}, and only those are used; to add it: quorate key add ${keyFile}`,
     },
   ];
 }

@@ -65,14 +65,14 @@ function waitProblems({ view: { standing, timings }, failoverMs, diagnosis: { wa
   else if (waitsFor !== null)
     problems.push({
       code: 'waiting-for-session',
-      message: `the last session of ${waitsFor} has not ended, and its commands may still run: this agent can run nothing before the voters have not heard that one for ${Number((failoverMs / 1000).toFixed(1))} s`,
+      message: `the last session of ${waitsFor} has not ended, and its commands may still run: this agent can run nothing until that session has been silent for ${Number((failoverMs / 1000).toFixed(1))} s`,
       hint: 'nothing to do after a crash; otherwise, another running host has the same name, or a copy of this state directory',
     });
   if (hasOldState)
     problems.push({
       code: 'old-state',
-      message: 'the state directory of this voter was restored from a backup, and it must not vote without the votes that it has forgotten',
-      hint: 'start the other voters: when they are a majority without this one, it continues by itself. If most voters were restored: stop their agents, type on another voter `quorate recover` with their names, and start them again',
+      message: 'the state directory of this voter was restored from a backup, so it has forgotten its later votes, and must not vote yet',
+      hint: 'start the other voters: when they are a majority without this one, it continues by itself. If most voters were restored: stop their agents, type `quorate recover` with their names on another voter, and start them again',
     });
   if (leavingMs > 2 * timings.failMs)
     problems.push({
@@ -96,7 +96,7 @@ function quorumProblems(quorum: QuorumView, facts: Facts): Problem[] {
   if (emptied.length > 0 && left.length < needed) {
     // Prefer a voter that answers.
     const heir = left.find((voter) => !silent.includes(voter)) ?? left[0];
-    const recovery = `; else go on without, on ${heir?.name ?? 'one host'}: quorate recover ${emptied.map(({ name }) => name).join(' ')}`;
+    const recovery = `; or continue without them, on ${heir?.name ?? 'one host'}: quorate recover ${emptied.map(({ name }) => name).join(' ')}`;
     return [
       {
         code: 'votes-lost',

@@ -149,8 +149,8 @@ function hintForCopy(host: string, problem: string): string {
   if (problem === '') return 'wait until it is copied';
   // The receiver starts some seconds after the first service file.
   if (problem.startsWith('port '))
-    return `it is tried again soon. If this stays, allow this TCP port in all firewalls, and type on ${host}: systemctl status quorate-data`;
-  return 'correct this. It is tried again soon';
+    return `the copy is retried soon. If it keeps failing, allow this TCP port in all firewalls, and type on ${host}: systemctl status quorate-data`;
+  return 'fix the cause; the copy is retried automatically';
 }
 
 /** The supervisor starts when there is the first file. `socketPath`: other agents of this host have no supervisor. */

@@ -366,7 +366,7 @@ export class Service implements SupervisedService {
   #keeperOf(data: ServiceData, token: number, continued: DataKeeperParts['continued']): DataKeeper {
     const { node, withAgent, log } = this.#parts;
     const { name } = this.#file;
-    const onLastCopy = (): void => this.#become('stopping', 'its last changes are copied to the other hosts');
+    const onLastCopy = (): void => this.#become('stopping', 'its last changes are being copied to the other hosts');
     return new DataKeeper({
       name,
       node,

@@ -48,5 +48,5 @@ test('a check fails if the server accepts the connection but does not answer', a
 test('the output of a failed command is not part of the reason, because all hosts show the reason', async () => {
   expect(await outcome({ kind: 'shell', text: 'true' })).toBeNull();
   const { ended } = startProbe({ kind: 'shell', text: 'echo looking; echo "bad password geheim" >&2; exit 3' }, PATIENCE_MS);
-  expect(await ended).toEqual({ reason: 'it ended with 3', output: ['looking', 'bad password geheim'] });
+  expect(await ended).toEqual({ reason: 'it ended with exit code 3', output: ['looking', 'bad password geheim'] });
 });
