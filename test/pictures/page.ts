@@ -19,7 +19,6 @@ export async function pagePictures(chromium: string): Promise<Readonly<Record<'l
   try {
     const agents = await startHosts(fleet);
     await startServices(fleet, agents);
-    await agents.get('shop-2')!.put('/v1/health', { state: 'drain', weight: 100, reason: 'new version' });
     await agents.get('db-1')!.kill();
     const door = fleet.begin(['ui', '--socket', agents.get('shop-1')!.socketPath]);
     await fleet.waitFor('the page has an address', () => door.stdout.includes('http://'));

@@ -6,7 +6,7 @@ import type { Story } from './story.ts';
 
 export const STORIES: readonly Story[] = [...Object.values(memberStories), ...Object.values(lockStories)];
 
-/** For each story, a rule that it tests: without this rule, some of its schedules find a violation, but not the first one. */
+/** For each story, a rule that it tests: without this rule, some of its schedules find a violation. */
 export const PLANTED: readonly { readonly story: string; readonly mutant: string }[] = [
   { story: 'resignation', mutant: 'forgetful-promise' },
   { story: 'leave-and-crash', mutant: 'no-epoch-tags' },
