@@ -5,7 +5,7 @@ import { portOf } from '../core/index.ts';
 import { type AgentOptions, chooseStateDir } from '../settings/agent-options.ts';
 import { canonicalHost, isLoopbackHost } from '../settings/endpoint.ts';
 import type { OpenTransport } from '../transport/index.ts';
-import { type ChosenKeys, chooseKeys } from './keys/index.ts';
+import { type ChosenKeys, chooseKeys } from './keys/choose-keys.ts';
 import type { Lifetime } from './lifetime.ts';
 import { type Advertised, type AdvertiseOptions, chooseAdvertised } from './network/advertise.ts';
 import { listen } from './network/listen.ts';

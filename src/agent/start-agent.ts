@@ -17,7 +17,7 @@ import { EventLog, eventOfCore, IDS_PER_RUN } from './events/event-log.ts';
 import { type AgentHandle, createHandle, type RunningAgent } from './handle.ts';
 import { startHook } from './hooks/hook-process.ts';
 import { Hooks } from './hooks/hooks.ts';
-import { AgentKeys } from './keys/index.ts';
+import { AgentKeys } from './keys/key-rotation.ts';
 import { LockHistory } from './leases/lock-history.ts';
 import { LeaseRegistry } from './leases/registry.ts';
 import { Lifetime } from './lifetime.ts';

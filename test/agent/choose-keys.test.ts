@@ -1,7 +1,7 @@
 // Which keys an agent uses after its address has changed.
 
 import { expect, test } from 'vitest';
-import { chooseKeys } from '../../src/agent/keys/index.ts';
+import { chooseKeys } from '../../src/agent/keys/choose-keys.ts';
 import { writeRing } from '../../src/agent/state/ring-file.ts';
 import { Key, Ring } from '../../src/seal/index.ts';
 import { temporaryDir } from '../support/temporary.ts';

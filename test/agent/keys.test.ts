@@ -4,7 +4,7 @@
 import { setImmediate } from 'node:timers/promises';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
 import { DecryptionErrors } from '../../src/agent/keys/decryption-errors.ts';
-import { AgentKeys } from '../../src/agent/keys/index.ts';
+import { AgentKeys } from '../../src/agent/keys/key-rotation.ts';
 import { address, type Command, type CommandResult } from '../../src/core/index.ts';
 import { Envelopes, Key, keyIdText, Ring } from '../../src/seal/index.ts';
 import { SealedTransport } from '../../src/transport/index.ts';

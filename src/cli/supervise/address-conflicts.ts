@@ -3,8 +3,8 @@
 
 import type { ClusterJson } from '../../contract.ts';
 import type { WithAgent } from './data.ts';
+import { exclusiveIps } from './parse-address.ts';
 import { type ServiceFile, serviceNames } from './service-file.ts';
-import { exclusiveIps } from './virtual-address.ts';
 
 /** Returns why the service must not start here now, or null. Hosts that do not answer are not considered. */
 export async function rivalProblem(file: ServiceFile, withAgent: WithAgent): Promise<string | null> {

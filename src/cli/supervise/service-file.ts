@@ -14,8 +14,8 @@ import { EXIT, Failure } from '../failure.ts';
 import { type FileEntry, readConfigFile } from '../settings/config-file.ts';
 import { DATA_ROOT, SERVICES_DIR } from '../units/paths.ts';
 import type { Check } from './health-check.ts';
+import { readAddress, type VirtualAddress } from './parse-address.ts';
 import { CHECK_EVERY_MS, CHECK_FAILS, type CheckTest, readAddressToTest } from './probe.ts';
-import { readAddress, type VirtualAddress } from './virtual-address.ts';
 
 export interface ServiceFile {
   /** Also the name of the lock. */

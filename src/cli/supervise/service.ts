@@ -24,11 +24,11 @@ import { NO_TIME_TO_RESET } from '../units/reset.ts';
 import { Slice } from '../units/slice.ts';
 import { endLeftover, UnitGroup } from '../units/unit.ts';
 import { rivalProblem } from './address-conflicts.ts';
-import type { AddressKeeper } from './address-keeper.ts';
 import { DataKeeper, type DataKeeperParts, dataReadiness, dataStarter, forgetData, type WithAgent } from './data.ts';
+import type { AddressKeeper } from './floating-ip.ts';
 import { checkedStarter, HealthChecks } from './health-check.ts';
+import { addressedStarter, LEASE_MS_MIN, linkProblem } from './parse-address.ts';
 import type { ServiceData, ServiceFile } from './service-file.ts';
-import { addressedStarter, LEASE_MS_MIN, linkProblem } from './virtual-address.ts';
 
 export interface ServiceParts {
   readonly file: ServiceFile;

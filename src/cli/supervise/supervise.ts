@@ -17,14 +17,14 @@ import { CGROUPS, RUN_DIR } from '../units/paths.ts';
 import { resetObstacle } from '../units/reset.ts';
 import { systemctl } from '../units/systemd.ts';
 import { endLeftover } from '../units/unit.ts';
-import { AddressKeeper } from './address-keeper.ts';
 import { readData } from './data.ts';
 import { isBound, updateDropIns } from './drop-ins.ts';
+import { AddressKeeper } from './floating-ip.ts';
 import { SessionGuard } from './login-sessions.ts';
+import { exclusiveIps } from './parse-address.ts';
 import { clientOf, Service, type SupervisedService } from './service.ts';
 import { readServiceFile, type ServiceFile, serviceFileOf, serviceNames } from './service-file.ts';
 import { checkUnits, freeUnit } from './unit-check.ts';
-import { exclusiveIps } from './virtual-address.ts';
 
 const SCAN_EVERY_MS = 2000;
 const REPORT_EVERY_MS = 10_000;

@@ -1,6 +1,6 @@
 // Virtual IP addresses: a host has the address while the service runs. The address has a lifetime (the remaining seconds of the
 // lease), which is renewed with the lease. So the kernel removes the address in time, even if all processes are killed. Normally it is
-// removed earlier, when the service has ended. address-keeper.ts changes the network.
+// removed earlier, when the service has ended. floating-ip.ts changes the network.
 
 import { isIP, SocketAddress } from 'node:net';
 import { join } from 'node:path';
@@ -8,7 +8,7 @@ import { type Read, read, wrong } from '../../base/read.ts';
 import { readText } from '../../base/text-file.ts';
 import type { StartChild } from '../run/group.ts';
 import { LINKS } from '../units/paths.ts';
-import type { AddressKeeper } from './address-keeper.ts';
+import type { AddressKeeper } from './floating-ip.ts';
 
 export interface VirtualAddress {
   /** In the notation of the kernel. */

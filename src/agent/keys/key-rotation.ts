@@ -14,8 +14,6 @@ import { DecryptionErrors } from './decryption-errors.ts';
 import { KeyExchange } from './key-exchange.ts';
 import { KeyKeeper, keyIdIn, refusal } from './key-keeper.ts';
 
-export { type ChosenKeys, chooseKeys } from './choose-keys.ts';
-
 /** The public data of a key. */
 export interface KeyView {
   readonly id: string;

@@ -12,7 +12,7 @@ import { networkInterfaces } from 'node:os';
 import { shellWord } from '../../base/shell-word.ts';
 import { EXIT, Failure } from '../failure.ts';
 import { findProgram } from '../run/find-program.ts';
-import type { VirtualAddress } from './virtual-address.ts';
+import type { VirtualAddress } from './parse-address.ts';
 
 export interface HeldAddress {
   /** Resolves when this host has the address. Rejects if that fails. */
