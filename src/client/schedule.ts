@@ -14,7 +14,7 @@ const CLOCK_MS = 10_000;
 const CLOCK_OFF_MS = 1000;
 /** The limit of timers. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-/** Tests may replace the other timers, and would wait for thousands of these. */
+/** Imported from node:timers, because tests may fake the global timers, and would then wait for thousands of intervals. */
 const { setInterval, clearInterval } = timers;
 
 export interface DueRun {
@@ -24,9 +24,9 @@ export interface DueRun {
 }
 
 export class Timetable {
-  /** The first time after this one. Infinite: there is none. */
+  /** The first scheduled time after `ms`. Infinite: there is none. */
   readonly next: (ms: number) => number;
-  /** The last time before this one. */
+  /** The last scheduled time before `ms`. */
   readonly previous: (ms: number) => number;
   readonly catchUpMs: number | undefined;
 

@@ -54,7 +54,7 @@ export class DiskWrites {
   persisted(ticket: number, step: Step): void {
     if (this.#inFlight?.ticket !== ticket) return;
     const { writeCount, after } = this.#inFlight;
-    // Unless the state directory was given up in the meantime.
+    // Do not restore the count if the state directory was given up during the write.
     if (this.isCounting) this.writeCount = Math.max(this.writeCount, writeCount);
     this.#inFlight = null;
     for (const continuation of after) continuation(step);

@@ -231,7 +231,7 @@ export class Hooks {
     return 'failed';
   }
 
-  /** `isDone`: the command has succeeded, so the others need not ask. Returns null if there is no answer. */
+  /** Asks another member about a task. `isDone`: tells it that the command has succeeded. Returns null if there is no answer. */
   async #ask(to: MemberView, { hook, subject, change, event }: HookTask, isDone = false): Promise<Answer | null> {
     const { view, messages } = this.#parts;
     const message = { by: view().id, isDone, task: { hook, subject, change, event } };

@@ -147,7 +147,7 @@ function dataProblems({ name, host: holder, hosts, canRunOn }: ClusterServiceJso
 
 function hintForCopy(host: string, problem: string): string {
   if (problem === '') return 'wait until it is copied';
-  // The receiver starts some seconds after the first service file.
+  // A closed port can be temporary: the receiver starts some seconds after its host gets the first service file.
   if (problem.startsWith('port '))
     return `the copy is retried soon. If it keeps failing, allow this TCP port in all firewalls, and type on ${host}: systemctl status quorate-data`;
   return 'fix the cause; the copy is retried automatically';

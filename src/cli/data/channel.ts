@@ -9,7 +9,7 @@ import { type Key, keyIdText, type Ring } from '../../seal/index.ts';
 export const DATA_PORT = 7949;
 
 const SILENT_MS = 10_000;
-/** The kernel closes the connection about ten seconds later. */
+/** The idle time before TCP keepalive probes. If they get no answer, the kernel closes the connection about ten seconds later. */
 const KEEP_ALIVE_MS = 5000;
 const LINE_BYTES_MAX = 16_384;
 /** A slow disk can need minutes for the end of a large copy. */
@@ -46,14 +46,14 @@ export function listen(
     socket.setTimeout(silentMs, () => socket.destroy());
     readLine(socket)
       .then(({ line, rest }) => {
-        // No timeout, because some answers take long. If this host dies, the other one notices it by TCP keepalive.
+        // No timeout, because some answers take long. If this host dies, the client notices it by TCP keepalive.
         socket.setTimeout(0);
         return answer(JSON.parse(line), socket, rest);
       })
       .catch(({ message }: Error) => ({ problem: message }))
       .then((result) => {
         socket.end(JSON.stringify(result));
-        // After a refusal, the copy is still unread, and a paused socket never notices its end.
+        // Discard the rest of a refused copy: a paused socket would never notice that the connection has ended.
         socket.unpipe().resume().setTimeout(silentMs);
       });
   });
@@ -87,7 +87,7 @@ export async function ask(host: string, ring: KeyRing, request: object, send: (s
     host,
     port: DATA_PORT,
     pskCallback: () => ({ psk: sharedSecret(first.key), identity: keyIdText(first.id) }),
-    // The key proves that it is a member.
+    // There is no certificate to check: the pre-shared key proves that the server is a member.
     checkServerIdentity: () => undefined,
   });
   socket.setNoDelay(true);

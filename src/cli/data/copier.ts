@@ -18,7 +18,7 @@ import type { Volume } from './volume.ts';
 /** If snapshots are slow, there are fewer of them, so that the service stands still for at most 10 % of the time. But copies must not grow old. */
 const SHARE_FROZEN = 0.1;
 const PAUSE_MS_MAX = 4000;
-/** After a failure. */
+/** The pause after a failed copy. */
 const TRY_AGAIN_MS = 2000;
 /** Before a planned end of the service, it is copied until a copy takes less than this. */
 const SMALL_MS = 1000;
@@ -26,9 +26,9 @@ const SMALL_MS = 1000;
 const ROUNDS_WITHOUT_GAIN = 3;
 const LOOK_EVERY_MS = 20;
 const UNCOPIED_MAX = 20;
-/** A host that was away for longer gets a complete copy. The old one would fill the disk of this host. */
+/** A host that was away for longer gets a complete copy. Keeping the last common copy for it would fill the disk of this host. */
 const AWAY_MS_MAX = 86_400_000;
-/** Each new start on the same host would add some. */
+/** The limit for `#earlier`. Without it, each new start of the service on the same host would keep more copies. */
 const EARLIER_MAX = 8;
 
 export interface Peer {
@@ -45,7 +45,7 @@ export interface CopierParts {
   readonly volume: Volume;
   /** The copy with which this turn began. Null: unknown. */
   readonly basis: string | null;
-  /** The user of the data, who must have the same number on all hosts. Null: numbers matter, as in containers. */
+  /** The owner of the data, who must have the same uid on all hosts. Null: only uids matter, not names, as in containers. */
   readonly owner: { readonly name: string; readonly id: number } | null;
   readonly slice: Slice;
   readonly ring: KeyRing;
@@ -62,14 +62,14 @@ interface ListJson {
 interface Target extends Peer {
   host: string;
   isAlive: boolean;
-  /** When the data was equal to its newest copy. Null: it has none of this turn. */
+  /** When the data here was last equal to the newest copy on that host. Null: that host has no copy of this turn. */
   sameAtMs: number | null;
   /** The newest copy that both hosts have. */
   common: string | null;
   /** The copy of the last transfer. It can be the only one that a host with a full disk keeps. */
   offered: string | null;
   heardAtMs: number;
-  /** A copy with the same name, but of another cluster. */
+  /** A copy on that host that has the name of a local one, but comes from another cluster. */
   foreign: string | null;
   problem: string;
   nextAtMs: number;
@@ -83,7 +83,7 @@ export class Copier {
   readonly #targets = new Map<string, Target>();
   readonly #closing = new AbortController();
   readonly #startedAtMs = performance.now();
-  /** The copies from before the start. Only the last copier knew which of them the other hosts have. */
+  /** The copies from before this copier started. They are kept, because it is unknown which of them the other hosts have. */
   readonly #earlier: readonly string[];
   readonly #ended: Promise<void>;
   #hurry = new AbortController();
@@ -196,7 +196,7 @@ export class Copier {
     if (due.length === 0 && alive.length > 0) return;
     // This comes first, because a snapshot can fail on a full disk.
     await volume.clean(this.#needed());
-    // Most of the data is on the disk before the service stands still.
+    // Flush most of the data first, so that the service is frozen for a shorter time.
     await volume.sync();
     if (!(await volume.hasChanged(this.#live))) this.#sameAtMs = startedAtMs;
     else if (this.#parts.slice.hasProcesses) await this.#snapshot();
@@ -215,7 +215,7 @@ export class Copier {
     try {
       await slice.freeze();
       const copy = await volume.snapshot(token);
-      // The service was stopped, or stood still for too long, so the supervisor has continued it.
+      // Discard the snapshot if the supervisor has thawed the service meanwhile, to stop it or because it was frozen for too long.
       if (!slice.isFrozen) return await volume.discard(copy);
       this.#sameAtMs = frozenAtMs;
     } finally {
@@ -228,11 +228,11 @@ export class Copier {
     const { volume, path } = this.#parts;
     const mounts = [...readMounts().keys()].filter((at) => at.startsWith(`${path}/`));
     const subvolumes = (await volume.subvolumesIn(this.#live)).map((name) => `${path}/${name}`);
-    // Any user can create thousands, and the agent refuses a report with so many.
+    // Limit the list: any user can create thousands of subvolumes, and the agent refuses a report with so many.
     this.#uncopied = [...mounts, ...subvolumes].slice(0, UNCOPIED_MAX);
   }
 
-  /** The copies with which the difference for other hosts begins. If the disk is full, hosts that are away get a complete copy instead. */
+  /** The copies to keep as bases for incremental transfers. If the disk is full, hosts that are away get a complete copy instead. */
   #needed(): ReadonlySet<string> {
     const targets = [...this.#targets.values()];
     const current = targets.flatMap(({ isAlive, common, offered }) => (isAlive ? [common, offered] : [])).filter((name) => name !== null);
@@ -298,7 +298,7 @@ export class Copier {
     let message = 'code' in error ? `port ${DATA_PORT}: ${describeErrno(error)}` : error.message;
     if (/File name too long|path invalid/.test(message))
       message = `btrfs cannot copy a path of over 4,000 bytes. Shorten or delete it: find ${shellWord(this.#parts.path)} | grep -E '.{4000}'`;
-    // A host without such services does not listen. `quorate status` shows it if it should.
+    // Do not log a refused connection: a host without data services does not listen. `quorate status` reports a host that should.
     if (target.problem !== message && errnoOf(error) !== 'ECONNREFUSED')
       this.#parts.log(`${this.#parts.service}: no copy on ${target.name}: ${message}`);
     target.problem = message;

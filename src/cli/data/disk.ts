@@ -38,13 +38,13 @@ export async function createDisk(io: Io, size: string): Promise<void> {
   io.err.write(`${said}\n`);
 }
 
-/** `fstrim` makes holes in the file. Discards could be turned off for its loop device, but not on again for the next user of that device. */
+/** Fills the holes that `fstrim` makes in the file. Turning discards off for the loop device would also affect its next user. */
 export async function reserveAgain(file = FILE): Promise<void> {
   const { blocks = 0, size = 0 } = statSync(file, { throwIfNoEntry: false }) ?? {};
   if (blocks * 512 < size) await outputOf('fallocate', ['--length', String(size), file]);
 }
 
-/** Repeat this after an interruption. */
+/** Safe to repeat after an interruption. */
 async function reserve(size: string): Promise<string> {
   mkdirSync(DATA_ROOT, { recursive: true, mode: 0o700 });
   const isNew = !existsSync(FILE);
@@ -70,7 +70,7 @@ async function create(size: string): Promise<void> {
   }
 }
 
-/** Now, and at each boot. */
+/** Mounts the file system now, and at each boot. */
 async function mount(): Promise<void> {
   writeFileSync(`${UNITS_DIR}/${UNIT}`, MOUNT);
   await systemctl(['daemon-reload']);

@@ -23,7 +23,7 @@ export async function importData(volume: Volume, path: string): Promise<string> 
     // An empty directory has an owner and a mode, too.
     if (existsSync(path)) await copyFiles(path, copy);
   } catch (error) {
-    // Other services need the space.
+    // Delete the partial copy, because other services need the space.
     await volume.clearIncoming();
     throw error;
   }
@@ -34,7 +34,7 @@ export async function importData(volume: Volume, path: string): Promise<string> 
   return old === null ? `created ${path}, which is empty` : `copied ${path}. The old files are in ${old}: delete them when all works`;
 }
 
-/** The command that puts the data of this host back into its directory, which an import has emptied. Null: it has files, or there is no data. */
+/** The command that puts the data of this host back into a directory that an import has emptied. Null: not empty, or no data. */
 export function wayBack(volume: Volume, path: string): string | null {
   const from = volume.newestPath;
   if (from === null || !existsSync(path) || hasFiles(path)) return null;

@@ -35,10 +35,10 @@ export async function unmountData(path: string): Promise<void> {
     await outputOf('umount', [path]).catch(() => outputOf('umount', ['--lazy', path]));
 }
 
-/** No program can write there by mistake while nothing is mounted. */
+/** Makes the mount point immutable, so that no program writes there by mistake while nothing is mounted. */
 export async function prepareMountPoint(path: string): Promise<void> {
   if (isMounted(path)) return;
   mkdirSync(path, { recursive: true });
-  // Some file systems do not know this.
+  // Some file systems do not support the immutable flag.
   await outputOf('chattr', ['+i', path]).catch(() => {});
 }

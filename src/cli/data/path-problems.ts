@@ -8,7 +8,7 @@ import { isMounted, readMounts } from './mounts.ts';
 
 const BTRFS = 0x9123683e;
 
-/** Returns null if there is none. */
+/** Returns why the data cannot be at this path, or null. */
 export function dataObstacle(path: string): string | null {
   const problem = pathProblem(path) ?? diskProblem();
   if (problem !== null || isMounted(path)) return problem;
@@ -20,7 +20,7 @@ export function hasFiles(directory: string): boolean {
   return readdirSync(directory, { withFileTypes: true }).some((entry) => !entry.isDirectory() || hasFiles(join(directory, entry.name)));
 }
 
-/** One of them is in the other one, or they are equal. */
+/** Whether the paths are equal, or one is inside the other. */
 export function isOverlap(one: string, other: string): boolean {
   return other !== '' && (`${one}/`.startsWith(`${other}/`) || `${other}/`.startsWith(`${one}/`));
 }
@@ -39,7 +39,7 @@ export function isBtrfs(path: string): boolean {
   }
 }
 
-/** `path`: it can be missing, or have files. */
+/** Unlike `dataObstacle`, this only checks the path: the directory may be missing, or contain files. */
 export function pathProblem(path: string): string | null {
   const parent = statSync(dirname(path), { throwIfNoEntry: false });
   if (parent?.isDirectory() !== true) return `there is no directory ${dirname(path)}`;

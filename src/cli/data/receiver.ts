@@ -36,21 +36,21 @@ const request = either(
 );
 type Receive = Extract<typeof request extends Schema<infer T> ? T : never, { do: 'receive' }>;
 
-/** `btrfs`: null before it has started. `ended`: also the copy is complete, or given up. */
+/** A copy that is being received. `btrfs`: null until it starts. `ended`: settles when the copy is complete or given up. */
 interface Session {
   btrfs: ChildProcess | null;
   ended: Promise<unknown>;
 }
 
 export interface ReceiverParts {
-  /** The token of the holder of its lock, as far as this host knows. */
+  /** The token of the holder of the service's lock, as far as this host knows. */
   readonly holderOf: (service: string) => Promise<number | null>;
-  /** Another host runs the service. This one may still have the data in use, if its supervisor was killed. */
+  /** Called when another host runs the service. This host may still have the data in use, if its supervisor was killed. */
   readonly release: (service: string) => Promise<void>;
 }
 
 export class CopyReceiver {
-  /** By service. A later copy, or the start of the service on this host, ends it. */
+  /** The current transfer of each service. A later copy, or the start of the service on this host, ends it. */
   readonly #sessions = new Map<string, Session>();
   readonly #parts: ReceiverParts;
 
@@ -71,7 +71,7 @@ export class CopyReceiver {
     }
     const ended = this.end(asked.service);
     const session: Session = { btrfs: null, ended };
-    // Before the next `await`, so that a start of the service always finds it.
+    // Register the session before the next `await`, so that a start of the service always finds and ends it.
     this.#sessions.set(asked.service, session);
     session.ended = ended.then(() => prepareMountPoint(path)).then(() => this.#receive(session, asked, socket, rest));
     await session.ended;
@@ -121,7 +121,7 @@ export class CopyReceiver {
     btrfs.stdin.on('error', () => {}).write(rest);
     socket.once('close', () => btrfs.kill('SIGKILL')).pipe(btrfs.stdin);
     const [code] = await ended.finally(() => clearInterval(room));
-    // Other services need the space.
+    // Delete the partial copy, because other services need the space.
     if (code !== 0) await volume.clearIncoming();
     mustBeCurrent();
     if (code !== 0) throw new Error(code === null ? reason : (/^ERROR: (.*)/m.exec(await errors)?.[1] ?? `btrfs ended with ${code}`));
@@ -129,7 +129,7 @@ export class CopyReceiver {
   }
 }
 
-/** Throws a Refused if this host has no service with data that has this name. */
+/** Throws a CopyRefused if this host has no service with data that has this name. */
 function pathOf(name: string): string {
   const file = serviceFileOf(name);
   if (!existsSync(file)) throw new CopyRefused(`there is no ${file}`);

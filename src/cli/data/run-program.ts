@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { constants, setPriority } from 'node:os';
 import { buffer } from 'node:stream/consumers';
 
-/** Returns what the program prints. Throws an Error with its last words if it fails. */
+/** Returns what the program prints. If it fails, throws an Error with the first line of its error output. */
 export async function outputOf(program: string, args: readonly string[]): Promise<Buffer> {
   const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
   const closed = once(child, 'close');

@@ -39,7 +39,7 @@ export async function serveData(io: Io): Promise<number> {
     () => performance.now(),
     () => false,
   );
-  // The next process continues with the services that run.
+  // Exit without cleaning up: the services continue to run, and the next process resumes copying them.
   return new Promise((resolve) => {
     for (const name of ['SIGTERM', 'SIGINT'] as const) process.once(name, () => resolve(EXIT.done));
   });
@@ -195,7 +195,7 @@ function filesWithData(): ServiceFile[] {
       const file = readServiceFile(serviceFileOf(name));
       return file.data === null ? [] : [file];
     } catch {
-      // The supervisor reports it.
+      // The supervisor reports invalid service files.
       return [];
     }
   });

@@ -16,9 +16,9 @@ import { outputOf } from './run-program.ts';
 export const CHOSEN = 'chosen';
 
 export const COPY_PATTERN = /^\d{1,16}\.\d{1,16}$/;
-/** A host that was away for a moment still has one of these, and only gets the difference. */
+/** How many copies are kept. A host that was away for a moment still has one of them, and only gets the difference. */
 const COPIES_MAX = 3;
-/** With less free space, the disk is full. Services of this host can be on it, and must be able to write. */
+/** With less free space, the disk counts as full. The reserve is for the services that run on this host and must be able to write. */
 export const SHARE_FREE = 0.05;
 
 /** Another host has the lock, or this one cannot use its data. The message says why. */
@@ -92,8 +92,8 @@ export class Volume {
   }
 
   /**
-   * This host has got the lock: its newest data becomes `live/TOKEN`. That is the data of its last turn, unless a copy of another host has arrived since
-   * then, or what an operator has chosen. Repeat this after an interruption.
+   * This host has got the lock: its newest data becomes `live/TOKEN`. That is the data that an operator has chosen, or else that of its
+   * last turn, unless a copy from another host has arrived since then. Safe to repeat after an interruption.
    */
   async take(token: number): Promise<void> {
     const name = String(token);
@@ -109,7 +109,7 @@ export class Volume {
     if (own === undefined && newest === null) throw new CopyRefused('this host has no copy of the data');
     await this.clearIncoming();
     await this.sync();
-    // The operator has replaced it.
+    // The operator's choice replaces the newest copy, so save that copy in `kept`.
     if (own === CHOSEN && newest !== null) await this.#keep(newest);
     for (const other of this.live) if (other !== own) await this.#retire(other, newest);
     const live = this.pathOf(String(token));
@@ -134,7 +134,7 @@ export class Volume {
     return [CHOSEN, tokenOf(newest ?? '')].find((name) => this.live.includes(name));
   }
 
-  /** Whether it differs from its newest copy. Call `sync` first. */
+  /** Whether the subvolume `live` differs from its newest copy. Call `sync` first. */
   async hasChanged(live: string): Promise<boolean> {
     const copy = this.newestOf(live);
     if (copy === null) return true;
@@ -181,14 +181,14 @@ export class Volume {
     if (this.live.includes(CHOSEN) && this.copies.length > 0) renameSync(this.pathOf(CHOSEN), this.#newKept(CHOSEN));
   }
 
-  /** Deletes interrupted copies, and the one that is in `copies` by now. */
+  /** Empties `incoming`: deletes interrupted copies, and one that `commit` has already put into `copies`. */
   async clearIncoming(): Promise<void> {
     for (const name of readdirSync(this.incoming)) await btrfs('subvolume', 'delete', join(this.incoming, name));
   }
 
   /**
-   * `btrfs receive` has written this copy. It makes it read-only before it is on the disk, so the order matters: after a power failure, all of
-   * `copies` is complete. `basis`: the copy from which the turn of the sender began. `parent`: the newest copy that both hosts had.
+   * Adds a received copy to `copies`. It may be read-only before it is on the disk, so sync first: `copies` must be complete after a power
+   * failure. `basis`: the copy from which the sender's turn began. `parent`: the newest copy that both hosts had.
    */
   async commit(name: string, basis: string | null, parent: string | null): Promise<void> {
     await this.sync();
@@ -200,14 +200,14 @@ export class Volume {
     await this.clean();
   }
 
-  /** The turn has ended, and other hosts have its last copy. Writes of other programs since then stay. */
+  /** Deletes the live data after a turn, when other hosts have its last copy. It stays if another program has written to it since. */
   async finish(token: number): Promise<void> {
     await this.#deleteUnchanged(String(token));
   }
 
   /**
-   * Returns false if it differs from its newest copy, or still could. A program outside of the service can be using it, and btrfs would acknowledge its
-   * writes to a deleted subvolume. Read-only only prevents that for files that are not open yet.
+   * Deletes `live` only if it equals its newest copy, and no file is open for writing: btrfs would acknowledge writes to a deleted
+   * subvolume, and read-only does not affect files that are already open. Returns whether it was deleted.
    */
   async #deleteUnchanged(live: string): Promise<boolean> {
     const path = this.pathOf(live);
@@ -220,11 +220,11 @@ export class Volume {
   /** Deletes old copies. They occupy the space of deleted files, so a full disk only keeps the newest one. */
   async clean(needed: ReadonlySet<string> = new Set()): Promise<void> {
     const old = this.copies.slice(0, this.isFull ? -1 : -COPIES_MAX);
-    // One that is being sent cannot be deleted yet.
+    // Deleting fails for a copy that is being sent. A later call deletes it.
     for (const name of old) if (!needed.has(name)) await isDeleted(this.copyPathOf(name));
   }
 
-  /** Another turn has begun with the copy `basis`. What that does not contain is kept. */
+  /** Another turn has begun with the copy `basis`. Deletes `live` if it equals that copy, and otherwise moves it to `kept`. */
   async #retire(live: string, basis: string | null): Promise<void> {
     if (basis !== null && this.newestOf(live) === basis && (await this.#deleteUnchanged(live))) return;
     // A read-only subvolume cannot move to another directory.
@@ -232,14 +232,14 @@ export class Volume {
     renameSync(this.pathOf(live), this.#newKept(live));
   }
 
-  /** This host has a newer copy than the one with which the next turn began. If it has the data itself, `#retire` keeps that. */
+  /** Saves a copy in `kept` that is newer than `basis`, with which the next turn began. If its live data is here, `#retire` saves that. */
   async #keepNewer(basis: string): Promise<void> {
     const newer = this.copies.filter((name) => tokenOf(name) === tokenOf(basis) && numberOf(name) > numberOf(basis));
     if (newer.length > 0 && !this.live.includes(tokenOf(basis))) await this.#keep(newer.at(-1)!);
     for (const name of newer) await isDeleted(this.copyPathOf(name));
   }
 
-  /** An operator has continued with an older copy of another turn, or with other data: the sender has never had the newest copy of this host. */
+  /** Saves the newest copy in `kept` if the sender never had it, because an operator continued with an older copy or other data. */
   async #keepUnknown(name: string, basis: string | null, parent: string | null): Promise<void> {
     const newest = this.copies.at(-1);
     if (newest === undefined || newest === parent || this.newestOf(tokenOf(name)) !== null) return;
@@ -259,7 +259,7 @@ export class Volume {
   }
 }
 
-/** `readdir` would sort them. */
+/** The names in the order of the file system. `readdir` would sort them. */
 function namesInOrder(path: string): string[] {
   const directory = opendirSync(path);
   try {

@@ -20,7 +20,7 @@ interface Gap {
 
 /** The events about a failure are this close to each other. */
 const CAUSE_MS = 15_000;
-/** All agents report a failure within this time. A host that waits for the lock has it by then. */
+/** The window for one incident: within it, all agents report the failure, and a waiting host gets the lock. */
 const MOMENT_MS = 60_000;
 
 /** One for each lock that lost its holder, and for each service that failed on all hosts. `services`: the names of all services. */

@@ -7,15 +7,15 @@ import { NAME_PATTERN } from '../../core/index.ts';
 
 export type Shown = Pick<ServiceJson, 'state' | 'reason' | 'warning' | 'lastFailure'>;
 
-/** A failover takes about five seconds, and the next copy is chosen about seven seconds later. A restart of PostgreSQL is no problem. */
+/** Shorter problems are not shown: a failover takes about five seconds, choosing the next copy seven more, and PostgreSQL may restart. */
 const LASTS_MS = 15_000;
 /** After a restart, a copy needs longer to connect to the primary. */
 const DETACHED_MS = 30_000;
 const DETACHED =
   'its PostgreSQL gets no data from the primary, and can serve old rows. See why: journalctl -u patroni. To copy all data again: patronictl reinit CLUSTER HOST';
-/** The default of `ttl`: a Patroni that has told nothing for so long does not run. */
+/** A Patroni that has sent nothing for this long is not running. This is the default of its `ttl`. */
 const SILENT_MS = 30_000;
-/** A copy that only restarts is back sooner. */
+/** How long the primary may have no copy before that is shown. A copy that only restarts is back sooner. */
 const ALONE_MS = 5000;
 /** PostgreSQL needs 16 MB at once for its log. */
 const FREE_MB_MIN = 256;
@@ -30,7 +30,7 @@ export class Health {
   /** Since when something has been wrong. */
   readonly #since = new Map<string, number>();
   #isPaused = false;
-  /** Without a copy, no commit returns. */
+  /** `synchronous_mode_strict`: without a copy, no commit returns. */
   #isStrict = false;
   /** These hosts do not run, and can have writes that all others lack. */
   #missing: readonly string[] = [];

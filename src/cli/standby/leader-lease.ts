@@ -120,14 +120,14 @@ export class Lead {
       resumed,
       onTerms: () => {},
       onWaiting: (reason, line) => {
-        // The agent may be restarting, or the voters assign the lock at this moment. An earlier lease does not get a second chance: the unit
-        // has not asked for it.
+        // For a new lease, only wait while the voters assign the lock. For a resumed one, only wait while the agent does not answer, as in a
+        // restart. A resumed lease that was lost is not requested again, because the unit has not asked for it.
         const mayFollow = resumed === null ? line?.cause === 'deciding' : line === null;
         if (!mayFollow) this.#giveUp(notHeld(reason, line));
       },
     });
     this.#link.follow().catch((error: Error) => this.#giveUp({ problem: 'refused', reason: error.message }));
-    // An earlier lease ends with the deadline of its lease unit.
+    // A resumed lease needs no timeout: it ends with the deadline of its lease unit.
     if (resumed === null)
       after(DECIDED_MS, () => this.#giveUp({ problem: 'not-confirmed', reason: `${name} did not get ready to lead here in time` }));
   }
@@ -169,7 +169,7 @@ export class Lead {
     return this.#mustEnd;
   }
 
-  /** The unit leads. `forMs`: the time until it has to say that again. Null: it need not, for example because Patroni is paused. */
+  /** A sign of life of the leading unit. `forMs`: the time until the next one is due. Null: never, for example while Patroni is paused. */
   keep(forMs: number | null): void {
     this.#primary?.keep(forMs);
   }
@@ -234,7 +234,7 @@ class Primary implements ChildGroup {
     this.#cgroup = join(this.#slice.path, unit!);
     this.isFenced = kernelFence
       .cover(this.#cgroup, hooks.leaseMs)
-      // Without a timeout: if it started later, without a deadline, it would kill the copy.
+      // No timeout: a lease unit that started after this call gave up would have no deadline, and would kill the standby.
       .then(() => this.#lease.start(0))
       // For example, /run is full.
       .catch(({ message }: Error) => message);
@@ -272,13 +272,13 @@ class Primary implements ChildGroup {
     const isStandby = standbyCheck === null ? !mayLead : await this.#succeeds(standbyCheck);
     // It may have been killed in the meantime.
     if (this.#phase !== 'giving-back') return;
-    // systemd restarts it as a standby. With a check, this is a bug of the unit, or another program has sent the request.
+    // Kill a unit that may still lead; systemd restarts it as a standby. If the check failed, the unit has a bug, or did not ask for this.
     if (!isStandby) return this.signal('SIGKILL');
     this.#phase = 'given-back';
     this.#hooks.onEnd({ kind: 'exit', code: 0 });
   }
 
-  /** A process that waits for a file system does not end before that responds, not even if it is killed. So do not wait for it. */
+  /** Runs a shell command. Does not wait for its end after a kill: a process that is blocked on a file system ignores even SIGKILL. */
   async #succeeds(text: string): Promise<boolean> {
     const env = { [SLICE_VARIABLE]: this.#slice.name };
     const { ended } = startHook({ kind: 'shell', text }, { env, stdin: '', timeoutMs: CHECK_MS, graceMs: 0 });
@@ -291,7 +291,7 @@ class Primary implements ChildGroup {
     this.#slice.kill();
     if (this.#phase === 'killed') return;
     this.#phase = 'killed';
-    // The supervisor may have called this while it looks at its group.
+    // Report the end asynchronously, because the supervisor may be calling this while it checks its group.
     setTimeout(() => this.#hooks.onEnd({ kind: 'signal', signal: 'SIGKILL' }), 0);
   }
 

@@ -76,7 +76,7 @@ export class StandbyService implements SupervisedService {
       signal.addEventListener('abort', () => resolve());
     });
     const resumed = hasLease(name) ? clientOf(name) : null;
-    // The unit must not hear that this host does not lead before that is certain.
+    // Wait for the result of a resumed lease first, so that the unit is not wrongly told that this host does not lead.
     if (resumed !== null) await Promise.race([this.#begin(resumed.id).decided, closed]);
     else {
       // The unit was not told that this host leads.
@@ -206,7 +206,7 @@ export class StandbyService implements SupervisedService {
     }
   }
 
-  /** Moves a process that was started by hand into the unit. One of another service would escape from its own lease. */
+  /** Moves a process that was started by hand into the unit. A process of another service is refused: it would escape its own lease. */
   #adopt({ pid }: Body): void {
     const path = `/proc/${Number(pid)}`;
     const isOwn = statSync(path, { throwIfNoEntry: false })?.uid === statSync(this.#socket.path).uid;
@@ -252,7 +252,7 @@ export class StandbyService implements SupervisedService {
       this.#refresh();
       return state;
     } finally {
-      // It may hold the lock already.
+      // The request has failed, but this host may have got the lock already, so release it.
       if (earlier === null && !lead.isConfirmed) {
         lead.giveBack();
         await lead.result;
@@ -287,7 +287,7 @@ export class StandbyService implements SupervisedService {
   }
 }
 
-/** How long the unit needs no other sign of life. Null: never. */
+/** The time until the next sign of life of the unit is due. Null: never. */
 function signIn({ forMs }: Body): number | null {
   if (forMs === null || (typeof forMs === 'number' && forMs >= FOR_MS.min && forMs <= FOR_MS.max)) return forMs;
   throw new HttpError(400, 'invalid-body', `forMs is not a number from ${FOR_MS.min} to ${FOR_MS.max}`, 'for example: {"forMs":20000}');

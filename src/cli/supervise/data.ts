@@ -14,15 +14,15 @@ import type { ServiceData, ServiceFile } from './service-file.ts';
 const AGE_MS_MAX = 300_000;
 /** Or, if copies are rare, one that is older than this number of intervals. */
 const INTERVALS_MAX = 10;
-/** If one host has a newer copy than another one by this much, only the first one can take over. */
+/** A host cannot take over if its copy is older than that of another host by more than this. */
 export const BEHIND_MS_MAX = 30_000;
-/** A new service has no copies yet. */
+/** How long a service may run without any copy before this host counts as the only one that can run it. */
 const FIRST_COPY_MS = 60_000;
 const LOOK_EVERY_MS = 2000;
 const TRY_AGAIN_MS = 500;
 /** If the process that copies data does not answer for so long after the end of the service, there is no last copy. */
 const SILENT_MS_MAX = 10_000;
-/** The supervisor looks every 750 ms. A copy stops the service for much less than this. */
+/** A service that is frozen for longer is thawed. The supervisor checks every 750 ms, and a snapshot takes much less. */
 const FROZEN_MS_MAX = 3000;
 
 /** The last copy of a large file takes long. If the process dies, the request fails at once. */
@@ -54,7 +54,7 @@ export async function forgetData(withAgent: WithAgent, name: string, token: numb
   await withAgent((agent) => agent.ask('POST', '/v1/services/data', { name, hosts: [], token }));
 }
 
-/** An operator has said that the data of this host is the right one. After its start, the holder writes the list instead. */
+/** Whether an operator chose the host in this list. When the service has started there, the holder replaces the list. */
 export function isChoice({ by }: DataHostsJson): boolean {
   return by !== '';
 }
@@ -201,7 +201,7 @@ export class DataKeeper {
 
   async #update(): Promise<void> {
     const { name, data } = this.#parts;
-    // If the process that copies was restarted, it continues with this. If it does not answer, all copies grow old.
+    // Repeating `/take` makes a restarted copy process resume this service. If the process does not answer, all copies grow old.
     const found = await askCopier('POST', '/take', this.#work())
       .then(readData)
       .catch(() => null);
@@ -218,7 +218,7 @@ export class DataKeeper {
     this.#problem = '';
   }
 
-  /** Writes into the record that this host and these others may run the service. One write follows the other, so the last one counts. */
+  /** Writes into the record that this host and `others` may run the service. Writes are serialized, so the last call wins. */
   #name(others: readonly string[]): Promise<void> {
     this.#naming = this.#naming.catch(() => {}).then(() => this.#write(others));
     return this.#naming;

@@ -57,7 +57,7 @@ export async function updateDropIns(names: readonly string[], files: readonly Se
     }
   };
   for (const [path] of unused) change(path, () => remove(path));
-  // Half a file would let the unit start.
+  // Replace the file atomically: a half-written drop-in would let the unit start without a lease.
   for (const [path, [text = '']] of missing) change(path, () => replaceFile(path, text));
   if (unused.length + missing.length > problems.size) await systemctl(['daemon-reload']);
   return problems;
@@ -73,8 +73,8 @@ export function isBound(unit: string): boolean {
 }
 
 /**
- * Podman has to share its networks with the host (cell), so these units cannot have mounts of their own. They open no sessions. Returns null if systemd
- * does not answer.
+ * The units that start podman. They get no mount namespace (login-sessions.ts), because podman has to share its networks with the host.
+ * They open no login sessions. Returns null if systemd does not answer.
  */
 async function unitsWithPodman(files: readonly ServiceFile[]): Promise<ReadonlySet<string> | null> {
   const units = files.flatMap(({ unit, command, isStandby }) => (unit === null || command !== null || isStandby ? [] : [unit]));
@@ -84,7 +84,7 @@ async function unitsWithPodman(files: readonly ServiceFile[]): Promise<ReadonlyS
   return new Set(units.filter((_, i) => uses[i]));
 }
 
-/** Also through a script: the program, or the first argument of its interpreter. Another process reads it, because its file system can hang. */
+/** Whether the unit starts podman, also through a script. A child process reads the script, because its file system can hang. */
 async function usesPodman(execStart: string): Promise<boolean> {
   const [, ...words] = / argv\[\]=(\S+)(?: -\w+)* (\S+)/.exec(execStart) ?? [];
   const paths = words.filter((word) => word.startsWith('/'));
@@ -169,6 +169,6 @@ function remove(path: string): void {
   try {
     rmdirSync(dirname(path));
   } catch {
-    // The administrator has drop-ins of their own there.
+    // The directory is not empty: the administrator has other drop-ins there.
   }
 }

@@ -73,8 +73,8 @@ export class AddressKeeper {
   }
 
   /**
-   * Adds the address when `isFree` resolves. `leaseMs`: the remaining lease. `onLost`: the address could not be kept. `onShared`: another machine also
-   * uses it. Empty: no longer.
+   * Adds the address when `isFree` resolves. `leaseMs`: the remaining lease. `onLost`: the address could not be kept. `onShared`: another
+   * machine also uses the address, or with an empty text, no longer does.
    */
   hold(
     address: VirtualAddress,
@@ -243,8 +243,8 @@ class Held implements HeldAddress {
 }
 
 /**
- * If the host has an address in the same subnet, this one gets the prefix length 32. With the same one, the later address of both would be a
- * secondary one. After a restart of the network, that can be the address of the host, and the kernel deletes it together with the first one.
+ * Returns the address as /32 if the host has its own address in the same subnet. With equal prefixes, Linux makes the later address a
+ * secondary one, and deletes it with the first. After a restart of the network, that could delete the address of the host.
  */
 function besideOthers({ ip, cidr, device }: VirtualAddress): string {
   const prefix = Number(cidr.split('/')[1]);
@@ -256,12 +256,12 @@ function besideOthers({ ip, cidr, device }: VirtualAddress): string {
   return isBeside ? `${ip}/32` : cidr;
 }
 
-/** If the host gets an address in the same subnet later, it keeps it when the one of the service is removed. */
+/** Sets `promote_secondaries`, so that removing the address of the service does not remove a later one in the same subnet. */
 function keepOtherAddresses(device: string): void {
   try {
     writeFileSync(`/proc/sys/net/ipv4/conf/${device}/promote_secondaries`, '1');
   } catch {
-    // Some containers may not change it. The prefix length is enough in most cases.
+    // Some containers may not change this setting. The prefix length of `besideOthers` is enough in most cases.
   }
 }
 

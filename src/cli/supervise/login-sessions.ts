@@ -1,5 +1,5 @@
-// `su -` and `sudo -i` open a session: pam_systemd asks systemd to move the process to another cgroup, where it would outlive the service. In
-// existing units, a module that does nothing has its place. Commands do not need this, because they run in a PID namespace.
+// `su -` and `sudo -i` open a session: pam_systemd asks systemd to move the process to another cgroup, where it would outlive the service. So
+// existing units get pam_permit mounted over pam_systemd. Commands do not need this, because they run in a PID namespace.
 
 import { execFile } from 'node:child_process';
 import { existsSync, readdirSync, statSync } from 'node:fs';
@@ -22,7 +22,7 @@ export function withoutSessions(): string {
   return modules === null ? '' : `BindReadOnlyPaths=-${modules.harmless}:${modules.real}\n`;
 }
 
-/** An upgrade of pam_systemd replaces its file, and the kernel then removes the mounts on it from the units that run. This repeats them. */
+/** Restores the mounts over pam_systemd in running units. The kernel removes them when an upgrade replaces that file. */
 export class SessionGuard {
   #inode = 0;
 

@@ -49,8 +49,8 @@ export function linkProblem(addresses: readonly VirtualAddress[]): string | null
 }
 
 /**
- * Adds the addresses before the service starts, and removes them after the service has ended. `onShared`: another machine uses one of them, or no
- * longer. Nothing is added or started before `isFree` resolves.
+ * Adds the addresses before the service starts, and removes them after the service has ended. Nothing is added or started before `isFree`
+ * resolves. `onShared`: another machine has begun or ceased to use one of the addresses.
  */
 export function addressedStarter(
   start: StartChild,

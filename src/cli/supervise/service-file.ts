@@ -84,10 +84,10 @@ const NOT_FOR_STANDBY = [
   'check-fails',
   'prefer',
 ] as const satisfies readonly Key[];
-/** Its shared values are notes with longer names. */
+/** Leaves room for the keys of shared values: their notes are named after the service and the key. */
 const STANDBY_NAME_LENGTH_MAX = 48;
 
-/** systemd rejects longer names, and then says nothing about the other units. */
+/** `systemctl show` rejects longer unit names, and then prints nothing about the other units either. */
 const UNIT_LENGTH_MAX = 255;
 
 const DATA_EVERY_MS = { usual: 1000, min: 1000, max: 3_600_000 };

@@ -47,13 +47,13 @@ export interface ServiceParts {
 
 /** The pauses after failures. A host that has failed is chosen last, so another one can take over in the first second. */
 const PAUSES_MS = [1000, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000];
-/** How often a host that pauses looks for an operator. */
+/** During a pause after a failure: how often to check whether an operator has stopped the service. */
 const ASK_EVERY_MS = 1000;
-/** After this time without a failure, the pauses start again. */
+/** After this time without a failure, the backoff starts again with the shortest pause. */
 const GOOD_MS = 600_000;
 /** The lease unit acts up to 60 ms late, and a container takes up to 150 ms to die. */
 export const KILL_RESERVE_MS = 250;
-/** Less often than `quorate run`, because a host can have many services. Each renewal of the lease is followed by a look anyway. */
+/** The polling interval. Longer than in `quorate run`, because a host can have many services. Each lease renewal polls, too. */
 export const LOOK_EVERY_MS = 750;
 
 const STUCK =
@@ -85,7 +85,7 @@ export class Service implements SupervisedService {
   /** What is wrong although it runs. */
   readonly #warnings = { address: '', check: '', data: '', compose: '' };
   #retryAtMs: number | null = null;
-  /** Since the service last ran for ten minutes. */
+  /** The number of failures since the service last ran for ten minutes. */
   #failures = 0;
   /** The number of turns that ended with a failure. */
   #failedTurns = 0;
@@ -141,7 +141,7 @@ export class Service implements SupervisedService {
     }
   }
 
-  /** Waits until clients could reach the service here, no other one has its unit or address, and this host has its data and its images. */
+  /** Waits until this host has a link, the data and the images, and no other service uses the unit or an address. */
   async #untilReady(): Promise<void> {
     const { signal } = this.#closing;
     while (!signal.aborted) {
@@ -168,7 +168,7 @@ export class Service implements SupervisedService {
     return problem;
   }
 
-  /** Ends early if an operator stops the service: after that, it starts at once, because it may be repaired. */
+  /** Ends early if an operator stops the service. The operator may repair it, so the next start must not wait. */
   async #pause(ms: number): Promise<void> {
     const { signal } = this.#closing;
     for (const endsAtMs = performance.now() + ms; !signal.aborted; ) {
@@ -353,8 +353,8 @@ export class Service implements SupervisedService {
   }
 
   /**
-   * Whether another host can run the service, and has not just failed. Otherwise, a check that has never passed is wrong, or a restart does not help: then
-   * it is better to leave the service alone.
+   * Whether another host can run the service, and has not failed recently. If there is none, a failing check is probably wrong, or a
+   * restart would not help, so it is better to leave the service running.
    */
   async #hasBetterHost(): Promise<boolean> {
     const ask = async (agent: AgentClient): Promise<ClusterJson> => (await agent.ask('GET', '/v1/cluster')) as ClusterJson;
@@ -462,7 +462,7 @@ function endMsOf({ orReboot, data, stopMs }: ServiceFile): number {
   return orReboot || data !== null ? LEASE_END_MS.max : stopMs;
 }
 
-/** The first preferred host has the highest priority. Of the others, it is the one with the newest data, for example after a power failure of all. */
+/** Hosts rank in the order of `prefer`. Among the others, the one that ran the service last wins, because it has the newest data. */
 function priorityOf(prefer: readonly string[], node: string, ranLast: boolean): number {
   const position = prefer.indexOf(node);
   return 2 * (position < 0 ? 0 : prefer.length - position) + (ranLast ? 1 : 0);

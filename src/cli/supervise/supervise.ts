@@ -208,8 +208,8 @@ class ServiceSupervisor {
   }
 
   /**
-   * Returns the files that name the unit, the data or an address of another file. Their locks differ, so two hosts could use it. If it already
-   * runs, it continues.
+   * Returns the files that name the unit, the data or an address of another file. Their locks differ, so two hosts could use the same
+   * resource at once. A service that already runs continues.
    */
   #refuseTwins(names: readonly string[]): ReadonlySet<string> {
     const twins = new Set<string>();
@@ -232,7 +232,7 @@ class ServiceSupervisor {
     return twins;
   }
 
-  /** Returns the files whose services do not run, or wait, under another name, on hosts where the file was not renamed or deleted yet. */
+  /** Leaves out renamed services whose old name still holds or requests a lock, on hosts that still have the old file. */
   async #freeOfOthers(files: readonly ServiceFile[]): Promise<readonly ServiceFile[]> {
     const entryOf = ({ name }: ServiceFile): Entry => this.#entries.get(name)!;
     if (files.every((file) => entryOf(file).otherNames.length === 0)) return files;
@@ -289,7 +289,7 @@ class ServiceSupervisor {
       this.#refuse(name, unwritten.get(unit!) ?? problem);
       return false;
     });
-    // On all hosts but one, the start would fail, and with it each upgrade of the package, for example of nginx.
+    // Disable the units: without the lock their start fails, and so would each upgrade of their package, such as nginx.
     const enabled = ready.flatMap(({ name, unit, isStandby }) => (!isStandby && units.get(name)?.isEnabled === true ? [unit!] : []));
     if (enabled.length > 0) await systemctl(['disable', '--quiet', ...enabled]);
     const stray = ready.filter(({ name, isStandby }) => !isStandby && units.get(name)?.isActive === true && clientOf(name) === null);
@@ -389,7 +389,7 @@ function leftoversIn(directory: string, names: readonly string[]): string[] {
   return found.filter((name) => !names.includes(name));
 }
 
-/** The command of a service can contain secrets. With it, its unit could still be started by hand, without a lease. */
+/** Deletes the stored command of a service: it can contain secrets, and lets somebody start the unit by hand, without a lease. */
 function deleteState(name: string): void {
   rmSync(join(RUN_DIR, name), { recursive: true, force: true });
 }

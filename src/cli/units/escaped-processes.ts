@@ -13,15 +13,15 @@ import { Slice } from './slice.ts';
 /** Podman starts it for the first container with a network, and all other containers of the host use it, too. */
 const SHARED = 'aardvark-dns';
 
-/** Differs on each host, because this host also sees the processes of its containers. */
+/** The value of `LimitLOCKS=` for a service. It differs on each host, because this host also sees the processes of its containers. */
 export function markOf(service: string): number {
   const hash = createHash('sha256').update(`${readText('/etc/machine-id')}${service}`);
   return Number.parseInt(hash.digest('hex').slice(0, 12), 16);
 }
 
 /**
- * Every user can give this mark to new processes, and to one that survives SIGKILL because it waits for FUSE. So the wait for their end is limited to
- * this number of looks. A killed process executes nothing any more, and later looks find the children that it has started just before.
+ * How often to search for marked processes. There is a limit, because any user can give the mark to new processes, or to one that survives
+ * SIGKILL while it waits for FUSE. A killed process executes nothing, and later searches find the children that it has just started.
  */
 const LOOKS = 5;
 

@@ -11,7 +11,7 @@ import { RUN_DIR } from './paths.ts';
 import { resetTimeMs } from './reset.ts';
 import { escapeUnitName, systemctl } from './systemd.ts';
 
-/** Deadlines are only sent if they are this much later. */
+/** A new deadline is only sent if it is at least this much later than the last one. */
 const STEP_MS = 100;
 const OFFER_EVERY_MS = 20;
 
@@ -56,7 +56,7 @@ export class LeaseUnit {
     return this.#started;
   }
 
-  /** As `dropLease`. Resolves when a lease unit that was about to start knows it as well. */
+  /** As `dropLease`, but also covers a lease unit that is still starting. Resolves when that start is over. */
   async drop(): Promise<void> {
     this.#isDropped = true;
     dropLease(this.#service);
@@ -96,7 +96,7 @@ export class LeaseUnit {
   }
 }
 
-/** Returns false if there is no lease unit, which then kills the service. This never blocks, also if the unit is stopped. */
+/** Returns false if no lease unit runs; systemd then stops the service. Never blocks, even if the lease unit is frozen. */
 function send(service: string, line: string): boolean {
   try {
     const fifo = openSync(join(RUN_DIR, service, 'deadlines'), constants.O_WRONLY | constants.O_NONBLOCK);

@@ -14,8 +14,8 @@ export class Slice {
   readonly path: string;
 
   /**
-   * `containers`: the slice inside of it for containers. `freeze` then stops them through that slice. If it used their own cgroups, the
-   * engine would take them for paused, and refuse a start or a health check at that moment.
+   * `containers`: selects the nested slice for containers. `freeze` freezes that slice, and not the cgroups of the containers: otherwise
+   * the engine would consider them paused, and refuse a start or a health check at that moment.
    */
   constructor(service: string, part?: 'containers') {
     const whole = `quorate-${escapeUnitName(service)}`;
@@ -70,7 +70,7 @@ export class Slice {
     try {
       writeFileSync(join(this.path, 'cgroup.kill'), '1', { flag: 'r+' });
     } catch {
-      // See above.
+      // The cgroup does not exist: systemd may remove it at any time.
     }
   }
 }

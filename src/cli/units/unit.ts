@@ -38,7 +38,7 @@ export interface UnitEvents {
 
 /** How often a unit that runs is checked. A host can have many. */
 const LOOK_EVERY_MS = 500;
-/** The next host waits for the end of this one. */
+/** Poll more often while the unit stops, because the next host waits for that. */
 const LOOK_AT_END_EVERY_MS = 100;
 const KILL_EVERY_MS = 10;
 const RESTART_MS = 1000;
@@ -124,7 +124,7 @@ export class UnitGroup implements ChildGroup {
     this.#lookAgain();
   }
 
-  /** At the same moments for all units, so that this process wakes up less often. */
+  /** Schedules the next poll. All units are polled at the same moments, so that this process wakes up less often. */
   #lookAgain(): void {
     if (this.#phase === 'killed') this.#lookSoon(KILL_EVERY_MS);
     else if (this.#phase === 'stopping') this.#lookSoon(LOOK_AT_END_EVERY_MS);
@@ -148,7 +148,7 @@ export class UnitGroup implements ChildGroup {
       if (!this.#slice.hasProcesses && state?.hasEnded === true) {
         if (this.#strays.kill()) return this.#lookSoon(LOOK_AT_END_EVERY_MS);
         if (this.#phase === 'stopping' || this.#phase === 'killed') {
-          // Otherwise, this host would be `degraded` because quorate has killed the unit.
+          // Reset the failed state. Otherwise systemd would call this host `degraded`, because quorate has killed the unit.
           if (state.hasFailed) void systemctl(['reset-failed', this.#work.unit]);
           return this.#end();
         }

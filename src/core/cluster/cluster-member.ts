@@ -18,12 +18,12 @@ export class ClusterMember {
   /** Its last session in the record. */
   session: Session | null = null;
   readonly #list: MemberList;
-  /** When the voters heard it, because they gave it a session. */
+  /** When the voters gave it a session. That counts as a sign of life, because they heard it. */
   readonly #openedAt: MonotonicMs;
 
   // record/: the version of its record, and when it was last sent newer changes.
   recordVersion = 0;
-  /** Since when its record has been older, without getting any newer. */
+  /** Since when its record has been behind that of this agent, without making progress. */
   behindSince: MonotonicMs | null = null;
   changesSentAt: MonotonicMs = LONG_AGO;
   /** If it is a voter: the hash of its record, from its last acknowledgement. */

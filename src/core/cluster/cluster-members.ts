@@ -39,8 +39,8 @@ export class ClusterMembers {
   readonly #byId = new Map<NodeId, ClusterMember>();
   readonly #byTag = new Map<string, ClusterMember>();
   /**
-   * R6: other processes with the id of a member that is alive: its next one after a crash, or one on a copy of its disk. They wait for a session,
-   * and have no vote. One that was replaced stays here until its session ends.
+   * R6: other processes with the id of a live member: its successor after a crash, or a process on a copy of its disk. They wait for a
+   * session, and have no vote. A process that was replaced stays here until its session ends.
    */
   readonly #strangers = new Set<ClusterMember>();
   /** When this agent learned that a session has ended. */
@@ -107,7 +107,7 @@ export class ClusterMembers {
     return now - Math.max(member.freshAt, this.#listeningSince) >= SUSPECT_AFTER * this.#failMs;
   }
 
-  /** R13: for how long the patience of a silent member lasts. */
+  /** R13: the longest time for which a silent member may still use its lease. 0 without a patience. */
   silentMs(now: MonotonicMs): number {
     const extraMs = extraWaitOf(this.#self.record);
     if (extraMs === 0) return 0;
@@ -167,7 +167,7 @@ export class ClusterMembers {
       member = new ClusterMember(id, tag, facts, this.#list, LONG_AGO);
       member.answeredSentAt = step.now;
       member.session = this.#sessionOf(member);
-      // A late packet: a process that is alive knows that its session has ended.
+      // Drop a late packet: if this process were alive, it would know that its session has ended.
       if (member.session !== null && member.session.end !== null && endedSession < member.session.number) return step.refuse('past');
       for (const other of this.#strangers) if (other.id === id && !other.hasSession) this.#remove(other);
       this.#tagged(member);
@@ -182,7 +182,7 @@ export class ClusterMembers {
    * after another process has begun to vote for this id (R13).
    */
   #mayUseId({ id, endedSession, hasSession, hasLostVote }: ClusterMember, now: MonotonicMs): boolean {
-    // It does not know what the other one has promised, and would vote without asking.
+    // It does not know what the other process has promised, and with its session it would vote without asking first.
     if (hasSession && hasLostVote) return false;
     const present = this.#byId.get(id);
     if (present === undefined || present.hasEnded) return true;
@@ -191,7 +191,7 @@ export class ClusterMembers {
     return now - Math.max(present.freshAt, this.#startedAt) >= this.#failMs;
   }
 
-  /** R6: whether another process uses the id of this one. */
+  /** R6: whether another process uses the id of `member`. */
   useOfId(member: ClusterMember, now: MonotonicMs): Recalled['use'] {
     if (this.holds(member) && isVoter(this.#self.record, member.id))
       for (const other of this.#strangers) if (other.id === member.id && other.hasSession) other.hasLostVote = true;
@@ -290,7 +290,7 @@ export class ClusterMembers {
   #put(member: ClusterMember): void {
     const before = this.#byId.get(member.id);
     this.#strangers.delete(member);
-    // Its session is still open, so it may be alive.
+    // The replaced process still has an open session, so it may be alive.
     if (before?.hasSession) this.#strangers.add(before);
     else if (before !== undefined) this.#remove(before);
     this.#byId.set(member.id, member);

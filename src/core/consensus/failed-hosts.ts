@@ -12,9 +12,9 @@ import type { Vote } from '../vote/index.ts';
 export const GATHER_MS = 100;
 
 export interface EndingSessions {
-  /** This voter has not acknowledged them for T_fail. The others have to be asked. */
+  /** The sessions that this voter has not acknowledged for T_fail. The other voters have to be polled about them. */
   readonly silent: readonly Session[];
-  /** Their processes said that they are over. */
+  /** The sessions that their own processes have declared over. */
   readonly said: Change['ends'];
   /** When the next session will count as silent. */
   readonly nextAt: MonotonicMs;
@@ -45,7 +45,7 @@ export function endingSessions(
     const member = members.get(id);
     const leftMs = vote.promisedForMs(session, now) - GATHER_MS;
     if (session.end === null && (member?.endedSession ?? 0) >= number) said.push({ id, how: 'fenced' });
-    // It was stopped before it knew this session.
+    // The process was stopped before it learned that this session had opened.
     else if (session.end === null && members.ofTag(session.tag)?.hasEnded === true) said.push({ id, how: 'stopped' });
     else if (member === members.own && member?.session === session) continue;
     else if (leftMs <= 0) silent.push(session);

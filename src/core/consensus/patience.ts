@@ -26,11 +26,11 @@ export function patienceChange(
     const member = members.ofTag(tag);
     return end !== null || (member !== undefined && now - member.heartbeat.at < fenceMs / 2 && now - member.steadySince >= fenceMs);
   };
-  // A wrong clock ends it early or late. Both are safe.
+  // A wrong clock ends a temporary patience early or late. Both are safe.
   if (untilS > 0 && self.clockS(now) >= untilS && self.hasMajority && record.sessions.every(isBack))
     return { kind: 'set', ms: thenMs, untilS: 0, thenMs };
   if (longestMs === ms) return null;
-  // Safety depends on this, and the acceptors cannot check it. It stays true, because the record of a process never gets older.
+  // All sessions must know the shorter patience: safety depends on it, and acceptors cannot check it. A process never forgets it.
   const isKnown = record.sessions.every(({ tag, end }) => {
     const member = members.ofTag(tag);
     return end !== null || member === members.own || (member?.recordVersion ?? 0) >= version;

@@ -23,7 +23,7 @@ export class MemberList {
   timings: Timings;
   readonly #own: Tag;
   readonly #byTag = new Map<string, Process>();
-  /** Pushed counters only have the lower half of the tag. With equal halves, the last process gets them, which decides nothing. */
+  /** Pushed counters only have the lower half of the tag. If two halves collide, the later process gets the counters, which is safe. */
   readonly #byTagLo = new Map<number, Process>();
   /** Earlier signs of life are not told to others: this agent was paused, perhaps with its clock, so it does not know their age. */
   #awakeSince: MonotonicMs = LONG_AGO;
@@ -95,8 +95,8 @@ export class MemberList {
   }
 
   /**
-   * Handles counters that another agent pushes. Returns those to ask about: their process is not known, or was never heard, so that the first
-   * counter does not show how old it is. `mayGuess`: a higher one after it is enough as a sign of life.
+   * Handles counters that another agent pushes. Returns the tags to ask about: unknown processes, and those that were never heard, because
+   * a first counter does not show its age. `mayGuess`: do not ask about the latter, but wait for a higher counter as a sign of life.
    */
   hearPulses(pulses: readonly Pulse[], { mayGuess }: { readonly mayGuess: boolean }, now: MonotonicMs): readonly number[] {
     const unknown: number[] = [];
@@ -132,7 +132,7 @@ export class MemberList {
     }
   }
 
-  /** If too many are only known from others, the agent that has told most loses one of its processes. */
+  /** If too many processes are only known by hearsay, drops one from the agent that has reported the most. */
   #makeRoom(): void {
     const told = new Map<string, Process[]>();
     let count = 0;

@@ -22,13 +22,13 @@ export class Process {
   clusterHash: number;
   /** Where its packets come from. Null: only others hear it. */
   from: Address | null = null;
-  /** Its next process has the same address, so this one has ended. */
+  /** A later process has the same address, so this process has ended. */
   isReplaced = false;
   /** When its last direct packet arrived. */
   directAt: MonotonicMs = LONG_AGO;
   /** Since when its direct packets have arrived without a long gap. */
   directSince: MonotonicMs = NEVER;
-  /** If only others hear it: the agent that told this one about it. */
+  /** If only others hear it: the agent that reported it. */
   toldBy: Tag | null = null;
   #counter = 0;
   #countedFrom = 0;
@@ -78,7 +78,7 @@ export class Process {
    * look old for minutes.
    */
   hearDirectly(counter: number, now: MonotonicMs): void {
-    // What others have told about its clock can be wrong.
+    // At the first direct packet, discard the estimate of its clock: it came from others, and can be wrong.
     if (this.directAt === LONG_AGO) this.#heardAt = LONG_AGO;
     const isNew = counter > this.#counter;
     this.hear(counter, now);

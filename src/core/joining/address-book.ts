@@ -53,7 +53,7 @@ export class AddressBook {
     this.#tryAt = at(now + this.#delayMs * this.#random.between(0.75, 1.25));
   }
 
-  /** It answers. */
+  /** An agent has answered at this address. */
   found(one: Address): void {
     this.#problems.delete(one);
   }

@@ -14,7 +14,7 @@ import { at, type MonotonicMs, NEVER } from '../time.ts';
 /** In gossip intervals: how long the hosts first listen to each other, and how long each waits for the one before it, in the order of their ids. */
 const LISTEN = 1;
 const TURN = 4;
-/** In T_fail: after a restart, the last process of a host is listed for a while. */
+/** In T_fail: how long a duplicate name is tolerated. After a restart, the previous process of a host stays listed for a while. */
 const TWIN_FAILS = 4;
 
 export class Founding {
@@ -64,7 +64,7 @@ export class Founding {
     const voters = this.#voters(now);
     const founders = [facts, ...this.others(now).map((one) => one.facts)].filter(({ meta }) => meta.canVote);
     const needed = foundersNeeded(seeds.length);
-    // Only voters have to join, so another host could help to create a second cluster.
+    // Require enough voters, too: only voters have to join, so a host without a vote could help to create a second cluster.
     const votersNeeded = Math.max(FOUNDERS_MIN, Math.min(needed, maxVoters - 1));
     const isEnough = facts.meta.canVote && founders.length >= needed && voters.length >= votersNeeded;
     this.#enoughSince = isEnough ? (this.#enoughSince ?? now) : null;

@@ -180,7 +180,7 @@ export class OwnLocks {
       if (assignment.id !== this.#self.id || this.#released.has(assignmentKey(assignment))) continue;
       const own = this.#requestOf(assignment);
       if (own !== undefined) own.assignment ??= assignment;
-      // An operator stopped this lock. When it is started again, this host is as good as the others.
+      // An operator stopped this lock. When it is started again, this host has the same chance as the others.
       if (own !== undefined && noteOf(record, 'stopped', assignment.lock) !== null) own.yields ??= { next: null, isLast: false };
       if (own?.assignment && assignmentKey(own.assignment) === assignmentKey(assignment)) continue;
       // Another request from this host for the same lock gets it first.

@@ -66,7 +66,7 @@ export class ShownMembers {
       if (!ended.has(process) && process.heardAt !== LONG_AGO && isNext) rows.set(name, { session: null, process, isSelf: false });
     }
     const own = rows.get(self.facts.name);
-    // Its last process is not shown, but another host can have its name.
+    // This process replaces the row of its predecessor, but not that of another live host with the same name.
     if (own === undefined || (!own.isSelf && ((own.session ?? own.process)?.id === self.id || !this.#isAlive(own, now))))
       rows.set(self.facts.name, { session: null, process: undefined, isSelf: true });
     return rows;

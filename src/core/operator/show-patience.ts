@@ -35,7 +35,7 @@ function majorityWaitMs(record: ClusterRecord, { self, members, vote }: Parts, n
   return Math.max(0, waits.sort((a, b) => a - b)[majorityOf(record.voters.length) - 1] ?? 0);
 }
 
-/** If this process has never heard a host, it names the latest possible moment. */
+/** The silent hosts, and when their sessions end. For a host that this process has never heard, that is the latest possible time. */
 function silentOf(record: ClusterRecord, { self, members, timings }: Parts, waitMs: number, now: MonotonicMs): PatienceView['silent'] {
   return record.sessions.flatMap(({ id, tag, name, end }) => {
     const member = members.ofTag(tag);

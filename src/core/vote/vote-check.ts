@@ -27,7 +27,7 @@ export class VoteCheck {
   readonly #failMs: number;
   /** What each member last said about the use of this id, and when. */
   readonly #uses = new Map<NodeId, { readonly use: Recalled['use']; readonly at: MonotonicMs }>();
-  /** For each voter: the two processes that reported the most writes. The newer ones could be of an old disk, so they must not displace these. */
+  /** For each voter: the two processes with the highest write counts. A newer process may run on an old disk, so it must not displace them. */
   readonly #writes = new Map<NodeId, readonly { readonly tag: Tag; readonly count: number }[]>();
   /** The most writes of this voter that others remember. */
   #writesKnown = 0;
@@ -92,7 +92,7 @@ export class VoteCheck {
     if (!sameTag(tag, this.#self.tag) || this.#self.session !== null) return;
     // Late answers also count, because some voters of the first majority may have restarted and remember nothing.
     if (this.#voters.includes(from)) this.#writesKnown = Math.max(this.#writesKnown, writeCount);
-    // But another process that was heard then may have ended.
+    // Late answers about the use of the id do not count, because the other process may have ended since.
     const askedAt = at(now - (this.#self.stamp(now) - asked) * TICK_MS);
     if (now - askedAt < this.#failMs) this.#uses.set(from, { use, at: askedAt });
     this.#consider(now);
@@ -132,7 +132,7 @@ export class VoteCheck {
     this.#diskWrites.writeCount = Math.max(this.#diskWrites.writeCount, this.#writesKnown);
     const heardSince = [...this.#uses.keys()].map((id) => Math.min(now, this.#members.get(id)?.directSince ?? now));
     if (this.#wasInUse) this.#vote.countFrom(now);
-    // Until this process heard the voters, it could not learn that another one supports leases.
+    // Until this process heard the voters, it could not know whether another process with its id supported leases.
     else if (!this.#vote.isOwn) this.#vote.countFrom(at(Math.max(now - this.#failMs, ...heardSince)));
     this.#vote.begin();
     this.#wasInUse = false;

@@ -51,7 +51,7 @@ export class Vote {
   readonly #parts: Dependencies;
   /** By process: its newest acknowledged counter, when that arrived, and when the last one arrived for which its lease was supported. */
   readonly #acknowledged = new Map<string, { counter: number; heardAt: number; supportedAt: number }>();
-  /** R13: the last support that this voter has forgotten. The patience may already be longer than this voter knows. */
+  /** R13: the time of the latest support that was dropped from `#acknowledged`. The patience may be longer than this voter knows. */
   #forgottenAt: number = LONG_AGO;
   /** What a proposer was promised. It is on disk. */
   #state: AcceptorState;
@@ -86,7 +86,7 @@ export class Vote {
     this.#parts.diskWrites.isCounting = true;
   }
 
-  /** All waits begin then at the earliest: this vote is new, or another process has used it. */
+  /** Starts all waits at `since` at the earliest, because this vote is new, or another process has used it. */
   countFrom(since: MonotonicMs): void {
     this.#since = at(Math.max(this.#since, since));
   }
@@ -110,19 +110,19 @@ export class Vote {
     const { self, replica } = this.#parts;
     const { record, newest } = replica;
     if (!this.isValid || record === null || newest === null) return null;
-    // R10: it could not read the record, so it must not run anything.
+    // R10: the member could not read the record, so it must not run anything.
     if (level < levelOf(newest.notes)) return null;
     const known = sessionOf(newest, id);
     const isOpen = known !== null && sameTag(known.tag, tag);
     const answer = { tag, counter, epoch: record.epoch };
-    // R2: it may not know yet that its session is open, and support for it would count later. So it gets none, whatever it names.
+    // R2: support no session of this member, whichever it names. It may not know yet that its session is open, and use the support later.
     if (isOpen && this.#isEnding(id, now)) return { ...answer, session: 0 };
     const last = this.#acknowledged.get(keyOf(tag)) ?? this.#add(tag, now);
     // Older counters extend no lease beyond that of the newest one.
     if (counter > last.counter) Object.assign(last, { counter, heardAt: now });
-    // This record may be older than the session.
+    // The session may have opened in a version that this voter does not have yet.
     const mayBeOpen = session > newest.version || (isOpen && known.number === session);
-    // R3: another process may run on a copy of this disk, and get the vote when the others no longer hear this one.
+    // R3: give no support without a session and a majority: a process on a copy of this disk could get the vote of this voter.
     if (!mayBeOpen || self.session === null || !self.isHeardByMajority) return { ...answer, session: 0 };
     last.supportedAt = last.heardAt;
     return { ...answer, session };
@@ -134,7 +134,7 @@ export class Vote {
     return Math.max(this.waitsMs(now), heardAt + this.#parts.timings.failMs - now, supportedAt + this.#silenceMs - now);
   }
 
-  /** The same for all sessions. R13: a host may have lost its lease just now, because it has heard of a shorter patience. */
+  /** For how long this voter lets no silent session end. R13: a host may just have lost its lease by learning of a shorter patience. */
   waitsMs(now: MonotonicMs): number {
     const { replica, timings } = this.#parts;
     return Math.max(0, this.#since + this.#silenceMs - now, replica.patienceSince + timings.failMs - now);
@@ -175,7 +175,7 @@ export class Vote {
   /** R7: how long this voter still rejects a change of the voters. */
   dwellLeftMs(now: MonotonicMs): number {
     const { replica, timings } = this.#parts;
-    // A lease of an earlier epoch also needed the only voter, which has moved on.
+    // A single voter need not wait: each lease of an earlier epoch needed its support, and it no longer gives that.
     if (replica.newest?.voters.length === 1) return 0;
     return Math.max(0, timings.dwellMs + extraWaitOf(replica.record) - (now - Math.max(replica.epochSince, this.#since)));
   }
@@ -215,7 +215,7 @@ export class Vote {
     if (applyChange(record, change).kind === 'refused') return false;
     const silent = silentIn(change);
     const isEarly = silent.some((id) => this.#isPromised(id, record, step.now));
-    // R2: another voter may have accepted this, and then nothing else can be decided. So the promises are not renewed, and this succeeds soon.
+    // R2: another voter may have accepted this, and then nothing else can be decided. Stop renewing the promises, so that a retry succeeds.
     if (isEarly) this.#disputed = { version, ids: silent, until: step.now + DISPUTED_FAILS * this.#parts.timings.failMs };
     if (isEarly || (change.voters !== null && this.dwellLeftMs(step.now) > 0)) return false;
     this.#state = { version, promised: ballot, accepted: { ballot, change } };
