@@ -97,7 +97,7 @@ describe('the sources of settings', () => {
   test('ignore variables of hooks and Kubernetes', async () => {
     const kubernetes = { QUORATE_SERVICE_HOST: '10.0.0.1', QUORATE_UI_PORT: 'tcp://10.0.0.1:80', QUORATE_UI_PORT_80_TCP_ADDR: '10.0.0.1' };
     const { err } = await run('config check', { env: { QUORATE_EVENT: 'sync', QUORATE_TOKEN: '3', ...kubernetes } });
-    expect(err).toBe('the settings are valid; there is no file in --config or QUORATE_CONFIG\n');
+    expect(err).toBe('the settings are valid; no file was checked, because --config and QUORATE_CONFIG are not set\n');
   });
 });
 

@@ -24,7 +24,7 @@ export const commands = [
       for (const warning of environmentWarnings(io.env)) io.err.write(`${escapeText(warning)}\n`);
       io.err.write(
         configFile === null
-          ? 'the settings are valid; there is no file in --config or QUORATE_CONFIG\n'
+          ? 'the settings are valid; no file was checked, because --config and QUORATE_CONFIG are not set\n'
           : `the settings are valid, including ${configFile}\n`,
       );
       return EXIT.done;

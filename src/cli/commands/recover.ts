@@ -30,7 +30,7 @@ export async function handler(line: Args<typeof builder>): Promise<number> {
     throw new Failure(
       EXIT.usage,
       `recover: name all voters that are lost for good. These do not answer: ${silent.sort().join(', ') || 'none'}`,
-      `first try to start them again. Otherwise the cluster continues with the state of ${name}: quorate recover ${silent.join(' ')}`,
+      `first try to start them again. If that is impossible, continue with the state of ${name}: quorate recover ${silent.join(' ')}`,
     );
   }
   // The agent cannot know this: a host without a network looks the same as one that is destroyed.

@@ -125,7 +125,7 @@ async function mustBelongToRoot(paths: readonly string[]): Promise<void> {
   const all = open.join(' ');
   if (all !== '')
     throw new Error(
-      `other users than root can change what Compose starts, and so could become root: chown root ${all} && chmod go-w ${all}`,
+      `users other than root can change what Compose starts, and so could become root: chown root ${all} && chmod go-w ${all}`,
     );
 }
 

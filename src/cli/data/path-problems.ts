@@ -63,7 +63,7 @@ function unsafeParent(path: string): string | null {
     const isSticky = above !== parent && (mode & 0o1000) !== 0;
     if (!isOwn || ((mode & 0o022) !== 0 && !isSticky)) {
       const better = `/srv/${path.split('/').at(-1)}`;
-      return `other users than root can change ${above}, and so could become root. Move the data: mv ${path} ${better}, and use ${better}`;
+      return `users other than root can change ${above}, and so could become root. Move the data: mv ${path} ${better}, then use the new path`;
     }
     if (above === '/') return null;
   }

@@ -196,7 +196,7 @@ function memberDescription(
   const next = {
     alive: [],
     suspect: [`check that ${address} can be reached by UDP and TCP`],
-    failed: [`start the host and its agent, and see there: systemctl status quorate; if it is gone for good: quorate leave ${name}`],
+    failed: [`start the host, and check its agent: systemctl status quorate; if the host is gone for good: quorate leave ${name}`],
     left: [],
     stopped: voter && quorum?.canLose === 0 ? ['start it again: no other voter can be lost until then'] : [],
   };

@@ -9,7 +9,7 @@ export function patienceText({ patience, lease, time }: StatusJson): string {
   const leftMs = Math.max(0, Date.parse(until ?? time) - Date.parse(time));
   const lasts = leftMs === 0 ? 'until all hosts answer' : `for another ${exactDuration(leftMs)} (until ${timeOfDay(until ?? time)})`;
   const end = until === null ? '' : ` ${lasts}, then ${exactDuration(thenMs)}`;
-  const why = isKnown ? '' : ', until all hosts know that the patience is shorter now';
+  const why = isKnown ? '' : '. That time gets shorter when all hosts know the new patience';
   const stops = `Without a majority, services stop after ${exactDuration(lease.fenceMs + ms)}.`;
   return `Patience ${exactDuration(ms)}${end}. ${stops} If a host fails, they start elsewhere after ${exactDuration(failoverMs)}${why}.`;
 }

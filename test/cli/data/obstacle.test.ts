@@ -34,9 +34,9 @@ test('data in a directory of another user is refused', () => {
   symlinkSync(home, `${home}-link`);
   expect(dataObstacle(`${home}-link/inner/data`)).toContain(`leads through a link: use ${home}/inner`);
   chmodSync(home, 0o777);
-  expect(dataObstacle(data)).toContain(`other users than root can change ${home}, and so could become root`);
+  expect(dataObstacle(data)).toContain(`users other than root can change ${home}, and so could become root`);
   if (process.getuid?.() !== 0) return;
   chmodSync(home, 0o755);
   chownSync(home, 65534, 65534);
-  expect(dataObstacle(data)).toContain(`other users than root can change ${home}`);
+  expect(dataObstacle(data)).toContain(`users other than root can change ${home}`);
 });
