@@ -276,7 +276,7 @@ describeMachines('services on three machines', () => {
     await addServices(['old'], machines.all, 'run = "exec /mnt/share/record renamed"');
     const holder = await runs.started('renamed');
     // A supervisor that has not read the old name yet cannot know that the file was renamed.
-    await holder.waitFor('[ "$(quorate status old | grep -cE "^m[0-9]")" -ge 3 ]');
+    await holder.waitFor('[ "$(quorate status old | grep -cE "^m[0-9].* (running|waiting) ")" = 3 ]');
     const renamedAtMs = Date.now();
     for (const machine of [...machines.all.filter((one) => one !== holder), holder]) {
       expect(runs.holderOf('renamed')).toBe(holder);
