@@ -75,6 +75,13 @@ test('a device that reports every second does not keep the voters busy', async (
   expect(jobsOf(all[0]!).list()[0]!.ageS).toBeLessThan(10);
 });
 
+test('two hosts that get the same report at once both accept it', async () => {
+  const { cluster, all } = started();
+  const results = all.slice(1).map((agent) => jobsOf(agent).report('backup', true));
+  cluster.pass(2000);
+  expect(await Promise.all(results)).toEqual([{ kind: 'done' }, { kind: 'done' }]);
+});
+
 test('the number of jobs is limited', async () => {
   const { report } = started();
   for (let i = 0; i < 128; i++) await report(0, `job-${i}`);

@@ -28,8 +28,6 @@ class Cluster {
   readonly aheadMs = new Map<string, number>();
   /** The services of each host. */
   readonly services = new Map<string, readonly ServiceJson[]>();
-  /** Sessions that only their own host knows yet. */
-  readonly ownSessions = new Map<string, number>();
   /** The host that a host does not list. */
   readonly unlisted = new Map<string, string>();
 
@@ -44,7 +42,6 @@ class Cluster {
     const { peers } = this;
     const view = () =>
       peers.viewOf(name, {
-        sessionNumber: this.ownSessions.get(name) ?? peers.member(name).sessionNumber,
         members: () => peers.seenBy(name).filter((one) => one.name !== this.unlisted.get(name)),
       });
     const { nowMs, bootMs } = this.time;
@@ -296,15 +293,6 @@ test('hosts that all start at once soon know which services the others have', ()
   cluster.peers.members = all;
   cluster.time.pass(15_000);
   for (const name of ['n1', 'n2']) expect(cluster.shownBy(name)).toEqual(['null service-differs']);
-});
-
-test('a report arrives while the session of its host changes, although the other host still lists the old one', () => {
-  const cluster = new Cluster('n1', 'n2');
-  cluster.time.pass(MINUTE_MS);
-  cluster.ownSessions.set('n2', 7);
-  cluster.services.set('n2', [serviceJson()]);
-  cluster.time.pass(10_000);
-  expect(cluster.reports.get('n1')!.hasService('web')).toBe(true);
 });
 
 test('a report that is lost, or comes from a host that is not listed yet, is repeated within seconds', () => {
