@@ -34,7 +34,7 @@ export interface DriverPorts {
   readonly onMistake?: (thrown: unknown) => void;
 }
 
-/** To one address, so that a malicious member cannot make this agent flood another host. It needs 15, and four for each change of locks. */
+/** The limit for each address, so that a malicious member cannot use this agent to flood another host. Normal traffic is far below it. */
 export const DATAGRAMS_A_SECOND = 1000;
 /** The maximum number of pending commands. Some take long, and their clients may be gone. */
 const COMMANDS_MAX = 1024;

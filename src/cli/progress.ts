@@ -35,7 +35,7 @@ export async function waiting<T>({ err }: Io, what: () => string, mostMs: number
   }
 }
 
-/** Calls `look` until it returns null instead of what is still missing, which the progress line shows. Returns that if the time is over. */
+/** Polls `look` until it returns null. Any other result is shown as progress, and the last one is returned after a timeout. */
 export function waitFor(io: Io, mostMs: number, look: (leftMs: number) => Promise<string | null>): Promise<string | null> {
   const endsAtMs = performance.now() + mostMs;
   let missing: string | null = 'asking the agent';

@@ -155,7 +155,7 @@ export class HostLocks implements LockSource {
         const turn = turns.find(({ token }) => token === run);
         if (turn === undefined || turn.isLost) return turn !== undefined;
         if (turn.to === null) continue;
-        // If a program has failed, only the agent of its host knows that.
+        // Only the host of the job knows if its program has failed. Ask it directly, so that a missing answer is an error, and is retried.
         const there = await this.#reader.lockPast(name, turn.member);
         return there.turns.some(({ token, isLost }) => token === run && isLost);
       } catch (error) {

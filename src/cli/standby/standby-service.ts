@@ -211,7 +211,12 @@ export class StandbyService implements SupervisedService {
     const path = `/proc/${Number(pid)}`;
     const isOwn = statSync(path, { throwIfNoEntry: false })?.uid === statSync(this.#socket.path).uid;
     if (!isOwn || readText(`${path}/cgroup`).includes('/quorate.slice/'))
-      throw new HttpError(400, 'invalid-body', 'pid is no process of this user, or it belongs to a service', 'for example: {"pid":4711}');
+      throw new HttpError(
+        400,
+        'invalid-body',
+        'this process belongs to another user or to a service, or does not exist',
+        'for example: {"pid":4711}',
+      );
     writeFileSync(join(this.#slice.path, this.file.unit!, 'cgroup.procs'), `${Number(pid)}`, { flag: 'r+' });
   }
 

@@ -6,7 +6,7 @@ import { type Checker, taggedEnvelope } from './checker.ts';
 
 export class DurableSession implements Checker {
   readonly rule = 'id-durable-before-said';
-  /** Of the present process of each host. */
+  /** The tag of the running agent on each host. */
   readonly #tags: Tag[] = [];
 
   started(host: Host): void {
