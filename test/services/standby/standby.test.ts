@@ -24,7 +24,7 @@ const { root, paths } = await vi.hoisted(async () => {
   return { root, paths: { RUN_DIR: in_('run'), STANDBY_DIR: in_('sockets'), CGROUPS: in_('cgroups'), LINKS: in_('links') } };
 });
 vi.mock('../../../src/services/systemd/paths.ts', () => paths);
-const { StandbyService } = await import('../../../src/addons/postgresql/standby-service.ts');
+const { StandbyService } = await import('../../../src/services/standby/standby-service.ts');
 const { hasLease, LeaseUnit } = await import('../../../src/services/systemd/lease-unit.ts');
 
 const SLICE = join(root, 'cgroups/quorate.slice/quorate-main.slice');
@@ -58,7 +58,7 @@ function runPostgres(state: number): void {
   writeFileSync(join(SLICE, 'cgroup.procs'), `${pid}\n`);
 }
 
-const IS_STANDBY = join(import.meta.dirname, '../../../src/addons/postgresql/package/usr/lib/patroni-quorate/is-standby');
+const IS_STANDBY = join(import.meta.dirname, '../../../src/patroni/usr/lib/patroni-quorate/is-standby');
 const FILE = {
   ...{ name: 'main', unit: 'patroni.service', command: null, isStandby: true, addresses: [], check: null, prefer: [], data: null },
   ...{ stopMs: 3000, orReboot: false, compose: null, standbyCheck: `perl ${IS_STANDBY} ${SLICE}`, hash: 'a', startHash: 'a' },

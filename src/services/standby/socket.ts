@@ -9,7 +9,7 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { listenOnUnixSocket } from '../../agent/index.ts';
 import { errorReply, HttpError } from '../../api/http-error.ts';
 import { OperationalError } from '../../base/errors.ts';
-import { STANDBY_DIR } from '../../services/systemd/paths.ts';
+import { STANDBY_DIR } from '../systemd/paths.ts';
 
 export interface StandbyAnswer {
   readonly status: number;

@@ -1,8 +1,8 @@
 // What `quorate status` shows of a Patroni cluster.
 
 import { expect, test } from 'vitest';
-import { Health } from '../../../src/addons/postgresql/health.ts';
 import type { StandbyJson } from '../../../src/api-types.ts';
+import { Health } from '../../../src/services/standby/health.ts';
 
 const STATE: StandbyJson = {
   ...{ version: 9, host: 'n1', leader: { host: 'n1', address: null, token: 7 }, members: [] },

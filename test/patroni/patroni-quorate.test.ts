@@ -1,4 +1,4 @@
-// The command `patroni-quorate` runs as root, in directories that can belong to the user postgres. test/addons/postgresql/soak/patroni.test.ts tests the rest.
+// The command `patroni-quorate` runs as root, in directories that can belong to the user postgres. test/soak/patroni.test.ts tests the rest.
 
 import { spawnSync } from 'node:child_process';
 import {
@@ -16,9 +16,9 @@ import {
 } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { temporaryDir } from '../../support/temporary.ts';
+import { temporaryDir } from '../support/temporary.ts';
 
-const SCRIPT = join(import.meta.dirname, '../../../src/addons/postgresql/package/usr/bin/patroni-quorate');
+const SCRIPT = join(import.meta.dirname, '../../src/patroni/usr/bin/patroni-quorate');
 /** Defines the functions of the script. It needs neither Patroni nor YAML for this test. */
 const DEFINE = `
 import sys, types
@@ -229,7 +229,7 @@ test.skipIf(spawnSync('dpkg-deb', ['--version']).status !== 0 || process.getuid?
   () => {
     const directory = temporaryDir();
     const [folders, host] = [join(directory, 'folders'), join(directory, 'host')];
-    cpSync(join(import.meta.dirname, '../../../src/addons/postgresql/package'), folders, { recursive: true });
+    cpSync(join(import.meta.dirname, '../../src/patroni'), folders, { recursive: true });
     const control = join(folders, 'DEBIAN/control');
     writeFileSync(control, `${readFileSync(control, 'utf8').replace('VERSION', '1')}Maintainer: test\nVersion: 1\nArchitecture: all\n`);
     const deb = join(directory, 'patroni.deb');
@@ -274,7 +274,7 @@ def attempt(method, *args):
 `;
 
 function runPlugin(code: string, ...args: readonly string[]): string {
-  const plugin = join(import.meta.dirname, '../../../src/addons/postgresql/package/usr/lib/python3/dist-packages/patroni/dcs/quorate.py');
+  const plugin = join(import.meta.dirname, '../../src/patroni/usr/lib/python3/dist-packages/patroni/dcs/quorate.py');
   const { stdout, stderr } = spawnSync('python3', ['-c', `${PLUGIN}${code}`, plugin, ...args], { encoding: 'utf8' });
   expect(stderr).toBe('');
   return stdout;

@@ -6,9 +6,9 @@ import { loadavg } from 'node:os';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, afterEach, beforeAll, expect, onTestFailed, test } from 'vitest';
-import { DATABASE_MACHINES, Database } from '../../../support/machines/database.ts';
-import { describeMachines, type Machine, Machines } from '../../../support/machines/index.ts';
-import { readPage } from '../../../support/markdown.ts';
+import { DATABASE_MACHINES, Database } from '../support/machines/database.ts';
+import { describeMachines, type Machine, Machines } from '../support/machines/index.ts';
+import { readPage } from '../support/markdown.ts';
 
 interface Fault {
   readonly title: string;
@@ -140,7 +140,7 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     const { machines, database } = get();
     const client = machines.all[3]!;
     const hosts = machines.all.slice(0, 3).map(({ address }) => address);
-    const page = readFileSync(join(import.meta.dirname, '../../../../src/manual/postgresql.md'), 'utf8');
+    const page = readFileSync(join(import.meta.dirname, '../../src/manual/postgresql.md'), 'utf8');
     const settings = /psql 'host=\S+ user=\S+ dbname=\S+ ([^']+)'/.exec(page)![1]!.replace(/\s+/g, ' ');
     const run = `PGPASSWORD=client psql "host=${hosts} user=client dbname=postgres ${settings}" --command`;
     const primary = await database.complete();
@@ -429,7 +429,7 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     expect(await second.run('ls /var/lib/postgresql/17')).toBe('main\nshop\n');
 
     // The way back, as in the manual.
-    const { blocks } = readPage(readFileSync(join(import.meta.dirname, '../../../../src/manual/postgresql.md'), 'utf8'));
+    const { blocks } = readPage(readFileSync(join(import.meta.dirname, '../../src/manual/postgresql.md'), 'utf8'));
     const { text: back } = blocks.find(({ text }) => text.includes('postgresql.conf.old'))!;
     await second.run(`patronictl switchover --force --candidate ${first.name}`);
     await first.waitFor(`patronictl list | grep "${second.name} .* Standby .* streaming"`);

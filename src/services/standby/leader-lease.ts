@@ -11,18 +11,18 @@ import { readText } from '../../base/text-file.ts';
 import { after } from '../../base/time.ts';
 import { Failure } from '../../cli/failure.ts';
 import { HOST_CLOCKS } from '../../client/deadline.ts';
-import { addressedStarter } from '../../services/address/parse-address.ts';
-import type { ChildGroup, ChildHooks } from '../../services/run/group.ts';
-import type { KernelFence } from '../../services/run/kernel-fence.ts';
-import { LeaseLink } from '../../services/run/lease-link.ts';
-import { type RunResult, Supervisor } from '../../services/run/supervisor.ts';
-import { KILL_RESERVE_MS, LOOK_EVERY_MS, type ServiceParts } from '../../services/service.ts';
-import type { ServiceFile } from '../../services/service-file.ts';
-import { SLICE_VARIABLE } from '../../services/systemd/containers.ts';
-import { dropLease, LeaseUnit } from '../../services/systemd/lease-unit.ts';
-import { RUN_DIR } from '../../services/systemd/paths.ts';
-import { Slice } from '../../services/systemd/slice.ts';
-import { endLeftover } from '../../services/systemd/unit.ts';
+import { addressedStarter } from '../address/parse-address.ts';
+import type { ChildGroup, ChildHooks } from '../run/group.ts';
+import type { KernelFence } from '../run/kernel-fence.ts';
+import { LeaseLink } from '../run/lease-link.ts';
+import { type RunResult, Supervisor } from '../run/supervisor.ts';
+import { KILL_RESERVE_MS, LOOK_EVERY_MS, type ServiceParts } from '../service.ts';
+import type { ServiceFile } from '../service-file.ts';
+import { SLICE_VARIABLE } from '../systemd/containers.ts';
+import { dropLease, LeaseUnit } from '../systemd/lease-unit.ts';
+import { RUN_DIR } from '../systemd/paths.ts';
+import { Slice } from '../systemd/slice.ts';
+import { endLeftover } from '../systemd/unit.ts';
 
 /** Why this host did not get the lock. `problem`: as in the answer to the unit. */
 export interface NotHeld {

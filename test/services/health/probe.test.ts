@@ -4,7 +4,7 @@ import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { type CheckTest, startProbe } from '../../src/services/health/probe.ts';
+import { type CheckTest, startProbe } from '../../../src/services/health/probe.ts';
 
 const PATIENCE_MS = 10_000;
 
