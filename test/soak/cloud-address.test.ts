@@ -1,4 +1,4 @@
-// `quorate help cloud-address` on two hosts. A third machine votes, and is a stand-in for the providers.
+// `quorate help recipes` on two hosts. A third machine votes, and is a stand-in for the providers.
 
 import { expect, test } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
@@ -46,7 +46,7 @@ describeMachines('an address of a provider', () => {
       await writeFile(host, '/etc/systemd/system/quorate-service@floating-ip.service.d/api.conf', endpoint);
       await host.run('systemctl daemon-reload; systemd-run python3 -m http.server 80');
       await host.waitFor('curl --fail http://127.0.0.1/');
-      for (const name of ['floating-ip', 'elastic-ip']) await createExample(host, 'cloud-address', `/etc/quorate/services/${name}.toml`);
+      for (const name of ['floating-ip', 'elastic-ip']) await createExample(host, 'recipes', `/etc/quorate/services/${name}.toml`);
       // Both begin on m1.
       await provider.waitFor('grep m1 /mnt/share/floating-ip && grep m1 /mnt/share/elastic-ip');
     }

@@ -1,4 +1,4 @@
-// `quorate help nomad` and `quorate help swarm`: the worker never runs twice when its host is cut off. m3 is the server or manager.
+// Nomad and Swarm in `quorate help recipes`: the worker never runs twice when its host is cut off. m3 is the server or manager.
 
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -68,8 +68,8 @@ describeMachines('exactly one instance', () => {
     }
     const atServer = `export NOMAD_ADDR=http://${server.address}:4646; cd /root`;
     await server.waitFor(`${atServer}; [ $(nomad node status | grep --count ready) = 2 ]`, 120_000);
-    await writeFile(server, '/root/worker.nomad', exampleOf('nomad', 'job "worker"'));
-    const [submit, look] = exampleOf('nomad', 'nomad job run').split('\n');
+    await writeFile(server, '/root/worker.nomad', exampleOf('recipes', 'job "worker"'));
+    const [submit, look] = exampleOf('recipes', 'nomad job run').split('\n');
     await server.run(`${atServer}; ${submit}`);
     await server.waitFor(look!);
     await cutOffHolder(runs);
@@ -92,7 +92,7 @@ describeMachines('exactly one instance', () => {
     for (const host of [m1, m2]) await host.run(`docker swarm join --token ${token} ${manager.address}`);
     // There is no registry and no bridge, and the worker records its runs in the shared directory.
     const here = '--no-resolve-image --detach --network host --mount type=bind,src=/mnt/share,dst=/mnt/share';
-    const [create, look] = exampleOf('swarm', 'docker service create').split(/(?<!\\)\n/);
+    const [create, look] = exampleOf('recipes', 'docker service create').split(/(?<!\\)\n/);
     await manager.run(create!.replace('--init', `--init ${here}`));
     await manager.waitFor(look!);
     await cutOffHolder(runs);

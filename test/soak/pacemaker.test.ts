@@ -1,4 +1,4 @@
-// `quorate help replace-pacemaker`: a web server with its address moves from a real Pacemaker cluster to quorate.
+// `quorate help migrate`: a web server with its address moves from a real Pacemaker cluster to quorate.
 
 import { expect, test } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
@@ -35,7 +35,7 @@ commit
 END`;
 
 const ASK = 'curl --silent --fail --max-time 2 http://10.77.0.100/';
-const step = (part: string): string => exampleOf('replace-pacemaker', part).replaceAll('10.0.0.', '10.77.0.');
+const step = (part: string): string => exampleOf('migrate', part).replaceAll('10.0.0.', '10.77.0.');
 
 describeMachines('a group of Pacemaker', () => {
   test('becomes a service, which moves when its host loses power', async () => {
@@ -54,9 +54,9 @@ describeMachines('a group of Pacemaker', () => {
 
     await machines.createCluster();
     await m1.run(step('crm_attribute'));
-    await Promise.all(all.map((host) => host.run(step('systemctl disable'))));
+    await Promise.all(all.map((host) => host.run(step('systemctl disable --now pacemaker'))));
     for (const host of all) expect(await host.run('ip address; systemctl is-active nginx || true')).not.toMatch(/10\.77\.0\.100|^active/m);
-    await m1.run(step('quorate services add'));
+    await m1.run(step('quorate services add web'));
     expect(await m2.waitFor(ASK)).toBe('m1\n');
 
     const file = '/etc/quorate/services/web.toml';

@@ -132,7 +132,7 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     await measure('the primary stands still', database, pausedAtMs);
     await primary.resume();
     await database.complete();
-    // Before the guard can kill PostgreSQL, a program on the same host can still write for a moment: help lease.
+    // Before the guard can kill PostgreSQL, a program on the same host can still write for a moment: help partitions.
     await database.forgetLocalWrites(primary);
   });
 

@@ -1,4 +1,4 @@
-// `quorate help reboots`: unattended-upgrades installs an update on three machines, and they reboot one at a time.
+// `quorate help recipes`: unattended-upgrades installs an update on three machines, and they reboot one at a time.
 
 import { expect, test, vi } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
@@ -28,15 +28,15 @@ describeMachines('hosts with unattended-upgrades', () => {
     const machines = await newMachines(3, { packages: ['unattended-upgrades'] });
     const { all } = machines;
     const update = async (host: Machine): Promise<void> => {
-      await createExample(host, 'reboots', '/usr/local/sbin/reboot-in-turn');
-      await createExample(host, 'reboots', '/etc/systemd/system/reboot-in-turn.service');
+      await createExample(host, 'recipes', '/usr/local/sbin/reboot-in-turn');
+      await createExample(host, 'recipes', '/etc/systemd/system/reboot-in-turn.service');
       await writeFile(host, '/etc/systemd/system/reboot-in-turn.service.d/often.conf', '[Service]\nRestartSec=3s\n');
       await host.run(OFFER_UPDATE);
       await host.run('unattended-upgrade && test -e /run/reboot-required');
     };
     await Promise.all(all.map(update));
     await machines.createCluster();
-    await Promise.all(all.map((host) => host.run(exampleOf('reboots', 'systemctl enable'))));
+    await Promise.all(all.map((host) => host.run(exampleOf('recipes', 'systemctl enable --now reboot-in-turn'))));
 
     // A machine that reboots is off until the test boots it.
     const isOn = async (host: Machine): Promise<boolean> => (await host.run('echo on').catch(() => null)) !== null;

@@ -131,7 +131,7 @@ describeMachines('services on three machines', () => {
     await holder.resume();
     const lastAtMs = (): number => runs.of('paused').find(({ host }) => host === holder.name)!.lastAtMs;
     await until(() => lastAtMs() < Date.now() - 2000, 'it is dead', 90_000);
-    // No program can prevent this: help lease explains why no packet leaves the host in this time.
+    // No program can prevent this: help partitions explains why no packet leaves the host in this time.
     process.stderr.write(
       `After a pause of the machine, the service ran for another ${Math.max(0, lastAtMs() - resumedAtMs).toFixed()} ms\n`,
     );
