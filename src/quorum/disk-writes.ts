@@ -1,9 +1,7 @@
 // Delays messages until the state that they depend on is on disk (R5): a continuation runs when everything up to its call has been
 // written. There is one write at a time, started at the end of a step. Changes in the meantime are combined into the next write.
 
-import type { Step } from './step.ts';
-
-export type Continuation = (later: Step) => void;
+import type { Continuation, Step } from './step.ts';
 
 /** The maximum number of waiting continuations, in case the disk hangs. */
 const WAITING_MAX = 1000;

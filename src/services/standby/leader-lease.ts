@@ -11,7 +11,7 @@ import { readText } from '../../base/text-file.ts';
 import { after } from '../../base/time.ts';
 import { Failure } from '../../cli/failure.ts';
 import { HOST_CLOCKS } from '../../client/deadline.ts';
-import { addressedStarter } from '../address/parse-address.ts';
+import { addressedStarter } from '../address/floating-ip.ts';
 import type { ChildGroup, ChildHooks } from '../run/group.ts';
 import type { KernelFence } from '../run/kernel-fence.ts';
 import { LeaseLink } from '../run/lease-link.ts';
