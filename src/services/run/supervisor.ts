@@ -39,8 +39,6 @@ export interface SupervisorParts {
   readonly killReserveMs?: number;
   /** This host is reset if a process survives (reset.ts). Then half of T_stop is reserved. */
   readonly orReboot?: boolean;
-  /** Called before a planned end, during which the lease continues. The command is stopped when this has resolved. */
-  readonly beforeEnd?: () => Promise<void>;
   /** How often the clock that includes suspend is checked, because timers stop while the machine is suspended. */
   readonly lookEveryMs?: number;
   /** Tells whether the command has received this signal as well. */
@@ -83,7 +81,6 @@ export class Supervisor {
   /** Why the last renewal had no answer. */
   #silence: string | null = null;
   #stoppedAt: Moment | null = null;
-  #isEnding = false;
   /** When the lease was lost. T_stop counts from then. */
   #lostAt: Moment | null = null;
   #lookedAt: Moment | null = null;
@@ -114,15 +111,8 @@ export class Supervisor {
     this.#silence = null;
     this.#deadline.extend(sentAt, line.remainingMs);
     if (this.#phase === 'waiting') this.#start(line);
-    if (line.mustEnd !== undefined) this.#stopSoon({ kind: 'stopped', cause: 'lease', reason: line.mustEnd });
+    if (line.mustEnd !== undefined) this.#stop({ kind: 'stopped', cause: 'lease', reason: line.mustEnd });
     this.#look();
-  }
-
-  #stopSoon(why: Extract<RunResult, { kind: 'stopped' }>): void {
-    const { beforeEnd } = this.#parts;
-    if (beforeEnd === undefined) return this.#stop(why);
-    if (!this.#isEnding) void beforeEnd().finally(() => this.#stop(why));
-    this.#isEnding = true;
   }
 
   /** The agent did not answer. The command continues until the deadline. */

@@ -5,10 +5,8 @@
 // Containers of Docker are no such processes, because its daemon starts them (containers.ts).
 
 import { createHash } from 'node:crypto';
-import { closeSync, mkdirSync, openSync, readdirSync, readSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { closeSync, openSync, readdirSync, readSync } from 'node:fs';
 import { readText } from '../../base/text-file.ts';
-import { Slice } from './slice.ts';
 
 /** Podman starts it for the first container with a network, and all other containers of the host use it, too. */
 const SHARED = 'aardvark-dns';
@@ -48,21 +46,6 @@ export class Strays {
   }
 }
 
-/** Moves such processes back, so that the whole service stands still for a copy of its data. */
-export function gatherStrays(service: string): void {
-  const { path, name } = new Slice(service);
-  const strays = markedProcesses(service).filter((id) => !readProc(id, 'cgroup').includes(`/${name}/`));
-  if (strays.length === 0) return;
-  mkdirSync(join(path, 'strays'), { recursive: true });
-  for (const id of strays) {
-    try {
-      writeFileSync(join(path, 'strays/cgroup.procs'), String(id));
-    } catch {
-      // It has just ended.
-    }
-  }
-}
-
 function markedProcesses(service: string): number[] {
   const mark = String(markOf(service));
   return processIds().filter((id) => {
@@ -77,7 +60,7 @@ function processIds(): number[] {
 const buffer = Buffer.alloc(4096);
 
 /** Faster than `readFileSync`, because a host can have thousands of processes. Other files, such as `stat`, can block as long as a user wants. */
-function readProc(id: number, name: 'limits' | 'comm' | 'cgroup'): string {
+function readProc(id: number, name: 'limits' | 'comm'): string {
   try {
     const file = openSync(`/proc/${id}/${name}`, 'r');
     try {

@@ -60,8 +60,8 @@ function runPostgres(state: number): void {
 
 const IS_STANDBY = join(import.meta.dirname, '../../../src/patroni/usr/lib/patroni-quorate/is-standby');
 const FILE = {
-  ...{ name: 'main', unit: 'patroni.service', command: null, isStandby: true, addresses: [], check: null, prefer: [], data: null },
-  ...{ stopMs: 3000, orReboot: false, compose: null, standbyCheck: `perl ${IS_STANDBY} ${SLICE}`, hash: 'a', startHash: 'a' },
+  ...{ name: 'main', unit: 'patroni.service', command: null, isStandby: true, addresses: [], check: null, prefer: [] },
+  ...{ stopMs: 3000, orReboot: false, standbyCheck: `perl ${IS_STANDBY} ${SLICE}`, hash: 'a', startHash: 'a' },
 };
 
 /** `earlier`: the lease of a supervisor that was killed. */
@@ -132,7 +132,7 @@ async function start({ isHeld = true, file = FILE as ServiceFile, earlier = null
   return { service, state, lease, log, socket, ask, fenced, writes: () => writeCount };
 }
 
-const NO_LOCK = { name: 'main', slots: 1, holders: [], begunS: null, data: null, stop: null, waiting: [] };
+const NO_LOCK = { name: 'main', slots: 1, holders: [], begunS: null, stop: null, waiting: [] };
 
 const isKilled = (): boolean => readFileSync(join(SLICE, 'cgroup.kill'), 'utf8') === '1';
 

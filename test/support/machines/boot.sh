@@ -11,18 +11,6 @@ if [ ! -e "$disk/changed/etc/hostname" ]; then
   printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$name" >"$root/etc/hosts"
 fi
 
-disk_of_data=$disk/../data/$name.img
-if [ -e "$disk/../data" ]; then
-  if [ ! -e "$disk_of_data" ]; then
-    truncate --size=4G "$disk_of_data"
-    mkfs.btrfs --quiet "$disk_of_data" >/dev/null
-  fi
-  # The last system of this machine may not have unmounted it yet.
-  while losetup --associated "$disk_of_data" | grep --quiet .; do sleep 0.05; done
-  mkdir -p --mode=700 "$root/var/lib/quorate-data"
-  mount -o loop,nodiscard,nosuid,nodev,noatime "$disk_of_data" "$root/var/lib/quorate-data"
-fi
-
 mount -t tmpfs -o mode=755 none "$root/run"
 mount -t tmpfs -o mode=755 none "$root/dev"
 for device in null zero full random urandom tty; do cp --archive "/dev/$device" "$root/dev/"; done

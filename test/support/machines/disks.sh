@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# disks.sh FOLDER CGROUP IMAGE DEB [DATA]: holds the disks of machines in memory, in a mount namespace of its own. They are in FOLDER/disks, which
-# is empty for all other processes. FOLDER/share is on the real disk. With DATA, boot.sh gives each machine a btrfs file system for the data of
-# services. When its input ends, also because the test was killed, this script ends the machines in CGROUP, and removes everything.
+# disks.sh FOLDER CGROUP IMAGE DEB: holds the disks of machines in memory, in a mount namespace of its own. They are in FOLDER/disks, which
+# is empty for all other processes. FOLDER/share is on the real disk.
+# When its input ends, also because the test was killed, this script ends the machines in CGROUP, and removes everything.
 set -euo pipefail
-folder=$1 cgroup=$2 image=$3 deb=$4 data=${5-}
+folder=$1 cgroup=$2 image=$3 deb=$4
 mkdir "$folder"/{disks,share}
 chmod 777 "$folder/share"
 mount -t tmpfs -o mode=755 none "$folder/disks"
@@ -27,7 +27,6 @@ for package in "${node[@]}" "$deb"; do
   umount root/mnt/quorate.deb
 done
 umount root
-[ ! "$data" ] || mkdir data
 mkdir "$cgroup"
 echo ready
 

@@ -13,8 +13,7 @@
 // Machines only reach each other: m1 is 10.77.0.1, m2 is 10.77.0.2, and so on. `machines.net` has more faults of the network than
 // `machine.cut()`. Files are exchanged through `machines.share`, which is /mnt/share on all machines. The package
 // is /mnt/quorate.deb.
-// The disks are in memory. They survive a power failure, but not the end of the test. With `hasData`, there is also a btrfs file system for the data
-// of services, and a power failure loses what was not written to it yet.
+// The disks are in memory. They survive a power failure, but not the end of the test.
 //
 // Several sets can run at the same time. The first test creates the image in .cache/machines, which takes about a minute. Each combination
 // of `packages` has an image of its own.
@@ -46,17 +45,14 @@ export interface MachinesOptions {
    * for `npm test`.
    */
   readonly areCopies?: boolean;
-  /** Each machine has a btrfs file system for the data of services. */
-  readonly hasData?: boolean;
 }
 
 /** Null if machines can be created here. Otherwise, the reason why not. */
-function machinesObstacle({ suite = 'bookworm', architecture, areCopies = false, hasData = false }: MachinesOptions = {}): string | null {
+function machinesObstacle({ suite = 'bookworm', architecture, areCopies = false }: MachinesOptions = {}): string | null {
   const lab = netlabObstacle();
   if (lab !== null) return lab;
   if (!existsSync(join(cgroupRoot(), 'cgroup.procs'))) return 'cgroup version 2 is not mounted here';
   const needed = areCopies ? ['dpkg-deb', '/lib/systemd/systemd', 'dbus-daemon'] : ['dpkg-deb', 'debootstrap'];
-  if (hasData) needed.push('mkfs.btrfs');
   const missing = needed.filter((program) => !commandNow(['which', program]).isDone);
   if (missing.length > 0) return `there is no ${missing.join(' and no ')}`;
   if (architecture === 'arm64' && process.arch !== 'arm64' && !existsSync('/proc/sys/fs/binfmt_misc/qemu-aarch64'))
@@ -116,14 +112,14 @@ export class Machines {
     return this.#booted!.share;
   }
 
-  async boot({ suite = 'bookworm', architecture, packages = [], areCopies = false, hasData = false }: MachinesOptions = {}): Promise<void> {
+  async boot({ suite = 'bookworm', architecture, packages = [], areCopies = false }: MachinesOptions = {}): Promise<void> {
     const from = areCopies ? ['--this-host'] : [suite, ...packages];
     const prepared = await command(['env', `ARCHITECTURE=${architecture ?? ''}`, script('prepare.sh'), cacheFor(architecture), ...from]);
     const [image, deb] = prepared.trim().split('\n') as [string, string];
     const directory = mkdtempSync(join(tmpdir(), 'quorate-machines-'));
     const cgroup = join(cgroupRoot(), `quorate-${process.pid}-${randomBytes(3).toString('hex')}`);
     // In a session of its own, so that Ctrl-C does not end it before it has cleaned up.
-    const holder = spawn('unshare', ['--mount', script('disks.sh'), directory, cgroup, image, deb, hasData ? 'data' : ''], {
+    const holder = spawn('unshare', ['--mount', script('disks.sh'), directory, cgroup, image, deb], {
       stdio: ['pipe', 'pipe', 'inherit'],
       detached: true,
     });
@@ -265,14 +261,8 @@ export class Machine {
   /** Power failure: everything ends at once, without a last packet. */
   async powerOff(): Promise<void> {
     await this.pause();
-    const { disks, disksPid, net } = this.#setUp();
-    const image = join(disks, 'data', `${this.name}.img`);
-    const onImage = (script: string): Promise<string> =>
-      command(['nsenter', '--target', String(disksPid), '--mount', 'sh', '-c', `[ ! -e "$0" ] || { ${script}; }`, image]);
-    await onImage(COPY_IMAGE);
-    await net.replace(this.#number);
+    await this.#setUp().net.replace(this.#number);
     await this.kill();
-    await onImage('mv "$0.failed" "$0"');
   }
 
   /** Kills all processes. Unlike after a power failure, the kernel continues: it closes the connections, and keeps the addresses. */
@@ -298,13 +288,9 @@ export class Machine {
   /** Replaces the disk of a machine that is off by a new one, on which quorate is installed, but not configured. */
   async wipe(): Promise<void> {
     const { disks, disksPid } = this.#setUp();
-    const paths = [join(disks, this.name), join(disks, 'data', `${this.name}.img`)];
-    await command(['nsenter', '--target', String(disksPid), '--mount', 'rm', '-rf', ...paths]);
+    await command(['nsenter', '--target', String(disksPid), '--mount', 'rm', '-rf', join(disks, this.name)]);
   }
 }
-
-/** What is on the disk at one instant, without the page cache. The kernel can still write to it, and then the copy begins again. */
-const COPY_IMAGE = `until changed=$(stat --format=%y "$0"); cp --sparse=always "$0" "$0.failed"; [ "$(stat --format=%y "$0")" = "$changed" ]; do :; done`;
 
 const BASH = ['env', '--ignore-environment', 'HOME=/root', 'LANG=C.UTF-8', 'PATH=/usr/sbin:/usr/bin:/sbin:/bin', 'bash', '-c'];
 
