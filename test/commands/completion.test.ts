@@ -24,6 +24,7 @@ test.each([
   ['status ', ['web', 'n1', 'n2']],
   ['move ', ['web']],
   ['move web ', ['n1', 'n2']],
+  ['drain --undo ', ['n1', 'n2']],
   ['drain --reason ', []],
 ])('quorate %s completes names', async (line, names) => {
   const answer = routes({

@@ -447,7 +447,7 @@ for candidate in ('db-3', 'db-2'):
 `;
 
 test.skipIf(!hasPython)(
-  'a host that returns after `quorate recover` with a timeline of the same number discards its rows, and does not lead',
+  'a host that returns after `quorate voters recover` with a timeline of the same number discards its rows, and does not lead',
   () => {
     const data = temporaryDir();
     mkdirSync(join(data, 'pg_wal'));

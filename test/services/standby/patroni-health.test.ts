@@ -65,7 +65,7 @@ test('a copy that does not follow is no host that can take over', () => {
   expect(pass(15_000, false, 'its guard does not run')).toMatchObject({ state: 'invalid', reason: 'its guard does not run' });
 });
 
-test('a copy that gets no data from the primary is shown, for example after `quorate recover`', () => {
+test('a copy that gets no data from the primary is shown, for example after `quorate voters recover`', () => {
   const { health, tell, pass } = onHost('n2');
   const copy = (more: object): void => {
     tell('running', 'replica', more);
