@@ -93,7 +93,7 @@ as_postgres = lambda *command: open(command[-1]).read()
 def request(method, path, body=None):
     if method == 'GET':
         return 200, {'leader': None}
-    if path == '/v1/locks/start':
+    if path == '/v1/locks/state' and body['state'] == 'started':
         return 200, {}
     print(path, body['key'], body['value'])
     return 400, {'detail': 'config has 48654 characters', 'hint': ''}
