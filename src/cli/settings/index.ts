@@ -12,11 +12,13 @@ export { environmentWarnings, type SettingArgs } from './gather-settings.ts';
 
 /** All settings as options of the command line. */
 export function withSettings(yargs: Argv) {
-  for (const { name, kind, describe, choices } of SETTING_OPTIONS) {
+  for (const { name, kind, describe, choices, isHidden = false } of SETTING_OPTIONS) {
     const text = choices === undefined ? describe : `${describe}: ${choices.join(', ')}`;
     yargs.option(
       name,
-      kind === 'flag' ? { type: 'boolean', describe: text } : { type: 'string', array: kind === 'list', choices, describe: text },
+      kind === 'flag'
+        ? { type: 'boolean', describe: text, hidden: isHidden }
+        : { type: 'string', array: kind === 'list', choices, describe: text, hidden: isHidden },
     );
   }
   return yargs.option('config', { type: 'string', describe: 'Settings file (TOML)' });
@@ -25,12 +27,10 @@ export function withSettings(yargs: Argv) {
 /** Throws a Failure or an OperationalError: exit code 64 for wrong flags, 78 for a wrong environment or settings file. */
 export function readAgentOptions(args: SettingArgs, env: Environment): AgentOptions {
   const { settings, configFile } = gatherSettings(args, env);
-  const sources = new Map(
-    Object.entries(SETTINGS).map(([option, { name, isOpposite }]) => {
-      const given = settings.get(name) ?? [];
-      return [option, isOpposite === true ? given.map((source) => ({ ...source, given: source.given !== true })) : given];
-    }),
-  ) as Map<keyof typeof SETTINGS | 'dev', readonly Source[]>;
+  const sources = new Map(Object.entries(SETTINGS).map(([option, { name }]) => [option, settings.get(name) ?? []])) as Map<
+    keyof typeof SETTINGS | 'dev',
+    readonly Source[]
+  >;
   const dev = settings.get('dev')?.filter(({ given }) => given === true) ?? [];
   sources.set('dev', dev);
   const join = settings.get('join')?.[0];
