@@ -10,6 +10,8 @@ const ESCAPES: Readonly<Record<string, (program: string) => string>> = {
   su: (program) => `exec su - app -c '${program}'`,
   sudo: (program) => `exec sudo -i -u app ${program}`,
   runuser: (program) => `exec runuser -l app -c '${program}'`,
+  fork: (program) => `${program} & sleep infinity`,
+  podman: (program) => `podman --version; exec su - app -c '${program}'`,
   daemon: (program) => `(setsid ${program} &) ; sleep infinity`,
   screen: (program) => `screen -dm ${program}; sleep infinity`,
   cgroup: (program) =>
@@ -62,6 +64,41 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
         for (const name of names) runs.forget(name);
       }, 300_000);
 
+      // The unit once had CAP_SYS_ADMIN for a helper that created a PID namespace. An ExecStartPre=
+      // script inherited it, and mounted a file of its user over one of the host.
+      test.each([
+        ['user', 'User=app'],
+        ['dynamic', 'DynamicUser=yes\nReadWritePaths=/mnt/share'],
+        ['sandbox', 'User=app\nCapabilityBoundingSet=\nRestrictNamespaces=yes\nSystemCallFilter=@system-service\nPrivateTmp=yes'],
+      ])('no command in the unit of a `run` service has a capability: %s', async (name, settings) => {
+        const steps = ['ExecCondition', 'ExecStartPre', 'ExecStartPost', 'ExecReload', 'ExecStop', 'ExecStopPost'];
+        const unit = `quorate-service@${name}.service`;
+        const results = `/mnt/share/capabilities-${name}`;
+        // Not CapInh: systemd 257 leaves bits there in any unit with DynamicUser=. They grant nothing,
+        // because that option implies NoNewPrivileges=.
+        const report = `#!/bin/sh\ngrep -E '^Cap(Prm|Eff|Amb)' /proc/self/status | cut -f2 | sort -u >${results}/$1`;
+        const dropIn = ['[Service]', settings, ...steps.map((step) => `${step}=/usr/local/bin/report ${step}`)];
+        await host.run(`mkdir -m 777 ${results}; mkdir -p /etc/systemd/system/${unit}.d
+          ${write('/usr/local/bin/report', report)}\nchmod 755 /usr/local/bin/report
+          ${write(`/etc/systemd/system/${unit}.d/override.conf`, dropIn.join('\n'))}
+          ${file(name, 'run', '/usr/local/bin/report run; exec sleep infinity')}`);
+        await host.waitFor(`[ -s ${results}/run ] && systemctl is-active ${unit}`);
+        await host.run(`systemctl reload ${unit}; rm /etc/quorate/services/${name}.toml`);
+        await host.waitFor(`[ -s ${results}/ExecStopPost ]`);
+        const found = await host.run(`cd ${results}; grep . *`);
+        const none = [...steps, 'run'].map((step) => `${step}:0000000000000000`);
+        expect(found.trim().split('\n').sort()).toEqual(none.sort());
+      });
+
+      test('a planned stop sends TERM to every process of a command, and waits for them', async () => {
+        const worker = `#!/bin/sh\ntrap 'sleep 0.3; touch /run/worker-done; exit' TERM\ntouch /run/worker-ready\nsleep infinity & wait`;
+        await host.run(`${write('/usr/local/bin/worker', worker)}\nchmod 755 /usr/local/bin/worker
+          ${file('polite', 'run', '/usr/local/bin/worker & sleep infinity')}`);
+        await host.waitFor('[ -e /run/worker-ready ]');
+        await host.run('rm /etc/quorate/services/polite.toml');
+        await host.waitFor('[ -e /run/worker-done ]');
+      });
+
       describe('a service that runs when', () => {
         test.each([
           ['its lease unit is stopped by hand', 'systemctl stop quorate-lease@web'],
@@ -77,17 +114,20 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
         });
       });
 
-      test('after an upgrade of pam_systemd, a unit that runs cannot leave its cgroup with `su -` either', async () => {
+      test.each([
+        ['unit', 'later.service', 'later.service'],
+        ['run', 'exec /usr/local/bin/later', 'quorate-service@later.service'],
+      ])('after an upgrade of pam_systemd, a running `%s` service cannot leave its cgroup with `su -` either', async (key, value, unit) => {
         const script = `#!/bin/sh\nuntil [ -e /run/upgraded ]; do sleep 0.1; done\nexec su - app -c '/mnt/share/record later'`;
         await host.run(`${write('/usr/local/bin/later', script)}\nchmod 755 /usr/local/bin/later
           ${write('/etc/systemd/system/later.service', '[Service]\nExecStart=/usr/local/bin/later')}
-          ${file('later', 'unit', 'later.service')}
-          until systemctl --quiet is-active later; do sleep 0.1; done
+          ${file('later', key, value)}
+          until systemctl --quiet is-active ${unit}; do sleep 0.1; done
           module=$(ls /usr/lib/*/security/pam_systemd.so); cp $module $module.new; mv $module.new $module
-          until grep -q pam_systemd /proc/$(systemctl show -P MainPID later)/mountinfo; do sleep 0.1; done; touch /run/upgraded`);
+          until grep -q pam_systemd /proc/$(systemctl show -P MainPID ${unit})/mountinfo; do sleep 0.1; done; touch /run/upgraded`);
         await runs.started('later');
         expect(await host.run('systemctl list-units --no-legend "session-*.scope"')).toBe('');
-        await host.run('rm /etc/quorate/services/later.toml');
+        await host.run('rm /etc/quorate/services/later.toml /run/upgraded');
         await until(() => runs.holderOf('later') === null, 'it has ended');
       });
 
