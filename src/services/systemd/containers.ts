@@ -1,13 +1,20 @@
-// Refuses containers that quorate could not kill. Docker starts containers in cgroups of its own, so they survive the end of the lease, and
-// would run on two hosts at once. With the right options, they are in the slice of the service. Commands are checked when their file is read. A
-// script that starts containers is not noticed. Compose files have a key of their own (cli/compose).
+// Refuses containers that quorate could not kill. Docker starts containers in cgroups of its own, so
+// they would survive the end of the lease and run on two hosts at once. With the right options, they
+// are in the service's slice. We only see the command, not what a script does. For a Compose file,
+// the options are in the file, which compose.ts checks before each start.
 
 import { basename } from 'node:path';
+import { composeCheckOf } from './compose.ts';
 
-/** In the environment of each service: the slice for its containers, which only exists during its lease (supervise/drop-ins.ts). */
+/** In the environment of each service: the slice for its containers, which only exists during its lease (drop-ins.ts). */
 export const SLICE_VARIABLE = 'QUORATE_SLICE';
 
 const ENGINE = /^(docker|docker-compose|podman|podman-compose|nerdctl)$/;
+
+/** Like `containerProblem`, for the key `run`. Unlike an existing unit, it may start a Compose file. */
+export function runProblem(command: string, slice: string): string | null {
+  return composeCheckOf(command) === null ? containerProblem(command, slice) : null;
+}
 
 /** Returns why quorate could not kill a container that this text for a shell starts, with what to change, or null. */
 export function containerProblem(text: string, slice: string): string | null {
@@ -21,14 +28,12 @@ function problemOf(words: readonly string[], slice: string): string | null {
   if (at < 0) return null;
   const engine = basename(words[at]!);
   const rest = words.slice(at + 1).filter((word, i) => i > 0 || word !== 'container');
+  if (engine.endsWith('-compose')) return composeProblem(engine, rest);
   const actionAt = rest.findIndex((word) => /^(run|create|start|restart|compose|up|play|kube)$/.test(word));
   if (actionAt < 0) return null;
   const [before, action, options] = [[...words.slice(0, at), ...rest.slice(0, actionAt)], rest[actionAt]!, rest.slice(actionAt + 1)];
   const title = `'${engine} ${action}'`;
-  if (engine.endsWith('-compose') || action === 'compose')
-    return rest.some((word) => /^(up|run|create|start|restart)$/.test(word))
-      ? `${title} starts containers that quorate could not stop in time. Name the directory of the Compose file instead: --compose /srv/NAME, or compose = "/srv/NAME"`
-      : null;
+  if (action === 'compose') return composeProblem(`${engine} compose`, options);
   if (before.some((word) => /^(-H|-c|-r|--host|--context|--remote|--url|--connection|DOCKER_HOST|CONTAINER_HOST)(=|$)/.test(word)))
     return `${title} starts a container through another host, and quorate could not stop it in time`;
   // In the units of Podman Quadlet, systemd watches conmon, which runs as long as the container.
@@ -44,6 +49,14 @@ function problemOf(words: readonly string[], slice: string): string | null {
   if ([slice, `$${SLICE_VARIABLE}`, `\${${SLICE_VARIABLE}}`].includes(optionOf(options, '--cgroup-parent') ?? '')) return null;
   const option = engine === 'podman' ? '--cgroups=split' : `--cgroup-parent=$${SLICE_VARIABLE}`;
   return `${title} starts a container that quorate could not stop in time, so it could run twice. Add this option: ${option}`;
+}
+
+/** For the uses of Compose whose file we can't check. */
+function composeProblem(program: string, words: readonly string[]): string | null {
+  if (!words.some((word) => /^(up|run|create|start|restart|scale|watch)$/.test(word))) return null;
+  const detach = words.find((word) => /^(-d|--detach|--wait)$/.test(word));
+  if (detach !== undefined) return `'${program}' must stay in the foreground: remove ${detach}`;
+  return `quorate cannot check which containers this '${program}' starts. Use a single command: run = "docker compose -f FILE up". For the options it may have: quorate help services`;
 }
 
 /** `--name=VALUE` or `--name VALUE`. */

@@ -8,7 +8,7 @@ export type EngineName = 'docker' | 'podman';
 
 export const WITH_ENGINES: MachinesOptions = {
   suite: 'trixie',
-  packages: ['aardvark-dns', 'btrfs-progs', 'docker-cli', 'docker-compose', 'docker.io', 'podman', 'python3'],
+  packages: ['aardvark-dns', 'docker-cli', 'docker-compose', 'docker.io', 'podman', 'python3'],
 };
 
 export const IMAGE = 'louislam/uptime-kuma:2';

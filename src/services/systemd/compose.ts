@@ -1,0 +1,122 @@
+// Checks a Compose file before `docker compose up` starts it.
+//
+// Docker's daemon starts containers, not Compose, so killing the service doesn't kill them. If host
+// A is cut off, its containers keep running while B starts its own. And with a restart policy, A's
+// daemon brings them back after a reboot without asking anyone. So every container must be in the
+// service's slice and have no restart policy.
+//
+// We never parse or rewrite the file. Compose resolves includes, overrides and variables for us,
+// and it does so inside the service's unit, just before each start. The check therefore sees what
+// `up` is about to see, and has no privilege that the service lacks. It catches mistakes; it is no
+// defense against someone who can edit the file, since access to Docker is as good as root.
+
+import { execFile } from 'node:child_process';
+import { hostname } from 'node:os';
+import { EXIT, Failure } from '../../cli/failure.ts';
+
+/** A shell word without command substitution, so expanding it twice gives the same result. */
+const WORD = String.raw`(?:[\w@%+=:,./~$\{\}-]|'[^']*'|"[^"\x60\\(]*")+`;
+const PROJECT_OPTION = `(?:-f|--file|-p|--project-name|--project-directory|--env-file|--profile)[= ]${WORD}`;
+/** Only options known to be harmless. `--no-recreate`, for one, would start unchecked containers. */
+const UP_ARGUMENT = [
+  '--(?:build|no-build|force-recreate|remove-orphans|no-color|no-log-prefix|quiet-pull)',
+  '--abort-on-container-(?:exit|failure)',
+  String.raw`(?:--pull|--timeout|-t|--exit-code-from)[= ]\w[\w.-]*`,
+  String.raw`(?<!(?:--pull|--timeout|-t|--exit-code-from) )\w[\w.-]*`,
+].join('|');
+const COMPOSE_UP = new RegExp(
+  `^(?<context>(?:cd +${WORD} *&& *)?(?:[A-Za-z_]\\w*=${WORD} +)*)(?:exec +)?` +
+    `(?<compose>(?:/[\\w./-]*/)?docker(?: +|-)compose(?: +${PROJECT_OPTION})*)` +
+    ` +up(?: +(?:${UP_ARGUMENT}))*$`,
+);
+
+const HINT = 'see the section on containers: quorate help services';
+
+/**
+ * The shell command that checks the Compose file of `command`, from the same directory and with
+ * the same variables and options. Null unless `command` is a single `docker compose up`: in a longer
+ * script, we couldn't tell which file it starts.
+ */
+export function composeCheckOf(command: string): string | null {
+  const parts = COMPOSE_UP.exec(command.trim())?.groups;
+  if (parts === undefined) return null;
+  return `${parts.context}/usr/bin/quorate services check-compose -- ${parts.compose}`;
+}
+
+/** What the service's unit runs for `command`. */
+export function withComposeCheck(command: string): string {
+  const check = composeCheckOf(command);
+  return check === null ? command : `(${check}) || exit\n${command}`;
+}
+
+interface Project {
+  readonly services?: Readonly<Record<string, Container>>;
+}
+
+interface Container {
+  readonly cgroup_parent?: string;
+  readonly restart?: string;
+  readonly deploy?: { readonly restart_policy?: { readonly condition?: string } };
+}
+
+interface DockerInfo {
+  readonly Name?: string;
+  readonly CgroupDriver?: string;
+  readonly SecurityOptions?: readonly string[] | null;
+  readonly ServerErrors?: readonly string[];
+}
+
+/** Throws a Failure unless everything that `compose` could start would end with `slice`. */
+export async function checkCompose(compose: readonly string[], slice: string): Promise<void> {
+  // Naming a container after `up` enables its profile, so all profiles count.
+  const project = await readJson<Project>([...compose, '--profile=*', 'config', '--format=json']);
+  const changes = changesFor(project, slice);
+  if (changes.length > 0) {
+    const lines = ['these containers could run on two hosts at once. In the Compose file:', ...changes];
+    throw new Failure(EXIT.config, lines.join('\n  '), HINT);
+  }
+  const docker = compose[0]!.endsWith('-compose') ? 'docker' : compose[0]!;
+  const problem = daemonProblem(await readJson<DockerInfo>([docker, 'info', '--format={{json .}}']));
+  if (problem !== null) throw new Failure(EXIT.config, problem, HINT);
+}
+
+/** One line per kind of change, because `quorate status` shows only the last few lines of output. */
+function changesFor({ services = {} }: Project, slice: string): string[] {
+  const change = (text: string, isNeeded: (container: Container) => boolean): string[] => {
+    const names = Object.keys(services).filter((name) => isNeeded(services[name]!));
+    return names.length === 0 ? [] : [`${text} (in ${names.join(', ')})`];
+  };
+  return [
+    ...change(`set cgroup_parent: ${slice}`, (container) => container.cgroup_parent !== slice),
+    ...change('remove restart', ({ restart = 'no' }) => restart !== 'no'),
+    ...change('remove deploy.restart_policy', ({ deploy }) => {
+      const policy = deploy?.restart_policy;
+      return policy !== undefined && policy.condition !== 'none';
+    }),
+  ];
+}
+
+/** `cgroup_parent` only names our slice if the daemon hands it to this host's systemd. */
+function daemonProblem({ Name, CgroupDriver, SecurityOptions, ServerErrors }: DockerInfo): string | null {
+  if (ServerErrors?.[0] !== undefined) return `Docker doesn't answer: ${ServerErrors[0]}`;
+  const risk = 'so its containers would outlive the lease';
+  if (Name !== hostname()) return `Docker runs on another host (${Name}), ${risk}: unset DOCKER_HOST and use the default context`;
+  if (SecurityOptions?.includes('name=rootless')) return `Docker is rootless, ${risk}: use the system's daemon`;
+  if (CgroupDriver === 'systemd') return null;
+  return `Docker uses the cgroup driver ${CgroupDriver}, ${risk}: set native.cgroupdriver=systemd in /etc/docker/daemon.json`;
+}
+
+function readJson<T>(command: readonly string[]): Promise<T> {
+  return new Promise((resolve, reject) => {
+    execFile(command[0]!, command.slice(1), { timeout: 60_000, maxBuffer: 64 * 2 ** 20 }, (error, stdout, stderr) => {
+      const fail = (reason: string): void =>
+        reject(new Failure(EXIT.config, `cannot check the containers, because '${command.join(' ')}' failed:\n${reason}`, HINT));
+      if (error !== null) return fail(stderr.trim() || error.message);
+      try {
+        resolve(JSON.parse(stdout) as T);
+      } catch {
+        fail("it didn't print JSON. quorate needs Docker Compose 2 or later");
+      }
+    });
+  });
+}
