@@ -7,6 +7,7 @@ import { writeFile } from '../support/machines/pages.ts';
 
 /** The hyphen in the service's name becomes a backslash sequence, which has to survive YAML and Docker. */
 const SLICE = 'quorate-my\\x2dshop-containers.slice';
+const LEASE = 'quorate-lease@my\\x2dshop';
 const FILE = '/srv/shop/compose.yaml';
 const SERVER = `pgrep --full '^/usr/bin/python3 /app/server.py'`;
 const ADD = `quorate services add my-shop --run 'cd /srv/shop && docker compose up --abort-on-container-exit'`;
@@ -76,7 +77,7 @@ describeMachines(
       await moveTo(m2);
       await m2.run('systemctl kill --signal=STOP quorate-services');
       const heal = await m2.cut();
-      const hasLease = (machine: Machine): Promise<string> => machine.run('systemctl is-active quorate-lease@my-shop || true');
+      const hasLease = (machine: Machine): Promise<string> => machine.run(`systemctl is-active '${LEASE}' || true`);
       const leases = (): Promise<string[]> => Promise.all([m1, m3].map(hasLease));
       await expect.poll(leases, { timeout: 30_000 }).toContain('active\n');
       await m2.run(`! ${SERVER}`);
