@@ -22,7 +22,7 @@ const UP_ARGUMENT = [
   '--(?:build|no-build|force-recreate|remove-orphans|no-color|no-log-prefix|quiet-pull)',
   '--abort-on-container-(?:exit|failure)',
   String.raw`(?:--pull|--timeout|-t|--exit-code-from)[= ]\w[\w.-]*`,
-  String.raw`(?<!(?:--pull|--timeout|-t|--exit-code-from) )\w[\w.-]*`,
+  String.raw`\w[\w.-]*`,
 ].join('|');
 const COMPOSE_UP = new RegExp(
   `^(?<context>(?:cd +${WORD} *&& *)?(?:[A-Za-z_]\\w*=${WORD} +)*)(?:exec +)?` +
