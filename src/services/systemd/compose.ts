@@ -26,8 +26,8 @@ const UP_ARGUMENT = [
 ].join('|');
 const COMPOSE_UP = new RegExp(
   `^(?<context>(?:cd +${WORD} *&& *)?(?:[A-Za-z_]\\w*=${WORD} +)*)(?:exec +)?` +
-    `(?<compose>(?:/[\\w./-]*/)?docker(?: +|-)compose(?: +${PROJECT_OPTION})*)` +
-    ` +up(?: +(?:${UP_ARGUMENT}))*$`,
+    `(?<up>(?<compose>(?:/[\\w./-]*/)?docker(?: +|-)compose(?: +${PROJECT_OPTION})*)` +
+    ` +up(?: +(?:${UP_ARGUMENT}))*)$`,
 );
 
 const HINT = 'see the section on containers: quorate help services';
@@ -45,8 +45,11 @@ export function composeCheckOf(command: string): string | null {
 
 /** What the service's unit runs for `command`. */
 export function withComposeCheck(command: string): string {
-  const check = composeCheckOf(command);
-  return check === null ? command : `(${check}) || exit\n${command}`;
+  const parts = COMPOSE_UP.exec(command.trim())?.groups;
+  if (parts === undefined) return command;
+  // Without `exec`, a planned stop ends the shell at once, and Compose gets a second SIGTERM as a
+  // leftover process. It takes that as an order to kill the containers.
+  return `(${composeCheckOf(command)}) || exit\n${parts.context}exec ${parts.up}`;
 }
 
 interface Project {

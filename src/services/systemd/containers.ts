@@ -18,8 +18,15 @@ export function runProblem(command: string, slice: string): string | null {
 
 /** Returns why quorate could not kill a container that this text for a shell starts, with what to change, or null. */
 export function containerProblem(text: string, slice: string): string | null {
+  const joined = text.replaceAll('\\\n', ' ');
+  // A substitution is a command of its own, but must not cut the one around it in two.
+  const outer = joined.replaceAll(/\$\([^()]*\)/g, '_');
+  const inner = joined.match(/\$\([^()]*\)/g) ?? [];
   // Quotes and variables do not matter for this purpose.
-  const commands = text.split(/[;&|()\n]+/).map((part) => part.replaceAll(/["']/g, '').split(/\s+/).filter(Boolean));
+  const commands = [outer, ...inner]
+    .join('\n')
+    .split(/[;&|()\n]+/)
+    .map((part) => part.replaceAll(/["']/g, '').split(/\s+/).filter(Boolean));
   return commands.map((words) => problemOf(words, slice)).find((problem) => problem !== null) ?? null;
 }
 

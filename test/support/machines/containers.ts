@@ -14,8 +14,9 @@ export const WITH_ENGINES: MachinesOptions = {
 export const IMAGE = 'louislam/uptime-kuma:2';
 
 /** `/count` stores a row, and answers with their number, like all other paths. `/greeting` shows a variable, and `/exit` ends it. */
-const SERVER = `import http.server, os, signal, sqlite3, sys
-signal.signal(signal.SIGTERM, lambda *_: os._exit(0))
+const SERVER = `import http.server, os, signal, sqlite3, time
+# A clean stop takes a moment, so that a kill shows in the exit code.
+signal.signal(signal.SIGTERM, lambda *_: (time.sleep(1), os._exit(0)))
 database = sqlite3.connect('/app/data/kuma.db', isolation_level=None)
 database.execute('PRAGMA journal_mode = wal')
 database.execute('CREATE TABLE IF NOT EXISTS beat (at TEXT)')
