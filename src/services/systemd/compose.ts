@@ -47,8 +47,7 @@ export function composeCheckOf(command: string): string | null {
 export function withComposeCheck(command: string): string {
   const parts = COMPOSE_UP.exec(command.trim())?.groups;
   if (parts === undefined) return command;
-  // Without `exec`, a planned stop ends the shell at once, and Compose gets a second SIGTERM as a
-  // leftover process. It takes that as an order to kill the containers.
+  // Without `exec`, the SIGTERM of a planned stop would only reach the shell (drop-ins.ts).
   return `(${composeCheckOf(command)}) || exit\n${parts.context}exec ${parts.up}`;
 }
 

@@ -63,7 +63,7 @@ function composeProblem(program: string, words: readonly string[]): string | nul
   if (!words.some((word) => /^(up|run|create|start|restart|scale|watch)$/.test(word))) return null;
   const detach = words.find((word) => /^(-d|--detach|--wait)$/.test(word));
   if (detach !== undefined) return `'${program}' must stay in the foreground: remove ${detach}`;
-  return `quorate cannot check which containers this '${program}' starts. Use a single command: run = "docker compose -f FILE up". For the options it may have: quorate help services`;
+  return `cannot check which containers this '${program}' starts. Use a single command: run = "docker compose -f FILE up". For the options it may have: quorate help services`;
 }
 
 /** `--name=VALUE` or `--name VALUE`. */
