@@ -5,7 +5,10 @@ import { readText } from '../../base/text-file.ts';
 import type { Problem } from '../context.ts';
 import type { DiskTrouble } from '../state/store.ts';
 
-/** Written before a service with `or-reboot` resets this host (cli/units/reset.ts): the boot id that has ended, the time, and the reason. */
+/**
+ * Written before a service with `or-reboot` resets this host (services/systemd/reset.ts): the boot
+ * id that has ended, the time, and the reason.
+ */
 const RESET_FILE = '/var/log/quorate-reset';
 
 export interface HostFacts {
