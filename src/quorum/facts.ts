@@ -1,12 +1,12 @@
 // Validates the name and the zone of this member. Peers reject all packets with invalid facts, so they are checked here, when they are
 // set. wire/ checks the facts of other members.
 
-import { type Facts, LIMITS, NAME_PATTERN } from './message.ts';
+import { LIMITS, type MemberInfo, NAME_PATTERN } from './message.ts';
 
 /** Returns a sentence that says what is invalid, or null. */
-export function factsProblem(facts: Facts): string | null {
-  if (!NAME_PATTERN.test(facts.name)) return `the name ${JSON.stringify(facts.name)} is not valid`;
-  return textProblem('the zone', facts.meta.zone, LIMITS.zoneLengthMax);
+export function infoProblem(info: MemberInfo): string | null {
+  if (!NAME_PATTERN.test(info.name)) return `the name ${JSON.stringify(info.name)} is not valid`;
+  return textProblem('the zone', info.meta.zone, LIMITS.zoneLengthMax);
 }
 
 // UTF-8 cannot encode an unpaired surrogate, and decoders remove a byte order mark at the start.

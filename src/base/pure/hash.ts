@@ -1,15 +1,15 @@
-// Hashes for the tags of processes, for cluster ids and for the record. They are not cryptographic, because encryption already
+// Hashes for the incarnations of processes, for cluster ids and for the record. They are not cryptographic, because encryption already
 // authenticates all packets.
 
 /** Two unsigned 32-bit halves, because numbers only have 53 bits, and bigints are slow. */
-export interface Tag {
+export interface Incarnation {
   readonly lo: number;
   readonly hi: number;
 }
 
-export const NO_TAG: Tag = { lo: 0, hi: 0 };
+export const NO_INCARNATION: Incarnation = { lo: 0, hi: 0 };
 
-export function sameTag(a: Tag, b: Tag): boolean {
+export function sameIncarnation(a: Incarnation, b: Incarnation): boolean {
   return a.lo === b.lo && a.hi === b.hi;
 }
 
@@ -30,7 +30,7 @@ export function hash32(text: string, seed: number): number {
   return mix32(h ^ text.length);
 }
 
-export function hash64(text: string): Tag {
+export function hash64(text: string): Incarnation {
   return { lo: hash32(text, 0x9747b28c), hi: hash32(text, 0x3c6ef372) };
 }
 
@@ -52,7 +52,7 @@ export function hashOfData(data: unknown): number {
   return hash;
 }
 
-/** The tag as the key of a Map. */
-export function keyOf({ lo, hi }: Tag): string {
+/** The incarnation as the key of a Map. */
+export function keyOf({ lo, hi }: Incarnation): string {
   return `${hi} ${lo}`;
 }

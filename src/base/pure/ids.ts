@@ -1,6 +1,6 @@
 // Identifiers of members, runs and clusters, as branded types, so that they cannot be mixed up. The agent generates them randomly.
 
-import { hash64, type Tag } from './hash.ts';
+import { hash64, type Incarnation } from './hash.ts';
 
 declare const brand: unique symbol;
 type Brand<T, Name extends string> = T & { readonly [brand]: Name };
@@ -95,7 +95,7 @@ export function portOf(of: Address): number {
 }
 
 /** The eight bytes in each packet header that identify a process (R12). It belongs to at most one cluster. */
-export function tagOf(id: NodeId, nonce: RunNonce): Tag {
+export function incarnationOf(id: NodeId, nonce: RunNonce): Incarnation {
   return hash64(`${id} ${nonce}`);
 }
 
