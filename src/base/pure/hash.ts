@@ -56,3 +56,8 @@ export function hashOfData(data: unknown): number {
 export function keyOf({ lo, hi }: Incarnation): string {
   return `${hi} ${lo}`;
 }
+
+/** 53 of its 64 bits. A number is a much faster key than a string, and a collision among 16,384 members has odds of 1 in 70 million. */
+export function shortKeyOf({ lo, hi }: Incarnation): number {
+  return (hi % 2 ** 21) * 2 ** 32 + lo;
+}

@@ -1,0 +1,21 @@
+// Checks on text that is about to be sent to other hosts.
+
+// UTF-8 cannot encode an unpaired surrogate, and decoders remove a byte order mark at the start.
+const LOST_ON_THE_WAY = /^\ufeff|\p{Surrogate}/u;
+
+/** Returns why a text would not arrive unchanged, or null. */
+export function travelProblem(text: string): string | null {
+  return LOST_ON_THE_WAY.test(text) ? 'contains half of a character, or begins with a byte order mark' : null;
+}
+
+export function utf8Bytes(text: string): number {
+  let bytes = text.length;
+  for (let i = 0; i < text.length; i++) {
+    const unit = text.charCodeAt(i);
+    if (unit < 0x80) continue;
+    bytes += unit < 0x800 ? 1 : 2;
+    // A surrogate pair takes 4 bytes in UTF-8, an unpaired one 3.
+    if (text.codePointAt(i)! > 0xffff) i += 1;
+  }
+  return bytes;
+}

@@ -1,0 +1,81 @@
+// This process, as it presents itself to the others.
+
+import type { Incarnation } from '../base/pure/hash.ts';
+import { incarnationOf, type NodeId, type RunNonce } from '../base/pure/ids.ts';
+import { type MonotonicMs, TICK_MS } from '../base/pure/monotonic.ts';
+import type { MemberInfo } from './messages.ts';
+import { valuesProblem } from './value-limits.ts';
+import { type ValueChanges, Values } from './values.ts';
+
+export class LocalMember {
+  readonly id: NodeId;
+  readonly nonce: RunNonce;
+  /**
+   * Identifies this run of the agent. A restarted agent is a new member with the same name, so its
+   * counter and versions can start from zero without anything being stored on disk.
+   */
+  readonly incarnation: Incarnation;
+  readonly beganAt: MonotonicMs;
+  /** The host's load average per core, in percent. It rides along with every heartbeat. */
+  load = 0;
+  #info: MemberInfo;
+  #clusterHash = 0;
+  // Version 0 means "nothing received yet", so our own values start at 1.
+  #values = Values.NONE.touched();
+  #counter = 0;
+
+  constructor(id: NodeId, nonce: RunNonce, info: MemberInfo, now: MonotonicMs) {
+    this.id = id;
+    this.nonce = nonce;
+    this.incarnation = incarnationOf(id, nonce);
+    this.beganAt = now;
+    this.#info = info;
+  }
+
+  get info(): MemberInfo {
+    return this.#info;
+  }
+
+  get clusterHash(): number {
+    return this.#clusterHash;
+  }
+
+  get values(): Values {
+    return this.#values;
+  }
+
+  /** The highest counter that we have sent. */
+  get counter(): number {
+    return this.#counter;
+  }
+
+  /**
+   * The heartbeat counter for a packet sent now. It counts ticks since the start rather than
+   * packets, so a receiver can also read it as our clock and recognize a delayed packet.
+   */
+  stamp(now: MonotonicMs): number {
+    const ticks = Math.floor((now - this.beganAt) / TICK_MS) + 1;
+    this.#counter = Math.max(this.#counter, ticks);
+    return this.#counter;
+  }
+
+  /** Applies all of the changes, or none. Returns the reason if other members would refuse them. */
+  setValues(changes: ValueChanges, now: MonotonicMs): string | null {
+    const next = this.#values.with(changes, now);
+    const problem = next === this.#values ? null : valuesProblem(next);
+    if (problem === null) this.#values = next;
+    return problem;
+  }
+
+  // Every delta carries the member's info and cluster, so a new version spreads these too.
+
+  protected setInfo(info: MemberInfo): void {
+    this.#info = info;
+    this.#values = this.#values.touched();
+  }
+
+  protected setClusterHash(clusterHash: number): void {
+    this.#clusterHash = clusterHash;
+    this.#values = this.#values.touched();
+  }
+}

@@ -1,0 +1,37 @@
+// Every agent stores every member's values, so they have to be bounded. The owner and the receivers
+// run the same check: an agent can never publish something that its peers would drop.
+
+import { travelProblem, utf8Bytes } from '../base/pure/text.ts';
+import { tagsProblem } from './tags.ts';
+import type { Values } from './values.ts';
+
+export const VALUE_LIMITS = {
+  countMax: 256,
+  keyBytesMax: 80,
+  valueBytesMax: 32 * 1024,
+  totalBytesMax: 128 * 1024,
+} as const;
+
+const KEY_PATTERN = /^[A-Za-z0-9._/-]+$/;
+
+/** Returns why these values are not allowed, or null. */
+export function valuesProblem(values: Values): string | null {
+  const { countMax, keyBytesMax, valueBytesMax, totalBytesMax } = VALUE_LIMITS;
+  const { entries } = values;
+  const ofTags = tagsProblem(values);
+  if (ofTags !== null) return ofTags;
+  if (entries.length > countMax) return `a host can publish at most ${countMax} values`;
+  if (new Set(entries.map(({ key }) => key)).size < entries.length) return 'a key appears twice';
+  let totalBytes = 0;
+  for (const { key, value } of entries) {
+    if (key.length > keyBytesMax || !KEY_PATTERN.test(key))
+      return `${JSON.stringify(key)} is not a valid key`;
+    const bytes = utf8Bytes(value);
+    if (bytes > valueBytesMax) return `${key} has ${bytes} bytes; the limit is ${valueBytesMax}`;
+    const problem = travelProblem(value);
+    if (problem !== null) return `${key} ${problem}`;
+    totalBytes += key.length + bytes;
+  }
+  if (totalBytes <= totalBytesMax) return null;
+  return `this host's values would take ${totalBytes} bytes; the limit is ${totalBytesMax}`;
+}
