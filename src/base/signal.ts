@@ -1,0 +1,14 @@
+/** Tells its listeners that something has changed, but not what. They read the state themselves. */
+export class Signal {
+  readonly #listeners = new Set<() => void>();
+
+  /** Returns a function that unsubscribes. */
+  subscribe(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  emit(): void {
+    for (const listener of this.#listeners) listener();
+  }
+}
