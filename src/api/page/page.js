@@ -193,8 +193,8 @@ function tileOf(host) {
   return tile;
 }
 
-async function showHost(id) {
-  const { name, state, since, address, zone, version, rttMs, role, voter, witness, runs, drained } = seen.hosts.find(
+function showHost(id) {
+  const { name, state, load, since, address, zone, version, rttMs, role, voter, witness, runs, drained } = seen.hosts.find(
     (one) => one.id === id,
   );
   const [title, table] = byId('host').children;
@@ -206,6 +206,7 @@ async function showHost(id) {
     ['Leads', role === 'leader' ? 'yes' : 'no'],
     ['Votes', voter ? (witness ? 'yes, as a witness' : 'yes') : 'no'],
     ['Address', address],
+    ['Load', load === null ? '' : `${load}%`],
     ['Round trip', rttMs === null ? '' : `${rttMs.toFixed(1)} ms`],
     ['Zone', zone],
     ['Version', version],
@@ -214,8 +215,6 @@ async function showHost(id) {
   const body = make('tbody', '', ...rows.filter(([, value]) => value !== '').map(row));
   table.replaceChildren(body);
   byId('host').showModal();
-  const load = await ask(`/at/${encodeURIComponent(name)}/v1/load`).catch(() => null);
-  if (load !== null) body.append(row(['Load', `CPU ${load.cpu} %, memory ${load.memory} %`]));
 }
 
 const STEPS = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 };
