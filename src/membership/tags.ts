@@ -43,9 +43,9 @@ export function tagProblem(name: string, value: string): string | null {
   return `the value of ${name} has ${bytes} bytes; the limit is ${valueBytesMax}`;
 }
 
-export function tagsProblem(values: Values): string | null {
+/** Returns why one host can't have all of these tags, or null. */
+export function tagListProblem(tags: readonly [name: string, value: string][]): string | null {
   const { countMax, totalBytesMax } = TAG_LIMITS;
-  const tags = tagsOf(values);
   if (tags.length > countMax) return `a host can have at most ${countMax} tags`;
   let totalBytes = 0;
   for (const [name, value] of tags) {

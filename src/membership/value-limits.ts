@@ -2,7 +2,7 @@
 // run the same check: an agent can never publish something that its peers would drop.
 
 import { travelProblem, utf8Bytes } from '../base/pure/text.ts';
-import { tagsProblem } from './tags.ts';
+import { tagListProblem, tagsOf } from './tags.ts';
 import type { Values } from './values.ts';
 
 export const VALUE_LIMITS = {
@@ -18,7 +18,7 @@ const KEY_PATTERN = /^[A-Za-z0-9._/-]+$/;
 export function valuesProblem(values: Values): string | null {
   const { countMax, keyBytesMax, valueBytesMax, totalBytesMax } = VALUE_LIMITS;
   const { entries } = values;
-  const ofTags = tagsProblem(values);
+  const ofTags = tagListProblem(tagsOf(values));
   if (ofTags !== null) return ofTags;
   if (entries.length > countMax) return `a host can publish at most ${countMax} values`;
   if (new Set(entries.map(({ key }) => key)).size < entries.length) return 'a key appears twice';

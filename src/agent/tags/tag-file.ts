@@ -1,0 +1,46 @@
+// Keeps the tags that were set without a TTL in the state directory.
+
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
+import { list, object, text } from '../../base/schema.ts';
+import { TAG_LIMITS, tagListProblem } from '../../membership/index.ts';
+import type { Logger } from '../log/log.ts';
+import { replaceDurably, SYSTEM_FILES } from '../state/store.ts';
+import type { TagEntry } from './precedence.ts';
+
+const schema = list(object({ name: text(TAG_LIMITS.nameLengthMax), value: text(TAG_LIMITS.valueBytesMax) }), TAG_LIMITS.countMax);
+
+export class TagFile {
+  readonly #path: string;
+
+  constructor(stateDir: string) {
+    this.#path = join(stateDir, 'tags.json');
+  }
+
+  /** A damaged file only costs its tags. It's no reason to keep a voter from starting. */
+  load(logger: Pick<Logger, 'warn'>): readonly TagEntry[] {
+    try {
+      const tags = schema(JSON.parse(readFileSync(this.#path, 'utf8')));
+      if (tags === undefined) throw new Error('it is not a list of tags');
+      const problem = tagListProblem(tags.map(({ name, value }) => [name, value]));
+      if (problem !== null) throw new Error(problem);
+      return tags.map((tag) => ({ ...tag, rank: 'stored' }));
+    } catch (thrown) {
+      if (errnoOf(thrown) !== 'ENOENT') logger.warn({ path: this.#path, reason: describeErrno(thrown) }, 'tags-unreadable');
+      return [];
+    }
+  }
+
+  /** Throws an OperationalError. */
+  async save(tags: readonly TagEntry[]): Promise<void> {
+    const json = `${JSON.stringify(tags.map(({ name, value }) => ({ name, value })))}\n`;
+    try {
+      // The state directory's reserved space is for votes, so we don't free it for tags.
+      await replaceDurably(SYSTEM_FILES, this.#path, json, async () => false);
+    } catch (thrown) {
+      const message = `the tags cannot be saved in ${this.#path}: ${describeErrno(thrown)}`;
+      throw new OperationalError('state-unwritable', message, 'free some space or repair the disk, then try again', { cause: thrown });
+    }
+  }
+}

@@ -1,0 +1,68 @@
+// Why a change to the tags is refused. Each check returns null if it has no objection.
+
+import { didYouMean } from '../../base/nearest.ts';
+import { tagProblem } from '../../membership/index.ts';
+import { CHANGES_PER_SECOND } from './change-budget.ts';
+import { roomProblem, type TagEntry } from './precedence.ts';
+
+export interface TagRefusal {
+  readonly code: 'invalid-tag' | 'tag-taken' | 'too-many-tags' | 'too-many-changes' | 'no-such-tag' | 'needs-ttl';
+  readonly message: string;
+  readonly hint: string;
+}
+
+/** Many processes can hold the same tag, so the limit on names doesn't bound our memory. */
+const LEASES_MAX = 1024;
+
+export const TOO_FAST: TagRefusal = {
+  code: 'too-many-changes',
+  message: `this host's tags can change at most ${CHANGES_PER_SECOND} times a second`,
+  hint: 'try again in a second, and keep values that change often out of tags',
+};
+
+export const NEEDS_TTL: TagRefusal = {
+  code: 'needs-ttl',
+  message: 'this socket can only set tags that expire',
+  hint: 'add --ttl 10s (in the API: "ttlMs":10000), or use the admin socket',
+};
+
+export function refuseMalformed({ name, value }: TagEntry): TagRefusal | null {
+  const message = tagProblem(name, value);
+  return message === null ? null : { code: 'invalid-tag', message, hint: 'see the rules for tags: quorate help members' };
+}
+
+/** Without this, the request would succeed and have no effect. */
+export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): TagRefusal | null {
+  for (const other of existing.filter(({ name }) => name === tag.name)) {
+    const isOutranked =
+      other.rank === 'settings' ||
+      (other.rank === 'stored' && tag.rank !== 'stored') ||
+      (other.rank === 'admin' && tag.rank === 'application' && other.value !== tag.value);
+    if (isOutranked) return takenBy(other);
+  }
+  return null;
+}
+
+/** `entries`: the tags as they would be after the change. Applications take no room from admins. */
+export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): TagRefusal | null {
+  const counted = entries.filter(({ rank }) => !isAdmin || rank !== 'application');
+  const message = counted.length > LEASES_MAX ? `at most ${LEASES_MAX} owners can hold tags on a host` : roomProblem(counted);
+  return message === null ? null : { code: 'too-many-tags', message, hint: 'remove or shorten some. To list them: quorate tag' };
+}
+
+/** The caller has no tag of this name to remove. */
+export function refuseRemoval(name: string, existing: readonly TagEntry[]): TagRefusal {
+  const other = existing.find((entry) => entry.name === name);
+  if (other !== undefined) return takenBy(other);
+  const names = [...new Set(existing.map((entry) => entry.name))];
+  const hint = names.length === 0 ? 'this host has no tags' : didYouMean(name, names);
+  return { code: 'no-such-tag', message: `this host has no tag ${JSON.stringify(name.slice(0, 80))}`, hint };
+}
+
+function takenBy({ name, rank }: TagEntry): TagRefusal {
+  const code = 'tag-taken';
+  if (rank === 'settings')
+    return { code, message: `the tag ${name} comes from the agent's settings`, hint: 'change it there, then: systemctl reload quorate' };
+  const message = rank === 'stored' ? `the tag ${name} is set permanently` : `the tag ${name} belongs to someone else`;
+  return { code, message, hint: `use another name, or have an admin remove it: quorate tag --remove ${name}` };
+}

@@ -1,0 +1,32 @@
+// The handlers of /v1/tags. The rules are in agent/tags.
+
+import type { TagRefusal } from '../agent/index.ts';
+import type { TagsJson } from '../api-types.ts';
+import type { RouteContext } from './handler.ts';
+import { HttpError } from './http-error.ts';
+import type { TagRemoval, TagWrite } from './validate.ts';
+
+const STATUS_OF: Readonly<Record<TagRefusal['code'], number>> = {
+  'invalid-tag': 400,
+  'needs-ttl': 403,
+  'no-such-tag': 404,
+  'tag-taken': 409,
+  'too-many-tags': 409,
+  'too-many-changes': 429,
+};
+
+export function tagsJson({ agent }: RouteContext): TagsJson {
+  return { tags: agent.tags.list() };
+}
+
+export async function setTags({ values, ttlMs, owner }: TagWrite, { agent, mayOnlyLock }: RouteContext): Promise<void> {
+  throwIfRefused(await agent.tags.set(values, ttlMs, { isAdmin: !mayOnlyLock, owner }));
+}
+
+export async function removeTag({ name, owner }: TagRemoval, { agent, mayOnlyLock }: RouteContext): Promise<void> {
+  throwIfRefused(await agent.tags.remove(name, { isAdmin: !mayOnlyLock, owner }));
+}
+
+function throwIfRefused(refusal: TagRefusal | null): void {
+  if (refusal !== null) throw new HttpError(STATUS_OF[refusal.code], refusal.code, refusal.message, refusal.hint);
+}

@@ -1,0 +1,74 @@
+// `quorate tag`: lists, sets or removes this host's tags.
+
+import type { Argv } from 'yargs';
+import { TAG_TTL_MS, type TagJson, type TagsJson } from '../api-types.ts';
+import { shortDuration } from '../base/time.ts';
+import { EXIT, Failure } from '../cli/failure.ts';
+import { withAgent } from '../cli/find-agent.ts';
+import { table } from '../cli/layout.ts';
+import { durationOf, valid } from '../cli/option-values.ts';
+import { jsonLine } from '../cli/output.ts';
+import type { Args } from '../cli/parse.ts';
+import { findOwnSocket, findSocket } from '../client/sockets.ts';
+import { readTagAssignments } from '../settings/tag-settings.ts';
+
+export const command = 'tag [tags..]';
+export const describe = "List, set or remove this host's tags";
+
+export const builder = (yargs: Argv) =>
+  yargs
+    .positional('tags', { type: 'string', array: true, default: undefined, describe: 'The tags to set, each as NAME=VALUE' })
+    .option('ttl', { type: 'string', describe: 'Remove the tags after this time, unless they are set again' })
+    .option('remove', { type: 'string', describe: 'Remove the tag with this name' })
+    .option('json', { type: 'boolean', describe: 'Print the list as JSON' })
+    .example('quorate tag', 'List the tags')
+    .example('quorate tag version=1.4.2', 'Kept until you remove it')
+    .example('quorate tag worker=ready --ttl 10s', 'Repeat this as a heartbeat')
+    .example('quorate tag --remove version', '')
+    .epilogue('More about tags: quorate help members');
+
+type Line = Args<typeof builder>;
+
+export async function handler(line: Line): Promise<number> {
+  const { io, remove } = line;
+  const tags = valid(line, readTagAssignments(line.tags ?? []));
+  const ttlMs = durationOf(line, 'ttl', 's', TAG_TTL_MS);
+  if (ttlMs !== null && tags.length === 0)
+    throw new Failure(EXIT.usage, 'tag: --ttl needs a tag to set', 'quorate tag worker=ready --ttl 10s');
+  if (remove !== undefined && tags.length > 0)
+    throw new Failure(EXIT.usage, 'tag: --remove takes one name, and sets no tags', 'use a separate command for each');
+
+  if (remove !== undefined) {
+    await withAgent(line, io, (agent) => agent.ask('DELETE', `/v1/tags/${encodeURIComponent(remove)}`), applicationSocket(line));
+  } else if (tags.length > 0) {
+    const values = Object.fromEntries(tags.map(({ name, value }) => [name, value]));
+    const body = { tags: values, ttlMs: ttlMs === null ? undefined : Math.round(ttlMs) };
+    await withAgent(line, io, (agent) => agent.ask('POST', '/v1/tags', body), applicationSocket(line));
+  } else {
+    await list(line);
+  }
+  return EXIT.done;
+}
+
+/** Users who can't open the admin socket may still be allowed to use the one for applications. */
+function applicationSocket({ socket, io }: Line): { readonly only: string | null } {
+  const admin = socket ?? findSocket(io.env, io.uid);
+  const own = findOwnSocket(admin, 'locks');
+  return { only: own === admin ? null : own };
+}
+
+async function list(line: Line): Promise<void> {
+  const { io } = line;
+  const answer = (await withAgent(line, io, (agent) => agent.ask('GET', '/v1/tags'))) as TagsJson;
+  const rows = answer.tags.map((tag) => [tag.name, tag.value, tag.source, tag.state, conditionOf(tag)].map((text) => ({ text })));
+  if (line.json) io.out.write(jsonLine(answer));
+  else if (rows.length > 0) io.out.write(table(io, ['NAME', 'VALUE', 'SOURCE', 'STATE', 'CONDITION'], rows));
+  else io.err.write('this host has no tags\n');
+}
+
+function conditionOf({ state, check, expiresInMs }: TagJson): string {
+  if (expiresInMs !== null) return `expires in ${shortDuration(expiresInMs)}`;
+  if (check === null) return '';
+  if (check.failure !== null) return `check fails: ${check.failure}`;
+  return state === 'pending' ? 'check has not passed yet' : 'check passes';
+}
