@@ -9,6 +9,14 @@ const FEW = 12;
 const WORK_ROWS_MAX = 12;
 const PROBLEMS_MAX = 8;
 const NAMED_MAX = 4;
+/** A member becomes suspect at this phi, and is probed from the lower one. */
+const PHI_SUSPECT = 8;
+const PHI_DOUBTFUL = 3;
+const PHI_SHOWN_MAX = 99;
+/** Phi climbs from 0 to 8 in about a second, so it's polled faster than the rest of the page. */
+const PHI_EVERY_MS = 300;
+/** Longer lists are too expensive for that, and show the phi of the last overview. */
+const PHI_HOSTS_MAX = 100;
 
 const byId = (id) => document.getElementById(id);
 /** The last answer to GET /v1/overview. */
@@ -108,6 +116,7 @@ function showVoters({ id: self, record }) {
 }
 
 function showWork({ status, work, hosts }) {
+  byId('work').parentElement.hidden = !knowsVoters();
   const isKnown = status.standing === 'quorate' || work.length === 0;
   setText(byId('work-head'), isKnown ? 'What runs where' : 'What ran where, as last known');
   const isLong = work.length > WORK_ROWS_MAX;
@@ -150,20 +159,38 @@ function workRow({ name, state, hosts, forMs = null, since = forMs === null ? ''
   return make('tr', state, ...[name, some(hosts), since, others].map((text) => make('td', '', text)));
 }
 
+function tagWords({ tags }) {
+  return Object.entries(tags).map(([name, value]) => (value === '' ? name : `${name}=${value}`));
+}
+
+function phiText(phi) {
+  return phi > PHI_SHOWN_MAX ? `>${PHI_SHOWN_MAX}` : phi.toFixed(1);
+}
+
+/** The overview leaves out hosts when there are very many, but its counts include them. */
+function countText(counts, listedCount) {
+  const states = Object.entries(counts).filter(([, count]) => count > 0);
+  const total = states.reduce((sum, [, count]) => sum + count, 0);
+  const listed = total > listedCount ? ` (${listedCount} shown)` : '';
+  if (states.length <= 1) return `${total} ${total === 1 ? 'host' : 'hosts'}${listed}`;
+  return `Hosts: ${states.map(([state, count]) => `${count} ${state}`).join(', ')}${listed}`;
+}
+
 /** The button of each host, by its id. */
 const tiles = new Map();
 
 function showHosts() {
   const members = seen?.hosts ?? [];
   const wanted = byId('filter').value;
-  const shown = members.filter(({ name, state, zone }) => [name, state, zone].some((text) => text.includes(wanted)));
-  const counts = Object.entries(Object.groupBy(members, ({ state }) => state)).map(([state, those]) => `${those.length} ${state}`);
-  setText(
-    byId('count'),
-    counts.length === 1 ? `${members.length} ${members.length === 1 ? 'host' : 'hosts'}` : `Hosts: ${counts.sort().join(', ')}`,
+  const shown = members.filter((host) =>
+    [host.name, host.state, host.zone, host.address, ...tagWords(host)].some((text) => text.includes(wanted)),
   );
+  setText(byId('count'), countText(seen?.status.members ?? {}, members.length));
   byId('filter').hidden = members.length < FEW;
   setChildren(byId('hosts'), shown.map(tileOf));
+  // A gossip-only member has a new id after each restart.
+  const ids = new Set(members.map(({ id }) => id));
+  for (const id of tiles.keys()) if (!ids.has(id)) tiles.delete(id);
   // The Tab key selects one of the hosts, and the arrow keys select the others.
   const buttons = [...byId('hosts').querySelectorAll('button')];
   const current = buttons.find((button) => button === document.activeElement) ?? buttons[0];
@@ -171,9 +198,10 @@ function showHosts() {
 }
 
 function tileOf(host) {
-  const { id, name, shown, role, runs, isLoaded, since, drained } = host;
+  const { id, name, shown, role, runs, isLoaded, since, drained, address, load, phi } = host;
   if (!tiles.has(id)) {
-    const fresh = make('button', '', make('b'), ...['state', 'loads', 'runs', 'drained'].map((part) => make('span', part)));
+    const parts = ['state', 'address', 'loads', 'runs', 'drained', 'tags'].map((part) => make('span', part));
+    const fresh = make('button', '', make('b'), ...parts, gauge('load'), gauge('phi'));
     fresh.addEventListener('click', () => showHost(id));
     tiles.set(id, fresh);
   }
@@ -183,29 +211,59 @@ function tileOf(host) {
   const texts = [
     name,
     isThere ? [role, name === seen.status.name ? 'this host' : ''].filter(Boolean).join(', ') : shown,
+    address,
     isLoaded ? `runs ${runs.length} of ${seen.work.length}` : '',
     isThere ? some(runs) : shown === 'fenced' ? '' : `${duration(Date.now() - Date.parse(since))} ago`,
-    shown === 'suspect' ? 'no heartbeats' : isThere && drained ? 'drained' : '',
+    shown === 'suspect' ? 'suspect: no answer' : isThere && drained ? 'drained' : '',
+    some(tagWords(host)),
   ];
   texts.forEach((text, i) => {
     setText(tile.children[i], text);
   });
+  showGauge(tile.querySelector('.load'), load, 100, (value) => `${value}%`);
+  showGauge(tile.querySelector('.phi'), phi, PHI_SUSPECT, phiText);
+  tile.querySelector('.phi').classList.toggle('doubtful', phi >= PHI_DOUBTFUL);
   return tile;
 }
 
+/** A label, a bar and a number. */
+function gauge(label) {
+  return make('span', `gauge ${label}`, label, make('span', 'bar', make('span')), make('span', 'value'));
+}
+
+function showGauge(element, value, full, textOf) {
+  element.hidden = value === null;
+  if (value === null) return;
+  const [bar, number] = element.children;
+  bar.firstChild.style.width = `${Math.min(100, (100 * value) / full)}%`;
+  setText(number, textOf(value));
+}
+
+/** A gossip-only agent knows nothing about voters, locks or services. */
+function knowsVoters() {
+  return seen.status.standing !== 'gossip-only';
+}
+
+function votesText({ voter, witness, gossipOnly }) {
+  if (gossipOnly) return 'no, it only gossips';
+  if (!knowsVoters()) return '';
+  return voter ? (witness ? 'yes, as a witness' : 'yes') : 'no';
+}
+
 function showHost(id) {
-  const { name, state, load, since, address, zone, version, rttMs, role, voter, witness, runs, drained } = seen.hosts.find(
-    (one) => one.id === id,
-  );
+  const host = seen.hosts.find((one) => one.id === id);
+  const { name, state, load, phi, since, address, zone, version, rttMs, role, runs, drained } = host;
   const [title, table] = byId('host').children;
   title.textContent = name;
   const rows = [
     ['State', `${state} since ${new Date(since).toLocaleString([], { hourCycle: 'h23' })}`],
     ['Drained', drained ? `by ${drained.by}${drained.reason === '' ? '' : `: ${drained.reason}`}` : ''],
     ['Runs', runs.join(', ')],
-    ['Leads', role === 'leader' ? 'yes' : 'no'],
-    ['Votes', voter ? (witness ? 'yes, as a witness' : 'yes') : 'no'],
+    ['Leads', knowsVoters() ? (role === 'leader' ? 'yes' : 'no') : ''],
+    ['Votes', votesText(host)],
     ['Address', address],
+    ['Tags', tagWords(host).join(', ')],
+    ['Phi', phi === null ? '' : `${phiText(phi)} (suspect from ${PHI_SUSPECT})`],
     ['Load', load === null ? '' : `${load}%`],
     ['Round trip', rttMs === null ? '' : `${rttMs.toFixed(1)} ms`],
     ['Zone', zone],
@@ -260,6 +318,20 @@ async function look() {
   showHead();
 }
 
+/** Refreshes phi and load. They change without an event, and are cheaper to ask for than an overview. */
+async function pollPhi() {
+  if (!document.hidden && seen !== null && seen.hosts.length <= PHI_HOSTS_MAX) {
+    // The header already reports an agent that doesn't answer.
+    const { members } = await ask('/v1/members').catch(() => ({ members: [] }));
+    for (const { id, phi, load } of members) {
+      const host = seen.hosts.find((one) => one.id === id);
+      if (host !== undefined) Object.assign(host, { phi, load });
+    }
+    showHosts();
+  }
+  setTimeout(pollPhi, PHI_EVERY_MS);
+}
+
 let timer = 0;
 
 /** Events that arrive together cause one request. */
@@ -276,3 +348,4 @@ document.addEventListener('visibilitychange', lookSoon);
 setInterval(showHead, 500);
 setInterval(look, 2000);
 look();
+pollPhi();
