@@ -22,12 +22,13 @@ export class Host extends EventEmitter {
   #webPid = null;
 
   /** `hasUsualSocket`: commands in other terminals find this agent without --socket. */
-  constructor(name, { directory, address, seed, webPort, hasUsualSocket }) {
+  constructor(name, { directory, tag, address, seed, webPort, hasUsualSocket }) {
     super();
     this.name = name;
     const socket = hasUsualSocket ? [] : ['--socket', join(directory, `${name}.sock`)];
     const seeds = address === seed ? [] : ['--join', seed];
-    this.#options = { webPort, flags: ['--name', name, '--bind', address, '--state-dir', join(directory, name), ...socket, ...seeds] };
+    const own = ['--name', name, '--bind', address, '--tag', tag, '--state-dir', join(directory, name)];
+    this.#options = { webPort, flags: [...own, ...socket, ...seeds] };
   }
 
   get isOn() {

@@ -56,12 +56,22 @@ const newDirectories = ['/run/quorate', `${process.env.XDG_RUNTIME_DIR}/quorate`
 const [webPort, ...ports] = await freePorts(NAMES.length + 1);
 const addresses = ports.map((port) => `127.0.0.1:${port}`);
 const hosts = NAMES.map(
-  (name, i) => new Host(name, { directory, address: addresses[i], seed: addresses[0], webPort, hasUsualSocket: name === NAMES.at(-1) }),
+  (name, i) =>
+    new Host(name, {
+      directory,
+      tag: `rack=r${i + 1}`,
+      address: addresses[i],
+      seed: addresses[0],
+      webPort,
+      hasUsualSocket: name === NAMES.at(-1),
+    }),
 );
 /** Emits `started` when any host has started the service. */
 const web = new EventEmitter();
 /** Hosts that the majority has declared failed. Each agent reports that, but it is printed once. */
 const failed = new Set();
+/** Hosts whose suspicion has been printed, for the same reason. */
+const suspected = new Set();
 let prompt = null;
 let beganAtMs = performance.now();
 let stoppedAtMs = null;
@@ -111,13 +121,20 @@ function narrate(host) {
     tell(`${host.name} starts web, after a gap of ${seconds(performance.now() - stoppedAtMs)}`);
     web.emit('started');
   });
-  host.on('log', ({ msg, member }) => {
+  host.on('log', ({ msg, member, reason }) => {
+    // A host that is cut off suspects everybody else, which would only confuse the story.
+    if (msg === 'member-suspect' && !host.isCutOff && !suspected.has(member)) {
+      suspected.add(member);
+      tell(`${host.name} suspects ${member}: ${reason}`);
+    }
+    if (msg === 'member-alive') suspected.delete(member);
     if (msg === 'member-failed' && !failed.has(member)) {
       failed.add(member);
       tell(`the majority declares ${member} failed`);
     }
     if (msg === 'quorate') {
       failed.delete(host.name);
+      suspected.delete(host.name);
       tell(`${host.name} is quorate: it belongs to the majority, and may run services`);
     }
     if (msg === 'fenced') tell(`${host.name} hears no majority, and fences itself`);
