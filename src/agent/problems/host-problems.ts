@@ -12,14 +12,15 @@ import type { DiskTrouble } from '../state/store.ts';
 const RESET_FILE = '/var/log/quorate-reset';
 
 export interface HostFacts {
-  /** The disk of the state directory. */
-  readonly disk: { readonly directory: string; readonly trouble: DiskTrouble | null };
+  /** The disk of the state directory, if there is one. */
+  readonly disk: { readonly directory: string; readonly trouble: DiskTrouble | null } | null;
   /** Why the last reload failed. */
   readonly refused: string | null;
   readonly profile: { readonly configured: string; readonly used: string };
 }
 
-export function hostProblems({ disk: { directory, trouble }, refused, profile }: HostFacts): readonly Problem[] {
+export function hostProblems({ disk, refused, profile }: HostFacts): readonly Problem[] {
+  const { directory, trouble } = disk ?? {};
   const problems: Problem[] = [];
   if (trouble === 'full')
     problems.push({

@@ -10,14 +10,15 @@ const WRITE_AFTER_MS = 1000;
 export class BestEffortFile<T> {
   /** What the previous run has written last. Null: nothing valid. */
   readonly earlier: T | null;
-  readonly #path: string;
+  readonly #path: string | null;
   #next: T | undefined;
   #writing: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(dir: string, file: string, schema: Schema<T>) {
-    this.#path = join(dir, file);
-    this.earlier = read(this.#path, schema) ?? null;
+  /** Without a directory, nothing is kept. */
+  constructor(dir: string | null, file: string, schema: Schema<T>) {
+    this.#path = dir === null ? null : join(dir, file);
+    this.earlier = this.#path === null ? null : (read(this.#path, schema) ?? null);
   }
 
   /** Many changes within a second are one write. */
@@ -37,12 +38,13 @@ export class BestEffortFile<T> {
   }
 
   async #write(): Promise<void> {
-    while (this.#next !== undefined) {
+    const path = this.#path;
+    while (path !== null && this.#next !== undefined) {
       const text = `${JSON.stringify(this.#next)}\n`;
       this.#next = undefined;
-      const temporary = `${this.#path}.tmp`;
+      const temporary = `${path}.tmp`;
       await writeFile(temporary, text, { mode: 0o600 })
-        .then(() => rename(temporary, this.#path))
+        .then(() => rename(temporary, path))
         .catch(() => {});
     }
   }

@@ -12,14 +12,16 @@ import type { TagEntry } from './precedence.ts';
 const schema = list(object({ name: text(TAG_LIMITS.nameLengthMax), value: text(TAG_LIMITS.valueBytesMax) }), TAG_LIMITS.countMax);
 
 export class TagFile {
-  readonly #path: string;
+  readonly #path: string | null;
 
-  constructor(stateDir: string) {
-    this.#path = join(stateDir, 'tags.json');
+  /** Without a state directory, tags last until the agent exits. */
+  constructor(stateDir: string | null) {
+    this.#path = stateDir === null ? null : join(stateDir, 'tags.json');
   }
 
   /** A damaged file only costs its tags. It's no reason to keep a voter from starting. */
   load(logger: Pick<Logger, 'warn'>): readonly TagEntry[] {
+    if (this.#path === null) return [];
     try {
       const tags = schema(JSON.parse(readFileSync(this.#path, 'utf8')));
       if (tags === undefined) throw new Error('it is not a list of tags');
@@ -34,6 +36,7 @@ export class TagFile {
 
   /** Throws an OperationalError. */
   async save(tags: readonly TagEntry[]): Promise<void> {
+    if (this.#path === null) return;
     const json = `${JSON.stringify(tags.map(({ name, value }) => ({ name, value })))}\n`;
     try {
       // The state directory's reserved space is for votes, so we don't free it for tags.

@@ -38,7 +38,7 @@ export function readAgentOptions(args: SettingArgs, env: Environment): AgentOpti
   if (Array.isArray(join?.given) && join.given.length === 0)
     throw new Failure(EXIT.config, `${join.label}: has no host name`, 'for example: 10.0.0.1');
   const options = readOptions(dev.length > 0, sources, configFile);
-  return options.stateDir === null ? { ...options, settings: withStateDir(options, env) } : options;
+  return options.stateDir === null && options.role !== 'gossip' ? { ...options, settings: withStateDir(options, env) } : options;
 }
 
 /** Adds the default state directory to the settings that `quorate config show` prints. */
