@@ -17,7 +17,7 @@ export const describe = "List, set or remove this host's tags";
 
 export const builder = (yargs: Argv) =>
   yargs
-    .positional('tags', { type: 'string', array: true, default: undefined, describe: 'The tags to set, each as NAME=VALUE' })
+    .positional('tags', { type: 'string', array: true, describe: 'The tags to set, each as NAME=VALUE' })
     .option('ttl', { type: 'string', describe: 'Remove the tags after this time, unless they are set again' })
     .option('remove', { type: 'string', describe: 'Remove the tag with this name' })
     .option('json', { type: 'boolean', describe: 'Print the list as JSON' })
