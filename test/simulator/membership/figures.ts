@@ -1,0 +1,83 @@
+// The measurements that the tests and the benchmark share. A time is always the time until the last
+// agent knows.
+
+import { tagKey } from '../../../src/membership/index.ts';
+import type { GossipCluster } from './cluster.ts';
+import type { GossipHost } from './host.ts';
+
+export function median(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[values.length >> 1]!;
+}
+
+/** Bytes per second and agent, including encryption and the IP and UDP headers. */
+export function traffic(cluster: GossipCluster, forMs: number): number {
+  cluster.network.sentBytes = 0;
+  cluster.run(forMs);
+  const bytes = cluster.network.sentBytes;
+  cluster.network.sentBytes = null;
+  return bytes / cluster.running.length / (forMs / 1000);
+}
+
+export function crashMs(cluster: GossipCluster): number {
+  const victim = pickHost(cluster);
+  cluster.crash(victim);
+  return cluster.timeUntil((host) => host.isSuspicious(victim));
+}
+
+export function tagMs(cluster: GossipCluster): number {
+  const owner = pickHost(cluster);
+  const key = tagKey('version');
+  const value = `1.${owner.self.values.version}`;
+  cluster.setValues(owner, { [key]: value });
+  return cluster.timeUntil((host) => host === owner || host.view(owner)?.values.get(key) === value);
+}
+
+/** Until a new agent lists every running one, and they all list it. */
+export function joinMs(cluster: GossipCluster): number {
+  const others = cluster.running;
+  const joiner = cluster.start();
+  return cluster.timeUntil((host) => {
+    if (host !== joiner) return host.view(joiner) !== undefined;
+    return host.list.size >= others.length && others.every((one) => host.view(one) !== undefined);
+  });
+}
+
+export function convergenceMs(cluster: GossipCluster): number {
+  return cluster.timeUntil(({ list }) => list.aliveCount === cluster.hosts.length - 1);
+}
+
+export interface PartitionFigures {
+  /** Until every agent suspects the whole other side. */
+  readonly splitMs: number;
+  readonly healMs: number;
+  /** Per second and agent, during `splitMs`. */
+  readonly bytes: number;
+  /** Suspicions between hosts on the same side. */
+  readonly falseCount: number;
+}
+
+/** Cuts off the last `count` hosts of a cluster in which all are running. */
+export function partition(cluster: GossipCluster, count: number): PartitionFigures {
+  const { network, hosts, suspicions } = cluster;
+  const restCount = hosts.length - count;
+  const areApart = (a: number, b: number): boolean => a < restCount !== b < restCount;
+  const before = suspicions.length;
+  network.lossOf = (from, to) => (areApart(from, to) ? 1 : 0);
+  network.sentBytes = 0;
+  const splitMs = cluster.timeUntil(
+    ({ number, suspects }) => suspects.size >= (number < restCount ? count : restCount),
+  );
+  const bytes = network.sentBytes / hosts.length / (splitMs / 1000);
+  network.sentBytes = null;
+  cluster.run(10_000);
+  network.lossOf = () => 0;
+  const healMs = cluster.timeUntil(({ suspects }) => suspects.size === 0);
+  const falseCount = suspicions.slice(before).filter(({ by, of }) => !areApart(by, of)).length;
+  return { splitMs, healMs, bytes, falseCount };
+}
+
+/** Waits for a random part of a round first, so that trials don't all start in the same phase. */
+function pickHost(cluster: GossipCluster): GossipHost {
+  cluster.run(cluster.random.between(2000, 3000));
+  return cluster.random.some(cluster.running, 1)[0]!;
+}
