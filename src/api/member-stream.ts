@@ -1,0 +1,173 @@
+// GET /v1/members?watch=true: the whole list at once, and again after each change.
+//
+// The list can change with every packet, and building it takes a while with 10,000 members. So all
+// streams share one snapshot, which is rebuilt only after a rest that grows with its cost. A change
+// in this host's own state skips the rest, because a fenced host has to stop working right away.
+
+import type { ServerResponse } from 'node:http';
+import type { AgentHandle } from '../agent/index.ts';
+import type { KeepAliveJson, MemberJson, MembersJson } from '../api-types.ts';
+import { memberMatcher } from '../client/member-filter.ts';
+import { ownTurn } from './fair-queue.ts';
+import { surviveRead } from './http-error.ts';
+import { NDJSON, type Stream } from './response-streams.ts';
+import type { MembersQuery } from './validate.ts';
+import { isQuorate, isStarting, membersJson } from './views.ts';
+
+const REST_MIN_MS = 50;
+/** Building snapshots takes at most about a tenth of the agent's time. */
+const REST_FACTOR = 10;
+/** Lists are written in slices, so that a reader that has stalled pins little memory. */
+const ROWS_PER_WRITE = 128;
+
+interface Row {
+  readonly member: MemberJson;
+  readonly text: string;
+  /** Differs whenever the row has changed in a way that is worth a new line. */
+  readonly key: string;
+}
+
+interface Snapshot {
+  readonly head: Omit<MembersJson, 'members'>;
+  readonly rows: readonly Row[];
+  readonly ownState: string;
+  readonly restUntilMs: number;
+}
+
+const snapshots = new WeakMap<AgentHandle, Snapshot>();
+
+export class MemberStream implements Stream {
+  readonly contentType = NDJSON;
+  readonly #agent: AgentHandle;
+  readonly #query: MembersQuery;
+  readonly #startedAtMs = performance.now();
+  /** The last snapshot that we considered, and the rows of it that the client has. */
+  #seen: { readonly snapshot: Snapshot; readonly rows: readonly Row[] } | null = null;
+  #keepAliveAtMs = 0;
+  #isFinished = false;
+  #wake = (): void => {};
+
+  constructor(agent: AgentHandle, query: MembersQuery) {
+    this.#agent = agent;
+    this.#query = query;
+  }
+
+  start(response: ServerResponse): void {
+    response.flushHeaders();
+    this.#run(response).catch((error) => {
+      surviveRead(this.#agent, error);
+      response.destroy();
+    });
+  }
+
+  finish(): void {
+    this.#isFinished = true;
+    this.#wake();
+  }
+
+  async #run(response: ServerResponse): Promise<void> {
+    const { socket } = response.req;
+    const wake = (): void => this.#wake();
+    const finish = (): void => this.finish();
+    const unsubscribe = this.#agent.memberChanges.subscribe(wake);
+    response.on('drain', wake).on('close', wake);
+    socket.on('end', finish);
+    try {
+      do {
+        await this.#untilWritable(response);
+        if (this.#msUntilUpdate() <= 0) await this.#update(response);
+        if (performance.now() >= this.#keepAliveAtMs) this.#keepAlive(response);
+        if (!this.#isFinished) await this.#sleep(Math.min(this.#msUntilUpdate(), this.#keepAliveAtMs - performance.now()));
+      } while (!response.destroyed && !this.#isFinished);
+      response.end();
+    } finally {
+      socket.off('end', finish);
+      unsubscribe();
+    }
+  }
+
+  #msUntilUpdate(): number {
+    const snapshot = this.#seen?.snapshot;
+    if (snapshot === undefined || snapshot.ownState !== ownStateOf(this.#agent)) return 0;
+    return snapshot.head.index === this.#agent.view.index ? Number.POSITIVE_INFINITY : snapshot.restUntilMs - performance.now();
+  }
+
+  async #update(response: ServerResponse): Promise<void> {
+    const snapshot = snapshotOf(this.#agent);
+    const matches = memberMatcher(this.#query.filter);
+    const rows = snapshot.rows.filter(({ member }) => matches(member));
+    const before = this.#seen;
+    this.#seen = { snapshot, rows };
+    const isSame =
+      before?.snapshot.ownState === snapshot.ownState &&
+      before.rows.length === rows.length &&
+      before.rows.every(({ key }, i) => key === rows[i]?.key);
+    if (isSame) return;
+
+    response.write(`${JSON.stringify(snapshot.head).slice(0, -1)},"members":[`);
+    for (let i = 0; i < rows.length && !response.destroyed; i += ROWS_PER_WRITE) {
+      if (i > 0) await this.#untilWritable(response);
+      const texts = rows.slice(i, i + ROWS_PER_WRITE).map(({ text }) => text);
+      response.write(`${i === 0 ? '' : ','}${texts.join(',')}`);
+    }
+    response.write(']}\n');
+    this.#keepAliveAtMs = 0;
+  }
+
+  /** This also paces the streams without keep-alives, which have to notice a suspend as well. */
+  #keepAlive(response: ServerResponse): void {
+    const agent = this.#agent;
+    const { fenceMs, lagMs, gossipMs } = agent.view.timings;
+    const nowMs = performance.now();
+    const leaseMs = agent.view.leaseRemainingMs(agent.nowMs(), agent.bootMs());
+    // Never vouch for a list that still shows a lease that we have lost.
+    if (this.#seen?.snapshot.ownState !== ownStateOf(agent)) return;
+    const validMs = leaseMs > 0 ? leaseMs : fenceMs;
+    this.#keepAliveAtMs = nowMs + Math.min(gossipMs, validMs);
+    // R1 allows for this much lag, which lets the next line arrive in time.
+    const line: KeepAliveJson = { validUntilMs: Math.floor(nowMs - this.#startedAtMs + validMs + lagMs) };
+    if (this.#query.keepAlive) response.write(`${JSON.stringify(line)}\n`);
+  }
+
+  async #untilWritable(response: ServerResponse): Promise<void> {
+    while (response.writableNeedDrain && !response.destroyed) await this.#sleep(this.#agent.view.timings.gossipMs);
+    await ownTurn();
+  }
+
+  #sleep(ms: number): Promise<void> {
+    return new Promise((resolve) => {
+      const timer = setTimeout(resolve, Math.max(0, ms));
+      this.#wake = () => {
+        clearTimeout(timer);
+        resolve();
+      };
+    });
+  }
+}
+
+/** Cheap to compute, and right even if the node hasn't noticed yet that its lease is over (R3). */
+function ownStateOf(agent: AgentHandle): string {
+  const { view } = agent;
+  const self = view.member(view.name, agent.nowMs(), agent.bootMs());
+  return `${self?.state} ${isQuorate(agent)} ${isStarting(agent)}`;
+}
+
+function snapshotOf(agent: AgentHandle): Snapshot {
+  const beganAtMs = performance.now();
+  const ownState = ownStateOf(agent);
+  const last = snapshots.get(agent);
+  if (last?.ownState === ownState && beganAtMs < last.restUntilMs) return last;
+
+  const { members, ...head } = membersJson(agent, {});
+  const rows = members.map((member) => ({ member, text: JSON.stringify(member), key: keyOf(member) }));
+  const nowMs = performance.now();
+  const restUntilMs = nowMs + Math.max(REST_MIN_MS, REST_FACTOR * (nowMs - beganAtMs));
+  const snapshot = { head, rows, ownState, restUntilMs };
+  snapshots.set(agent, snapshot);
+  return snapshot;
+}
+
+/** Leaves out the measurements, which change all the time. */
+function keyOf(member: MemberJson): string {
+  return JSON.stringify({ ...member, ageMs: 0, phi: 0, load: 0, counter: 0, rttMs: 0, since: '' });
+}

@@ -1,0 +1,29 @@
+// GET /v1/members?format=prometheus: the members as targets for Prometheus's HTTP service discovery.
+
+import type { MemberJson } from '../api-types.ts';
+import { isPort } from '../client/member-filter.ts';
+import { address, formatAddress, hostOf } from '../quorum/index.ts';
+
+/** A target that vanished when its host crashed would never report `up == 0`. */
+export const SCRAPED_STATES = ['alive', 'suspect', 'fenced', 'failed', 'stopped'];
+
+interface TargetGroup {
+  readonly targets: readonly string[];
+  readonly labels: Readonly<Record<string, string>>;
+}
+
+/** Leaves out the hosts on which the value of `portTag` is not a port. */
+export function prometheusTargets(members: readonly MemberJson[], portTag: string): TargetGroup[] {
+  return members.flatMap((member) => {
+    const port = member.tags[portTag] ?? '';
+    if (!isPort(port)) return [];
+    return { targets: [formatAddress(hostOf(address(member.address)), Number(port))], labels: labelsOf(member) };
+  });
+}
+
+/** Prometheus drops `__meta_` labels after relabeling, so a new state doesn't start a new series. */
+function labelsOf({ name, state, zone, tags }: MemberJson): Record<string, string> {
+  const labels: Record<string, string> = { __meta_quorate_name: name, __meta_quorate_state: state, __meta_quorate_zone: zone };
+  for (const [tag, value] of Object.entries(tags)) labels[`__meta_quorate_tag_${tag.replace(/\W/g, '_')}`] = value;
+  return labels;
+}
