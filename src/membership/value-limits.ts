@@ -6,7 +6,7 @@ import { tagListProblem, tagsOf } from './tags.ts';
 import type { Values } from './values.ts';
 
 export const VALUE_LIMITS = {
-  countMax: 256,
+  countMax: 384,
   keyBytesMax: 80,
   valueBytesMax: 32 * 1024,
   totalBytesMax: 128 * 1024,

@@ -18,7 +18,13 @@ async function served(shared: typeof SHARED | null = SHARED) {
   };
   const standby = {
     keys: { read: () => shared, write },
-    values: { read: () => MEMBERS, tell: (...all: unknown[]) => void told.push(all) },
+    values: {
+      read: () => MEMBERS,
+      tell: async (...all: unknown[]) => {
+        told.push(all);
+        return { kind: 'done' } as const;
+      },
+    },
   };
   const { ask } = await serve(fakeAgent({ view: leasedView(lease), handle: { standby } }));
   return { told, lease, ask };
