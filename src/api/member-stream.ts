@@ -15,7 +15,9 @@ import type { MembersQuery } from './validate.ts';
 import { isQuorate, isStarting, membersJson } from './views.ts';
 
 const REST_MIN_MS = 50;
-/** Building snapshots takes at most about a tenth of the agent's time. */
+/** Otherwise a pause in the middle of one snapshot would hold back the next for ten times as long. */
+const REST_MAX_MS = 2000;
+/** Building snapshots takes about a tenth of the agent's time. */
 const REST_FACTOR = 10;
 /** Lists are written in slices, so that a reader that has stalled pins little memory. */
 const ROWS_PER_WRITE = 128;
@@ -161,7 +163,7 @@ function snapshotOf(agent: AgentHandle): Snapshot {
   const { members, ...head } = membersJson(agent, {});
   const rows = members.map((member) => ({ member, text: JSON.stringify(member), key: keyOf(member) }));
   const nowMs = performance.now();
-  const restUntilMs = nowMs + Math.max(REST_MIN_MS, REST_FACTOR * (nowMs - beganAtMs));
+  const restUntilMs = nowMs + Math.min(REST_MAX_MS, Math.max(REST_MIN_MS, REST_FACTOR * (nowMs - beganAtMs)));
   const snapshot = { head, rows, ownState, restUntilMs };
   snapshots.set(agent, snapshot);
   return snapshot;
