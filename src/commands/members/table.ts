@@ -2,10 +2,12 @@
 
 import type { MemberJson, MembersJson, NoServicesJson } from '../../api-types.ts';
 import { shortDuration } from '../../base/time.ts';
-import { aligned, columnsOf, table } from '../../cli/layout.ts';
-import { type Cell, type Colour, hasColour, type Io } from '../../cli/output.ts';
+import { aligned, columnsOf, table, wrapped } from '../../cli/layout.ts';
+import { type Cell, type Colour, hasColour, type Io, widthOf } from '../../cli/output.ts';
 
 const HEAD = ['NAME', 'STATE', 'PHI', 'LOAD', 'ADDRESS', 'ZONE', 'SERVICES', 'TAGS'];
+/** With less room than this beside the other columns, a host's tags get a line of their own. */
+const TAGS_COLUMNS_MIN = 24;
 
 const COLOURS: Readonly<Record<MemberJson['state'], Colour>> = {
   alive: 'green',
@@ -46,10 +48,22 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
     { text: member.address },
     { text: member.zone },
     hasServices && !isGossipOnly ? servicesCell(member) : { text: '' },
-    { text: tagWords(member).join(' ') },
   ]);
-  const lines = aligned(HEAD, rows, columnsOf(io), hasColour(io));
+  const tags = members.map((member) => tagWords(member).join(' '));
+  const lines = withTags(rows, tags, columnsOf(io), hasColour(io));
   return lines.map((line) => `${line}\n`).join('');
+}
+
+function withTags(rows: readonly Cell[][], tags: readonly string[], columns: number, isColoured: boolean): string[] {
+  const layOut = (texts: readonly string[], hasColours: boolean): string[] => {
+    const full = rows.map((row, i) => [...row, { text: texts[i] ?? '' }]);
+    return aligned(HEAD, full, columns, hasColours);
+  };
+  const usedColumns = Math.max(...layOut([], false).map(widthOf)) + 2;
+  const neededColumns = Math.min(TAGS_COLUMNS_MIN, Math.max(...tags.map(widthOf)));
+  if (usedColumns + neededColumns <= columns) return layOut(tags, isColoured);
+  const [head = '', ...lines] = layOut([], isColoured);
+  return [head, ...lines.flatMap((line, i) => (tags[i] ? [line, ...wrapped(tags[i], columns, '  ')] : [line]))];
 }
 
 /** Scripts select these columns by position, so new ones go at the end. */
