@@ -3,14 +3,16 @@
 import { type AgentProcess, Fleet, freePort } from '../support/agents.ts';
 import { Browser } from '../support/browser.ts';
 
-const HOSTS = ['db-1', 'db-2', 'mail', 'shop-1', 'shop-2'];
+const TAGS = { 'db-1': 'pg=5432', 'db-2': 'pg=5432', mail: 'smtp=25', 'shop-1': 'web=8080', 'shop-2': 'web=8080' };
+const HOSTS = Object.keys(TAGS);
+const LOADS = [0.48, 0.35, 0.04, 0.62, 0.57];
 /** The hosts that run `quorate run --lock`, in the order of their requests. */
 const SERVICES = {
   postgres: ['db-1', 'db-2'],
   invoices: ['shop-1', 'shop-2'],
   newsletter: ['shop-2', 'shop-1'],
 };
-const LOOK = { width: 1040, height: 560, scale: 1.15 };
+const LOOK = { width: 1040, height: 740, scale: 1.15 };
 const PATIENCE_MS = 60_000;
 
 export async function pagePictures(chromium: string): Promise<Readonly<Record<'light' | 'dark', Buffer>>> {
@@ -35,11 +37,20 @@ export async function pagePictures(chromium: string): Promise<Readonly<Record<'l
   }
 }
 
+/** All agents run on this machine, so without a staged load they would all show that of the build. */
+function withLoad(perCore: number): string[] {
+  const script = `import os from 'node:os'; os.loadavg = () => [${perCore} * os.cpus().length];`;
+  return ['env', `NODE_OPTIONS=--import=data:text/javascript,${encodeURIComponent(script)}`];
+}
+
 async function startHosts(fleet: Fleet): Promise<ReadonlyMap<string, AgentProcess>> {
   const host = fleet.address();
   const seed = `${host}:${await freePort(host)}`;
   const agents = new Map(
-    HOSTS.map((name, i) => [name, fleet.launch(i === 0 ? { name, flags: ['--dev'], bind: seed } : { name, flags: ['--join', seed] })]),
+    Object.entries(TAGS).map(([name, tag], i) => {
+      const launch = i === 0 ? { name, flags: ['--tag', tag, '--dev'], bind: seed } : { name, flags: ['--tag', tag, '--join', seed] };
+      return [name, fleet.launch({ ...launch, via: withLoad(LOADS[i]!) })];
+    }),
   );
   for (const agent of agents.values()) await fleet.answers(agent);
   const first = agents.get(HOSTS[0]!)!;

@@ -214,7 +214,7 @@ function tileOf(host) {
     address,
     isLoaded ? `runs ${runs.length} of ${seen.work.length}` : '',
     isThere ? some(runs) : shown === 'fenced' ? '' : `${duration(Date.now() - Date.parse(since))} ago`,
-    shown === 'suspect' ? 'suspect: no answer' : isThere && drained ? 'drained' : '',
+    shown === 'suspect' ? 'suspect' : isThere && drained ? 'drained' : '',
     some(tagWords(host)),
   ];
   texts.forEach((text, i) => {
