@@ -1,14 +1,17 @@
-// `npm run bench`: measures real agents with the default profile: locks, and what an idle cluster costs. With --beside, the same for another
-// build, in turns. It only prints the results, and has no limits.
+// `npm run bench` measures locks, the cost of an idle cluster and the member list, all with the
+// default profile. It only prints the results, and enforces no limits.
 
 import { resolve } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import { executable } from '../support/agents.ts';
-import { chosen, program } from '../support/flags.ts';
+import { program, UsageError, whole } from '../support/flags.ts';
 import { Hosts } from '../support/hosts.ts';
 import { netlabObstacle } from '../support/netlab/index.ts';
 import { cpuSeconds } from './cpu.ts';
 import { lockTimes } from './locks.ts';
+import { realMembers } from './real-members.ts';
+import { say } from './say.ts';
+import { simulatedMembers } from './simulated-members.ts';
 
 /** Wait this long after all agents are quorate, so that the cost of the start is not included. */
 const SETTLE_MS = 10_000;
@@ -16,26 +19,33 @@ const IDLE_MS = 20_000;
 const HOSTS = 5;
 
 type Build = readonly [name: string, path: string];
-const BENCHMARKS: Readonly<Record<string, (builds: readonly Build[]) => Promise<void>>> = { locks, idle };
+type Benchmark = (builds: readonly Build[], simulatedSizes: readonly number[]) => Promise<void>;
+const BENCHMARKS: Readonly<Record<string, Benchmark>> = { locks, idle, members };
 const NAMES = Object.keys(BENCHMARKS);
 
 const HELP = `
-npm run bench -- [--only=${NAMES.join(',')}] [--beside=FILE]
+npm run bench -- [${NAMES.join('] [')}] [--beside=FILE] [--simulate=5,50,1000]
 
 locks    how fast three hosts get locks, release them, and take them over from a failed host
 idle     traffic and CPU of an agent in an idle cluster of five hosts. It needs root and nftables
+members  how fast the member list notices crashes, tags and partitions, and what it sends: first with
+         five real agents next to serf (needs root and nftables), then in the simulator
 
---beside  another build to compare with, such as the dist/quorate.cjs of the previous version
+--beside    another build for locks and idle, such as the dist/quorate.cjs of the previous version
+--simulate  the cluster sizes for members. 1000 takes minutes, and 10000 also needs 4 GB of memory
 
 Compare only the figures of one run.
 `;
 
-const options = { only: { type: 'string' }, beside: { type: 'string' } } as const;
-await program('bench', HELP, { options }, async ({ values: { only, beside } }) => {
+const options = { beside: { type: 'string' }, simulate: { type: 'string', default: '5,50,1000' } } as const;
+await program('bench', HELP, { options, allowPositionals: true }, async ({ values: { beside, simulate }, positionals }) => {
+  const unknown = positionals.find((name) => !NAMES.includes(name));
+  if (unknown !== undefined) throw new UsageError(`${unknown}: not one of ${NAMES.join(' ')}`);
+  const sizes = simulate.split(',').map((size) => whole('simulate', size, 5, 10_000));
   const builds: Build[] = [['this build', executable], ...(beside === undefined ? [] : [['the other build', resolve(beside)] as const])];
-  for (const name of chosen('only', only, NAMES)) {
+  for (const name of positionals.length > 0 ? positionals : NAMES) {
     process.stderr.write(`${name} …\n`);
-    await BENCHMARKS[name]!(builds);
+    await BENCHMARKS[name]!(builds, sizes);
   }
   return 0;
 });
@@ -43,6 +53,11 @@ await program('bench', HELP, { options }, async ({ values: { only, beside } }) =
 async function locks(builds: readonly Build[]): Promise<void> {
   for (const { what, unit, values } of await lockTimes(builds.map(([, path]) => path)))
     for (const [i, value] of values.entries()) say(`${builds[i]![0]}: ${what}`, value, unit);
+}
+
+async function members(_builds: readonly Build[], simulatedSizes: readonly number[]): Promise<void> {
+  await realMembers();
+  for (const size of simulatedSizes) simulatedMembers(size);
 }
 
 /** All clusters are idle at the same time, so that a busy machine affects them equally. */
@@ -80,8 +95,4 @@ async function spent({ net, hosts }: Hosts): Promise<readonly number[]> {
     sum(sent.map(({ packets }) => packets)),
     sum(hosts.map(({ agent }) => cpuSeconds(agent.pid))),
   ];
-}
-
-function say(name: string, value: number, unit: string): void {
-  process.stdout.write(`${name.padEnd(72)}${Number(value.toPrecision(3))} ${unit}\n`);
 }
