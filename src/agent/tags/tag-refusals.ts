@@ -46,7 +46,8 @@ export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): T
 /** `entries`: the tags as they would be after the change. Applications take no room from admins. */
 export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): TagRefusal | null {
   const counted = entries.filter(({ rank }) => !isAdmin || rank !== 'application');
-  const message = counted.length > LEASES_MAX ? `at most ${LEASES_MAX} owners can hold tags on a host` : roomProblem(counted);
+  const message =
+    counted.length > LEASES_MAX ? `the processes on a host can hold at most ${LEASES_MAX} tags between them` : roomProblem(counted);
   return message === null ? null : { code: 'too-many-tags', message, hint: 'remove or shorten some. To list them: quorate tag' };
 }
 
