@@ -11,7 +11,6 @@ import { setTimeout as pause } from 'node:timers/promises';
 import { median } from '../simulator/membership/figures.ts';
 import { type AgentProcess, Fleet } from '../support/agents.ts';
 import { type Told, watchEvents } from '../support/event-watch.ts';
-import { Hosts } from '../support/hosts.ts';
 import { Netlab, netlabObstacle } from '../support/netlab/index.ts';
 import { until } from '../support/until.ts';
 import { say } from './say.ts';
@@ -36,7 +35,7 @@ interface Agents {
 export async function realMembers(): Promise<void> {
   const obstacle = netlabObstacle();
   if (obstacle !== null) return void process.stdout.write(`members: real agents can't be measured here: ${obstacle}\n`);
-  const runs = [measure('quorate, gossip only', 'suspect', quorateAgents), trafficWithLeases()];
+  const runs = [measure('quorate, gossip only', 'suspect', quorateAgents)];
   if (spawnSync('serf', ['version']).status === 0) runs.push(measure('serf', 'give up on', serfAgents));
   else process.stdout.write('members: install serf to compare with it\n');
   await Promise.all(runs);
@@ -66,15 +65,6 @@ async function measure(name: string, verdict: string, open: (net: Netlab) => Age
   } finally {
     await agents.close();
     await net.close();
-  }
-}
-
-async function trafficWithLeases(): Promise<void> {
-  const lab = await Hosts.open(HOSTS, { keepsOutput: false });
-  try {
-    say(`${HOSTS} real, quorate with leases: sent by each agent when calm`, await calmBytes(lab.net), 'B/s');
-  } finally {
-    await lab.close();
   }
 }
 
