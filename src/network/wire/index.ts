@@ -1,5 +1,6 @@
 // Encodes the messages of the core, and decides whether received bytes are a valid one.
 
 export { type Decoded, decode, encode, encodeFrame } from './codec.ts';
+export { commandProblem } from './commands.ts';
 export { PACKET_BYTES_MAX, sendMessages } from './datagrams.ts';
 export { isMemberAddress } from './member-address.ts';
