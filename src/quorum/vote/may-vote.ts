@@ -1,0 +1,48 @@
+// May this process cast its voter's vote (R6)?
+//
+// A voter's promises to lease holders live only in memory. Suppose voter A hangs, and a second
+// process starts with A's id. If both voted, A would count on both sides of a partition, and each
+// side could have a majority. The same goes for a process on an old copy of A's disk, which has
+// forgotten what A promised to Paxos proposers.
+//
+// A process with a session is safe, because the record allows one open session per id. After a
+// power failure, though, nobody has a session until a majority votes again. So a process without
+// one asks the other voters whether they hear another process with its id, and how many disk writes
+// they remember from it. This function turns their answers into a verdict.
+
+import type { Recalled } from '../message.ts';
+import { majorityOf } from '../record-shapes.ts';
+
+export interface VoteFacts {
+  readonly otherVoterCount: number;
+  /** What other voters have said about our id within T_fail, one answer from each at most. */
+  readonly answers: readonly Recalled['use'][];
+  /** Some member, voter or not, has heard another process with our id within T_fail. */
+  readonly isIdInUse: boolean;
+  readonly writesOnDisk: number;
+  /** The most writes that any voter remembers from an earlier process with our id. */
+  readonly writesRemembered: number;
+}
+
+export type VoteVerdict =
+  | 'may-vote'
+  /** Stop voting, and restart every wait once the other process is gone. */
+  | 'id-in-use'
+  /** We can vote again only after the others have given us a session. */
+  | 'disk-is-old'
+  | 'too-few-answers';
+
+export function mayVote({ otherVoterCount, answers, isIdInUse, writesOnDisk, writesRemembered }: VoteFacts): VoteVerdict {
+  if (isIdInUse) return 'id-in-use';
+  if (writesRemembered > writesOnDisk) return 'disk-is-old';
+
+  // Any two majorities of the other voters overlap, so only one process can get this far.
+  const hearOnlyUs = answers.filter((use) => use === 'free' || use === 'new').length;
+  if (hearOnlyUs >= majorityOf(otherVoterCount)) return 'may-vote';
+
+  // With one of three voters dead, that can never happen, and the cluster would stay down. So we
+  // also accept a majority that includes ourselves. Two processes could each find one, which is why
+  // these voters must have heard us, and nobody else with our id, for a whole T_fail.
+  const heardUsLong = answers.filter((use) => use === 'free').length;
+  return heardUsLong + 1 >= majorityOf(otherVoterCount + 1) ? 'may-vote' : 'too-few-answers';
+}
