@@ -4,7 +4,8 @@ import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { type CheckTest, startProbe } from '../../../src/services/health/probe.ts';
+import { startProbe } from '../../../src/agent/checks/probe.ts';
+import type { CheckTest } from '../../../src/settings/check-settings.ts';
 
 const PATIENCE_MS = 10_000;
 
