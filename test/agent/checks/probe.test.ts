@@ -46,6 +46,20 @@ test('a check fails if the server accepts the connection but does not answer', a
   expect(await outcome({ kind: 'http', url: `http://127.0.0.1:${port}/` }, 50)).toBe('no answer within 0.05 s');
 });
 
+// Parsing these until the timeout kept the supervisor too busy to renew its leases.
+test.each([
+  ['1xx responses', '', 'HTTP/1.1 102\r\n\r\n', 'it sent 64 KiB without a final status'],
+  ['chunks', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n', '1\r\nx\r\n', null],
+])('an HTTP check hangs up on endless %s', async (_, head, piece, reason) => {
+  const server = createServer((socket) => {
+    const flood = (): void => void socket.write(piece.repeat(10_000), (error) => error || setImmediate(flood));
+    socket.on('error', () => {}).write(head, flood);
+  });
+  const closed = once(server, 'connection').then(([socket]) => new Promise((resolve) => socket.once('close', resolve)));
+  expect(await outcome({ kind: 'http', url: `http://127.0.0.1:${await portOf(server)}/` }, 600_000)).toBe(reason);
+  await closed;
+});
+
 test('the output of a failed command is not part of the reason, because all hosts show the reason', async () => {
   expect(await outcome({ kind: 'shell', text: 'true' })).toBeNull();
   const { ended } = startProbe({ kind: 'shell', text: 'echo looking; echo "bad password geheim" >&2; exit 3' }, PATIENCE_MS);
