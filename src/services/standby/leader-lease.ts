@@ -5,13 +5,13 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
-import { startHook } from '../../agent/index.ts';
 import type { LeaseNotHeldJson } from '../../api-types.ts';
 import { readText } from '../../base/text-file.ts';
 import { after } from '../../base/time.ts';
 import { Failure } from '../../cli/failure.ts';
 import { HOST_CLOCKS } from '../../client/deadline.ts';
 import { addressedStarter } from '../address/floating-ip.ts';
+import { UnitAccount } from '../health/unit-account.ts';
 import type { ChildGroup, ChildHooks } from '../run/group.ts';
 import type { KernelFence } from '../run/kernel-fence.ts';
 import { LeaseLink } from '../run/lease-link.ts';
@@ -214,6 +214,7 @@ class Primary implements ChildGroup {
   readonly #hooks: ChildHooks;
   readonly #file: ServiceFile;
   readonly #slice: Slice;
+  readonly #account: UnitAccount;
   readonly #lease: LeaseUnit;
   readonly #kernelFence: KernelFence;
   /** Only while it leads: a standby must be able to send packets. After a kill, systemd creates this cgroup again. */
@@ -229,6 +230,9 @@ class Primary implements ChildGroup {
     this.#file = file;
     this.#hooks = hooks;
     this.#slice = new Slice(name);
+    this.#account = new UnitAccount(unit, this.#slice);
+    // Look the user up now, so that it doesn't count against the check's one second.
+    if (file.standbyCheck !== null) this.#account.refresh();
     this.#lease = new LeaseUnit(name, hooks, orReboot);
     this.#kernelFence = kernelFence;
     this.#cgroup = join(this.#slice.path, unit!);
@@ -281,8 +285,8 @@ class Primary implements ChildGroup {
   /** Runs a shell command. Does not wait for its end after a kill: a process that is blocked on a file system ignores even SIGKILL. */
   async #succeeds(text: string): Promise<boolean> {
     const env = { [SLICE_VARIABLE]: this.#slice.name };
-    const { ended } = startHook({ kind: 'shell', text }, { env, stdin: '', timeoutMs: CHECK_MS, graceMs: 0 });
-    return Promise.race([ended.then(({ kind }) => kind === 'done'), pause(CHECK_MS, false)]);
+    const { ended, kill } = this.#account.startCheck({ kind: 'shell', text }, CHECK_MS, env);
+    return Promise.race([ended.then((failure) => failure === null), pause(CHECK_MS, false)]).finally(kill);
   }
 
   /** A request to end is part of the next answer to the unit, which then hands over without losing data. */
