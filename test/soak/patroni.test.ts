@@ -291,14 +291,28 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     const { database } = get();
     const primary = await database.complete();
     const restart = '/usr/lib/postgresql/17/bin/pg_ctl restart --pgdata=/var/lib/postgresql/17/postgresql --log=/tmp/by-hand.log';
-    await primary.run(`patronictl pause --wait; su postgres -c '${restart}'; patronictl resume --wait`);
-    await database.complete();
+    // Patroni may restart the server again while pg_ctl still waits for it, which pg_ctl reports as an error.
+    await primary.run(`patronictl pause --wait; su postgres -c '${restart}' || true`);
+    await primary.waitFor('journalctl --unit=patroni | grep "PostgreSQL was started outside of this unit"');
+    await primary.waitFor('grep quorate-postgresql.slice /proc/$(head --lines=1 /var/lib/postgresql/17/postgresql/postmaster.pid)/cgroup');
+    await primary.run('patronictl resume --wait');
+    expect(await database.complete()).toBe(primary);
     const failedAtMs = Date.now();
     const heal = await primary.cut();
     await database.pauseMs(failedAtMs);
     const servers = await primary.run('pgrep --exact postgres || true');
     await heal();
     expect(servers).toBe('');
+  });
+
+  test('a primary that hands over passes its standby-check as postgres, so its unit is not killed', async () => {
+    const { database } = get();
+    const primary = await database.complete();
+    const patroni = 'systemctl show --property=MainPID --value patroni';
+    const before = await primary.run(patroni);
+    await primary.run('patronictl switchover --force');
+    expect(await database.complete()).not.toBe(primary);
+    expect(await primary.run(patroni)).toBe(before);
   });
 
   test('a host that copies the database gives up a source that has stopped answering', async () => {

@@ -1,7 +1,7 @@
 // A service whose unit runs on all hosts that have the file. One of them leads, and holds the lock of the service. The units decide which host
 // that should be, for example Patroni. This file answers their requests, and leader-lease.ts owns the lock.
 
-import { rmSync, statSync, writeFileSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { HttpError } from '../../api/http-error.ts';
 import type { ServiceJson, StandbyJson } from '../../api-types.ts';
@@ -198,26 +198,9 @@ export class StandbyService implements SupervisedService {
         this.#lead?.giveBack();
         await this.#lead?.result;
         return json({ done: true });
-      case 'POST /adopt':
-        this.#adopt(body);
-        return json({ done: true });
       default:
         throw new HttpError(404, 'no-such-route', `there is no ${method} ${path}`, 'see: quorate help services');
     }
-  }
-
-  /** Moves a process that was started by hand into the unit. A process of another service is refused: it would escape its own lease. */
-  #adopt({ pid }: Body): void {
-    const path = `/proc/${Number(pid)}`;
-    const isOwn = statSync(path, { throwIfNoEntry: false })?.uid === statSync(this.#socket.path).uid;
-    if (!isOwn || readText(`${path}/cgroup`).includes('/quorate.slice/'))
-      throw new HttpError(
-        400,
-        'invalid-body',
-        'this process belongs to another user or to a service, or does not exist',
-        'for example: {"pid":4711}',
-      );
-    writeFileSync(join(this.#slice.path, this.file.unit!, 'cgroup.procs'), `${Number(pid)}`, { flag: 'r+' });
   }
 
   #lease(): { readonly remainingMs: number; readonly mustEnd: string | null } | null {

@@ -1,8 +1,8 @@
 // A service that runs on all hosts, such as Patroni: its socket, and the fence of the host that leads. The agent and the cgroup are fakes.
 
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import { createConnection } from 'node:net';
 import { userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -33,7 +33,7 @@ const [IN_RECOVERY, IN_PRODUCTION] = [5, 6];
 const SYSTEMCTL = `#!/bin/sh
 case $1 in
   start) [ ! -e ${root}/masked ] || { echo 'it is masked' >&2; exit 1; }; [ ! -e ${root}/busy ] || sleep 2.2; ${startingLease(`${root}/run/main`, SLICE)} ;;
-  *) echo User=${userInfo().username} ;;
+  *) echo LoadState=loaded; echo User=${userInfo().username} ;;
 esac
 `;
 
@@ -347,19 +347,32 @@ test.each([
   ]);
 });
 
-// PostgreSQL was started with pg_ctl, and remained a primary after its lease had ended.
-test('a process that was started by hand moves into the unit, but none of another user', async () => {
+// POST /adopt let the unit's user take a process out of its sandbox, or have a root daemon killed.
+test('the unit cannot have root move a process into its cgroup', async () => {
   const { ask } = await start();
   const list = join(SLICE, 'patroni.service/cgroup.procs');
   mkdirSync(dirname(list));
   writeFileSync(list, '');
-  const other = process.getuid!() === 0 ? spawn('sleep', ['60'], { uid: 65534 }) : null;
-  onTestFinished(() => void other?.kill());
-  for (const pid of [other?.pid ?? 1, 0, 'self', undefined])
-    expect(await ask('POST', '/adopt', { pid })).toMatchObject([400, { code: 'invalid-body' }]);
+  expect(await ask('POST', '/adopt', { pid: process.pid })).toMatchObject([404, { code: 'no-such-route' }]);
   expect(readFileSync(list, 'utf8')).toBe('');
-  expect(await ask('POST', '/adopt', { pid: process.pid })).toEqual([200, { done: true }]);
-  expect(readFileSync(list, 'utf8')).toBe(String(process.pid));
+});
+
+test("a standby-check doesn't run if the unit's user is unknown, so the unit is killed", async () => {
+  const { ask } = await start({ file: { ...FILE, standbyCheck: `touch ${root}/checked` } });
+  writeFileSync(join(root, 'bin/systemctl'), SYSTEMCTL.replace(/User=\S+/, 'User=no-such-user'));
+  await ask('POST', '/leader/take');
+  const released = ask('POST', '/leader/release');
+  await until(isKilled, 'it is killed');
+  populate(false);
+  await released;
+  expect(existsSync(join(root, 'checked'))).toBe(false);
+});
+
+test.skipIf(process.getuid?.() !== 0)('is-standby fails if the service has a process that it may not inspect', () => {
+  runPostgres(IN_RECOVERY);
+  chmodSync(root, 0o755);
+  const statusAs = (uid: number): number | null => spawnSync('perl', ['-', SLICE], { uid, input: readFileSync(IS_STANDBY) }).status;
+  expect([statusAs(0), statusAs(65534)]).toEqual([0, 1]);
 });
 
 test('a superuser of the database cannot keep the voters busy', async () => {
