@@ -206,10 +206,9 @@ test('a unit without a check is killed when it gives the lock back, and returns 
 });
 
 test('a server is killed if its data directory does not respond', async () => {
-  const { ask } = await start();
+  const { ask } = await start({ file: { ...FILE, standbyCheck: 'exec sleep 3' } });
   await ask('POST', '/leader/take');
   runPostgres(IN_RECOVERY);
-  writeFileSync(join(root, 'bin/perl'), '#!/bin/sh\nexec sleep 3\n', { mode: 0o755 });
   const released = ask('POST', '/leader/release');
   expect(await ask('GET', '/state')).toMatchObject([200, { lease: null }]);
   await until(isKilled, 'it is killed');
