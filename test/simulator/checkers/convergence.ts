@@ -2,6 +2,7 @@
 // running processes as alive, with the right session and address. This must stay so until the next fault, except for short suspicions.
 // Each check compares the counts first, and complete lists only if the counts are equal.
 
+import type { MemberView } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
@@ -48,16 +49,22 @@ export class Convergence implements Checker {
     const living = this.#world.hosts.filter(({ process }) => process !== null);
     for (const { name, process, clock } of living) {
       const { alive, suspect } = process!.node.counts(clock.nowMs());
-      if (alive + suspect !== living.length) return `${name} counts ${alive} alive and ${suspect} suspect of ${living.length}`;
+      const deadCount = suspect === 0 ? 0 : process!.node.members(clock.nowMs()).filter((one) => this.#diedWithoutSession(one)).length;
+      if (alive + suspect - deadCount !== living.length) return `${name} counts ${alive} alive and ${suspect} suspect of ${living.length}`;
     }
     return isWhole ? (living.map((host) => this.#wrongRow(host)).find((problem) => problem !== null) ?? null) : null;
+  }
+
+  /** No majority will ever declare such a host failed, so it stays suspect until it's forgotten. */
+  #diedWithoutSession({ name, state, sessionNumber }: MemberView): boolean {
+    return state === 'suspect' && sessionNumber === 0 && !this.#world.hosts.some((host) => host.name === name && host.process !== null);
   }
 
   // The counts are equal, so a list without a wrong member is complete.
   #wrongRow(host: Host): string | null {
     const members = host.process!.node.members(host.clock.nowMs());
     for (const member of members) {
-      if (member.state === 'suspect') return `${host.name} suspects ${member.name}`;
+      if (member.state === 'suspect' && !this.#diedWithoutSession(member)) return `${host.name} suspects ${member.name}`;
       if (member.state !== 'alive') continue;
       const subject = this.#world.identities.get(member.id);
       const node = subject?.goneSinceMs === null ? subject.host.process?.node : undefined;
