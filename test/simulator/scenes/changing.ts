@@ -66,3 +66,15 @@ export const slowDisk: Scene = {
     sim.expectTrue(59_000, 'n4 and n5 vote', () => slow.process?.node.record?.voters.length === 5);
   },
 };
+
+export const newEpoch: Scene = {
+  name: 'new-epoch',
+  story: 'three voters become five on a healthy network: nobody is fenced',
+  nodes: 5,
+  untilMs: 30_000,
+  play(sim) {
+    sim.founded(3);
+    sim.forbid('fenced');
+    sim.expectTrue(sim.untilMs - 1, 'there are five voters', () => sim.host(0).process?.node.record?.voters.length === 5);
+  },
+};
