@@ -40,3 +40,22 @@ describe('a member keeps its name', () => {
     expect([replacement, ...rest].map(quorate)).toStrictEqual([true, true, true]);
   });
 });
+
+test('late packets of a crashed process do not hide the one that has replaced it', () => {
+  const { cluster, all } = atRest(5);
+  const [observer, crashed, ...rest] = all;
+  // Without a majority, the old process keeps its session, and only gossip can tell the two apart.
+  for (const one of rest) one.driver.halt();
+  cluster.delayMs = (from) => (from === crashed.address ? 12_000 : 1);
+  cluster.pass(3_000);
+  crashed.driver.halt();
+  cluster.delayMs = () => 1;
+  cluster.pass(5_000);
+  const successor = cluster.restart(crashed);
+  cluster.pass(3_000);
+  for (let ms = 0; ms < 5_000; ms += 10) {
+    const shown = observer.node.members(observer.nowMs()).find(({ name }) => name === 'n2');
+    expect(shown?.incarnation).toStrictEqual(successor.node.members(successor.nowMs()).find(({ isSelf }) => isSelf)?.incarnation);
+    cluster.pass(10);
+  }
+});
