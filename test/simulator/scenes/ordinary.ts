@@ -1,0 +1,131 @@
+// Everything that happens to a cluster in ordinary operation, in random order and much too often.
+//
+// `proof` picks a few unrelated faults, so it rarely restarts a majority at once. Here most events
+// hit several hosts together, as a power failure or a careless rollout does, and the next one often
+// starts before the cluster has recovered.
+//
+// The scene stays inside the assumptions of RULES.md: no disk is copied or restored, nobody runs
+// `recover`, and too few hosts lose their disks to create a second cluster.
+
+import { isMajorityLost } from '../world/disk.ts';
+import type { FaultAction } from '../world/faults.ts';
+import type { Scene } from './scene.ts';
+import { range, type Simulation } from './simulation.ts';
+
+const READY_MS = 4000;
+const CALM_MS = 22_000;
+const RECOVERED_MS = 20_000;
+/** How long a shutdown waits for the agent before it kills it. */
+const SHUTDOWN_MS = 1500;
+/** It takes three hosts with empty disks to create a cluster (assumption 3). */
+const NEW_DISKS_MAX = 2;
+
+export const ordinary: Scene = {
+  name: 'ordinary',
+  story:
+    'restarts, power failures, partitions, voter changes, new disks, addresses and names, slow disks and late packets: no lock has two holders, and the cluster heals',
+  nodes: (seed) => [3, 3, 4, 3, 5][seed % 5]!,
+  nodesMin: 3,
+  untilMs: 56_000,
+  play(sim) {
+    const { random, world } = sim;
+    const voters = sim.nodes < 5 ? 3 : 5;
+    sim.founded(voters);
+    const healedMs = Math.max(READY_MS, sim.untilMs - CALM_MS);
+    const names = world.hosts.map(({ name }) => name);
+    for (const host of world.hosts) host.requestLock({ lock: 'web' }).act(random, healedMs, names);
+
+    const script = new Script(sim, healedMs);
+    // Cubing gives bursts of events with a few longer breaks between them.
+    for (let atMs = READY_MS; atMs < healedMs - SHUTDOWN_MS; atMs += 100 + 9000 * random.unit() ** 3) script.addEvent(atMs);
+    for (let atMs = READY_MS; atMs < healedMs; atMs += random.between(0, 5000)) script.addNote(atMs);
+
+    sim.recovered(healedMs, RECOVERED_MS);
+    sim.expectTrue(sim.untilMs - 1, 'a command runs under the lock, unless most voters have lost their disks', () => {
+      const isRunning = world.hosts.some(({ children }) => children.some(({ place }) => place?.lock === 'web'));
+      return isRunning || isMajorityLost(world.hosts.map(({ disk }) => disk));
+    });
+  },
+};
+
+/** Schedules random events, all of which are over at `healedMs`. */
+class Script {
+  readonly #sim: Simulation;
+  readonly #healedMs: number;
+  #newDiskCount = 0;
+
+  constructor(sim: Simulation, healedMs: number) {
+    this.#sim = sim;
+    this.#healedMs = healedMs;
+  }
+
+  addEvent(atMs: number): void {
+    const { random, nodes } = this.#sim;
+    const host = random.below(nodes);
+    const group = range(0, nodes).filter((index) => index === host || random.chance(0.5));
+    const rest = range(0, nodes).filter((index) => !group.includes(index));
+    const draw = random.below(12);
+    if (draw < 3) this.#restart(atMs, group);
+    else if (draw < 4) this.#restart(atMs, [host]);
+    else if (draw < 5) this.#split(atMs, [host], this.#sim.others(host));
+    else if (draw < 7) this.#split(atMs, group, rest);
+    else if (draw < 8) this.#delayPackets(atMs, group);
+    else if (draw < 9) for (const index of group) this.#inject(atMs, { kind: 'disk', host: index, health: 'slow' });
+    else if (draw < 10) this.#replaceDisk(atMs, host);
+    else this.#changeVoters(atMs, host);
+  }
+
+  /** Operators stop and start another service, so that there are answers to check (I12). */
+  addNote(atMs: number): void {
+    const { random, nodes } = this.#sim;
+    const note = { topic: 'stopped', name: 'db', value: random.chance(0.5) ? '' : null, by: 'anna' } as const;
+    this.#sim.command(atMs, random.below(nodes), { kind: 'note', note });
+  }
+
+  /** The hosts go down together and return one by one, some with a new address or name. */
+  #restart(atMs: number, hosts: readonly number[]): void {
+    const { random } = this.#sim;
+    const how = (['stop', 'crash', 'power-loss'] as const)[random.below(3)]!;
+    const downMs = how === 'stop' ? atMs + SHUTDOWN_MS : atMs;
+    for (const host of hosts) {
+      const backMs = this.#drawEnd(downMs);
+      if (how !== 'crash') this.#sim.injectFault(atMs, backMs, { kind: how, host });
+      this.#sim.injectFault(downMs, backMs, { kind: 'crash', host, isMoved: random.chance(0.2), isRenamed: random.chance(0.1) });
+    }
+  }
+
+  #split(atMs: number, side: readonly number[], otherSide: readonly number[]): void {
+    if (otherSide.length === 0) return;
+    const isOneWay = this.#sim.random.chance(0.3);
+    this.#inject(atMs, isOneWay ? { kind: 'one-way', from: side, to: otherSide } : { kind: 'partition', side, otherSide });
+  }
+
+  #delayPackets(atMs: number, from: readonly number[]): void {
+    const { random, nodes } = this.#sim;
+    const to = range(0, nodes);
+    const upToMs = random.chance(0.5) ? 300 : 6000;
+    this.#inject(atMs, random.chance(0.3) ? { kind: 'stall', from, to } : { kind: 'delay', from, to, upToMs });
+  }
+
+  #replaceDisk(atMs: number, host: number): void {
+    if (this.#newDiskCount === NEW_DISKS_MAX) return;
+    this.#newDiskCount += 1;
+    this.#inject(atMs, { kind: 'crash', host, isWiped: true, isMoved: this.#sim.random.chance(0.2) });
+  }
+
+  #changeVoters(atMs: number, host: number): void {
+    const { random, nodes } = this.#sim;
+    const request = (['remove', 'remove', 'add', 'forget', 'leave'] as const)[random.below(5)]!;
+    if (request === 'leave') this.#inject(atMs, { kind: 'leave', host });
+    else this.#sim.injectFault(atMs, atMs, { kind: 'operator-request', host, request, of: random.below(nodes) });
+  }
+
+  #inject(atMs: number, action: FaultAction): void {
+    this.#sim.injectFault(atMs, this.#drawEnd(atMs), action);
+  }
+
+  /** Most faults are over within T_fail, and some last several times as long. */
+  #drawEnd(startMs: number): number {
+    return Math.min(this.#healedMs, startMs + 100 + 16_000 * this.#sim.random.unit() ** 3);
+  }
+}
