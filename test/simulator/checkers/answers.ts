@@ -1,0 +1,157 @@
+// I12: the answer to a command agrees with the record.
+//
+// An operator who is told that a service is stopped starts working on its data, and one who is told
+// that a change was refused assumes that nothing changed. Either answer can be false while all the
+// other invariants hold. So `done` needs a decided record that shows the change, and after a
+// definite refusal no record may make that change, unless something else asked for it too.
+
+import type { ClusterRecord, Command, CommandResult, Effect, Input, NodeId } from '../../../src/quorum/index.ts';
+import type { Host } from '../world/host.ts';
+import type { World } from '../world/world.ts';
+import type { Checker } from './checker.ts';
+import { type Wish, wishOf } from './wishes.ts';
+
+export class Answers implements Checker {
+  readonly rule = 'I12-true-answers';
+  readonly #world: World;
+  /** By cluster. */
+  readonly #histories = new Map<string, History>();
+  /** The unanswered commands of each host's process, by ticket. */
+  readonly #waiting = new Map<Host, Map<number, { readonly issued: Issued; readonly history: History }>>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  started(host: Host): void {
+    this.#waiting.set(host, new Map());
+  }
+
+  stepped(host: Host, input: Input, effects: readonly Effect[]): string | null {
+    if (input.kind === 'command') this.#issue(host, input.ticket, input.command);
+    for (const effect of effects) {
+      const problem = this.#check(host, effect);
+      if (problem !== null) return problem;
+    }
+    return null;
+  }
+
+  #issue(host: Host, ticket: number, command: Command): void {
+    const { node } = host.process!;
+    const { clusterId } = node;
+    if (clusterId === null) return;
+    const history = this.#historyOf(clusterId);
+    const isCutOff = node.patience(host.clock.nowMs(), host.clock.bootMs())?.isCutOff === true;
+    const wish = wishOf(command, {
+      id: node.id,
+      hasMajority: host.isQuorate && !isCutOff,
+      idOf: (name) => history.idOf(name, versionOf(host)),
+    });
+    if (wish === null) return;
+    const witnesses = wish.needsCurrentRecord ? this.#world.hosts.filter(({ process }) => process?.node.clusterId === clusterId) : [host];
+    const fromVersion = Math.max(...witnesses.map(versionOf));
+    const issued = { host, command, wish, fromVersion, lastVersion: Number.POSITIVE_INFINITY, refusal: null };
+    history.commands.push(issued);
+    this.#waiting.get(host)!.set(ticket, { issued, history });
+  }
+
+  #check(host: Host, effect: Effect): string | null {
+    if (effect.kind === 'persist') {
+      const { clusterId, record } = effect.state;
+      return clusterId === null || record === null ? null : this.#historyOf(clusterId).addRecord(record);
+    }
+    if (effect.kind !== 'command-result') return null;
+    const waiting = this.#waiting.get(host)!;
+    const answered = waiting.get(effect.ticket);
+    waiting.delete(effect.ticket);
+    return answered?.history.addAnswer(answered.issued, effect.result, versionOf(host)) ?? null;
+  }
+
+  #historyOf(cluster: string): History {
+    if (!this.#histories.has(cluster)) this.#histories.set(cluster, new History());
+    return this.#histories.get(cluster)!;
+  }
+}
+
+/** A command that asks for a change of the record. */
+interface Issued {
+  readonly host: Host;
+  readonly command: Command;
+  readonly wish: Wish;
+  /** Older records say nothing about this command. */
+  readonly fromVersion: number;
+  /** The last version that this command may cause. Infinite until an answer rules out later ones. */
+  lastVersion: number;
+  /** The code of a definite refusal. */
+  refusal: string | null;
+}
+
+/** The commands and the decided records of one cluster. records.ts checks that all disks agree. */
+class History {
+  readonly commands: Issued[] = [];
+  readonly #records = new Map<number, ClusterRecord>();
+  #newestVersion = 0;
+  /** An agent uses a record before it writes it (R5), so we may see an answer before its record. */
+  #claims: { readonly issued: Issued; readonly version: number }[] = [];
+
+  /** The member that had this name in this version, or in the newest one that is on a disk. */
+  idOf(name: string, version: number): NodeId | undefined {
+    const record = this.#records.get(Math.min(version, this.#newestVersion));
+    return record && [...record.sessions, ...record.voters].find((member) => member.name === name)?.id;
+  }
+
+  addRecord(record: ClusterRecord): string | null {
+    if (this.#records.has(record.version)) return null;
+    this.#records.set(record.version, record);
+    this.#newestVersion = Math.max(this.#newestVersion, record.version);
+    return this.#falseClaim() ?? this.#refusedChange(record.version);
+  }
+
+  /** `version`: that of the agent's record when it answers. */
+  addAnswer(issued: Issued, result: CommandResult, version: number): string | null {
+    if (result.kind === 'done') {
+      if (issued.wish.isCompareAndSet) issued.lastVersion = version;
+      this.#claims.push({ issued, version });
+      return this.#falseClaim();
+    }
+    // These two say that the change may still happen: no majority answered, or a leave was cut short.
+    if (result.code === 'not-confirmed' || (result.code === 'leaving' && issued.command.kind === 'leave')) return null;
+    issued.refusal = result.code;
+    // A conflict can also mean that the change was made and then overwritten. Nothing comes later.
+    issued.lastVersion = result.code === 'conflict' ? version : 0;
+    for (let since = issued.fromVersion + 1; since <= this.#newestVersion; since++) {
+      const problem = this.#refusedChange(since);
+      if (problem !== null) return problem;
+    }
+    return null;
+  }
+
+  /** Describes an answer `done` that no record had justified when it was given. */
+  #falseClaim(): string | null {
+    const due = this.#claims.filter(({ version }) => version <= this.#newestVersion);
+    this.#claims = this.#claims.filter((claim) => !due.includes(claim));
+    for (const { issued, version } of due) {
+      const { host, command, wish, fromVersion } = issued;
+      const records = [...this.#records.values()].filter((record) => record.version >= fromVersion && record.version <= version);
+      if (wish.isShownBy !== null && !records.some(wish.isShownBy))
+        return `${host.name} says that ${JSON.stringify(command)} is done, and no record from ${fromVersion} to ${version} shows it`;
+    }
+    return null;
+  }
+
+  /** Describes a change in this version that only refused commands have asked for. */
+  #refusedChange(version: number): string | null {
+    const before = this.#records.get(version - 1);
+    const after = this.#records.get(version);
+    if (before === undefined || after === undefined) return null;
+    const causes = this.commands.filter(({ wish, fromVersion }) => version > fromVersion && wish.explains(before, after));
+    if (causes.some(({ lastVersion }) => version <= lastVersion)) return null;
+    const refused = causes.find(({ refusal }) => refusal !== null);
+    if (refused === undefined) return null;
+    return `${refused.host.name} refused ${JSON.stringify(refused.command)} (${refused.refusal}), and version ${version} carries it out`;
+  }
+}
+
+function versionOf({ process }: Host): number {
+  return process?.node.record?.version ?? 0;
+}

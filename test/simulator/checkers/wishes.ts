@@ -1,0 +1,100 @@
+// What each command asks of the record, for answers.ts. This deliberately doesn't use the agent's
+// own idea of when a request is settled, because that is what we are checking.
+
+import type { ClusterRecord, Command, NodeId } from '../../../src/quorum/index.ts';
+
+export interface Wish {
+  /** Whether this record justifies the answer `done`. Null if `done` only means "requested". */
+  readonly isShownBy: ((record: ClusterRecord) => boolean) | null;
+  /** Whether this step makes the change, and is not one that the voters take by themselves. */
+  readonly explains: (before: ClusterRecord, after: ClusterRecord) => boolean;
+  /** The request names the version that it replaces, so it takes effect at most once. */
+  readonly isCompareAndSet?: boolean;
+  /** R9: a record that was already outdated when the command began doesn't count. */
+  readonly needsCurrentRecord?: boolean;
+}
+
+/** The agent that gets the command, at that moment. */
+interface Agent {
+  readonly id: NodeId;
+  readonly hasMajority: boolean;
+  readonly idOf: (name: string) => NodeId | undefined;
+}
+
+/** Null if the command doesn't change the record. */
+export function wishOf(command: Command, { id: self, hasMajority, idOf }: Agent): Wish | null {
+  switch (command.kind) {
+    case 'note':
+      return noteWish(command);
+    case 'patience':
+      return patienceWish(command);
+    case 'use-key': {
+      const isShownBy = ({ keyId }: ClusterRecord): boolean => keyId === command.keyId;
+      return { isShownBy, explains: (before, after) => !isShownBy(before) && isShownBy(after) };
+    }
+    case 'leave':
+      return { isShownBy: (later) => !isVoter(later, self) || isLastMember(later, self), explains: losesVote(self) };
+    case 'forget': {
+      const id = idOf(command.name);
+      if (id === undefined) return null;
+      // Without a majority, the agent only queues the request.
+      return hasMajority ? forgetWish(id) : { ...forgetWish(id), isShownBy: null };
+    }
+    case 'voters': {
+      // The voters add members by themselves, so an addition can't be traced to a command.
+      const id = command.remove === undefined ? undefined : idOf(command.remove);
+      return id === undefined ? null : { isShownBy: null, explains: losesVote(id) };
+    }
+    default:
+      return null;
+  }
+}
+
+function noteWish({ note, seenVersion }: Extract<Command, { kind: 'note' }>): Wish {
+  // An order to stop or drain has succeeded whoever gave it. Other notes must have our author.
+  const isOrder = note.topic === 'stopped' || note.topic === 'drained';
+  const isShownBy = ({ notes }: ClusterRecord): boolean => {
+    const found = notes.find(({ topic, name }) => topic === note.topic && name === note.name);
+    return found === undefined ? note.value === null : found.value === note.value && (isOrder || found.by === note.by);
+  };
+  return {
+    isShownBy,
+    explains: (before, after) => !isShownBy(before) && isShownBy(after),
+    isCompareAndSet: true,
+    needsCurrentRecord: isOrder && seenVersion === undefined,
+  };
+}
+
+function patienceWish({ ms, forMs }: Extract<Command, { kind: 'patience' }>): Wish {
+  const isShownBy = ({ patience }: ClusterRecord): boolean => patience.ms === ms && (patience.untilS === 0) === (forMs === null);
+  const explains = ({ patience: old }: ClusterRecord, after: ClusterRecord): boolean => {
+    const hasExpired = old.untilS !== 0 && old.thenMs === ms && forMs === null;
+    return after.patience.version === after.version && isShownBy(after) && !hasExpired;
+  };
+  return { isShownBy, explains, isCompareAndSet: true };
+}
+
+function forgetWish(id: NodeId): Wish {
+  const isShownBy = (record: ClusterRecord): boolean => !isVoter(record, id) && !record.sessions.some((session) => session.id === id);
+  const explains = (before: ClusterRecord, after: ClusterRecord): boolean => {
+    const session = before.sessions.find((one) => one.id === id);
+    // A host that returns with a new id pushes its old session out of the record.
+    return session !== undefined && !after.sessions.some((one) => one.id === id || one.name === session.name);
+  };
+  return { isShownBy, explains };
+}
+
+/** The voters only replace members without a session by themselves. */
+function losesVote(id: NodeId): Wish['explains'] {
+  return (before, after) =>
+    isVoter(before, id) && !isVoter(after, id) && before.sessions.some((session) => session.id === id && session.end === null);
+}
+
+function isVoter({ voters }: ClusterRecord, id: NodeId): boolean {
+  return voters.some((voter) => voter.id === id);
+}
+
+/** The last member has nobody to hand its vote to. */
+function isLastMember({ sessions }: ClusterRecord, id: NodeId): boolean {
+  return sessions.every((session) => session.id === id || session.end === 'left');
+}
