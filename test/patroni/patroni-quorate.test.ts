@@ -88,9 +88,13 @@ const CONVERT = `
 import json
 CONFIG = sys.argv[2] + '/config.yml'
 yaml.safe_load = json.loads
+SERVICES = sys.argv[2]
 read_agent = lambda: ('db-1', '10.0.0.1')
 as_postgres = lambda *command: open(command[-1]).read()
 def request(method, path, body=None):
+    if path == '/v1/cluster':
+        units = {'main': 'patroni.service', 'remote': 'nginx.service'}
+        return 200, {'services': [{'name': name, 'hosts': {'db-2': {'unit': unit}}} for name, unit in units.items()]}
     if method == 'GET':
         return 200, {'leader': None}
     if path == '/v1/locks/state' and body['state'] == 'started':
@@ -102,6 +106,26 @@ def run(*command):
     return '{"pause": true}'
 convert_host(types.SimpleNamespace(address=None))
 `;
+
+test.skipIf(!hasPython).each(['local', 'remote'])('convert refuses a `scope` that names another service: %s', (scope) => {
+  const directory = temporaryDir();
+  writeFileSync(join(directory, 'local.toml'), 'run = "exec sleep infinity"\n');
+  writeFileSync(join(directory, 'config.yml'), JSON.stringify({ etcd3: {}, scope, name: 'db-1' }));
+  const { stdout, stderr } = runPython(CONVERT, directory);
+  expect(stderr).toContain(`the \`scope\` of Patroni is ${scope}, which is the name of another service`);
+  expect(stdout).toBe('');
+});
+
+const IPV6 = `
+read_agent = lambda: ('db-1', 'fd00::1')
+read_existing = lambda name, is_first: None
+glob.glob = lambda pattern: ['/usr/lib/postgresql/17/bin']
+print(new_config('main', 'secret', True))
+`;
+
+test.skipIf(!hasPython)('an IPv6 address is quoted, because YAML would read its brackets as a list', () => {
+  expect(runPython(IPV6).stdout.match(/\S*fd00\S*/g)).toEqual(["'[fd00::1]:8008'", "'[fd00::1]:8008'", "'[fd00::1]:5432'"]);
+});
 
 test.skipIf(!hasPython)('a host with settings that quorate cannot store is not converted, and nothing changes', () => {
   const directory = temporaryDir();
