@@ -2,7 +2,7 @@
 // unit may lead. supervisor.ts and lease-link.ts of `quorate run` do the work, as for other services. The difference: the unit runs before and
 // after, and decides when to ask for the lock and when to give it back.
 
-import { rmSync, writeFileSync } from 'node:fs';
+import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { LeaseNotHeldJson } from '../../api-types.ts';
@@ -144,6 +144,12 @@ export class Lead {
     await dropped;
   }
 
+  /** Call this before you answer the unit: if it has restarted, it must not hear that it leads until it is fenced again. */
+  async followUnit(): Promise<void> {
+    const covering = this.#primary?.followCgroup();
+    if (covering != null) await Promise.race([covering, this.result]);
+  }
+
   /** The unit knows that it leads. */
   get isConfirmed(): boolean {
     return this.#isConfirmed;
@@ -209,6 +215,10 @@ function notHeld(reason: string | Failure, line: LeaseNotHeldJson | null): NotHe
   return { problem: cause === 'taken' ? 'taken' : cause === undefined ? 'not-quorate' : 'refused', reason };
 }
 
+function inodeOf(path: string): number | undefined {
+  return statSync(path, { throwIfNoEntry: false })?.ino;
+}
+
 /** The cgroup of the unit while this host leads. */
 class Primary implements ChildGroup {
   readonly #hooks: ChildHooks;
@@ -219,6 +229,10 @@ class Primary implements ChildGroup {
   readonly #kernelFence: KernelFence;
   /** Only while it leads: a standby must be able to send packets. After a kill, systemd creates this cgroup again. */
   readonly #cgroup: string;
+  /** Identifies the cgroup that has the kernel fence. */
+  #inode: number | undefined;
+  /** Null unless the kernel fence is being attached. */
+  #covering: Promise<void> | null = null;
   /** Resolves when nothing can outlive the lease any more, with null, or with the reason why that failed. */
   readonly isFenced: Promise<string | null>;
   readonly #signFile: string;
@@ -236,8 +250,7 @@ class Primary implements ChildGroup {
     this.#lease = new LeaseUnit(name, hooks, orReboot);
     this.#kernelFence = kernelFence;
     this.#cgroup = join(this.#slice.path, unit!);
-    this.isFenced = kernelFence
-      .cover(this.#cgroup, hooks.leaseMs)
+    this.isFenced = this.#cover(inodeOf(this.#cgroup))
       // No timeout: a lease unit that started after this call gave up would have no deadline, and would kill the standby.
       .then(() => this.#lease.start(0))
       // For example, /run is full.
@@ -246,6 +259,27 @@ class Primary implements ChildGroup {
     // An earlier supervisor may have known that no sign is needed.
     const forMs = readText(this.#signFile);
     this.keep(forMs === 'not needed' ? null : leadMs);
+  }
+
+  /**
+   * When the unit restarts, systemd replaces its cgroup, and the new one has no kernel fence. We
+   * can't fence the slice instead: lifting that fence for the next standby would also release the
+   * packets that a killed leader has left behind. Returns null if there is nothing to wait for.
+   */
+  followCgroup(): Promise<void> | null {
+    if (this.#covering !== null) return this.#covering;
+    // After the lead, a new cgroup belongs to a standby.
+    if (this.#phase === 'killed' || this.#phase === 'given-back' || this.#hooks.leaseMs() <= 0) return null;
+    const inode = inodeOf(this.#cgroup);
+    return inode === undefined || inode === this.#inode ? null : this.#cover(inode);
+  }
+
+  #cover(inode: number | undefined): Promise<void> {
+    this.#inode = inode;
+    this.#covering = this.#kernelFence.cover(this.#cgroup, this.#hooks.leaseMs).finally(() => {
+      this.#covering = null;
+    });
+    return this.#covering;
   }
 
   get remainingMs(): number {
@@ -304,6 +338,7 @@ class Primary implements ChildGroup {
   }
 
   prolong(): void {
+    this.followCgroup()?.catch(({ message }: Error) => this.#hooks.onFailure(message));
     this.#kernelFence.extend(this.#cgroup, this.#hooks.leaseMs);
     this.#lease.extend();
   }
