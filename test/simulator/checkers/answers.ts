@@ -41,10 +41,8 @@ export class Answers implements Checker {
     const { clusterId } = node;
     if (clusterId === null) return;
     const history = this.#historyOf(clusterId);
-    const isCutOff = node.patience(host.clock.nowMs(), host.clock.bootMs())?.isCutOff === true;
     const wish = wishOf(command, {
       id: node.id,
-      hasMajority: host.isQuorate && !isCutOff,
       idOf: (name) => history.idOf(name, versionOf(host)),
     });
     if (wish === null) return;
@@ -133,7 +131,7 @@ class History {
     for (const { issued, version } of due) {
       const { host, command, wish, fromVersion } = issued;
       const records = [...this.#records.values()].filter((record) => record.version >= fromVersion && record.version <= version);
-      if (wish.isShownBy !== null && !records.some(wish.isShownBy))
+      if (!records.some(wish.isShownBy))
         return `${host.name} says that ${JSON.stringify(command)} is done, and no record from ${fromVersion} to ${version} shows it`;
     }
     return null;

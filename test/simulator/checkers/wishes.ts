@@ -4,8 +4,8 @@
 import type { ClusterRecord, Command, NodeId } from '../../../src/quorum/index.ts';
 
 export interface Wish {
-  /** Whether this record justifies the answer `done`. Null if `done` only means "requested". */
-  readonly isShownBy: ((record: ClusterRecord) => boolean) | null;
+  /** Whether this record justifies the answer `done`. */
+  readonly isShownBy: (record: ClusterRecord) => boolean;
   /** Whether this step makes the change, and is not one that the voters take by themselves. */
   readonly explains: (before: ClusterRecord, after: ClusterRecord) => boolean;
   /** The request names the version that it replaces, so it takes effect at most once. */
@@ -17,12 +17,11 @@ export interface Wish {
 /** The agent that gets the command, at that moment. */
 interface Agent {
   readonly id: NodeId;
-  readonly hasMajority: boolean;
   readonly idOf: (name: string) => NodeId | undefined;
 }
 
 /** Null if the command doesn't change the record. */
-export function wishOf(command: Command, { id: self, hasMajority, idOf }: Agent): Wish | null {
+export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null {
   switch (command.kind) {
     case 'note':
       return noteWish(command);
@@ -36,14 +35,14 @@ export function wishOf(command: Command, { id: self, hasMajority, idOf }: Agent)
       return { isShownBy: (later) => !isVoter(later, self) || isLastMember(later, self), explains: losesVote(self) };
     case 'forget': {
       const id = idOf(command.name);
-      if (id === undefined) return null;
-      // Without a majority, the agent only queues the request.
-      return hasMajority ? forgetWish(id) : { ...forgetWish(id), isShownBy: null };
+      return id === undefined ? null : forgetWish(id);
     }
     case 'voters': {
-      // The voters add members by themselves, so an addition can't be traced to a command.
-      const id = command.remove === undefined ? undefined : idOf(command.remove);
-      return id === undefined ? null : { isShownBy: null, explains: losesVote(id) };
+      const id = idOf(command.add ?? command.remove ?? '');
+      if (id === undefined) return null;
+      if (command.add === undefined) return { isShownBy: (record) => !isVoter(record, id), explains: losesVote(id) };
+      // The voters add members by themselves, so an addition can't be blamed on a refused command.
+      return { isShownBy: (record) => isVoter(record, id), explains: () => false };
     }
     default:
       return null;
