@@ -100,7 +100,18 @@ async function stories(seed: number, workers: Workers, note: Note): Promise<void
 }
 
 async function seeds({ seed, seconds }: Extent, workers: Workers, note: Note): Promise<void> {
-  const scenes = ['proof', 'locks', 'founding', 'recovering', 'unknown-session', 'proof+patience', 'locks+patience', 'recovering+patience'];
+  const scenes = [
+    'proof',
+    'locks',
+    'founding',
+    'recovering',
+    'unknown-session',
+    'ordinary',
+    'proof+patience',
+    'locks+patience',
+    'recovering+patience',
+    'ordinary+patience',
+  ];
   for (const scene of scenes) await seedsOf(scene, { seed, seconds: seconds / scenes.length }, workers, note);
 }
 
