@@ -150,7 +150,7 @@ import json
 folder, keys, is_first, status = sys.argv[2], json.loads(sys.argv[3]), sys.argv[4] == 'first', sys.argv[5]
 more = json.loads(sys.argv[6])
 read_agent = lambda: ('db-1', '10.0.0.1')
-ask = lambda method, path, body=None: {'keys': keys, 'standing': 'quorate', **more}
+ask = lambda method, path, body=None: {'keys': keys, 'state': 'quorate', **more}
 clusters = lambda: [('15', 'main', '5432', status, folder)]
 sql = lambda text: json.dumps({
     'data': folder, 'rules': folder + '/pg_hba.conf', 'users': folder + '/pg_ident.conf', 'isCopy': False, 'roles': None,
@@ -196,7 +196,7 @@ test.skipIf(!hasPython).each([
   ['host all anna,@admins all md5', {}, 'uses another file'],
   ['', { errors: ['line 7 of own.conf: setting could not be applied'] }, 'apply it: pg_ctlcluster 15 main restart'],
   ['', { commit: 'local' }, 'has synchronous_commit = local, so a failover would lose acknowledged writes'],
-  ['', { standing: 'joining' }, 'first type the line that `quorate up` prints on the other hosts'],
+  ['', { state: 'joining' }, 'first type the line that `quorate up` prints on the other hosts'],
 ])('an existing database is not stopped if it would not work under Patroni: %j %j', (rule, more, reason) => {
   const directory = temporaryDir();
   writeFileSync(join(directory, 'pg_hba.conf'), rule);

@@ -19,7 +19,7 @@ export class IncidentFilter {
     const { type, member } = event;
     // There may be thousands of gossip-only members, and they don't agree on who runs a hook.
     if (event.isGossipOnly) return 'none';
-    if (view.standing === 'gossip-only') return event.host === view.name ? 'all' : 'none';
+    if (view.state === 'gossip-only') return event.host === view.name ? 'all' : 'none';
 
     const before = this.#absent.get(member);
     switch (type) {

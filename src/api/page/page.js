@@ -117,7 +117,7 @@ function showVoters({ id: self, record }) {
 
 function showWork({ status, work, hosts }) {
   byId('work').parentElement.hidden = !knowsVoters();
-  const isKnown = status.standing === 'quorate' || work.length === 0;
+  const isKnown = status.state === 'quorate' || work.length === 0;
   setText(byId('work-head'), isKnown ? 'What runs where' : 'What ran where, as last known');
   const isLong = work.length > WORK_ROWS_MAX;
   const isPlain = ({ note }) => note === '';
@@ -241,7 +241,7 @@ function showGauge(element, value, full, textOf) {
 
 /** A gossip-only agent knows nothing about voters, locks or services. */
 function knowsVoters() {
-  return seen.status.standing !== 'gossip-only';
+  return seen.status.state !== 'gossip-only';
 }
 
 function votesText({ voter, witness, gossipOnly }) {

@@ -41,7 +41,7 @@ export class EventsMatchList implements Checker {
 
   viewed(host: Host, members: readonly MemberView[]): string | null {
     // The step in which an agent exits reports nothing more.
-    if (host.process?.node.standing === 'left') return null;
+    if (host.process?.node.state === 'left') return null;
     const replayed = this.#replayed[host.index]!;
     for (const { name, state, isSelf } of members) {
       const told = replayed.get(name);

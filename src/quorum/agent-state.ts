@@ -9,7 +9,7 @@
 import { assert } from '../base/pure/assert.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';
 import type { ExitReason } from './effect.ts';
-import type { FenceReason, FenceView, Standing } from './view.ts';
+import type { FenceReason, FenceView, AgentState } from './view.ts';
 
 export type State =
   /** The agent has no cluster. */
@@ -49,7 +49,7 @@ export interface Departure {
   readonly until: MonotonicMs;
 }
 
-export class StandingMachine {
+export class AgentStateMachine {
   departure: Departure | null = null;
   #state: State = { kind: 'seeking' };
   /** The last fence. */
@@ -110,7 +110,7 @@ export class StandingMachine {
     return this.is('exiting', 'exited') ? (this.departure?.kind ?? null) : null;
   }
 
-  get shown(): Standing {
+  get shown(): AgentState {
     const state = this.#state;
     if (state.kind === 'exited') return 'left';
     if (this.departure !== null) return 'leaving';
