@@ -14,7 +14,7 @@ import type { FenceReason, FenceView, AgentState } from './view.ts';
 export type State =
   /** The agent has no cluster. */
   | { readonly kind: 'seeking' }
-  /** The first record is being written to disk. */
+  /** The first cluster state is being written to disk. */
   | { readonly kind: 'beginning' }
   /** It has no lease or no session. */
   | { readonly kind: 'joining' }
@@ -105,7 +105,7 @@ export class AgentStateMachine {
     return this.departure?.kind === 'left' && this.departure.phase !== 'final-messages' ? this.departure.since : null;
   }
 
-  /** How this agent has stopped or left. Its record does not say so yet. */
+  /** How this agent has stopped or left. Its cluster state does not say so yet. */
   get end(): Departure['kind'] | null {
     return this.is('exiting', 'exited') ? (this.departure?.kind ?? null) : null;
   }

@@ -21,7 +21,7 @@ test('a voter with a full disk does not count for `can lose`', () => {
 });
 
 // A host whose disk hangs keeps its lease and its place among the members, because neither needs a write.
-// A record with another key is only used when it is on disk, and then nothing after it is. So this host never learns that it has the lock.
+// A cluster state with another key is only used when it is on disk, and then nothing after it is. So this host never learns that it has the lock.
 test.each([{ kind: 'use-key', keyId: 1 }, stopOf('another')] as const)(
   'a service does not wait for a host whose disk hangs since the change $kind',
   (change) => {
@@ -56,7 +56,7 @@ test.each(['leave', 'remove'])('locks are assigned while the disk of a voter han
 });
 
 // The other voters began a higher ballot while they wrote the value of the leader to disk. A change took ten writes instead of three.
-test('a change of the record takes less than five disk writes', () => {
+test('a change of the cluster state takes less than five disk writes', () => {
   const diskMs = 200;
   const { cluster, all } = atRest(3, { diskMs }, 30_000);
   for (const [i, agent] of all.entries()) {

@@ -11,8 +11,8 @@ function isAbout({ messages }: CapturedPacket, ...kinds: readonly string[]): boo
 
 /** Whether this voter has accepted that the session of a host ends in the next version. */
 function hasAccepted(voter: SimulatedAgent, of: SimulatedAgent): boolean {
-  const { acceptor = null, record = null } = voter.saved.at(-1) ?? {};
-  const isNext = acceptor?.version === (record?.version ?? 0) + 1;
+  const { acceptor = null, clusterState = null } = voter.saved.at(-1) ?? {};
+  const isNext = acceptor?.version === (clusterState?.version ?? 0) + 1;
   return isNext && acceptor?.accepted?.change.ends.some(({ id, how }) => id === of.node.id && how === 'silent') === true;
 }
 
@@ -153,7 +153,7 @@ test.each([
   cluster.loses = null;
   cluster.pass(1500);
   cluster.heal();
-  const version = (): number => Math.max(...voters.map(({ node }) => node.record!.version));
+  const version = (): number => Math.max(...voters.map(({ node }) => node.clusterState!.version));
   const before = version();
   const takesMs = timeUntil(cluster, () => version() > before, 300_000);
   expect(takesMs).toBeLessThan(10_000);

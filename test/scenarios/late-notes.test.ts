@@ -1,4 +1,4 @@
-// The answer to a change of a note, on a host whose record is old: its packets are late, its disk hangs, or it was cut off (R9).
+// The answer to a change of a note, on a host whose cluster state is old: its packets are late, its disk hangs, or it was cut off (R9).
 
 import { expect, test } from 'vitest';
 import { stopOf } from '../support/holders.ts';
@@ -33,7 +33,7 @@ test('starting one lock does not make the stop of another one fail', () => {
   expect(results.map(({ result }) => result)).toStrictEqual([{ kind: 'done' }, { kind: 'done' }]);
 });
 
-// The answer was `done`, because the old record said that the lock is stopped. The service ran.
+// The answer was `done`, because the old cluster state said that the lock is stopped. The service ran.
 test.each(['its disk hangs', 'it was cut off'])('stopping a lock that was started a moment ago does not report success while %s', (why) => {
   const { cluster, all } = atRest(3);
   const [a, b, c] = all;

@@ -33,7 +33,7 @@ describe('a member keeps its name', () => {
     const seeds = rest.map(({ address }) => address);
     const replacement = cluster.addAgent({ name: 'n1', cluster: null, seeds });
     cluster.pass(60_000);
-    expect(replacement.node.record?.voters.map(({ id }) => id)).toContain(replacement.node.id);
+    expect(replacement.node.clusterState?.voters.map(({ id }) => id)).toContain(replacement.node.id);
     const again = cluster.restart(dead, { seeds, address: ELSEWHERE });
     cluster.pass(20_000);
     expect([replacement, again].map(({ exit }) => exit?.reason ?? null)).toStrictEqual([null, 'name-clash']);

@@ -398,7 +398,7 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     await onAll('systemctl start patroni');
     const primary = await database.complete();
 
-    // Many rules are longer than a value in the record of quorate.
+    // Many rules are longer than a value in the cluster state of quorate.
     const addresses = Array.from({ length: 200 }, (_, i) => `host all app_${i} 10.1.${i}.${(i * 37) % 256}/32 scram-sha-256`);
     const rules = ['local all all peer', 'host replication replicator all scram-sha-256', 'host all all all scram-sha-256', ...addresses];
     await primary.run(`patronictl edit-config --force --apply - <<'END'\n${JSON.stringify({ postgresql: { pg_hba: rules } })}\nEND`);

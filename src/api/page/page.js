@@ -104,8 +104,8 @@ function withCommands(hint) {
   return [...parts, hint.slice(end)];
 }
 
-function showVoters({ id: self, record }) {
-  const voters = (record?.voters ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
+function showVoters({ id: self, clusterState }) {
+  const voters = (clusterState?.voters ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const items = voters.map(({ id, name, ackAgeMs }) => {
     const answers = id === self || (ackAgeMs !== null && ackAgeMs < OLD_MS);
     // If a voter has not been heard since the start of this agent, only its id may be known.

@@ -1,4 +1,4 @@
-// Hashes for the incarnations of processes, for cluster ids and for the record. They are not cryptographic, because encryption already
+// Hashes for the incarnations of processes, for cluster ids and for the cluster state. They are not cryptographic, because encryption already
 // authenticates all packets.
 
 /** Two unsigned 32-bit halves, because numbers only have 53 bits, and bigints are slow. */
@@ -34,7 +34,7 @@ export function hash64(text: string): Incarnation {
   return { lo: hash32(text, 0x9747b28c), hi: hash32(text, 0x3c6ef372) };
 }
 
-/** Parts of a record are shared by many versions, so each one is hashed once. */
+/** Parts of a cluster state are shared by many versions, so each one is hashed once. */
 const hashes = new WeakMap<object, number>();
 
 /** A hash of immutable data without dates and functions. The order of properties does not matter. */

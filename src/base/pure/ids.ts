@@ -38,7 +38,7 @@ const CREATION_DIGITS = 18;
 /** A generation's first version, modulo this, is a hash of the host that recovered. That spans about a minute, so time decides the order. */
 const RECOVERED_BY = 2 ** 16;
 
-/** R11: the last 14 digits of a cluster id are its generation: the record version with which it began. */
+/** R11: the last 14 digits of a cluster id are its generation: the cluster state version with which it began. */
 export function newClusterId(version: number, random: string): ClusterId {
   return clusterId(`${hexOf(version, 11)}${random.slice(0, 7)}${hexOf(version, 14)}`);
 }

@@ -1,4 +1,4 @@
-// A key of the cluster and its short id, which is used on the wire, in the record and in commands. The id reveals nothing about the key.
+// A key of the cluster and its short id, which is used on the wire, in the cluster state and in commands. The id reveals nothing about the key.
 // The key itself is only written to files and sent to other members, never to a log or an API response.
 
 import { createHmac, randomBytes } from 'node:crypto';

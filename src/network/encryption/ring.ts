@@ -24,7 +24,7 @@ export interface RingKey {
 export const KEYS_MAX = 8;
 /** How long a replaced key is still accepted. A host that was offline for less time returns without help. */
 export const KEPT_MS = 24 * 60 * 60 * 1000;
-/** How long a key that a member offers is accepted before the record names it. A rotation takes seconds. */
+/** How long a key that a member offers is accepted before the cluster state names it. A rotation takes seconds. */
 const OFFERED_MS = 10 * 60 * 1000;
 
 type RingText = { readonly kind: 'ring'; readonly ring: Ring } | { readonly kind: 'unreadable'; readonly reason: string };

@@ -38,7 +38,7 @@ test('`locks move` does not report success until the holder answers', () => {
   expect(asked.result).toMatchObject({ kind: 'refused', code: 'unreachable' });
 });
 
-// One version of the record can assign several locks, which then have the same token.
+// One version of the cluster state can assign several locks, which then have the same token.
 test('`locks move` reports success when the lock is free, also if the holder has another lock with the same token', () => {
   const { cluster, all } = atRest(3);
   const [holder, other, third] = all;
@@ -47,7 +47,7 @@ test('`locks move` reports success when the lock is free, also if the holder has
   cluster.pass(1000);
   const held = holder.held();
   expect(held.find(({ lock }) => lock === 'a')?.token).toBe(held.find(({ lock }) => lock === 'web')?.token);
-  // The answer of the holder is lost, so only the record shows that the lock was released.
+  // The answer of the holder is lost, so only the cluster state shows that the lock was released.
   cluster.cutOneWay([holder, third], [other]);
   const asked = other.command({ kind: 'yield', lock: 'web', to: null });
   cluster.pass(100);

@@ -1,11 +1,11 @@
-// I12: the answer to a command agrees with the record.
+// I12: the answer to a command agrees with the cluster state.
 //
 // An operator who is told that a service is stopped starts working on its data, and one who is told
 // that a change was refused assumes that nothing changed. Either answer can be false while all the
-// other invariants hold. So `done` needs a decided record that shows the change, and after a
-// definite refusal no record may make that change, unless something else asked for it too.
+// other invariants hold. So `done` needs a decided cluster state that shows the change, and after a
+// definite refusal no cluster state may make that change, unless something else asked for it too.
 
-import type { ClusterRecord, Command, CommandResult, Effect, Input, NodeId } from '../../../src/quorum/index.ts';
+import type { ClusterState, Command, CommandResult, Effect, Input, NodeId } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
@@ -46,7 +46,7 @@ export class Answers implements Checker {
       idOf: (name) => history.idOf(name, versionOf(host)),
     });
     if (wish === null) return;
-    const witnesses = wish.needsCurrentRecord ? this.#world.hosts.filter(({ process }) => process?.node.clusterId === clusterId) : [host];
+    const witnesses = wish.needsCurrentClusterState ? this.#world.hosts.filter(({ process }) => process?.node.clusterId === clusterId) : [host];
     const fromVersion = Math.max(...witnesses.map(versionOf));
     const issued = { host, command, wish, fromVersion, lastVersion: Number.POSITIVE_INFINITY, refusal: null };
     history.commands.push(issued);
@@ -55,8 +55,8 @@ export class Answers implements Checker {
 
   #check(host: Host, effect: Effect): string | null {
     if (effect.kind === 'persist') {
-      const { clusterId, record } = effect.state;
-      return clusterId === null || record === null ? null : this.#historyOf(clusterId).addRecord(record);
+      const { clusterId, clusterState } = effect.state;
+      return clusterId === null || clusterState === null ? null : this.#historyOf(clusterId).addClusterState(clusterState);
     }
     if (effect.kind !== 'command-result') return null;
     const waiting = this.#waiting.get(host)!;
@@ -71,12 +71,12 @@ export class Answers implements Checker {
   }
 }
 
-/** A command that asks for a change of the record. */
+/** A command that asks for a change of the cluster state. */
 interface Issued {
   readonly host: Host;
   readonly command: Command;
   readonly wish: Wish;
-  /** Older records say nothing about this command. */
+  /** Older cluster states say nothing about this command. */
   readonly fromVersion: number;
   /** The last version that this command may cause. Infinite until an answer rules out later ones. */
   lastVersion: number;
@@ -84,28 +84,28 @@ interface Issued {
   refusal: string | null;
 }
 
-/** The commands and the decided records of one cluster. records.ts checks that all disks agree. */
+/** The commands and the decided cluster states of one cluster. cluster-states.ts checks that all disks agree. */
 class History {
   readonly commands: Issued[] = [];
-  readonly #records = new Map<number, ClusterRecord>();
+  readonly #clusterStates = new Map<number, ClusterState>();
   #newestVersion = 0;
-  /** An agent uses a record before it writes it (R5), so we may see an answer before its record. */
+  /** An agent uses a cluster state before it writes it (R5), so we may see an answer before its cluster state. */
   #claims: { readonly issued: Issued; readonly version: number }[] = [];
 
   /** The member that had this name in this version, or in the newest one that is on a disk. */
   idOf(name: string, version: number): NodeId | undefined {
-    const record = this.#records.get(Math.min(version, this.#newestVersion));
-    return record && [...record.sessions, ...record.voters].find((member) => member.name === name)?.id;
+    const clusterState = this.#clusterStates.get(Math.min(version, this.#newestVersion));
+    return clusterState && [...clusterState.sessions, ...clusterState.voters].find((member) => member.name === name)?.id;
   }
 
-  addRecord(record: ClusterRecord): string | null {
-    if (this.#records.has(record.version)) return null;
-    this.#records.set(record.version, record);
-    this.#newestVersion = Math.max(this.#newestVersion, record.version);
-    return this.#falseClaim() ?? this.#refusedChange(record.version);
+  addClusterState(clusterState: ClusterState): string | null {
+    if (this.#clusterStates.has(clusterState.version)) return null;
+    this.#clusterStates.set(clusterState.version, clusterState);
+    this.#newestVersion = Math.max(this.#newestVersion, clusterState.version);
+    return this.#falseClaim() ?? this.#refusedChange(clusterState.version);
   }
 
-  /** `version`: that of the agent's record when it answers. */
+  /** `version`: that of the agent's cluster state when it answers. */
   addAnswer(issued: Issued, result: CommandResult, version: number): string | null {
     if (result.kind === 'done') {
       if (issued.wish.isCompareAndSet) issued.lastVersion = version;
@@ -124,23 +124,23 @@ class History {
     return null;
   }
 
-  /** Describes an answer `done` that no record had justified when it was given. */
+  /** Describes an answer `done` that no cluster state had justified when it was given. */
   #falseClaim(): string | null {
     const due = this.#claims.filter(({ version }) => version <= this.#newestVersion);
     this.#claims = this.#claims.filter((claim) => !due.includes(claim));
     for (const { issued, version } of due) {
       const { host, command, wish, fromVersion } = issued;
-      const records = [...this.#records.values()].filter((record) => record.version >= fromVersion && record.version <= version);
-      if (!records.some(wish.isShownBy))
-        return `${host.name} says that ${JSON.stringify(command)} is done, and no record from ${fromVersion} to ${version} shows it`;
+      const clusterStates = [...this.#clusterStates.values()].filter((clusterState) => clusterState.version >= fromVersion && clusterState.version <= version);
+      if (!clusterStates.some(wish.isShownBy))
+        return `${host.name} says that ${JSON.stringify(command)} is done, and no cluster state from ${fromVersion} to ${version} shows it`;
     }
     return null;
   }
 
   /** Describes a change in this version that only refused commands have asked for. */
   #refusedChange(version: number): string | null {
-    const before = this.#records.get(version - 1);
-    const after = this.#records.get(version);
+    const before = this.#clusterStates.get(version - 1);
+    const after = this.#clusterStates.get(version);
     if (before === undefined || after === undefined) return null;
     const causes = this.commands.filter(({ wish, fromVersion }) => version > fromVersion && wish.explains(before, after));
     if (causes.some(({ lastVersion }) => version <= lastVersion)) return null;
@@ -151,5 +151,5 @@ class History {
 }
 
 function versionOf({ process }: Host): number {
-  return process?.node.record?.version ?? 0;
+  return process?.node.clusterState?.version ?? 0;
 }

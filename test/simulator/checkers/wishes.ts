@@ -1,17 +1,17 @@
-// What each command asks of the record, for answers.ts. This deliberately doesn't use the agent's
+// What each command asks of the cluster state, for answers.ts. This deliberately doesn't use the agent's
 // own idea of when a request is settled, because that is what we are checking.
 
-import type { ClusterRecord, Command, NodeId } from '../../../src/quorum/index.ts';
+import type { ClusterState, Command, NodeId } from '../../../src/quorum/index.ts';
 
 export interface Wish {
-  /** Whether this record justifies the answer `done`. */
-  readonly isShownBy: (record: ClusterRecord) => boolean;
+  /** Whether this cluster state justifies the answer `done`. */
+  readonly isShownBy: (clusterState: ClusterState) => boolean;
   /** Whether this step makes the change, and is not one that the voters take by themselves. */
-  readonly explains: (before: ClusterRecord, after: ClusterRecord) => boolean;
+  readonly explains: (before: ClusterState, after: ClusterState) => boolean;
   /** The request names the version that it replaces, so it takes effect at most once. */
   readonly isCompareAndSet?: boolean;
-  /** R9: a record that was already outdated when the command began doesn't count. */
-  readonly needsCurrentRecord?: boolean;
+  /** R9: a cluster state that was already outdated when the command began doesn't count. */
+  readonly needsCurrentClusterState?: boolean;
 }
 
 /** The agent that gets the command, at that moment. */
@@ -20,7 +20,7 @@ interface Agent {
   readonly idOf: (name: string) => NodeId | undefined;
 }
 
-/** Null if the command doesn't change the record. */
+/** Null if the command doesn't change the cluster state. */
 export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null {
   switch (command.kind) {
     case 'note':
@@ -28,7 +28,7 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
     case 'patience':
       return patienceWish(command);
     case 'use-key': {
-      const isShownBy = ({ keyId }: ClusterRecord): boolean => keyId === command.keyId;
+      const isShownBy = ({ keyId }: ClusterState): boolean => keyId === command.keyId;
       return { isShownBy, explains: (before, after) => !isShownBy(before) && isShownBy(after) };
     }
     case 'leave':
@@ -40,9 +40,9 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
     case 'voters': {
       const id = idOf(command.add ?? command.remove ?? '');
       if (id === undefined) return null;
-      if (command.add === undefined) return { isShownBy: (record) => !isVoter(record, id), explains: losesVote(id) };
+      if (command.add === undefined) return { isShownBy: (clusterState) => !isVoter(clusterState, id), explains: losesVote(id) };
       // The voters add members by themselves, so an addition can't be blamed on a refused command.
-      return { isShownBy: (record) => isVoter(record, id), explains: () => false };
+      return { isShownBy: (clusterState) => isVoter(clusterState, id), explains: () => false };
     }
     default:
       return null;
@@ -52,7 +52,7 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
 function noteWish({ note, seenVersion }: Extract<Command, { kind: 'note' }>): Wish {
   // An order to stop or drain has succeeded whoever gave it. Other notes must have our author.
   const isOrder = note.topic === 'stopped' || note.topic === 'drained';
-  const isShownBy = ({ notes }: ClusterRecord): boolean => {
+  const isShownBy = ({ notes }: ClusterState): boolean => {
     const found = notes.find(({ topic, name }) => topic === note.topic && name === note.name);
     return found === undefined ? note.value === null : found.value === note.value && (isOrder || found.by === note.by);
   };
@@ -60,13 +60,13 @@ function noteWish({ note, seenVersion }: Extract<Command, { kind: 'note' }>): Wi
     isShownBy,
     explains: (before, after) => !isShownBy(before) && isShownBy(after),
     isCompareAndSet: true,
-    needsCurrentRecord: isOrder && seenVersion === undefined,
+    needsCurrentClusterState: isOrder && seenVersion === undefined,
   };
 }
 
 function patienceWish({ ms, forMs }: Extract<Command, { kind: 'patience' }>): Wish {
-  const isShownBy = ({ patience }: ClusterRecord): boolean => patience.ms === ms && (patience.untilS === 0) === (forMs === null);
-  const explains = ({ patience: old }: ClusterRecord, after: ClusterRecord): boolean => {
+  const isShownBy = ({ patience }: ClusterState): boolean => patience.ms === ms && (patience.untilS === 0) === (forMs === null);
+  const explains = ({ patience: old }: ClusterState, after: ClusterState): boolean => {
     const hasExpired = old.untilS !== 0 && old.thenMs === ms && forMs === null;
     return after.patience.version === after.version && isShownBy(after) && !hasExpired;
   };
@@ -74,10 +74,10 @@ function patienceWish({ ms, forMs }: Extract<Command, { kind: 'patience' }>): Wi
 }
 
 function forgetWish(id: NodeId): Wish {
-  const isShownBy = (record: ClusterRecord): boolean => !isVoter(record, id) && !record.sessions.some((session) => session.id === id);
-  const explains = (before: ClusterRecord, after: ClusterRecord): boolean => {
+  const isShownBy = (clusterState: ClusterState): boolean => !isVoter(clusterState, id) && !clusterState.sessions.some((session) => session.id === id);
+  const explains = (before: ClusterState, after: ClusterState): boolean => {
     const session = before.sessions.find((one) => one.id === id);
-    // A host that returns with a new id pushes its old session out of the record.
+    // A host that returns with a new id pushes its old session out of the cluster state.
     return session !== undefined && !after.sessions.some((one) => one.id === id || one.name === session.name);
   };
   return { isShownBy, explains };
@@ -89,11 +89,11 @@ function losesVote(id: NodeId): Wish['explains'] {
     isVoter(before, id) && !isVoter(after, id) && before.sessions.some((session) => session.id === id && session.end === null);
 }
 
-function isVoter({ voters }: ClusterRecord, id: NodeId): boolean {
+function isVoter({ voters }: ClusterState, id: NodeId): boolean {
   return voters.some((voter) => voter.id === id);
 }
 
 /** The last member has nobody to hand its vote to. */
-function isLastMember({ sessions }: ClusterRecord, id: NodeId): boolean {
+function isLastMember({ sessions }: ClusterState, id: NodeId): boolean {
   return sessions.every((session) => session.id === id || session.end === 'left');
 }

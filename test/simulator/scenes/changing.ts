@@ -6,7 +6,7 @@ import { nameOf } from './simulation.ts';
 export const votersInAHurry: Scene = {
   name: 'voters-in-a-hurry',
   story:
-    'an operator changes the number of voters from 3 to 5 and back as fast as possible, during a partition and restarts with old records: never are two sides quorate',
+    'an operator changes the number of voters from 3 to 5 and back as fast as possible, during a partition and restarts with old cluster states: never are two sides quorate',
   nodes: 5,
   untilMs: 120_000,
   play(sim) {
@@ -63,7 +63,7 @@ export const slowDisk: Scene = {
       };
       sim.forbid('fenced');
     });
-    sim.expectTrue(59_000, 'n4 and n5 vote', () => slow.process?.node.record?.voters.length === 5);
+    sim.expectTrue(59_000, 'n4 and n5 vote', () => slow.process?.node.clusterState?.voters.length === 5);
   },
 };
 
@@ -75,6 +75,6 @@ export const newEpoch: Scene = {
   play(sim) {
     sim.founded(3);
     sim.forbid('fenced');
-    sim.expectTrue(sim.untilMs - 1, 'there are five voters', () => sim.host(0).process?.node.record?.voters.length === 5);
+    sim.expectTrue(sim.untilMs - 1, 'there are five voters', () => sim.host(0).process?.node.clusterState?.voters.length === 5);
   },
 };

@@ -1,5 +1,5 @@
 // Scenes that only gossip can get right. Members without a vote send their heartbeats to the voters
-// alone, and the record knows nothing about values.
+// alone, and the cluster state knows nothing about values.
 
 import type { Scene } from './scene.ts';
 import { nameOf, range, type Simulation } from './simulation.ts';

@@ -32,7 +32,7 @@ export const unknownSession: Scene = {
         if (random.chance(0.2)) sim.injectFault(world.nowMs, HEALED_MS, { kind: 'disk', host: voter, health: 'slow' });
       const hasPromised = (voter: number): boolean => {
         const { disk, process } = sim.host(voter);
-        return disk.durable?.acceptor?.promised != null && disk.durable.acceptor.version > (process?.node.record?.version ?? 0);
+        return disk.durable?.acceptor?.promised != null && disk.durable.acceptor.version > (process?.node.clusterState?.version ?? 0);
       };
       const isDeciding = (): boolean => 2 * voters.filter(hasPromised).length > voters.length || world.nowMs > failedMs + 1500;
       sim.at(failedMs - 1000, () => once(isDeciding, () => interrupt(hear, arrive)));

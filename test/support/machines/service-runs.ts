@@ -69,7 +69,7 @@ export class ServiceRuns {
     throw new Error(`no machine has started ${service}; its runs: ${JSON.stringify(this.of(service))}`);
   }
 
-  /** Removes the records of a service. */
+  /** Removes the cluster states of a service. */
   forget(service: string): void {
     for (const file of readdirSync(this.#directory)) if (file.startsWith(`${service} `)) rmSync(join(this.#directory, file));
   }

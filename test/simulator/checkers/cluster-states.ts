@@ -1,23 +1,23 @@
-// I2 and I3: there is at most one record for each version of a cluster. Versions increase by one. A session never opens again, and there is at
-// most one for each id and each name. Locks belong to open sessions, and tokens only grow. Majorities of consecutive epochs share a voter. Changes of the voters are at least T_dwell/(1+ρ) apart. Records are checked
+// I2 and I3: there is at most one cluster state for each version of a cluster. Versions increase by one. A session never opens again, and there is at
+// most one for each id and each name. Locks belong to open sessions, and tokens only grow. Majorities of consecutive epochs share a voter. Changes of the voters are at least T_dwell/(1+ρ) apart. Cluster states are checked
 // when a node writes them to disk, before they have an effect.
 
-import { CLOCK_RATE_ERROR, type ClusterRecord, type Effect, type Input, type Timings } from '../../../src/quorum/index.ts';
+import { CLOCK_RATE_ERROR, type ClusterState, type Effect, type Input, type Timings } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 import { sameValue } from './same-value.ts';
 
 interface Known {
-  readonly record: ClusterRecord;
+  readonly clusterState: ClusterState;
   readonly firstMs: number;
 }
 
-export class Records implements Checker {
-  readonly rule = 'I2-I3-one-chain-of-records';
+export class ClusterStates implements Checker {
+  readonly rule = 'I2-I3-one-chain-of-states';
   readonly #world: World;
   readonly #dwellMs: number;
-  readonly #seen = new WeakSet<ClusterRecord>();
+  readonly #seen = new WeakSet<ClusterState>();
   readonly #chains = new Map<string, Map<number, Known>>();
   /** The ids of the voters, by cluster and epoch. */
   readonly #voters = new Map<string, (readonly string[] | undefined)[]>();
@@ -40,35 +40,35 @@ export class Records implements Checker {
   stepped(_host: Host, _input: Input, effects: readonly Effect[]): string | null {
     for (const effect of effects) {
       if (effect.kind !== 'persist') continue;
-      const { record, clusterId } = effect.state;
-      if (record === null || clusterId === null || this.#seen.has(record)) continue;
-      this.#seen.add(record);
-      const problem = this.#add(clusterId, record);
+      const { clusterState, clusterId } = effect.state;
+      if (clusterState === null || clusterId === null || this.#seen.has(clusterState)) continue;
+      this.#seen.add(clusterState);
+      const problem = this.#add(clusterId, clusterState);
       if (problem !== null) return problem;
     }
     return null;
   }
 
-  #add(cluster: string, record: ClusterRecord): string | null {
+  #add(cluster: string, clusterState: ClusterState): string | null {
     if (!this.#chains.has(cluster)) {
       this.#chains.set(cluster, new Map());
       this.#voters.set(cluster, []);
     }
     const chain = this.#chains.get(cluster)!;
-    const known = chain.get(record.version);
+    const known = chain.get(clusterState.version);
     if (known !== undefined) {
-      if (sameValue(known.record, record)) return null;
-      return `version ${record.version} is ${JSON.stringify(record)} here and ${JSON.stringify(known.record)} elsewhere`;
+      if (sameValue(known.clusterState, clusterState)) return null;
+      return `version ${clusterState.version} is ${JSON.stringify(clusterState)} here and ${JSON.stringify(known.clusterState)} elsewhere`;
     }
-    const added = { record, firstMs: this.#world.nowMs };
-    chain.set(record.version, added);
-    this.#voters.get(cluster)![record.epoch] = record.voters.map(({ id }) => id);
-    const before = chain.get(record.version - 1);
-    if (before === undefined) return record.version === 1 || chain.size === 1 ? null : `version ${record.version} has no version before it`;
+    const added = { clusterState, firstMs: this.#world.nowMs };
+    chain.set(clusterState.version, added);
+    this.#voters.get(cluster)![clusterState.epoch] = clusterState.voters.map(({ id }) => id);
+    const before = chain.get(clusterState.version - 1);
+    if (before === undefined) return clusterState.version === 1 || chain.size === 1 ? null : `version ${clusterState.version} has no version before it`;
     return this.#step(chain, before, added);
   }
 
-  #step(chain: ReadonlyMap<number, Known>, { record: a }: Known, { record: b, firstMs }: Known): string | null {
+  #step(chain: ReadonlyMap<number, Known>, { clusterState: a }: Known, { clusterState: b, firstMs }: Known): string | null {
     const step = `from version ${a.version} to ${b.version}`;
     const open = b.sessions.filter(({ end }) => end === null);
     if (new Set(open.map(({ id }) => id)).size < open.length) return `${step} an id has two sessions`;
@@ -106,7 +106,7 @@ export class Records implements Checker {
   #firstOfEpoch(chain: ReadonlyMap<number, Known>, epoch: number): number | null {
     if (epoch === 1) return null;
     let firstMs = Number.POSITIVE_INFINITY;
-    for (const known of chain.values()) if (known.record.epoch === epoch) firstMs = Math.min(firstMs, known.firstMs);
+    for (const known of chain.values()) if (known.clusterState.epoch === epoch) firstMs = Math.min(firstMs, known.firstMs);
     return firstMs;
   }
 }

@@ -5,11 +5,11 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { type Accept, at, type Prepare } from '../../../src/quorum/index.ts';
-import { Attempt } from '../../../src/quorum/record/index.ts';
-import { type AcceptorState, type Ballot, type Change, majorityOf } from '../../../src/quorum/record-shapes.ts';
+import { Attempt } from '../../../src/quorum/cluster-state/index.ts';
+import { type AcceptorState, type Ballot, type Change, majorityOf } from '../../../src/quorum/cluster-state-types.ts';
 import { type Answer, LoneVoter } from '../../support/lone-voter.ts';
 import { idOf } from '../../support/members.ts';
-import { ballotOf, changeOf, recordOfVoters } from '../../support/records.ts';
+import { ballotOf, changeOf, clusterStateOfVoters } from '../../support/cluster-states.ts';
 
 type PaxosMessage =
   | { readonly kind: 'prepare' | 'accept'; readonly to: number; readonly attempt: number }
@@ -22,7 +22,7 @@ type Move =
   | { readonly kind: 'crash'; readonly acceptor: number };
 
 const VERSION = 2;
-const RECORD = recordOfVoters([0, 1, 2, 3, 4]);
+const CLUSTER_STATE = clusterStateOfVoters([0, 1, 2, 3, 4]);
 /** This proposer owns round 0. */
 const LEADER = 0;
 
@@ -41,7 +41,7 @@ class Soup {
 
   constructor(voters: number, fault: Fault) {
     this.#fault = fault;
-    this.#voters = Array.from({ length: voters }, (_, i) => new LoneVoter(idOf(i), RECORD));
+    this.#voters = Array.from({ length: voters }, (_, i) => new LoneVoter(idOf(i), CLUSTER_STATE));
   }
 
   /** The values of all ballots that a majority has accepted. */

@@ -1,4 +1,4 @@
-// Decides which changes of the record are valid, and when this agent uses a new version (R5).
+// Decides which changes of the cluster state are valid, and when this agent uses a new version (R5).
 
 export { applyChange, ENDED_MAX, genesis, NO_CHANGE, withNote } from './change-rules.ts';
 export { Attempt, NO_POLL, type Poll } from './paxos-proposer.ts';

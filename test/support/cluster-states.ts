@@ -1,10 +1,10 @@
-// Records, changes and ballots for tests, with defaults. Voters are given by ordinal.
+// Cluster states, changes and ballots for tests, with defaults. Voters are given by ordinal.
 
 import {
   type Assignment,
   type Ballot,
   type Change,
-  type ClusterRecord,
+  type ClusterState,
   LEADER_LOCK,
   LEADER_REQUEST,
   type NodeId,
@@ -12,15 +12,15 @@ import {
   type Session,
   type Voter,
 } from '../../src/quorum/index.ts';
-import { genesis, NO_CHANGE } from '../../src/quorum/record/index.ts';
+import { genesis, NO_CHANGE } from '../../src/quorum/cluster-state/index.ts';
 import { idOf, infoOf, plainIncarnation } from './members.ts';
 
 export function voterOf(ordinal: number): Voter {
   return { id: idOf(ordinal), name: `n${ordinal}` };
 }
 
-/** A record with these voters; version and epoch are 1 by default. */
-export function recordOfVoters(ordinals: readonly number[], change: Partial<ClusterRecord> = {}): ClusterRecord {
+/** A cluster state with these voters; version and epoch are 1 by default. */
+export function clusterStateOfVoters(ordinals: readonly number[], change: Partial<ClusterState> = {}): ClusterState {
   return { ...genesis(ordinals.map(voterOf), 'lan', 7), ...change };
 }
 

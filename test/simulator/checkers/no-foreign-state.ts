@@ -6,8 +6,8 @@ import type { End, Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
-export class NoForeignRecord implements Checker {
-  readonly rule = 'I10-no-record-from-nowhere';
+export class NoForeignClusterState implements Checker {
+  readonly rule = 'I10-no-state-from-nowhere';
   readonly #world: World;
   readonly #clusterOf = new Map<NodeId, string>();
   readonly #recovered = new Set<NodeId>();
@@ -21,19 +21,19 @@ export class NoForeignRecord implements Checker {
   stepped(host: Host, _input: Input, effects: readonly Effect[]): string | null {
     for (const effect of effects) {
       if (effect.kind !== 'persist' || effect.state.clusterId === null) continue;
-      const { id, clusterId, record } = effect.state;
+      const { id, clusterId, clusterState } = effect.state;
       const known = this.#clusterOf.get(id);
       if (known !== undefined && known !== clusterId && !host.isCopy) {
         if (!host.mayRecover || this.#recovered.has(id)) return `goes from cluster ${known} to ${clusterId}`;
         this.#recovered.add(id);
       }
       this.#clusterOf.set(id, clusterId);
-      if (record === null || this.#clusters.get(clusterId)) continue;
+      if (clusterState === null || this.#clusters.get(clusterId)) continue;
       const isNew = !this.#clusters.has(clusterId);
-      this.#clusters.set(clusterId, record.sessions.length > 0);
+      this.#clusters.set(clusterId, clusterState.sessions.length > 0);
       const mayFormAlone = host.launch.isFounder || host.mayRecover || this.#world.foundedTogether === clusterId;
-      if (isNew && record.voters.length === 1 && !mayFormAlone)
-        return `holds a record of cluster ${clusterId}, which nobody may have founded`;
+      if (isNew && clusterState.voters.length === 1 && !mayFormAlone)
+        return `holds a cluster state of cluster ${clusterId}, which nobody may have founded`;
     }
     return null;
   }

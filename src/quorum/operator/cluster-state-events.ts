@@ -1,12 +1,12 @@
-// Emits events about the leader, locks and changes of the record.
+// Emits events about the leader, locks and changes of the cluster state.
 
 import type { NodeId } from '../../base/pure/ids.ts';
 import type { Parts } from '../life/index.ts';
 import { byLock } from '../locks/index.ts';
-import type { Adoption } from '../record/index.ts';
+import type { Adoption } from '../cluster-state/index.ts';
 import {
   type Assignment,
-  type ClusterRecord,
+  type ClusterState,
   LEADER_LOCK,
   levelOf,
   type Note,
@@ -14,7 +14,7 @@ import {
   noteOf,
   sessionOf,
   type Topic,
-} from '../record-shapes.ts';
+} from '../cluster-state-types.ts';
 import type { Step } from '../step.ts';
 import type { LeaderView } from '../view.ts';
 
@@ -33,31 +33,31 @@ export class LeaderNews {
 }
 
 /** Emits events for stopped, started, acquired, released and lost locks. The lock `leader` has its own event, `leader-changed`. */
-export function emitLockEvents({ record, before }: Adoption, { self }: Parts, step: Step): void {
+export function emitLockEvents({ clusterState, before }: Adoption, { self }: Parts, step: Step): void {
   const described = ({ id, lock, slot, token }: Assignment) => ({
-    ...{ lock, slot, token, holder: nameOf(record, id) },
+    ...{ lock, slot, token, holder: nameOf(clusterState, id) },
     isSelf: id === self.id,
   });
   if (before !== null) {
-    for (const { name: lock, by, value } of newNotes('stopped', record, before))
+    for (const { name: lock, by, value } of newNotes('stopped', clusterState, before))
       step.emit({ type: 'lock-stopped', lock, reason: `${by} ${value === '' ? 'stopped' : value.split(' ')[0]} it` });
-    for (const { name: lock } of newNotes('stopped', before, record))
+    for (const { name: lock } of newNotes('stopped', before, clusterState))
       step.emit({ type: 'lock-started', lock, reason: 'an operator started it again' });
   }
-  const [heldNow, heldBefore] = [byLock(record.assignments), byLock(before?.assignments ?? [])];
+  const [heldNow, heldBefore] = [byLock(clusterState.assignments), byLock(before?.assignments ?? [])];
   for (const assignment of before?.assignments ?? []) {
     if (assignment.lock === LEADER_LOCK || isIn(heldNow, assignment)) continue;
-    const hasEnded = sessionOf(record, assignment.id)?.number !== sessionOf(before, assignment.id)?.number;
+    const hasEnded = sessionOf(clusterState, assignment.id)?.number !== sessionOf(before, assignment.id)?.number;
     step.emit({ type: hasEnded ? 'lock-lost' : 'lock-released', ...described(assignment) });
   }
-  for (const assignment of record.assignments) {
+  for (const assignment of clusterState.assignments) {
     if (assignment.lock === LEADER_LOCK || before === null || isIn(heldBefore, assignment)) continue;
     step.emit({ type: 'lock-acquired', ...described(assignment) });
   }
 }
 
-function newNotes(about: Topic, record: ClusterRecord, other: ClusterRecord): readonly Note[] {
-  return record.notes.filter(({ topic, name }) => topic === about && noteOf(other, topic, name) === null);
+function newNotes(about: Topic, clusterState: ClusterState, other: ClusterState): readonly Note[] {
+  return clusterState.notes.filter(({ topic, name }) => topic === about && noteOf(other, topic, name) === null);
 }
 
 function isIn(held: ReadonlyMap<string, readonly Assignment[]>, { lock, slot, token }: Assignment): boolean {
@@ -65,18 +65,18 @@ function isIn(held: ReadonlyMap<string, readonly Assignment[]>, { lock, slot, to
 }
 
 /** Votes and failures. Other changes have events of their own. */
-export function whatChanged({ record, before }: Adoption): string {
+export function whatChanged({ clusterState, before }: Adoption): string {
   if (before === null) return 'the first that this host knows';
-  if (record.version === before.version) return 'most voters had other data in this version, so this host has replaced its own';
+  if (clusterState.version === before.version) return 'most voters had other data in this version, so this host has replaced its own';
   const listed = (members: readonly { readonly id: NodeId }[]): string => {
-    const shown = members.slice(0, NAMED_MAX).map(({ id }) => nameOf(record, id));
+    const shown = members.slice(0, NAMED_MAX).map(({ id }) => nameOf(clusterState, id));
     return [...shown, ...(members.length > NAMED_MAX ? ['…'] : [])].join(', ');
   };
-  const failed = record.sessions.filter(({ id, end }) => end === 'silent' && sessionOf(before, id) !== null);
+  const failed = clusterState.sessions.filter(({ id, end }) => end === 'silent' && sessionOf(before, id) !== null);
   const changes: string[] = [];
   if (failed.length > 0) changes.push(`declared failed: ${listed(failed)}`);
-  if (record.epoch !== before.epoch) changes.push(`voters: ${listed(record.voters)}`);
-  if (record.patience.version !== before.patience.version) changes.push(`patience: ${record.patience.ms / 1000} s`);
-  if (levelOf(record.notes) > levelOf(before.notes)) changes.push('the functions of the new version can be used');
+  if (clusterState.epoch !== before.epoch) changes.push(`voters: ${listed(clusterState.voters)}`);
+  if (clusterState.patience.version !== before.patience.version) changes.push(`patience: ${clusterState.patience.ms / 1000} s`);
+  if (levelOf(clusterState.notes) > levelOf(before.notes)) changes.push('the functions of the new version can be used');
   return changes.join('; ');
 }

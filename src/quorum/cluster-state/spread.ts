@@ -1,12 +1,12 @@
-// Distributes new records (R5). The proposer sends a decided change to all members. If the voters change, each voter also sends it to the
-// others. Each packet contains the version of its sender: members with an older record get the changes, or request them.
+// Distributes new cluster states (R5). The proposer sends a decided change to all members. If the voters change, each voter also sends it to the
+// others. Each packet contains the version of its sender: members with an older cluster state get the changes, or request them.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Random } from '../../base/pure/random.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 import type { ClusterMember, ClusterMembers } from '../cluster/index.ts';
-import { majorityOf } from '../record-shapes.ts';
+import { majorityOf } from '../cluster-state-types.ts';
 import type { Self } from '../self.ts';
 import type { Step } from '../step.ts';
 import type { Adoption, Replica } from './replica.ts';
@@ -23,7 +23,7 @@ export class Spread {
   readonly #replica: Replica;
   readonly #gossipMs: number;
   readonly #random: Random;
-  /** Since when another member has had a newer record. */
+  /** Since when another member has had a newer cluster state. */
   #behindSince: MonotonicMs | null = null;
 
   constructor(self: Self, members: ClusterMembers, replica: Replica, { gossipMs }: Timings, random: Random) {
@@ -34,13 +34,13 @@ export class Spread {
     this.#random = random;
   }
 
-  adopted({ record, before, isOwn }: Adoption, step: Step): void {
+  adopted({ clusterState, before, isOwn }: Adoption, step: Step): void {
     this.#behindSince = null;
-    const isNewEpoch = record.epoch !== before?.epoch;
+    const isNewEpoch = clusterState.epoch !== before?.epoch;
     if (!isOwn && !(isNewEpoch && this.#replica.isVoter)) return;
-    const deltas = this.#replica.deltasAfter(record.version - 1);
+    const deltas = this.#replica.deltasAfter(clusterState.version - 1);
     if (deltas.changes.length === 0) return;
-    const voters = [...record.voters, ...(before?.voters ?? [])].flatMap(({ id }) => this.#members.get(id) ?? []);
+    const voters = [...clusterState.voters, ...(before?.voters ?? [])].flatMap(({ id }) => this.#members.get(id) ?? []);
     const to = new Set(isOwn ? [...voters, ...this.#members.some(RECEIVERS_MAX, this.#random)] : voters);
     if (this.#members.own !== null) to.delete(this.#members.own);
     for (const member of to) member.changesSentAt = step.now;
@@ -50,15 +50,15 @@ export class Spread {
     );
   }
 
-  /** Requests the record over TCP. */
+  /** Requests the cluster state over TCP. */
   ask(target: Address, step: Step): void {
     const { clusterId, info } = this.#self;
     if (clusterId !== null)
-      step.ask({ kind: 'sync', at: target }, { kind: 'sync', clusterId, address: info.address, recordHash: this.#replica.hash });
+      step.ask({ kind: 'sync', at: target }, { kind: 'sync', clusterId, address: info.address, stateHash: this.#replica.hash });
   }
 
   /**
-   * Compares the content of the record with that of a voter, which has acknowledged a heartbeat. It can only differ after a bug, or if a disk has
+   * Compares the content of the cluster state with that of a voter, which has acknowledged a heartbeat. It can only differ after a bug, or if a disk has
    * changed. If most voters have another one, this agent takes theirs.
    */
   verify(voter: ClusterMember, version: number, hash: number, step: Step): void {
@@ -71,15 +71,15 @@ export class Spread {
     this.ask(voter.info.address, step);
   }
 
-  /** Compares the record version of a member. Requests a newer one if its changes do not arrive. `from`: where its packet came from. */
+  /** Compares the cluster state version of a member. Requests a newer one if its changes do not arrive. `from`: where its packet came from. */
   compare(member: ClusterMember, theirs: number, from: Address, step: Step): void {
     const { now } = step;
     if (theirs >= this.#replica.version) member.behindSince = null;
-    else if (member.behindSince === null || theirs > member.recordVersion) member.behindSince = now;
-    // Packets can overtake each other, and the record of a process never gets older.
-    member.recordVersion = Math.max(member.recordVersion, theirs);
+    else if (member.behindSince === null || theirs > member.stateVersion) member.behindSince = now;
+    // Packets can overtake each other, and the cluster state of a process never gets older.
+    member.stateVersion = Math.max(member.stateVersion, theirs);
     if (theirs < this.#replica.version) {
-      // A record that was decided in this step is sent to all at its end.
+      // A cluster state that was decided in this step is sent to all at its end.
       const wasJustSent = this.#replica.adoptions.length > 0 || now - member.changesSentAt < RESEND_AFTER * this.#gossipMs;
       if (!this.#replica.isVoter || wasJustSent) return;
       member.changesSentAt = now;

@@ -2,7 +2,7 @@
 // an acceptor has already accepted a value, that one is proposed. Otherwise `choose` decides with the results of the poll (R2).
 
 import type { NodeId } from '../../base/pure/ids.ts';
-import { type Ballot, type Change, compareBallots, majorityOf } from '../record-shapes.ts';
+import { type Ballot, type Change, compareBallots, majorityOf } from '../cluster-state-types.ts';
 
 export interface PromiseFrom {
   readonly accepted: { readonly ballot: Ballot; readonly change: Change } | null;
