@@ -49,9 +49,9 @@ export async function prove(parts: readonly string[], extent: Extent, workers: W
   return failed === 0;
 }
 
-type Note = (isOk: boolean, words: readonly string[]) => void;
+type ClusterEntry = (isOk: boolean, words: readonly string[]) => void;
 
-async function scenes(seed: number, workers: Workers, note: Note): Promise<void> {
+async function scenes(seed: number, workers: Workers, note: ClusterEntry): Promise<void> {
   await Promise.all(
     [...LONG_SCENES].map(async ([scene, size]) => {
       const { problem } = await workers.do('playSeeds', { seed, scene, ...size });
@@ -61,7 +61,7 @@ async function scenes(seed: number, workers: Workers, note: Note): Promise<void>
 }
 
 /** Each scene that does not take long, while the patience changes at random. */
-async function patience(seed: number, workers: Workers, note: Note): Promise<void> {
+async function patience(seed: number, workers: Workers, note: ClusterEntry): Promise<void> {
   const short = SCENES.filter(({ name, untilMs }) => untilMs <= PATIENT_MS_MAX && findScene(`${name}+patience`) !== null);
   const sums = await Promise.all(
     short.map(({ name }) => workers.do('playSeeds', { seed, scene: `${name}+patience`, nodes: null, untilMs: null })),
@@ -70,7 +70,7 @@ async function patience(seed: number, workers: Workers, note: Note): Promise<voi
   note(problems.length === 0, [`${short.length} scenes with a random patience`, ...problems]);
 }
 
-async function mutants(workers: Workers, note: Note): Promise<void> {
+async function mutants(workers: Workers, note: ClusterEntry): Promise<void> {
   // The longest ones first, so that both threads end at about the same time.
   const inOrder = [...MUTANTS].sort((a, b) => Number(b.isLong ?? false) - Number(a.isLong ?? false));
   await Promise.all(
@@ -81,13 +81,13 @@ async function mutants(workers: Workers, note: Note): Promise<void> {
   );
 }
 
-async function graphs(workers: Workers, note: Note): Promise<void> {
+async function graphs(workers: Workers, note: ClusterEntry): Promise<void> {
   const settings = { seed: 0, scene: 'graph', nodes: null, untilMs: null };
   const { runs, problem } = await workers.playSeeds(settings, GRAPHS);
   note(problem.length === 0, [`${runs} of ${GRAPHS} directed graphs of four voters`, ...problem]);
 }
 
-async function stories(seed: number, workers: Workers, note: Note): Promise<void> {
+async function stories(seed: number, workers: Workers, note: ClusterEntry): Promise<void> {
   const planted = PLANTED.map(async ({ story, mutant }) => {
     const { isCaught, words } = await workers.do('plant', mutant, story, 1, SCHEDULES);
     note(isCaught, words);
@@ -99,7 +99,7 @@ async function stories(seed: number, workers: Workers, note: Note): Promise<void
   await Promise.all([...planted, ...explored]);
 }
 
-async function seeds({ seed, seconds }: Extent, workers: Workers, note: Note): Promise<void> {
+async function seeds({ seed, seconds }: Extent, workers: Workers, note: ClusterEntry): Promise<void> {
   const scenes = [
     'proof',
     'locks',
@@ -115,7 +115,7 @@ async function seeds({ seed, seconds }: Extent, workers: Workers, note: Note): P
   for (const scene of scenes) await seedsOf(scene, { seed, seconds: seconds / scenes.length }, workers, note);
 }
 
-async function seedsOf(scene: string, { seed, seconds }: Extent, workers: Workers, note: Note): Promise<void> {
+async function seedsOf(scene: string, { seed, seconds }: Extent, workers: Workers, note: ClusterEntry): Promise<void> {
   const settings = { seed, scene, nodes: null, untilMs: null };
   const { runs, virtualMs, faultCount, problem } = await workers.playSeeds(settings, SEEDS_MAX, Date.now() + seconds * 1000);
   const each = `${(virtualMs / 3_600_000).toFixed(1)} virtual hours, ${(faultCount / Math.max(1, runs)).toFixed(1)} faults a seed`;

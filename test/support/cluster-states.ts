@@ -8,7 +8,7 @@ import {
   LEADER_LOCK,
   LEADER_REQUEST,
   type NodeId,
-  type Note,
+  type ClusterEntry,
   type Session,
   type Voter,
 } from '../../src/quorum/index.ts';
@@ -42,6 +42,6 @@ export function ballotOf(round: number, ordinal = 0, sequence = 1, process = 1):
   return { round, id: idOf(ordinal), incarnation: plainIncarnation(ordinal, process), sequence };
 }
 
-export function noteAbout(topic: Note['topic'], name: string, change: Partial<Note> = {}): Note {
-  return { topic, name, value: '', by: 'anna', token: 0, sinceS: 1, untilS: 0, version: 1, ...change };
+export function entryAbout(namespace: ClusterEntry['namespace'], name: string, change: Partial<ClusterEntry> = {}): ClusterEntry {
+  return { namespace, name, value: '', by: 'anna', token: 0, sinceS: 1, untilS: 0, version: 1, ...change };
 }

@@ -6,7 +6,7 @@ import type { NodeId } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import { type Deltas, LIMITS } from '../message.ts';
 import type { NodeOptions } from '../options.ts';
-import { type Change, type ClusterState, isVoter, levelOf, majorityOf, type NoteChange } from '../cluster-state-types.ts';
+import { type Change, type ClusterState, isVoter, levelOf, majorityOf, type EntryChange } from '../cluster-state-types.ts';
 import type { Self } from '../self.ts';
 import type { Step } from '../step.ts';
 import { applyChange } from './change-rules.ts';
@@ -87,9 +87,9 @@ export class Replica {
     return next !== null && next.epoch - 1 === present?.epoch ? [epochOf(next), present] : this.#epochs;
   }
 
-  /** R10: this agent neither accepts nor uses a higher level than it understands. `notes`: of a cluster state, or the one that a change writes. */
-  understands(notes: readonly Pick<NoteChange, 'topic' | 'name' | 'value'>[]): boolean {
-    return levelOf(notes) <= this.#self.info.meta.level;
+  /** R10: this agent neither accepts nor uses a higher level than it understands. `entries`: of a cluster state, or the one that a change writes. */
+  understands(entries: readonly Pick<EntryChange, 'namespace' | 'name' | 'value'>[]): boolean {
+    return levelOf(entries) <= this.#self.info.meta.level;
   }
 
   /** Applies a change that this agent proposed and that was decided. */
@@ -104,7 +104,7 @@ export class Replica {
   /** Handles a complete newer cluster state, or the right one of this version. */
   hearWhole(clusterState: ClusterState | null, step: Step): void {
     if (clusterState === null || clusterState.version < (this.newest?.version ?? 0) + Number(!this.hasDiverged)) return;
-    if (!this.understands(clusterState.notes)) return step.refuse('newer-state');
+    if (!this.understands(clusterState.entries)) return step.refuse('newer-state');
     this.#adopt(clusterState, false, step);
   }
 
@@ -123,7 +123,7 @@ export class Replica {
     const base = this.newest;
     if (base === null || version !== base.version + 1 || this.hasDiverged) return;
     const applied = applyChange(base, change);
-    if (applied.kind === 'refused' || !this.understands(applied.clusterState.notes)) return;
+    if (applied.kind === 'refused' || !this.understands(applied.clusterState.entries)) return;
     this.#deltas.set(version, change);
     this.#deltas.delete(version - LIMITS.deltasMax);
     // R5: a majority wrote this change to disk before it was decided, and acknowledgements only depend on the voters in the cluster state.

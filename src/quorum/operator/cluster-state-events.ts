@@ -9,11 +9,11 @@ import {
   type ClusterState,
   LEADER_LOCK,
   levelOf,
-  type Note,
+  type ClusterEntry,
   nameOf,
-  noteOf,
+  entryOf,
   sessionOf,
-  type Topic,
+  type Namespace,
 } from '../cluster-state-types.ts';
 import type { Step } from '../step.ts';
 import type { LeaderView } from '../view.ts';
@@ -39,9 +39,9 @@ export function emitLockEvents({ clusterState, before }: Adoption, { self }: Par
     isSelf: id === self.id,
   });
   if (before !== null) {
-    for (const { name: lock, by, value } of newNotes('stopped', clusterState, before))
+    for (const { name: lock, by, value } of newEntries('stopped', clusterState, before))
       step.emit({ type: 'lock-stopped', lock, reason: `${by} ${value === '' ? 'stopped' : value.split(' ')[0]} it` });
-    for (const { name: lock } of newNotes('stopped', before, clusterState))
+    for (const { name: lock } of newEntries('stopped', before, clusterState))
       step.emit({ type: 'lock-started', lock, reason: 'an operator started it again' });
   }
   const [heldNow, heldBefore] = [byLock(clusterState.assignments), byLock(before?.assignments ?? [])];
@@ -56,8 +56,8 @@ export function emitLockEvents({ clusterState, before }: Adoption, { self }: Par
   }
 }
 
-function newNotes(about: Topic, clusterState: ClusterState, other: ClusterState): readonly Note[] {
-  return clusterState.notes.filter(({ topic, name }) => topic === about && noteOf(other, topic, name) === null);
+function newEntries(about: Namespace, clusterState: ClusterState, other: ClusterState): readonly ClusterEntry[] {
+  return clusterState.entries.filter(({ namespace, name }) => namespace === about && entryOf(other, namespace, name) === null);
 }
 
 function isIn(held: ReadonlyMap<string, readonly Assignment[]>, { lock, slot, token }: Assignment): boolean {
@@ -77,6 +77,6 @@ export function whatChanged({ clusterState, before }: Adoption): string {
   if (failed.length > 0) changes.push(`declared failed: ${listed(failed)}`);
   if (clusterState.epoch !== before.epoch) changes.push(`voters: ${listed(clusterState.voters)}`);
   if (clusterState.patience.version !== before.patience.version) changes.push(`patience: ${clusterState.patience.ms / 1000} s`);
-  if (levelOf(clusterState.notes) > levelOf(before.notes)) changes.push('the functions of the new version can be used');
+  if (levelOf(clusterState.entries) > levelOf(before.entries)) changes.push('the functions of the new version can be used');
   return changes.join('; ');
 }

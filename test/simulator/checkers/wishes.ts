@@ -23,8 +23,8 @@ interface Agent {
 /** Null if the command doesn't change the cluster state. */
 export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null {
   switch (command.kind) {
-    case 'note':
-      return noteWish(command);
+    case 'entry':
+      return entryWish(command);
     case 'patience':
       return patienceWish(command);
     case 'use-key': {
@@ -49,12 +49,12 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
   }
 }
 
-function noteWish({ note, seenVersion }: Extract<Command, { kind: 'note' }>): Wish {
-  // An order to stop or drain has succeeded whoever gave it. Other notes must have our author.
-  const isOrder = note.topic === 'stopped' || note.topic === 'drained';
-  const isShownBy = ({ notes }: ClusterState): boolean => {
-    const found = notes.find(({ topic, name }) => topic === note.topic && name === note.name);
-    return found === undefined ? note.value === null : found.value === note.value && (isOrder || found.by === note.by);
+function entryWish({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>): Wish {
+  // An order to stop or drain has succeeded whoever gave it. Other entries must have our author.
+  const isOrder = entry.namespace === 'stopped' || entry.namespace === 'drained';
+  const isShownBy = ({ entries }: ClusterState): boolean => {
+    const found = entries.find(({ namespace, name }) => namespace === entry.namespace && name === entry.name);
+    return found === undefined ? entry.value === null : found.value === entry.value && (isOrder || found.by === entry.by);
   };
   return {
     isShownBy,

@@ -38,7 +38,7 @@ export const ordinary: Scene = {
     const script = new Script(sim, healedMs);
     // Cubing gives bursts of events with a few longer breaks between them.
     for (let atMs = READY_MS; atMs < healedMs - SHUTDOWN_MS; atMs += 100 + 9000 * random.unit() ** 3) script.addEvent(atMs);
-    for (let atMs = READY_MS; atMs < healedMs; atMs += random.between(0, 5000)) script.addNote(atMs);
+    for (let atMs = READY_MS; atMs < healedMs; atMs += random.between(0, 5000)) script.addEntry(atMs);
 
     sim.recovered(healedMs, RECOVERED_MS);
     sim.expectTrue(sim.untilMs - 1, 'a command runs under the lock, unless most voters have lost their disks', () => {
@@ -76,10 +76,10 @@ class Script {
   }
 
   /** Operators stop and start another service, so that there are answers to check (I12). */
-  addNote(atMs: number): void {
+  addEntry(atMs: number): void {
     const { random, nodes } = this.#sim;
-    const note = { topic: 'stopped', name: 'db', value: random.chance(0.5) ? '' : null, by: 'anna' } as const;
-    this.#sim.command(atMs, random.below(nodes), { kind: 'note', note });
+    const entry = { namespace: 'stopped', name: 'db', value: random.chance(0.5) ? '' : null, by: 'anna' } as const;
+    this.#sim.command(atMs, random.below(nodes), { kind: 'entry', entry });
   }
 
   /** The hosts go down together and return one by one, some with a new address or name. */
