@@ -6,7 +6,7 @@ import type { NodeId } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import { type Deltas, LIMITS } from '../message.ts';
 import type { NodeOptions } from '../options.ts';
-import { type Change, type ClusterState, isVoter, levelOf, majorityOf, type EntryChange } from '../cluster-state-types.ts';
+import { type Change, type ClusterState, isVoter, featureLevelOf, majorityOf, type EntryChange } from '../cluster-state-types.ts';
 import type { Self } from '../self.ts';
 import type { Step } from '../step.ts';
 import { applyChange } from './change-rules.ts';
@@ -87,9 +87,9 @@ export class Replica {
     return next !== null && next.epoch - 1 === present?.epoch ? [epochOf(next), present] : this.#epochs;
   }
 
-  /** R10: this agent neither accepts nor uses a higher level than it understands. `entries`: of a cluster state, or the one that a change writes. */
+  /** R10: this agent neither accepts nor uses a higher feature level than it understands. `entries`: of a cluster state, or the one that a change writes. */
   understands(entries: readonly Pick<EntryChange, 'namespace' | 'name' | 'value'>[]): boolean {
-    return levelOf(entries) <= this.#self.info.meta.level;
+    return featureLevelOf(entries) <= this.#self.info.meta.featureLevel;
   }
 
   /** Applies a change that this agent proposed and that was decided. */

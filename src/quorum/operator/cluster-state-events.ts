@@ -8,7 +8,7 @@ import {
   type Assignment,
   type ClusterState,
   LEADER_LOCK,
-  levelOf,
+  featureLevelOf,
   type ClusterEntry,
   nameOf,
   entryOf,
@@ -77,6 +77,6 @@ export function whatChanged({ clusterState, before }: Adoption): string {
   if (failed.length > 0) changes.push(`declared failed: ${listed(failed)}`);
   if (clusterState.epoch !== before.epoch) changes.push(`voters: ${listed(clusterState.voters)}`);
   if (clusterState.patience.version !== before.patience.version) changes.push(`patience: ${clusterState.patience.ms / 1000} s`);
-  if (levelOf(clusterState.entries) > levelOf(before.entries)) changes.push('the functions of the new version can be used');
+  if (featureLevelOf(clusterState.entries) > featureLevelOf(before.entries)) changes.push('the functions of the new version can be used');
   return changes.join('; ');
 }
