@@ -103,7 +103,7 @@ async function seeds({ seed, seconds }: Extent, workers: Workers, note: ClusterE
   const scenes = [
     'proof',
     'locks',
-    'founding',
+    'bootstrap',
     'recovering',
     'unknown-session',
     'ordinary',

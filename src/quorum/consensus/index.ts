@@ -3,4 +3,4 @@
 export { ChangeRequests, isSettled } from './change-requests.ts';
 export { NextChange } from './next-change.ts';
 export { Paxos, type PaxosMessage } from './paxos.ts';
-export { foundingVoters, Voters } from './voters.ts';
+export { bootstrapVoters, Voters } from './voters.ts';

@@ -31,9 +31,9 @@ export class NoForeignClusterState implements Checker {
       if (clusterState === null || this.#clusters.get(clusterId)) continue;
       const isNew = !this.#clusters.has(clusterId);
       this.#clusters.set(clusterId, clusterState.sessions.length > 0);
-      const mayFormAlone = host.launch.isFounder || host.mayRecover || this.#world.foundedTogether === clusterId;
+      const mayFormAlone = host.launch.isFounder || host.mayRecover || this.#world.bootstrappedTogether === clusterId;
       if (isNew && clusterState.voters.length === 1 && !mayFormAlone)
-        return `holds a cluster state of cluster ${clusterId}, which nobody may have founded`;
+        return `holds a cluster state of cluster ${clusterId}, which nobody may have bootstrapped`;
     }
     return null;
   }

@@ -19,7 +19,7 @@ export const givenUp: Story = {
   nodes: 3,
   isRace: true,
   prepare: (sim) => {
-    sim.founded(3);
+    sim.bootstrapped(3);
     sim.at(READY_MS + 1, () => command(sim, 0, { kind: 'request-lock', number: 1, ...A }).happen());
   },
   acts: (sim) => [
@@ -69,7 +69,7 @@ export const removedHolder: Story = {
 
 /** The first host holds the lock, and the next ones wait for it. */
 function requestedInTurn(sim: Simulation, count: number): void {
-  sim.founded(sim.nodes);
+  sim.bootstrapped(sim.nodes);
   for (const index of range(0, count)) sim.at(2000 + 1000 * index, () => void sim.host(index).requestLock(A));
 }
 

@@ -10,7 +10,7 @@ export const votersInAHurry: Scene = {
   nodes: 5,
   untilMs: 120_000,
   play(sim) {
-    sim.founded(3);
+    sim.bootstrapped(3);
     for (const atMs of [5000, 5001]) for (const name of [nameOf(3), nameOf(4)]) sim.command(atMs, 0, { kind: 'voters', add: name });
     // The partition starts during the changes: the old side still has the first epoch.
     sim.injectFault(9800, 24_000, { kind: 'partition', side: [0, 1], otherSide: [2, 3, 4] });
@@ -30,7 +30,7 @@ export const leaveWhileDown: Scene = {
   nodes: 5,
   untilMs: 90_000,
   play(sim) {
-    sim.founded(5);
+    sim.bootstrapped(5);
     sim.at(10_000, () => sim.host(4).crash());
     sim.command(30_000, 3, { kind: 'leave' });
     sim.expectTrue(45_000, 'n4 has left', () => sim.host(3).process === null);
@@ -51,7 +51,7 @@ export const slowDisk: Scene = {
   untilMs: 60_000,
   play(sim) {
     const { world } = sim;
-    sim.founded(3, (index) => (index === 5 ? { canVote: false } : {}));
+    sim.bootstrapped(3, (index) => (index === 5 ? { canVote: false } : {}));
     const slow = sim.host(5);
     sim.at(5000, () => {
       slow.disk.hold = (makeDurable, report) => {
@@ -73,7 +73,7 @@ export const newEpoch: Scene = {
   nodes: 5,
   untilMs: 30_000,
   play(sim) {
-    sim.founded(3);
+    sim.bootstrapped(3);
     sim.forbid('fenced');
     sim.expectTrue(sim.untilMs - 1, 'there are five voters', () => sim.host(0).process?.node.clusterState?.voters.length === 5);
   },

@@ -17,7 +17,7 @@ export const longPartition: Scene = {
     const side = range(0, middle);
     const otherSide = range(middle, sim.nodes);
     const healMs = CUT_MS + 25 * HOUR_MS;
-    sim.founded(sim.nodes);
+    sim.bootstrapped(sim.nodes);
     sim.joined(CUT_MS - 1);
     sim.injectFault(CUT_MS, healMs, { kind: 'partition', side, otherSide });
     sim.expectShown(CUT_MS + sim.verdictMs, side, otherSide, 'failed');
@@ -29,7 +29,7 @@ export const longPartition: Scene = {
 
 const NODES_MIN = 3;
 const NODES_MAX = 15;
-const FOUNDED_MS = 10_000;
+const BOOTSTRAPPED_MS = 10_000;
 
 export const calmLoss: Scene = {
   name: 'calm-loss',
@@ -40,11 +40,11 @@ export const calmLoss: Scene = {
   untilMs: 24 * HOUR_MS,
   play(sim) {
     const all = range(0, sim.nodes);
-    sim.founded(Math.min(sim.world.maxVoters, sim.nodes));
-    sim.expectQuorate(FOUNDED_MS - 1, all);
-    sim.injectFault(FOUNDED_MS, sim.untilMs + 1, { kind: 'loss', from: all, to: all, probability: 0.2 });
+    sim.bootstrapped(Math.min(sim.world.maxVoters, sim.nodes));
+    sim.expectQuorate(BOOTSTRAPPED_MS - 1, all);
+    sim.injectFault(BOOTSTRAPPED_MS, sim.untilMs + 1, { kind: 'loss', from: all, to: all, probability: 0.2 });
     sim.forbid('fenced', 'member-failed', 'member-left', 'member-stopped');
-    sim.at(FOUNDED_MS, () => sim.forbid('voter-added', 'leader-changed'));
+    sim.at(BOOTSTRAPPED_MS, () => sim.forbid('voter-added', 'leader-changed'));
     sim.expectQuorate(sim.untilMs - 1, all);
   },
 };

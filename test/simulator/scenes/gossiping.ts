@@ -30,7 +30,7 @@ export const gossipWithMajority: Scene = {
   nodes: NODES,
   untilMs: 60_000,
   play(sim) {
-    sim.founded(VOTERS, (index) => ({ canVote: index < VOTERS }));
+    sim.bootstrapped(VOTERS, (index) => ({ canVote: index < VOTERS }));
     setValueWhileCutOff(sim);
     sim.expectShown(55_000, OTHERS, range(0, NODES), 'alive');
   },
@@ -42,7 +42,7 @@ export const gossipWithoutMajority: Scene = {
   nodes: NODES,
   untilMs: 60_000,
   play(sim) {
-    sim.founded(VOTERS, (index) => ({ canVote: index < VOTERS }));
+    sim.bootstrapped(VOTERS, (index) => ({ canVote: index < VOTERS }));
     for (const voter of range(0, VOTERS)) sim.at(20_000, () => sim.host(voter).crash());
     setValueWhileCutOff(sim);
     sim.expectShown(55_000, OTHERS, range(0, VOTERS), 'suspect');

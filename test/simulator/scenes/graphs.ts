@@ -21,7 +21,7 @@ export const graphs: Scene = {
   play(sim) {
     const { nodes } = sim;
     const hears = edgesOf(sim.seed, nodes);
-    sim.founded(nodes);
+    sim.bootstrapped(nodes);
     for (const from of range(0, nodes)) {
       const to = range(0, nodes).filter((index) => index !== from && !hears(from, index));
       if (to.length > 0) sim.injectFault(CUT_MS, sim.untilMs + 1, { kind: 'one-way', from: [from], to });

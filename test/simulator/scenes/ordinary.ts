@@ -30,7 +30,7 @@ export const ordinary: Scene = {
   play(sim) {
     const { random, world } = sim;
     const voters = sim.nodes < 5 ? 3 : 5;
-    sim.founded(voters);
+    sim.bootstrapped(voters);
     const healedMs = Math.max(READY_MS, sim.untilMs - CALM_MS);
     const names = world.hosts.map(({ name }) => name);
     for (const host of world.hosts) host.requestLock({ lock: 'web' }).act(random, healedMs, names);

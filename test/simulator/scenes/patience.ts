@@ -42,7 +42,7 @@ export const patientWorstCase: Scene = {
     const { world, random } = sim;
     world.isWorst = true;
     world.rateOf = (index) => (index === SLOW ? 0.99 : 1.01);
-    sim.founded(3, (index) => ({ canVote: index !== SLOW }));
+    sim.bootstrapped(3, (index) => ({ canVote: index !== SLOW }));
     set(sim, SET_MS, 120_000);
     const cutOff = (): void => sim.injectFault(CUT_MS, sim.untilMs, { kind: 'partition', side: [SLOW], otherSide: VOTERS });
     const knows = (): boolean => {

@@ -23,7 +23,7 @@ export const proof: Scene = {
     const others = sim.nodes - voters + random.below(2);
     const seeds = range(0, voters).map(nameOf).map(seedOf);
     sim.addHosts(() => ({ seeds }), voters + others + 1);
-    world.foundTogether(world.hosts.slice(0, voters), world.hosts.slice(voters, voters + others));
+    world.bootstrapTogether(world.hosts.slice(0, voters), world.hosts.slice(voters, voters + others));
     world.links.capture(256, 7);
     const healedMs = Math.max(QUIET_MS + 1000, sim.untilMs - CALM_MS);
     // The last host joins when a fault says so, or never.

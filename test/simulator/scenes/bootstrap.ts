@@ -5,8 +5,8 @@ import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, range, type Simulation } from './simulation.ts';
 
-export const founding: Scene = {
-  name: 'founding',
+export const bootstrap: Scene = {
+  name: 'bootstrap',
   story:
     'all hosts have the same settings, and some get new disks, before or after there is a cluster, or while they are cut off: there is one cluster in the end',
   nodes: null,
@@ -49,7 +49,7 @@ export const recovering: Scene = {
   play(sim) {
     const { random, world } = sim;
     world.brokenAssumption = 'recover-is-told-the-truth';
-    sim.founded(Math.min(7, sim.nodes));
+    sim.bootstrapped(Math.min(7, sim.nodes));
     for (const host of world.hosts) {
       host.requestLock({ lock: 'web' });
       host.isWantedUp = true;
@@ -76,7 +76,7 @@ export const lostHostsReturn: Scene = {
   play(sim) {
     const { random, world } = sim;
     world.brokenAssumption = 'recover-is-told-the-truth';
-    sim.founded(3);
+    sim.bootstrapped(3);
     for (const host of world.hosts) {
       host.requestLock({ lock: 'web' });
       host.isWantedUp = true;
@@ -119,7 +119,7 @@ export const drill: Scene = {
   play(sim) {
     const { world } = sim;
     world.brokenAssumption = 'recover-is-told-the-truth';
-    sim.founded(3, (index) => (index < 3 ? {} : { seeds: [] }));
+    sim.bootstrapped(3, (index) => (index < 3 ? {} : { seeds: [] }));
     const [original, copy, fresh] = [sim.host(1), sim.host(3), sim.host(4)];
     const members = range(0, 3);
     sim.injectFault(0, 90_000, { kind: 'partition', side: [copy.index, fresh.index], otherSide: members });
@@ -149,7 +149,7 @@ export const drill: Scene = {
     );
     sim.expectQuorate(140_000, members);
     sim.expectTrue(140_000, 'the members are in their old cluster', () =>
-      members.every((index) => sim.host(index).process?.node.clusterId === world.foundedTogether),
+      members.every((index) => sim.host(index).process?.node.clusterId === world.bootstrappedTogether),
     );
   },
 };
@@ -163,7 +163,7 @@ export const patientClusters: Scene = {
   play(sim) {
     const [recovered, member, backMs] = [0, 3, 80_000];
     sim.world.brokenAssumption = 'recover-is-told-the-truth';
-    sim.founded(3, (index) => ({ canVote: index !== member }));
+    sim.bootstrapped(3, (index) => ({ canVote: index !== member }));
     for (const host of sim.world.hosts) host.isWantedUp = true;
     for (const index of range(1, 4)) switchOff(sim, 10_000, 50_000, sim.host(index));
     recover(sim, 30_000, sim.host(recovered));
