@@ -39,7 +39,7 @@ export class NoForeignClusterState implements Checker {
   }
 
   ended(host: Host, end: End): string | null {
-    if (end.kind === 'killed' || end.reason !== 'gave-way') return null;
+    if (end.kind === 'killed' || end.reason !== 'rejoin') return null;
     const own = this.#clusterOf.get(host.identity.id) ?? '';
     return this.#clusters.size > 1 || this.#clusters.get(own) === false ? null : `gives way, and there is no other cluster: ${end.message}`;
   }
