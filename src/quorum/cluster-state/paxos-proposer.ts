@@ -6,21 +6,21 @@ import { type Ballot, type Change, compareBallots, majorityOf } from '../cluster
 
 export interface PromiseFrom {
   readonly accepted: { readonly ballot: Ballot; readonly change: Change } | null;
-  readonly dwellLeftMs: number;
+  readonly reconfigDelayLeftMs: number;
   readonly leftMs: readonly number[];
 }
 
 /** The results of phase 1. */
 export interface Poll {
   readonly suspects: readonly NodeId[];
-  /** T_dwell is over for a majority, so the voters can be changed. */
-  readonly isDwellOver: boolean;
+  /** T_reconfig is over for a majority, so the voters can be changed. */
+  readonly isReconfigDelayOver: boolean;
   /** For each suspect: when a majority would accept that its session ends for its silence. 0: now. */
   readonly leftMs: readonly number[];
 }
 
 /** For changes that do not depend on a poll. */
-export const NO_POLL: Poll = { suspects: [], isDwellOver: false, leftMs: [] };
+export const NO_POLL: Poll = { suspects: [], isReconfigDelayOver: false, leftMs: [] };
 
 /**
  * `idle`: the promises so far allow no change. A later promise still can: a voter that has restarted waits longer than the others before it
@@ -84,7 +84,7 @@ export class Attempt {
   /** The remaining voters have not promised in time, so the value is chosen without a change of the voters. */
   settle(choose: (poll: Poll) => Change | null): void {
     if (!this.isPromised) return;
-    const change = this.#boundValue() ?? choose({ ...this.#poll(), isDwellOver: false });
+    const change = this.#boundValue() ?? choose({ ...this.#poll(), isReconfigDelayOver: false });
     if (change === null) return;
     this.#change = change;
     this.#phase = 'accepting';
@@ -114,11 +114,11 @@ export class Attempt {
   #poll(): Poll {
     const promises = [...this.#promises.values()];
     const needed = majorityOf(this.#voters.length);
-    const dwellsOver = promises.filter((promise) => promise.dwellLeftMs <= 0).length;
+    const reconfigDelaysOver = promises.filter((promise) => promise.reconfigDelayLeftMs <= 0).length;
     const leftMs = this.suspects.map((_, i) => {
       const sorted = promises.map((promise) => promise.leftMs[i] ?? Number.POSITIVE_INFINITY).sort((a, b) => a - b);
       return sorted[needed - 1] ?? Number.POSITIVE_INFINITY;
     });
-    return { suspects: this.suspects, isDwellOver: dwellsOver >= needed, leftMs };
+    return { suspects: this.suspects, isReconfigDelayOver: reconfigDelaysOver >= needed, leftMs };
   }
 }

@@ -105,7 +105,7 @@ class Soup {
       }
       case 'promise': {
         const wish = wishOf(said.attempt);
-        const isFixed = attempt.hearPromise(idOf(said.from), { accepted: said.accepted, dwellLeftMs: 0, leftMs: [] }, () => wish);
+        const isFixed = attempt.hearPromise(idOf(said.from), { accepted: said.accepted, reconfigDelayLeftMs: 0, leftMs: [] }, () => wish);
         if (isFixed) this.#sayToAll('accept', said.attempt);
         return;
       }

@@ -1,5 +1,5 @@
 // I2 and I3: there is at most one cluster state for each version of a cluster. Versions increase by one. A session never opens again, and there is at
-// most one for each id and each name. Locks belong to open sessions, and tokens only grow. Majorities of consecutive epochs share a voter. Changes of the voters are at least T_dwell/(1+ρ) apart. Cluster states are checked
+// most one for each id and each name. Locks belong to open sessions, and tokens only grow. Majorities of consecutive epochs share a voter. Changes of the voters are at least T_reconfig/(1+ρ) apart. Cluster states are checked
 // when a node writes them to disk, before they have an effect.
 
 import { CLOCK_RATE_ERROR, type ClusterState, type Effect, type Input, type Timings } from '../../../src/quorum/index.ts';
@@ -16,7 +16,7 @@ interface Known {
 export class ClusterStates implements Checker {
   readonly rule = 'I2-I3-one-chain-of-states';
   readonly #world: World;
-  readonly #dwellMs: number;
+  readonly #reconfigDelayMs: number;
   readonly #seen = new WeakSet<ClusterState>();
   readonly #chains = new Map<string, Map<number, Known>>();
   /** The ids of the voters, by cluster and epoch. */
@@ -24,7 +24,7 @@ export class ClusterStates implements Checker {
 
   constructor(world: World, timings: Timings) {
     this.#world = world;
-    this.#dwellMs = timings.dwellMs / (1 + CLOCK_RATE_ERROR);
+    this.#reconfigDelayMs = timings.reconfigDelayMs / (1 + CLOCK_RATE_ERROR);
   }
 
   /** The voters of an epoch. Undefined if no node has had this epoch yet. */
@@ -98,7 +98,7 @@ export class ClusterStates implements Checker {
     if (!mayFollow(votersA, votersB)) return `${step} a majority of ${votersA.length} voters misses one of ${votersB.length}`;
     if (votersA.length === 1) return null;
     const sinceMs = this.#firstOfEpoch(chain, a.epoch);
-    if (sinceMs === null || firstMs - sinceMs >= this.#dwellMs + a.patience.longestMs / (1 - CLOCK_RATE_ERROR)) return null;
+    if (sinceMs === null || firstMs - sinceMs >= this.#reconfigDelayMs + a.patience.longestMs / (1 - CLOCK_RATE_ERROR)) return null;
     return `${step} the voters change ${(firstMs - sinceMs).toFixed(0)} ms after epoch ${a.epoch} began`;
   }
 
