@@ -21,7 +21,7 @@ const TRIALS = 9;
 /** Keeps the cost of the start out of the traffic. */
 const SETTLE_MS = 10_000;
 const CALM_MS = 20_000;
-const PATIENCE_MS = 60_000;
+const WAIT_MS_MAX = 60_000;
 
 /** Agents of one kind. Hosts are numbered from 1, and the last one is the one that crashes. */
 interface Agents {
@@ -45,7 +45,7 @@ async function measure(name: string, verdict: string, open: (net: Netlab) => Age
   const net = await Netlab.open(HOSTS);
   const agents = open(net);
   const untilBelievers = (count: number): Promise<void> =>
-    until(() => agents.believerCount() === count, `${count} agents of ${name} list n${HOSTS} as alive`, PATIENCE_MS);
+    until(() => agents.believerCount() === count, `${count} agents of ${name} list n${HOSTS} as alive`, WAIT_MS_MAX);
   try {
     for (let host = 1; host <= HOSTS; host++) await agents.start(host);
     await untilBelievers(HOSTS - 1);

@@ -13,7 +13,7 @@ const SERVICES = {
   newsletter: ['shop-2', 'shop-1'],
 };
 const LOOK = { width: 1040, height: 740, scale: 1.15 };
-const PATIENCE_MS = 60_000;
+const WAIT_MS_MAX = 60_000;
 
 export async function pagePictures(chromium: string): Promise<Readonly<Record<'light' | 'dark', Buffer>>> {
   const fleet = new Fleet();
@@ -54,7 +54,7 @@ async function startHosts(fleet: Fleet): Promise<ReadonlyMap<string, AgentProces
   );
   for (const agent of agents.values()) await fleet.answers(agent);
   const first = agents.get(HOSTS[0]!)!;
-  await fleet.waitFor('all five vote', async () => (await first.status()).quorum?.canLose === 2, PATIENCE_MS);
+  await fleet.waitFor('all five vote', async () => (await first.status()).quorum?.canLose === 2, WAIT_MS_MAX);
   return agents;
 }
 

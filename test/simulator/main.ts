@@ -10,7 +10,7 @@ import { MUTANTS } from './mutants.ts';
 import { buildPage, buildSimulation } from './page/build.ts';
 import { PARTS, prove } from './proof.ts';
 import { narration, run, type Settings, settingsText, told } from './run.ts';
-import { PATIENT_SCENES, SCENES } from './scenes/index.ts';
+import { FAILOVER_DELAY_SCENES, SCENES } from './scenes/index.ts';
 import { serve, Workers } from './workers.ts';
 
 const HELP = `
@@ -26,7 +26,7 @@ received first, what is lost, and which host crashes; with --schedule it plays o
 every mutant is caught, in all 4,096 graphs of four voters a connected majority is quorate, and no schedule of a story and no seed breaks a
 rule.
 
---scene=NAME+patience plays a scene while operators change the patience at random.
+--scene=NAME+failover-delay plays a scene while operators change the failover delay at random.
 
 --page writes the simulation as a web page: break a cluster in the browser, and switch rules off. It is a single file that works offline.
 
@@ -99,7 +99,7 @@ async function play(given: Given, workers: Workers): Promise<boolean> {
     for (const line of words) say(line);
     return isCaught;
   }
-  const [scene] = named('scene', given.scene ?? 'chaos', [...SCENES, ...PATIENT_SCENES]);
+  const [scene] = named('scene', given.scene ?? 'chaos', [...SCENES, ...FAILOVER_DELAY_SCENES]);
   const settings = { seed, scene: scene!, nodes, untilMs: given.until === undefined ? null : duration(given.until) };
   say(`sim ${settingsText(settings)}${runs === null ? '' : ` --runs=${runs}`} (Node ${process.versions.node})`);
   return runs === null ? playOne(settings, given.narrate === true) : playMany(settings, runs, workers);

@@ -15,7 +15,7 @@ interface Extent {
 }
 
 const GRAPHS = 4096;
-const PATIENT_MS_MAX = 600_000;
+const FAILOVER_DELAY_MS_MAX = 600_000;
 const SEEDS_MAX = 10_000;
 
 /** For each story. This is enough for every schedule with one deviation, and some with two. */
@@ -29,7 +29,7 @@ export const LONG_SCENES: ReadonlyMap<string, Pick<Settings, 'nodes' | 'untilMs'
   ['forgotten-holder', { nodes: null, untilMs: null }],
 ]);
 
-export const PARTS = ['scenes', 'patience', 'mutants', 'graphs', 'stories', 'seeds'] as const;
+export const PARTS = ['scenes', 'failover-delay', 'mutants', 'graphs', 'stories', 'seeds'] as const;
 
 /** Returns whether everything was correct. The last line shows the numbers. */
 export async function prove(parts: readonly string[], extent: Extent, workers: Workers, say: Say): Promise<boolean> {
@@ -39,7 +39,7 @@ export async function prove(parts: readonly string[], extent: Extent, workers: W
     say(`${isOk ? 'ok' : 'FAILED'}: ${words.join('\n  ')}`);
   };
   if (parts.includes('scenes')) await scenes(extent.seed, workers, note);
-  if (parts.includes('patience')) await patience(extent.seed, workers, note);
+  if (parts.includes('failover-delay')) await failoverDelay(extent.seed, workers, note);
   if (parts.includes('mutants')) await mutants(workers, note);
   if (parts.includes('graphs')) await graphs(workers, note);
   if (parts.includes('stories')) await stories(extent.seed, workers, note);
@@ -60,14 +60,14 @@ async function scenes(seed: number, workers: Workers, note: ClusterEntry): Promi
   );
 }
 
-/** Each scene that does not take long, while the patience changes at random. */
-async function patience(seed: number, workers: Workers, note: ClusterEntry): Promise<void> {
-  const short = SCENES.filter(({ name, untilMs }) => untilMs <= PATIENT_MS_MAX && findScene(`${name}+patience`) !== null);
+/** Each scene that does not take long, while the failover delay changes at random. */
+async function failoverDelay(seed: number, workers: Workers, note: ClusterEntry): Promise<void> {
+  const short = SCENES.filter(({ name, untilMs }) => untilMs <= FAILOVER_DELAY_MS_MAX && findScene(`${name}+failover-delay`) !== null);
   const sums = await Promise.all(
-    short.map(({ name }) => workers.do('playSeeds', { seed, scene: `${name}+patience`, nodes: null, untilMs: null })),
+    short.map(({ name }) => workers.do('playSeeds', { seed, scene: `${name}+failover-delay`, nodes: null, untilMs: null })),
   );
   const problems = sums.flatMap(({ problem }) => problem);
-  note(problems.length === 0, [`${short.length} scenes with a random patience`, ...problems]);
+  note(problems.length === 0, [`${short.length} scenes with a random failover delay`, ...problems]);
 }
 
 async function mutants(workers: Workers, note: ClusterEntry): Promise<void> {
@@ -107,10 +107,10 @@ async function seeds({ seed, seconds }: Extent, workers: Workers, note: ClusterE
     'recovering',
     'unknown-session',
     'ordinary',
-    'proof+patience',
-    'locks+patience',
-    'recovering+patience',
-    'ordinary+patience',
+    'proof+failover-delay',
+    'locks+failover-delay',
+    'recovering+failover-delay',
+    'ordinary+failover-delay',
   ];
   for (const scene of scenes) await seedsOf(scene, { seed, seconds: seconds / scenes.length }, workers, note);
 }

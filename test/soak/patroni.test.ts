@@ -155,20 +155,20 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     await primary.boot();
   });
 
-  test.each([20, 0])('with a patience of %i s, the switch is off for 15 s', async (patienceS) => {
+  test.each([20, 0])('with a failover delay of %i s, the switch is off for 15 s', async (failoverDelayS) => {
     const { machines, database } = get();
     const primary = await database.complete();
     const startOf = (host: Machine): Promise<string> => host.run('head --lines=3 /var/lib/postgresql/*/*/postmaster.pid');
     const before = await startOf(primary);
-    await primary.run(`quorate patience ${patienceS}s`);
+    await primary.run(`quorate failover-delay ${failoverDelayS}s`);
     const offAtMs = Date.now();
     const heal = await machines.net.split([1], [2], [3], [4]);
-    await primary.waitFor(`quorate status | grep '${patienceS > 0 ? 'Its services continue until' : 'is fenced'}'`);
+    await primary.waitFor(`quorate status | grep '${failoverDelayS > 0 ? 'Its services continue until' : 'is fenced'}'`);
     await sleep(offAtMs + 15_000 - Date.now());
     await heal();
-    await measure(`the switch is off for 15 s, with a patience of ${patienceS} s`, database, offAtMs, 25_000);
-    expect((await startOf(await database.complete())) === before).toBe(patienceS > 0);
-    await primary.run('quorate patience 0s');
+    await measure(`the switch is off for 15 s, with a failover delay of ${failoverDelayS} s`, database, offAtMs, 25_000);
+    expect((await startOf(await database.complete())) === before).toBe(failoverDelayS > 0);
+    await primary.run('quorate failover-delay 0s');
   });
 
   test('continues when the next primary fails while the first one returns', async () => {

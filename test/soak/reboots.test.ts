@@ -21,7 +21,7 @@ echo 'deb [trusted=yes] file:/srv/updates ./' >/etc/apt/sources.list
 echo 'Unattended-Upgrade::Origins-Pattern { "origin=updates"; };' >/etc/apt/apt.conf.d/60updates
 apt-get update`;
 
-const PATIENTLY = { timeout: 180_000, interval: 500 };
+const LONG_WAIT = { timeout: 180_000, interval: 500 };
 
 describeMachines('hosts with unattended-upgrades', () => {
   test('reboot one at a time, and stay as they are while an updated host does not return', async () => {
@@ -48,11 +48,11 @@ describeMachines('hosts with unattended-upgrades', () => {
       Number(await host.run('systemctl show --value --property=NRestarts reboot-in-turn'));
     const rebooted: Machine[] = [];
     while (rebooted.length < all.length) {
-      await vi.waitUntil(async () => (await hostsThatAreOff()).length > 0, PATIENTLY);
+      await vi.waitUntil(async () => (await hostsThatAreOff()).length > 0, LONG_WAIT);
       const [host] = (await hostsThatAreOff()) as [Machine];
       for (const other of all.filter((one) => one !== host)) {
         const before = await attemptsOf(other);
-        await vi.waitUntil(async () => (await attemptsOf(other)) >= before + 2, PATIENTLY);
+        await vi.waitUntil(async () => (await attemptsOf(other)) >= before + 2, LONG_WAIT);
         expect(await other.run('quorate status reboot')).toContain(`was stopped by reboot-in-turn on ${host.name}\n`);
       }
       expect((await hostsThatAreOff()).map(({ name }) => name)).toEqual([host.name]);

@@ -29,8 +29,8 @@ export interface Adoption {
 export class Replica {
   /** Since when this agent has used the current epoch. After a restart, since the start (R7). */
   epochSince: MonotonicMs;
-  /** The same for the current patience (R13). */
-  patienceSince: MonotonicMs;
+  /** The same for the current failover delay (R13). */
+  failoverDelaySince: MonotonicMs;
   /** Most voters have another cluster state with the same version (`Spread.verify`). Until this one is replaced, this agent does not vote. */
   hasDiverged = false;
   /** node.ts handles these after the step. */
@@ -47,7 +47,7 @@ export class Replica {
     this.#self = self;
     self.clusterState = clusterState;
     this.epochSince = now;
-    this.patienceSince = now;
+    this.failoverDelaySince = now;
     this.#epochs = clusterState === null ? [] : [epochOf(clusterState)];
   }
 
@@ -156,7 +156,7 @@ export class Replica {
       this.#epochs = before?.epoch === clusterState.epoch - 1 ? [epochOf(clusterState), epochOf(before)] : [epochOf(clusterState)];
       this.epochSince = step.now;
     }
-    if (before !== null && hashOfData(before.patience) !== hashOfData(clusterState.patience)) this.patienceSince = step.now;
+    if (before !== null && hashOfData(before.failoverDelay) !== hashOfData(clusterState.failoverDelay)) this.failoverDelaySince = step.now;
     this.#self.clusterState = clusterState;
     this.adoptions.push({ clusterState, before, isOwn });
     this.hasDiverged = false;

@@ -76,7 +76,7 @@ export function whatChanged({ clusterState, before }: Adoption): string {
   const changes: string[] = [];
   if (failed.length > 0) changes.push(`declared failed: ${listed(failed)}`);
   if (clusterState.epoch !== before.epoch) changes.push(`voters: ${listed(clusterState.voters)}`);
-  if (clusterState.patience.version !== before.patience.version) changes.push(`patience: ${clusterState.patience.ms / 1000} s`);
+  if (clusterState.failoverDelay.version !== before.failoverDelay.version) changes.push(`failover delay: ${clusterState.failoverDelay.ms / 1000} s`);
   if (featureLevelOf(clusterState.entries) > featureLevelOf(before.entries)) changes.push('the functions of the new version can be used');
   return changes.join('; ');
 }

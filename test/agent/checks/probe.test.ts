@@ -7,9 +7,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { startProbe } from '../../../src/agent/checks/probe.ts';
 import type { CheckTest } from '../../../src/settings/check-settings.ts';
 
-const PATIENCE_MS = 10_000;
+const WAIT_MS_MAX = 10_000;
 
-const outcome = async (tried: CheckTest, timeoutMs = PATIENCE_MS): Promise<string | null> =>
+const outcome = async (tried: CheckTest, timeoutMs = WAIT_MS_MAX): Promise<string | null> =>
   (await startProbe(tried, timeoutMs).ended)?.reason ?? null;
 
 async function portOf(server: Server): Promise<number> {
@@ -62,6 +62,6 @@ test.each([
 
 test('the output of a failed command is not part of the reason, because all hosts show the reason', async () => {
   expect(await outcome({ kind: 'shell', text: 'true' })).toBeNull();
-  const { ended } = startProbe({ kind: 'shell', text: 'echo looking; echo "bad password geheim" >&2; exit 3' }, PATIENCE_MS);
+  const { ended } = startProbe({ kind: 'shell', text: 'echo looking; echo "bad password geheim" >&2; exit 3' }, WAIT_MS_MAX);
   expect(await ended).toEqual({ reason: 'it ended with exit code 3', output: ['looking', 'bad password geheim'] });
 });

@@ -90,7 +90,7 @@ export class ClusterStates implements Checker {
       if (b.assignments.some((one) => one.lock === lock && one.slot === slot && one.token < token))
         return `${step} the token of ${lock} falls`;
     if (b.profile !== a.profile || b.maxVoters !== a.maxVoters) return `${step} timings or the maximum of voters change`;
-    if (b.patience.longestMs < a.patience.ms && b.patience.ms !== a.patience.ms) return `${step} the voters wait shorter at once`;
+    if (b.failoverDelay.longestMs < a.failoverDelay.ms && b.failoverDelay.ms !== a.failoverDelay.ms) return `${step} the voters wait shorter at once`;
     const votersA = a.voters.map(({ id }) => id);
     const votersB = b.voters.map(({ id }) => id);
     if (votersA.join() === votersB.join()) return b.epoch === a.epoch ? null : `${step} the epoch changes and the voters do not`;
@@ -98,7 +98,7 @@ export class ClusterStates implements Checker {
     if (!mayFollow(votersA, votersB)) return `${step} a majority of ${votersA.length} voters misses one of ${votersB.length}`;
     if (votersA.length === 1) return null;
     const sinceMs = this.#firstOfEpoch(chain, a.epoch);
-    if (sinceMs === null || firstMs - sinceMs >= this.#reconfigDelayMs + a.patience.longestMs / (1 - CLOCK_RATE_ERROR)) return null;
+    if (sinceMs === null || firstMs - sinceMs >= this.#reconfigDelayMs + a.failoverDelay.longestMs / (1 - CLOCK_RATE_ERROR)) return null;
     return `${step} the voters change ${(firstMs - sinceMs).toFixed(0)} ms after epoch ${a.epoch} began`;
   }
 

@@ -25,8 +25,8 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
   switch (command.kind) {
     case 'entry':
       return entryWish(command);
-    case 'patience':
-      return patienceWish(command);
+    case 'failover-delay':
+      return failoverDelayWish(command);
     case 'use-key': {
       const isShownBy = ({ keyId }: ClusterState): boolean => keyId === command.keyId;
       return { isShownBy, explains: (before, after) => !isShownBy(before) && isShownBy(after) };
@@ -64,11 +64,11 @@ function entryWish({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>):
   };
 }
 
-function patienceWish({ ms, forMs }: Extract<Command, { kind: 'patience' }>): Wish {
-  const isShownBy = ({ patience }: ClusterState): boolean => patience.ms === ms && (patience.untilS === 0) === (forMs === null);
-  const explains = ({ patience: old }: ClusterState, after: ClusterState): boolean => {
+function failoverDelayWish({ ms, forMs }: Extract<Command, { kind: 'failover-delay' }>): Wish {
+  const isShownBy = ({ failoverDelay }: ClusterState): boolean => failoverDelay.ms === ms && (failoverDelay.untilS === 0) === (forMs === null);
+  const explains = ({ failoverDelay: old }: ClusterState, after: ClusterState): boolean => {
     const hasExpired = old.untilS !== 0 && old.thenMs === ms && forMs === null;
-    return after.patience.version === after.version && isShownBy(after) && !hasExpired;
+    return after.failoverDelay.version === after.version && isShownBy(after) && !hasExpired;
   };
   return { isShownBy, explains, isCompareAndSet: true };
 }

@@ -154,10 +154,10 @@ export const drill: Scene = {
   },
 };
 
-export const patientClusters: Scene = {
-  name: 'patient-clusters',
+export const failoverDelayClusters: Scene = {
+  name: 'failover-delay-clusters',
   story:
-    'a host that has recovered returns to its old cluster, in which a member only has its patience left: they never run at the same time',
+    'a host that has recovered returns to its old cluster, in which a member only has its failover delay left: they never run at the same time',
   nodes: 4,
   untilMs: 150_000,
   play(sim) {
@@ -168,7 +168,7 @@ export const patientClusters: Scene = {
     for (const index of range(1, 4)) switchOff(sim, 10_000, 50_000, sim.host(index));
     recover(sim, 30_000, sim.host(recovered));
     switchOff(sim, 45_000, backMs, sim.host(recovered));
-    sim.injectFault(70_000, 70_000, { kind: 'patience', host: 1, ms: 40_000, forMs: null });
+    sim.injectFault(70_000, 70_000, { kind: 'failover-delay', host: 1, ms: 40_000, forMs: null });
     // The recovered host has a majority T_fail after its start.
     const isolate = (host: number): void =>
       sim.injectFault(backMs + 4000, sim.untilMs, {

@@ -1,17 +1,17 @@
-// What waits because of the patience (R13), and until when.
+// What waits because of the failover delay (R13), and until when.
 
 import { exactDuration, timeOfDay } from '../../base/time.ts';
-import type { PatienceView } from '../../quorum/index.ts';
+import type { FailoverDelayView } from '../../quorum/index.ts';
 import type { Problem } from '../context.ts';
 
-export function patienceProblems(patience: PatienceView | null): Problem[] {
-  if (patience === null || patience.longestMs === 0) return [];
-  const { isCutOff, isHeardByMajority, leaseMs, silent, recoversInMs } = patience;
+export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): Problem[] {
+  if (failoverDelay === null || failoverDelay.longestMs === 0) return [];
+  const { isCutOff, isHeardByMajority, leaseMs, silent, recoversInMs } = failoverDelay;
   const problems: Problem[] = silent.map(({ name, endsInMs }) => ({
     code: 'host-silent',
     subject: name,
-    message: `${name} may still run its services, because of the patience: they can start again ${moment(endsInMs)}`,
-    hint: 'if that host is only cut off, repair its network. A shorter patience cannot end this wait, because the host would not hear of it',
+    message: `${name} may still run its services, because of the failover delay: they can start again ${moment(endsInMs)}`,
+    hint: 'if that host is only cut off, repair its network. A shorter failover delay cannot end this wait, because the host would not hear of it',
   }));
   if (isCutOff && isHeardByMajority)
     problems.push({
@@ -28,7 +28,7 @@ export function patienceProblems(patience: PatienceView | null): Problem[] {
   if (recoversInMs > 0)
     problems.push({
       code: 'waiting-for-session',
-      message: `hosts that were only cut off may still run services, because of the patience: this cluster starts them ${moment(recoversInMs)}`,
+      message: `hosts that were only cut off may still run services, because of the failover delay: this cluster starts them ${moment(recoversInMs)}`,
       hint: 'wait until then',
     });
   return problems;

@@ -1,27 +1,28 @@
-// Scenes with a patience (R13): random changes of it in any other scene, and the worst cases of its rules.
+// Scenes with a failover delay (R13): random changes of it in any other scene, and the worst cases of its rules.
 
 import type { Scene } from './scene.ts';
 import { range, type Simulation } from './simulation.ts';
 
-const PATIENCES_MS = [0, 0, 1500, 6000, 20_000];
+const FAILOVER_DELAYS_MS = [0, 0, 1500, 6000, 20_000];
 const EVERY_MS = 8000;
 
 /** All invariants hold. What the scene itself expects is not checked, except that all members recover in the end. */
-export function withRandomPatience(scene: Scene): Scene {
+export function withRandomFailoverDelay(scene: Scene): Scene {
   return {
     ...scene,
-    name: `${scene.name}+patience`,
+    name: `${scene.name}+failover-delay`,
     play(sim) {
       const { world, untilMs } = sim;
+      // The label seeds this stream, so renaming it would change every known seed.
       const random = world.chance('patience');
-      const longestMs = PATIENCES_MS[2 + random.below(3)]!;
-      world.randomPatienceMs = longestMs;
+      const longestMs = FAILOVER_DELAYS_MS[2 + random.below(3)]!;
+      world.randomFailoverDelayMs = longestMs;
       scene.play(sim);
       const everyMs = Math.max(EVERY_MS, untilMs / 40);
-      for (let atMs = random.between(1500, 4000); atMs < (scene.patienceUntilMs ?? 0.6 * untilMs); atMs += random.between(0, everyMs)) {
-        const ms = random.chance(0.5) ? longestMs : Math.min(longestMs, PATIENCES_MS[random.below(PATIENCES_MS.length)]!);
+      for (let atMs = random.between(1500, 4000); atMs < (scene.failoverDelayUntilMs ?? 0.6 * untilMs); atMs += random.between(0, everyMs)) {
+        const ms = random.chance(0.5) ? longestMs : Math.min(longestMs, FAILOVER_DELAYS_MS[random.below(FAILOVER_DELAYS_MS.length)]!);
         const forMs = random.chance(0.3) ? Math.round(random.between(1000, everyMs)) : null;
-        sim.injectFault(atMs, atMs, { kind: 'patience', host: random.below(world.hosts.length), ms, forMs });
+        sim.injectFault(atMs, atMs, { kind: 'failover-delay', host: random.below(world.hosts.length), ms, forMs });
       }
     },
   };
@@ -32,10 +33,10 @@ const CUT_MS = 12_000;
 const VOTERS = [0, 1, 2];
 const SLOW = 3;
 
-export const patientWorstCase: Scene = {
-  name: 'patient-worst-case',
+export const failoverDelayWorstCase: Scene = {
+  name: 'failover-delay-worst-case',
   story:
-    'the host with the slowest clock is cut off during a long patience, which is then withdrawn, and its commands end as late as allowed: always before it is declared failed',
+    'the host with the slowest clock is cut off during a long failover delay, which is then withdrawn, and its commands end as late as allowed: always before it is declared failed',
   nodes: 4,
   untilMs: 160_000,
   play(sim) {
@@ -47,11 +48,11 @@ export const patientWorstCase: Scene = {
     const cutOff = (): void => sim.injectFault(CUT_MS, sim.untilMs, { kind: 'partition', side: [SLOW], otherSide: VOTERS });
     const knows = (): boolean => {
       const { process, clock } = sim.host(SLOW);
-      return process?.node.patience(clock.nowMs(), clock.bootMs())?.ms === 0;
+      return process?.node.failoverDelay(clock.nowMs(), clock.bootMs())?.ms === 0;
     };
     const stories = [
       cutOff,
-      // It never hears that the patience is over.
+      // It never hears that the failover delay is over.
       () => {
         cutOff();
         set(sim, 20_000, 0);
@@ -70,7 +71,7 @@ export const patientWorstCase: Scene = {
         set(sim, 20_000, 0);
         sim.when(20_000, knows, () => sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW).pause()));
       },
-      // It hears of the patience, and the voters never learn that.
+      // It hears of the failover delay, and the voters never learn that.
       () => sim.injectFault(SET_MS, sim.untilMs, { kind: 'one-way', from: [SLOW], to: VOTERS }),
       // A voter is paused, and must vote again afterwards.
       () => {
@@ -88,5 +89,5 @@ export const patientWorstCase: Scene = {
 };
 
 function set(sim: Simulation, atMs: number, ms: number): void {
-  sim.injectFault(atMs, atMs, { kind: 'patience', host: 0, ms, forMs: null });
+  sim.injectFault(atMs, atMs, { kind: 'failover-delay', host: 0, ms, forMs: null });
 }

@@ -1,15 +1,15 @@
-// For tests of the patience (R13): a cluster that has one, and for how long two hosts hold the same lock.
+// For tests of the failover delay (R13): a cluster that has one, and for how long two hosts hold the same lock.
 
 import { expect } from 'vitest';
-import type { PatienceView } from '../../src/quorum/index.ts';
+import type { FailoverDelayView } from '../../src/quorum/index.ts';
 import { holds, playOn, request } from './holders.ts';
 import { type SimulatedAgent, type SimulatedAgentOptions, SimulatedCluster } from './simulated-cluster.ts';
 import { watched } from './watch.ts';
 
 export const holdsWeb = holds('web');
 
-export function patienceOf(agent: SimulatedAgent): PatienceView {
-  return agent.node.patience(agent.nowMs(), agent.nowMs())!;
+export function failoverDelayOf(agent: SimulatedAgent): FailoverDelayView {
+  return agent.node.failoverDelay(agent.nowMs(), agent.nowMs())!;
 }
 
 interface Options extends Partial<SimulatedAgentOptions> {
@@ -20,14 +20,14 @@ interface Options extends Partial<SimulatedAgentOptions> {
 }
 
 /** The last host holds the lock `web`, and the others wait for it. By default, there are three voters. */
-export function withPatience(ms: number, { count = 3, forMs = null, beside, ...options }: Options = {}) {
+export function withFailoverDelay(ms: number, { count = 3, forMs = null, beside, ...options }: Options = {}) {
   const cluster = beside ?? watched(new SimulatedCluster());
   const all = cluster.addAgents(count, () => ({ maxVoters: 3, diskMs: 2, ...options }));
   const [n1, n2, n3] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent];
   const holder = all.at(-1)!;
   cluster.pass(15_000);
   request(holder, 'web');
-  const set = n1.command({ kind: 'patience', ms, forMs });
+  const set = n1.command({ kind: 'failover-delay', ms, forMs });
   cluster.pass(3000);
   for (const one of all.slice(0, -1)) request(one, 'web');
   cluster.pass(1000);

@@ -1,25 +1,25 @@
-// Creates the view of the patience for the API: what it costs, and what waits because of it (R13). It only reads.
+// Creates the view of the failover delay for the API: what it costs, and what waits because of it (R13). It only reads.
 
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Parts } from '../life/index.ts';
 import { type ClusterState, extraWaitOf, majorityOf } from '../cluster-state-types.ts';
-import type { PatienceView } from '../view.ts';
+import type { FailoverDelayView } from '../view.ts';
 
-export function patienceOf(parts: Parts, now: MonotonicMs, bootMs: number): PatienceView | null {
+export function failoverDelayOf(parts: Parts, now: MonotonicMs, bootMs: number): FailoverDelayView | null {
   const { self, replica, vote, heartbeats, nextChange, timings } = parts;
   const { clusterState } = replica;
   if (clusterState === null) return null;
   const majorityMs = heartbeats.remainingMs(now, bootMs);
-  const leaseMs = self.state.isQuorate && self.session !== null ? Math.max(0, majorityMs + clusterState.patience.ms) : 0;
+  const leaseMs = self.state.isQuorate && self.session !== null ? Math.max(0, majorityMs + clusterState.failoverDelay.ms) : 0;
   const isHeardByMajority = heartbeats.isHeardByMajority({ now, bootMs });
   const waitMs = majorityWaitMs(clusterState, parts, now);
   return {
-    ...clusterState.patience,
+    ...clusterState.failoverDelay,
     isHeardByMajority,
     failoverMs: timings.failMs + extraWaitOf(clusterState),
     leaseMs,
     isCutOff: leaseMs > 0 && majorityMs <= 0,
-    silent: clusterState.patience.longestMs > 0 && isHeardByMajority ? silentOf(clusterState, parts, waitMs, now) : [],
+    silent: clusterState.failoverDelay.longestMs > 0 && isHeardByMajority ? silentOf(clusterState, parts, waitMs, now) : [],
     reconfigDelayLeftMs: clusterState.voters.length === 1 ? 0 : Math.max(waitMs, vote.reconfigDelayLeftMs(now)),
     recoversInMs: nextChange.waitsAfterRecoveryMs(now),
   };
@@ -36,7 +36,7 @@ function majorityWaitMs(clusterState: ClusterState, { self, members, vote }: Par
 }
 
 /** The silent hosts, and when their sessions end. For a host that this process has never heard, that is the latest possible time. */
-function silentOf(clusterState: ClusterState, { self, members, timings }: Parts, waitMs: number, now: MonotonicMs): PatienceView['silent'] {
+function silentOf(clusterState: ClusterState, { self, members, timings }: Parts, waitMs: number, now: MonotonicMs): FailoverDelayView['silent'] {
   return clusterState.sessions.flatMap(({ id, incarnation, name, end }) => {
     const member = members.ofIncarnation(incarnation);
     if (end !== null || (member !== undefined && !members.isOverdue(member, now))) return [];
