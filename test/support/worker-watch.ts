@@ -8,7 +8,7 @@ import { isAlive } from './processes.ts';
 
 const worker = join(import.meta.dirname, '..', '..', 'test', 'support', 'children', 'worker.pl');
 
-export interface Life {
+export interface Lifetime {
   readonly name: string;
   readonly pid: number;
   /** The value of QUORATE_TOKEN, under `run --leader`. */
@@ -18,7 +18,7 @@ export interface Life {
 }
 
 export class WorkerWatch {
-  readonly lives: Life[] = [];
+  readonly lifetimes: Lifetime[] = [];
   readonly #socketPath: string;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
@@ -48,31 +48,31 @@ export class WorkerWatch {
     return ['perl', worker, this.#socketPath, name, ...(isStubborn ? ['stubborn'] : [])];
   }
 
-  living(name: string): Life | undefined {
-    return this.lives.find((life) => life.name === name && life.endedAtMs === null);
+  living(name: string): Lifetime | undefined {
+    return this.lifetimes.find((lifetime) => lifetime.name === name && lifetime.endedAtMs === null);
   }
 
   #listenTo(socket: Socket): void {
     let text = '';
-    let life: Life | null = null;
+    let lifetime: Lifetime | null = null;
     this.#sockets.add(socket);
     socket.setEncoding('utf8').on('data', (chunk: string) => {
       text += chunk;
-      if (life !== null || !text.endsWith('\n')) return;
-      life = { ...(JSON.parse(text) as Omit<Life, 'endedAtMs'>), endedAtMs: null };
-      this.lives.push(life);
+      if (lifetime !== null || !text.endsWith('\n')) return;
+      lifetime = { ...(JSON.parse(text) as Omit<Lifetime, 'endedAtMs'>), endedAtMs: null };
+      this.lifetimes.push(lifetime);
     });
     // An error also ends the connection, and `close` follows.
     socket.on('error', () => {});
     socket.on('close', () => {
       this.#sockets.delete(socket);
-      if (life !== null) void this.#seeEnd(life);
+      if (lifetime !== null) void this.#seeEnd(lifetime);
     });
   }
 
   /** The kernel closes the sockets of a process when it can run no more code. To be sure, this also waits until the process is gone. */
-  async #seeEnd(life: Life): Promise<void> {
-    while (isAlive(life.pid)) await new Promise((resolve) => setImmediate(resolve));
-    life.endedAtMs = sharedNowMs();
+  async #seeEnd(lifetime: Lifetime): Promise<void> {
+    while (isAlive(lifetime.pid)) await new Promise((resolve) => setImmediate(resolve));
+    lifetime.endedAtMs = sharedNowMs();
   }
 }

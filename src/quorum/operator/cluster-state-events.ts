@@ -1,7 +1,7 @@
 // Emits events about the leader, locks and changes of the cluster state.
 
 import type { NodeId } from '../../base/pure/ids.ts';
-import type { Parts } from '../life/index.ts';
+import type { Parts } from '../lifecycle/index.ts';
 import { byLock } from '../locks/index.ts';
 import type { Adoption } from '../cluster-state/index.ts';
 import {

@@ -1,7 +1,7 @@
 // Creates the view of the failover delay for the API: what it costs, and what waits because of it (R13). It only reads.
 
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
-import type { Parts } from '../life/index.ts';
+import type { Parts } from '../lifecycle/index.ts';
 import { type ClusterState, extraWaitOf, majorityOf } from '../cluster-state-types.ts';
 import type { FailoverDelayView } from '../view.ts';
 

@@ -10,6 +10,6 @@ export const STORIES: readonly Story[] = [...Object.values(memberStories), ...Ob
 export const PLANTED: readonly { readonly story: string; readonly mutant: string }[] = [
   { story: 'resignation', mutant: 'forgetful-promise' },
   { story: 'leave-and-crash', mutant: 'no-epoch-tags' },
-  { story: 'condemned-and-back', mutant: 'life-reused' },
+  { story: 'condemned-and-back', mutant: 'session-reused' },
   { story: 'released-and-moved', mutant: 'early-release' },
 ];

@@ -1,5 +1,5 @@
 // When and how this agent stops its services (R3, R4): its lease has ended. First the state
-// changes, then all commands are stopped, and the `fenced` hooks run. life.ts asks for the next session only when all commands are dead.
+// changes, then all commands are stopped, and the `fenced` hooks run. lifecycle.ts asks for the next session only when all commands are dead.
 
 import type { Timings } from '../../base/pure/timings.ts';
 import { instant } from '../lease/index.ts';
@@ -13,13 +13,13 @@ export class Fence {
   /** The commands of this session are being stopped, and are not confirmed dead. The next one can open in the meantime. */
   dyingSession: number | null = null;
   readonly #self: Self;
-  readonly #life: { readonly parts: Parts | null };
+  readonly #lifecycle: { readonly parts: Parts | null };
   /** The message of a fence whose event has not been emitted. */
   #pendingMessage: string | null = null;
 
-  constructor(self: Self, life: { readonly parts: Parts | null }) {
+  constructor(self: Self, lifecycle: { readonly parts: Parts | null }) {
     this.#self = self;
-    this.#life = life;
+    this.#lifecycle = lifecycle;
   }
 
   /** R3: checks the lease. Called before any packet or timer is handled. */
@@ -30,7 +30,7 @@ export class Fence {
 
   begin(reason: FenceReason, message: string, step: Step): void {
     const { state } = this.#self;
-    const { parts } = this.#life;
+    const { parts } = this.#lifecycle;
     if (!state.isQuorate || parts === null) return;
     const { heartbeats, members, replica, timings } = parts;
     const present = instant(step.now, step.bootMs);
@@ -43,7 +43,7 @@ export class Fence {
     members.listenFrom(step.now);
     this.stopCommands(timings, step);
     this.#pendingMessage = message;
-    // The reason is on disk before the hooks run. If the disk has failed, life.ts runs them immediately.
+    // The reason is on disk before the hooks run. If the disk has failed, lifecycle.ts runs them immediately.
     if (reason !== 'storage') step.persist((later) => this.emitEvent(later));
   }
 

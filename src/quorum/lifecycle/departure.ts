@@ -1,5 +1,5 @@
 // The steps of a leave or a stop (R7): stop all commands, release all locks, give up the vote (only for a leave), and tell the others.
-// This file decides how long each step waits; life.ts executes them.
+// This file decides how long each step waits; lifecycle.ts executes them.
 
 import type { NodeId } from '../../base/pure/ids.ts';
 import { at, type MonotonicMs } from '../../base/pure/monotonic.ts';
