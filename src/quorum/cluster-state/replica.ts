@@ -7,7 +7,7 @@ import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import { type Deltas, LIMITS } from '../message.ts';
 import type { NodeOptions } from '../options.ts';
 import { type Change, type ClusterState, isVoter, featureLevelOf, majorityOf, type EntryChange } from '../cluster-state-types.ts';
-import type { Self } from '../self.ts';
+import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import { applyChange } from './change-rules.ts';
 
@@ -35,7 +35,7 @@ export class Replica {
   hasDiverged = false;
   /** node.ts handles these after the step. */
   readonly adoptions: Adoption[] = [];
-  readonly #self: Self;
+  readonly #self: LocalNode;
   /** The cluster state that is being written to disk. */
   #adopting: ClusterState | null = null;
   /** Sessions or locks have changed since the last call of `writeLate`. */
@@ -43,7 +43,7 @@ export class Replica {
   #epochs: readonly Epoch[];
   readonly #deltas = new Map<number, Change>();
 
-  constructor({ clusterState }: Pick<NodeOptions, 'clusterState'>, self: Self, now: MonotonicMs) {
+  constructor({ clusterState }: Pick<NodeOptions, 'clusterState'>, self: LocalNode, now: MonotonicMs) {
     this.#self = self;
     self.clusterState = clusterState;
     this.epochSince = now;

@@ -7,7 +7,7 @@ import type { Random } from '../../base/pure/random.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 import type { ClusterMember, ClusterMembers } from '../cluster/index.ts';
 import { majorityOf } from '../cluster-state-types.ts';
-import type { Self } from '../self.ts';
+import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import type { Adoption, Replica } from './replica.ts';
 
@@ -18,7 +18,7 @@ const RESEND_AFTER = 1 / 2;
 const ASK_AFTER = 1 / 2;
 
 export class Spread {
-  readonly #self: Self;
+  readonly #self: LocalNode;
   readonly #members: ClusterMembers;
   readonly #replica: Replica;
   readonly #gossipMs: number;
@@ -26,7 +26,7 @@ export class Spread {
   /** Since when another member has had a newer cluster state. */
   #behindSince: MonotonicMs | null = null;
 
-  constructor(self: Self, members: ClusterMembers, replica: Replica, { gossipMs }: Timings, random: Random) {
+  constructor(self: LocalNode, members: ClusterMembers, replica: Replica, { gossipMs }: Timings, random: Random) {
     this.#self = self;
     this.#members = members;
     this.#replica = replica;

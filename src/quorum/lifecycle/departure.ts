@@ -6,7 +6,7 @@ import { at, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 import type { CommandResult } from '../effect.ts';
 import { type ClusterState, isVoter, majorityOf, type Session } from '../cluster-state-types.ts';
-import type { Self } from '../self.ts';
+import type { LocalNode } from '../local-node.ts';
 import type { Departure } from '../agent-state.ts';
 import type { Step } from '../step.ts';
 import type { Parts } from './parts.ts';
@@ -36,7 +36,7 @@ export function replaceByStop(leave: Departure, stop: Departure, step: Step): De
 }
 
 /** Returns why a voter may not leave now: there is no majority that could remove its vote, or the remaining voters would have none. */
-export function leaveRefusal(self: Self, { members, replica }: Parts, now: MonotonicMs): CommandResult | null {
+export function leaveRefusal(self: LocalNode, { members, replica }: Parts, now: MonotonicMs): CommandResult | null {
   const { clusterState } = replica;
   if (clusterState === null || !replica.isVoter) return null;
   const rest = clusterState.voters.filter(({ id }) => id !== self.id);
@@ -64,7 +64,7 @@ export function leaveRefusal(self: Self, { members, replica }: Parts, now: Monot
 }
 
 /** Returns true when the agent may tell the others and exit. */
-export function prepareExit(of: Departure, self: Self, parts: Parts, step: Step): boolean {
+export function prepareExit(of: Departure, self: LocalNode, parts: Parts, step: Step): boolean {
   const { replica, paxos } = parts;
   const isInTime = step.now < of.until;
   if (of.phase !== 'vote') return false;
@@ -106,7 +106,7 @@ function absentHost(clusterState: ClusterState | null): Session | undefined {
 /**
  * A voter that removed itself waits until a majority of the remaining voters has that cluster state. Otherwise the decision could be lost with it.
  */
-function isAdoptedByMajority(self: Self, { members, replica }: Parts): boolean {
+function isAdoptedByMajority(self: LocalNode, { members, replica }: Parts): boolean {
   const { voterIds, version } = replica;
   const adopted = voterIds.filter((id) => id === self.id || (members.get(id)?.stateVersion ?? 0) >= version).length;
   return adopted >= majorityOf(voterIds.length);

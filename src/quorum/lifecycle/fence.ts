@@ -4,7 +4,7 @@
 import type { Timings } from '../../base/pure/timings.ts';
 import { instant } from '../lease/index.ts';
 import { nameOf } from '../cluster-state-types.ts';
-import type { Self } from '../self.ts';
+import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import type { FenceReason } from '../view.ts';
 import type { Parts } from './parts.ts';
@@ -12,12 +12,12 @@ import type { Parts } from './parts.ts';
 export class Fence {
   /** The commands of this session are being stopped, and are not confirmed dead. The next one can open in the meantime. */
   dyingSession: number | null = null;
-  readonly #self: Self;
+  readonly #self: LocalNode;
   readonly #lifecycle: { readonly parts: Parts | null };
   /** The message of a fence whose event has not been emitted. */
   #pendingMessage: string | null = null;
 
-  constructor(self: Self, lifecycle: { readonly parts: Parts | null }) {
+  constructor(self: LocalNode, lifecycle: { readonly parts: Parts | null }) {
     this.#self = self;
     this.#lifecycle = lifecycle;
   }

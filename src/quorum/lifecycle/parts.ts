@@ -13,14 +13,14 @@ import { LockRequests, OwnLocks } from '../locks/index.ts';
 import type { NodeOptions } from '../options.ts';
 import { Replica, Spread } from '../cluster-state/index.ts';
 import { Routes } from '../routing/index.ts';
-import type { Self } from '../self.ts';
+import type { LocalNode } from '../local-node.ts';
 import { Vote, VoteCheck } from '../vote/index.ts';
 
 export type Parts = ReturnType<typeof createParts>;
 
 /** What an agent has before it is in a cluster. */
 export interface Basis {
-  readonly self: Self;
+  readonly self: LocalNode;
   readonly membership: Membership;
   readonly list: MemberList;
   readonly introductions: Introductions;
