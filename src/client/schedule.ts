@@ -100,7 +100,7 @@ function clockReaches(atMs: number, stop: AbortSignal, fromMs = Number.NEGATIVE_
 
 export type JobProblem = 'failed' | 'missed';
 
-interface ScheduledParts {
+interface ScheduledDependencies {
   readonly name: string;
   readonly timetable: Timetable;
   readonly lastTick: (giveUp: AbortSignal) => Promise<Date | null>;
@@ -118,8 +118,8 @@ interface ScheduledParts {
  * Runs a job at each of its times, until `stop` aborts. The host that runs it next reports the times at which no host did. If a run fails with
  * its program or host, the other programs notice that, or the next one that starts.
  */
-export async function runScheduled(parts: ScheduledParts): Promise<void> {
-  const { name, timetable, lastTick, wasInterrupted, claimReport, run, onError, stop } = parts;
+export async function runScheduled(deps: ScheduledDependencies): Promise<void> {
+  const { name, timetable, lastTick, wasInterrupted, claimReport, run, onError, stop } = deps;
   const report = (tick: Date, reporting: Promise<void>): void => void reporting.catch((error) => !stop.aborted && onError(error, tick));
   const reportInterrupted = async (tick: Date): Promise<void> => {
     if (!(await wasInterrupted(stop))) return;

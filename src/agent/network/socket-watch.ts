@@ -5,7 +5,7 @@ import { OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../log/log.ts';
 import type { SocketFile } from './unix-socket.ts';
 
-export interface SocketWatchParts {
+export interface SocketWatchDependencies {
   readonly sockets: () => readonly SocketFile[];
   readonly logger: Pick<Logger, 'warn'>;
   /** Several times per lease, so that the file is restored in time. */
@@ -14,25 +14,25 @@ export interface SocketWatchParts {
 }
 
 export class SocketWatch {
-  readonly #parts: SocketWatchParts;
+  readonly #deps: SocketWatchDependencies;
   /** Sockets that could not be restored. Each is reported once. */
   readonly #lost = new Set<string>();
 
-  constructor(parts: SocketWatchParts) {
-    this.#parts = parts;
+  constructor(deps: SocketWatchDependencies) {
+    this.#deps = deps;
   }
 
   begin(): void {
-    this.#parts.after(this.#parts.everyMs(), () => void this.#look());
+    this.#deps.after(this.#deps.everyMs(), () => void this.#look());
   }
 
   async #look(): Promise<void> {
-    for (const socket of this.#parts.sockets()) if (!socket.isThere()) await this.#restore(socket);
+    for (const socket of this.#deps.sockets()) if (!socket.isThere()) await this.#restore(socket);
     this.begin();
   }
 
   async #restore({ path, restore }: SocketFile): Promise<void> {
-    const { logger } = this.#parts;
+    const { logger } = this.#deps;
     try {
       await restore();
       this.#lost.delete(path);

@@ -4,14 +4,14 @@ import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { EVENT_TYPES } from '../../event-types.ts';
 
-export interface PageParts {
+export interface PageDependencies {
   readonly html: string;
   readonly css: string;
   readonly js: string;
 }
 
 /** Set by scripts/build.mjs. Without a build, the files are read from this folder. */
-declare const PAGE: PageParts | undefined;
+declare const PAGE: PageDependencies | undefined;
 
 export interface Page {
   readonly headers: Readonly<Record<string, string>>;
@@ -25,7 +25,7 @@ export function thePage(): Page {
   return page;
 }
 
-function pageOf({ html, css, js: script }: PageParts): Page {
+function pageOf({ html, css, js: script }: PageDependencies): Page {
   // An EventSource only receives named events that it listens for, so the page needs the list.
   const js = `const EVENT_TYPES = ${JSON.stringify(EVENT_TYPES)};\n${script}`;
   const policy = [
@@ -54,7 +54,7 @@ function hashOf(text: string): string {
   return `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
 }
 
-function partsOfSources(): PageParts {
+function partsOfSources(): PageDependencies {
   const read = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8');
   return { html: read('./page.html'), css: read('./page.css'), js: read('./page.js') };
 }

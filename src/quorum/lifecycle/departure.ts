@@ -9,7 +9,7 @@ import { type ClusterState, isVoter, majorityOf, type Session } from '../cluster
 import type { LocalNode } from '../local-node.ts';
 import type { Departure } from '../agent-state.ts';
 import type { Step } from '../step.ts';
-import type { Parts } from './parts.ts';
+import type { ClusterComponents } from './components.ts';
 
 /** The timeout of a leave, in T_fail. A change of the voters may have to wait for several others. */
 const LEAVE_FAILS = 10;
@@ -36,7 +36,7 @@ export function replaceByStop(leave: Departure, stop: Departure, step: Step): De
 }
 
 /** Returns why a voter may not leave now: there is no majority that could remove its vote, or the remaining voters would have none. */
-export function leaveRefusal(self: LocalNode, { members, replica }: Parts, now: MonotonicMs): CommandResult | null {
+export function leaveRefusal(self: LocalNode, { members, replica }: ClusterComponents, now: MonotonicMs): CommandResult | null {
   const { clusterState } = replica;
   if (clusterState === null || !replica.isVoter) return null;
   const rest = clusterState.voters.filter(({ id }) => id !== self.id);
@@ -64,18 +64,18 @@ export function leaveRefusal(self: LocalNode, { members, replica }: Parts, now: 
 }
 
 /** Returns true when the agent may tell the others and exit. */
-export function prepareExit(of: Departure, self: LocalNode, parts: Parts, step: Step): boolean {
-  const { replica, paxos } = parts;
+export function prepareExit(of: Departure, self: LocalNode, components: ClusterComponents, step: Step): boolean {
+  const { replica, paxos } = components;
   const isInTime = step.now < of.until;
   if (of.phase !== 'vote') return false;
   // A stopped agent keeps its vote.
   if (of.kind === 'stopped') return true;
   const { clusterState } = replica;
   // If this is the last voter, it first gives its vote to a member that stays (consensus/voters.ts).
-  const isStillVoter = clusterState !== null && isVoter(clusterState, self.id) && (clusterState.voters.length > 1 || isAwaited(parts));
+  const isStillVoter = clusterState !== null && isVoter(clusterState, self.id) && (clusterState.voters.length > 1 || isAwaited(components));
   of.hadVote ||= isStillVoter;
   // If it exited as a voter, the others might never have a majority again. An agent that lost its name has to exit anyway.
-  const mayWait = isInTime || (of.exit === 'left' && of.hadVote && isAwaited(parts));
+  const mayWait = isInTime || (of.exit === 'left' && of.hadVote && isAwaited(components));
   if (isStillVoter && mayWait) {
     paxos.request({ kind: 'remove-voter', id: self.id }, step.now);
     return false;
@@ -86,13 +86,13 @@ export function prepareExit(of: Departure, self: LocalNode, parts: Parts, step: 
     paxos.request({ kind: 'end', id: self.id, number: session.number, how: 'left' }, step.now);
     return false;
   }
-  if (clusterState !== null && !isStillVoter && !isAdoptedByMajority(self, parts) && mayWait) return false;
+  if (clusterState !== null && !isStillVoter && !isAdoptedByMajority(self, components) && mayWait) return false;
   of.phase = 'final-messages';
   return true;
 }
 
 /** Whether other members remain or are expected back, so that they need this vote or its successor. */
-function isAwaited({ members, replica }: Parts): boolean {
+function isAwaited({ members, replica }: ClusterComponents): boolean {
   const { clusterState, voterIds } = replica;
   const hasLeft = (id: NodeId): boolean => clusterState?.sessions.find((session) => session.id === id)?.end === 'left';
   return members.others.length > 0 || absentHost(clusterState) !== undefined || voterIds.some((id) => id !== members.own?.id && !hasLeft(id));
@@ -106,7 +106,7 @@ function absentHost(clusterState: ClusterState | null): Session | undefined {
 /**
  * A voter that removed itself waits until a majority of the remaining voters has that cluster state. Otherwise the decision could be lost with it.
  */
-function isAdoptedByMajority(self: LocalNode, { members, replica }: Parts): boolean {
+function isAdoptedByMajority(self: LocalNode, { members, replica }: ClusterComponents): boolean {
   const { voterIds, version } = replica;
   const adopted = voterIds.filter((id) => id === self.id || (members.get(id)?.stateVersion ?? 0) >= version).length;
   return adopted >= majorityOf(voterIds.length);

@@ -7,17 +7,17 @@ import { nameOf } from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import type { FenceReason } from '../view.ts';
-import type { Parts } from './parts.ts';
+import type { ClusterComponents } from './components.ts';
 
 export class Fence {
   /** The commands of this session are being stopped, and are not confirmed dead. The next one can open in the meantime. */
   dyingSession: number | null = null;
   readonly #self: LocalNode;
-  readonly #lifecycle: { readonly parts: Parts | null };
+  readonly #lifecycle: { readonly components: ClusterComponents | null };
   /** The message of a fence whose event has not been emitted. */
   #pendingMessage: string | null = null;
 
-  constructor(self: LocalNode, lifecycle: { readonly parts: Parts | null }) {
+  constructor(self: LocalNode, lifecycle: { readonly components: ClusterComponents | null }) {
     this.#self = self;
     this.#lifecycle = lifecycle;
   }
@@ -30,9 +30,9 @@ export class Fence {
 
   begin(reason: FenceReason, message: string, step: Step): void {
     const { state } = this.#self;
-    const { parts } = this.#lifecycle;
-    if (!state.isQuorate || parts === null) return;
-    const { heartbeats, members, replica, timings } = parts;
+    const { components } = this.#lifecycle;
+    if (!state.isQuorate || components === null) return;
+    const { heartbeats, members, replica, timings } = components;
     const present = instant(step.now, step.bootMs);
     const evidence = replica.voterIds.map((id) => ({
       voter: nameOf(replica.clusterState, id),

@@ -1,4 +1,4 @@
 // Decides when this agent is quorate, fences itself (R4), leaves, or recovers a cluster.
 
 export { Lifecycle } from './lifecycle.ts';
-export { type Basis, createParts, type Parts } from './parts.ts';
+export { type Basis, createComponents, type ClusterComponents } from './components.ts';

@@ -1,7 +1,7 @@
 // Emits events about the leader, locks and changes of the cluster state.
 
 import type { NodeId } from '../../base/pure/ids.ts';
-import type { Parts } from '../lifecycle/index.ts';
+import type { ClusterComponents } from '../lifecycle/index.ts';
 import { byLock } from '../locks/index.ts';
 import type { Adoption } from '../cluster-state/index.ts';
 import {
@@ -33,7 +33,7 @@ export class LeaderNews {
 }
 
 /** Emits events for stopped, started, acquired, released and lost locks. The lock `leader` has its own event, `leader-changed`. */
-export function emitLockEvents({ clusterState, before }: Adoption, { self }: Parts, step: Step): void {
+export function emitLockEvents({ clusterState, before }: Adoption, { self }: ClusterComponents, step: Step): void {
   const described = ({ id, lock, slot, token }: Assignment) => ({
     ...{ lock, slot, token, holder: nameOf(clusterState, id) },
     isSelf: id === self.id,

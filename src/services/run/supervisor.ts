@@ -28,7 +28,7 @@ export type RunResult =
   /** A signal arrived before the command was started. */
   | { readonly kind: 'interrupted'; readonly signal: NodeJS.Signals };
 
-export interface SupervisorParts {
+export interface SupervisorDependencies {
   readonly clocks: Clocks;
   /** A timer that never fires early by `hrMs`. Returns a function that cancels it. */
   readonly after: (ms: number, callback: () => void) => () => void;
@@ -66,7 +66,7 @@ const LINGER_MS = 500;
 const STUCK_AFTER = 120;
 
 export class Supervisor {
-  readonly #parts: SupervisorParts;
+  readonly #deps: SupervisorDependencies;
   readonly #deadline: Deadline;
   #phase: Phase = 'waiting';
   #held: GrantedLease | null = null;
@@ -87,14 +87,14 @@ export class Supervisor {
   #reapCount = 0;
   #cancelTimer: () => void = () => {};
 
-  constructor(parts: SupervisorParts) {
-    this.#parts = parts;
-    this.#deadline = new Deadline(parts.clocks);
+  constructor(deps: SupervisorDependencies) {
+    this.#deps = deps;
+    this.#deadline = new Deadline(deps.clocks);
   }
 
   get #killReserveMs(): number {
-    if (this.#parts.orReboot) return (this.#held?.stopMs ?? 0) / 2;
-    return this.#parts.killReserveMs ?? KILL_RESERVE_MS;
+    if (this.#deps.orReboot) return (this.#held?.stopMs ?? 0) / 2;
+    return this.#deps.killReserveMs ?? KILL_RESERVE_MS;
   }
 
   get phase(): Phase {
@@ -123,7 +123,7 @@ export class Supervisor {
   /** Also call this while the command is being stopped for another reason, because it has less time then. */
   lost(reason: string): void {
     if (this.#phase !== 'running' && this.#phase !== 'stopping') return;
-    this.#lostAt ??= momentOf(this.#parts.clocks);
+    this.#lostAt ??= momentOf(this.#deps.clocks);
     this.#stop({ kind: 'stopped', cause: 'lease', reason });
   }
 
@@ -131,7 +131,7 @@ export class Supervisor {
     if (this.#phase !== 'running') return;
     this.#phase = 'stopping';
     this.#stopped = why;
-    this.#stoppedAt = momentOf(this.#parts.clocks);
+    this.#stoppedAt = momentOf(this.#deps.clocks);
     this.#group?.signal('SIGTERM');
     // A stopped process only handles TERM after CONT.
     this.#group?.signal('SIGCONT');
@@ -155,7 +155,7 @@ export class Supervisor {
     if (name === 'SIGTERM' || name === 'SIGINT') this.#isToEnd = true;
     if (this.#phase === 'waiting') this.#finish({ kind: 'interrupted', signal: name });
     else {
-      this.#parts.probeSignal(name, (isSentToAll) => {
+      this.#deps.probeSignal(name, (isSentToAll) => {
         if (!isSentToAll) this.#group?.signal(name);
       });
     }
@@ -170,14 +170,14 @@ export class Supervisor {
     const takeoverInMs = (): number => this.#deadline.leftMs + line.stopMs;
     const onEnd = (end: ChildEnd): void => {
       this.#end = end;
-      this.#endedAt = momentOf(this.#parts.clocks);
+      this.#endedAt = momentOf(this.#deps.clocks);
       this.#look();
     };
     const onFailure = (reason: string): void => this.#finish({ kind: 'not-started', reason });
     const onUnguarded = (reason: string): void => this.lost(reason);
     const onUnhealthy = (reason: string): void => this.#stop({ kind: 'stopped', cause: 'check', reason });
     try {
-      this.#group = this.#parts.start(line, { killInMs, leaseMs, takeoverInMs, onEnd, onFailure, onUnguarded, onUnhealthy });
+      this.#group = this.#deps.start(line, { killInMs, leaseMs, takeoverInMs, onEnd, onFailure, onUnguarded, onUnhealthy });
     } catch (thrown) {
       // `spawn` reports some errors by an exception, and others by an event.
       onFailure(thrown instanceof Error ? thrown.message : String(thrown));
@@ -194,14 +194,14 @@ export class Supervisor {
     this.#group?.prolong();
     if (this.#phase === 'running') {
       const leftMs = this.#deadline.leftMs;
-      const unseenMs = this.#lookedAt === null ? 0 : elapsedMs(this.#lookedAt, this.#parts.clocks);
-      this.#lookedAt = momentOf(this.#parts.clocks);
+      const unseenMs = this.#lookedAt === null ? 0 : elapsedMs(this.#lookedAt, this.#deps.clocks);
+      this.#lookedAt = momentOf(this.#deps.clocks);
       if (this.#endedAt !== null) {
         // Kill the processes that the command has left behind.
-        if (leftMs <= 0 || elapsedMs(this.#endedAt, this.#parts.clocks) >= LINGER_MS) this.#group?.signal('SIGKILL');
+        if (leftMs <= 0 || elapsedMs(this.#endedAt, this.#deps.clocks) >= LINGER_MS) this.#group?.signal('SIGKILL');
         this.#armReaping();
       } else if (leftMs <= 0) this.lost(this.#silence ?? outdated(unseenMs));
-      else this.#arm(Math.min(leftMs, this.#parts.lookEveryMs ?? LOOK_EVERY_MS));
+      else this.#arm(Math.min(leftMs, this.#deps.lookEveryMs ?? LOOK_EVERY_MS));
       return;
     }
     const leftMs = this.#untilKillMs();
@@ -216,23 +216,23 @@ export class Supervisor {
   // Check less and less often for processes that cannot be killed, for example because of a broken disk.
   #armReaping(): void {
     this.#reapCount += 1;
-    if (this.#reapCount === STUCK_AFTER) this.#parts.onStuck();
+    if (this.#reapCount === STUCK_AFTER) this.#deps.onStuck();
     this.#arm(Math.min(LOOK_EVERY_MS, REAP_EVERY_MS * Math.ceil(this.#reapCount / 20)));
   }
 
   #untilKillMs(): number {
     const stopMs = (this.#held?.stopMs ?? 0) - this.#killReserveMs;
-    const graceMs = (this.#parts.graceMs ?? ENDING_MS) - this.#sinceMs(this.#stoppedAt);
+    const graceMs = (this.#deps.graceMs ?? ENDING_MS) - this.#sinceMs(this.#stoppedAt);
     const afterLossMs = this.#lostAt === null ? graceMs : stopMs - this.#sinceMs(this.#lostAt);
     return Math.min(graceMs, afterLossMs, this.#deadline.leftMs + stopMs);
   }
 
   #sinceMs(moment: Moment | null): number {
-    return moment === null ? 0 : elapsedMs(moment, this.#parts.clocks);
+    return moment === null ? 0 : elapsedMs(moment, this.#deps.clocks);
   }
 
   #arm(ms: number): void {
-    this.#cancelTimer = this.#parts.after(Math.max(1, ms), this.#look);
+    this.#cancelTimer = this.#deps.after(Math.max(1, ms), this.#look);
   }
 
   #finish(result: RunResult): void {
@@ -240,7 +240,7 @@ export class Supervisor {
     this.#phase = 'over';
     this.#cancelTimer();
     this.#group?.release();
-    this.#parts.onResult(result);
+    this.#deps.onResult(result);
   }
 }
 

@@ -16,7 +16,7 @@ import type { ChildGroup, ChildHooks } from '../run/group.ts';
 import type { KernelFence } from '../run/kernel-fence.ts';
 import { LeaseLink } from '../run/lease-link.ts';
 import { type RunResult, Supervisor } from '../run/supervisor.ts';
-import { KILL_RESERVE_MS, LOOK_EVERY_MS, type ServiceParts } from '../service.ts';
+import { KILL_RESERVE_MS, LOOK_EVERY_MS, type ServiceDependencies } from '../service.ts';
 import type { ServiceFile } from '../service-file.ts';
 import { SLICE_VARIABLE } from '../systemd/containers.ts';
 import { dropLease, LeaseUnit } from '../systemd/lease-unit.ts';
@@ -51,7 +51,7 @@ export class Lead {
   /** `resumed`: the lease client of an earlier supervisor. `leadMs`: the unit has to lead within this time. */
   constructor(
     file: ServiceFile,
-    { keeper, kernelFence, withAgent, log }: Pick<ServiceParts, 'keeper' | 'kernelFence' | 'withAgent' | 'log'>,
+    { keeper, kernelFence, withAgent, log }: Pick<ServiceDependencies, 'keeper' | 'kernelFence' | 'withAgent' | 'log'>,
     resumed: string | null,
     leadMs: number,
     warn: (reason: string) => void,

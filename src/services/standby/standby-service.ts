@@ -9,7 +9,7 @@ import { readText } from '../../base/text-file.ts';
 import { Failure } from '../../cli/failure.ts';
 import { type ApiResponse, connect } from '../../client/http-client.ts';
 import { linkProblem } from '../address/parse-address.ts';
-import { clientOf, type ServiceParts, type SupervisedService } from '../service.ts';
+import { clientOf, type ServiceDependencies, type SupervisedService } from '../service.ts';
 import type { ServiceFile } from '../service-file.ts';
 import { dropLease, hasLease } from '../systemd/lease-unit.ts';
 import { CGROUPS } from '../systemd/paths.ts';
@@ -34,7 +34,7 @@ const LEAD_MS = { min: 15_000, max: 300_000 };
 type Body = Readonly<Record<string, unknown>>;
 
 export class StandbyService implements SupervisedService {
-  readonly #parts: ServiceParts;
+  readonly #deps: ServiceDependencies;
   readonly #closing = new AbortController();
   readonly #socket: StandbySocket;
   readonly #slice: Slice;
@@ -49,15 +49,15 @@ export class StandbyService implements SupervisedService {
   /** Why the address does not work. */
   #warning = '';
 
-  constructor(parts: ServiceParts) {
-    this.#parts = parts;
-    this.#slice = new Slice(parts.file.name);
-    this.#health = new Health(parts.node, () => performance.now());
-    this.#socket = new StandbySocket(parts.file.name, (method, path, body) => this.#answer(method, path, body));
+  constructor(deps: ServiceDependencies) {
+    this.#deps = deps;
+    this.#slice = new Slice(deps.file.name);
+    this.#health = new Health(deps.node, () => performance.now());
+    this.#socket = new StandbySocket(deps.file.name, (method, path, body) => this.#answer(method, path, body));
   }
 
   get file(): ServiceFile {
-    return this.#parts.file;
+    return this.#deps.file;
   }
 
   get isRunning(): boolean {
@@ -82,7 +82,7 @@ export class StandbyService implements SupervisedService {
       // The unit was not told that this host leads.
       rmSync(clientFile(name), { force: true });
       dropLease(name);
-      this.#parts.kernelFence.lift(join(this.#slice.path, unit!));
+      this.#deps.kernelFence.lift(join(this.#slice.path, unit!));
     }
     const user = (await propertiesOf([unit!], ['User']))?.[0]?.User || 'root';
     const problem = signal.aborted ? null : await this.#socket.open(user);
@@ -129,7 +129,7 @@ export class StandbyService implements SupervisedService {
     if (JSON.stringify(shown) === JSON.stringify(this.#shown)) return;
     if (shown.state !== this.#shown.state) this.#sinceMs = performance.now();
     this.#shown = shown;
-    this.#parts.onChange();
+    this.#deps.onChange();
   }
 
   /**
@@ -157,7 +157,7 @@ export class StandbyService implements SupervisedService {
   }
 
   #begin(resumed: string | null): Lead {
-    const lead = new Lead(this.file, this.#parts, resumed, this.#leadMs, (reason) => this.#warn(reason));
+    const lead = new Lead(this.file, this.#deps, resumed, this.#leadMs, (reason) => this.#warn(reason));
     this.#lead = lead;
     void lead.result.then((result) => {
       if (result.kind === 'stopped' && result.cause === 'check') this.#leadMs = Math.min(2 * this.#leadMs, LEAD_MS.max);
@@ -171,8 +171,8 @@ export class StandbyService implements SupervisedService {
   #warn(reason: string): void {
     if (reason === this.#warning) return;
     this.#warning = reason;
-    this.#parts.log(`${this.file.name}: ${reason}`);
-    this.#parts.onChange();
+    this.#deps.log(`${this.file.name}: ${reason}`);
+    this.#deps.onChange();
   }
 
   /** Answers a request of the unit. */
@@ -264,7 +264,7 @@ export class StandbyService implements SupervisedService {
   async #ask(method: 'GET' | 'POST', target: string, body?: Body): Promise<StandbyAnswer> {
     try {
       let answer: ApiResponse | undefined;
-      await this.#parts.withAgent(async ({ socketPath }) => {
+      await this.#deps.withAgent(async ({ socketPath }) => {
         answer = await connect(socketPath, ANSWER_MS).request(method, target, body);
       });
       const { status, headers, body: text } = answer!;
