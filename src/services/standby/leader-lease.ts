@@ -51,7 +51,7 @@ export class Lead {
   /** `resumed`: the lease client of an earlier supervisor. `leadMs`: the unit has to lead within this time. */
   constructor(
     file: ServiceFile,
-    { keeper, kernelFence, withAgent, log }: Pick<ServiceDependencies, 'keeper' | 'kernelFence' | 'withAgent' | 'log'>,
+    { manager, kernelFence, withAgent, log }: Pick<ServiceDependencies, 'manager' | 'kernelFence' | 'withAgent' | 'log'>,
     resumed: string | null,
     leadMs: number,
     warn: (reason: string) => void,
@@ -86,7 +86,7 @@ export class Lead {
             return this.#primary;
           },
           addresses,
-          keeper,
+          manager,
           (problem) => problem !== '' && warn(problem),
         );
         const group = start({}, { ...hooks, onUnhealthy: warn });

@@ -109,7 +109,7 @@ async function start({ isHeld = true, file = FILE as ServiceFile, earlier = null
     node: 'n1',
     socketPath: path,
     withAgent: (work) => work({ socketPath: path } as AgentClient),
-    keeper: { hold: () => ({ added: Promise.resolve(), isDropped: true, drop: () => {} }) } as never,
+    manager: { hold: () => ({ added: Promise.resolve(), isDropped: true, drop: () => {} }) } as never,
     kernelFence,
     bindUnit: async () => null,
     log: (text) => log.push(text),

@@ -5,20 +5,20 @@ import { KEYS_MAX, keyIdText, parseKeyId, type Ring, type RingKey } from '../../
 import type { Logger } from '../log/log.ts';
 import { writeRing } from '../state/ring-file.ts';
 
-export interface KeeperDependencies {
+export interface KeyManagerDependencies {
   /** Null: changes only last until the agent exits. */
   readonly stateDir: string | null;
   readonly ring: Ring;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
 }
 
-export class KeyKeeper {
-  readonly #deps: KeeperDependencies;
+export class KeyManager {
+  readonly #deps: KeyManagerDependencies;
   #ring: Ring;
   /** The last change. Changes run one after another. */
   #change: Promise<unknown> = Promise.resolve();
 
-  constructor(deps: KeeperDependencies) {
+  constructor(deps: KeyManagerDependencies) {
     this.#deps = deps;
     this.#ring = deps.ring;
   }
