@@ -83,7 +83,7 @@ export class KeyManager {
           });
         this.#ring = ring;
         this.#deps.logger.info(
-          { seals: keyIdText(ring.first.id), accepted: ring.all.map(({ id }) => keyIdText(id)), reason },
+          { encryptsWith: keyIdText(ring.first.id), accepted: ring.all.map(({ id }) => keyIdText(id)), reason },
           'key-changed',
         );
       });

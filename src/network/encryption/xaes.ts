@@ -59,12 +59,12 @@ export function encryptInto(
   into.set(cipher.getAuthTag(), at + plaintext.length);
 }
 
-/** `sealed`: ciphertext and tag. Returns null if the authentication fails. */
-export function decrypt(key: Uint8Array, secondHalf: Uint8Array, sealed: Uint8Array, associated: Uint8Array): Uint8Array | null {
-  const tagAt = sealed.length - TAG_BYTES;
+/** `encrypted`: ciphertext and tag. Returns null if the authentication fails. */
+export function decrypt(key: Uint8Array, secondHalf: Uint8Array, encrypted: Uint8Array, associated: Uint8Array): Uint8Array | null {
+  const tagAt = encrypted.length - TAG_BYTES;
   if (tagAt < 0) return null;
-  const decipher = createDecipheriv('aes-256-gcm', key, secondHalf, GCM).setAAD(associated).setAuthTag(sealed.subarray(tagAt));
-  const plaintext = decipher.update(sealed.subarray(0, tagAt));
+  const decipher = createDecipheriv('aes-256-gcm', key, secondHalf, GCM).setAAD(associated).setAuthTag(encrypted.subarray(tagAt));
+  const plaintext = decipher.update(encrypted.subarray(0, tagAt));
   // An exception without a stack trace is cheaper, and attackers can send many forged packets.
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
