@@ -1,4 +1,4 @@
-// Replay protection for the packets of one session of one sender. Packet numbers only grow, so a number that was seen before, or is older
+// Replay protection for the packets of one replay window of one sender. Packet numbers only grow, so a number that was seen before, or is older
 // than the remembered ones, is rejected. Note only authenticated packets: otherwise a forged packet could block the real sender.
 
 const REMEMBERED = 64;
