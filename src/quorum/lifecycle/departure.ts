@@ -12,7 +12,7 @@ import type { Step } from '../step.ts';
 import type { ClusterComponents } from './components.ts';
 
 /** The timeout of a leave, in T_fail. A change of the voters may have to wait for several others. */
-const LEAVE_FAILS = 10;
+const LEAVE_TIMEOUT_FACTOR = 10;
 
 export function departure(kind: Departure['kind'], ticket: number | null, timings: Timings, now: MonotonicMs): Departure {
   const message = kind === 'left' ? 'left the cluster' : 'stopped';
@@ -24,7 +24,7 @@ export function departure(kind: Departure['kind'], ticket: number | null, timing
     phase: 'commands',
     since: now,
     hadVote: false,
-    until: at(now + timings.stopMs + LEAVE_FAILS * timings.failMs),
+    until: at(now + timings.stopMs + LEAVE_TIMEOUT_FACTOR * timings.failMs),
   };
 }
 
