@@ -1,6 +1,6 @@
 // The table that `quorate members` prints.
 
-import type { MemberJson, MembersJson, NoServicesJson } from '../../api-types.ts';
+import type { MemberJson, MembersJson, MemberReasonJson } from '../../api-types.ts';
 import { shortDuration } from '../../base/time.ts';
 import { aligned, columnsOf, table, wrapped } from '../../cli/layout.ts';
 import { type Cell, type Colour, hasColour, type Io, widthOf } from '../../cli/output.ts';
@@ -18,7 +18,7 @@ const COLOURS: Readonly<Record<MemberJson['state'], Colour>> = {
   stopped: 'dim',
 };
 
-const WHY_NOT: Readonly<Record<NoServicesJson, string>> = {
+const WHY_NOT: Readonly<Record<MemberReasonJson, string>> = {
   'gossip-only': 'no: gossip',
   'no-cluster': 'no: no cluster',
   'other-cluster': 'no: other cluster',
@@ -38,7 +38,7 @@ const PHI_SHOWN_MAX = 99;
 export function membersTable(io: Io, { members, self }: MembersJson): string {
   if (!io.out.isTerminal) return table(io, [], members.map(scriptRow));
   // Tags need the room, so SERVICES only appears when it says something that STATE doesn't.
-  const hasServices = members.some(({ noServices }) => noServices !== null && noServices !== 'ended');
+  const hasServices = members.some(({ reason }) => reason !== null && reason !== 'ended');
   const isGossipOnly = members.some(({ name, gossipOnly }) => name === self && gossipOnly);
   const rows = members.map((member): Cell[] => [
     { text: member.name === self ? `${member.name} (this)` : member.name },
@@ -68,8 +68,8 @@ function withTags(rows: readonly Cell[][], tags: readonly string[], columns: num
 
 /** Scripts select these columns by position, so new ones go at the end. */
 function scriptRow(member: MemberJson): Cell[] {
-  const { name, state, address, ageMs, rttMs, zone, noServices, phi, load } = member;
-  const values = [name, state, address, ageMs, rttMs, zone, noServices, phi, load, tagWords(member).join(' ')];
+  const { name, state, address, ageMs, rttMs, zone, reason, phi, load } = member;
+  const values = [name, state, address, ageMs, rttMs, zone, reason, phi, load, tagWords(member).join(' ')];
   return values.map((value) => ({ text: String(value ?? '') }));
 }
 
@@ -83,10 +83,10 @@ function phiCell({ phi }: MemberJson): Cell {
   return phi < PHI_DOUBTFUL ? { text } : { text, colour: 'yellow' };
 }
 
-function servicesCell({ noServices }: MemberJson): Cell {
-  if (noServices === null) return { text: 'yes' };
-  const isExpected = noServices === 'ended' || noServices === 'gossip-only' || noServices === 'witness';
-  return { text: WHY_NOT[noServices], colour: isExpected ? 'dim' : 'yellow' };
+function servicesCell({ reason }: MemberJson): Cell {
+  if (reason === null) return { text: 'yes' };
+  const isExpected = reason === 'ended' || reason === 'gossip-only' || reason === 'witness';
+  return { text: WHY_NOT[reason], colour: isExpected ? 'dim' : 'yellow' };
 }
 
 /** Each tag as `NAME=VALUE`, or only its name if it has no value. */
