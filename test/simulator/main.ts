@@ -1,4 +1,4 @@
-// `npm run sim`: plays scenes, tests mutants, or runs the whole proof. The work is done by worker threads, which run this
+// `npm run sim`: plays scenes, tests mutants, or runs the whole simulation suite. The work is done by worker threads, which run this
 // file, too.
 
 import { mkdirSync, writeFileSync } from 'node:fs';
@@ -8,7 +8,7 @@ import { chosen, program, UsageError, whole } from '../support/flags.ts';
 import { coverage, playSchedule, readSchedule, STORIES } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
 import { buildPage, buildSimulation } from './page/build.ts';
-import { PARTS, prove } from './proof.ts';
+import { PARTS, runSuite } from './suite.ts';
 import { narration, run, type Settings, settingsText, told } from './run.ts';
 import { FAILOVER_DELAY_SCENES, SCENES } from './scenes/index.ts';
 import { serve, Workers } from './workers.ts';
@@ -17,12 +17,12 @@ const HELP = `
 npm run sim -- [--scene=NAME] [--seed=N] [--nodes=N] [--until=120s] [--narrate | --runs=K]
 npm run sim -- --mutate=NAME|list
 npm run sim -- --explore=STORY,… [--seed=N] [--schedules=1000 | --mutate=NAME | --schedule=12:lost,…]
-npm run sim -- --proof[=${PARTS.join(',')}] [--seed=N] [--seconds=60]
+npm run sim -- --suite[=${PARTS.join(',')}] [--seed=N] [--seconds=60]
 npm run sim -- --page[=FILE]
 
 Plays a scene with many agents over a simulated network. The same flags give the same history, and the same trace. --runs=K plays the seeds
 N to N+K-1. --mutate takes a rule out of the core: some checker must notice. --explore plays the schedules of a story, which differ in what is
-received first, what is lost, and which host crashes; with --schedule it plays one of them and prints what happens. --proof is what CI plays:
+received first, what is lost, and which host crashes; with --schedule it plays one of them and prints what happens. --suite is what CI plays:
 every mutant is caught, in all 4,096 graphs of four voters a connected majority is quorate, and no schedule of a story and no seed breaks a
 rule.
 
@@ -44,7 +44,7 @@ const text = { type: 'string' } as const;
 const flag = { type: 'boolean' } as const;
 const OPTIONS = {
   ...{ scene: text, seed: text, nodes: text, until: text, runs: text, workers: text, mutate: text, seconds: text },
-  ...{ narrate: flag, proof: flag, parts: text, page: text },
+  ...{ narrate: flag, suite: flag, parts: text, page: text },
   ...{ explore: text, schedules: text, schedule: text },
 };
 
@@ -55,11 +55,11 @@ const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h
 
 if (!isMainThread) serve();
 else {
-  // `--proof=PART` and `--page=FILE` are options with an optional value, which parseArgs does not support.
+  // `--suite=PART` and `--page=FILE` are options with an optional value, which parseArgs does not support.
   const args = process.argv
     .slice(2)
     .flatMap((one) =>
-      one.startsWith('--proof=') ? ['--proof', `--parts=${one.slice(8)}`] : one === '--page' ? [`--page=${PAGE}`] : [one],
+      one.startsWith('--suite=') ? ['--suite', `--parts=${one.slice(8)}`] : one === '--page' ? [`--page=${PAGE}`] : [one],
     );
   await program('sim', HELP, { args, options: OPTIONS }, async ({ values }) => {
     const workers = new Workers(whole('workers', values.workers ?? '2', 1, 64));
@@ -77,9 +77,9 @@ async function play(given: Given, workers: Workers): Promise<boolean> {
   const seed = whole('seed', given.seed ?? '1', 0, 4_294_967_295);
   const nodes = given.nodes === undefined ? null : whole('nodes', given.nodes, 1, NODES_MAX);
   const runs = given.runs === undefined ? null : whole('runs', given.runs, 1, RUNS_MAX);
-  if (given.proof === true) {
+  if (given.suite === true) {
     const seconds = whole('seconds', given.seconds ?? '60', 1, 86_400);
-    return prove(chosen('proof', given.parts, PARTS), { seed, seconds }, workers, say);
+    return runSuite(chosen('suite', given.parts, PARTS), { seed, seconds }, workers, say);
   }
   if (given.page !== undefined) {
     say('building the page, which takes about half a minute …');

@@ -1,6 +1,6 @@
 // Everything that happens to a cluster in ordinary operation, in random order and much too often.
 //
-// `proof` picks a few unrelated faults, so it rarely restarts a majority at once. Here most events
+// `random-faults` picks a few unrelated faults, so it rarely restarts a majority at once. Here most events
 // hit several hosts together, as a power failure or a careless rollout does, and the next one often
 // starts before the cluster has recovered.
 //

@@ -22,7 +22,7 @@ test('a scene reports its result', () => {
 
 test('a mutant is caught, and an unknown name gets suggestions', () => {
   const caught = sim('--mutate=half-is-enough');
-  expect(caught.stdout).toMatch(/^half-is-enough caught by I4-I6-I8-leases-stand-on-acks, --scene=proof --seed=6/);
+  expect(caught.stdout).toMatch(/^half-is-enough caught by I4-I6-I8-leases-stand-on-acks, --scene=random-faults --seed=6/);
   expect(caught.status).toBe(0);
   const wrong = sim('--scene=crash-on');
   expect(wrong.stderr).toMatch(/^--scene=crash-on: not one of .*crash-one/);

@@ -1,4 +1,4 @@
-// Checks that each mutant still finds the code that it removes. To check that each one is detected: npm run sim -- --proof=mutants
+// Checks that each mutant still finds the code that it removes. To check that each one is detected: npm run sim -- --suite=mutants
 
 import { expect, test } from 'vitest';
 import { editedTexts, sourcesWithRules } from '../hunt.ts';

@@ -1,8 +1,8 @@
 // Plays each scene once, with few hosts. `npm run sim -- --scene=NAME` plays it at full size. Scenes that simulate a day or more are
-// part of the proof: npm run sim -- --proof=scenes
+// part of the simulation suite: npm run sim -- --suite=scenes
 
 import { expect, test } from 'vitest';
-import { LONG_SCENES } from '../proof.ts';
+import { LONG_SCENES } from '../suite.ts';
 import { run } from '../run.ts';
 import { SCENES } from '../scenes/index.ts';
 

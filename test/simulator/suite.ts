@@ -1,4 +1,4 @@
-// The proof of CI: scenes that simulate days end as expected, each mutant is found by its checker, every connection graph of four voters has
+// The simulation suite of CI: scenes that simulate days end as expected, each mutant is found by its checker, every connection graph of four voters has
 // the right result, and no schedule of a story and no random seed violates a rule.
 
 import { coverage, PLANTED, STORIES } from './explore/index.ts';
@@ -32,7 +32,7 @@ export const LONG_SCENES: ReadonlyMap<string, Pick<Settings, 'nodes' | 'untilMs'
 export const PARTS = ['scenes', 'failover-delay', 'mutants', 'graphs', 'stories', 'seeds'] as const;
 
 /** Returns whether everything was correct. The last line shows the numbers. */
-export async function prove(parts: readonly string[], extent: Extent, workers: Workers, say: Say): Promise<boolean> {
+export async function runSuite(parts: readonly string[], extent: Extent, workers: Workers, say: Say): Promise<boolean> {
   const oks: boolean[] = [];
   const note = (isOk: boolean, words: readonly string[]): void => {
     oks.push(isOk);
@@ -45,7 +45,7 @@ export async function prove(parts: readonly string[], extent: Extent, workers: W
   if (parts.includes('stories')) await stories(extent.seed, workers, note);
   if (parts.includes('seeds')) await seeds(extent, workers, note);
   const failed = oks.filter((isOk) => !isOk).length;
-  say(`proof: ${oks.length - failed} passed, ${failed} failed`);
+  say(`simulation: ${oks.length - failed} passed, ${failed} failed`);
   return failed === 0;
 }
 
@@ -101,13 +101,13 @@ async function stories(seed: number, workers: Workers, note: ClusterEntry): Prom
 
 async function seeds({ seed, seconds }: Extent, workers: Workers, note: ClusterEntry): Promise<void> {
   const scenes = [
-    'proof',
+    'random-faults',
     'locks',
     'bootstrap',
     'recovering',
     'unknown-session',
     'ordinary',
-    'proof+failover-delay',
+    'random-faults+failover-delay',
     'locks+failover-delay',
     'recovering+failover-delay',
     'ordinary+failover-delay',

@@ -10,8 +10,8 @@ const QUIET_MS = 2000;
 const CALM_MS = 16_000;
 const RECOVERED_MS = 14_000;
 
-export const proof: Scene = {
-  name: 'proof',
+export const randomFaults: Scene = {
+  name: 'random-faults',
   story:
     'three to nine voters and some other members, with random faults, which all end at the same time: I1 to I10 hold throughout, and L1 and L5 afterwards',
   nodes: null,
