@@ -3,4 +3,4 @@
 export { applyChange, ENDED_MAX, genesis, NO_CHANGE, withEntry } from './change-rules.ts';
 export { Attempt, NO_POLL, type Poll } from './paxos-proposer.ts';
 export { type Adoption, Replica } from './replica.ts';
-export { Spread } from './spread.ts';
+export { ClusterStateReplicator } from './replicator.ts';

@@ -31,7 +31,7 @@ export class Replica {
   epochSince: MonotonicMs;
   /** The same for the current failover delay (R13). */
   failoverDelaySince: MonotonicMs;
-  /** Most voters have another cluster state with the same version (`Spread.verify`). Until this one is replaced, this agent does not vote. */
+  /** Most voters have another cluster state with the same version (`ClusterStateReplicator.verify`). Until this one is replaced, this agent does not vote. */
   hasDiverged = false;
   /** node.ts handles these after the step. */
   readonly adoptions: Adoption[] = [];

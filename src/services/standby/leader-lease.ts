@@ -35,7 +35,7 @@ const DECIDED_MS = 10_000;
 /** For `standby-check`. */
 const CHECK_MS = 1000;
 
-export class Lead {
+export class LeaderLease {
   /** Resolves with null when this host holds the lock. */
   readonly decided: Promise<NotHeld | null>;
   readonly result: Promise<RunResult>;

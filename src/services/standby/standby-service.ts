@@ -16,7 +16,7 @@ import { CGROUPS } from '../systemd/paths.ts';
 import { Slice } from '../systemd/slice.ts';
 import { propertiesOf } from '../systemd/systemd.ts';
 import { Health, type Shown } from './health.ts';
-import { clientFile, Lead, type NotHeld } from './leader-lease.ts';
+import { clientFile, LeaderLease, type NotHeld } from './leader-lease.ts';
 import { type StandbyAnswer, StandbySocket } from './socket.ts';
 
 /** Longer than Patroni waits for an answer. */
@@ -38,7 +38,7 @@ export class StandbyService implements SupervisedService {
   readonly #closing = new AbortController();
   readonly #socket: StandbySocket;
   readonly #slice: Slice;
-  #lead: Lead | null = null;
+  #lead: LeaderLease | null = null;
   #leadMs = LEAD_MS.min;
   /** The last request of the unit. */
   #askedAtMs = performance.now();
@@ -156,8 +156,8 @@ export class StandbyService implements SupervisedService {
     return isSilent ? `${unit} does not ask whether it may lead. See why: journalctl -u ${unit}` : null;
   }
 
-  #begin(resumed: string | null): Lead {
-    const lead = new Lead(this.file, this.#deps, resumed, this.#leadMs, (reason) => this.#warn(reason));
+  #begin(resumed: string | null): LeaderLease {
+    const lead = new LeaderLease(this.file, this.#deps, resumed, this.#leadMs, (reason) => this.#warn(reason));
     this.#lead = lead;
     void lead.result.then((result) => {
       if (result.kind === 'stopped' && result.cause === 'check') this.#leadMs = Math.min(2 * this.#leadMs, LEAD_MS.max);
@@ -209,7 +209,7 @@ export class StandbyService implements SupervisedService {
     return lead === null || lead.remainingMs === 0 ? null : { remainingMs: lead.remainingMs, mustEnd: lead.mustEnd };
   }
 
-  #mustLead(): Lead {
+  #mustLead(): LeaderLease {
     if (this.#lead !== null && this.#lead.remainingMs > 0) return this.#lead;
     throw new HttpError(409, 'not-leader', `this host does not hold the lock ${this.file.name}`, 'see which host does: GET /state');
   }

@@ -17,7 +17,7 @@ const RECEIVERS_MAX = 256;
 const RESEND_AFTER = 1 / 2;
 const ASK_AFTER = 1 / 2;
 
-export class Spread {
+export class ClusterStateReplicator {
   readonly #self: LocalNode;
   readonly #members: ClusterMembers;
   readonly #replica: Replica;

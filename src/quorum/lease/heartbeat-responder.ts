@@ -27,7 +27,7 @@ interface Dependencies {
   readonly renewRequests: (member: ClusterMember, hash: number, now: MonotonicMs) => boolean;
 }
 
-export class Answers {
+export class HeartbeatResponder {
   readonly #deps: Dependencies;
 
   constructor(deps: Dependencies) {
