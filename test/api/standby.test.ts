@@ -53,7 +53,7 @@ test('a write is passed on, and answered with the new version or the reason', as
 
 test('a value for the other hosts is passed on', async () => {
   const { ask, told } = await served();
-  expect(await ask('POST /v1/standby/tell', { name: 'main', value: 'x' })).toEqual({ status: 200, done: true });
+  expect(await ask('POST /v1/standby/publish', { name: 'main', value: 'x' })).toEqual({ status: 200, done: true });
   expect(told).toEqual([['main', 'x']]);
 });
 
@@ -63,8 +63,8 @@ test.each([
   ['write', { key: 'sync' }, 'value is missing'],
   ['write', { key: 'sync', value: 'x', if: -1 }, 'if has a wrong value: -1'],
   ['write', { key: 'sync', value: 'x', name: 'a b' }, 'name has a wrong value'],
-  ['tell', { value: 'x'.repeat(8193) }, 'value has a wrong value'],
-  ['tell', {}, 'value is missing'],
+  ['publish', { value: 'x'.repeat(8193) }, 'value has a wrong value'],
+  ['publish', {}, 'value is missing'],
 ])('%s with %j is refused', async (what, body, reason) => {
   const { ask, told } = await served();
   const answer = await ask(`POST /v1/standby/${what}`, { name: 'main', ...body });

@@ -12,7 +12,7 @@ test('a voter with a full disk does not count for `can lose`', () => {
   cluster.pass(5_000);
   expect(all.map((one) => one.canLose())).toStrictEqual([0, 0, 0, 0]);
   expect(all[3].problemLines()).toStrictEqual([
-    'can-lose-none: 3 of 3 voters acknowledge and 2 are needed, but the disk of n3 is full or hangs: if one more fails, all services may stop → repair it: `quorate status` on that host names the directory',
+    'no-fault-tolerance: 3 of 3 voters acknowledge and 2 are needed, but the disk of n3 is full or hangs: if one more fails, all services may stop → repair it: `quorate status` on that host names the directory',
   ]);
   all[2].command({ kind: 'set-full-disk', isFull: false });
   cluster.pass(5_000);

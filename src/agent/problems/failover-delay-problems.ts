@@ -8,7 +8,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
   if (failoverDelay === null || failoverDelay.longestMs === 0) return [];
   const { isCutOff, isHeardByMajority, leaseMs, silent, recoversInMs } = failoverDelay;
   const problems: Problem[] = silent.map(({ name, endsInMs }) => ({
-    code: 'host-silent',
+    code: 'host-unresponsive',
     subject: name,
     message: `${name} may still run its services, because of the failover delay: they can start again ${moment(endsInMs)}`,
     hint: 'if that host is only cut off, repair its network. A shorter failover delay cannot end this wait, because the host would not hear of it',

@@ -30,7 +30,7 @@ export function hostProblems({ disk, refused, profile }: HostFacts): readonly Pr
     });
   if (trouble === 'silent')
     problems.push({
-      code: 'disk-silent',
+      code: 'disk-unresponsive',
       message: `the disk of the state directory ${directory} does not respond, so this agent cannot vote: if another host fails, its services may not start elsewhere`,
       hint: `check this disk: journalctl -k. If it does not recover, restart this host`,
     });

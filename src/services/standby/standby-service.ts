@@ -188,7 +188,7 @@ export class StandbyService implements SupervisedService {
       case 'PUT /member':
         this.#health.hear(body.value);
         this.#refresh();
-        return this.#ask('POST', '/v1/standby/tell', { name, value: body.value });
+        return this.#ask('POST', '/v1/standby/publish', { name, value: body.value });
       case 'POST /leader/take':
         return json({ ...(await this.#take(body)), lease: this.#lease() });
       case 'POST /leader/keep':

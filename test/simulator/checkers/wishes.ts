@@ -67,7 +67,7 @@ function entryWish({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>):
 function failoverDelayWish({ ms, forMs }: Extract<Command, { kind: 'failover-delay' }>): Wish {
   const isShownBy = ({ failoverDelay }: ClusterState): boolean => failoverDelay.ms === ms && (failoverDelay.untilS === 0) === (forMs === null);
   const explains = ({ failoverDelay: old }: ClusterState, after: ClusterState): boolean => {
-    const hasExpired = old.untilS !== 0 && old.thenMs === ms && forMs === null;
+    const hasExpired = old.untilS !== 0 && old.revertToMs === ms && forMs === null;
     return after.failoverDelay.version === after.version && isShownBy(after) && !hasExpired;
   };
   return { isShownBy, explains, isCompareAndSet: true };

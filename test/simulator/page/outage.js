@@ -3,15 +3,15 @@
 
 /** For each type: the tone, the text after the name of the host, and what changes there. Infinity: its lease is not known to end. */
 const KINDS = {
-  quorate: ['well', 'has a lease.', { leaseUntilMs: Number.POSITIVE_INFINITY }],
-  fenced: ['doubt', 'has lost its lease, and stops its services.', { leaseUntilMs: null }],
+  quorate: ['healthy', 'has a lease.', { leaseUntilMs: Number.POSITIVE_INFINITY }],
+  fenced: ['warning', 'has lost its lease, and stops its services.', { leaseUntilMs: null }],
   'member-joined': ['', 'joins.', { seen: 'alive', leaseUntilMs: Number.POSITIVE_INFINITY }],
-  'member-alive': ['well', 'answers again.', { seen: 'alive', leaseUntilMs: Number.POSITIVE_INFINITY }],
+  'member-alive': ['healthy', 'answers again.', { seen: 'alive', leaseUntilMs: Number.POSITIVE_INFINITY }],
   'member-failed': ['alarm', 'counts as failed.', { seen: 'failed', leaseUntilMs: null, runs: [] }],
   'member-stopped': ['', 'was stopped.', { seen: 'failed', leaseUntilMs: null, runs: [] }],
-  'lock-acquired': ['well', 'gets'],
+  'lock-acquired': ['healthy', 'gets'],
   'lock-released': ['', 'has released'],
-  'lock-lost': ['doubt', 'has lost'],
+  'lock-lost': ['warning', 'has lost'],
 };
 /** The agents of several hosts report the same event within this time. */
 const SAME_MS = 5000;

@@ -233,7 +233,7 @@ function showHosts(frame) {
     hosts[i].className = `host ${seen}`;
     hosts[i].ariaPressed = i === selected;
     hosts[i].style.setProperty('--lease', Math.min(1, leaseMs / fenceMs));
-    hosts[i].style.setProperty('--ring', leaseMs < fenceMs / 2 ? 'var(--doubt)' : 'var(--well)');
+    hosts[i].style.setProperty('--ring', leaseMs < fenceMs / 2 ? 'var(--warning)' : 'var(--healthy)');
     hosts[i].style.setProperty('--waited', { alive: 0, suspect: 1 - waitMs / failMs, failed: 1 }[seen]);
     const wanted = runs.map((name) => `chip ${name}${running.indexOf(name) < running.lastIndexOf(name) ? ' twice' : ''}`);
     if (String(wanted) !== [...chips.children].map(({ className }) => className).join())
@@ -284,7 +284,7 @@ function showHead(frame) {
             : runs === 0
               ? 'Another host starts it when it has surely ended.'
               : `A host may run services while ${majority} answer it.`;
-  const tone = runs > 1 ? 'alarm' : runs === 0 || alone || silent ? 'doubt' : 'well';
+  const tone = runs > 1 ? 'alarm' : runs === 0 || alone || silent ? 'warning' : 'healthy';
   setHead(tone, runs > 1 ? `web runs on ${on} at the same time` : `web runs ${on ? `on ${on}` : 'nowhere'}`, why);
 }
 
@@ -377,7 +377,7 @@ async function open(files) {
   story = null;
   for (const one of byId('lessons').children) one.ariaCurrent = false;
   show(outage);
-  seek((outage.lines.find(({ tone }) => tone === 'alarm' || tone === 'doubt') ?? outage.lines[0]).atMs);
+  seek((outage.lines.find(({ tone }) => tone === 'alarm' || tone === 'warning') ?? outage.lines[0]).atMs);
   say(`${outage.lines.length} events on ${outage.names.length} hosts. Click an event to see the hosts at that time.`);
 }
 
