@@ -9,7 +9,7 @@
 import { assert } from '../base/pure/assert.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';
 import type { ExitReason } from './effect.ts';
-import type { FenceReason, FenceView, AgentState } from './view.ts';
+import type { AgentState, FenceReason, FenceView } from './view.ts';
 
 export type State =
   /** The agent has no cluster. */

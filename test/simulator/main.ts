@@ -8,9 +8,9 @@ import { chosen, program, UsageError, whole } from '../support/flags.ts';
 import { coverage, playSchedule, readSchedule, STORIES } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
 import { buildPage, buildSimulation } from './page/build.ts';
-import { PARTS, runSuite } from './suite.ts';
 import { narration, run, type Settings, settingsText, told } from './run.ts';
 import { FAILOVER_DELAY_SCENES, SCENES } from './scenes/index.ts';
+import { PARTS, runSuite } from './suite.ts';
 import { serve, Workers } from './workers.ts';
 
 const HELP = `

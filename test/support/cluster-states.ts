@@ -1,18 +1,18 @@
 // Cluster states, changes and ballots for tests, with defaults. Voters are given by ordinal.
 
+import { genesis, NO_CHANGE } from '../../src/quorum/cluster-state/index.ts';
 import {
   type Assignment,
   type Ballot,
   type Change,
+  type ClusterEntry,
   type ClusterState,
   LEADER_LOCK,
   LEADER_REQUEST,
   type NodeId,
-  type ClusterEntry,
   type Session,
   type Voter,
 } from '../../src/quorum/index.ts';
-import { genesis, NO_CHANGE } from '../../src/quorum/cluster-state/index.ts';
 import { idOf, infoOf, plainIncarnation } from './members.ts';
 
 export function voterOf(ordinal: number): Voter {

@@ -1,6 +1,6 @@
 // The table that `quorate members` prints.
 
-import type { MemberJson, MembersJson, MemberReasonJson } from '../../api-types.ts';
+import type { MemberJson, MemberReasonJson, MembersJson } from '../../api-types.ts';
 import { shortDuration } from '../../base/time.ts';
 import { aligned, columnsOf, table, wrapped } from '../../cli/layout.ts';
 import { type Cell, type Colour, hasColour, type Io, widthOf } from '../../cli/output.ts';

@@ -4,10 +4,10 @@
 import { hashOfData } from '../../base/pure/hash.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
+import { type Change, type ClusterState, type EntryChange, featureLevelOf, isVoter, majorityOf } from '../cluster-state-types.ts';
+import type { LocalNode } from '../local-node.ts';
 import { type Deltas, LIMITS } from '../message.ts';
 import type { NodeOptions } from '../options.ts';
-import { type Change, type ClusterState, isVoter, featureLevelOf, majorityOf, type EntryChange } from '../cluster-state-types.ts';
-import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import { applyChange } from './change-rules.ts';
 
@@ -164,5 +164,9 @@ export class Replica {
 }
 
 function epochOf(clusterState: ClusterState): Epoch {
-  return { epoch: clusterState.epoch, voters: clusterState.voters.map((voter) => voter.id), needed: majorityOf(clusterState.voters.length) };
+  return {
+    epoch: clusterState.epoch,
+    voters: clusterState.voters.map((voter) => voter.id),
+    needed: majorityOf(clusterState.voters.length),
+  };
 }

@@ -4,10 +4,10 @@
 import type { NodeId } from '../../base/pure/ids.ts';
 import { at, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Timings } from '../../base/pure/timings.ts';
-import type { CommandResult } from '../effect.ts';
-import { type ClusterState, isVoter, majorityOf, type Session } from '../cluster-state-types.ts';
-import type { LocalNode } from '../local-node.ts';
 import type { Departure } from '../agent-state.ts';
+import { type ClusterState, isVoter, majorityOf, type Session } from '../cluster-state-types.ts';
+import type { CommandResult } from '../effect.ts';
+import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import type { ClusterComponents } from './components.ts';
 
@@ -95,7 +95,9 @@ export function prepareExit(of: Departure, self: LocalNode, components: ClusterC
 function isAwaited({ members, replica }: ClusterComponents): boolean {
   const { clusterState, voterIds } = replica;
   const hasLeft = (id: NodeId): boolean => clusterState?.sessions.find((session) => session.id === id)?.end === 'left';
-  return members.others.length > 0 || absentHost(clusterState) !== undefined || voterIds.some((id) => id !== members.own?.id && !hasLeft(id));
+  return (
+    members.others.length > 0 || absentHost(clusterState) !== undefined || voterIds.some((id) => id !== members.own?.id && !hasLeft(id))
+  );
 }
 
 /** A host that may return. */

@@ -2,8 +2,8 @@
 // changes, then all commands are stopped, and the `fenced` hooks run. lifecycle.ts asks for the next session only when all commands are dead.
 
 import type { Timings } from '../../base/pure/timings.ts';
-import { instant } from '../lease/index.ts';
 import { nameOf } from '../cluster-state-types.ts';
+import { instant } from '../lease/index.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import type { FenceReason } from '../view.ts';

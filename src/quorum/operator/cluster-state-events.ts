@@ -1,20 +1,20 @@
 // Emits events about the leader, locks and changes of the cluster state.
 
 import type { NodeId } from '../../base/pure/ids.ts';
-import type { ClusterComponents } from '../lifecycle/index.ts';
-import { byLock } from '../locks/index.ts';
 import type { Adoption } from '../cluster-state/index.ts';
 import {
   type Assignment,
-  type ClusterState,
-  LEADER_LOCK,
-  featureLevelOf,
   type ClusterEntry,
-  nameOf,
+  type ClusterState,
   entryOf,
-  sessionOf,
+  featureLevelOf,
+  LEADER_LOCK,
   type Namespace,
+  nameOf,
+  sessionOf,
 } from '../cluster-state-types.ts';
+import type { ClusterComponents } from '../lifecycle/index.ts';
+import { byLock } from '../locks/index.ts';
 import type { Step } from '../step.ts';
 import type { LeaderView } from '../view.ts';
 
@@ -76,7 +76,8 @@ export function whatChanged({ clusterState, before }: Adoption): string {
   const changes: string[] = [];
   if (failed.length > 0) changes.push(`declared failed: ${listed(failed)}`);
   if (clusterState.epoch !== before.epoch) changes.push(`voters: ${listed(clusterState.voters)}`);
-  if (clusterState.failoverDelay.version !== before.failoverDelay.version) changes.push(`failover delay: ${clusterState.failoverDelay.ms / 1000} s`);
+  if (clusterState.failoverDelay.version !== before.failoverDelay.version)
+    changes.push(`failover delay: ${clusterState.failoverDelay.ms / 1000} s`);
   if (featureLevelOf(clusterState.entries) > featureLevelOf(before.entries)) changes.push('the functions of the new version can be used');
   return changes.join('; ');
 }

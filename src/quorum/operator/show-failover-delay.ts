@@ -1,8 +1,8 @@
 // Creates the view of the failover delay for the API: what it costs, and what waits because of it (R13). It only reads.
 
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
-import type { ClusterComponents } from '../lifecycle/index.ts';
 import { type ClusterState, extraWaitOf, majorityOf } from '../cluster-state-types.ts';
+import type { ClusterComponents } from '../lifecycle/index.ts';
 import type { FailoverDelayView } from '../view.ts';
 
 export function failoverDelayOf(components: ClusterComponents, now: MonotonicMs, bootMs: number): FailoverDelayView | null {
@@ -36,7 +36,12 @@ function majorityWaitMs(clusterState: ClusterState, { self, members, vote }: Clu
 }
 
 /** The silent hosts, and when their sessions end. For a host that this process has never heard, that is the latest possible time. */
-function silentOf(clusterState: ClusterState, { self, members, timings }: ClusterComponents, waitMs: number, now: MonotonicMs): FailoverDelayView['silent'] {
+function silentOf(
+  clusterState: ClusterState,
+  { self, members, timings }: ClusterComponents,
+  waitMs: number,
+  now: MonotonicMs,
+): FailoverDelayView['silent'] {
   return clusterState.sessions.flatMap(({ id, incarnation, name, end }) => {
     const member = members.ofIncarnation(incarnation);
     if (end !== null || (member !== undefined && !members.isOverdue(member, now))) return [];

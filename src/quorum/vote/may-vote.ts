@@ -10,8 +10,8 @@
 // one asks the other voters whether they hear another process with its id, and how many disk writes
 // they remember from it. This function turns their answers into a verdict.
 
-import type { Recalled } from '../message.ts';
 import { majorityOf } from '../cluster-state-types.ts';
+import type { Recalled } from '../message.ts';
 
 export interface VoteFacts {
   readonly otherVoterCount: number;

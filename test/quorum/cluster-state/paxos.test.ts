@@ -4,12 +4,12 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { type Accept, at, type Prepare } from '../../../src/quorum/index.ts';
 import { Attempt } from '../../../src/quorum/cluster-state/index.ts';
 import { type AcceptorState, type Ballot, type Change, majorityOf } from '../../../src/quorum/cluster-state-types.ts';
+import { type Accept, at, type Prepare } from '../../../src/quorum/index.ts';
+import { ballotOf, changeOf, clusterStateOfVoters } from '../../support/cluster-states.ts';
 import { type Answer, LoneVoter } from '../../support/lone-voter.ts';
 import { idOf } from '../../support/members.ts';
-import { ballotOf, changeOf, clusterStateOfVoters } from '../../support/cluster-states.ts';
 
 type PaxosMessage =
   | { readonly kind: 'prepare' | 'accept'; readonly to: number; readonly attempt: number }

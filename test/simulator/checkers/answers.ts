@@ -46,7 +46,9 @@ export class Answers implements Checker {
       idOf: (name) => history.idOf(name, versionOf(host)),
     });
     if (wish === null) return;
-    const witnesses = wish.needsCurrentClusterState ? this.#world.hosts.filter(({ process }) => process?.node.clusterId === clusterId) : [host];
+    const witnesses = wish.needsCurrentClusterState
+      ? this.#world.hosts.filter(({ process }) => process?.node.clusterId === clusterId)
+      : [host];
     const fromVersion = Math.max(...witnesses.map(versionOf));
     const issued = { host, command, wish, fromVersion, lastVersion: Number.POSITIVE_INFINITY, refusal: null };
     history.commands.push(issued);
@@ -130,7 +132,9 @@ class History {
     this.#claims = this.#claims.filter((claim) => !due.includes(claim));
     for (const { issued, version } of due) {
       const { host, command, wish, fromVersion } = issued;
-      const clusterStates = [...this.#clusterStates.values()].filter((clusterState) => clusterState.version >= fromVersion && clusterState.version <= version);
+      const clusterStates = [...this.#clusterStates.values()].filter(
+        (clusterState) => clusterState.version >= fromVersion && clusterState.version <= version,
+      );
       if (!clusterStates.some(wish.isShownBy))
         return `${host.name} says that ${JSON.stringify(command)} is done, and no cluster state from ${fromVersion} to ${version} shows it`;
     }

@@ -64,7 +64,8 @@ export class ClusterStates implements Checker {
     chain.set(clusterState.version, added);
     this.#voters.get(cluster)![clusterState.epoch] = clusterState.voters.map(({ id }) => id);
     const before = chain.get(clusterState.version - 1);
-    if (before === undefined) return clusterState.version === 1 || chain.size === 1 ? null : `version ${clusterState.version} has no version before it`;
+    if (before === undefined)
+      return clusterState.version === 1 || chain.size === 1 ? null : `version ${clusterState.version} has no version before it`;
     return this.#step(chain, before, added);
   }
 
@@ -90,7 +91,8 @@ export class ClusterStates implements Checker {
       if (b.assignments.some((one) => one.lock === lock && one.slot === slot && one.token < token))
         return `${step} the token of ${lock} falls`;
     if (b.profile !== a.profile || b.maxVoters !== a.maxVoters) return `${step} timings or the maximum of voters change`;
-    if (b.failoverDelay.longestMs < a.failoverDelay.ms && b.failoverDelay.ms !== a.failoverDelay.ms) return `${step} the voters wait shorter at once`;
+    if (b.failoverDelay.longestMs < a.failoverDelay.ms && b.failoverDelay.ms !== a.failoverDelay.ms)
+      return `${step} the voters wait shorter at once`;
     const votersA = a.voters.map(({ id }) => id);
     const votersB = b.voters.map(({ id }) => id);
     if (votersA.join() === votersB.join()) return b.epoch === a.epoch ? null : `${step} the epoch changes and the voters do not`;

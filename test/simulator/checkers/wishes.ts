@@ -65,7 +65,8 @@ function entryWish({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>):
 }
 
 function failoverDelayWish({ ms, forMs }: Extract<Command, { kind: 'failover-delay' }>): Wish {
-  const isShownBy = ({ failoverDelay }: ClusterState): boolean => failoverDelay.ms === ms && (failoverDelay.untilS === 0) === (forMs === null);
+  const isShownBy = ({ failoverDelay }: ClusterState): boolean =>
+    failoverDelay.ms === ms && (failoverDelay.untilS === 0) === (forMs === null);
   const explains = ({ failoverDelay: old }: ClusterState, after: ClusterState): boolean => {
     const hasExpired = old.untilS !== 0 && old.revertToMs === ms && forMs === null;
     return after.failoverDelay.version === after.version && isShownBy(after) && !hasExpired;
@@ -74,7 +75,8 @@ function failoverDelayWish({ ms, forMs }: Extract<Command, { kind: 'failover-del
 }
 
 function forgetWish(id: NodeId): Wish {
-  const isShownBy = (clusterState: ClusterState): boolean => !isVoter(clusterState, id) && !clusterState.sessions.some((session) => session.id === id);
+  const isShownBy = (clusterState: ClusterState): boolean =>
+    !isVoter(clusterState, id) && !clusterState.sessions.some((session) => session.id === id);
   const explains = (before: ClusterState, after: ClusterState): boolean => {
     const session = before.sessions.find((one) => one.id === id);
     // A host that returns with a new id pushes its old session out of the cluster state.

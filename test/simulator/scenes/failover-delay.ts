@@ -19,7 +19,11 @@ export function withRandomFailoverDelay(scene: Scene): Scene {
       world.randomFailoverDelayMs = longestMs;
       scene.play(sim);
       const everyMs = Math.max(EVERY_MS, untilMs / 40);
-      for (let atMs = random.between(1500, 4000); atMs < (scene.failoverDelayUntilMs ?? 0.6 * untilMs); atMs += random.between(0, everyMs)) {
+      for (
+        let atMs = random.between(1500, 4000);
+        atMs < (scene.failoverDelayUntilMs ?? 0.6 * untilMs);
+        atMs += random.between(0, everyMs)
+      ) {
         const ms = random.chance(0.5) ? longestMs : Math.min(longestMs, FAILOVER_DELAYS_MS[random.below(FAILOVER_DELAYS_MS.length)]!);
         const forMs = random.chance(0.3) ? Math.round(random.between(1000, everyMs)) : null;
         sim.injectFault(atMs, atMs, { kind: 'failover-delay', host: random.below(world.hosts.length), ms, forMs });

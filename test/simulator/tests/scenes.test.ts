@@ -2,9 +2,9 @@
 // part of the simulation suite: npm run sim -- --suite=scenes
 
 import { expect, test } from 'vitest';
-import { LONG_SCENES } from '../suite.ts';
 import { run } from '../run.ts';
 import { SCENES } from '../scenes/index.ts';
+import { LONG_SCENES } from '../suite.ts';
 
 const NODES: Readonly<Record<string, number>> = {
   chaos: 4,
