@@ -68,7 +68,7 @@ export class Attempt {
   }
 
   /** Returns true when enough voters have promised. To remove a voter, a majority of the remaining ones has to promise, too. */
-  hearPromise(from: NodeId, promise: PromiseFrom, choose: (poll: Poll) => Change | null): boolean {
+  receivePromise(from: NodeId, promise: PromiseFrom, choose: (poll: Poll) => Change | null): boolean {
     if (this.#change !== null || !this.#voters.includes(from)) return false;
     this.#promises.set(from, promise);
     if (this.#promises.size < majorityOf(this.#voters.length)) return false;
@@ -91,7 +91,7 @@ export class Attempt {
   }
 
   /** Returns true if this acceptance decides the value. */
-  hearAccepted(from: NodeId): boolean {
+  receiveAccepted(from: NodeId): boolean {
     if (this.#phase !== 'accepting' || !this.#voters.includes(from)) return false;
     this.#acceptances.add(from);
     if (this.#acceptances.size < majorityOf(this.#voters.length)) return false;

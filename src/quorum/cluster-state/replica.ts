@@ -97,12 +97,12 @@ export class Replica {
     this.#learn(version, change, true, step);
   }
 
-  hearDeltas({ base, changes }: Deltas, step: Step): void {
+  receiveDeltas({ base, changes }: Deltas, step: Step): void {
     for (const [i, change] of changes.entries()) this.#learn(base + 1 + i, change, false, step);
   }
 
   /** Handles a complete newer cluster state, or the right one of this version. */
-  hearWhole(clusterState: ClusterState | null, step: Step): void {
+  receiveSnapshot(clusterState: ClusterState | null, step: Step): void {
     if (clusterState === null || clusterState.version < (this.newest?.version ?? 0) + Number(!this.hasDiverged)) return;
     if (!this.understands(clusterState.entries)) return step.refuse('newer-state');
     this.#adopt(clusterState, false, step);

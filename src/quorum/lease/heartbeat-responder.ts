@@ -38,7 +38,7 @@ export class HeartbeatResponder {
    * Handles a heartbeat, received directly or forwarded. Returns whether it asks for a change of the sessions. `from`: where the packet came
    * from, or null if it was forwarded. That is the current address of the member, also if the others do not know it yet. `againMs`: when this agent sends its next one.
    */
-  hear(member: ClusterMember, heartbeat: Heartbeat, stamp: Stamp, from: Address | null, againMs: number, step: Step): boolean {
+  receiveHeartbeat(member: ClusterMember, heartbeat: Heartbeat, stamp: Stamp, from: Address | null, againMs: number, step: Step): boolean {
     const { members, voteCheck, routes, renewRequests } = this.#deps;
     if (members.holds(member)) voteCheck.remember(member, heartbeat.writeCount);
     const hasNews = this.note(member, heartbeat, stamp, step.now);

@@ -43,7 +43,7 @@ export class Health {
   }
 
   /** `value`: what Patroni tells the other members about its PostgreSQL. */
-  hear(value: unknown): void {
+  update(value: unknown): void {
     this.#postgres = postgresIn(value);
   }
 

@@ -186,7 +186,7 @@ export class StandbyService implements SupervisedService {
       case 'GET /state':
         return json({ ...(await this.#state()), lease: this.#lease() });
       case 'PUT /member':
-        this.#health.hear(body.value);
+        this.#health.update(body.value);
         this.#refresh();
         return this.#ask('POST', '/v1/standby/publish', { name, value: body.value });
       case 'POST /leader/take':

@@ -105,19 +105,23 @@ class Soup {
       }
       case 'promise': {
         const wish = wishOf(said.attempt);
-        const isFixed = attempt.hearPromise(idOf(said.from), { accepted: said.accepted, reconfigDelayLeftMs: 0, leftMs: [] }, () => wish);
+        const isFixed = attempt.receivePromise(
+          idOf(said.from),
+          { accepted: said.accepted, reconfigDelayLeftMs: 0, leftMs: [] },
+          () => wish,
+        );
         if (isFixed) this.#sayToAll('accept', said.attempt);
         return;
       }
       case 'accepted':
-        if (attempt.hearAccepted(idOf(said.from))) expect(this.chosen).toContain(JSON.stringify(attempt.change));
+        if (attempt.receiveAccepted(idOf(said.from))) expect(this.chosen).toContain(JSON.stringify(attempt.change));
         return;
     }
   }
 
   #hear(to: number, message: Prepare | Accept, answer: (answer: Answer) => void): void {
     const voter = this.#voters[to]!;
-    voter.hear(message, answer);
+    voter.receive(message, answer);
     // Promises are lost, but not accepted values: with both, a value would not even be chosen.
     voter.finishWrite(at(0), this.#fault !== 'speaks-before-written' || message.kind === 'accept');
   }

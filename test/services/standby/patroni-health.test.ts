@@ -12,7 +12,7 @@ const STATE: StandbyJson = {
 function onHost(host: string, state = 'running', role = 'replica') {
   const clock = { ms: 1000 };
   const health = new Health(host, () => clock.ms);
-  const tell = (now: string, as: string, more = {}): void => health.hear(JSON.stringify({ state: now, role: as, ...more }));
+  const tell = (now: string, as: string, more = {}): void => health.update(JSON.stringify({ state: now, role: as, ...more }));
   tell(state, role);
   const pass = (ms: number, isLeading: boolean, obstacle = '') => {
     health.shown(isLeading, obstacle);
@@ -169,7 +169,7 @@ const ODD_VALUES = [
 
 test.each(ODD_VALUES)('a value that Patroni never sends is harmless: %j', (value) => {
   const { health, pass } = onHost('n1');
-  health.hear(value);
+  health.update(value);
   health.see({ ...STATE, keys: { sync: { version: 1, value: String(value) } } });
   expect(pass(0, true)).toMatchObject({ state: 'starting', reason: 'its PostgreSQL is unknown' });
 });

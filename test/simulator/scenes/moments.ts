@@ -20,12 +20,12 @@ export const unknownSession: Scene = {
     const once = (isSo: () => boolean, then: () => void): void => sim.when(world.nowMs, isSo, then);
 
     const cutOff = (): void => {
-      const hear = sim.begin({ kind: 'one-way', from: voters, to: [host] });
+      const heal = sim.begin({ kind: 'one-way', from: voters, to: [host] });
       // By then, it has asked for a session.
-      sim.at(world.nowMs + 200, () => mute(hear));
+      sim.at(world.nowMs + 200, () => mute(heal));
     };
 
-    const mute = (hear: () => void): void => {
+    const mute = (heal: () => void): void => {
       const arrive = sim.begin({ kind: 'stall', from: [host], to: voters });
       const failedMs = world.nowMs + world.timings.failMs;
       for (const voter of voters)
@@ -35,11 +35,11 @@ export const unknownSession: Scene = {
         return disk.durable?.acceptor?.promised != null && disk.durable.acceptor.version > (process?.node.clusterState?.version ?? 0);
       };
       const isDeciding = (): boolean => 2 * voters.filter(hasPromised).length > voters.length || world.nowMs > failedMs + 1500;
-      sim.at(failedMs - 1000, () => once(isDeciding, () => interrupt(hear, arrive)));
+      sim.at(failedMs - 1000, () => once(isDeciding, () => interrupt(heal, arrive)));
     };
 
     /** The proposal reaches only some voters. When they have accepted it, the host is back. */
-    const interrupt = (hear: () => void, arrive: () => void): void => {
+    const interrupt = (heal: () => void, arrive: () => void): void => {
       const { nowMs } = world;
       const proposer = voters.find((voter) => sim.host(voter).identity.id === sim.promised(voter)?.id) ?? 0;
       const missed = voters.filter((voter) => voter !== proposer && random.chance(0.5));
@@ -49,7 +49,7 @@ export const unknownSession: Scene = {
         () => voters.filter(hasAccepted).length >= voters.length - missed.length || world.nowMs > nowMs + 500,
         () => {
           sim.injectFault(world.nowMs, world.nowMs + 1000, { kind: 'loss', from: voters, to: [host], probability: random.unit() });
-          hear();
+          heal();
           arrive();
         },
       );
