@@ -35,13 +35,13 @@ export async function waiting<T>({ err }: Io, what: () => string, mostMs: number
   }
 }
 
-/** Polls `look` until it returns null. Any other result is shown as progress, and the last one is returned after a timeout. */
-export function waitFor(io: Io, mostMs: number, look: (leftMs: number) => Promise<string | null>): Promise<string | null> {
+/** Polls `check` until it returns null. Any other result is shown as progress, and the last one is returned after a timeout. */
+export function waitFor(io: Io, mostMs: number, check: (leftMs: number) => Promise<string | null>): Promise<string | null> {
   const endsAtMs = performance.now() + mostMs;
   let missing: string | null = 'asking the agent';
   const repeat = async (): Promise<string | null> => {
     for (; ; await sleep(ASK_EVERY_MS)) {
-      missing = await look(endsAtMs - performance.now());
+      missing = await check(endsAtMs - performance.now());
       if (missing === null || performance.now() + ASK_EVERY_MS >= endsAtMs) return missing;
     }
   };

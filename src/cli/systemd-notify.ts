@@ -5,7 +5,7 @@ import { execFile } from 'node:child_process';
 import { escapeText, type Io } from './output.ts';
 
 /** Messages per watchdog interval, so that up to three can fail. */
-const LOOKS = 4;
+const PINGS_PER_INTERVAL = 4;
 
 export class SystemdNotifier {
   readonly #socket: string | undefined;
@@ -29,12 +29,12 @@ export class SystemdNotifier {
     this.#tell('READY=1');
     if (this.#watchdogMs === 0) return;
     let last = progress();
-    const look = (): void => {
+    const pingWatchdog = (): void => {
       const current = progress();
       if (current !== last) this.#tell('WATCHDOG=1', ...(isStopping() ? [`EXTEND_TIMEOUT_USEC=${this.#watchdogMs * 1000}`] : []));
       last = current;
     };
-    setInterval(look, this.#watchdogMs / LOOKS).unref();
+    setInterval(pingWatchdog, this.#watchdogMs / PINGS_PER_INTERVAL).unref();
   }
 
   #tell(...state: string[]): void {

@@ -80,21 +80,21 @@ export class Timetable {
 function clockReaches(atMs: number, stop: AbortSignal, fromMs = Number.NEGATIVE_INFINITY): Promise<void> {
   return new Promise((resolve, reject) => {
     let timer: NodeJS.Timeout | undefined;
-    const look = (): void => {
+    const check = (): void => {
       clearTimeout(timer);
       const nowMs = Date.now();
       if (stop.aborted) end(() => reject(stop.reason));
       else if (nowMs >= atMs || nowMs < fromMs) end(resolve);
-      else timer = setTimeout(look, Math.min(atMs - nowMs, TIMER_MS_MAX));
+      else timer = setTimeout(check, Math.min(atMs - nowMs, TIMER_MS_MAX));
     };
     const end = (settle: () => void): void => {
       clearInterval(clock);
-      stop.removeEventListener('abort', look);
+      stop.removeEventListener('abort', check);
       settle();
     };
-    const clock = setInterval(look, CLOCK_MS).unref();
-    stop.addEventListener('abort', look);
-    look();
+    const clock = setInterval(check, CLOCK_MS).unref();
+    stop.addEventListener('abort', check);
+    check();
   });
 }
 

@@ -23,10 +23,10 @@ export class SocketWatch {
   }
 
   begin(): void {
-    this.#deps.after(this.#deps.everyMs(), () => void this.#look());
+    this.#deps.after(this.#deps.everyMs(), () => void this.#poll());
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     for (const socket of this.#deps.sockets()) if (!socket.isThere()) await this.#restore(socket);
     this.begin();
   }

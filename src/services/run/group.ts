@@ -98,7 +98,7 @@ function newCgroup(parent: string): string {
 // `$0` is the process id of `run`. If `run` is dead by now, the command is not started.
 const GATE = `read -r _ <&3 && [ "$PPID" = "$0" ] && exec "$@" 3<&-`;
 
-// The fields of a stat are explained in `look` below. Processes can fork while others are killed, so this repeats until none is left. The
+// The fields of a stat are explained in `readProcess` below. Processes can fork while others are killed, so this repeats until none is left. The
 // first round uses only builtins: under a fork bomb, no program can be started.
 const KILL = `[ "$cgroup" ] && echo 1 >"$cgroup/cgroup.kill"
 kill -s KILL -- "-$session"
@@ -266,9 +266,9 @@ class Group implements ChildGroup {
   #seen(): Seen[] {
     if (process.platform !== 'linux') return [];
     const session = this.#child.pid;
-    const inCgroup = this.#ofCgroup('cgroup.procs').split('\n').flatMap(look);
+    const inCgroup = this.#ofCgroup('cgroup.procs').split('\n').flatMap(readProcess);
     const inSession = readdirSync('/proc')
-      .flatMap(look)
+      .flatMap(readProcess)
       .filter((one) => one.session === session);
     return [...inCgroup, ...inSession];
   }
@@ -285,7 +285,7 @@ interface Seen {
   readonly isDead: boolean;
 }
 
-function look(pid: string): Seen[] {
+function readProcess(pid: string): Seen[] {
   if (!/^\d+$/.test(pid)) return [];
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');

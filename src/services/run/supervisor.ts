@@ -40,7 +40,7 @@ export interface SupervisorDependencies {
   /** This host is reset if a process survives (reset.ts). Then half of T_stop is reserved. */
   readonly orReboot?: boolean;
   /** How often the clock that includes suspend is checked, because timers stop while the machine is suspended. */
-  readonly lookEveryMs?: number;
+  readonly pollIntervalMs?: number;
   /** Tells whether the command has received this signal as well. */
   readonly probeSignal: (name: NodeJS.Signals, tell: (isSentToAll: boolean) => void) => void;
   /** A killed process still exists: it belongs to another user, or waits for a broken disk. */
@@ -56,7 +56,7 @@ type Phase = 'waiting' | 'running' | 'stopping' | 'over';
 /** The time from TERM to KILL during a planned stop. The agent renews the lease for this time. */
 export const ENDING_MS = 10_000;
 const KILL_RESERVE_MS = 100;
-const LOOK_EVERY_MS = 50;
+const POLL_INTERVAL_MS = 50;
 /** A check that is this late means that the process was stopped or suspended. Then the message does not blame the agent. */
 const STOOD_STILL_MS = 1000;
 const REAP_EVERY_MS = 5;
@@ -83,7 +83,7 @@ export class Supervisor {
   #stoppedAt: Moment | null = null;
   /** When the lease was lost. T_stop counts from then. */
   #lostAt: Moment | null = null;
-  #lookedAt: Moment | null = null;
+  #polledAt: Moment | null = null;
   #reapCount = 0;
   #cancelTimer: () => void = () => {};
 
@@ -112,7 +112,7 @@ export class Supervisor {
     this.#deadline.extend(sentAt, line.remainingMs);
     if (this.#phase === 'waiting') this.#start(line);
     if (line.mustEnd !== undefined) this.#stop({ kind: 'stopped', cause: 'lease', reason: line.mustEnd });
-    this.#look();
+    this.#poll();
   }
 
   /** The agent did not answer. The command continues until the deadline. */
@@ -135,7 +135,7 @@ export class Supervisor {
     this.#group?.signal('SIGTERM');
     // A stopped process only handles TERM after CONT.
     this.#group?.signal('SIGCONT');
-    this.#look();
+    this.#poll();
   }
 
   /** Another host has the lock, and `--if-free` does not wait. */
@@ -171,7 +171,7 @@ export class Supervisor {
     const onEnd = (end: ChildEnd): void => {
       this.#end = end;
       this.#endedAt = momentOf(this.#deps.clocks);
-      this.#look();
+      this.#poll();
     };
     const onFailure = (reason: string): void => this.#finish({ kind: 'not-started', reason });
     const onUnguarded = (reason: string): void => this.lost(reason);
@@ -184,7 +184,7 @@ export class Supervisor {
     }
   }
 
-  readonly #look = (): void => {
+  readonly #poll = (): void => {
     this.#cancelTimer();
     if (this.#phase === 'waiting' || this.#phase === 'over') return;
     if (this.#end !== null && this.#group?.isGone() === true) {
@@ -194,19 +194,19 @@ export class Supervisor {
     this.#group?.prolong();
     if (this.#phase === 'running') {
       const leftMs = this.#deadline.leftMs;
-      const unseenMs = this.#lookedAt === null ? 0 : elapsedMs(this.#lookedAt, this.#deps.clocks);
-      this.#lookedAt = momentOf(this.#deps.clocks);
+      const unseenMs = this.#polledAt === null ? 0 : elapsedMs(this.#polledAt, this.#deps.clocks);
+      this.#polledAt = momentOf(this.#deps.clocks);
       if (this.#endedAt !== null) {
         // Kill the processes that the command has left behind.
         if (leftMs <= 0 || elapsedMs(this.#endedAt, this.#deps.clocks) >= LINGER_MS) this.#group?.signal('SIGKILL');
         this.#armReaping();
       } else if (leftMs <= 0) this.lost(this.#silence ?? outdated(unseenMs));
-      else this.#arm(Math.min(leftMs, this.#deps.lookEveryMs ?? LOOK_EVERY_MS));
+      else this.#arm(Math.min(leftMs, this.#deps.pollIntervalMs ?? POLL_INTERVAL_MS));
       return;
     }
     const leftMs = this.#untilKillMs();
     if (leftMs > 0) {
-      this.#arm(Math.min(leftMs, this.#end === null ? LOOK_EVERY_MS : REAP_EVERY_MS));
+      this.#arm(Math.min(leftMs, this.#end === null ? POLL_INTERVAL_MS : REAP_EVERY_MS));
       return;
     }
     this.#group?.signal('SIGKILL');
@@ -217,7 +217,7 @@ export class Supervisor {
   #armReaping(): void {
     this.#reapCount += 1;
     if (this.#reapCount === STUCK_AFTER) this.#deps.onStuck();
-    this.#arm(Math.min(LOOK_EVERY_MS, REAP_EVERY_MS * Math.ceil(this.#reapCount / 20)));
+    this.#arm(Math.min(POLL_INTERVAL_MS, REAP_EVERY_MS * Math.ceil(this.#reapCount / 20)));
   }
 
   #untilKillMs(): number {
@@ -232,7 +232,7 @@ export class Supervisor {
   }
 
   #arm(ms: number): void {
-    this.#cancelTimer = this.#deps.after(Math.max(1, ms), this.#look);
+    this.#cancelTimer = this.#deps.after(Math.max(1, ms), this.#poll);
   }
 
   #finish(result: RunResult): void {

@@ -16,7 +16,7 @@ import type { ChildGroup, ChildHooks } from '../run/group.ts';
 import type { KernelFence } from '../run/kernel-fence.ts';
 import { LeaseLink } from '../run/lease-link.ts';
 import { type RunResult, Supervisor } from '../run/supervisor.ts';
-import { KILL_RESERVE_MS, LOOK_EVERY_MS, type ServiceDependencies } from '../service.ts';
+import { KILL_RESERVE_MS, POLL_INTERVAL_MS, type ServiceDependencies } from '../service.ts';
 import type { ServiceFile } from '../service-file.ts';
 import { SLICE_VARIABLE } from '../systemd/containers.ts';
 import { dropLease, LeaseUnit } from '../systemd/lease-unit.ts';
@@ -73,7 +73,7 @@ export class LeaderLease {
       graceMs: stopMs,
       killReserveMs: KILL_RESERVE_MS,
       orReboot,
-      lookEveryMs: LOOK_EVERY_MS,
+      pollIntervalMs: POLL_INTERVAL_MS,
       probeSignal: (_, tell) => tell(false),
       onStuck: () => log(`${name}: a killed process lives on, so this host cannot continue. It may wait for a disk`),
       start: (held, hooks) => {

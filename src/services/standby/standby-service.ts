@@ -21,7 +21,7 @@ import { type StandbyAnswer, StandbySocket } from './socket.ts';
 
 /** Longer than Patroni waits for an answer. */
 const ANSWER_MS = 20_000;
-const LOOK_EVERY_MS = 5000;
+const POLL_INTERVAL_MS = 5000;
 const FOR_MS = { min: 2000, max: 300_000 };
 /** Patroni sends a request at least every ten seconds. */
 const SILENT_MS = 15_000;
@@ -90,7 +90,7 @@ export class StandbyService implements SupervisedService {
     const timer = setInterval(() => {
       this.#refresh();
       void this.#endPause();
-    }, LOOK_EVERY_MS);
+    }, POLL_INTERVAL_MS);
     await closed;
     // The unit needs the socket to hand over.
     this.#lead?.stop(signal.reason);

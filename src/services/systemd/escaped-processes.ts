@@ -21,11 +21,11 @@ export function markOf(service: string): number {
  * How often to search for marked processes. There is a limit, because any user can give the mark to new processes, or to one that survives
  * SIGKILL while it waits for FUSE. A killed process executes nothing, and later searches find the children that it has just started.
  */
-const LOOKS = 5;
+const SCANS_MAX = 5;
 
 export class Strays {
   readonly #service: string;
-  #looks = 0;
+  #scanCount = 0;
 
   constructor(service: string) {
     this.#service = service;
@@ -41,8 +41,8 @@ export class Strays {
         // It has just ended.
       }
     }
-    this.#looks = found.length > 0 && this.#looks < LOOKS ? this.#looks + 1 : 0;
-    return this.#looks > 0;
+    this.#scanCount = found.length > 0 && this.#scanCount < SCANS_MAX ? this.#scanCount + 1 : 0;
+    return this.#scanCount > 0;
   }
 }
 
