@@ -26,18 +26,18 @@ export class SystemdNotifier {
    */
   started(progress: () => number, isStopping: () => boolean): void {
     if (this.#socket === undefined) return;
-    this.#tell('READY=1');
+    this.#notify('READY=1');
     if (this.#watchdogMs === 0) return;
     let last = progress();
     const pingWatchdog = (): void => {
       const current = progress();
-      if (current !== last) this.#tell('WATCHDOG=1', ...(isStopping() ? [`EXTEND_TIMEOUT_USEC=${this.#watchdogMs * 1000}`] : []));
+      if (current !== last) this.#notify('WATCHDOG=1', ...(isStopping() ? [`EXTEND_TIMEOUT_USEC=${this.#watchdogMs * 1000}`] : []));
       last = current;
     };
     setInterval(pingWatchdog, this.#watchdogMs / PINGS_PER_INTERVAL).unref();
   }
 
-  #tell(...state: string[]): void {
+  #notify(...state: string[]): void {
     const env = { PATH: process.env.PATH, NOTIFY_SOCKET: this.#socket };
     execFile('systemd-notify', state, { env }, (error, _, reason) => {
       if (error === null) return;

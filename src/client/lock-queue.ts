@@ -7,7 +7,7 @@ type OnWait = ObtainOptions['onWait'];
 
 export interface Place {
   /** Tells all requests in the queue why they wait. */
-  readonly tell: OnWait;
+  readonly notify: OnWait;
   /** The request no longer waits. Can be called again. */
   readonly leave: () => void;
 }
@@ -20,20 +20,20 @@ interface Request {
 interface Queue {
   /** The oldest is first. */
   readonly requests: Set<Request>;
-  told: Parameters<OnWait> | null;
+  lastNotice: Parameters<OnWait> | null;
 }
 
 const queues = new Map<string, Queue>();
 
 /** Resolves when all earlier requests with the same key have left, or when `giveUp` aborts. */
 export async function lineUp(key: string, onWait: OnWait, giveUp: AbortSignal): Promise<Place> {
-  const queue: Queue = queues.get(key) ?? { requests: new Set(), told: null };
+  const queue: Queue = queues.get(key) ?? { requests: new Set(), lastNotice: null };
   queues.set(key, queue);
   const request: Request = { onWait, begin: () => {} };
   const isFirst = queue.requests.size === 0;
   queue.requests.add(request);
   if (!isFirst && !giveUp.aborted) {
-    if (queue.told !== null) onWait(...queue.told);
+    if (queue.lastNotice !== null) onWait(...queue.lastNotice);
     await new Promise<void>((resolve) => {
       request.begin = () => {
         giveUp.removeEventListener('abort', request.begin);
@@ -43,8 +43,8 @@ export async function lineUp(key: string, onWait: OnWait, giveUp: AbortSignal): 
     });
   }
   return {
-    tell: (...wait) => {
-      queue.told = wait;
+    notify: (...wait) => {
+      queue.lastNotice = wait;
       for (const one of queue.requests) one.onWait(...wait);
     },
     leave: () => {

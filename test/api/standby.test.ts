@@ -20,7 +20,7 @@ async function served(shared: typeof SHARED | null = SHARED) {
     keys: { read: () => shared, write },
     values: {
       read: () => MEMBERS,
-      tell: async (...all: unknown[]) => {
+      publish: async (...all: unknown[]) => {
         told.push(all);
         return { kind: 'done' } as const;
       },

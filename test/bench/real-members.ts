@@ -10,7 +10,7 @@ import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
 import { median } from '../simulator/membership/figures.ts';
 import { type AgentProcess, Fleet } from '../support/agents.ts';
-import { type Told, watchEvents } from '../support/event-watch.ts';
+import { type ReportedEvent, watchEvents } from '../support/event-watch.ts';
 import { Netlab, netlabObstacle } from '../support/netlab/index.ts';
 import { until } from '../support/until.ts';
 import { say } from './say.ts';
@@ -86,7 +86,7 @@ function quorateAgents(net: Netlab): Agents {
   writeFileSync(keyFile, randomBytes(32).toString('base64'), { mode: 0o600 });
   const flags = ['--role', 'gossip', '--join', `${net.addressOf(1)}:${PORT}`, '--key-file', keyFile];
   const agents = new Map<number, AgentProcess>();
-  const told: Told[] = [];
+  const told: ReportedEvent[] = [];
   return {
     async start(host) {
       const agent = await fleet.start({ name: `n${host}`, flags, bind: `${net.addressOf(host)}:${PORT}`, via: net.onHost(host) });

@@ -195,5 +195,5 @@ test('a host survives the loss of a voter, long after another one has refused th
   const sinceMs = cluster.scheduler.nowMs;
   voters.find((one) => one !== proposer)!.driver.halt();
   cluster.pass(10_000);
-  expect(cluster.told(host, 'fenced', sinceMs)).toStrictEqual([]);
+  expect(cluster.eventTimes(host, 'fenced', sinceMs)).toStrictEqual([]);
 });

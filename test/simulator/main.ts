@@ -8,7 +8,7 @@ import { chosen, program, UsageError, whole } from '../support/flags.ts';
 import { coverage, playSchedule, readSchedule, STORIES } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
 import { buildPage, buildSimulation } from './page/build.ts';
-import { narration, run, type Settings, settingsText, told } from './run.ts';
+import { describeViolation, narration, run, type Settings, settingsText } from './run.ts';
 import { FAILOVER_DELAY_SCENES, SCENES } from './scenes/index.ts';
 import { PARTS, runSuite } from './suite.ts';
 import { serve, Workers } from './workers.ts';
@@ -145,7 +145,7 @@ function playOne(settings: Settings, isNarrated: boolean): boolean {
   for (const fault of report.faults) say(`  ${fault}`);
   say(`${report.nodes} nodes, ${report.untilMs / 1000} virtual seconds, ${report.traceCount} things happened`);
   say(`trace ${report.traceHash}`);
-  return conclude(told(report));
+  return conclude(describeViolation(report));
 }
 
 async function playMany(settings: Settings, runs: number, workers: Workers): Promise<boolean> {

@@ -5,7 +5,7 @@ import { fileURLToPath } from 'node:url';
 import { parentPort, Worker } from 'node:worker_threads';
 import { explore } from './explore/index.ts';
 import { hunt, plant } from './hunt.ts';
-import { run, type Settings, told } from './run.ts';
+import { describeViolation, run, type Settings } from './run.ts';
 
 /** The functions that a worker can call. Their arguments and results are plain data. */
 const TASKS = { playSeeds, hunt, explore, plant };
@@ -79,7 +79,7 @@ function playSeeds(settings: Settings, count = 1, untilMs = Number.POSITIVE_INFI
   let sum: Sum = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
   for (let i = 0; i < count && Date.now() < untilMs && sum.problem.length === 0; i++) {
     const report = run({ ...settings, seed: settings.seed + i });
-    sum = added(sum, { runs: 1, virtualMs: report.untilMs, faultCount: report.faults.length, problem: told(report) });
+    sum = added(sum, { runs: 1, virtualMs: report.untilMs, faultCount: report.faults.length, problem: describeViolation(report) });
   }
   return sum;
 }

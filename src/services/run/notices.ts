@@ -39,13 +39,13 @@ export class Notices {
     this.last = short;
     this.lastHint = isFailure ? reason.hint : null;
     this.discard();
-    const tell = (): void => {
+    const print = (): void => {
       const hint = isFailure ? `  → ${escapeText(suggested(this.#line, reason.hint))}\n` : this.#advice;
       if (!isFailure) this.#advice = '';
       this.#io.err.write(`quorate: waiting: ${words.split('\n').map(escapeText).join('\n')}\n${hint}`);
     };
-    if (isBrief) this.#timer = setTimeout(tell, DECIDED_WITHIN_MS);
-    else tell();
+    if (isBrief) this.#timer = setTimeout(print, DECIDED_WITHIN_MS);
+    else print();
   }
 
   /** Drops a reason that was not printed yet. */

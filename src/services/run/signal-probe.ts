@@ -11,14 +11,14 @@ const SIGNALS_APART_MS = 50;
 export class SignalProbe {
   #process = start();
 
-  /** Call this for each signal. `tell` is called with whether the command has received it, too. */
-  ask(name: NodeJS.Signals, tell: (isSentToAll: boolean) => void): void {
+  /** Call this for each signal. `onResult` is called with whether the command has received it, too. */
+  ask(name: NodeJS.Signals, onResult: (isSentToAll: boolean) => void): void {
     setTimeout(() => {
       // After a pause of this process, its timers run before it hears of the death.
       setImmediate(() => {
         const isSentToAll = this.#process.signalCode === name;
         if (isSentToAll) this.#process = start();
-        tell(isSentToAll);
+        onResult(isSentToAll);
       });
     }, SIGNALS_APART_MS);
   }

@@ -42,7 +42,7 @@ export interface SupervisorDependencies {
   /** How often the clock that includes suspend is checked, because timers stop while the machine is suspended. */
   readonly pollIntervalMs?: number;
   /** Tells whether the command has received this signal as well. */
-  readonly probeSignal: (name: NodeJS.Signals, tell: (isSentToAll: boolean) => void) => void;
+  readonly probeSignal: (name: NodeJS.Signals, onResult: (isSentToAll: boolean) => void) => void;
   /** A killed process still exists: it belongs to another user, or waits for a broken disk. */
   readonly onStuck: () => void;
   readonly onResult: (result: RunResult) => void;

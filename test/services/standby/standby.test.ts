@@ -84,7 +84,7 @@ async function start({ isHeld = true, file = FILE as ServiceFile, earlier = null
             return { kind: 'done', version: 10 };
           },
         },
-        values: { read: () => [], tell: async () => ({ kind: 'done' }) },
+        values: { read: () => [], publish: async () => ({ kind: 'done' }) },
       },
     },
   });

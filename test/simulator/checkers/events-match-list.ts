@@ -30,7 +30,7 @@ export class EventsMatchList implements Checker {
     this.#replayed[host.index] = new Map();
   }
 
-  told(host: Host, event: CoreEvent): null {
+  onEvent(host: Host, event: CoreEvent): null {
     if (!('id' in event)) return null;
     const replayed = this.#replayed[host.index]!;
     const state = STATE_AFTER[event.type];

@@ -9,7 +9,7 @@ function quorateCount({ hosts }: World): number {
 }
 
 test.each([3, 5, 8])('a pause of the whole machine causes no failure: seed %i', (seed) => {
-  const { world, told } = bareCluster(seed, 24, 7);
+  const { world, eventsOfType } = bareCluster(seed, 24, 7);
   world.scheduler.at(20_000, () => {
     for (const host of world.hosts) host.pause();
   });
@@ -18,7 +18,7 @@ test.each([3, 5, 8])('a pause of the whole machine causes no failure: seed %i', 
   });
   world.run(35_000);
   expect(quorateCount(world)).toBe(24);
-  expect(told('member-failed')).toStrictEqual([]);
+  expect(eventsOfType('member-failed')).toStrictEqual([]);
   let sent = 0;
   world.links.onSent = () => (sent += 1);
   world.run(37_000);
@@ -27,7 +27,7 @@ test.each([3, 5, 8])('a pause of the whole machine causes no failure: seed %i', 
 });
 
 test('an agent with slow answers does not become quorate until they are fast enough', () => {
-  const { world, told } = bareCluster(1, 3, 0);
+  const { world, eventsOfType } = bareCluster(1, 3, 0);
   // A round trip takes more than half of a lease.
   world.links.extraMs = (from, to, kind) => (kind === 'datagram' && world.nowMs < 20_000 && (from === 2 || to === 2) ? 850 : 0);
   for (const name of ['n1', 'n2', 'n3'])
@@ -36,5 +36,5 @@ test('an agent with slow answers does not become quorate until they are fast eno
   expect(quorateCount(world)).toBe(2);
   world.run(21_500);
   expect(quorateCount(world)).toBe(3);
-  expect(told('fenced')).toStrictEqual([]);
+  expect(eventsOfType('fenced')).toStrictEqual([]);
 });

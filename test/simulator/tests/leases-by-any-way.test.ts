@@ -9,13 +9,13 @@ const CUT = null;
 type Way = (from: number, to: number, nowMs: number) => number | null;
 
 function fencesOf(members: number, voters: number, way: Way, play: (sim: Simulation) => void = () => {}): number {
-  const { sim, world, told } = bareCluster(1, members, voters);
+  const { sim, world, eventsOfType } = bareCluster(1, members, voters);
   world.links.extraMs = (from, to) => way(from, to, world.nowMs);
   play(sim);
   world.run(40_000);
   expect(world.violation).toBeNull();
   // A cut at 5 s may cost a lease at once. After that, all leases must hold.
-  return told('fenced', 15_000).length;
+  return eventsOfType('fenced', 15_000).length;
 }
 
 /** After five seconds, the last of five hosts has these delays: to the first one, and to the others. */
