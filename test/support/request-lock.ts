@@ -17,7 +17,7 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
   let id = '';
   const ended = async (): Promise<void> => void (await client.request('POST', '/v1/lease/ended', { client: id }));
   const since = new Promise<number>((resolve, reject) => {
-    const follow = async (): Promise<void> => {
+    const readLines = async (): Promise<void> => {
       const lines = client.lease('lock', null, closing.signal, { reports: true, lock: { name, slots: 1, priority: 0 } });
       for await (const line of lines) {
         id = line.client;
@@ -27,7 +27,7 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
         if (line.type !== 'wait') await client.request('POST', '/v1/lease/renew', { client: id });
       }
     };
-    follow().then(() => reject(new Error(`${name} was not granted`)), reject);
+    readLines().then(() => reject(new Error(`${name} was not granted`)), reject);
   });
   // A client that has left gets no lock.
   since.catch(() => {});

@@ -1,4 +1,4 @@
-// The key ring of a running agent. Each change is written to disk before it takes effect. Only `follow` continues if that write fails.
+// The key ring of a running agent. Each change is written to disk before it takes effect. Only `useClusterKey` continues if that write fails.
 
 import { OperationalError } from '../../base/errors.ts';
 import { KEYS_MAX, keyIdText, parseKeyId, type Ring, type RingKey } from '../../network/encryption/index.ts';
@@ -57,7 +57,7 @@ export class KeyManager {
   }
 
   /** Uses the key that the cluster has chosen, even if it cannot be written to disk: after a restart, the cluster state contains it again. */
-  async follow(id: number): Promise<void> {
+  async useClusterKey(id: number): Promise<void> {
     await this.#turnTo((ring) => ring.use(id, Date.now()), 'the cluster state names it', { mustBeWritten: false });
   }
 

@@ -35,7 +35,7 @@ export async function writeChanges(
   const file = new GeneratedFile(path, command, (message) => say(io, message));
   const warn = warnOnce(io);
   const done = new AbortController();
-  const follow = async (): Promise<void> => {
+  const consumeUpdates = async (): Promise<void> => {
     for await (const { list, isStale } of listUpdates(agent, filter, done.signal)) {
       // The web servers are probably fine, so the last file is a better guess than an empty one.
       if (isStale) {
@@ -48,7 +48,7 @@ export async function writeChanges(
     }
   };
   try {
-    await Promise.race([follow(), file.keepCurrent(done.signal)]);
+    await Promise.race([consumeUpdates(), file.keepCurrent(done.signal)]);
   } finally {
     done.abort();
   }

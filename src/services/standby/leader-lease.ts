@@ -126,7 +126,7 @@ export class LeaderLease {
         if (!mayFollow) this.#giveUp(notHeld(reason, line));
       },
     });
-    this.#link.follow().catch((error: Error) => this.#giveUp({ problem: 'refused', reason: error.message }));
+    this.#link.run().catch((error: Error) => this.#giveUp({ problem: 'refused', reason: error.message }));
     // A resumed lease needs no timeout: it ends with the deadline of its lease unit.
     if (resumed === null)
       after(DECIDED_MS, () => this.#giveUp({ problem: 'not-confirmed', reason: `${name} did not get ready to lead here in time` }));
@@ -145,8 +145,8 @@ export class LeaderLease {
   }
 
   /** Call this before you answer the unit: if it has restarted, it must not hear that it leads until it is fenced again. */
-  async followUnit(): Promise<void> {
-    const covering = this.#primary?.followCgroup();
+  async ensureUnitFenced(): Promise<void> {
+    const covering = this.#primary?.ensureCgroupFenced();
     if (covering != null) await Promise.race([covering, this.result]);
   }
 
@@ -266,7 +266,7 @@ class Primary implements ChildGroup {
    * can't fence the slice instead: lifting that fence for the next standby would also release the
    * packets that a killed leader has left behind. Returns null if there is nothing to wait for.
    */
-  followCgroup(): Promise<void> | null {
+  ensureCgroupFenced(): Promise<void> | null {
     if (this.#covering !== null) return this.#covering;
     // After the lead, a new cgroup belongs to a standby.
     if (this.#phase === 'killed' || this.#phase === 'given-back' || this.#hooks.leaseMs() <= 0) return null;
@@ -338,7 +338,7 @@ class Primary implements ChildGroup {
   }
 
   prolong(): void {
-    this.followCgroup()?.catch(({ message }: Error) => this.#hooks.onFailure(message));
+    this.ensureCgroupFenced()?.catch(({ message }: Error) => this.#hooks.onFailure(message));
     this.#kernelFence.extend(this.#cgroup, this.#hooks.leaseMs);
     this.#lease.extend();
   }

@@ -178,7 +178,7 @@ export class StandbyService implements SupervisedService {
   /** Answers a request of the unit. */
   async #answer(method: string, path: string, body: Body): Promise<StandbyAnswer> {
     this.#askedAtMs = performance.now();
-    await this.#lead?.followUnit();
+    await this.#lead?.ensureUnitFenced();
     const { name } = this.file;
     const [, key] = /^\/keys\/([a-z]+)$/.exec(path) ?? [];
     if (method === 'PUT' && key !== undefined) return this.#ask('POST', '/v1/standby/write', { ...body, name, key });
