@@ -38,7 +38,7 @@ export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): T
       other.rank === 'settings' ||
       (other.rank === 'stored' && tag.rank !== 'stored') ||
       (other.rank === 'admin' && tag.rank === 'application' && other.value !== tag.value);
-    if (isOutranked) return takenBy(other);
+    if (isOutranked) return tagTakenRefusal(other);
   }
   return null;
 }
@@ -54,13 +54,13 @@ export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): 
 /** The caller has no tag of this name to remove. */
 export function refuseRemoval(name: string, existing: readonly TagEntry[]): TagRefusal {
   const other = existing.find((entry) => entry.name === name);
-  if (other !== undefined) return takenBy(other);
+  if (other !== undefined) return tagTakenRefusal(other);
   const names = [...new Set(existing.map((entry) => entry.name))];
   const hint = names.length === 0 ? 'this host has no tags' : didYouMean(name, names);
   return { code: 'no-such-tag', message: `this host has no tag ${JSON.stringify(name.slice(0, 80))}`, hint };
 }
 
-function takenBy({ name, rank }: TagEntry): TagRefusal {
+function tagTakenRefusal({ name, rank }: TagEntry): TagRefusal {
   const code = 'tag-taken';
   if (rank === 'settings')
     return { code, message: `the tag ${name} comes from the agent's settings`, hint: 'change it there, then: systemctl reload quorate' };

@@ -190,7 +190,7 @@ export class StandbyService implements SupervisedService {
         this.#refresh();
         return this.#ask('POST', '/v1/standby/publish', { name, value: body.value });
       case 'POST /leader/take':
-        return json({ ...(await this.#take(body)), lease: this.#lease() });
+        return json({ ...(await this.#acquire(body)), lease: this.#lease() });
       case 'POST /leader/keep':
         this.#mustLead().keep(signIn(body));
         this.#leadMs = LEAD_MS.min;
@@ -215,7 +215,7 @@ export class StandbyService implements SupervisedService {
   }
 
   /** Gets the lock now, or throws an HttpError. */
-  async #take({ if: versions = {} }: Body): Promise<StandbyJson> {
+  async #acquire({ if: versions = {} }: Body): Promise<StandbyJson> {
     const expected = Object.entries(Object(versions));
     if (!expected.every(([, version]) => Number.isSafeInteger(version)))
       throw new HttpError(400, 'invalid-body', '`if` has a wrong value', 'for example: {"if":{"sync":812}}, or 0 if there is no such key');
