@@ -49,7 +49,7 @@ export class Workers {
   async playSeeds(settings: Settings, runs: number, untilMs = Number.POSITIVE_INFINITY): Promise<Sum> {
     let next = 0;
     let sum: Sum = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
-    const keepOn = async (): Promise<void> => {
+    const runBatches = async (): Promise<void> => {
       while (next < runs && Date.now() < untilMs && sum.problem.length === 0) {
         const from = next;
         next += BATCH;
@@ -58,7 +58,7 @@ export class Workers {
         sum = added(sum, part);
       }
     };
-    await Promise.all(this.#threads.map(keepOn));
+    await Promise.all(this.#threads.map(runBatches));
     return sum;
   }
 

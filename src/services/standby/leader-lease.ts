@@ -165,7 +165,7 @@ export class LeaderLease {
     if (this.#isConfirmed) return this.remainingMs > 0;
     if (this.#primary === null || this.#primary.remainingMs === 0) return false;
     this.#isConfirmed = true;
-    this.#primary.keep(this.#leadMs);
+    this.#primary.keepAlive(this.#leadMs);
     writeFileSync(clientFile(this.#file.name), this.#link.clientId ?? '');
     return true;
   }
@@ -176,8 +176,8 @@ export class LeaderLease {
   }
 
   /** A sign of life of the leading unit. `forMs`: the time until the next one is due. Null: never, for example while Patroni is paused. */
-  keep(forMs: number | null): void {
-    this.#primary?.keep(forMs);
+  keepAlive(forMs: number | null): void {
+    this.#primary?.keepAlive(forMs);
   }
 
   /** The unit has said that it leads without further signs of life, for example because Patroni is paused. */
@@ -258,7 +258,7 @@ class Primary implements ChildGroup {
     this.#signFile = join(RUN_DIR, name, 'sign');
     // An earlier supervisor may have known that no sign is needed.
     const forMs = readText(this.#signFile);
-    this.keep(forMs === 'not needed' ? null : leadMs);
+    this.keepAlive(forMs === 'not needed' ? null : leadMs);
   }
 
   /**
@@ -290,7 +290,7 @@ class Primary implements ChildGroup {
     return readText(this.#signFile) === 'not needed';
   }
 
-  keep(forMs: number | null): void {
+  keepAlive(forMs: number | null): void {
     clearTimeout(this.#timer);
     const sign = forMs === null ? 'not needed' : '';
     if (sign !== readText(this.#signFile)) writeFileSync(this.#signFile, sign);

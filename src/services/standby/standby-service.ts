@@ -142,7 +142,7 @@ export class StandbyService implements SupervisedService {
     const state = await this.#state().catch(() => null);
     // Patroni may have returned in the meantime.
     const isSilent = performance.now() - this.#askedAtMs > SILENT_MS;
-    if (isSilent && state?.keys.config !== undefined && !this.#health.isPaused) lead.keep(LEAD_MS.min);
+    if (isSilent && state?.keys.config !== undefined && !this.#health.isPaused) lead.keepAlive(LEAD_MS.min);
   }
 
   /** Why this host must not lead, or null. */
@@ -192,7 +192,7 @@ export class StandbyService implements SupervisedService {
       case 'POST /leader/take':
         return json({ ...(await this.#acquire(body)), lease: this.#lease() });
       case 'POST /leader/keep':
-        this.#mustLead().keep(signIn(body));
+        this.#mustLead().keepAlive(signIn(body));
         this.#leadMs = LEAD_MS.min;
         return json(this.#lease());
       case 'POST /leader/release':
