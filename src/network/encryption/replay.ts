@@ -14,7 +14,7 @@ export class SeenNumbers {
   }
 
   /** Returns false if the packet was seen before, or is too old to know. */
-  note(number: number): boolean {
+  accept(number: number): boolean {
     const newest = this.#newest;
     if (number <= newest[this.#smallestAt]! || newest.includes(number)) return false;
     newest[this.#smallestAt] = number;

@@ -41,7 +41,7 @@ export class HeartbeatResponder {
   receiveHeartbeat(member: ClusterMember, heartbeat: Heartbeat, stamp: Stamp, from: Address | null, againMs: number, step: Step): boolean {
     const { members, voteCheck, routes, renewRequests } = this.#deps;
     if (members.holds(member)) voteCheck.remember(member, heartbeat.writeCount);
-    const hasNews = this.note(member, heartbeat, stamp, step.now);
+    const hasNews = this.recordHeartbeat(member, heartbeat, stamp, step.now);
     const knowsRequests = renewRequests(member, heartbeat.requestsHash, step.now);
     const ack = this.ack(member, heartbeat, stamp, { isDirect: from !== null, againMs, knowsRequests }, step.now);
     if (ack !== null) routes.toMember(member.id, ack, step, from ?? member.info.address);
@@ -49,7 +49,7 @@ export class HeartbeatResponder {
   }
 
   /** Stores what a heartbeat says, unless a newer one has arrived. Returns whether it asks for a change of the sessions. */
-  note(
+  recordHeartbeat(
     member: ClusterMember,
     { mayGetVote, isStable, wantsSession, session }: Heartbeat,
     { counter, stateVersion }: Stamp,

@@ -67,12 +67,12 @@ export class Health {
       .flatMap((names) => (typeof names === 'string' ? names.split(',') : []))
       .filter((name) => NAME_PATTERN.test(name) && !running.some(({ host }) => host === name))
       .slice(0, NAMES_MAX);
-    this.#note('leaderless', leader === null && isCreated);
-    this.#note('detached', leader !== null && leader.host !== this.#host && this.#postgres?.isFollowing === false);
-    this.#note('unset', isCreated && keys.config === undefined);
-    this.#note('alone', others.length > 0 && !running.some(({ host }) => host !== this.#host));
+    this.#trackCondition('leaderless', leader === null && isCreated);
+    this.#trackCondition('detached', leader !== null && leader.host !== this.#host && this.#postgres?.isFollowing === false);
+    this.#trackCondition('unset', isCreated && keys.config === undefined);
+    this.#trackCondition('alone', others.length > 0 && !running.some(({ host }) => host !== this.#host));
     // Without synchronous replication, Patroni does not write the key `sync`.
-    this.#note('unsynced', sync.leader === this.#host && !sync.sync_standby);
+    this.#trackCondition('unsynced', sync.leader === this.#host && !sync.sync_standby);
   }
 
   /** `obstacle`: why this host cannot lead, or an empty text. */
@@ -89,8 +89,8 @@ export class Health {
       if (!isRunning || !isPrimary) return { ...calm, state: 'starting', reason: `its PostgreSQL is ${state}` };
       return { ...calm, state: 'running', warning: calm.warning || this.#whyAlone() };
     }
-    this.#note('obstacle', obstacle !== '');
-    this.#note('down', postgres?.isRunning === false);
+    this.#trackCondition('obstacle', obstacle !== '');
+    this.#trackCondition('down', postgres?.isRunning === false);
     if (this.#lasts('obstacle')) return { ...calm, state: 'invalid', reason: obstacle };
     if (postgres === null) return { ...calm, state: 'waiting' };
     if (this.#lasts('down')) {
@@ -120,7 +120,7 @@ export class Health {
     return `Start ${names}, which can have the last writes. To continue without them: patronictl failover --candidate ${this.#host}`;
   }
 
-  #note(what: string, isTrue: boolean): void {
+  #trackCondition(what: string, isTrue: boolean): void {
     if (!isTrue) this.#since.delete(what);
     else if (!this.#since.has(what)) this.#since.set(what, this.#nowMs());
   }
