@@ -12,7 +12,7 @@ const CLEAR_LINE = '\r\u001b[K';
 let isShown = false;
 
 /** Prints a sentence for the user, above the progress line. */
-export function say({ err }: Io, sentence: string): void {
+export function printNotice({ err }: Io, sentence: string): void {
   err.write(`${isShown ? CLEAR_LINE : ''}${escapeText(sentence)}\n`);
 }
 

@@ -79,29 +79,29 @@ async function play(given: Given, workers: Workers): Promise<boolean> {
   const runs = given.runs === undefined ? null : whole('runs', given.runs, 1, RUNS_MAX);
   if (given.suite === true) {
     const seconds = whole('seconds', given.seconds ?? '60', 1, 86_400);
-    return runSuite(chosen('suite', given.parts, PARTS), { seed, seconds }, workers, say);
+    return runSuite(chosen('suite', given.parts, PARTS), { seed, seconds }, workers, print);
   }
   if (given.page !== undefined) {
-    say('building the page, which takes about half a minute …');
+    print('building the page, which takes about half a minute …');
     mkdirSync(dirname(given.page), { recursive: true });
     writeFileSync(given.page, await buildPage(await buildSimulation()));
-    say(`wrote ${given.page}: open it in a browser`);
+    print(`wrote ${given.page}: open it in a browser`);
     return true;
   }
   if (given.explore !== undefined) return exploreStories(given.explore, seed, given, workers);
   if (given.mutate === 'list') {
     // Only the names, for shell loops, without mutants that remove no rule.
-    for (const { name, by } of MUTANTS) if (by !== null) say(name);
+    for (const { name, by } of MUTANTS) if (by !== null) print(name);
     return true;
   }
   if (given.mutate !== undefined) {
     const { isCaught, words } = await workers.do('hunt', mutantOf(given.mutate));
-    for (const line of words) say(line);
+    for (const line of words) print(line);
     return isCaught;
   }
   const [scene] = named('scene', given.scene ?? 'chaos', [...SCENES, ...FAILOVER_DELAY_SCENES]);
   const settings = { seed, scene: scene!, nodes, untilMs: given.until === undefined ? null : duration(given.until) };
-  say(`sim ${settingsText(settings)}${runs === null ? '' : ` --runs=${runs}`} (Node ${process.versions.node})`);
+  print(`sim ${settingsText(settings)}${runs === null ? '' : ` --runs=${runs}`} (Node ${process.versions.node})`);
   return runs === null ? playOne(settings, given.narrate === true) : playMany(settings, runs, workers);
 }
 
@@ -113,11 +113,11 @@ async function exploreStories(stories: string, seed: number, given: Given, worke
     names.map(async (name) => {
       if (given.mutate !== undefined) {
         const { isCaught, words } = await workers.do('plant', mutantOf(given.mutate), name, seed, schedulesMax);
-        for (const line of words) say(line);
+        for (const line of words) print(line);
         return isCaught;
       }
       const explored = await workers.do('explore', name, seed, schedulesMax);
-      for (const line of coverage(explored)) say(line);
+      for (const line of coverage(explored)) print(line);
       return explored.broken === null;
     }),
   );
@@ -127,7 +127,7 @@ async function exploreStories(stories: string, seed: number, given: Given, worke
 function playStory(name: string, seed: number, text: string): boolean {
   const schedule = readSchedule(text);
   if (schedule === null) throw new UsageError(`--schedule=${text}: write it as first-come, or as 12:lost,15:overtaken`);
-  const violation = playSchedule(name, seed, schedule, { narrate: (atMs, who, what) => say(narration(atMs, who, what)) });
+  const violation = playSchedule(name, seed, schedule, { narrate: (atMs, who, what) => print(narration(atMs, who, what)) });
   return conclude(violation === null ? [] : [`VIOLATION of ${violation.rule} on ${violation.host}: ${violation.message}`]);
 }
 
@@ -141,22 +141,22 @@ function mutantOf(given: string): string {
 }
 
 function playOne(settings: Settings, isNarrated: boolean): boolean {
-  const report = run(settings, isNarrated ? { narrate: (atMs, who, what) => say(narration(atMs, who, what)) } : {});
-  for (const fault of report.faults) say(`  ${fault}`);
-  say(`${report.nodes} nodes, ${report.untilMs / 1000} virtual seconds, ${report.traceCount} things happened`);
-  say(`trace ${report.traceHash}`);
+  const report = run(settings, isNarrated ? { narrate: (atMs, who, what) => print(narration(atMs, who, what)) } : {});
+  for (const fault of report.faults) print(`  ${fault}`);
+  print(`${report.nodes} nodes, ${report.untilMs / 1000} virtual seconds, ${report.traceCount} things happened`);
+  print(`trace ${report.traceHash}`);
   return conclude(describeViolation(report));
 }
 
 async function playMany(settings: Settings, runs: number, workers: Workers): Promise<boolean> {
   const sum = await workers.playSeeds(settings, runs);
-  say(`${sum.runs} seeds, ${(sum.virtualMs / 3_600_000).toFixed(1)} virtual hours`);
+  print(`${sum.runs} seeds, ${(sum.virtualMs / 3_600_000).toFixed(1)} virtual hours`);
   return conclude(sum.problem);
 }
 
 function conclude(problem: readonly string[]): boolean {
-  for (const line of problem) say(line);
-  if (problem.length === 0) say('every invariant held');
+  for (const line of problem) print(line);
+  if (problem.length === 0) print('every invariant held');
   return problem.length === 0;
 }
 
@@ -166,6 +166,6 @@ function duration(given: string): number {
   return Number(count) * UNIT_MS[unit]!;
 }
 
-function say(line: string): void {
+function print(line: string): void {
   process.stdout.write(`${line}\n`);
 }

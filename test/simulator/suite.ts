@@ -7,7 +7,7 @@ import type { Settings } from './run.ts';
 import { findScene, SCENES } from './scenes/index.ts';
 import type { Workers } from './workers.ts';
 
-type Say = (line: string) => void;
+type Print = (line: string) => void;
 
 interface Extent {
   readonly seed: number;
@@ -32,11 +32,11 @@ export const LONG_SCENES: ReadonlyMap<string, Pick<Settings, 'nodes' | 'untilMs'
 export const PARTS = ['scenes', 'failover-delay', 'mutants', 'graphs', 'stories', 'seeds'] as const;
 
 /** Returns whether everything was correct. The last line shows the numbers. */
-export async function runSuite(parts: readonly string[], extent: Extent, workers: Workers, say: Say): Promise<boolean> {
+export async function runSuite(parts: readonly string[], extent: Extent, workers: Workers, print: Print): Promise<boolean> {
   const oks: boolean[] = [];
   const recordResult = (isOk: boolean, words: readonly string[]): void => {
     oks.push(isOk);
-    say(`${isOk ? 'ok' : 'FAILED'}: ${words.join('\n  ')}`);
+    print(`${isOk ? 'ok' : 'FAILED'}: ${words.join('\n  ')}`);
   };
   if (parts.includes('scenes')) await scenes(extent.seed, workers, recordResult);
   if (parts.includes('failover-delay')) await failoverDelay(extent.seed, workers, recordResult);
@@ -45,7 +45,7 @@ export async function runSuite(parts: readonly string[], extent: Extent, workers
   if (parts.includes('stories')) await stories(extent.seed, workers, recordResult);
   if (parts.includes('seeds')) await seeds(extent, workers, recordResult);
   const failed = oks.filter((isOk) => !isOk).length;
-  say(`simulation: ${oks.length - failed} passed, ${failed} failed`);
+  print(`simulation: ${oks.length - failed} passed, ${failed} failed`);
   return failed === 0;
 }
 

@@ -7,9 +7,9 @@ import { until } from './until.ts';
 
 interface Program {
   readonly child: ChildProcess;
-  said(): string;
+  output(): string;
   /** Waits until its output contains this text. */
-  says(text: string): Promise<void>;
+  waitForOutput(text: string): Promise<void>;
 }
 
 interface Options extends SpawnOptions {
@@ -21,6 +21,6 @@ interface Options extends SpawnOptions {
 export async function program(socketPath: string, code: string, { node = [process.execPath], ...options }: Options = {}): Promise<Program> {
   const [command, ...args] = [...node, await bundleChild('program', temporaryDir()), socketPath, code];
   const child = startProgram(command, args, options);
-  const said = outputOf(child);
-  return { child, said, says: (text) => until(() => said().includes(text), `the program says: ${text}`, 30_000) };
+  const output = outputOf(child);
+  return { child, output, waitForOutput: (text) => until(() => output().includes(text), `the program says: ${text}`, 30_000) };
 }

@@ -19,7 +19,7 @@ export interface FileOptions {
 export async function printChanges(agent: AgentClient, filter: MembersFilter, io: Io, show: (list: MembersJson) => string): Promise<void> {
   let printed: string | null = null;
   for await (const { list, isStale } of listUpdates(agent, filter, new AbortController().signal)) {
-    if (isStale) say(io, AGENT_LOST);
+    if (isStale) printWarning(io, AGENT_LOST);
     const text = show(list);
     if (text !== printed) io.out.write(text);
     printed = text;
@@ -32,7 +32,7 @@ export async function writeChanges(
   io: Io,
   { path, template, command }: FileOptions,
 ): Promise<void> {
-  const file = new GeneratedFile(path, command, (message) => say(io, message));
+  const file = new GeneratedFile(path, command, (message) => printWarning(io, message));
   const warn = warnOnce(io);
   const done = new AbortController();
   const consumeUpdates = async (): Promise<void> => {
@@ -58,11 +58,11 @@ export async function writeChanges(
 export function warnOnce(io: Io): (warnings: readonly string[]) => void {
   let known = new Set<string>();
   return (warnings) => {
-    for (const warning of warnings) if (!known.has(warning)) say(io, warning);
+    for (const warning of warnings) if (!known.has(warning)) printWarning(io, warning);
     known = new Set(warnings);
   };
 }
 
-function say(io: Io, message: string): void {
+function printWarning(io: Io, message: string): void {
   io.err.write(`quorate: ${escapeText(message)}\n`);
 }

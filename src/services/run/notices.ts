@@ -30,7 +30,7 @@ export class Notices {
           : '';
   }
 
-  say(reason: string | Failure, isBrief: boolean): void {
+  report(reason: string | Failure, isBrief: boolean): void {
     const isFailure = reason instanceof Failure;
     const words = isFailure ? reason.message : reason;
     // The details of the error can change while an agent starts, so only compare its first part.
