@@ -6,7 +6,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { cut, escapeText, type Io } from './output.ts';
 
 const EVERY_MS = 1000;
-const ASK_EVERY_MS = 200;
+const POLL_INTERVAL_MS = 200;
 const CLEAR_LINE = '\r\u001b[K';
 
 let isShown = false;
@@ -40,9 +40,9 @@ export function waitFor(io: Io, mostMs: number, check: (leftMs: number) => Promi
   const endsAtMs = performance.now() + mostMs;
   let missing: string | null = 'asking the agent';
   const repeat = async (): Promise<string | null> => {
-    for (; ; await sleep(ASK_EVERY_MS)) {
+    for (; ; await sleep(POLL_INTERVAL_MS)) {
       missing = await check(endsAtMs - performance.now());
-      if (missing === null || performance.now() + ASK_EVERY_MS >= endsAtMs) return missing;
+      if (missing === null || performance.now() + POLL_INTERVAL_MS >= endsAtMs) return missing;
     }
   };
   return waiting(io, () => missing?.split('\n')[0] ?? '', mostMs, repeat);

@@ -39,11 +39,11 @@ export async function handler(line: Line): Promise<number> {
     throw new Failure(EXIT.usage, 'tag: --remove takes one name, and sets no tags', 'use a separate command for each');
 
   if (remove !== undefined) {
-    await withAgent(line, io, (agent) => agent.ask('DELETE', `/v1/tags/${encodeURIComponent(remove)}`), applicationSocket(line));
+    await withAgent(line, io, (agent) => agent.requestJson('DELETE', `/v1/tags/${encodeURIComponent(remove)}`), applicationSocket(line));
   } else if (tags.length > 0) {
     const values = Object.fromEntries(tags.map(({ name, value }) => [name, value]));
     const body = { tags: values, ttlMs: ttlMs === null ? undefined : Math.round(ttlMs) };
-    await withAgent(line, io, (agent) => agent.ask('POST', '/v1/tags', body), applicationSocket(line));
+    await withAgent(line, io, (agent) => agent.requestJson('POST', '/v1/tags', body), applicationSocket(line));
   } else {
     await list(line);
   }
@@ -59,7 +59,7 @@ function applicationSocket({ socket, io }: Line): { readonly only: string | null
 
 async function list(line: Line): Promise<void> {
   const { io } = line;
-  const answer = (await withAgent(line, io, (agent) => agent.ask('GET', '/v1/tags'))) as TagsJson;
+  const answer = (await withAgent(line, io, (agent) => agent.requestJson('GET', '/v1/tags'))) as TagsJson;
   const rows = answer.tags.map((tag) => [tag.name, tag.value, tag.source, tag.state, conditionOf(tag)].map((text) => ({ text })));
   if (line.json) io.out.write(jsonLine(answer));
   else if (rows.length > 0) io.out.write(table(io, ['NAME', 'VALUE', 'SOURCE', 'STATE', 'CONDITION'], rows));

@@ -26,8 +26,8 @@ async function served(shared: typeof SHARED | null = SHARED) {
       },
     },
   };
-  const { ask } = await serve(fakeAgent({ view: leasedView(lease), handle: { standby } }));
-  return { told, lease, ask };
+  const { requestJson } = await serve(fakeAgent({ view: leasedView(lease), handle: { standby } }));
+  return { told, lease, ask: requestJson };
 }
 
 test('a read has the leader and the keys of one version', async () => {

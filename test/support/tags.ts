@@ -31,7 +31,7 @@ export async function untilTags(agent: TestAgent, tags: MemberJson['tags'], memb
 }
 
 export async function listedTags(agent: TestAgent): Promise<readonly TagJson[]> {
-  return ((await agent.api.ask('GET', '/v1/tags')) as TagsJson).tags;
+  return ((await agent.api.requestJson('GET', '/v1/tags')) as TagsJson).tags;
 }
 
 /** Sends a request such as `PUT /v1/tags/web`. Returns the status with the fields of the answer. */

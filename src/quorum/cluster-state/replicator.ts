@@ -15,7 +15,7 @@ import type { Adoption, Replica } from './replica.ts';
 const RECEIVERS_MAX = 256;
 /** In gossip intervals. */
 const RESEND_AFTER = 1 / 2;
-const ASK_AFTER = 1 / 2;
+const SYNC_AFTER_INTERVALS = 1 / 2;
 
 export class ClusterStateReplicator {
   readonly #self: LocalNode;
@@ -51,10 +51,10 @@ export class ClusterStateReplicator {
   }
 
   /** Requests the cluster state over TCP. */
-  ask(target: Address, step: Step): void {
+  requestSync(target: Address, step: Step): void {
     const { clusterId, info } = this.#self;
     if (clusterId !== null)
-      step.ask({ kind: 'sync', at: target }, { kind: 'sync', clusterId, address: info.address, stateHash: this.#replica.hash });
+      step.request({ kind: 'sync', at: target }, { kind: 'sync', clusterId, address: info.address, stateHash: this.#replica.hash });
   }
 
   /**
@@ -68,7 +68,7 @@ export class ClusterStateReplicator {
     const seen = voterIds.map((id) => this.#members.get(id)?.verified);
     if (seen.filter((one) => one?.version === version && one.hash === hash).length < majorityOf(voterIds.length)) return;
     this.#replica.hasDiverged = true;
-    this.ask(voter.info.address, step);
+    this.requestSync(voter.info.address, step);
   }
 
   /** Compares the cluster state version of a member. Requests a newer one if its changes do not arrive. `from`: where its packet came from. */
@@ -88,8 +88,8 @@ export class ClusterStateReplicator {
     if (theirs <= (this.#replica.newest?.version ?? 0)) return;
     // Usually the changes are already on their way, so wait a moment before requesting them.
     this.#behindSince ??= now;
-    if (now - this.#behindSince < ASK_AFTER * this.#gossipMs) return;
+    if (now - this.#behindSince < SYNC_AFTER_INTERVALS * this.#gossipMs) return;
     this.#behindSince = now;
-    this.ask(from, step);
+    this.requestSync(from, step);
   }
 }

@@ -12,7 +12,7 @@ export class SignalProbe {
   #process = start();
 
   /** Call this for each signal. `onResult` is called with whether the command has received it, too. */
-  ask(name: NodeJS.Signals, onResult: (isSentToAll: boolean) => void): void {
+  check(name: NodeJS.Signals, onResult: (isSentToAll: boolean) => void): void {
     setTimeout(() => {
       // After a pause of this process, its timers run before it hears of the death.
       setImmediate(() => {

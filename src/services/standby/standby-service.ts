@@ -41,7 +41,7 @@ export class StandbyService implements SupervisedService {
   #lead: LeaderLease | null = null;
   #leadMs = LEAD_MS.min;
   /** The last request of the unit. */
-  #askedAtMs = performance.now();
+  #lastRequestAtMs = performance.now();
   readonly #health: Health;
   #shown: Shown = { state: 'waiting', reason: '', warning: '', lastFailure: null };
   /** Since when the state is shown. */
@@ -138,10 +138,10 @@ export class StandbyService implements SupervisedService {
    */
   async #endPause(): Promise<void> {
     const lead = this.#lead;
-    if (lead?.needsNoSign !== true || performance.now() - this.#askedAtMs <= SILENT_MS) return;
+    if (lead?.needsNoSign !== true || performance.now() - this.#lastRequestAtMs <= SILENT_MS) return;
     const state = await this.#state().catch(() => null);
     // Patroni may have returned in the meantime.
-    const isSilent = performance.now() - this.#askedAtMs > SILENT_MS;
+    const isSilent = performance.now() - this.#lastRequestAtMs > SILENT_MS;
     if (isSilent && state?.keys.config !== undefined && !this.#health.isPaused) lead.keepAlive(LEAD_MS.min);
   }
 
@@ -152,7 +152,7 @@ export class StandbyService implements SupervisedService {
     const isOutside = readText(join(CGROUPS, 'system.slice', unit!, 'cgroup.events')).includes('populated 1');
     if (isOutside) return `${unit} has processes outside of ${this.#slice.name}, where nothing would end them: systemctl restart ${unit}`;
     if (!this.#slice.hasProcesses) return `${unit} does not run: systemctl status ${unit}`;
-    const isSilent = performance.now() - this.#askedAtMs > SILENT_MS;
+    const isSilent = performance.now() - this.#lastRequestAtMs > SILENT_MS;
     return isSilent ? `${unit} does not ask whether it may lead. See why: journalctl -u ${unit}` : null;
   }
 
@@ -177,18 +177,18 @@ export class StandbyService implements SupervisedService {
 
   /** Answers a request of the unit. */
   async #answer(method: string, path: string, body: Body): Promise<StandbyAnswer> {
-    this.#askedAtMs = performance.now();
+    this.#lastRequestAtMs = performance.now();
     await this.#lead?.ensureUnitFenced();
     const { name } = this.file;
     const [, key] = /^\/keys\/([a-z]+)$/.exec(path) ?? [];
-    if (method === 'PUT' && key !== undefined) return this.#ask('POST', '/v1/standby/write', { ...body, name, key });
+    if (method === 'PUT' && key !== undefined) return this.#requestAgent('POST', '/v1/standby/write', { ...body, name, key });
     switch (`${method} ${path}`) {
       case 'GET /state':
         return json({ ...(await this.#state()), lease: this.#lease() });
       case 'PUT /member':
         this.#health.update(body.value);
         this.#refresh();
-        return this.#ask('POST', '/v1/standby/publish', { name, value: body.value });
+        return this.#requestAgent('POST', '/v1/standby/publish', { name, value: body.value });
       case 'POST /leader/take':
         return json({ ...(await this.#acquire(body)), lease: this.#lease() });
       case 'POST /leader/keep':
@@ -250,7 +250,7 @@ export class StandbyService implements SupervisedService {
   }
 
   async #state(): Promise<StandbyJson> {
-    const { status, type, body } = await this.#ask('GET', `/v1/standby/${this.file.name}`);
+    const { status, type, body } = await this.#requestAgent('GET', `/v1/standby/${this.file.name}`);
     if (status === 200) {
       const state = JSON.parse(body);
       this.#health.see(state);
@@ -261,7 +261,7 @@ export class StandbyService implements SupervisedService {
   }
 
   /** Returns the answer of the agent, also if it is an error. */
-  async #ask(method: 'GET' | 'POST', target: string, body?: Body): Promise<StandbyAnswer> {
+  async #requestAgent(method: 'GET' | 'POST', target: string, body?: Body): Promise<StandbyAnswer> {
     try {
       let answer: ApiResponse | undefined;
       await this.#deps.withAgent(async ({ socketPath }) => {
