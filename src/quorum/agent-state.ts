@@ -110,7 +110,7 @@ export class AgentStateMachine {
     return this.is('exiting', 'exited') ? (this.departure?.kind ?? null) : null;
   }
 
-  get shown(): AgentState {
+  get reported(): AgentState {
     const state = this.#state;
     if (state.kind === 'exited') return 'left';
     if (this.departure !== null) return 'leaving';

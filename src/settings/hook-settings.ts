@@ -6,7 +6,7 @@ import { type Read, wrong } from '../base/read.ts';
 import { readDurationMs } from '../base/time.ts';
 import { EVENT_TYPES } from '../event-types.ts';
 import { HOOK_TIMEOUT_MS_MAX, type HookOptions } from './agent-options.ts';
-import { shown } from './values.ts';
+import { formatValue } from './values.ts';
 
 const TIMEOUT_DEFAULT_MS = 30_000;
 const COMMAND_EXAMPLE = 'for example: /usr/local/bin/notify';
@@ -17,7 +17,7 @@ const HOOK_EVENTS = EVENT_TYPES.filter((type) => type !== 'lost');
 export function readHook(given: unknown): Read<HookOptions> {
   if (typeof given === 'string') return readOn(given);
   if (given instanceof Map) return readHookTable(given);
-  return wrong(`${shown(given)} is neither a text nor a table`, 'for example: problem=/usr/local/bin/notify');
+  return wrong(`${formatValue(given)} is neither a text nor a table`, 'for example: problem=/usr/local/bin/notify');
 }
 
 export function hookText({ events, command, timeoutMs }: HookOptions): string {

@@ -26,8 +26,8 @@ export async function pagePictures(chromium: string): Promise<Readonly<Record<'l
     await fleet.waitFor('the page has an address', () => door.stdout.includes('http://'));
 
     const page = await browser.open(door.stdout.trim(), LOOK);
-    await page.shows('db-2 took over postgres from db-1');
-    await page.shows('postgres\tdb-2');
+    await page.waitForText('db-2 took over postgres from db-1');
+    await page.waitForText('postgres\tdb-2');
     const light = await page.picture();
     await page.wear({ ...LOOK, isDark: true });
     return { light, dark: await page.picture() };

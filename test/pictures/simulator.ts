@@ -17,11 +17,11 @@ export async function simulatorPictures(chromium: string): Promise<Readonly<Reco
     const file = join(fleet.directory, 'simulator.html');
     writeFileSync(file, await buildPage(await buildSimulation()));
     const page = await browser.open(pathToFileURL(file).href, LOOK);
-    await page.shows('web runs on n1');
+    await page.waitForText('web runs on n1');
     await page.find('document.querySelector("[data-name=minority]").click()');
     for (const words of STEPS) {
       await page.find('document.querySelector("#note button").click()');
-      await page.shows(words);
+      await page.waitForText(words);
     }
     const light = await page.picture();
     await page.wear({ ...LOOK, isDark: true });

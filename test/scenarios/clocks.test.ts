@@ -11,7 +11,7 @@ describe('clocks', () => {
       cluster.pass(pauseMs);
       all[2].resume();
       cluster.pass(30_000);
-      for (const one of all) expect(one.shown()).toBe('n1:alive n2:alive n3:alive n4:alive n5:alive');
+      for (const one of all) expect(one.memberSummary()).toBe('n1:alive n2:alive n3:alive n4:alive n5:alive');
       expect(all[2].events.filter((event) => event.type === 'member-failed')).toEqual([]);
       for (const one of all) {
         expect(one.events.filter((event) => event.type === 'member-failed' && event.member !== 'n3')).toEqual([]);
@@ -43,6 +43,6 @@ describe('clocks', () => {
     expect(a.node.sessionNumber + b.node.sessionNumber - before).toBeLessThanOrEqual(120_000 / 4500);
     cluster.heal();
     cluster.pass(30_000);
-    for (const one of [a, b]) expect(one.shown()).toBe('n1:alive n2:alive');
+    for (const one of [a, b]) expect(one.memberSummary()).toBe('n1:alive n2:alive');
   });
 });

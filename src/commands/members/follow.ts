@@ -16,11 +16,16 @@ export interface FileOptions {
   readonly command: readonly string[];
 }
 
-export async function printChanges(agent: AgentClient, filter: MembersFilter, io: Io, show: (list: MembersJson) => string): Promise<void> {
+export async function printChanges(
+  agent: AgentClient,
+  filter: MembersFilter,
+  io: Io,
+  format: (list: MembersJson) => string,
+): Promise<void> {
   let printed: string | null = null;
   for await (const { list, isStale } of listUpdates(agent, filter, new AbortController().signal)) {
     if (isStale) printWarning(io, AGENT_LOST);
-    const text = show(list);
+    const text = format(list);
     if (text !== printed) io.out.write(text);
     printed = text;
   }

@@ -5,7 +5,7 @@
 import type { ServiceJson, StandbyJson } from '../../api-types.ts';
 import { NAME_PATTERN } from '../../quorum/index.ts';
 
-export type Shown = Pick<ServiceJson, 'state' | 'reason' | 'warning' | 'lastFailure'>;
+export type HealthStatus = Pick<ServiceJson, 'state' | 'reason' | 'warning' | 'lastFailure'>;
 
 /** Shorter problems are not shown: a failover takes about five seconds, choosing the next copy seven more, and PostgreSQL may restart. */
 const LASTS_MS = 15_000;
@@ -76,7 +76,7 @@ export class Health {
   }
 
   /** `obstacle`: why this host cannot lead, or an empty text. */
-  shown(isLeading: boolean, obstacle: string): Shown {
+  status(isLeading: boolean, obstacle: string): HealthStatus {
     const postgres = this.#postgres;
     const calm = {
       reason: '',

@@ -15,7 +15,7 @@ import { dropLease, hasLease } from '../systemd/lease-unit.ts';
 import { CGROUPS } from '../systemd/paths.ts';
 import { Slice } from '../systemd/slice.ts';
 import { propertiesOf } from '../systemd/systemd.ts';
-import { Health, type Shown } from './health.ts';
+import { Health, type HealthStatus } from './health.ts';
 import { clientFile, LeaderLease, type NotHeld } from './leader-lease.ts';
 import { type StandbyAnswer, StandbySocket } from './socket.ts';
 
@@ -43,7 +43,7 @@ export class StandbyService implements SupervisedService {
   /** The last request of the unit. */
   #lastRequestAtMs = performance.now();
   readonly #health: Health;
-  #shown: Shown = { state: 'waiting', reason: '', warning: '', lastFailure: null };
+  #healthStatus: HealthStatus = { state: 'waiting', reason: '', warning: '', lastFailure: null };
   /** Since when the state is shown. */
   #sinceMs = performance.now();
   /** Why the address does not work. */
@@ -116,19 +116,19 @@ export class StandbyService implements SupervisedService {
       stopMs,
       failures: 0,
       retryInMs: null,
-      ...this.#shown,
+      ...this.#healthStatus,
       ...(this.#warning === '' ? {} : { warning: this.#warning }),
     };
   }
 
   #refresh(): void {
-    const ofUnit = this.#health.shown(this.isRunning, this.#obstacle() ?? '');
+    const ofUnit = this.#health.status(this.isRunning, this.#obstacle() ?? '');
     // Clients may also use the address of the host, so it continues to lead.
     const unreachable = ofUnit.state === 'running' ? linkProblem(this.file.addresses) : null;
     const shown = unreachable === null ? ofUnit : { ...ofUnit, warning: `${unreachable}. To move it: quorate move ${this.file.name} HOST` };
-    if (JSON.stringify(shown) === JSON.stringify(this.#shown)) return;
-    if (shown.state !== this.#shown.state) this.#sinceMs = performance.now();
-    this.#shown = shown;
+    if (JSON.stringify(shown) === JSON.stringify(this.#healthStatus)) return;
+    if (shown.state !== this.#healthStatus.state) this.#sinceMs = performance.now();
+    this.#healthStatus = shown;
     this.#deps.onChange();
   }
 

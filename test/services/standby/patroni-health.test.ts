@@ -15,9 +15,9 @@ function onHost(host: string, state = 'running', role = 'replica') {
   const tell = (now: string, as: string, more = {}): void => health.update(JSON.stringify({ state: now, role: as, ...more }));
   tell(state, role);
   const pass = (ms: number, isLeading: boolean, obstacle = '') => {
-    health.shown(isLeading, obstacle);
+    health.status(isLeading, obstacle);
     clock.ms += ms;
-    return health.shown(isLeading, obstacle);
+    return health.status(isLeading, obstacle);
   };
   return { health, tell, pass };
 }
@@ -153,7 +153,7 @@ test('a database without a primary fails with the next command, except before it
 
 test('another service than Patroni runs where it leads, and is ready elsewhere, unless something prevents that', () => {
   const health = new Health('n1', () => 60_000);
-  expect([health.shown(true, ''), health.shown(false, '')]).toMatchObject([{ state: 'running' }, { state: 'waiting' }]);
+  expect([health.status(true, ''), health.status(false, '')]).toMatchObject([{ state: 'running' }, { state: 'waiting' }]);
 });
 
 const ODD_VALUES = [

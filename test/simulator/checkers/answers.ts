@@ -135,7 +135,7 @@ class History {
       const clusterStates = [...this.#clusterStates.values()].filter(
         (clusterState) => clusterState.version >= fromVersion && clusterState.version <= version,
       );
-      if (!clusterStates.some(wish.isShownBy))
+      if (!clusterStates.some(wish.isConfirmedBy))
         return `${host.name} says that ${JSON.stringify(command)} is done, and no cluster state from ${fromVersion} to ${version} shows it`;
     }
     return null;

@@ -5,7 +5,7 @@ import type { ClusterState, Command, NodeId } from '../../../src/quorum/index.ts
 
 export interface Wish {
   /** Whether this cluster state justifies the answer `done`. */
-  readonly isShownBy: (clusterState: ClusterState) => boolean;
+  readonly isConfirmedBy: (clusterState: ClusterState) => boolean;
   /** Whether this step makes the change, and is not one that the voters take by themselves. */
   readonly explains: (before: ClusterState, after: ClusterState) => boolean;
   /** The request names the version that it replaces, so it takes effect at most once. */
@@ -28,11 +28,11 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
     case 'failover-delay':
       return failoverDelayWish(command);
     case 'use-key': {
-      const isShownBy = ({ keyId }: ClusterState): boolean => keyId === command.keyId;
-      return { isShownBy, explains: (before, after) => !isShownBy(before) && isShownBy(after) };
+      const isConfirmedBy = ({ keyId }: ClusterState): boolean => keyId === command.keyId;
+      return { isConfirmedBy, explains: (before, after) => !isConfirmedBy(before) && isConfirmedBy(after) };
     }
     case 'leave':
-      return { isShownBy: (later) => !isVoter(later, self) || isLastMember(later, self), explains: losesVote(self) };
+      return { isConfirmedBy: (later) => !isVoter(later, self) || isLastMember(later, self), explains: losesVote(self) };
     case 'forget': {
       const id = idOf(command.name);
       return id === undefined ? null : forgetWish(id);
@@ -40,9 +40,9 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
     case 'voters': {
       const id = idOf(command.add ?? command.remove ?? '');
       if (id === undefined) return null;
-      if (command.add === undefined) return { isShownBy: (clusterState) => !isVoter(clusterState, id), explains: losesVote(id) };
+      if (command.add === undefined) return { isConfirmedBy: (clusterState) => !isVoter(clusterState, id), explains: losesVote(id) };
       // The voters add members by themselves, so an addition can't be blamed on a refused command.
-      return { isShownBy: (clusterState) => isVoter(clusterState, id), explains: () => false };
+      return { isConfirmedBy: (clusterState) => isVoter(clusterState, id), explains: () => false };
     }
     default:
       return null;
@@ -52,37 +52,37 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
 function entryWish({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>): Wish {
   // An order to stop or drain has succeeded whoever gave it. Other entries must have our author.
   const isOrder = entry.namespace === 'stopped' || entry.namespace === 'drained';
-  const isShownBy = ({ entries }: ClusterState): boolean => {
+  const isConfirmedBy = ({ entries }: ClusterState): boolean => {
     const found = entries.find(({ namespace, name }) => namespace === entry.namespace && name === entry.name);
     return found === undefined ? entry.value === null : found.value === entry.value && (isOrder || found.by === entry.by);
   };
   return {
-    isShownBy,
-    explains: (before, after) => !isShownBy(before) && isShownBy(after),
+    isConfirmedBy,
+    explains: (before, after) => !isConfirmedBy(before) && isConfirmedBy(after),
     isCompareAndSet: true,
     needsCurrentClusterState: isOrder && seenVersion === undefined,
   };
 }
 
 function failoverDelayWish({ ms, forMs }: Extract<Command, { kind: 'failover-delay' }>): Wish {
-  const isShownBy = ({ failoverDelay }: ClusterState): boolean =>
+  const isConfirmedBy = ({ failoverDelay }: ClusterState): boolean =>
     failoverDelay.ms === ms && (failoverDelay.untilS === 0) === (forMs === null);
   const explains = ({ failoverDelay: old }: ClusterState, after: ClusterState): boolean => {
     const hasExpired = old.untilS !== 0 && old.revertToMs === ms && forMs === null;
-    return after.failoverDelay.version === after.version && isShownBy(after) && !hasExpired;
+    return after.failoverDelay.version === after.version && isConfirmedBy(after) && !hasExpired;
   };
-  return { isShownBy, explains, isCompareAndSet: true };
+  return { isConfirmedBy, explains, isCompareAndSet: true };
 }
 
 function forgetWish(id: NodeId): Wish {
-  const isShownBy = (clusterState: ClusterState): boolean =>
+  const isConfirmedBy = (clusterState: ClusterState): boolean =>
     !isVoter(clusterState, id) && !clusterState.sessions.some((session) => session.id === id);
   const explains = (before: ClusterState, after: ClusterState): boolean => {
     const session = before.sessions.find((one) => one.id === id);
     // A host that returns with a new id pushes its old session out of the cluster state.
     return session !== undefined && !after.sessions.some((one) => one.id === id || one.name === session.name);
   };
-  return { isShownBy, explains };
+  return { isConfirmedBy, explains };
 }
 
 /** The voters only replace members without a session by themselves. */

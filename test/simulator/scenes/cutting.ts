@@ -20,9 +20,9 @@ export const longPartition: Scene = {
     sim.bootstrapped(sim.nodes);
     sim.joined(CUT_MS - 1);
     sim.injectFault(CUT_MS, healMs, { kind: 'partition', side, otherSide });
-    sim.expectShown(CUT_MS + sim.verdictMs, side, otherSide, 'failed');
+    sim.expectMemberState(CUT_MS + sim.verdictMs, side, otherSide, 'failed');
     // The minority first loses its lease.
-    sim.expectShown(CUT_MS + 2 * sim.verdictMs, otherSide, side, 'suspect');
+    sim.expectMemberState(CUT_MS + 2 * sim.verdictMs, otherSide, side, 'suspect');
     sim.calm(healMs);
   },
 };

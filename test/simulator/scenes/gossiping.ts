@@ -32,7 +32,7 @@ export const gossipWithMajority: Scene = {
   play(sim) {
     sim.bootstrapped(VOTERS, (index) => ({ canVote: index < VOTERS }));
     setValueWhileCutOff(sim);
-    sim.expectShown(55_000, OTHERS, range(0, NODES), 'alive');
+    sim.expectMemberState(55_000, OTHERS, range(0, NODES), 'alive');
   },
 };
 
@@ -45,7 +45,7 @@ export const gossipWithoutMajority: Scene = {
     sim.bootstrapped(VOTERS, (index) => ({ canVote: index < VOTERS }));
     for (const voter of range(0, VOTERS)) sim.at(20_000, () => sim.host(voter).crash());
     setValueWhileCutOff(sim);
-    sim.expectShown(55_000, OTHERS, range(0, VOTERS), 'suspect');
-    sim.expectShown(55_000, OTHERS, OTHERS, 'fenced');
+    sim.expectMemberState(55_000, OTHERS, range(0, VOTERS), 'suspect');
+    sim.expectMemberState(55_000, OTHERS, OTHERS, 'fenced');
   },
 };

@@ -28,7 +28,7 @@ export const crashOne: Scene = {
     sim.usual();
     sim.joined(19_999);
     sim.at(20_000, () => sim.host(dead).crash());
-    sim.expectShown(20_000 + sim.verdictMs, range(0, dead), [dead], 'failed');
+    sim.expectMemberState(20_000 + sim.verdictMs, range(0, dead), [dead], 'failed');
     sim.world.expectOfEvents(
       'only the killed process is reported as failed',
       (_host, event) => event.type !== 'member-failed' || event.member === sim.host(dead).name,
@@ -70,7 +70,7 @@ export const leave: Scene = {
     sim.usual();
     sim.joined(19_000);
     sim.command(20_000, leaver, { kind: 'leave' });
-    sim.expectShown(30_000, range(0, leaver), [leaver], 'left');
+    sim.expectMemberState(30_000, range(0, leaver), [leaver], 'left');
     sim.expectTrue(31_000, 'the process of the member that left has ended', () => sim.host(leaver).process === null);
     sim.calm(31_000);
     sim.forbid('member-failed', 'member-stopped');
