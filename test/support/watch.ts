@@ -1,7 +1,13 @@
 // Checks a small simulated cluster after every event: there is at most one leader (I5), and no two agents with the same id are quorate.
 
 import { expect } from 'vitest';
-import { type About, type Agents, type SimulatedAgent, type SimulatedAgentOptions, SimulatedCluster } from './simulated-cluster.ts';
+import {
+  type AgentOverrides,
+  type Agents,
+  type SimulatedAgent,
+  type SimulatedAgentOptions,
+  SimulatedCluster,
+} from './simulated-cluster.ts';
 
 export function quorate(agent: SimulatedAgent): boolean {
   const now = agent.nowMs();
@@ -40,9 +46,9 @@ export interface Rest {
 }
 
 /** Creates a watched cluster, and waits until all agents are quorate and one of them leads. */
-export function atRest(count: number, about: About = {}, ms = 20_000): Rest {
+export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_000): Rest {
   const cluster = watched(new SimulatedCluster());
-  const all = cluster.addAgents(count, about);
+  const all = cluster.addAgents(count, overrides);
   cluster.pass(ms);
   expect(all.map(quorate)).toStrictEqual(all.map(() => true));
   const leader = all.find(leads)!;
@@ -51,10 +57,10 @@ export function atRest(count: number, about: About = {}, ms = 20_000): Rest {
 }
 
 /** Creates a watched cluster that one agent has begun alone, and that the others join at once. */
-export function grown(count: number, ms: number, about: (ordinal: number) => Partial<SimulatedAgentOptions> = () => ({})) {
+export function grown(count: number, ms: number, overrides: (ordinal: number) => Partial<SimulatedAgentOptions> = () => ({})) {
   const cluster = watched(new SimulatedCluster());
-  const all = [cluster.addAgent({ name: 'n1', ...about(1) })] as Agents;
-  for (let i = 2; i <= count; i++) all.push(cluster.join(`n${i}`, all[0], about(i)));
+  const all = [cluster.addAgent({ name: 'n1', ...overrides(1) })] as Agents;
+  for (let i = 2; i <= count; i++) all.push(cluster.join(`n${i}`, all[0], overrides(i)));
   cluster.pass(ms);
   return { cluster, all };
 }

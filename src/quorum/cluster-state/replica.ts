@@ -94,11 +94,11 @@ export class Replica {
 
   /** Applies a change that this agent proposed and that was decided. */
   decide(version: number, change: Change, step: Step): void {
-    this.#learn(version, change, true, step);
+    this.#applyDecided(version, change, true, step);
   }
 
   receiveDeltas({ base, changes }: Deltas, step: Step): void {
-    for (const [i, change] of changes.entries()) this.#learn(base + 1 + i, change, false, step);
+    for (const [i, change] of changes.entries()) this.#applyDecided(base + 1 + i, change, false, step);
   }
 
   /** Handles a complete newer cluster state, or the right one of this version. */
@@ -119,7 +119,7 @@ export class Replica {
     return { kind: 'deltas', base: version, changes };
   }
 
-  #learn(version: number, change: Change, isOwn: boolean, step: Step): void {
+  #applyDecided(version: number, change: Change, isOwn: boolean, step: Step): void {
     const base = this.newest;
     if (base === null || version !== base.version + 1 || this.hasDiverged) return;
     const applied = applyChange(base, change);
