@@ -9,7 +9,9 @@ import { parseArgs } from 'node:util';
 import { root } from './setup.mjs';
 
 const { values } = parseArgs({ options: { 'dry-run': { type: 'boolean', default: false } } });
-const { version, author, repository } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+const { version, author, repository } = JSON.parse(
+  readFileSync(join(root, 'package.json'), 'utf8'),
+);
 if (!values['dry-run'] && /OWNER|EMAIL/.test(repository + author)) {
   console.error(
     'publish: package.json still has the placeholder OWNER or EMAIL\n  → see "Before the first release" in .github/CONTRIBUTING.md',
@@ -42,7 +44,10 @@ const commands = [
 for (const command of commands) {
   console.log(`$ ${command}`);
   if (values['dry-run']) continue;
-  const { status } = spawnSync('bash', ['-o', 'pipefail', '-c', command], { cwd: root, stdio: ['ignore', 'inherit', 'inherit'] });
+  const { status } = spawnSync('bash', ['-o', 'pipefail', '-c', command], {
+    cwd: root,
+    stdio: ['ignore', 'inherit', 'inherit'],
+  });
   if (status !== 0) {
     console.error(`publish: this command ended with ${status}`);
     process.exit(1);

@@ -27,7 +27,16 @@ export class Host extends EventEmitter {
     this.name = name;
     const socket = hasUsualSocket ? [] : ['--socket', join(directory, `${name}.sock`)];
     const seeds = address === seed ? [] : ['--join', seed];
-    const own = ['--name', name, '--bind', address, '--tag', tag, '--state-dir', join(directory, name)];
+    const own = [
+      '--name',
+      name,
+      '--bind',
+      address,
+      '--tag',
+      tag,
+      '--state-dir',
+      join(directory, name),
+    ];
     this.#options = { webPort, flags: [...own, ...socket, ...seeds] };
   }
 
@@ -60,7 +69,17 @@ export class Host extends EventEmitter {
   }
 
   requestWeb() {
-    const run = start(['run', '--socket', this.socket, '--lock', 'web', '--', process.execPath, WEB, this.#options.webPort]);
+    const run = start([
+      'run',
+      '--socket',
+      this.socket,
+      '--lock',
+      'web',
+      '--',
+      process.execPath,
+      WEB,
+      this.#options.webPort,
+    ]);
     this.#run = run;
     run.stderr.resume();
     onLines(run.stdout, (line) => {
@@ -81,9 +100,13 @@ export class Host extends EventEmitter {
   /** The agent drops all packets from and to these hosts, and no others. */
   async cutOffFrom(names) {
     const asked = request({ socketPath: this.socket, method: 'POST', path: '/v1/dev/partition' });
-    const [response] = await once(asked.setHeader('Content-Type', 'application/json').end(JSON.stringify({ drop: names })), 'response');
+    const [response] = await once(
+      asked.setHeader('Content-Type', 'application/json').end(JSON.stringify({ drop: names })),
+      'response',
+    );
     response.resume();
-    if (response.statusCode !== 200) throw new Error(`the agent of ${this.name} answered ${response.statusCode}: try it again`);
+    if (response.statusCode !== 200)
+      throw new Error(`the agent of ${this.name} answered ${response.statusCode}: try it again`);
     this.isCutOff = names.length > 0;
   }
 
@@ -92,13 +115,17 @@ export class Host extends EventEmitter {
     if (this.#agent === null) return;
     const [agent, run] = [this.#agent, this.#run];
     [this.#agent, this.#run, this.isCutOff] = [null, null, false];
-    const ended = [agent, run].filter((child) => child?.exitCode === null && child.signalCode === null).map((child) => once(child, 'exit'));
+    const ended = [agent, run]
+      .filter((child) => child?.exitCode === null && child.signalCode === null)
+      .map((child) => once(child, 'exit'));
     agent.kill('SIGKILL');
     // `run` cleans up after its command.
     run?.kill('SIGTERM');
     this.#webHasEnded();
     const stem = this.socket.replace(/\.sock$/, '');
-    if (stem !== '') for (const path of [this.socket, `${stem}-ro.sock`, `${stem}-locks`]) rmSync(path, { recursive: true, force: true });
+    if (stem !== '')
+      for (const path of [this.socket, `${stem}-ro.sock`, `${stem}-locks`])
+        rmSync(path, { recursive: true, force: true });
     await Promise.all(ended);
   }
 
@@ -117,7 +144,10 @@ export class Host extends EventEmitter {
 
 /** The process does not get the Ctrl-C of the terminal, and ends with this one, also if this one is killed. */
 function start(args, stdio = ['ignore', 'pipe', 'pipe']) {
-  return spawn('setpriv', ['--pdeathsig', 'TERM', process.execPath, executable, ...args], { stdio, detached: true });
+  return spawn('setpriv', ['--pdeathsig', 'TERM', process.execPath, executable, ...args], {
+    stdio,
+    detached: true,
+  });
 }
 
 function onLines(input, listener) {

@@ -50,9 +50,11 @@ const COMMANDS = {
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-'));
 /** An agent creates one of them for the usual socket. */
-const newDirectories = ['/run/quorate', `${process.env.XDG_RUNTIME_DIR}/quorate`, `/tmp/quorate-${process.getuid()}`].filter(
-  (path) => !existsSync(path),
-);
+const newDirectories = [
+  '/run/quorate',
+  `${process.env.XDG_RUNTIME_DIR}/quorate`,
+  `/tmp/quorate-${process.getuid()}`,
+].filter((path) => !existsSync(path));
 const [webPort, ...ports] = await freePorts(NAMES.length + 1);
 const addresses = ports.map((port) => `127.0.0.1:${port}`);
 const hosts = NAMES.map(
@@ -80,7 +82,8 @@ let isQuitting = false;
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => quit(0));
 // The reader of a pipe has ended, or the terminal was closed.
-for (const stream of [process.stdin, process.stdout, process.stderr]) stream.on('error', () => quit(0));
+for (const stream of [process.stdin, process.stdout, process.stderr])
+  stream.on('error', () => quit(0));
 process.on('exit', removeFiles);
 try {
   await startCluster();
@@ -95,7 +98,8 @@ async function startCluster() {
   say('Starting three agents on this computer. They find each other by gossip.\n');
   await first.startAgent();
   await Promise.all(others.map((host) => host.startAgent()));
-  if ((await first.type(['wait', 'can-lose=1'], ['ignore', 'ignore', 'inherit'])) !== 0) throw new Error('the agents have no cluster');
+  if ((await first.type(['wait', 'can-lose=1'], ['ignore', 'ignore', 'inherit'])) !== 0)
+    throw new Error('the agents have no cluster');
   first.requestWeb();
   await Promise.all([once(first, 'started'), first.type(['members'])]);
   for (const host of others) host.requestWeb();
@@ -145,7 +149,11 @@ async function readCommands() {
   const isTerminal = process.stdin.isTTY === true && process.stdout.isTTY === true;
   // A job in the background would be stopped when it reads from the terminal.
   if (process.stdin.isTTY && !isInForeground()) return await playByItself();
-  const lines = createInterface({ input: process.stdin, output: isTerminal ? process.stdout : undefined, completer: complete });
+  const lines = createInterface({
+    input: process.stdin,
+    output: isTerminal ? process.stdout : undefined,
+    completer: complete,
+  });
   let hasInput = false;
   if (isTerminal) {
     lines.on('SIGINT', () => quit(0));
@@ -165,7 +173,8 @@ async function readCommands() {
 async function execute(line) {
   const [command, name] = line.replace(/^quorate /, '').split(/\s+/);
   try {
-    if (!Object.hasOwn(COMMANDS, command)) throw new Error(`there is no command '${command}' here. These exist:\n${HELP}`);
+    if (!Object.hasOwn(COMMANDS, command))
+      throw new Error(`there is no command '${command}' here. These exist:\n${HELP}`);
     await COMMANDS[command](name);
     if (command === 'cut' || command === 'kill') lastFault = command;
   } catch (error) {
@@ -198,7 +207,9 @@ function showPrompt(lines) {
 }
 
 function complete(line) {
-  const all = Object.entries(COMMANDS).flatMap(([word, run]) => (run.length === 0 ? word : NAMES.map((name) => `${word} ${name}`)));
+  const all = Object.entries(COMMANDS).flatMap(([word, run]) =>
+    run.length === 0 ? word : NAMES.map((name) => `${word} ${name}`),
+  );
   return [all.filter((one) => one.startsWith(line)), line];
 }
 
@@ -216,7 +227,10 @@ function hostThatIsOn(name) {
 
 /** The host on which a command is typed. By default, one that works. */
 function observer(name) {
-  const best = hosts.find((host) => host.isOn && !host.isCutOff) ?? hosts.find((host) => host.isOn) ?? hosts[0];
+  const best =
+    hosts.find((host) => host.isOn && !host.isCutOff) ??
+    hosts.find((host) => host.isOn) ??
+    hosts[0];
   return hostThatIsOn(name ?? best.name);
 }
 
@@ -252,18 +266,29 @@ async function quit(exitCode) {
   if (prompt !== null) process.stdout.write('\n');
   isQuitting = true;
   await Promise.all(hosts.map((host) => host.powerOff()));
-  if (exitCode === 0) process.stdout.write('All agents have ended, and their files are removed. On real hosts: README.md\n');
+  if (exitCode === 0)
+    process.stdout.write(
+      'All agents have ended, and their files are removed. On real hosts: README.md\n',
+    );
   process.exit(exitCode);
 }
 
 function removeFiles() {
   rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   for (const path of newDirectories)
-    if (hosts.at(-1).socket.startsWith(`${path}/`) && existsSync(path) && readdirSync(path).length === 0) rmdirSync(path);
+    if (
+      hosts.at(-1).socket.startsWith(`${path}/`) &&
+      existsSync(path) &&
+      readdirSync(path).length === 0
+    )
+      rmdirSync(path);
 }
 
 function isInForeground() {
-  const [, , group, , , foregroundGroup] = readFileSync('/proc/self/stat', 'utf8').split(') ').at(-1).split(' ');
+  const [, , group, , , foregroundGroup] = readFileSync('/proc/self/stat', 'utf8')
+    .split(') ')
+    .at(-1)
+    .split(' ');
   return group === foregroundGroup;
 }
 

@@ -4,9 +4,7 @@ import { createServer } from 'node:http';
 
 const { QUORATE_NODE: host, QUORATE_TOKEN: token } = process.env;
 
-createServer((_request, response) => response.end(`Hello from ${host}, with fencing token ${token}\n`)).listen(
-  Number(process.argv[2]),
-  '127.0.0.1',
-  () => console.log(`started ${process.pid}`),
-);
+createServer((_request, response) =>
+  response.end(`Hello from ${host}, with fencing token ${token}\n`),
+).listen(Number(process.argv[2]), '127.0.0.1', () => console.log(`started ${process.pid}`));
 process.on('SIGTERM', () => process.stdout.write('stopped\n', () => process.exit()));

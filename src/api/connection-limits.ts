@@ -59,8 +59,12 @@ export class ConnectionLimits {
    * client.
    */
   limitBufferedBytes(bytesMax: number): void {
-    const waiting = [...this.#all].filter(([, { answers, isStream }]) => answers.size > 0 && !isStream);
-    const sizes = waiting.map(([, { answers }]) => [...answers].reduce((sum, answer) => sum + answer.writableLength, 0));
+    const waiting = [...this.#all].filter(
+      ([, { answers, isStream }]) => answers.size > 0 && !isStream,
+    );
+    const sizes = waiting.map(([, { answers }]) =>
+      [...answers].reduce((sum, answer) => sum + answer.writableLength, 0),
+    );
     let bytes = sizes.reduce((sum, size) => sum + size, 0);
     for (const [i, [socket]] of waiting.slice(0, -1).entries()) {
       if (bytes <= bytesMax) return;
@@ -71,7 +75,10 @@ export class ConnectionLimits {
 
   #makeRoom(): void {
     const all = [...this.#all];
-    const [socket] = all.find(([, { answers }]) => answers.size === 0) ?? all.find(([, { isStream }]) => !isStream) ?? [];
+    const [socket] =
+      all.find(([, { answers }]) => answers.size === 0) ??
+      all.find(([, { isStream }]) => !isStream) ??
+      [];
     if (socket !== undefined) this.#cut(socket);
   }
 

@@ -10,10 +10,17 @@ import { HttpError, quoted } from './http-error.ts';
 const LOCAL = /\.(localhost|local|internal|lan|home\.arpa)$/;
 
 /** Throws an HttpError. `names`: DNS names that the operator allows. */
-export function refuseOtherOrigins({ host = '', origin }: IncomingHttpHeaders, names: readonly string[]): void {
+export function refuseOtherOrigins(
+  { host = '', origin }: IncomingHttpHeaders,
+  names: readonly string[],
+): void {
   const name = host.replace(/:\d+$/, '').replace(/\.$/, '').toLowerCase();
   const isAddress = /^(\[[\da-f:.]+\]|[\d.]+)$/.test(name);
-  const isOurs = isAddress || !name.includes('.') || LOCAL.test(name) || [hostname(), ...names].some((one) => one.toLowerCase() === name);
+  const isOurs =
+    isAddress ||
+    !name.includes('.') ||
+    LOCAL.test(name) ||
+    [hostname(), ...names].some((one) => one.toLowerCase() === name);
   if (!isOurs) {
     const hint = `use an address or a short name, or start the agent with --http-name ${name}`;
     throw new HttpError(403, 'strange-host', `this agent is not called ${quoted(name)}`, hint);

@@ -10,9 +10,15 @@ const VIEW_TIMEOUT_MS = 1500;
 const BODY_LENGTH_MAX = 1024 * 1024;
 
 /** Undefined: no answer in time, or one that does not fit the schema. */
-export async function fetchFromHost<T>(agent: AgentHandle, member: MemberView, target: string, schema: Schema<T>): Promise<T | undefined> {
+export async function fetchFromHost<T>(
+  agent: AgentHandle,
+  member: MemberView,
+  target: string,
+  schema: Schema<T>,
+): Promise<T | undefined> {
   const answer = await agent.peers.read(member, target, VIEW_TIMEOUT_MS);
-  if (typeof answer === 'string' || answer.status !== 200 || answer.body.length > BODY_LENGTH_MAX) return undefined;
+  if (typeof answer === 'string' || answer.status !== 200 || answer.body.length > BODY_LENGTH_MAX)
+    return undefined;
   try {
     return schema(JSON.parse(answer.body));
   } catch {

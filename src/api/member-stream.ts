@@ -79,7 +79,10 @@ export class MemberStream implements Stream {
         await this.#untilWritable(response);
         if (this.#msUntilUpdate() <= 0) await this.#update(response);
         if (performance.now() >= this.#keepAliveAtMs) this.#keepAlive(response);
-        if (!this.#isFinished) await this.#sleep(Math.min(this.#msUntilUpdate(), this.#keepAliveAtMs - performance.now()));
+        if (!this.#isFinished)
+          await this.#sleep(
+            Math.min(this.#msUntilUpdate(), this.#keepAliveAtMs - performance.now()),
+          );
       } while (!response.destroyed && !this.#isFinished);
       response.end();
     } finally {
@@ -91,7 +94,9 @@ export class MemberStream implements Stream {
   #msUntilUpdate(): number {
     const snapshot = this.#seen?.snapshot;
     if (snapshot === undefined || snapshot.ownState !== ownStateOf(this.#agent)) return 0;
-    return snapshot.head.index === this.#agent.view.index ? Number.POSITIVE_INFINITY : snapshot.restUntilMs - performance.now();
+    return snapshot.head.index === this.#agent.view.index
+      ? Number.POSITIVE_INFINITY
+      : snapshot.restUntilMs - performance.now();
   }
 
   async #update(response: ServerResponse): Promise<void> {
@@ -127,12 +132,15 @@ export class MemberStream implements Stream {
     const validMs = leaseMs > 0 ? leaseMs : fenceMs;
     this.#keepAliveAtMs = nowMs + Math.min(gossipMs, validMs);
     // R1 allows for this much lag, which lets the next line arrive in time.
-    const line: KeepAliveJson = { validUntilMs: Math.floor(nowMs - this.#startedAtMs + validMs + lagMs) };
+    const line: KeepAliveJson = {
+      validUntilMs: Math.floor(nowMs - this.#startedAtMs + validMs + lagMs),
+    };
     if (this.#query.keepAlive) response.write(`${JSON.stringify(line)}\n`);
   }
 
   async #untilWritable(response: ServerResponse): Promise<void> {
-    while (response.writableNeedDrain && !response.destroyed) await this.#sleep(this.#agent.view.timings.gossipMs);
+    while (response.writableNeedDrain && !response.destroyed)
+      await this.#sleep(this.#agent.view.timings.gossipMs);
     await ownTurn();
   }
 
@@ -161,9 +169,14 @@ function snapshotOf(agent: AgentHandle): Snapshot {
   if (last?.ownState === ownState && beganAtMs < last.restUntilMs) return last;
 
   const { members, ...head } = membersJson(agent, {});
-  const rows = members.map((member) => ({ member, text: JSON.stringify(member), key: keyOf(member) }));
+  const rows = members.map((member) => ({
+    member,
+    text: JSON.stringify(member),
+    key: keyOf(member),
+  }));
   const nowMs = performance.now();
-  const restUntilMs = nowMs + Math.min(REST_MAX_MS, Math.max(REST_MIN_MS, REST_FACTOR * (nowMs - beganAtMs)));
+  const restUntilMs =
+    nowMs + Math.min(REST_MAX_MS, Math.max(REST_MIN_MS, REST_FACTOR * (nowMs - beganAtMs)));
   const snapshot = { head, rows, ownState, restUntilMs };
   snapshots.set(agent, snapshot);
   return snapshot;

@@ -17,13 +17,21 @@ export function prometheusTargets(members: readonly MemberJson[], portTag: strin
   return members.flatMap((member) => {
     const port = member.tags[portTag] ?? '';
     if (!isPort(port)) return [];
-    return { targets: [formatAddress(hostOf(address(member.address)), Number(port))], labels: labelsOf(member) };
+    return {
+      targets: [formatAddress(hostOf(address(member.address)), Number(port))],
+      labels: labelsOf(member),
+    };
   });
 }
 
 /** Prometheus drops `__meta_` labels after relabeling, so a new state doesn't start a new series. */
 function labelsOf({ name, state, zone, tags }: MemberJson): Record<string, string> {
-  const labels: Record<string, string> = { __meta_quorate_name: name, __meta_quorate_state: state, __meta_quorate_zone: zone };
-  for (const [tag, value] of Object.entries(tags)) labels[`__meta_quorate_tag_${tag.replace(/\W/g, '_')}`] = value;
+  const labels: Record<string, string> = {
+    __meta_quorate_name: name,
+    __meta_quorate_state: state,
+    __meta_quorate_zone: zone,
+  };
+  for (const [tag, value] of Object.entries(tags))
+    labels[`__meta_quorate_tag_${tag.replace(/\W/g, '_')}`] = value;
   return labels;
 }

@@ -19,14 +19,21 @@ export function tagsJson({ agent }: RouteContext): TagsJson {
   return { tags: agent.tags.list() };
 }
 
-export async function setTags({ values, ttlMs, owner }: TagWrite, { agent, mayOnlyLock }: RouteContext): Promise<void> {
+export async function setTags(
+  { values, ttlMs, owner }: TagWrite,
+  { agent, mayOnlyLock }: RouteContext,
+): Promise<void> {
   throwIfRefused(await agent.tags.set(values, ttlMs, { isAdmin: !mayOnlyLock, owner }));
 }
 
-export async function removeTag({ name, owner }: TagRemoval, { agent, mayOnlyLock }: RouteContext): Promise<void> {
+export async function removeTag(
+  { name, owner }: TagRemoval,
+  { agent, mayOnlyLock }: RouteContext,
+): Promise<void> {
   throwIfRefused(await agent.tags.remove(name, { isAdmin: !mayOnlyLock, owner }));
 }
 
 function throwIfRefused(refusal: TagRefusal | null): void {
-  if (refusal !== null) throw new HttpError(STATUS_OF[refusal.code], refusal.code, refusal.message, refusal.hint);
+  if (refusal !== null)
+    throw new HttpError(STATUS_OF[refusal.code], refusal.code, refusal.message, refusal.hint);
 }

@@ -70,7 +70,9 @@ export interface Finished {
 
 /** Returns the `code` of a system error, or `''`. */
 export function errnoOf(thrown: unknown): string {
-  return thrown instanceof Error && 'code' in thrown && typeof thrown.code === 'string' ? thrown.code : '';
+  return thrown instanceof Error && 'code' in thrown && typeof thrown.code === 'string'
+    ? thrown.code
+    : '';
 }
 
 /** Example: `permission denied (EACCES)`. Unknown codes keep the message of the system. */

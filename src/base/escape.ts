@@ -8,5 +8,9 @@ const UNSAFE = /[\p{Control}\p{Bidi_Control}\p{Zl}\p{Zp}\ufeff]/gu;
 
 /** `\n` for a line feed, `\u001b` for an escape character. Visible text stays as it is. */
 export function escapeText(text: string): string {
-  return text.replace(UNSAFE, (character) => SHORT[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
+  return text.replace(
+    UNSAFE,
+    (character) =>
+      SHORT[character] ?? `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
 }

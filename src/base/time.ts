@@ -1,6 +1,12 @@
 // Durations as users write and read them, such as `500ms`, `10s`, `2m`, `1h` and `7d`, and timers.
 
-const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
+const UNIT_MS: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1000,
+  m: 60_000,
+  h: 3_600_000,
+  d: 86_400_000,
+};
 
 /** `unit`: for numbers without a unit. Returns null if the text is not a duration. */
 export function readDurationMs(text: string, unit: 'ms' | 's' = 's'): number | null {
@@ -35,7 +41,11 @@ export function rfc3339(wallClockMs: number): string {
 /** Without rounding to one unit: `20s`, `1m 30s`, `1h`. */
 export function exactDuration(ms: number): string {
   const seconds = Math.ceil(ms / 1000);
-  const parts = { h: Math.floor(seconds / 3600), m: Math.floor(seconds / 60) % 60, s: seconds % 60 };
+  const parts = {
+    h: Math.floor(seconds / 3600),
+    m: Math.floor(seconds / 60) % 60,
+    s: seconds % 60,
+  };
   return (
     Object.entries(parts)
       .flatMap(([unit, count]) => (count === 0 ? [] : `${count}${unit}`))

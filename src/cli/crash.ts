@@ -25,7 +25,9 @@ export function placesOf(error: unknown): string[] {
     frame.replace(/(\/[^()]+):(\d+):(\d+)/, (place, file: string, line: string, column: string) => {
       if (!maps.has(file)) maps.set(file, sourceMap(file));
       const origin = maps.get(file)?.findOrigin(Number(line), Number(column));
-      return origin !== undefined && 'fileName' in origin ? `${origin.fileName.replace(/^(\.\.\/)+/, '')}:${origin.lineNumber}` : place;
+      return origin !== undefined && 'fileName' in origin
+        ? `${origin.fileName.replace(/^(\.\.\/)+/, '')}:${origin.lineNumber}`
+        : place;
     }),
   );
 }

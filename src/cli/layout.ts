@@ -35,12 +35,21 @@ export function wrapped(text: string, columns: number, label = ''): string[] {
 }
 
 /** Without empty columns. A row can be shorter than the header: then its last cell uses the remaining width. */
-export function aligned(head: readonly string[], rows: readonly (readonly Cell[])[], columns: number, isColoured: boolean): string[] {
+export function aligned(
+  head: readonly string[],
+  rows: readonly (readonly Cell[])[],
+  columns: number,
+  isColoured: boolean,
+): string[] {
   const widths = head.map((title, column) => {
     const texts = rows.flatMap((row) =>
-      column < row.length - 1 || row.length === head.length ? [escapeText(row[column]?.text ?? '')] : [],
+      column < row.length - 1 || row.length === head.length
+        ? [escapeText(row[column]?.text ?? '')]
+        : [],
     );
-    return column > 0 && texts.every((text) => text === '') ? 0 : Math.max(...[title, ...texts].map(widthOf)) + 2;
+    return column > 0 && texts.every((text) => text === '')
+      ? 0
+      : Math.max(...[title, ...texts].map(widthOf)) + 2;
   });
   const linesOf = (row: readonly Cell[]): string[] => {
     let [line, indent] = ['', 0];
@@ -49,13 +58,19 @@ export function aligned(head: readonly string[], rows: readonly (readonly Cell[]
       const width = widths[column] ?? 0;
       const isLast = column === row.length - 1;
       if (width === 0 && !isLast) continue;
-      const [first = '', ...more] = isLast ? wrapped(text, Math.max(WRAPPED_MIN, columns - indent)) : [escapeText(text)];
-      line += paint(first, colour, isColoured) + (isLast ? '' : ' '.repeat(Math.max(0, width - widthOf(first))));
+      const [first = '', ...more] = isLast
+        ? wrapped(text, Math.max(WRAPPED_MIN, columns - indent))
+        : [escapeText(text)];
+      line +=
+        paint(first, colour, isColoured) +
+        (isLast ? '' : ' '.repeat(Math.max(0, width - widthOf(first))));
       rest.push(...more.map((one) => ' '.repeat(indent) + paint(one, colour, isColoured)));
       indent += width;
     }
     return [line.trimEnd(), ...rest];
   };
-  const titles = head.map((text, column): Cell => ({ text: widths[column] === 0 ? '' : text, colour: 'dim' }));
+  const titles = head.map(
+    (text, column): Cell => ({ text: widths[column] === 0 ? '' : text, colour: 'dim' }),
+  );
   return [titles, ...rows].flatMap(linesOf);
 }

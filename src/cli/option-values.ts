@@ -21,12 +21,17 @@ export function durationOf<Line extends CommandLine>(
   line: Line,
   flag: keyof Line & string,
   unit: 'ms' | 's',
-  { min = 0, max = Number.POSITIVE_INFINITY }: { readonly min?: number; readonly max?: number } = {},
+  {
+    min = 0,
+    max = Number.POSITIVE_INFINITY,
+  }: { readonly min?: number; readonly max?: number } = {},
 ): number | null {
   return optionOf(line, flag, (text) => {
     const ms = readDurationMs(text, unit);
     if (ms === null) return wrong(`'${text}' is not a time`, 'for example 500ms, 10s, 24h');
-    return ms >= min && ms <= max ? read(ms) : wrong(`'${text}' is out of range`, `from ${shortDuration(min)} to ${shortDuration(max)}`);
+    return ms >= min && ms <= max
+      ? read(ms)
+      : wrong(`'${text}' is out of range`, `from ${shortDuration(min)} to ${shortDuration(max)}`);
   });
 }
 

@@ -17,7 +17,12 @@ export function printNotice({ err }: Io, sentence: string): void {
 }
 
 /** `what` is called every second. */
-export async function waiting<T>({ err }: Io, what: () => string, mostMs: number, work: () => Promise<T>): Promise<T> {
+export async function waiting<T>(
+  { err }: Io,
+  what: () => string,
+  mostMs: number,
+  work: () => Promise<T>,
+): Promise<T> {
   if (!err.isTerminal) return await work();
   const startedMs = performance.now();
   const timer = setInterval(() => {
@@ -36,7 +41,11 @@ export async function waiting<T>({ err }: Io, what: () => string, mostMs: number
 }
 
 /** Polls `check` until it returns null. Any other result is shown as progress, and the last one is returned after a timeout. */
-export function waitFor(io: Io, mostMs: number, check: (leftMs: number) => Promise<string | null>): Promise<string | null> {
+export function waitFor(
+  io: Io,
+  mostMs: number,
+  check: (leftMs: number) => Promise<string | null>,
+): Promise<string | null> {
   const endsAtMs = performance.now() + mostMs;
   let missing: string | null = 'asking the agent';
   const repeat = async (): Promise<string | null> => {

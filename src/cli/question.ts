@@ -7,7 +7,12 @@ import { escapeText, type Io } from './output.ts';
 export async function isAgreed(io: Io, question: string, command: string): Promise<boolean> {
   io.err.write(`${escapeText(question)} [y/N] `);
   const answer = await io.readLine();
-  if (answer === null) throw new Failure(EXIT.usage, 'nobody answered, so nothing was changed', `without a question: ${command} --yes`);
+  if (answer === null)
+    throw new Failure(
+      EXIT.usage,
+      'nobody answered, so nothing was changed',
+      `without a question: ${command} --yes`,
+    );
   if (/^y(es)?$/i.test(answer.trim())) return true;
   io.err.write('nothing was changed\n');
   return false;

@@ -31,7 +31,11 @@ export class SystemdNotifier {
     let last = progress();
     const pingWatchdog = (): void => {
       const current = progress();
-      if (current !== last) this.#notify('WATCHDOG=1', ...(isStopping() ? [`EXTEND_TIMEOUT_USEC=${this.#watchdogMs * 1000}`] : []));
+      if (current !== last)
+        this.#notify(
+          'WATCHDOG=1',
+          ...(isStopping() ? [`EXTEND_TIMEOUT_USEC=${this.#watchdogMs * 1000}`] : []),
+        );
       last = current;
     };
     setInterval(pingWatchdog, this.#watchdogMs / PINGS_PER_INTERVAL).unref();

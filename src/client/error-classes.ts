@@ -3,6 +3,9 @@
 
 /** All errors of this package have a `hint`. */
 export function isError(thrown: unknown, name: string): boolean {
-  const { name: own, hint } = Object(thrown) as { readonly name?: unknown; readonly hint?: unknown };
+  const { name: own, hint } = Object(thrown) as {
+    readonly name?: unknown;
+    readonly hint?: unknown;
+  };
   return own === name && typeof hint === 'string';
 }

@@ -16,16 +16,22 @@ export function memberMatcher({ tag, state }: MembersFilter): (member: MemberJso
   const states = typeof state === 'string' ? state.split(',') : state;
   const wanted = tag === undefined ? null : splitTag(tag);
   const hasState = (member: MemberJson): boolean =>
-    states === undefined || states.includes(member.state) || (member.reachable && states.includes('reachable'));
+    states === undefined ||
+    states.includes(member.state) ||
+    (member.reachable && states.includes('reachable'));
   const hasTag = ({ tags }: MemberJson): boolean =>
-    wanted === null || (Object.hasOwn(tags, wanted.name) && (wanted.value === null || tags[wanted.name] === wanted.value));
+    wanted === null ||
+    (Object.hasOwn(tags, wanted.name) &&
+      (wanted.value === null || tags[wanted.name] === wanted.value));
   return (member) => hasState(member) && hasTag(member);
 }
 
 /** Splits `NAME=VALUE`. The value is null for a bare `NAME`. */
 export function splitTag(text: string): { readonly name: string; readonly value: string | null } {
   const equals = text.indexOf('=');
-  return equals < 0 ? { name: text, value: null } : { name: text.slice(0, equals), value: text.slice(equals + 1) };
+  return equals < 0
+    ? { name: text, value: null }
+    : { name: text.slice(0, equals), value: text.slice(equals + 1) };
 }
 
 /** Whether the value of a tag can be used as a port. */

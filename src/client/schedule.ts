@@ -33,10 +33,13 @@ export class Timetable {
   /** Throws a TypeError or RangeError. */
   constructor(when: string | number, timeZone: string, catchUpMs: number | undefined) {
     this.catchUpMs = catchUpMs;
-    if (catchUpMs !== undefined && !(catchUpMs >= CATCH_UP_MS_MIN)) throw new RangeError(`catchUpMs is at least ${CATCH_UP_MS_MIN}`);
+    if (catchUpMs !== undefined && !(catchUpMs >= CATCH_UP_MS_MIN))
+      throw new RangeError(`catchUpMs is at least ${CATCH_UP_MS_MIN}`);
     if (typeof when === 'number') {
       if (!(when > 0 && when % INTERVAL_STEP_MS === 0))
-        throw new RangeError(`the interval of a job is a multiple of ${INTERVAL_STEP_MS} ms, not ${when}`);
+        throw new RangeError(
+          `the interval of a job is a multiple of ${INTERVAL_STEP_MS} ms, not ${when}`,
+        );
       this.next = (ms) => (Math.floor(ms / when) + 1) * when;
       this.previous = (ms) => (Math.ceil(ms / when) - 1) * when;
     } else {
@@ -44,9 +47,11 @@ export class Timetable {
       new Intl.DateTimeFormat('en', { timeZone });
       const cron = new Cron(when, { paused: true, timezone: timeZone });
       this.next = (ms) => cron.nextRun(new Date(ms))?.getTime() ?? Number.POSITIVE_INFINITY;
-      this.previous = (ms) => cron.previousRuns(1, new Date(ms))[0]?.getTime() ?? Number.NEGATIVE_INFINITY;
+      this.previous = (ms) =>
+        cron.previousRuns(1, new Date(ms))[0]?.getTime() ?? Number.NEGATIVE_INFINITY;
     }
-    if (this.next(Date.now()) === Number.POSITIVE_INFINITY) throw new RangeError(`'${when}' never occurs`);
+    if (this.next(Date.now()) === Number.POSITIVE_INFINITY)
+      throw new RangeError(`'${when}' never occurs`);
   }
 
   /** Returns the runs after that of `lastMs`, each when it is due, without those that are too late. Throws when `stop` aborts. */
@@ -65,19 +70,29 @@ export class Timetable {
 
   /** The last time that is too late to run, if `catchUpMs` limits that. Otherwise, the next run reports it. */
   tooLate(nowMs: number): number {
-    return this.catchUpMs === undefined ? Number.NEGATIVE_INFINITY : this.previous(nowMs - this.catchUpMs + 1);
+    return this.catchUpMs === undefined
+      ? Number.NEGATIVE_INFINITY
+      : this.previous(nowMs - this.catchUpMs + 1);
   }
 
   #after(lastMs: number, nowMs: number): DueRun | null {
-    const tooLateMs = this.catchUpMs === undefined ? this.previous(nowMs + 1) - 1 : nowMs - this.catchUpMs;
+    const tooLateMs =
+      this.catchUpMs === undefined ? this.previous(nowMs + 1) - 1 : nowMs - this.catchUpMs;
     const atMs = this.next(Math.max(lastMs, tooLateMs));
     if (atMs === Number.POSITIVE_INFINITY) return null;
-    return { atMs, untilMs: this.catchUpMs === undefined ? this.next(atMs) : atMs + this.catchUpMs };
+    return {
+      atMs,
+      untilMs: this.catchUpMs === undefined ? this.next(atMs) : atMs + this.catchUpMs,
+    };
   }
 }
 
 /** Resolves at this time of the wall clock, or if it is set back before `fromMs`. Rejects when `stop` aborts. */
-function clockReaches(atMs: number, stop: AbortSignal, fromMs = Number.NEGATIVE_INFINITY): Promise<void> {
+function clockReaches(
+  atMs: number,
+  stop: AbortSignal,
+  fromMs = Number.NEGATIVE_INFINITY,
+): Promise<void> {
   return new Promise((resolve, reject) => {
     let timer: NodeJS.Timeout | undefined;
     const check = (): void => {
@@ -109,7 +124,11 @@ interface ScheduledDependencies {
   /** Several programs notice the same problem, and one reports it: see `LockSource`. */
   readonly claimReport: (problem: JobProblem, tick: Date, giveUp: AbortSignal) => Promise<number>;
   /** Returns false if the job has already run at this time. `onStart` is called before it runs, with its last time before. */
-  readonly run: (tick: Date, giveUp: AbortSignal, onStart: (last: Date | null) => void) => Promise<boolean>;
+  readonly run: (
+    tick: Date,
+    giveUp: AbortSignal,
+    onStart: (last: Date | null) => void,
+  ) => Promise<boolean>;
   readonly onError: (error: unknown, tick: Date) => void;
   readonly stop: AbortSignal;
 }
@@ -120,17 +139,22 @@ interface ScheduledDependencies {
  */
 export async function runScheduled(deps: ScheduledDependencies): Promise<void> {
   const { name, timetable, lastTick, wasInterrupted, claimReport, run, onError, stop } = deps;
-  const report = (tick: Date, reporting: Promise<void>): void => void reporting.catch((error) => !stop.aborted && onError(error, tick));
+  const report = (tick: Date, reporting: Promise<void>): void =>
+    void reporting.catch((error) => !stop.aborted && onError(error, tick));
   const reportInterrupted = async (tick: Date): Promise<void> => {
     if (!(await wasInterrupted(stop))) return;
     if ((await claimReport('failed', tick, stop)) < tick.getTime())
-      onError(interrupted(name, tick, 'or did not start, because its program or host failed'), tick);
+      onError(
+        interrupted(name, tick, 'or did not start, because its program or host failed'),
+        tick,
+      );
   };
   const reportMissed = async (ranMs: number, untilMs: number): Promise<void> => {
     if (timetable.next(ranMs) > untilMs) return;
     const tick = new Date(untilMs);
     // Without `catchUpMs`, only the next run notices these times. Its report must not wait for the agent: the program may end before that.
-    const reportedMs = timetable.catchUpMs === undefined ? ranMs : await claimReport('missed', tick, stop);
+    const reportedMs =
+      timetable.catchUpMs === undefined ? ranMs : await claimReport('missed', tick, stop);
     const firstMs = timetable.next(Math.max(ranMs, reportedMs));
     if (firstMs <= untilMs) onError(missed(name, firstMs, untilMs), tick);
   };
@@ -142,7 +166,8 @@ export async function runScheduled(deps: ScheduledDependencies): Promise<void> {
     try {
       await clockReaches(Date.now() + CLOCK_OFF_MS, stop);
       const last = await lastTick(stop);
-      if (last !== null) await reportMissed(last.getTime(), timetable.tooLate(Date.now() - CLOCK_OFF_MS));
+      if (last !== null)
+        await reportMissed(last.getTime(), timetable.tooLate(Date.now() - CLOCK_OFF_MS));
     } finally {
       isLooking = false;
     }
@@ -193,14 +218,22 @@ function missed(name: string, firstMs: number, lastMs: number): LockError {
 
 export function interrupted(name: string, tick: Date, why: string): LockError {
   const message = `the job ${name} of ${tick.toISOString()} was interrupted, ${why}`;
-  return new LockError('missed', message, 'check how far it got. To run it again: run() of the scheduled job');
+  return new LockError(
+    'missed',
+    message,
+    'check how far it got. To run it again: run() of the scheduled job',
+  );
 }
 
 /** The default of `onError`. */
 export function warnOfJob(name: string, tick: Date, error: unknown): void {
-  const isMissed = error instanceof LockError && (error.code === 'missed' || error.code === 'wrong-clock');
+  const isMissed =
+    error instanceof LockError && (error.code === 'missed' || error.code === 'wrong-clock');
   const text = error instanceof Error ? error.message : String(error);
   const detail = isMissed ? error.hint : error instanceof Error ? error.stack : undefined;
   const message = isMissed ? text : `the job ${name} of ${tick.toISOString()} failed: ${text}`;
-  process.emitWarning(message, { code: isMissed ? 'QUORATE_JOB_MISSED' : 'QUORATE_JOB_FAILED', ...(detail && { detail }) });
+  process.emitWarning(message, {
+    code: isMissed ? 'QUORATE_JOB_MISSED' : 'QUORATE_JOB_FAILED',
+    ...(detail && { detail }),
+  });
 }

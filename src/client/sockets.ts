@@ -8,7 +8,10 @@ import { basename, dirname } from 'node:path';
 const DIRECTORY_IN_TMP = /^\/tmp\/quorate-(\d+)(?:\/quorate-locks)?$/;
 
 /** The default paths, in the order in which agents and clients use them. */
-export function usualSockets(env: Readonly<Record<string, string | undefined>>, uid: number): readonly string[] {
+export function usualSockets(
+  env: Readonly<Record<string, string | undefined>>,
+  uid: number,
+): readonly string[] {
   const runtimeDir = env.XDG_RUNTIME_DIR;
   return [
     '/run/quorate/quorate.sock',
@@ -20,7 +23,9 @@ export function usualSockets(env: Readonly<Record<string, string | undefined>>, 
 /** The socket of the agent of this host: `QUORATE_SOCKET`, or the first default path that exists and is safe. */
 export function findSocket(env: Readonly<Record<string, string | undefined>>, uid: number): string {
   const usual = usualSockets(env, uid);
-  return env.QUORATE_SOCKET || (usual.find((path) => existsSync(path) && isTrusted(path)) ?? usual[0]!);
+  return (
+    env.QUORATE_SOCKET || (usual.find((path) => existsSync(path) && isTrusted(path)) ?? usual[0]!)
+  );
 }
 
 /**
@@ -66,7 +71,8 @@ export function openSocket(path: string, timeoutMs?: number): Socket {
   try {
     // Connecting through the open directory prevents that another user replaces it after the check. `connect` reads the path before it
     // returns. Other systems have no /proc. There, the sticky bit of /tmp protects the directory.
-    const place = process.platform === 'linux' ? `/proc/self/fd/${directory}/${basename(path)}` : path;
+    const place =
+      process.platform === 'linux' ? `/proc/self/fd/${directory}/${basename(path)}` : path;
     return createConnection({ path: place, ...options });
   } finally {
     closeSync(directory);
@@ -85,9 +91,14 @@ function isTrusted(path: string): boolean {
 
 /** The owner must be root, or the user whose id is in the name of the directory. */
 function openTrusted(path: string): number {
-  const directory = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW);
+  const directory = openSync(
+    path,
+    constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW,
+  );
   const { uid } = fstatSync(directory);
   if (uid === 0 || uid === Number(DIRECTORY_IN_TMP.exec(path)?.[1])) return directory;
   closeSync(directory);
-  throw Object.assign(new Error(`its directory belongs to another user (uid ${uid})`), { code: 'foreign-directory' });
+  throw Object.assign(new Error(`its directory belongs to another user (uid ${uid})`), {
+    code: 'foreign-directory',
+  });
 }

@@ -17,8 +17,15 @@ export const describe = "List, set or remove this host's tags";
 
 export const builder = (yargs: Argv) =>
   yargs
-    .positional('tags', { type: 'string', array: true, describe: 'The tags to set, each as NAME=VALUE' })
-    .option('ttl', { type: 'string', describe: 'Remove the tags after this time, unless they are set again' })
+    .positional('tags', {
+      type: 'string',
+      array: true,
+      describe: 'The tags to set, each as NAME=VALUE',
+    })
+    .option('ttl', {
+      type: 'string',
+      describe: 'Remove the tags after this time, unless they are set again',
+    })
     .option('remove', { type: 'string', describe: 'Remove the tag with this name' })
     .option('json', { type: 'boolean', describe: 'Print the list as JSON' })
     .example('quorate tag', 'List the tags')
@@ -34,16 +41,34 @@ export async function handler(line: Line): Promise<number> {
   const tags = valid(line, readTagAssignments(line.tags ?? []));
   const ttlMs = durationOf(line, 'ttl', 's', TAG_TTL_MS);
   if (ttlMs !== null && tags.length === 0)
-    throw new Failure(EXIT.usage, 'tag: --ttl needs a tag to set', 'quorate tag worker=ready --ttl 10s');
+    throw new Failure(
+      EXIT.usage,
+      'tag: --ttl needs a tag to set',
+      'quorate tag worker=ready --ttl 10s',
+    );
   if (remove !== undefined && tags.length > 0)
-    throw new Failure(EXIT.usage, 'tag: --remove takes one name, and sets no tags', 'use a separate command for each');
+    throw new Failure(
+      EXIT.usage,
+      'tag: --remove takes one name, and sets no tags',
+      'use a separate command for each',
+    );
 
   if (remove !== undefined) {
-    await withAgent(line, io, (agent) => agent.requestJson('DELETE', `/v1/tags/${encodeURIComponent(remove)}`), applicationSocket(line));
+    await withAgent(
+      line,
+      io,
+      (agent) => agent.requestJson('DELETE', `/v1/tags/${encodeURIComponent(remove)}`),
+      applicationSocket(line),
+    );
   } else if (tags.length > 0) {
     const values = Object.fromEntries(tags.map(({ name, value }) => [name, value]));
     const body = { tags: values, ttlMs: ttlMs === null ? undefined : Math.round(ttlMs) };
-    await withAgent(line, io, (agent) => agent.requestJson('POST', '/v1/tags', body), applicationSocket(line));
+    await withAgent(
+      line,
+      io,
+      (agent) => agent.requestJson('POST', '/v1/tags', body),
+      applicationSocket(line),
+    );
   } else {
     await list(line);
   }
@@ -59,10 +84,15 @@ function applicationSocket({ socket, io }: Line): { readonly only: string | null
 
 async function list(line: Line): Promise<void> {
   const { io } = line;
-  const answer = (await withAgent(line, io, (agent) => agent.requestJson('GET', '/v1/tags'))) as TagsJson;
-  const rows = answer.tags.map((tag) => [tag.name, tag.value, tag.source, tag.state, conditionOf(tag)].map((text) => ({ text })));
+  const answer = (await withAgent(line, io, (agent) =>
+    agent.requestJson('GET', '/v1/tags'),
+  )) as TagsJson;
+  const rows = answer.tags.map((tag) =>
+    [tag.name, tag.value, tag.source, tag.state, conditionOf(tag)].map((text) => ({ text })),
+  );
   if (line.json) io.out.write(jsonLine(answer));
-  else if (rows.length > 0) io.out.write(table(io, ['NAME', 'VALUE', 'SOURCE', 'STATE', 'CONDITION'], rows));
+  else if (rows.length > 0)
+    io.out.write(table(io, ['NAME', 'VALUE', 'SOURCE', 'STATE', 'CONDITION'], rows));
   else io.err.write('this host has no tags\n');
 }
 

@@ -63,13 +63,21 @@ export class AgentStateMachine {
 
   become(next: State): void {
     const isEnd = next.kind === 'exiting' || next.kind === 'exited';
-    assert(isEnd || NEXT[this.#state.kind].includes(next.kind), `${this.#state.kind} does not change to ${next.kind}`);
+    assert(
+      isEnd || NEXT[this.#state.kind].includes(next.kind),
+      `${this.#state.kind} does not change to ${next.kind}`,
+    );
     if (next.kind === 'quorate') this.#isFenced = false;
     this.#state = next;
   }
 
   /** The first thing that happens when a lease is over (R4). After an exception in a step, it can follow any state. */
-  beginFence(reason: FenceReason, message: string, evidence: FenceView['evidence'], now: MonotonicMs): void {
+  beginFence(
+    reason: FenceReason,
+    message: string,
+    evidence: FenceView['evidence'],
+    now: MonotonicMs,
+  ): void {
     this.#state = { kind: 'fencing', hasFailed: false };
     this.#isFenced = true;
     this.#fence = { since: now, reason, message, evidence };
@@ -102,7 +110,9 @@ export class AgentStateMachine {
 
   /** Since when the agent has been leaving the cluster for good. */
   get leavingSince(): MonotonicMs | null {
-    return this.departure?.kind === 'left' && this.departure.phase !== 'final-messages' ? this.departure.since : null;
+    return this.departure?.kind === 'left' && this.departure.phase !== 'final-messages'
+      ? this.departure.since
+      : null;
   }
 
   /** How this agent has stopped or left. Its cluster state does not say so yet. */

@@ -12,7 +12,11 @@ export class DiskWrites {
   /** Writes only count while this process may vote. Otherwise, restarts with an old state would reach the number that others remember. */
   isCounting = false;
   #nextTicket = 1;
-  #inFlight: { readonly ticket: number; readonly writeCount: number; readonly after: readonly Continuation[] } | null = null;
+  #inFlight: {
+    readonly ticket: number;
+    readonly writeCount: number;
+    readonly after: readonly Continuation[];
+  } | null = null;
   #waiting: Continuation[] = [];
 
   constructor(writeCount: number) {

@@ -26,14 +26,22 @@ export class MemoryTags {
     checkTagArguments(name, value, options);
     options.signal?.throwIfAborted();
     const malformed = tagProblem(name, value);
-    if (malformed !== null) throw new ApiProblem({ status: 400, code: 'invalid-tag', detail: malformed, hint: HINT });
+    if (malformed !== null)
+      throw new ApiProblem({ status: 400, code: 'invalid-tag', detail: malformed, hint: HINT });
     // Tags that the test gave to this host stand in for the agent's settings.
     if (Object.hasOwn(this.#read(), name) && !this.#held.some((tag) => tag.name === name))
-      throw new ApiProblem({ status: 409, code: 'tag-taken', detail: `the tag ${name} comes from the agent's settings`, hint: HINT });
+      throw new ApiProblem({
+        status: 409,
+        code: 'tag-taken',
+        detail: `the tag ${name} comes from the agent's settings`,
+        hint: HINT,
+      });
     const overflow = tagListProblem(Object.entries({ ...this.#read(), [name]: value }));
-    if (overflow !== null) throw new ApiProblem({ status: 409, code: 'too-many-tags', detail: overflow, hint: HINT });
+    if (overflow !== null)
+      throw new ApiProblem({ status: 409, code: 'too-many-tags', detail: overflow, hint: HINT });
 
-    const remove = async (): Promise<void> => this.#replace(this.#held.filter((other) => other !== tag));
+    const remove = async (): Promise<void> =>
+      this.#replace(this.#held.filter((other) => other !== tag));
     const tag: HeldTag = { name, value, remove, [Symbol.asyncDispose]: remove };
     this.#replace([...this.#held, tag]);
     return tag;
@@ -49,7 +57,9 @@ export class MemoryTags {
     for (const { name } of this.#held) tags.delete(name);
     for (const { name, value } of held) tags.set(name, value);
     this.#held = held;
-    const isSame = tags.size === Object.keys(before).length && [...tags].every(([name, value]) => before[name] === value);
+    const isSame =
+      tags.size === Object.keys(before).length &&
+      [...tags].every(([name, value]) => before[name] === value);
     if (!isSame) this.#write(Object.fromEntries(tags));
   }
 }

@@ -9,7 +9,11 @@ test('after a reset by `or-reboot`, an agent shows the reason until its next sta
   expect(hostResetProblems('boot-1', 'boot-2', path)).toEqual([]);
   writeFileSync(path, 'boot-1\n2026-12-22 03:12:40 +0100\nprocesses of db survived SIGKILL\n');
   expect(hostResetProblems('boot-1', 'boot-2', path)).toMatchObject([
-    { code: 'host-reset', message: 'quorate reset this host at 2026-12-22 03:12:40 +0100: processes of db survived SIGKILL' },
+    {
+      code: 'host-reset',
+      message:
+        'quorate reset this host at 2026-12-22 03:12:40 +0100: processes of db survived SIGKILL',
+    },
   ]);
   expect(hostResetProblems('boot-2', 'boot-2', path)).toEqual([]);
   expect(hostResetProblems('boot-2', 'boot-3', path)).toEqual([]);
@@ -17,7 +21,13 @@ test('after a reset by `or-reboot`, an agent shows the reason until its next sta
 
 test('a full disk, refused settings and an unused profile are problems', () => {
   const profile = { configured: 'lan', used: 'lan' };
-  expect(hostProblems({ disk: { directory: '/var/lib/quorate', trouble: null }, refused: null, profile })).toEqual([]);
+  expect(
+    hostProblems({
+      disk: { directory: '/var/lib/quorate', trouble: null },
+      refused: null,
+      profile,
+    }),
+  ).toEqual([]);
   const problems = hostProblems({
     disk: { directory: '/var/lib/quorate', trouble: 'full' },
     refused: 'no such option',

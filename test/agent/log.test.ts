@@ -20,16 +20,35 @@ describe('the log on standard output', () => {
   test.each([
     ['a file', '>"$2"'],
     ['a pipe', '| cat >"$2"'],
-  ])('has one JSON object per line in %s, is complete after kill -9, and does not mix with other lines', (_place, redirection) => {
-    const path = join(temporaryDir(), 'log');
-    spawnSync('sh', ['-c', `{ "$0" "$1" die; echo bye; } ${redirection}`, process.execPath, chatter, path]);
-    const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
-    expect(lines.pop()).toBe('bye');
-    expect(lines.map((line) => JSON.parse(line))).toEqual([
-      { level: 'warn', time: expect.stringMatching(/^\d{4}-.*Z$/), reason: 'no majority answered', msg: 'fenced' },
-      { level: 'error', time: expect.any(String), reason: 'what ran here does not end', msg: 'fence-failed' },
-    ]);
-  });
+  ])(
+    'has one JSON object per line in %s, is complete after kill -9, and does not mix with other lines',
+    (_place, redirection) => {
+      const path = join(temporaryDir(), 'log');
+      spawnSync('sh', [
+        '-c',
+        `{ "$0" "$1" die; echo bye; } ${redirection}`,
+        process.execPath,
+        chatter,
+        path,
+      ]);
+      const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
+      expect(lines.pop()).toBe('bye');
+      expect(lines.map((line) => JSON.parse(line))).toEqual([
+        {
+          level: 'warn',
+          time: expect.stringMatching(/^\d{4}-.*Z$/),
+          reason: 'no majority answered',
+          msg: 'fenced',
+        },
+        {
+          level: 'error',
+          time: expect.any(String),
+          reason: 'what ran here does not end',
+          msg: 'fence-failed',
+        },
+      ]);
+    },
+  );
 
   // Node creates a socket when a child process should have a pipe, and so does systemd. A named pipe is a real pipe. Ctrl-S pauses a
   // terminal.
@@ -42,10 +61,16 @@ describe('the log on standard output', () => {
       const stdio: StdioOptions = ['ignore', kind === 'socket' ? 'pipe' : unreadPipe(), 'inherit'];
       // `script` runs its command in a terminal, and only reads as much from it as it can write.
       const inTerminal = ['-qec', [process.execPath, ...words].join(' '), '/dev/null'];
-      const child = kind === 'terminal' ? startProgram('script', inTerminal, { stdio }) : startChild(words[0]!, words.slice(1), { stdio });
+      const child =
+        kind === 'terminal'
+          ? startProgram('script', inTerminal, { stdio })
+          : startChild(words[0]!, words.slice(1), { stdio });
       child.stdout?.pause();
       if (kind === 'terminal')
-        await until(() => existsSync(reportPath) && readFileSync(reportPath, 'utf8') !== '', 'it has ended its work');
+        await until(
+          () => existsSync(reportPath) && readFileSync(reportPath, 'utf8') !== '',
+          'it has ended its work',
+        );
       else expect(await ended(child)).toBe(0);
       const { turns, dropped, logged } = JSON.parse(readFileSync(reportPath, 'utf8'));
       expect(turns).toBe(20);
@@ -54,14 +79,19 @@ describe('the log on standard output', () => {
     },
   );
 
-  test.runIf(existsSync('/dev/full'))('counts lines that a full disk rejects, and continues', async () => {
-    const reportPath = join(temporaryDir(), 'report');
-    const child = startChild(chatter, ['flood', reportPath], { stdio: ['ignore', openFor('/dev/full', 'w'), 'inherit'] });
-    expect(await ended(child)).toBe(0);
-    const { turns, dropped, logged } = JSON.parse(readFileSync(reportPath, 'utf8'));
-    expect(turns).toBe(20);
-    expect(dropped).toBeGreaterThan(logged / 2);
-  });
+  test.runIf(existsSync('/dev/full'))(
+    'counts lines that a full disk rejects, and continues',
+    async () => {
+      const reportPath = join(temporaryDir(), 'report');
+      const child = startChild(chatter, ['flood', reportPath], {
+        stdio: ['ignore', openFor('/dev/full', 'w'), 'inherit'],
+      });
+      expect(await ended(child)).toBe(0);
+      const { turns, dropped, logged } = JSON.parse(readFileSync(reportPath, 'utf8'));
+      expect(turns).toBe(20);
+      expect(dropped).toBeGreaterThan(logged / 2);
+    },
+  );
 });
 
 /** Opened for reading and writing, so that the pipe has a reader, which never reads. */
@@ -81,7 +111,9 @@ describe('a line on a terminal', () => {
   test('has the time, the level, the event and the fields', () => {
     const json =
       '{"level":"info","time":"2026-11-20T12:03:04.567Z","member":"n2","ageMs":12,"reason":"no news","hint":"","tags":{"a":"b"},"msg":"member-joined"}\n';
-    expect(readableLine(json, false)).toBe('12:03:04.567 INFO  member-joined member=n2 ageMs=12 reason="no news" tags={"a":"b"}\n');
+    expect(readableLine(json, false)).toBe(
+      '12:03:04.567 INFO  member-joined member=n2 ageMs=12 reason="no news" tags={"a":"b"}\n',
+    );
   });
 
   test('is only coloured if requested', () => {
@@ -91,13 +123,22 @@ describe('a line on a terminal', () => {
 
   test('never contains control characters', () => {
     const isSteering = (code: number): boolean =>
-      code < 0x20 || (code >= 0x7f && code <= 0x9f) || (code >= 0x202a && code <= 0x202e) || (code >= 0x2066 && code <= 0x2069);
+      code < 0x20 ||
+      (code >= 0x7f && code <= 0x9f) ||
+      (code >= 0x202a && code <= 0x202e) ||
+      (code >= 0x2066 && code <= 0x2069);
     fc.assert(
-      fc.property(fc.dictionary(fc.string({ unit: 'binary' }), fc.anything()), fc.string({ unit: 'binary' }), (fields, msg) => {
-        const line = readableLine(JSON.stringify({ ...fields, msg }), false);
-        expect(line.at(-1)).toBe('\n');
-        expect([...line.slice(0, -1)].filter((character) => isSteering(character.charCodeAt(0)))).toEqual([]);
-      }),
+      fc.property(
+        fc.dictionary(fc.string({ unit: 'binary' }), fc.anything()),
+        fc.string({ unit: 'binary' }),
+        (fields, msg) => {
+          const line = readableLine(JSON.stringify({ ...fields, msg }), false);
+          expect(line.at(-1)).toBe('\n');
+          expect(
+            [...line.slice(0, -1)].filter((character) => isSteering(character.charCodeAt(0))),
+          ).toEqual([]);
+        },
+      ),
     );
   });
 
@@ -107,7 +148,9 @@ describe('a line on a terminal', () => {
   });
 
   test('shows escaped characters', () => {
-    expect(escapeText('a\r\n\t\u001b[31mb\u202ec\u009b')).toBe('a\\r\\n\\t\\u001b[31mb\\u202ec\\u009b');
+    expect(escapeText('a\r\n\t\u001b[31mb\u202ec\u009b')).toBe(
+      'a\\r\\n\\t\\u001b[31mb\\u202ec\\u009b',
+    );
     expect(escapeText('ä 漢 🙂')).toBe('ä 漢 🙂');
   });
 });

@@ -10,7 +10,9 @@ afterEach(() => void vi.unstubAllEnvs());
 function daysIn(zone: string): number[] {
   vi.stubEnv('TZ', zone);
   const offsetOn = (day: number): number => new Date(2026, 0, day).getTimezoneOffset();
-  return Array.from({ length: 365 }, (_, day) => day + 1).filter((day) => day <= 7 || offsetOn(day - 3) !== offsetOn(day + 3));
+  return Array.from({ length: 365 }, (_, day) => day + 1).filter(
+    (day) => day <= 7 || offsetOn(day - 3) !== offsetOn(day + 3),
+  );
 }
 
 /** The times at which the job runs, of those at which cron starts it. */
@@ -19,7 +21,13 @@ function runsOf(every: number, times: readonly Date[]): Date[] {
   return times.filter((time) => {
     const at = Math.floor(time.getTime() / 1000);
     const query = `for=lock&name=backup&every=${every}&at=${at}`;
-    const { startS } = leaseQuery({ name: '', query, body: '', lastEventId: undefined, isEventSource: false }).lock!.period!;
+    const { startS } = leaseQuery({
+      name: '',
+      query,
+      body: '',
+      lastEventId: undefined,
+      isEventSource: false,
+    }).lock!.period!;
     // Otherwise, the clock of this host seems to be wrong.
     expect(Math.abs(startS - Math.floor(at / every) * every)).toBeLessThanOrEqual(every);
     if (hasBegun(lastS, startS)) return false;
@@ -44,8 +52,13 @@ test.each(['Europe/Berlin', 'America/New_York', 'Australia/Sydney', 'Pacific/Kir
 test('a job that runs twice a day, or each hour, is never skipped when the clocks change', () => {
   const days = daysIn('Europe/Berlin');
   expect(days).toHaveLength(7 + 2 * 6);
-  const twice = days.flatMap((day) => [new Date(2026, 0, day, 1, 30), new Date(2026, 0, day, 13, 30)]);
+  const twice = days.flatMap((day) => [
+    new Date(2026, 0, day, 1, 30),
+    new Date(2026, 0, day, 13, 30),
+  ]);
   expect(runsOf(43_200, twice)).toEqual(twice);
-  const hours = days.flatMap((day) => Array.from({ length: 24 }, (_, hour) => new Date(Date.UTC(2026, 0, day, hour))));
+  const hours = days.flatMap((day) =>
+    Array.from({ length: 24 }, (_, hour) => new Date(Date.UTC(2026, 0, day, hour))),
+  );
   expect(runsOf(3600, hours)).toEqual(hours);
 });

@@ -4,8 +4,13 @@ import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import { HostResolver, type Lookup } from '../../src/agent/network/resolver.ts';
 import { parseEndpoint } from '../../src/settings/endpoint.ts';
 
-function resolved(resolver: HostResolver, seed: string): Promise<{ addresses: readonly string[]; problem: string | null }> {
-  return new Promise((resolve) => resolver.resolve(seed, (addresses, problem) => resolve({ addresses, problem })));
+function resolved(
+  resolver: HostResolver,
+  seed: string,
+): Promise<{ addresses: readonly string[]; problem: string | null }> {
+  return new Promise((resolve) =>
+    resolver.resolve(seed, (addresses, problem) => resolve({ addresses, problem })),
+  );
 }
 
 const noLookup: Lookup = (host) => Promise.reject(new Error(`${host} was looked up`));
@@ -60,8 +65,16 @@ describe('a name', () => {
   });
 
   test('returns all its addresses in order, without duplicates', async () => {
-    const resolver = new HostResolver(async () => ['fd00:0::2', '10.0.0.2', '::ffff:10.0.0.2', '10.0.0.1']);
-    expect(await resolved(resolver, 'n:5')).toEqual({ addresses: ['[fd00::2]:5', '10.0.0.2:5', '10.0.0.1:5'], problem: null });
+    const resolver = new HostResolver(async () => [
+      'fd00:0::2',
+      '10.0.0.2',
+      '::ffff:10.0.0.2',
+      '10.0.0.1',
+    ]);
+    expect(await resolved(resolver, 'n:5')).toEqual({
+      addresses: ['[fd00::2]:5', '10.0.0.2:5', '10.0.0.1:5'],
+      problem: null,
+    });
   });
 
   test('is resolved again at each attempt', async () => {
@@ -72,13 +85,15 @@ describe('a name', () => {
   });
 
   test('that does not exist returns the reason', async () => {
-    const lookup: Lookup = () => Promise.reject(Object.assign(new Error('x'), { code: 'ENOTFOUND' }));
+    const lookup: Lookup = () =>
+      Promise.reject(Object.assign(new Error('x'), { code: 'ENOTFOUND' }));
     const { problem } = await resolved(new HostResolver(lookup), 'n');
     expect(problem).toBe('looking up n failed: the host name does not exist (ENOTFOUND)');
   });
 
   test('that hangs times out, and does not block others', async () => {
-    const lookup: Lookup = (host) => (host === 'slow' ? new Promise(() => {}) : Promise.resolve(['10.0.0.1']));
+    const lookup: Lookup = (host) =>
+      host === 'slow' ? new Promise(() => {}) : Promise.resolve(['10.0.0.1']);
     const resolver = new HostResolver(lookup);
     const answers = [resolved(resolver, 'slow'), resolved(resolver, 'slow:5')];
     expect((await resolved(resolver, 'quick')).problem).toBeNull();

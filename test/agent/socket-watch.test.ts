@@ -9,7 +9,12 @@ function watched() {
   const time = new ManualTime();
   const state = { isThere: true, isTaken: false, said: [] as unknown[] };
   const restore = async (): Promise<void> => {
-    if (state.isTaken) throw new OperationalError('socket-in-use', 'another agent already listens on /q.sock', 'stop it');
+    if (state.isTaken)
+      throw new OperationalError(
+        'socket-in-use',
+        'another agent already listens on /q.sock',
+        'stop it',
+      );
     state.isThere = true;
   };
   const watch = new SocketWatch({
@@ -42,7 +47,10 @@ test('a socket whose path is in use is reported once, and restored when the path
   const { state, pass } = watched();
   Object.assign(state, { isThere: false, isTaken: true });
   for (let i = 0; i < 5; i++) await pass(500);
-  const lost = ['socket-file-lost', { socket: '/q.sock', reason: 'another agent already listens on /q.sock', hint: 'stop it' }];
+  const lost = [
+    'socket-file-lost',
+    { socket: '/q.sock', reason: 'another agent already listens on /q.sock', hint: 'stop it' },
+  ];
   expect(state.said).toEqual([lost]);
   state.isTaken = false;
   await pass(500);

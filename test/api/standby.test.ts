@@ -5,7 +5,11 @@ import type { AgentHandle } from '../../src/agent/index.ts';
 import { serve } from '../support/api-server.ts';
 import { fakeAgent, heldLease, leasedView } from '../support/fake-agent.ts';
 
-const SHARED = { version: 9, leader: { host: 'n1', address: '10.0.0.1', token: 7 }, keys: { sync: { version: 5, value: 'a' } } };
+const SHARED = {
+  version: 9,
+  leader: { host: 'n1', address: '10.0.0.1', token: 7 },
+  keys: { sync: { version: 5, value: 'a' } },
+};
 const MEMBERS = [{ host: 'n2', state: 'failed', value: 'b', ageMs: 5 }] as const;
 
 /** `shared`: null while a write is undecided. */
@@ -14,7 +18,9 @@ async function served(shared: typeof SHARED | null = SHARED) {
   const lease = heldLease();
   const write: AgentHandle['standby']['keys']['write'] = async (write) => {
     told.push(write);
-    return write.ifVersion === 4 ? { kind: 'refused', code: 'conflict', message: 'sync has version 5 now' } : { kind: 'done', version: 10 };
+    return write.ifVersion === 4
+      ? { kind: 'refused', code: 'conflict', message: 'sync has version 5 now' }
+      : { kind: 'done', version: 10 };
   };
   const standby = {
     keys: { read: () => shared, write },
@@ -32,7 +38,12 @@ async function served(shared: typeof SHARED | null = SHARED) {
 
 test('a read has the leader and the keys of one version', async () => {
   const { ask, lease } = await served();
-  expect(await ask('GET /v1/standby/main')).toEqual({ status: 200, host: 'n1', ...SHARED, members: MEMBERS });
+  expect(await ask('GET /v1/standby/main')).toEqual({
+    status: 200,
+    host: 'n1',
+    ...SHARED,
+    members: MEMBERS,
+  });
   lease.remainingMs = 0;
   expect(await ask('GET /v1/standby/main')).toMatchObject({ status: 503, code: 'not-quorate' });
 });
@@ -45,15 +56,31 @@ test('a read waits for the end of an undecided write', async () => {
 test('a write is passed on, and answered with the new version or the reason', async () => {
   const { ask, told } = await served();
   const write = { name: 'main', key: 'sync', value: 'x' };
-  expect(await ask('POST /v1/standby/write', { ...write, if: 5 })).toEqual({ status: 200, version: 10 });
-  expect(await ask('POST /v1/standby/write', { ...write, value: null })).toEqual({ status: 200, version: 10 });
-  expect(await ask('POST /v1/standby/write', { ...write, if: 4 })).toMatchObject({ status: 409, code: 'conflict' });
-  expect(told).toMatchObject([{ ifVersion: 5 }, { value: null, ifVersion: null }, { ifVersion: 4 }]);
+  expect(await ask('POST /v1/standby/write', { ...write, if: 5 })).toEqual({
+    status: 200,
+    version: 10,
+  });
+  expect(await ask('POST /v1/standby/write', { ...write, value: null })).toEqual({
+    status: 200,
+    version: 10,
+  });
+  expect(await ask('POST /v1/standby/write', { ...write, if: 4 })).toMatchObject({
+    status: 409,
+    code: 'conflict',
+  });
+  expect(told).toMatchObject([
+    { ifVersion: 5 },
+    { value: null, ifVersion: null },
+    { ifVersion: 4 },
+  ]);
 });
 
 test('a value for the other hosts is passed on', async () => {
   const { ask, told } = await served();
-  expect(await ask('POST /v1/standby/publish', { name: 'main', value: 'x' })).toEqual({ status: 200, done: true });
+  expect(await ask('POST /v1/standby/publish', { name: 'main', value: 'x' })).toEqual({
+    status: 200,
+    done: true,
+  });
   expect(told).toEqual([['main', 'x']]);
 });
 

@@ -37,25 +37,39 @@ members  how fast the member list notices crashes, tags and partitions, and what
 Compare only the figures of one run.
 `;
 
-const options = { beside: { type: 'string' }, simulate: { type: 'string', default: '5,50,1000' } } as const;
-await program('bench', HELP, { options, allowPositionals: true }, async ({ values: { beside, simulate }, positionals }) => {
-  const unknown = positionals.find((name) => !NAMES.includes(name));
-  if (unknown !== undefined) throw new UsageError(`${unknown}: not one of ${NAMES.join(' ')}`);
-  const sizes = simulate.split(',').map((size) => whole('simulate', size, 5, 10_000));
-  const builds: Build[] = [['this build', executable], ...(beside === undefined ? [] : [['the other build', resolve(beside)] as const])];
-  for (const name of positionals.length > 0 ? positionals : NAMES) {
-    process.stderr.write(`${name} …\n`);
-    await BENCHMARKS[name]!(builds, sizes);
-  }
-  return 0;
-});
+const options = {
+  beside: { type: 'string' },
+  simulate: { type: 'string', default: '5,50,1000' },
+} as const;
+await program(
+  'bench',
+  HELP,
+  { options, allowPositionals: true },
+  async ({ values: { beside, simulate }, positionals }) => {
+    const unknown = positionals.find((name) => !NAMES.includes(name));
+    if (unknown !== undefined) throw new UsageError(`${unknown}: not one of ${NAMES.join(' ')}`);
+    const sizes = simulate.split(',').map((size) => whole('simulate', size, 5, 10_000));
+    const builds: Build[] = [
+      ['this build', executable],
+      ...(beside === undefined ? [] : [['the other build', resolve(beside)] as const]),
+    ];
+    for (const name of positionals.length > 0 ? positionals : NAMES) {
+      process.stderr.write(`${name} …\n`);
+      await BENCHMARKS[name]!(builds, sizes);
+    }
+    return 0;
+  },
+);
 
 async function locks(builds: readonly Build[]): Promise<void> {
   for (const { what, unit, values } of await lockTimes(builds.map(([, path]) => path)))
     for (const [i, value] of values.entries()) say(`${builds[i]![0]}: ${what}`, value, unit);
 }
 
-async function members(_builds: readonly Build[], simulatedSizes: readonly number[]): Promise<void> {
+async function members(
+  _builds: readonly Build[],
+  simulatedSizes: readonly number[],
+): Promise<void> {
   await realMembers();
   for (const size of simulatedSizes) simulatedMembers(size);
 }
@@ -63,20 +77,20 @@ async function members(_builds: readonly Build[], simulatedSizes: readonly numbe
 /** All clusters are idle at the same time, so that a busy machine affects them equally. */
 async function idle(builds: readonly Build[]): Promise<void> {
   const obstacle = netlabObstacle();
-  if (obstacle !== null) return void process.stdout.write(`idle: nothing can be measured here: ${obstacle}\n`);
+  if (obstacle !== null)
+    return void process.stdout.write(`idle: nothing can be measured here: ${obstacle}\n`);
   const labs: Hosts[] = [];
   try {
-    for (const [, build] of builds) labs.push(await Hosts.open(HOSTS, { keepsOutput: false, build }));
+    for (const [, build] of builds)
+      labs.push(await Hosts.open(HOSTS, { keepsOutput: false, build }));
     await pause(SETTLE_MS);
     const before = await Promise.all(labs.map(spent));
     await pause(IDLE_MS);
     const after = await Promise.all(labs.map(spent));
     for (const [i, [name]] of builds.entries()) {
-      const [bytes, packets, cpu] = after[i]!.map((sum, j) => (sum - before[i]![j]!) / HOSTS / (IDLE_MS / 1000)) as [
-        number,
-        number,
-        number,
-      ];
+      const [bytes, packets, cpu] = after[i]!.map(
+        (sum, j) => (sum - before[i]![j]!) / HOSTS / (IDLE_MS / 1000),
+      ) as [number, number, number];
       say(`${name}: sent by each agent, with IP headers`, bytes, 'B/s');
       say(`${name}: packets`, packets, '/s');
       say(`${name}: CPU of each agent`, cpu * 100, '% of a core');
@@ -89,7 +103,8 @@ async function idle(builds: readonly Build[]): Promise<void> {
 /** The sum for all hosts: bytes, packets, seconds of CPU. */
 async function spent({ net, hosts }: Hosts): Promise<readonly number[]> {
   const sent = (await net.traffic()).sentByHost.flatMap(({ udp, tcp }) => [udp, tcp]);
-  const sum = (values: readonly number[]): number => values.reduce((total, value) => total + value, 0);
+  const sum = (values: readonly number[]): number =>
+    values.reduce((total, value) => total + value, 0);
   return [
     sum(sent.map(({ bytes }) => bytes)),
     sum(sent.map(({ packets }) => packets)),

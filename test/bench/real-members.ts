@@ -34,18 +34,28 @@ interface Agents {
 
 export async function realMembers(): Promise<void> {
   const obstacle = netlabObstacle();
-  if (obstacle !== null) return void process.stdout.write(`members: real agents can't be measured here: ${obstacle}\n`);
+  if (obstacle !== null)
+    return void process.stdout.write(`members: real agents can't be measured here: ${obstacle}\n`);
   const runs = [measure('quorate, gossip only', 'suspect', quorateAgents)];
-  if (spawnSync('serf', ['version']).status === 0) runs.push(measure('serf', 'give up on', serfAgents));
+  if (spawnSync('serf', ['version']).status === 0)
+    runs.push(measure('serf', 'give up on', serfAgents));
   else process.stdout.write('members: install serf to compare with it\n');
   await Promise.all(runs);
 }
 
-async function measure(name: string, verdict: string, open: (net: Netlab) => Agents): Promise<void> {
+async function measure(
+  name: string,
+  verdict: string,
+  open: (net: Netlab) => Agents,
+): Promise<void> {
   const net = await Netlab.open(HOSTS);
   const agents = open(net);
   const untilBelievers = (count: number): Promise<void> =>
-    until(() => agents.believerCount() === count, `${count} agents of ${name} list n${HOSTS} as alive`, WAIT_MS_MAX);
+    until(
+      () => agents.believerCount() === count,
+      `${count} agents of ${name} list n${HOSTS} as alive`,
+      WAIT_MS_MAX,
+    );
   try {
     for (let host = 1; host <= HOSTS; host++) await agents.start(host);
     await untilBelievers(HOSTS - 1);
@@ -60,7 +70,11 @@ async function measure(name: string, verdict: string, open: (net: Netlab) => Age
       await untilBelievers(HOSTS - 1);
       await pause(SETTLE_MS / 2);
     }
-    say(`${HOSTS} real, ${name}: all ${verdict} a crashed host, median of ${TRIALS}`, median(seconds), 's');
+    say(
+      `${HOSTS} real, ${name}: all ${verdict} a crashed host, median of ${TRIALS}`,
+      median(seconds),
+      's',
+    );
     say(`${HOSTS} real, ${name}: all ${verdict} a crashed host, worst`, Math.max(...seconds), 's');
   } finally {
     await agents.close();
@@ -70,7 +84,8 @@ async function measure(name: string, verdict: string, open: (net: Netlab) => Age
 
 /** Per agent and second, with IP headers. */
 async function calmBytes(net: Netlab): Promise<number> {
-  const total = async (): Promise<number> => (await net.traffic()).sentByHost.reduce((sum, { udp, tcp }) => sum + udp.bytes + tcp.bytes, 0);
+  const total = async (): Promise<number> =>
+    (await net.traffic()).sentByHost.reduce((sum, { udp, tcp }) => sum + udp.bytes + tcp.bytes, 0);
   await pause(SETTLE_MS);
   const before = await total();
   const fromMs = performance.now();
@@ -84,12 +99,24 @@ function quorateAgents(net: Netlab): Agents {
   const fleet = new Fleet({ keepsOutput: false });
   const keyFile = fleet.path('key');
   writeFileSync(keyFile, randomBytes(32).toString('base64'), { mode: 0o600 });
-  const flags = ['--role', 'gossip', '--join', `${net.addressOf(1)}:${PORT}`, '--key-file', keyFile];
+  const flags = [
+    '--role',
+    'gossip',
+    '--join',
+    `${net.addressOf(1)}:${PORT}`,
+    '--key-file',
+    keyFile,
+  ];
   const agents = new Map<number, AgentProcess>();
   const told: ReportedEvent[] = [];
   return {
     async start(host) {
-      const agent = await fleet.start({ name: `n${host}`, flags, bind: `${net.addressOf(host)}:${PORT}`, via: net.onHost(host) });
+      const agent = await fleet.start({
+        name: `n${host}`,
+        flags,
+        bind: `${net.addressOf(host)}:${PORT}`,
+        via: net.onHost(host),
+      });
       agents.set(host, agent);
       if (host !== HOSTS) await watchEvents(agent, told);
     },

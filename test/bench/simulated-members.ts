@@ -2,7 +2,15 @@
 // from the simulator, so they are the same on every machine, and only the waiting differs.
 
 import { GossipCluster } from '../simulator/membership/cluster.ts';
-import { convergenceMs, crashMs, joinMs, median, partition, tagMs, traffic } from '../simulator/membership/figures.ts';
+import {
+  convergenceMs,
+  crashMs,
+  joinMs,
+  median,
+  partition,
+  tagMs,
+  traffic,
+} from '../simulator/membership/figures.ts';
 import { say } from './say.ts';
 
 /** Beyond this, real lists don't fit in memory. See compact-list.ts. */
@@ -16,7 +24,11 @@ export function simulatedMembers(count: number): void {
   if (count > REAL_LISTS_MAX) return;
   split(count);
   lossy(count);
-  sayTime(count, 'all list each other after a cold start', convergenceMs(new GossipCluster(count, { start: 'cold' })));
+  sayTime(
+    count,
+    'all list each other after a cold start',
+    convergenceMs(new GossipCluster(count, { start: 'cold' })),
+  );
 }
 
 function calm(count: number): void {
@@ -24,11 +36,17 @@ function calm(count: number): void {
   const isSmall = count <= 100;
   const cluster = new GossipCluster(count, { start: isHuge ? 'compact' : 'converged' });
   cluster.run(isHuge ? 3000 : WARM_UP_MS);
-  say(`${count} simulated: sent by each agent when calm`, traffic(cluster, Math.max(2000, 5_000_000 / count)), 'B/s');
+  say(
+    `${count} simulated: sent by each agent when calm`,
+    traffic(cluster, Math.max(2000, 5_000_000 / count)),
+    'B/s',
+  );
 
   const trials = isSmall ? 41 : isHuge ? 3 : 7;
   // A crash shrinks the cluster, which matters if it's small. There, each trial gets a new one.
-  sayTimes(count, 'all suspect a crashed host', trials, (seed) => crashMs(isSmall ? warm(count, seed) : cluster));
+  sayTimes(count, 'all suspect a crashed host', trials, (seed) =>
+    crashMs(isSmall ? warm(count, seed) : cluster),
+  );
   sayTimes(count, 'all have a changed tag', trials, () => tagMs(cluster));
   sayTime(count, 'a new host and all others list each other', joinMs(cluster));
   say(`${count} simulated: false suspicions meanwhile`, cluster.suspicions.length, '');
@@ -38,9 +56,17 @@ function lossy(count: number): void {
   const cluster = warm(count);
   cluster.network.lossOf = () => 0.3;
   cluster.run(WARM_UP_MS);
-  say(`${count} simulated: false suspicions as 30 % loss sets in`, cluster.suspicions.splice(0).length, '');
+  say(
+    `${count} simulated: false suspicions as 30 % loss sets in`,
+    cluster.suspicions.splice(0).length,
+    '',
+  );
   const bytes = traffic(cluster, TEN_HOURS_MS / count);
-  say(`${count} simulated: false suspicions in the next ten agent-hours`, cluster.suspicions.length, '');
+  say(
+    `${count} simulated: false suspicions in the next ten agent-hours`,
+    cluster.suspicions.length,
+    '',
+  );
   say(`${count} simulated: sent by each agent at 30 % loss`, bytes, 'B/s');
   sayTime(count, 'all suspect a crashed host at 30 % loss', crashMs(cluster));
 }
@@ -64,7 +90,12 @@ function sayTime(count: number, what: string, ms: number): void {
   say(`${count} simulated: ${what}`, ms / 1000, 's');
 }
 
-function sayTimes(count: number, what: string, trials: number, measure: (trial: number) => number): void {
+function sayTimes(
+  count: number,
+  what: string,
+  trials: number,
+  measure: (trial: number) => number,
+): void {
   const times = Array.from({ length: trials }, (_, trial) => measure(trial));
   sayTime(count, `${what}, median of ${trials}`, median(times));
   sayTime(count, `${what}, worst`, Math.max(...times));

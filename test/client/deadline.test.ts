@@ -7,32 +7,41 @@ import { Deadline } from '../../src/client/deadline.ts';
 const FENCE_MS = 3000;
 
 /** A step of the simulated time: how far each of the two clocks advances. */
-const anyStep = fc.record({ ranMs: fc.integer({ min: 0, max: 1500 }), sleptMs: fc.constantFrom(0, 0, 0, 700, 5000) });
+const anyStep = fc.record({
+  ranMs: fc.integer({ min: 0, max: 1500 }),
+  sleptMs: fc.constantFrom(0, 0, 0, 700, 5000),
+});
 
 describe('the deadline', () => {
   test('is never later than the end of the lease, however long a question and its answer are under way', () => {
-    const law = fc.property(fc.array(anyStep, { minLength: 4, maxLength: 40 }), fc.infiniteStream(fc.nat(3)), (steps, choices) => {
-      let hr = 100;
-      let boot = 9000;
-      const deadline = new Deadline({ hrMs: () => hr, bootMs: () => boot });
-      const choice = (): number => choices.next().value as number;
-      // The agent's data: the time at which the acknowledged counter was sent.
-      let ackedAt = { hr, boot };
-      const leftMs = (): number => FENCE_MS - Math.max(hr - ackedAt.hr, boot - ackedAt.boot);
-      const questions: { sentAt: { hrMs: number; bootMs: number }; answer: number | null }[] = [];
-      for (const { ranMs, sleptMs } of steps) {
-        hr += ranMs;
-        boot += ranMs + sleptMs;
-        if (leftMs() > 0 && choice() === 0) ackedAt = { hr, boot };
-        if (choice() < 2) questions.push({ sentAt: { hrMs: hr, bootMs: boot }, answer: null });
-        for (const question of questions) if (question.answer === null && choice() === 0) question.answer = Math.floor(leftMs());
-        // Answers can be late and in any order.
-        const arrived = questions.findIndex(({ answer }) => answer !== null && choice() === 0);
-        const [question] = arrived < 0 ? [] : questions.splice(arrived, 1);
-        if (question !== undefined && (question.answer ?? 0) > 0) deadline.extend(question.sentAt, question.answer ?? 0);
-        expect(deadline.leftMs).toBeLessThanOrEqual(Math.max(0, leftMs()));
-      }
-    });
+    const law = fc.property(
+      fc.array(anyStep, { minLength: 4, maxLength: 40 }),
+      fc.infiniteStream(fc.nat(3)),
+      (steps, choices) => {
+        let hr = 100;
+        let boot = 9000;
+        const deadline = new Deadline({ hrMs: () => hr, bootMs: () => boot });
+        const choice = (): number => choices.next().value as number;
+        // The agent's data: the time at which the acknowledged counter was sent.
+        let ackedAt = { hr, boot };
+        const leftMs = (): number => FENCE_MS - Math.max(hr - ackedAt.hr, boot - ackedAt.boot);
+        const questions: { sentAt: { hrMs: number; bootMs: number }; answer: number | null }[] = [];
+        for (const { ranMs, sleptMs } of steps) {
+          hr += ranMs;
+          boot += ranMs + sleptMs;
+          if (leftMs() > 0 && choice() === 0) ackedAt = { hr, boot };
+          if (choice() < 2) questions.push({ sentAt: { hrMs: hr, bootMs: boot }, answer: null });
+          for (const question of questions)
+            if (question.answer === null && choice() === 0) question.answer = Math.floor(leftMs());
+          // Answers can be late and in any order.
+          const arrived = questions.findIndex(({ answer }) => answer !== null && choice() === 0);
+          const [question] = arrived < 0 ? [] : questions.splice(arrived, 1);
+          if (question !== undefined && (question.answer ?? 0) > 0)
+            deadline.extend(question.sentAt, question.answer ?? 0);
+          expect(deadline.leftMs).toBeLessThanOrEqual(Math.max(0, leftMs()));
+        }
+      },
+    );
     fc.assert(law, { numRuns: 2000 });
   });
 

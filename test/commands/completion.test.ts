@@ -32,10 +32,14 @@ test.each([
     '/v1/members': membersJson([memberJson(), memberJson({ name: 'n2' })]),
   });
   const { socketPath } = await fakeApi(answer);
-  const { out } = await run(['--get-yargs-completions', 'quorate', ...line.split(' ')], { env: { QUORATE_SOCKET: socketPath } });
+  const { out } = await run(['--get-yargs-completions', 'quorate', ...line.split(' ')], {
+    env: { QUORATE_SOCKET: socketPath },
+  });
   expect(out.split('\n').filter((word) => /^(web|n\d|leader)$/.test(word))).toEqual(names);
 });
 
 test('a wrong line prints nothing at TAB', async () => {
-  expect(await run(['--get-yargs-completions', 'quorate', '--constructor', ''])).toMatchObject({ err: '' });
+  expect(await run(['--get-yargs-completions', 'quorate', '--constructor', ''])).toMatchObject({
+    err: '',
+  });
 });

@@ -26,7 +26,12 @@ each round of faults all must be whole again. It needs root and nftables.
 Exit 0 when all held, 1 at a violation, with the seed, or when nothing could be tried here; 64 for usage.
 `;
 
-const options = { minutes: { type: 'string' }, seed: { type: 'string' }, only: { type: 'string' }, history: { type: 'string' } } as const;
+const options = {
+  minutes: { type: 'string' },
+  seed: { type: 'string' },
+  only: { type: 'string' },
+  history: { type: 'string' },
+} as const;
 await program('nemesis', HELP, { options }, async ({ values }) => {
   const minutes = whole('minutes', values.minutes ?? '5', 1, 10_000);
   const seed = whole('seed', values.seed ?? String(randomInt(SEED_MAX)), 0, SEED_MAX);
@@ -52,6 +57,8 @@ await program('nemesis', HELP, { options }, async ({ values }) => {
   if (violations === null) return 1;
   if (violations.length === 0) return 0;
   print(`\nviolated with seed ${seed}; what happened, and all logs: ${reportFile}`);
-  print(`again: npm run nemesis -- --minutes=${minutes} --seed=${seed}${values.only === undefined ? '' : ` --only='${values.only}'`}`);
+  print(
+    `again: npm run nemesis -- --minutes=${minutes} --seed=${seed}${values.only === undefined ? '' : ` --only='${values.only}'`}`,
+  );
   return 1;
 });

@@ -29,8 +29,14 @@ exec(open(sys.argv[1]).read().rpartition('main()')[0])
 `;
 const hasPython = spawnSync('python3', ['--version']).status === 0;
 
-function runPython(code: string, ...args: readonly string[]): { readonly stdout: string; readonly stderr: string } {
-  return spawnSync('python3', ['-c', `${DEFINE}${code}`, SCRIPT, ...args], { encoding: 'utf8', input: `${'b'.repeat(26)}\n` });
+function runPython(
+  code: string,
+  ...args: readonly string[]
+): { readonly stdout: string; readonly stderr: string } {
+  return spawnSync('python3', ['-c', `${DEFINE}${code}`, SCRIPT, ...args], {
+    encoding: 'utf8',
+    input: `${'b'.repeat(26)}\n`,
+  });
 }
 
 test.skipIf(!hasPython || process.getuid?.() !== 0)(
@@ -41,8 +47,14 @@ test.skipIf(!hasPython || process.getuid?.() !== 0)(
     writeFileSync(shadow, 'secret', { mode: 0o600 });
     symlinkSync(shadow, `${settings}.new`);
     expect(runPython(`write(sys.argv[2], 'text', 0o640, 'root')`, settings).stderr).toBe('');
-    expect([readFileSync(shadow, 'utf8'), statSync(shadow).mode & 0o777]).toEqual(['secret', 0o600]);
-    expect([readFileSync(settings, 'utf8'), statSync(settings).mode & 0o777]).toEqual(['text', 0o640]);
+    expect([readFileSync(shadow, 'utf8'), statSync(shadow).mode & 0o777]).toEqual([
+      'secret',
+      0o600,
+    ]);
+    expect([readFileSync(settings, 'utf8'), statSync(settings).mode & 0o777]).toEqual([
+      'text',
+      0o640,
+    ]);
   },
 );
 
@@ -64,24 +76,36 @@ sys.argv = ['patroni-quorate', 'join']
 main()
 `;
 
-test.skipIf(!hasPython)('a host that was set up as the first one can join the others, unless it has a database', () => {
-  const directory = temporaryDir();
-  const authentication = { replication: { password: 'a'.repeat(26) } };
-  const config = { quorate: {}, scope: 'postgresql', postgresql: { data_dir: directory, authentication } };
-  writeFileSync(join(directory, 'config.yml'), JSON.stringify(config));
-  writeFileSync(join(directory, 'postgresql.toml'), 'unit = "patroni.service"\naddress = "10.0.0.100/24@eth0" # moves\n');
-  const joined = runPython(JOIN, directory);
-  expect(joined.stderr).toBe('');
-  // All users can read the arguments of a command. Without the address, nobody would have it after a switchover to a replaced host.
-  expect(joined.stdout).toContain(`patroni-quorate join --address 10.0.0.100/24@eth0 <<<${'b'.repeat(26)}\n`);
-  expect(joined.stdout).toContain(`writes ${'b'.repeat(26)}\n`);
-  expect(joined.stdout).toContain('systemctl restart patroni.service\n');
+test.skipIf(!hasPython)(
+  'a host that was set up as the first one can join the others, unless it has a database',
+  () => {
+    const directory = temporaryDir();
+    const authentication = { replication: { password: 'a'.repeat(26) } };
+    const config = {
+      quorate: {},
+      scope: 'postgresql',
+      postgresql: { data_dir: directory, authentication },
+    };
+    writeFileSync(join(directory, 'config.yml'), JSON.stringify(config));
+    writeFileSync(
+      join(directory, 'postgresql.toml'),
+      'unit = "patroni.service"\naddress = "10.0.0.100/24@eth0" # moves\n',
+    );
+    const joined = runPython(JOIN, directory);
+    expect(joined.stderr).toBe('');
+    // All users can read the arguments of a command. Without the address, nobody would have it after a switchover to a replaced host.
+    expect(joined.stdout).toContain(
+      `patroni-quorate join --address 10.0.0.100/24@eth0 <<<${'b'.repeat(26)}\n`,
+    );
+    expect(joined.stdout).toContain(`writes ${'b'.repeat(26)}\n`);
+    expect(joined.stdout).toContain('systemctl restart patroni.service\n');
 
-  writeFileSync(join(directory, 'PG_VERSION'), '17\n');
-  const refused = runPython(JOIN, directory);
-  expect(refused.stdout).toBe('');
-  expect(refused.stderr).toContain('this is not the secret of the other hosts');
-});
+    writeFileSync(join(directory, 'PG_VERSION'), '17\n');
+    const refused = runPython(JOIN, directory);
+    expect(refused.stdout).toBe('');
+    expect(refused.stderr).toContain('this is not the secret of the other hosts');
+  },
+);
 
 /** Moves a host from etcd, with an agent that refuses its settings. */
 const CONVERT = `
@@ -107,14 +131,22 @@ def run(*command):
 convert_host(types.SimpleNamespace(address=None))
 `;
 
-test.skipIf(!hasPython).each(['local', 'remote'])('convert refuses a `scope` that names another service: %s', (scope) => {
-  const directory = temporaryDir();
-  writeFileSync(join(directory, 'local.toml'), 'run = "exec sleep infinity"\n');
-  writeFileSync(join(directory, 'config.yml'), JSON.stringify({ etcd3: {}, scope, name: 'db-1' }));
-  const { stdout, stderr } = runPython(CONVERT, directory);
-  expect(stderr).toContain(`the \`scope\` of Patroni is ${scope}, which is the name of another service`);
-  expect(stdout).toBe('');
-});
+test.skipIf(!hasPython).each(['local', 'remote'])(
+  'convert refuses a `scope` that names another service: %s',
+  (scope) => {
+    const directory = temporaryDir();
+    writeFileSync(join(directory, 'local.toml'), 'run = "exec sleep infinity"\n');
+    writeFileSync(
+      join(directory, 'config.yml'),
+      JSON.stringify({ etcd3: {}, scope, name: 'db-1' }),
+    );
+    const { stdout, stderr } = runPython(CONVERT, directory);
+    expect(stderr).toContain(
+      `the \`scope\` of Patroni is ${scope}, which is the name of another service`,
+    );
+    expect(stdout).toBe('');
+  },
+);
 
 const IPV6 = `
 read_agent = lambda: ('db-1', 'fd00::1')
@@ -123,23 +155,40 @@ glob.glob = lambda pattern: ['/usr/lib/postgresql/17/bin']
 print(new_config('main', 'secret', True))
 `;
 
-test.skipIf(!hasPython)('an IPv6 address is quoted, because YAML would read its brackets as a list', () => {
-  expect(runPython(IPV6).stdout.match(/\S*fd00\S*/g)).toEqual(["'[fd00::1]:8008'", "'[fd00::1]:8008'", "'[fd00::1]:5432'"]);
-});
+test.skipIf(!hasPython)(
+  'an IPv6 address is quoted, because YAML would read its brackets as a list',
+  () => {
+    expect(runPython(IPV6).stdout.match(/\S*fd00\S*/g)).toEqual([
+      "'[fd00::1]:8008'",
+      "'[fd00::1]:8008'",
+      "'[fd00::1]:5432'",
+    ]);
+  },
+);
 
-test.skipIf(!hasPython)('a host with settings that quorate cannot store is not converted, and nothing changes', () => {
-  const directory = temporaryDir();
-  const postgresql = { authentication: { replication: { password: 'secret' } } };
-  writeFileSync(join(directory, 'config.yml'), JSON.stringify({ etcd3: {}, scope: 'main', name: 'db-1', postgresql }));
-  const { stdout, stderr } = runPython(CONVERT, directory);
-  expect(stderr).toBe(
-    `patroni-quorate: config has 48654 characters\n  → move long lists, such as pg_hba, to the section postgresql of ${directory}/config.yml\n`,
-  );
-  expect(stdout).toBe(`patronictl -c ${directory}/config.yml show-config\n/v1/standby/write config signed with secret {'pause': True}\n`);
-});
+test.skipIf(!hasPython)(
+  'a host with settings that quorate cannot store is not converted, and nothing changes',
+  () => {
+    const directory = temporaryDir();
+    const postgresql = { authentication: { replication: { password: 'secret' } } };
+    writeFileSync(
+      join(directory, 'config.yml'),
+      JSON.stringify({ etcd3: {}, scope: 'main', name: 'db-1', postgresql }),
+    );
+    const { stdout, stderr } = runPython(CONVERT, directory);
+    expect(stderr).toBe(
+      `patroni-quorate: config has 48654 characters\n  → move long lists, such as pg_hba, to the section postgresql of ${directory}/config.yml\n`,
+    );
+    expect(stdout).toBe(
+      `patronictl -c ${directory}/config.yml show-config\n/v1/standby/write config signed with secret {'pause': True}\n`,
+    );
+  },
+);
 
 test.skipIf(!hasPython)('a host without Patroni is not converted', () => {
-  expect(runPython(`CONFIG = sys.argv[2] + '/config.yml'\nread_config()`, temporaryDir()).stderr).toContain(
+  expect(
+    runPython(`CONFIG = sys.argv[2] + '/config.yml'\nread_config()`, temporaryDir()).stderr,
+  ).toContain(
     'is missing\n  → to create a database, or to use an existing one: patroni-quorate setup',
   );
 });
@@ -162,56 +211,101 @@ print(new_config('main', 'b' * 26, is_first))
 `;
 
 // The only hint was to delete it.
-test.skipIf(!hasPython)('an existing database is used with its settings, rules and slots, and never deleted', () => {
-  const directory = temporaryDir();
-  writeFileSync(join(directory, 'pg_hba.conf'), '# TYPE  DATABASE\nhost shop "the shop" 10.0.0.0/8 md5\n');
-  writeFileSync(join(directory, 'pg_ident.conf'), '# include FILE\nmail anna@example.org "anna @home" # by @bob\n');
-  const set_up = (keys: object, position: string, status = 'online'): ReturnType<typeof runPython> =>
-    runPython(ADOPT, directory, JSON.stringify(keys), position, status, '{}');
-  const { stdout, stderr } = set_up({}, 'first');
-  expect(stderr).toBe('');
-  const lines = stdout.split('\n');
-  expect(lines).toEqual(
-    expect.arrayContaining([
-      `  data_dir: "${directory}"`,
-      `quorate: {secret: ${'b'.repeat(26)}}`,
-      '  bin_dir: /usr/lib/postgresql/15/bin',
-      '    slots: {"cdc": {"type": "logical"}}',
-      '        max_connections: "500"',
-      '        wal_sender_timeout: 5s',
-      '      - "host replication replicator all scram-sha-256"',
-      '      - "host shop \\"the shop\\" 10.0.0.0/8 md5"',
-      '    ssl_cert_file: "/etc/own.pem"',
-    ]),
-  );
-  expect(stdout).not.toMatch(/1min|host all all all/);
-  expect(set_up({ initialize: { value: '73' } }, 'first').stderr).toContain('another host has the database main');
-  const stop = 'pg_ctlcluster 15 main stop; su postgres -c "echo disabled >/etc/postgresql/15/main/start.conf"';
-  expect(set_up({}, 'next').stderr).toContain(`would copy the one of the other hosts\n  → to stop it, and keep its data: ${stop}`);
-  expect(set_up({}, 'first', 'down').stderr).toContain('which does not run\n  → to use it: pg_ctlcluster 15 main start.');
-});
+test.skipIf(!hasPython)(
+  'an existing database is used with its settings, rules and slots, and never deleted',
+  () => {
+    const directory = temporaryDir();
+    writeFileSync(
+      join(directory, 'pg_hba.conf'),
+      '# TYPE  DATABASE\nhost shop "the shop" 10.0.0.0/8 md5\n',
+    );
+    writeFileSync(
+      join(directory, 'pg_ident.conf'),
+      '# include FILE\nmail anna@example.org "anna @home" # by @bob\n',
+    );
+    const set_up = (
+      keys: object,
+      position: string,
+      status = 'online',
+    ): ReturnType<typeof runPython> =>
+      runPython(ADOPT, directory, JSON.stringify(keys), position, status, '{}');
+    const { stdout, stderr } = set_up({}, 'first');
+    expect(stderr).toBe('');
+    const lines = stdout.split('\n');
+    expect(lines).toEqual(
+      expect.arrayContaining([
+        `  data_dir: "${directory}"`,
+        `quorate: {secret: ${'b'.repeat(26)}}`,
+        '  bin_dir: /usr/lib/postgresql/15/bin',
+        '    slots: {"cdc": {"type": "logical"}}',
+        '        max_connections: "500"',
+        '        wal_sender_timeout: 5s',
+        '      - "host replication replicator all scram-sha-256"',
+        '      - "host shop \\"the shop\\" 10.0.0.0/8 md5"',
+        '    ssl_cert_file: "/etc/own.pem"',
+      ]),
+    );
+    expect(stdout).not.toMatch(/1min|host all all all/);
+    expect(set_up({ initialize: { value: '73' } }, 'first').stderr).toContain(
+      'another host has the database main',
+    );
+    const stop =
+      'pg_ctlcluster 15 main stop; su postgres -c "echo disabled >/etc/postgresql/15/main/start.conf"';
+    expect(set_up({}, 'next').stderr).toContain(
+      `would copy the one of the other hosts\n  → to stop it, and keep its data: ${stop}`,
+    );
+    expect(set_up({}, 'first', 'down').stderr).toContain(
+      'which does not run\n  → to use it: pg_ctlcluster 15 main start.',
+    );
+  },
+);
 
 test.skipIf(!hasPython).each([
-  ['include shop.conf', {}, "uses another file, which the other hosts would not have: 'include shop.conf'"],
+  [
+    'include shop.conf',
+    {},
+    "uses another file, which the other hosts would not have: 'include shop.conf'",
+  ],
   ['host all anna,@admins all md5', {}, 'uses another file'],
-  ['', { errors: ['line 7 of own.conf: setting could not be applied'] }, 'apply it: pg_ctlcluster 15 main restart'],
-  ['', { commit: 'local' }, 'has synchronous_commit = local, so a failover would lose acknowledged writes'],
+  [
+    '',
+    { errors: ['line 7 of own.conf: setting could not be applied'] },
+    'apply it: pg_ctlcluster 15 main restart',
+  ],
+  [
+    '',
+    { commit: 'local' },
+    'has synchronous_commit = local, so a failover would lose acknowledged writes',
+  ],
   ['', { state: 'joining' }, 'first type the line that `quorate up` prints on the other hosts'],
-])('an existing database is not stopped if it would not work under Patroni: %j %j', (rule, more, reason) => {
-  const directory = temporaryDir();
-  writeFileSync(join(directory, 'pg_hba.conf'), rule);
-  const { stdout, stderr } = runPython(ADOPT, directory, '{}', 'first', 'online', JSON.stringify(more));
-  expect([stdout, stderr]).toEqual(['', expect.stringContaining(reason)]);
-});
+])(
+  'an existing database is not stopped if it would not work under Patroni: %j %j',
+  (rule, more, reason) => {
+    const directory = temporaryDir();
+    writeFileSync(join(directory, 'pg_hba.conf'), rule);
+    const { stdout, stderr } = runPython(
+      ADOPT,
+      directory,
+      '{}',
+      'first',
+      'online',
+      JSON.stringify(more),
+    );
+    expect([stdout, stderr]).toEqual(['', expect.stringContaining(reason)]);
+  },
+);
 
 // Such a host would create an empty database.
-test.skipIf(!hasPython)('there is no line for other hosts while the existing database does not run under Patroni', () => {
-  const directory = temporaryDir();
-  const failing = `adopt = lambda secret: True\nwait_for_patroni = lambda name: False\nsys.argv = ['patroni-quorate', 'setup']\nmain()`;
-  const { stdout, stderr } = runPython(JOIN.replace('main()', failing), directory);
-  expect(stdout).not.toContain('patroni-quorate join');
-  expect(stderr).toContain('the database does not run under Patroni yet');
-});
+test.skipIf(!hasPython)(
+  'there is no line for other hosts while the existing database does not run under Patroni',
+  () => {
+    const directory = temporaryDir();
+    const failing = `adopt = lambda secret: True\nwait_for_patroni = lambda name: False\nsys.argv = ['patroni-quorate', 'setup']\nmain()`;
+    const { stdout, stderr } = runPython(JOIN.replace('main()', failing), directory);
+    expect(stdout).not.toContain('patroni-quorate join');
+    expect(stderr).toContain('the database does not run under Patroni yet');
+  },
+);
 
 /** Gives a stopped database to Patroni. The user nobody stands for postgres, which is not on all hosts. */
 const TAKE_OVER = `
@@ -232,14 +326,19 @@ test.skipIf(!hasPython || process.getuid?.() !== 0)(
       mkdirSync(join(directory, path));
       chownSync(join(directory, path), owner, 0);
     };
-    for (const path of ['data', 'clusters', 'clusters/15', 'clusters/15/main']) create(path, nobody);
+    for (const path of ['data', 'clusters', 'clusters/15', 'clusters/15/main'])
+      create(path, nobody);
     for (const path of ['root', 'root/main']) create(path, 0);
     for (const path of ['clusters/15', 'root'])
-      for (const name of ['pg_ident.conf', 'postgresql.conf']) writeFileSync(join(directory, path, 'main', name), path);
+      for (const name of ['pg_ident.conf', 'postgresql.conf'])
+        writeFileSync(join(directory, path, 'main', name), path);
 
     expect(runPython(TAKE_OVER, directory).stderr).toBe('');
     // The settings can name the other files of this directory, such as certificates.
-    expect(readdirSync(join(directory, 'clusters/15/main')).sort()).toEqual(['pg_ident.conf', 'postgresql.conf.old']);
+    expect(readdirSync(join(directory, 'clusters/15/main')).sort()).toEqual([
+      'pg_ident.conf',
+      'postgresql.conf.old',
+    ]);
 
     rmSync(join(directory, 'clusters/15'), { recursive: true });
     symlinkSync(join(directory, 'root'), join(directory, 'clusters/15'));
@@ -255,16 +354,24 @@ test.skipIf(spawnSync('dpkg-deb', ['--version']).status !== 0 || process.getuid?
     const [folders, host] = [join(directory, 'folders'), join(directory, 'host')];
     cpSync(join(import.meta.dirname, '../../src/patroni'), folders, { recursive: true });
     const control = join(folders, 'DEBIAN/control');
-    writeFileSync(control, `${readFileSync(control, 'utf8').replace('VERSION', '1')}Maintainer: test\nVersion: 1\nArchitecture: all\n`);
+    writeFileSync(
+      control,
+      `${readFileSync(control, 'utf8').replace('VERSION', '1')}Maintainer: test\nVersion: 1\nArchitecture: all\n`,
+    );
     const deb = join(directory, 'patroni.deb');
     expect(spawnSync('dpkg-deb', ['--build', folders, deb], { encoding: 'utf8' }).stderr).toBe('');
 
     // apt unpacks all packages, and then sets up postgresql before this one.
-    for (const name of ['info', 'updates']) mkdirSync(join(host, 'var/lib/dpkg', name), { recursive: true });
+    for (const name of ['info', 'updates'])
+      mkdirSync(join(host, 'var/lib/dpkg', name), { recursive: true });
     writeFileSync(join(host, 'var/lib/dpkg/status'), '');
-    const unpacked = spawnSync('dpkg', ['--root', host, '--force-all', '--unpack', deb], { encoding: 'utf8' });
+    const unpacked = spawnSync('dpkg', ['--root', host, '--force-all', '--unpack', deb], {
+      encoding: 'utf8',
+    });
     expect(unpacked.status, unpacked.stderr).toBe(0);
-    expect(existsSync(join(host, 'etc/postgresql-common/createcluster.d/patroni-quorate.conf'))).toBe(true);
+    expect(
+      existsSync(join(host, 'etc/postgresql-common/createcluster.d/patroni-quorate.conf')),
+    ).toBe(true);
   },
 );
 
@@ -298,8 +405,13 @@ def attempt(method, *args):
 `;
 
 function runPlugin(code: string, ...args: readonly string[]): string {
-  const plugin = join(import.meta.dirname, '../../src/patroni/usr/lib/python3/dist-packages/patroni/dcs/quorate.py');
-  const { stdout, stderr } = spawnSync('python3', ['-c', `${PLUGIN}${code}`, plugin, ...args], { encoding: 'utf8' });
+  const plugin = join(
+    import.meta.dirname,
+    '../../src/patroni/usr/lib/python3/dist-packages/patroni/dcs/quorate.py',
+  );
+  const { stdout, stderr } = spawnSync('python3', ['-c', `${PLUGIN}${code}`, plugin, ...args], {
+    encoding: 'utf8',
+  });
   expect(stderr).toBe('');
   return stdout;
 }
@@ -311,9 +423,14 @@ for store._ctl in (True, False):
     attempt(store._load_cluster, '', load)
 `;
 
-test.skipIf(!hasPython)('patronictl prints a message instead of a stack trace while the host is not quorate', () => {
-  expect(runPlugin(LIST)).toBe('ClickException db-1 is not quorate\n  → see why: quorate status\nQuorateError db-1 is not quorate\n');
-});
+test.skipIf(!hasPython)(
+  'patronictl prints a message instead of a stack trace while the host is not quorate',
+  () => {
+    expect(runPlugin(LIST)).toBe(
+      'ClickException db-1 is not quorate\n  → see why: quorate status\nQuorateError db-1 is not quorate\n',
+    );
+  },
+);
 
 const EDIT = `
 def refuse(*_):
@@ -324,29 +441,44 @@ for error in (module['Refused']('config has 24000 characters'), module['Changed'
     attempt(store.set_config_value, '{}', 4)
 `;
 
-test.skipIf(!hasPython)('patronictl edit-config says why settings are refused, and only blames another change if there was one', () => {
-  expect(runPlugin(EDIT)).toBe(
-    'ClickException config has 24000 characters\n  → move long lists, such as pg_hba, to /etc/patroni/config.yml on each host\nFalse\n',
-  );
-});
+test.skipIf(!hasPython)(
+  'patronictl edit-config says why settings are refused, and only blames another change if there was one',
+  () => {
+    expect(runPlugin(EDIT)).toBe(
+      'ClickException config has 24000 characters\n  → move long lists, such as pg_hba, to /etc/patroni/config.yml on each host\nFalse\n',
+    );
+  },
+);
 
 const MEMBER = `
 print(json.dumps(module['_member']({'host': 'db-2', 'state': 'alive', 'value': json.loads(sys.argv[2])}).data))
 `;
 
-test.skipIf(!hasPython)('what postgres of another host tells about itself cannot control the terminal of root, at any depth', () => {
-  const about = (text: string): object => ({
-    tags: { [text]: [text] },
-    pending_restart_reason: { port: { old_value: text, new_value: '2' } },
-    state: 'running',
-  });
-  expect(JSON.parse(runPlugin(MEMBER, JSON.stringify(about('\u001b[2J'))))).toEqual(about("'\\x1b[2J'"));
-});
+test.skipIf(!hasPython)(
+  'what postgres of another host tells about itself cannot control the terminal of root, at any depth',
+  () => {
+    const about = (text: string): object => ({
+      tags: { [text]: [text] },
+      pending_restart_reason: { port: { old_value: text, new_value: '2' } },
+      state: 'running',
+    });
+    expect(JSON.parse(runPlugin(MEMBER, JSON.stringify(about('\u001b[2J'))))).toEqual(
+      about("'\\x1b[2J'"),
+    );
+  },
+);
 
 test.skipIf(!hasPython)('patronictl does not get values of a type that it cannot print', () => {
-  expect(runPlugin(MEMBER, '{"tags":null,"conn_url":5,"scheduled_restart":{},"timeline":2}')).toBe('{"timeline": 2}\n');
-  const reason = runPlugin(MEMBER, '{"pending_restart_reason":{"port":{"old_value":null,"new_value":"2"},"x":null}}');
-  expect(JSON.parse(reason)).toEqual({ pending_restart_reason: { port: { old_value: 'None', new_value: '2' } } });
+  expect(runPlugin(MEMBER, '{"tags":null,"conn_url":5,"scheduled_restart":{},"timeline":2}')).toBe(
+    '{"timeline": 2}\n',
+  );
+  const reason = runPlugin(
+    MEMBER,
+    '{"pending_restart_reason":{"port":{"old_value":null,"new_value":"2"},"x":null}}',
+  );
+  expect(JSON.parse(reason)).toEqual({
+    pending_restart_reason: { port: { old_value: 'None', new_value: '2' } },
+  });
 });
 
 const TOUCH = `
@@ -386,17 +518,20 @@ keep('stopped', 'primary', 'running', True)
 `;
 
 // With a full disk for its log, PostgreSQL could not become the primary, and Patroni kept the lock.
-test.skipIf(!hasPython)('a host keeps the lock while its PostgreSQL accepts writes, or if no other host could', () => {
-  const kept = (forMs: string): string => `/leader/keep {'forMs': ${forMs}}`;
-  const printed = runPlugin(KEEP).trimEnd().split('\n');
-  expect(printed).toEqual([
-    ...[kept('20000'), 'running primary running'],
-    'starting primary running',
-    'running replica running',
-    ...[kept('20000'), 'starting primary stopped'],
-    ...[kept('None'), 'stopped primary running'],
-  ]);
-});
+test.skipIf(!hasPython)(
+  'a host keeps the lock while its PostgreSQL accepts writes, or if no other host could',
+  () => {
+    const kept = (forMs: string): string => `/leader/keep {'forMs': ${forMs}}`;
+    const printed = runPlugin(KEEP).trimEnd().split('\n');
+    expect(printed).toEqual([
+      ...[kept('20000'), 'running primary running'],
+      'starting primary running',
+      'running replica running',
+      ...[kept('20000'), 'starting primary stopped'],
+      ...[kept('None'), 'stopped primary running'],
+    ]);
+  },
+);
 
 const LISTED = `
 members = [{'host': name, 'state': state, 'value': {'state': 'running', 'replication_state': 'streaming', 'api_url': 'x'}}
@@ -407,11 +542,14 @@ for leader in ({'host': 'db-1'}, {'host': 'db-3'}, None):
 `;
 
 // The primary kept its log for a host that was gone, until its disk was full.
-test.skipIf(!hasPython)('a failed host is no member while another one leads, and delays no election', () => {
-  const alive = "('db-1', 'running', True, True), ('db-2', 'running', True, True)";
-  const withFailed = `[${alive}, ('db-3', 'failed', False, False)]`;
-  expect(runPlugin(LISTED)).toBe(`[${alive}]\n${withFailed}\n${withFailed}\n`);
-});
+test.skipIf(!hasPython)(
+  'a failed host is no member while another one leads, and delays no election',
+  () => {
+    const alive = "('db-1', 'running', True, True), ('db-2', 'running', True, True)";
+    const withFailed = `[${alive}, ('db-3', 'failed', False, False)]`;
+    expect(runPlugin(LISTED)).toBe(`[${alive}]\n${withFailed}\n${withFailed}\n`);
+  },
+);
 
 const SILENT = `
 members = [{'host': name, 'state': 'alive', 'value': {}, 'ageMs': ms} for name, ms in (('db-1', 90000), ('db-2', 20000), ('db-3', 20001))]
@@ -420,9 +558,12 @@ for leader in ({'host': 'db-1'}, None):
 `;
 
 // The primary kept its log for ever, and `patronictl list` showed the copy as streaming.
-test.skipIf(!hasPython)('a host whose Patroni has been silent for `ttl` is no member while another one leads', () => {
-  expect(runPlugin(SILENT)).toBe('db-1 db-2\ndb-1 db-2 db-3\n');
-});
+test.skipIf(!hasPython)(
+  'a host whose Patroni has been silent for `ttl` is no member while another one leads',
+  () => {
+    expect(runPlugin(SILENT)).toBe('db-1 db-2\ndb-1 db-2 db-3\n');
+  },
+);
 
 const SIGN = `
 signed, verified = module['signed'], module['verified']
@@ -435,9 +576,12 @@ print([verified('secret', 'config', one) for one in forged] == [None] * len(forg
 `;
 
 // The settings can contain commands, which PostgreSQL runs as the user postgres.
-test.skipIf(!hasPython)('settings and members are ignored if a host without the password of the database has written them', () => {
-  expect(runPlugin(SIGN)).toBe('True\nTrue\n');
-});
+test.skipIf(!hasPython)(
+  'settings and members are ignored if a host without the password of the database has written them',
+  () => {
+    expect(runPlugin(SIGN)).toBe('True\nTrue\n');
+  },
+);
 
 const STATUS = `
 read = module['_status_in']
@@ -450,10 +594,15 @@ for token in (7, 8):
     print(store._status)
 `;
 
-test.skipIf(!hasPython)('the status of the leader is newer than all earlier ones, and a forged one does not replace all later ones', () => {
-  const none = "(0, 0, '')";
-  expect(runPlugin(STATUS)).toBe(`(7, 2, 'new') ${none} ${none} ${none} ${none}\n(7, 3, 'next')\n(8, 4, 'next')\n`);
-});
+test.skipIf(!hasPython)(
+  'the status of the leader is newer than all earlier ones, and a forged one does not replace all later ones',
+  () => {
+    const none = "(0, 0, '')";
+    expect(runPlugin(STATUS)).toBe(
+      `(7, 2, 'new') ${none} ${none} ${none} ${none}\n(7, 3, 'next')\n(8, 4, 'next')\n`,
+    );
+  },
+);
 
 const FORK = `
 store._data_dir, store._scope, store._name, store._reinit_after = sys.argv[2], 'main', 'db-2', 0

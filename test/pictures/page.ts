@@ -3,7 +3,13 @@
 import { type AgentProcess, Fleet, freePort } from '../support/agents.ts';
 import { Browser } from '../support/browser.ts';
 
-const TAGS = { 'db-1': 'pg=5432', 'db-2': 'pg=5432', mail: 'smtp=25', 'shop-1': 'web=8080', 'shop-2': 'web=8080' };
+const TAGS = {
+  'db-1': 'pg=5432',
+  'db-2': 'pg=5432',
+  mail: 'smtp=25',
+  'shop-1': 'web=8080',
+  'shop-2': 'web=8080',
+};
 const HOSTS = Object.keys(TAGS);
 const LOADS = [0.48, 0.35, 0.04, 0.62, 0.57];
 /** The hosts that run `quorate run --lock`, in the order of their requests. */
@@ -15,7 +21,9 @@ const SERVICES = {
 const LOOK = { width: 1040, height: 740, scale: 1.15 };
 const WAIT_MS_MAX = 60_000;
 
-export async function pagePictures(chromium: string): Promise<Readonly<Record<'light' | 'dark', Buffer>>> {
+export async function pagePictures(
+  chromium: string,
+): Promise<Readonly<Record<'light' | 'dark', Buffer>>> {
   const fleet = new Fleet();
   const browser = new Browser(chromium);
   try {
@@ -48,17 +56,27 @@ async function startHosts(fleet: Fleet): Promise<ReadonlyMap<string, AgentProces
   const seed = `${host}:${await freePort(host)}`;
   const agents = new Map(
     Object.entries(TAGS).map(([name, tag], i) => {
-      const launch = i === 0 ? { name, flags: ['--tag', tag, '--dev'], bind: seed } : { name, flags: ['--tag', tag, '--join', seed] };
+      const launch =
+        i === 0
+          ? { name, flags: ['--tag', tag, '--dev'], bind: seed }
+          : { name, flags: ['--tag', tag, '--join', seed] };
       return [name, fleet.launch({ ...launch, via: withLoad(LOADS[i]!) })];
     }),
   );
   for (const agent of agents.values()) await fleet.answers(agent);
   const first = agents.get(HOSTS[0]!)!;
-  await fleet.waitFor('all five vote', async () => (await first.status()).quorum?.canLose === 2, WAIT_MS_MAX);
+  await fleet.waitFor(
+    'all five vote',
+    async () => (await first.status()).quorum?.canLose === 2,
+    WAIT_MS_MAX,
+  );
   return agents;
 }
 
-async function startServices(fleet: Fleet, agents: ReadonlyMap<string, AgentProcess>): Promise<void> {
+async function startServices(
+  fleet: Fleet,
+  agents: ReadonlyMap<string, AgentProcess>,
+): Promise<void> {
   for (const [lock, hosts] of Object.entries(SERVICES))
     for (const name of hosts) {
       const { socketPath } = agents.get(name)!;

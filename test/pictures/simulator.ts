@@ -10,7 +10,9 @@ import { Browser } from '../support/browser.ts';
 const LOOK = { width: 1240, height: 945 };
 const STEPS = ['leases are running out', 'It is still waiting', 'there is a gap'];
 
-export async function simulatorPictures(chromium: string): Promise<Readonly<Record<'light' | 'dark', Buffer>>> {
+export async function simulatorPictures(
+  chromium: string,
+): Promise<Readonly<Record<'light' | 'dark', Buffer>>> {
   const fleet = new Fleet({ profile: 'lan', keepsOutput: false });
   const browser = new Browser(chromium);
   try {

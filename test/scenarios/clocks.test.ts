@@ -11,10 +11,13 @@ describe('clocks', () => {
       cluster.pass(pauseMs);
       all[2].resume();
       cluster.pass(30_000);
-      for (const one of all) expect(one.memberSummary()).toBe('n1:alive n2:alive n3:alive n4:alive n5:alive');
+      for (const one of all)
+        expect(one.memberSummary()).toBe('n1:alive n2:alive n3:alive n4:alive n5:alive');
       expect(all[2].events.filter((event) => event.type === 'member-failed')).toEqual([]);
       for (const one of all) {
-        expect(one.events.filter((event) => event.type === 'member-failed' && event.member !== 'n3')).toEqual([]);
+        expect(
+          one.events.filter((event) => event.type === 'member-failed' && event.member !== 'n3'),
+        ).toEqual([]);
       }
     });
   }
@@ -26,10 +29,18 @@ describe('clocks', () => {
     all[2].host.clock.stoodStill(3000);
     all[2].resume();
     cluster.pass(1000);
-    expect(all.map((one) => one.view('n3')?.state)).toEqual(['alive', 'alive', 'alive', 'alive', 'alive']);
+    expect(all.map((one) => one.view('n3')?.state)).toEqual([
+      'alive',
+      'alive',
+      'alive',
+      'alive',
+      'alive',
+    ]);
     cluster.pass(60_000);
     for (const one of all) {
-      const events = one.memberEvents.filter((event) => event.member === 'n3' && event.type !== 'member-joined').map((event) => event.type);
+      const events = one.memberEvents
+        .filter((event) => event.member === 'n3' && event.type !== 'member-joined')
+        .map((event) => event.type);
       expect([[], ['member-suspect', 'member-alive']]).toContainEqual(events);
     }
   });
@@ -40,7 +51,9 @@ describe('clocks', () => {
     const before = a.node.sessionNumber + b.node.sessionNumber;
     cluster.cutOneWay([a], [b]);
     cluster.pass(120_000);
-    expect(a.node.sessionNumber + b.node.sessionNumber - before).toBeLessThanOrEqual(120_000 / 4500);
+    expect(a.node.sessionNumber + b.node.sessionNumber - before).toBeLessThanOrEqual(
+      120_000 / 4500,
+    );
     cluster.heal();
     cluster.pass(30_000);
     for (const one of [a, b]) expect(one.memberSummary()).toBe('n1:alive n2:alive');

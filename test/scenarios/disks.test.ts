@@ -43,17 +43,20 @@ test.each([{ kind: 'use-key', keyId: 1 }, stopOf('another')] as const)(
 );
 
 // The vote of the leaving host cannot be removed, because the other two could not decide anything. The same proposal contained all changes of locks.
-test.each(['leave', 'remove'])('locks are assigned while the disk of a voter hangs, and another one should lose its vote: %s', (how) => {
-  const { cluster, all } = atRest(5, { maxVoters: 3 });
-  const [n1, n2, n3, n4] = all;
-  n3.isDiskHeld = true;
-  if (how === 'leave') n2.command({ kind: 'leave' });
-  else n1.command({ kind: 'voters', remove: 'n2' });
-  cluster.pass(3000);
-  request(n4, 'web');
-  const takesMs = timeUntil(cluster, () => holds('web')(n4), 300_000);
-  expect(takesMs).toBeLessThan(10_000);
-});
+test.each(['leave', 'remove'])(
+  'locks are assigned while the disk of a voter hangs, and another one should lose its vote: %s',
+  (how) => {
+    const { cluster, all } = atRest(5, { maxVoters: 3 });
+    const [n1, n2, n3, n4] = all;
+    n3.isDiskHeld = true;
+    if (how === 'leave') n2.command({ kind: 'leave' });
+    else n1.command({ kind: 'voters', remove: 'n2' });
+    cluster.pass(3000);
+    request(n4, 'web');
+    const takesMs = timeUntil(cluster, () => holds('web')(n4), 300_000);
+    expect(takesMs).toBeLessThan(10_000);
+  },
+);
 
 // The other voters began a higher ballot while they wrote the value of the leader to disk. A change took ten writes instead of three.
 test('a change of the cluster state takes less than five disk writes', () => {

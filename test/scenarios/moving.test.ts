@@ -14,7 +14,11 @@ test.each([3, 9])('a changed address fences none of %i members', (count) => {
     cluster.pass(1000);
     expect(quorate(leader)).toBe(true);
     cluster.pass(30_000);
-    expect(all.map((one) => one.view(leader.node.name)?.address)).toStrictEqual(all.map(() => ELSEWHERE));
-    expect(cluster.transcript(t0, (what) => /^(fenced|member-failed)/.test(what))).toStrictEqual([]);
+    expect(all.map((one) => one.view(leader.node.name)?.address)).toStrictEqual(
+      all.map(() => ELSEWHERE),
+    );
+    expect(cluster.transcript(t0, (what) => /^(fenced|member-failed)/.test(what))).toStrictEqual(
+      [],
+    );
   }
 });

@@ -11,7 +11,12 @@ test('a host that is renamed to a name in use exits, and the running member keep
   cluster.pass(5_000);
   const renamed = cluster.restart(n1, { name: 'n4', seeds: rest.map(({ address }) => address) });
   cluster.pass(20_000);
-  expect([renamed, ...rest].map(({ exit }) => exit?.reason ?? null)).toStrictEqual(['name-clash', null, null, null]);
+  expect([renamed, ...rest].map(({ exit }) => exit?.reason ?? null)).toStrictEqual([
+    'name-clash',
+    null,
+    null,
+    null,
+  ]);
   expect(rest.map(quorate)).toStrictEqual([true, true, true]);
 });
 
@@ -21,7 +26,11 @@ describe('a member keeps its name', () => {
     const [voter, other] = all;
     const newcomer = cluster.join('n1', other);
     cluster.pass(20_000);
-    expect([voter, other, newcomer].map(({ exit }) => exit?.reason ?? null)).toStrictEqual([null, null, 'name-clash']);
+    expect([voter, other, newcomer].map(({ exit }) => exit?.reason ?? null)).toStrictEqual([
+      null,
+      null,
+      'name-clash',
+    ]);
     expect([voter, other].map(quorate)).toStrictEqual([true, true]);
   });
 
@@ -33,10 +42,15 @@ describe('a member keeps its name', () => {
     const seeds = rest.map(({ address }) => address);
     const replacement = cluster.addAgent({ name: 'n1', cluster: null, seeds });
     cluster.pass(60_000);
-    expect(replacement.node.clusterState?.voters.map(({ id }) => id)).toContain(replacement.node.id);
+    expect(replacement.node.clusterState?.voters.map(({ id }) => id)).toContain(
+      replacement.node.id,
+    );
     const again = cluster.restart(dead, { seeds, address: ELSEWHERE });
     cluster.pass(20_000);
-    expect([replacement, again].map(({ exit }) => exit?.reason ?? null)).toStrictEqual([null, 'name-clash']);
+    expect([replacement, again].map(({ exit }) => exit?.reason ?? null)).toStrictEqual([
+      null,
+      'name-clash',
+    ]);
     expect([replacement, ...rest].map(quorate)).toStrictEqual([true, true, true]);
   });
 });
@@ -55,7 +69,9 @@ test('late packets of a crashed process do not hide the one that has replaced it
   cluster.pass(3_000);
   for (let ms = 0; ms < 5_000; ms += 10) {
     const shown = observer.node.members(observer.nowMs()).find(({ name }) => name === 'n2');
-    expect(shown?.incarnation).toStrictEqual(successor.node.members(successor.nowMs()).find(({ isSelf }) => isSelf)?.incarnation);
+    expect(shown?.incarnation).toStrictEqual(
+      successor.node.members(successor.nowMs()).find(({ isSelf }) => isSelf)?.incarnation,
+    );
     cluster.pass(10);
   }
 });

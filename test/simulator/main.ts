@@ -43,7 +43,16 @@ ${STORIES.map(({ name, story }) => `  ${name.padEnd(24)}${story}`).join('\n')}
 const text = { type: 'string' } as const;
 const flag = { type: 'boolean' } as const;
 const OPTIONS = {
-  ...{ scene: text, seed: text, nodes: text, until: text, runs: text, workers: text, mutate: text, seconds: text },
+  ...{
+    scene: text,
+    seed: text,
+    nodes: text,
+    until: text,
+    runs: text,
+    workers: text,
+    mutate: text,
+    seconds: text,
+  },
   ...{ narrate: flag, suite: flag, parts: text, page: text },
   ...{ explore: text, schedules: text, schedule: text },
 };
@@ -59,7 +68,11 @@ else {
   const args = process.argv
     .slice(2)
     .flatMap((one) =>
-      one.startsWith('--suite=') ? ['--suite', `--parts=${one.slice(8)}`] : one === '--page' ? [`--page=${PAGE}`] : [one],
+      one.startsWith('--suite=')
+        ? ['--suite', `--parts=${one.slice(8)}`]
+        : one === '--page'
+          ? [`--page=${PAGE}`]
+          : [one],
     );
   await program('sim', HELP, { args, options: OPTIONS }, async ({ values }) => {
     const workers = new Workers(whole('workers', values.workers ?? '2', 1, 64));
@@ -71,7 +84,11 @@ else {
   });
 }
 
-type Given = { readonly [name in keyof typeof OPTIONS]?: (typeof OPTIONS)[name]['type'] extends 'boolean' ? boolean : string };
+type Given = {
+  readonly [name in keyof typeof OPTIONS]?: (typeof OPTIONS)[name]['type'] extends 'boolean'
+    ? boolean
+    : string;
+};
 
 async function play(given: Given, workers: Workers): Promise<boolean> {
   const seed = whole('seed', given.seed ?? '1', 0, 4_294_967_295);
@@ -100,19 +117,39 @@ async function play(given: Given, workers: Workers): Promise<boolean> {
     return isCaught;
   }
   const [scene] = named('scene', given.scene ?? 'chaos', [...SCENES, ...FAILOVER_DELAY_SCENES]);
-  const settings = { seed, scene: scene!, nodes, untilMs: given.until === undefined ? null : duration(given.until) };
-  print(`sim ${settingsText(settings)}${runs === null ? '' : ` --runs=${runs}`} (Node ${process.versions.node})`);
-  return runs === null ? playOne(settings, given.narrate === true) : playMany(settings, runs, workers);
+  const settings = {
+    seed,
+    scene: scene!,
+    nodes,
+    untilMs: given.until === undefined ? null : duration(given.until),
+  };
+  print(
+    `sim ${settingsText(settings)}${runs === null ? '' : ` --runs=${runs}`} (Node ${process.versions.node})`,
+  );
+  return runs === null
+    ? playOne(settings, given.narrate === true)
+    : playMany(settings, runs, workers);
 }
 
-async function exploreStories(stories: string, seed: number, given: Given, workers: Workers): Promise<boolean> {
+async function exploreStories(
+  stories: string,
+  seed: number,
+  given: Given,
+  workers: Workers,
+): Promise<boolean> {
   const names = named('explore', stories, STORIES);
   if (given.schedule !== undefined) return playStory(names[0]!, seed, given.schedule);
   const schedulesMax = whole('schedules', given.schedules ?? '1000', 1, RUNS_MAX);
   const oks = await Promise.all(
     names.map(async (name) => {
       if (given.mutate !== undefined) {
-        const { isCaught, words } = await workers.do('plant', mutantOf(given.mutate), name, seed, schedulesMax);
+        const { isCaught, words } = await workers.do(
+          'plant',
+          mutantOf(given.mutate),
+          name,
+          seed,
+          schedulesMax,
+        );
         for (const line of words) print(line);
         return isCaught;
       }
@@ -126,12 +163,23 @@ async function exploreStories(stories: string, seed: number, given: Given, worke
 
 function playStory(name: string, seed: number, text: string): boolean {
   const schedule = readSchedule(text);
-  if (schedule === null) throw new UsageError(`--schedule=${text}: write it as first-come, or as 12:lost,15:overtaken`);
-  const violation = playSchedule(name, seed, schedule, { narrate: (atMs, who, what) => print(narration(atMs, who, what)) });
-  return conclude(violation === null ? [] : [`VIOLATION of ${violation.rule} on ${violation.host}: ${violation.message}`]);
+  if (schedule === null)
+    throw new UsageError(`--schedule=${text}: write it as first-come, or as 12:lost,15:overtaken`);
+  const violation = playSchedule(name, seed, schedule, {
+    narrate: (atMs, who, what) => print(narration(atMs, who, what)),
+  });
+  return conclude(
+    violation === null
+      ? []
+      : [`VIOLATION of ${violation.rule} on ${violation.host}: ${violation.message}`],
+  );
 }
 
-function named(flag: string, given: string, known: readonly { readonly name: string }[]): readonly string[] {
+function named(
+  flag: string,
+  given: string,
+  known: readonly { readonly name: string }[],
+): readonly string[] {
   const names = known.map(({ name }) => name);
   return chosen(flag, given, names);
 }
@@ -141,9 +189,14 @@ function mutantOf(given: string): string {
 }
 
 function playOne(settings: Settings, isNarrated: boolean): boolean {
-  const report = run(settings, isNarrated ? { narrate: (atMs, who, what) => print(narration(atMs, who, what)) } : {});
+  const report = run(
+    settings,
+    isNarrated ? { narrate: (atMs, who, what) => print(narration(atMs, who, what)) } : {},
+  );
   for (const fault of report.faults) print(`  ${fault}`);
-  print(`${report.nodes} nodes, ${report.untilMs / 1000} virtual seconds, ${report.traceCount} things happened`);
+  print(
+    `${report.nodes} nodes, ${report.untilMs / 1000} virtual seconds, ${report.traceCount} things happened`,
+  );
   print(`trace ${report.traceHash}`);
   return conclude(describeViolation(report));
 }
@@ -162,7 +215,8 @@ function conclude(problem: readonly string[]): boolean {
 
 function duration(given: string): number {
   const [, count, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(given) ?? [];
-  if (unit === undefined) throw new UsageError(`--until=${given}: not a duration; write it as 500ms, 120s, 5m or 1h`);
+  if (unit === undefined)
+    throw new UsageError(`--until=${given}: not a duration; write it as 500ms, 120s, 5m or 1h`);
   return Number(count) * UNIT_MS[unit]!;
 }
 

@@ -32,7 +32,12 @@ export const LONG_SCENES: ReadonlyMap<string, Pick<Settings, 'nodes' | 'untilMs'
 export const PARTS = ['scenes', 'failover-delay', 'mutants', 'graphs', 'stories', 'seeds'] as const;
 
 /** Returns whether everything was correct. The last line shows the numbers. */
-export async function runSuite(parts: readonly string[], extent: Extent, workers: Workers, print: Print): Promise<boolean> {
+export async function runSuite(
+  parts: readonly string[],
+  extent: Extent,
+  workers: Workers,
+  print: Print,
+): Promise<boolean> {
   const oks: boolean[] = [];
   const recordResult = (isOk: boolean, words: readonly string[]): void => {
     oks.push(isOk);
@@ -61,18 +66,37 @@ async function scenes(seed: number, workers: Workers, recordResult: ClusterEntry
 }
 
 /** Each scene that does not take long, while the failover delay changes at random. */
-async function failoverDelay(seed: number, workers: Workers, recordResult: ClusterEntry): Promise<void> {
-  const short = SCENES.filter(({ name, untilMs }) => untilMs <= FAILOVER_DELAY_MS_MAX && findScene(`${name}+failover-delay`) !== null);
+async function failoverDelay(
+  seed: number,
+  workers: Workers,
+  recordResult: ClusterEntry,
+): Promise<void> {
+  const short = SCENES.filter(
+    ({ name, untilMs }) =>
+      untilMs <= FAILOVER_DELAY_MS_MAX && findScene(`${name}+failover-delay`) !== null,
+  );
   const sums = await Promise.all(
-    short.map(({ name }) => workers.do('playSeeds', { seed, scene: `${name}+failover-delay`, nodes: null, untilMs: null })),
+    short.map(({ name }) =>
+      workers.do('playSeeds', {
+        seed,
+        scene: `${name}+failover-delay`,
+        nodes: null,
+        untilMs: null,
+      }),
+    ),
   );
   const problems = sums.flatMap(({ problem }) => problem);
-  recordResult(problems.length === 0, [`${short.length} scenes with a random failover delay`, ...problems]);
+  recordResult(problems.length === 0, [
+    `${short.length} scenes with a random failover delay`,
+    ...problems,
+  ]);
 }
 
 async function mutants(workers: Workers, recordResult: ClusterEntry): Promise<void> {
   // The longest ones first, so that both threads end at about the same time.
-  const inOrder = [...MUTANTS].sort((a, b) => Number(b.isLong ?? false) - Number(a.isLong ?? false));
+  const inOrder = [...MUTANTS].sort(
+    (a, b) => Number(b.isLong ?? false) - Number(a.isLong ?? false),
+  );
   await Promise.all(
     inOrder.map(async ({ name }) => {
       const { isCaught, words } = await workers.do('hunt', name);
@@ -84,7 +108,10 @@ async function mutants(workers: Workers, recordResult: ClusterEntry): Promise<vo
 async function graphs(workers: Workers, recordResult: ClusterEntry): Promise<void> {
   const settings = { seed: 0, scene: 'graph', nodes: null, untilMs: null };
   const { runs, problem } = await workers.playSeeds(settings, GRAPHS);
-  recordResult(problem.length === 0, [`${runs} of ${GRAPHS} directed graphs of four voters`, ...problem]);
+  recordResult(problem.length === 0, [
+    `${runs} of ${GRAPHS} directed graphs of four voters`,
+    ...problem,
+  ]);
 }
 
 async function stories(seed: number, workers: Workers, recordResult: ClusterEntry): Promise<void> {
@@ -99,7 +126,11 @@ async function stories(seed: number, workers: Workers, recordResult: ClusterEntr
   await Promise.all([...planted, ...explored]);
 }
 
-async function seeds({ seed, seconds }: Extent, workers: Workers, recordResult: ClusterEntry): Promise<void> {
+async function seeds(
+  { seed, seconds }: Extent,
+  workers: Workers,
+  recordResult: ClusterEntry,
+): Promise<void> {
   const scenes = [
     'random-faults',
     'locks',
@@ -112,12 +143,25 @@ async function seeds({ seed, seconds }: Extent, workers: Workers, recordResult: 
     'recovering+failover-delay',
     'ordinary+failover-delay',
   ];
-  for (const scene of scenes) await seedsOf(scene, { seed, seconds: seconds / scenes.length }, workers, recordResult);
+  for (const scene of scenes)
+    await seedsOf(scene, { seed, seconds: seconds / scenes.length }, workers, recordResult);
 }
 
-async function seedsOf(scene: string, { seed, seconds }: Extent, workers: Workers, recordResult: ClusterEntry): Promise<void> {
+async function seedsOf(
+  scene: string,
+  { seed, seconds }: Extent,
+  workers: Workers,
+  recordResult: ClusterEntry,
+): Promise<void> {
   const settings = { seed, scene, nodes: null, untilMs: null };
-  const { runs, virtualMs, faultCount, problem } = await workers.playSeeds(settings, SEEDS_MAX, Date.now() + seconds * 1000);
+  const { runs, virtualMs, faultCount, problem } = await workers.playSeeds(
+    settings,
+    SEEDS_MAX,
+    Date.now() + seconds * 1000,
+  );
   const each = `${(virtualMs / 3_600_000).toFixed(1)} virtual hours, ${(faultCount / Math.max(1, runs)).toFixed(1)} faults a seed`;
-  recordResult(problem.length === 0 && runs > 0, [`${runs} seeds of ${scene} from --seed=${seed} on in ${seconds} s, ${each}`, ...problem]);
+  recordResult(problem.length === 0 && runs > 0, [
+    `${runs} seeds of ${scene} from --seed=${seed} on in ${seconds} s, ${each}`,
+    ...problem,
+  ]);
 }

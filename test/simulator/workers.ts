@@ -32,8 +32,12 @@ export class Workers {
     this.#idle = [...this.#threads];
   }
 
-  async do<Name extends keyof Tasks>(name: Name, ...args: Parameters<Tasks[Name]>): Promise<Awaited<ReturnType<Tasks[Name]>>> {
-    const worker = this.#idle.pop() ?? (await new Promise<Worker>((resolve) => this.#waiting.push(resolve)));
+  async do<Name extends keyof Tasks>(
+    name: Name,
+    ...args: Parameters<Tasks[Name]>
+  ): Promise<Awaited<ReturnType<Tasks[Name]>>> {
+    const worker =
+      this.#idle.pop() ?? (await new Promise<Worker>((resolve) => this.#waiting.push(resolve)));
     try {
       worker.postMessage({ name, args });
       const [result] = await once(worker, 'message');
@@ -46,7 +50,11 @@ export class Workers {
   }
 
   /** Plays seeds from `settings.seed` on, until the time is over or one violates a rule. */
-  async playSeeds(settings: Settings, runs: number, untilMs = Number.POSITIVE_INFINITY): Promise<Sum> {
+  async playSeeds(
+    settings: Settings,
+    runs: number,
+    untilMs = Number.POSITIVE_INFINITY,
+  ): Promise<Sum> {
     let next = 0;
     let sum: Sum = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
     const runBatches = async (): Promise<void> => {
@@ -54,7 +62,12 @@ export class Workers {
         const from = next;
         next += BATCH;
         const count = Math.min(BATCH, runs - from);
-        const part = await this.do('playSeeds', { ...settings, seed: settings.seed + from }, count, untilMs);
+        const part = await this.do(
+          'playSeeds',
+          { ...settings, seed: settings.seed + from },
+          count,
+          untilMs,
+        );
         sum = added(sum, part);
       }
     };
@@ -79,7 +92,12 @@ function playSeeds(settings: Settings, count = 1, untilMs = Number.POSITIVE_INFI
   let sum: Sum = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
   for (let i = 0; i < count && Date.now() < untilMs && sum.problem.length === 0; i++) {
     const report = run({ ...settings, seed: settings.seed + i });
-    sum = added(sum, { runs: 1, virtualMs: report.untilMs, faultCount: report.faults.length, problem: describeViolation(report) });
+    sum = added(sum, {
+      runs: 1,
+      virtualMs: report.untilMs,
+      faultCount: report.faults.length,
+      problem: describeViolation(report),
+    });
   }
   return sum;
 }

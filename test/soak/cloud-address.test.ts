@@ -43,10 +43,15 @@ describeMachines('an address of a provider', () => {
       await writeFile(host, '/var/lib/cloud/data/instance-id', host.name);
       await writeFile(host, '/root/hcloud-token', 't'.repeat(64), '600');
       const endpoint = `[Service]\nEnvironment=HCLOUD_ENDPOINT=http://${provider.address}:8000\n`;
-      await writeFile(host, '/etc/systemd/system/quorate-service@floating-ip.service.d/api.conf', endpoint);
+      await writeFile(
+        host,
+        '/etc/systemd/system/quorate-service@floating-ip.service.d/api.conf',
+        endpoint,
+      );
       await host.run('systemctl daemon-reload; systemd-run python3 -m http.server 80');
       await host.waitFor('curl --fail http://127.0.0.1/');
-      for (const name of ['floating-ip', 'elastic-ip']) await createExample(host, 'recipes', `/etc/quorate/services/${name}.toml`);
+      for (const name of ['floating-ip', 'elastic-ip'])
+        await createExample(host, 'recipes', `/etc/quorate/services/${name}.toml`);
       // Both begin on m1.
       await provider.waitFor('grep m1 /mnt/share/floating-ip && grep m1 /mnt/share/elastic-ip');
     }

@@ -61,23 +61,30 @@ describeMachines(
       const unit = '[Service]\nUser=nobody\nEnvironment="COMPOSE_FILE=/srv/only root.yaml"\n';
       await writeFile(m1, '/etc/systemd/system/quorate-service@other.service.d/user.conf', unit);
       await m1.run(`install --mode=600 ${FILE} '/srv/only root.yaml'; systemctl daemon-reload`);
-      expect(await m1.run(`! quorate services add other --run 'docker-compose up' 2>&1`)).toContain('only root.yaml: permission denied');
+      expect(await m1.run(`! quorate services add other --run 'docker-compose up' 2>&1`)).toContain(
+        'only root.yaml: permission denied',
+      );
     });
 
     test('runs on one host, and its containers stop cleanly when it moves', async () => {
       await m1.run(`${ADD} && cp /etc/quorate/services/my-shop.toml /mnt/share/`);
-      for (const machine of [m2, m3]) await machine.run('cp /mnt/share/my-shop.toml /etc/quorate/services/');
+      for (const machine of [m2, m3])
+        await machine.run('cp /mnt/share/my-shop.toml /etc/quorate/services/');
       await moveTo(m1);
       await moveTo(m2);
       for (const machine of [m1, m3]) await machine.run(`! ${SERVER}`);
-      await m1.waitFor(`[ "$(docker inspect --format '{{.State.Status}} {{.State.ExitCode}}' shop-web-1)" = 'exited 0' ]`, 10_000);
+      await m1.waitFor(
+        `[ "$(docker inspect --format '{{.State.Status}} {{.State.ExitCode}}' shop-web-1)" = 'exited 0' ]`,
+        10_000,
+      );
     });
 
     test('ends on a host that is cut off before another one starts it, and Docker cannot start it late', async () => {
       await moveTo(m2);
       await m2.run('systemctl kill --signal=STOP quorate-services');
       const heal = await m2.cut();
-      const hasLease = (machine: Machine): Promise<string> => machine.run(`systemctl is-active '${LEASE}' || true`);
+      const hasLease = (machine: Machine): Promise<string> =>
+        machine.run(`systemctl is-active '${LEASE}' || true`);
       const leases = (): Promise<string[]> => Promise.all([m1, m3].map(hasLease));
       await expect.poll(leases, { timeout: 30_000 }).toContain('active\n');
       await m2.run(`! ${SERVER}`);
@@ -94,7 +101,8 @@ describeMachines(
     test('does not start after an unsafe edit, and the status says what to change', async () => {
       await m1.run('quorate stop my-shop');
       const override = '/srv/shop/compose.override.yaml';
-      for (const machine of machines.all) await writeFile(machine, override, 'services: { web: { restart: always } }\n');
+      for (const machine of machines.all)
+        await writeFile(machine, override, 'services: { web: { restart: always } }\n');
       await m1.run('quorate start my-shop || true');
       await m1.waitFor(`quorate status my-shop | grep 'remove restart (in web)'`);
       for (const machine of machines.all) await machine.run(`! ${SERVER}`);

@@ -33,7 +33,8 @@ plugin "raw_exec" {
 }`;
 
 /** Machines have fewer privileges than a host, and their disk is an overlay. */
-const DOCKER_SETTINGS = '{"storage-driver": "vfs", "iptables": false, "bridge": "none", "ip-forward": false}';
+const DOCKER_SETTINGS =
+  '{"storage-driver": "vfs", "iptables": false, "bridge": "none", "ip-forward": false}';
 
 const CREATE_IMAGE = `set -e
 mkdir -p /image/bin /image/tmp; cd /image
@@ -64,7 +65,9 @@ describeMachines('exactly one instance', () => {
     for (const host of machines.all) {
       await writeFile(host, '/usr/local/bin/worker', WORKER, '755');
       await writeFile(host, '/etc/nomad.hcl', nomadSettings(host));
-      await host.run('ln -s /mnt/share/nomad /usr/bin/; systemd-run --unit=nomad nomad agent -config=/etc/nomad.hcl');
+      await host.run(
+        'ln -s /mnt/share/nomad /usr/bin/; systemd-run --unit=nomad nomad agent -config=/etc/nomad.hcl',
+      );
     }
     const atServer = `export NOMAD_ADDR=http://${server.address}:4646; cd /root`;
     await server.waitFor(`${atServer}; [ $(nomad node status | grep --count ready) = 2 ]`, 120_000);
@@ -82,16 +85,25 @@ describeMachines('exactly one instance', () => {
     for (const host of machines.all) {
       await writeFile(host, '/usr/local/bin/worker', WORKER, '755');
       await writeFile(host, '/etc/docker/daemon.json', DOCKER_SETTINGS);
-      await host.run('systemctl stop docker docker.socket; systemctl reset-failed; systemctl start docker');
+      await host.run(
+        'systemctl stop docker docker.socket; systemctl reset-failed; systemctl start docker',
+      );
     }
-    onTestFailed(async () => void process.stderr.write(await m1.run('docker logs $(docker ps --latest --quiet) 2>&1').catch(String)));
+    onTestFailed(
+      async () =>
+        void process.stderr.write(
+          await m1.run('docker logs $(docker ps --latest --quiet) 2>&1').catch(String),
+        ),
+    );
     for (const host of [m1, m2]) await host.run(CREATE_IMAGE);
     await machines.createCluster();
     await manager.run(`docker swarm init --availability drain --advertise-addr ${manager.address}`);
     const token = (await manager.run('docker swarm join-token --quiet worker')).trim();
-    for (const host of [m1, m2]) await host.run(`docker swarm join --token ${token} ${manager.address}`);
+    for (const host of [m1, m2])
+      await host.run(`docker swarm join --token ${token} ${manager.address}`);
     // There is no registry and no bridge, and the worker records its runs in the shared directory.
-    const here = '--no-resolve-image --detach --network host --mount type=bind,src=/mnt/share,dst=/mnt/share';
+    const here =
+      '--no-resolve-image --detach --network host --mount type=bind,src=/mnt/share,dst=/mnt/share';
     const [create, look] = exampleOf('recipes', 'docker service create').split(/(?<!\\)\n/);
     await manager.run(create!.replace('--init', `--init ${here}`));
     await manager.waitFor(look!);

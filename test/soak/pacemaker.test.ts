@@ -39,15 +39,22 @@ const step = (part: string): string => exampleOf('migrate', part).replaceAll('10
 
 describeMachines('a group of Pacemaker', () => {
   test('becomes a service, which moves when its host loses power', async () => {
-    const machines = await newMachines(3, { packages: ['pacemaker', 'pacemaker-cli-utils', 'corosync', 'crmsh', 'resource-agents'] });
+    const machines = await newMachines(3, {
+      packages: ['pacemaker', 'pacemaker-cli-utils', 'corosync', 'crmsh', 'resource-agents'],
+    });
     const { all } = machines;
     const [m1, m2] = all as [Machine, Machine];
     for (const host of all) {
       await writeFile(host, '/etc/corosync/corosync.conf', COROSYNC);
       await writeFile(host, '/etc/systemd/system/nginx.service', WEB_SERVER);
     }
-    const restart = 'systemctl kill --signal=KILL pacemaker; systemctl stop pacemaker corosync; rm -f /var/lib/pacemaker/cib/*';
-    await Promise.all(all.map((host) => host.run(`${restart}; systemctl daemon-reload; systemctl start corosync pacemaker`)));
+    const restart =
+      'systemctl kill --signal=KILL pacemaker; systemctl stop pacemaker corosync; rm -f /var/lib/pacemaker/cib/*';
+    await Promise.all(
+      all.map((host) =>
+        host.run(`${restart}; systemctl daemon-reload; systemctl start corosync pacemaker`),
+      ),
+    );
     await m1.waitFor(`crm_mon -1 | grep 'Online: . m1 m2 m3'`, 120_000);
     await m1.run(RESOURCES);
     await m1.waitFor(ASK);
@@ -55,7 +62,10 @@ describeMachines('a group of Pacemaker', () => {
     await machines.createCluster();
     await m1.run(step('crm_attribute'));
     await Promise.all(all.map((host) => host.run(step('systemctl disable --now pacemaker'))));
-    for (const host of all) expect(await host.run('ip address; systemctl is-active nginx || true')).not.toMatch(/10\.77\.0\.100|^active/m);
+    for (const host of all)
+      expect(await host.run('ip address; systemctl is-active nginx || true')).not.toMatch(
+        /10\.77\.0\.100|^active/m,
+      );
     await m1.run(step('quorate services add web'));
     expect(await m2.waitFor(ASK)).toBe('m1\n');
 

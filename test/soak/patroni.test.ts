@@ -19,7 +19,10 @@ interface Fault {
 }
 
 const FAULTS: readonly Fault[] = [
-  { title: 'the primary loses power', fail: async (primary) => primary.powerOff().then(() => () => primary.boot()) },
+  {
+    title: 'the primary loses power',
+    fail: async (primary) => primary.powerOff().then(() => () => primary.boot()),
+  },
   {
     title: 'the host of the primary shuts down',
     fail: async (primary) => {
@@ -28,10 +31,20 @@ const FAULTS: readonly Fault[] = [
     },
   },
   { title: 'the network of the primary is cut', fail: (primary) => primary.cut() },
-  { title: 'PostgreSQL is killed', fail: (primary) => once(primary, 'pkill --signal KILL --oldest postgres') },
-  { title: 'Patroni is killed', fail: (primary) => once(primary, 'systemctl kill --signal=KILL --kill-whom=main patroni') },
+  {
+    title: 'PostgreSQL is killed',
+    fail: (primary) => once(primary, 'pkill --signal KILL --oldest postgres'),
+  },
+  {
+    title: 'Patroni is killed',
+    fail: (primary) => once(primary, 'systemctl kill --signal=KILL --kill-whom=main patroni'),
+  },
   // Patroni loses the lock after 20 s.
-  { title: 'Patroni hangs', watchMs: 35_000, fail: (primary) => once(primary, 'systemctl kill --signal=STOP --kill-whom=main patroni') },
+  {
+    title: 'Patroni hangs',
+    watchMs: 35_000,
+    fail: (primary) => once(primary, 'systemctl kill --signal=STOP --kill-whom=main patroni'),
+  },
   {
     title: 'the network is cut while a superuser of the database prolongs the lease',
     fail: async (primary) => {
@@ -61,7 +74,10 @@ const FAULTS: readonly Fault[] = [
     },
   },
   { title: 'the agent restarts', fail: (primary) => once(primary, 'systemctl restart quorate') },
-  { title: 'the primary moves by patronictl', fail: (primary) => once(primary, 'patronictl switchover --force') },
+  {
+    title: 'the primary moves by patronictl',
+    fail: (primary) => once(primary, 'patronictl switchover --force'),
+  },
 ];
 
 async function once(host: Machine, line: string): Promise<() => void> {
@@ -70,13 +86,19 @@ async function once(host: Machine, line: string): Promise<() => void> {
 }
 
 const measured: string[] = [];
-async function measure(title: string, database: Database, sinceMs: number, watchMs?: number): Promise<void> {
+async function measure(
+  title: string,
+  database: Database,
+  sinceMs: number,
+  watchMs?: number,
+): Promise<void> {
   const seconds = (await database.pauseMs(sinceMs, watchMs)) / 1000;
   measured.push(`  ${seconds.toFixed(1)} s  ${title} (load ${loadavg()[0]!.toFixed()})\n`);
 }
 
 afterAll(() => {
-  if (measured.length > 0) process.stderr.write(`The longest time without an acknowledged write:\n${measured.join('')}`);
+  if (measured.length > 0)
+    process.stderr.write(`The longest time without an acknowledged write:\n${measured.join('')}`);
 });
 
 function describeDatabase(
@@ -141,11 +163,15 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     const client = machines.all[3]!;
     const hosts = machines.all.slice(0, 3).map(({ address }) => address);
     const page = readFileSync(join(import.meta.dirname, '../../src/manual/postgresql.md'), 'utf8');
-    const settings = /psql 'host=\S+ user=\S+ dbname=\S+ ([^']+)'/.exec(page)![1]!.replace(/\s+/g, ' ');
+    const settings = /psql 'host=\S+ user=\S+ dbname=\S+ ([^']+)'/
+      .exec(page)![1]!
+      .replace(/\s+/g, ' ');
     const run = `PGPASSWORD=client psql "host=${hosts} user=client dbname=postgres ${settings}" --command`;
     const primary = await database.complete();
     const failed = client.run(`! ${run} "SELECT pg_sleep(600)"`);
-    await primary.waitFor(`su postgres -c 'psql --command "TABLE pg_stat_activity"' | grep "pg_sleep(600)"`);
+    await primary.waitFor(
+      `su postgres -c 'psql --command "TABLE pg_stat_activity"' | grep "pg_sleep(600)"`,
+    );
     const failedAtMs = Date.now();
     await primary.powerOff();
     await failed;
@@ -155,21 +181,32 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     await primary.boot();
   });
 
-  test.each([20, 0])('with a failover delay of %i s, the switch is off for 15 s', async (failoverDelayS) => {
-    const { machines, database } = get();
-    const primary = await database.complete();
-    const startOf = (host: Machine): Promise<string> => host.run('head --lines=3 /var/lib/postgresql/*/*/postmaster.pid');
-    const before = await startOf(primary);
-    await primary.run(`quorate failover-delay ${failoverDelayS}s`);
-    const offAtMs = Date.now();
-    const heal = await machines.net.split([1], [2], [3], [4]);
-    await primary.waitFor(`quorate status | grep '${failoverDelayS > 0 ? 'Its services continue until' : 'is fenced'}'`);
-    await sleep(offAtMs + 15_000 - Date.now());
-    await heal();
-    await measure(`the switch is off for 15 s, with a failover delay of ${failoverDelayS} s`, database, offAtMs, 25_000);
-    expect((await startOf(await database.complete())) === before).toBe(failoverDelayS > 0);
-    await primary.run('quorate failover-delay 0s');
-  });
+  test.each([20, 0])(
+    'with a failover delay of %i s, the switch is off for 15 s',
+    async (failoverDelayS) => {
+      const { machines, database } = get();
+      const primary = await database.complete();
+      const startOf = (host: Machine): Promise<string> =>
+        host.run('head --lines=3 /var/lib/postgresql/*/*/postmaster.pid');
+      const before = await startOf(primary);
+      await primary.run(`quorate failover-delay ${failoverDelayS}s`);
+      const offAtMs = Date.now();
+      const heal = await machines.net.split([1], [2], [3], [4]);
+      await primary.waitFor(
+        `quorate status | grep '${failoverDelayS > 0 ? 'Its services continue until' : 'is fenced'}'`,
+      );
+      await sleep(offAtMs + 15_000 - Date.now());
+      await heal();
+      await measure(
+        `the switch is off for 15 s, with a failover delay of ${failoverDelayS} s`,
+        database,
+        offAtMs,
+        25_000,
+      );
+      expect((await startOf(await database.complete())) === before).toBe(failoverDelayS > 0);
+      await primary.run('quorate failover-delay 0s');
+    },
+  );
 
   test('continues when the next primary fails while the first one returns', async () => {
     const { database } = get();
@@ -233,7 +270,9 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     await replaced.boot();
     const other = machines.all.find((machine) => machine !== replaced)!;
     await other.run('cp --archive /etc/quorate/{key,quorate.toml} /mnt/share/');
-    await replaced.run('mv /mnt/share/{key,quorate.toml} /etc/quorate/; systemctl enable --now quorate; quorate wait quorate');
+    await replaced.run(
+      'mv /mnt/share/{key,quorate.toml} /etc/quorate/; systemctl enable --now quorate; quorate wait quorate',
+    );
     await database.add(replaced);
     await database.complete();
     await other.run(`patronictl switchover --force --candidate ${replaced.name}`);
@@ -255,7 +294,9 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     const { machines, database } = get();
     const startedAtMs = Date.now();
     for (const host of machines.all.slice(0, 3)) {
-      await host.run('dpkg --install /mnt/quorate.deb /mnt/share/patroni-quorate.deb && quorate wait can-lose=1');
+      await host.run(
+        'dpkg --install /mnt/quorate.deb /mnt/share/patroni-quorate.deb && quorate wait can-lose=1',
+      );
       await database.complete();
     }
     await measure('quorate is upgraded on one host after the other', database, startedAtMs);
@@ -290,11 +331,16 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
   test('a server that was started with pg_ctl during a pause ends with the lease', async () => {
     const { database } = get();
     const primary = await database.complete();
-    const restart = '/usr/lib/postgresql/17/bin/pg_ctl restart --pgdata=/var/lib/postgresql/17/postgresql --log=/tmp/by-hand.log';
+    const restart =
+      '/usr/lib/postgresql/17/bin/pg_ctl restart --pgdata=/var/lib/postgresql/17/postgresql --log=/tmp/by-hand.log';
     // Patroni may restart the server again while pg_ctl still waits for it, which pg_ctl reports as an error.
     await primary.run(`patronictl pause --wait; su postgres -c '${restart}' || true`);
-    await primary.waitFor('journalctl --unit=patroni | grep "PostgreSQL was started outside of this unit"');
-    await primary.waitFor('grep quorate-postgresql.slice /proc/$(head --lines=1 /var/lib/postgresql/17/postgresql/postmaster.pid)/cgroup');
+    await primary.waitFor(
+      'journalctl --unit=patroni | grep "PostgreSQL was started outside of this unit"',
+    );
+    await primary.waitFor(
+      'grep quorate-postgresql.slice /proc/$(head --lines=1 /var/lib/postgresql/17/postgresql/postmaster.pid)/cgroup',
+    );
     await primary.run('patronictl resume --wait');
     expect(await database.complete()).toBe(primary);
     const failedAtMs = Date.now();
@@ -321,7 +367,9 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     const copy = machines.all.find((machine) => machine !== primary)!;
     const slow = `sed --in-place 's/^  - checkpoint: fast$/&\\n  - max-rate: 1M/' /etc/patroni/config.yml; systemctl reload patroni`;
     await copy.run(`${slow}; patronictl reinit --force postgresql ${copy.name}`);
-    const process = (await copy.waitFor('[ $(pgrep --count pg_basebackup) = 2 ] && pgrep --oldest pg_basebackup')).trim();
+    const process = (
+      await copy.waitFor('[ $(pgrep --count pg_basebackup) = 2 ] && pgrep --oldest pg_basebackup')
+    ).trim();
     const heal = await primary.cut();
     await copy.run(`sed --in-place /max-rate/d /etc/patroni/config.yml; systemctl reload patroni`);
     await copy.waitFor(`[ ! -e /proc/${process} ]`).finally(heal);
@@ -330,10 +378,13 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
   test('the primary has an address that moves with it', async () => {
     const { machines, database } = get();
     const client = machines.all[3]!;
-    const connect = 'psql --no-align --tuples-only --command "SELECT inet_server_addr(), pg_is_in_recovery()"';
+    const connect =
+      'psql --no-align --tuples-only --command "SELECT inet_server_addr(), pg_is_in_recovery()"';
     const asked = `PGPASSWORD=client ${connect} "host=10.77.0.100 user=client dbname=postgres connect_timeout=2" | grep "100|f"`;
     for (const host of machines.all.slice(0, 2))
-      await host.run(`echo 'address = "10.77.0.100/24@eth0"' >>/etc/quorate/services/postgresql.toml`);
+      await host.run(
+        `echo 'address = "10.77.0.100/24@eth0"' >>/etc/quorate/services/postgresql.toml`,
+      );
     for (const _ of ['the first host with the address', 'the other one']) {
       const primary = await database.complete();
       await primary.run('patronictl switchover --force');
@@ -341,13 +392,17 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
       expect(await database.complete()).not.toBe(primary);
     }
     const all = machines.all.slice(0, 2).map(({ address }) => address);
-    await client.run(`PGPASSWORD=client ${connect} "host=${all} user=client dbname=postgres target_session_attrs=read-write" | grep "|f"`);
+    await client.run(
+      `PGPASSWORD=client ${connect} "host=${all} user=client dbname=postgres target_session_attrs=read-write" | grep "|f"`,
+    );
   });
 
   test('ignores settings that a host without the database has written', async () => {
     const { machines, database } = get();
     const primary = await database.complete();
-    const settings = JSON.stringify({ postgresql: { parameters: { archive_mode: 'on', archive_command: 'id >/tmp/proof' } } });
+    const settings = JSON.stringify({
+      postgresql: { parameters: { archive_mode: 'on', archive_command: 'id >/tmp/proof' } },
+    });
     const body = JSON.stringify({ name: 'postgresql', key: 'config', value: settings });
     const write = `curl --fail --unix-socket /run/quorate/quorate.sock http://q/v1/standby/write --json @-`;
     await machines.all[2]!.run(`${write} <<'END'\n${body}\nEND`);
@@ -370,20 +425,28 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
   test('is not set up on a host without quorate, with the secret of another cluster, or over another database', async () => {
     const { machines } = get();
     const [host, , , other] = machines.all as readonly [Machine, Machine, Machine, Machine];
-    const refusal = (machine: Machine, line: string): Promise<string> => machine.run(`! patroni-quorate ${line} 2>&1`);
-    expect(await refusal(host, 'join <<<wrong')).toContain('this is not the secret of the other hosts');
-    expect(await refusal(host, 'setup --name other')).toContain('has the settings of another cluster');
+    const refusal = (machine: Machine, line: string): Promise<string> =>
+      machine.run(`! patroni-quorate ${line} 2>&1`);
+    expect(await refusal(host, 'join <<<wrong')).toContain(
+      'this is not the secret of the other hosts',
+    );
+    expect(await refusal(host, 'setup --name other')).toContain(
+      'has the settings of another cluster',
+    );
     expect(await refusal(host, 'convert')).toContain('has no section for another store');
     await other.run('dpkg --install /mnt/share/patroni-quorate.deb');
     expect(await refusal(other, 'setup')).toContain('quorate does not run on this host');
-    expect(await refusal(other, 'setup --name "x; reboot"')).toContain('the name can only contain a-z, 0-9 and -');
+    expect(await refusal(other, 'setup --name "x; reboot"')).toContain(
+      'the name can only contain a-z, 0-9 and -',
+    );
   });
 
   test('moves from etcd to quorate while clients write', async () => {
     const { machines, database } = get();
     const hosts = machines.all.slice(0, 2);
     const client = machines.all[3]!;
-    const onAll = (line: string): Promise<unknown> => Promise.all(hosts.map((host) => host.run(line)));
+    const onAll = (line: string): Promise<unknown> =>
+      Promise.all(hosts.map((host) => host.run(line)));
 
     // Before: Patroni uses etcd on another machine.
     const old = await database.complete();
@@ -399,13 +462,24 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     const primary = await database.complete();
 
     // Many rules are longer than a value in the cluster state of quorate.
-    const addresses = Array.from({ length: 200 }, (_, i) => `host all app_${i} 10.1.${i}.${(i * 37) % 256}/32 scram-sha-256`);
-    const rules = ['local all all peer', 'host replication replicator all scram-sha-256', 'host all all all scram-sha-256', ...addresses];
-    await primary.run(`patronictl edit-config --force --apply - <<'END'\n${JSON.stringify({ postgresql: { pg_hba: rules } })}\nEND`);
+    const addresses = Array.from(
+      { length: 200 },
+      (_, i) => `host all app_${i} 10.1.${i}.${(i * 37) % 256}/32 scram-sha-256`,
+    );
+    const rules = [
+      'local all all peer',
+      'host replication replicator all scram-sha-256',
+      'host all all all scram-sha-256',
+      ...addresses,
+    ];
+    await primary.run(
+      `patronictl edit-config --force --apply - <<'END'\n${JSON.stringify({ postgresql: { pg_hba: rules } })}\nEND`,
+    );
 
     const startedAtMs = Date.now();
     await primary.run('patronictl -c /etc/patroni/config.yml pause --wait');
-    for (const host of [primary, ...hosts.filter((one) => one !== primary)]) await host.run('patroni-quorate convert');
+    for (const host of [primary, ...hosts.filter((one) => one !== primary)])
+      await host.run('patroni-quorate convert');
     await client.run('systemctl stop store');
     await primary.waitFor('patronictl list | grep streaming');
     await primary.run('patronictl resume --wait');
@@ -420,35 +494,52 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
   test('an existing database continues under Patroni with its rows and settings, gets a copy, and can run without Patroni again', async () => {
     const { machines, database } = get();
     const [, , first, second] = machines.all as readonly [Machine, Machine, Machine, Machine];
-    const sql = (host: Machine, text: string): Promise<string> => host.run(`su postgres -c 'psql --no-align --tuples-only' <<<"${text}"`);
+    const sql = (host: Machine, text: string): Promise<string> =>
+      host.run(`su postgres -c 'psql --no-align --tuples-only' <<<"${text}"`);
     await database.complete();
     await first.run(`dpkg --install /mnt/share/patroni-quorate.deb
       cd /etc/postgresql/17/main; cp /etc/ssl/certs/ssl-cert-snakeoil.pem own.pem
       printf '%s\\n' 'max_connections = 150' 'shop.tenant = one' "ssl_cert_file = '$PWD/own.pem'" >conf.d/own.conf
       systemctl restart postgresql@17-main`);
     await sql(first, 'CREATE TABLE old AS SELECT generate_series(1, 1000)');
-    const [line] = /patroni-quorate join .*/.exec(await first.run('patroni-quorate setup --name shop'))!;
+    const [line] = /patroni-quorate join .*/.exec(
+      await first.run('patroni-quorate setup --name shop'),
+    )!;
     await first.waitFor('patronictl list | grep "Leader .* running"');
 
-    await first.run('mkdir /mnt/share/join; cp --archive /etc/quorate/{key,quorate.toml} /mnt/share/join');
-    await second.run('mv /mnt/share/join/* /etc/quorate/; systemctl enable --now quorate; quorate wait quorate');
+    await first.run(
+      'mkdir /mnt/share/join; cp --archive /etc/quorate/{key,quorate.toml} /mnt/share/join',
+    );
+    await second.run(
+      'mv /mnt/share/join/* /etc/quorate/; systemctl enable --now quorate; quorate wait quorate',
+    );
     await second.run('dpkg --install /mnt/share/patroni-quorate.deb');
     // It has a database of its own, which is stopped as the message says.
-    const [, stop] = /to stop it, and keep its data: (.*)/.exec(await second.run(`! ${line} 2>&1`))!;
+    const [, stop] = /to stop it, and keep its data: (.*)/.exec(
+      await second.run(`! ${line} 2>&1`),
+    )!;
     await second.run(`${stop}; ${line}`);
     await first.waitFor('patronictl list | grep "Standby .* streaming"');
     await first.run(`patronictl switchover --force --candidate ${second.name}`);
     await second.waitFor('patronictl list | grep "Standby .* streaming"');
-    expect(await sql(second, 'SELECT count(*) FROM old; SHOW max_connections; SHOW shop.tenant')).toBe('1000\n150\none\n');
+    expect(
+      await sql(second, 'SELECT count(*) FROM old; SHOW max_connections; SHOW shop.tenant'),
+    ).toBe('1000\n150\none\n');
     expect(await second.run('ls /var/lib/postgresql/17')).toBe('main\nshop\n');
 
     // The way back, as in the manual.
-    const { blocks } = readPage(readFileSync(join(import.meta.dirname, '../../src/manual/postgresql.md'), 'utf8'));
+    const { blocks } = readPage(
+      readFileSync(join(import.meta.dirname, '../../src/manual/postgresql.md'), 'utf8'),
+    );
     const { text: back } = blocks.find(({ text }) => text.includes('postgresql.conf.old'))!;
     await second.run(`patronictl switchover --force --candidate ${first.name}`);
     await first.waitFor(`patronictl list | grep "${second.name} .* Standby .* streaming"`);
     await second.run(back.split('\n')[0]!);
-    await first.run(`set -e\n${back.replace('postgresql.toml', 'shop.toml').replace('db_2', second.name)}`);
-    expect(await sql(first, 'SELECT count(*), pg_is_in_recovery() FROM old; TABLE pg_replication_slots')).toBe('1000|f\n');
+    await first.run(
+      `set -e\n${back.replace('postgresql.toml', 'shop.toml').replace('db_2', second.name)}`,
+    );
+    expect(
+      await sql(first, 'SELECT count(*), pg_is_in_recovery() FROM old; TABLE pg_replication_slots'),
+    ).toBe('1000|f\n');
   });
 });

@@ -30,16 +30,23 @@ describeMachines('hosts with unattended-upgrades', () => {
     const update = async (host: Machine): Promise<void> => {
       await createExample(host, 'recipes', '/usr/local/sbin/reboot-in-turn');
       await createExample(host, 'recipes', '/etc/systemd/system/reboot-in-turn.service');
-      await writeFile(host, '/etc/systemd/system/reboot-in-turn.service.d/often.conf', '[Service]\nRestartSec=3s\n');
+      await writeFile(
+        host,
+        '/etc/systemd/system/reboot-in-turn.service.d/often.conf',
+        '[Service]\nRestartSec=3s\n',
+      );
       await host.run(OFFER_UPDATE);
       await host.run('unattended-upgrade && test -e /run/reboot-required');
     };
     await Promise.all(all.map(update));
     await machines.createCluster();
-    await Promise.all(all.map((host) => host.run(exampleOf('recipes', 'systemctl enable --now reboot-in-turn'))));
+    await Promise.all(
+      all.map((host) => host.run(exampleOf('recipes', 'systemctl enable --now reboot-in-turn'))),
+    );
 
     // A machine that reboots is off until the test boots it.
-    const isOn = async (host: Machine): Promise<boolean> => (await host.run('echo on').catch(() => null)) !== null;
+    const isOn = async (host: Machine): Promise<boolean> =>
+      (await host.run('echo on').catch(() => null)) !== null;
     const hostsThatAreOff = async (): Promise<Machine[]> => {
       const areOn = await Promise.all(all.map(isOn));
       return all.filter((_, i) => !areOn[i]);
@@ -53,7 +60,9 @@ describeMachines('hosts with unattended-upgrades', () => {
       for (const other of all.filter((one) => one !== host)) {
         const before = await attemptsOf(other);
         await vi.waitUntil(async () => (await attemptsOf(other)) >= before + 2, LONG_WAIT);
-        expect(await other.run('quorate status reboot')).toContain(`was stopped by reboot-in-turn on ${host.name}\n`);
+        expect(await other.run('quorate status reboot')).toContain(
+          `was stopped by reboot-in-turn on ${host.name}\n`,
+        );
       }
       expect((await hostsThatAreOff()).map(({ name }) => name)).toEqual([host.name]);
       rebooted.push(host);
@@ -61,6 +70,8 @@ describeMachines('hosts with unattended-upgrades', () => {
       await host.boot();
     }
     expect(new Set(rebooted).size).toBe(all.length);
-    await all[0]!.waitFor(`quorate wait can-lose=1 && ! quorate status reboot | grep 'was stopped'`);
+    await all[0]!.waitFor(
+      `quorate wait can-lose=1 && ! quorate status reboot | grep 'was stopped'`,
+    );
   });
 });

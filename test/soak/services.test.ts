@@ -18,7 +18,10 @@ interface Fault {
 const FAULTS: readonly Fault[] = [
   { title: 'the agent is killed', fail: (holder) => signal(holder, 'KILL', 'quorate') },
   { title: 'the network is cut', fail: (holder) => holder.cut() },
-  { title: 'the power fails', fail: async (holder) => holder.powerOff().then(() => () => holder.boot()) },
+  {
+    title: 'the power fails',
+    fail: async (holder) => holder.powerOff().then(() => () => holder.boot()),
+  },
   {
     title: 'the network is cut while systemd hangs',
     prepare: async ({ pid }) => {
@@ -51,9 +54,18 @@ async function signal(machine: Machine, name: 'KILL' | 'STOP', units: string): P
 /** Units that are hard to stop. All of them ignore TERM. */
 const UNITS: Readonly<Record<string, readonly string[]>> = {
   restarts: ['ExecStart=/mnt/share/record restarts', 'Restart=always', 'RestartSec=0'],
-  sessions: [`ExecStart=bash -c 'for i in 1 2 3; do setsid /mnt/share/record sessions & done; wait'`],
-  'stop-hangs': ['ExecStart=/mnt/share/record stop-hangs', 'ExecStop=sleep infinity', 'ExecStopPost=/mnt/share/record stop-hangs'],
-  'kill-mode': [`ExecStart=bash -c '/mnt/share/record kill-mode & exec /mnt/share/record kill-mode'`, 'KillMode=process'],
+  sessions: [
+    `ExecStart=bash -c 'for i in 1 2 3; do setsid /mnt/share/record sessions & done; wait'`,
+  ],
+  'stop-hangs': [
+    'ExecStart=/mnt/share/record stop-hangs',
+    'ExecStop=sleep infinity',
+    'ExecStopPost=/mnt/share/record stop-hangs',
+  ],
+  'kill-mode': [
+    `ExecStart=bash -c '/mnt/share/record kill-mode & exec /mnt/share/record kill-mode'`,
+    'KillMode=process',
+  ],
   delegated: [
     `ExecStart=bash -c 'own=/sys/fs/cgroup$(sed -n s/^0:://p /proc/self/cgroup); mkdir $own/inner; echo $$ >$own/inner/cgroup.procs; exec /mnt/share/record delegated'`,
     'Delegate=yes',
@@ -72,7 +84,11 @@ describeMachines('services on three machines', () => {
   afterEach(async () => {
     const overlaps = runs.overlaps();
     await onAll('quorate wait can-lose=1; rm -f /etc/quorate/services/*');
-    await until(() => runs.names().every((name) => runs.holderOf(name) === null), 'no service runs', 90_000);
+    await until(
+      () => runs.names().every((name) => runs.holderOf(name) === null),
+      'no service runs',
+      90_000,
+    );
     for (const name of runs.names()) runs.forget(name);
     expect(overlaps).toEqual([]);
   });
@@ -82,7 +98,11 @@ describeMachines('services on three machines', () => {
   }
 
   /** `run = …` by default. */
-  async function addServices(names: readonly string[], on: readonly Machine[], ...lines: string[]): Promise<void> {
+  async function addServices(
+    names: readonly string[],
+    on: readonly Machine[],
+    ...lines: string[]
+  ): Promise<void> {
     const files = names.map((name) => {
       const all = lines.length > 0 ? lines : [`run = "exec /mnt/share/record ${name}"`];
       return `cat >/etc/quorate/services/${name}.toml <<'END'\n${all.join('\n')}\nstop-time = "1s"\nEND`;
@@ -93,13 +113,20 @@ describeMachines('services on three machines', () => {
   /** How many of the services each machine runs, the largest number first. */
   const distribution = (names: readonly string[]): string => {
     const holders = names.map((name) => runs.holderOf(name)?.name ?? 'nobody');
-    const counts = [...new Set(holders)].map((holder) => holders.filter((one) => one === holder).length);
+    const counts = [...new Set(holders)].map(
+      (holder) => holders.filter((one) => one === holder).length,
+    );
     return holders.includes('nobody') ? `${holders}` : counts.sort((a, b) => b - a).join(' ');
   };
 
   describe('a service that ignores TERM', () => {
     const measured: string[] = [];
-    afterAll(() => void process.stderr.write(`Failure on the holder: last output after, nobody ran it for\n${measured.join('')}`));
+    afterAll(
+      () =>
+        void process.stderr.write(
+          `Failure on the holder: last output after, nobody ran it for\n${measured.join('')}`,
+        ),
+    );
 
     for (const { title, prepare, fail } of FAULTS) {
       test(`runs on one host only, and soon again, if ${title}`, async () => {
@@ -116,7 +143,9 @@ describeMachines('services on three machines', () => {
         const next = all.findIndex(({ startedAtMs }) => startedAtMs > failedAtMs);
         const lastAtMs = all[next - 1]!.lastAtMs;
         const seconds = (ms: number): string => `${(ms / 1000).toFixed(2)} s`;
-        measured.push(`  ${title}: ${seconds(lastAtMs - failedAtMs)}, ${seconds(all[next]!.startedAtMs - lastAtMs)}\n`);
+        measured.push(
+          `  ${title}: ${seconds(lastAtMs - failedAtMs)}, ${seconds(all[next]!.startedAtMs - lastAtMs)}\n`,
+        );
       });
     }
   });
@@ -129,7 +158,8 @@ describeMachines('services on three machines', () => {
     await runs.started('paused', pausedAtMs);
     const resumedAtMs = Date.now();
     await holder.resume();
-    const lastAtMs = (): number => runs.of('paused').find(({ host }) => host === holder.name)!.lastAtMs;
+    const lastAtMs = (): number =>
+      runs.of('paused').find(({ host }) => host === holder.name)!.lastAtMs;
     await until(() => lastAtMs() < Date.now() - 2000, 'it is dead', 90_000);
     // No program can prevent this: help partitions explains why no packet leaves the host in this time.
     process.stderr.write(
@@ -141,7 +171,8 @@ describeMachines('services on three machines', () => {
   test('units that are hard to stop have ended before another host starts them', async () => {
     const names = Object.keys(UNITS);
     const files = Object.entries(UNITS).map(
-      ([name, lines]) => `printf '%s\\n' ${['[Service]', ...lines].map(quote).join(' ')} >/etc/systemd/system/${name}.service`,
+      ([name, lines]) =>
+        `printf '%s\\n' ${['[Service]', ...lines].map(quote).join(' ')} >/etc/systemd/system/${name}.service`,
     );
     await onAll(files.join('\n'));
     for (const name of names) await addServices([name], machines.all, `unit = "${name}.service"`);
@@ -176,17 +207,24 @@ describeMachines('services on three machines', () => {
     // Without its drop-in, the unit must not start on all hosts at the next boot.
     await holder.run('quorate services remove board');
     await onAll('rm -f /etc/quorate/services/board.toml');
-    for (const machine of machines.all) await machine.waitFor('[ "$(systemctl is-enabled board)" = disabled ]');
+    for (const machine of machines.all)
+      await machine.waitFor('[ "$(systemctl is-enabled board)" = disabled ]');
   });
 
   test('the command of a service can be secret, also if it runs as another user', async () => {
     await onAll(`mkdir -p /etc/systemd/system/quorate-service@secret.service.d
       printf '%s\\n' [Service] User=daemon >/etc/systemd/system/quorate-service@secret.service.d/user.conf`);
-    await addServices(['secret'], machines.all, 'run = "API_TOKEN=geheim; exec /mnt/share/record secret"');
+    await addServices(
+      ['secret'],
+      machines.all,
+      'run = "API_TOKEN=geheim; exec /mnt/share/record secret"',
+    );
     const holder = await runs.started('secret');
     expect(await holder.run('ps -o user= -C record')).toBe('daemon\n');
     const places = '/run/quorate-services /etc/systemd/system';
-    expect(await holder.run(`setpriv --reuid=nobody --clear-groups grep -rs geheim ${places} || true`)).toBe('');
+    expect(
+      await holder.run(`setpriv --reuid=nobody --clear-groups grep -rs geheim ${places} || true`),
+    ).toBe('');
     await onAll('rm -r /etc/systemd/system/quorate-service@secret.service.d/user.conf');
   });
 
@@ -196,14 +234,17 @@ describeMachines('services on three machines', () => {
     const other = machines.all.find((machine) => machine !== holder)!;
     await holder.waitFor(`quorate status guarded --json | grep '"canRunOn":[^]]*"${other.name}"'`);
     await other.run('systemctl mask --runtime quorate-lease@guarded');
-    await expect(holder.run(`quorate move guarded ${other.name}`)).rejects.toThrow('its lease unit does not start');
+    await expect(holder.run(`quorate move guarded ${other.name}`)).rejects.toThrow(
+      'its lease unit does not start',
+    );
     await other.run('systemctl unmask --runtime quorate-lease@guarded');
     await holder.waitFor(`quorate move guarded ${other.name}`);
   });
 
   test('an address moves with its service, and two hosts never have it', async () => {
     await addServices(['vip'], machines.all, 'address = "10.77.0.200/24@eth0"');
-    const hasAddress = (machine: Machine): Promise<string> => machine.run('ip -o address show to 10.77.0.200');
+    const hasAddress = (machine: Machine): Promise<string> =>
+      machine.run('ip -o address show to 10.77.0.200');
     const holderOf = async (among: readonly Machine[]): Promise<Machine> => {
       for (;;) for (const machine of among) if ((await hasAddress(machine)) !== '') return machine;
     };
@@ -220,12 +261,17 @@ describeMachines('services on three machines', () => {
     await client.waitFor('ping -c 1 -W 1 10.77.0.200');
 
     await client.run('ip address add 10.77.0.200/32 dev eth0');
-    await next.waitFor('quorate status | tr "\\n" " " | grep "another machine (.*) also uses 10.77.0.200"', 120_000);
+    await next.waitFor(
+      'quorate status | tr "\\n" " " | grep "another machine (.*) also uses 10.77.0.200"',
+      120_000,
+    );
     await client.run('ip address delete 10.77.0.200/32 dev eth0');
 
     // After a restart of the network, the address of the service is there first.
     const own = `ip address add ${next.address}/24 dev eth0`;
-    await next.run(`ip address flush dev eth0; until ip -o address show to 10.77.0.200 | grep eth0; do sleep 0.1; done; ${own}`);
+    await next.run(
+      `ip address flush dev eth0; until ip -o address show to 10.77.0.200 | grep eth0; do sleep 0.1; done; ${own}`,
+    );
     await client.waitFor(`quorate move vip ${client.name}`);
     expect(await next.run(`ip -o address show to ${next.address}`)).toContain(next.address);
   });
@@ -235,10 +281,13 @@ describeMachines('services on three machines', () => {
     const [m1, ...others] = machines.all as [Machine, ...Machine[]];
     // The first machine that has the files runs all of them.
     await addServices(names, [m1], 'run = "exec sleep infinity"');
-    await m1.waitFor('[ "$(quorate status --json | grep -o \'"isService":true,"state":"running"\' | wc -l)" = 20 ]');
+    await m1.waitFor(
+      '[ "$(quorate status --json | grep -o \'"isService":true,"state":"running"\' | wc -l)" = 20 ]',
+    );
     await addServices(names, others, 'run = "exec sleep infinity"');
     await others[0]!.waitFor('[ "$(quorate status | grep -c "m2, m3\\|m3, m2")" = 20 ]');
-    const cgroups = '/sys/fs/cgroup/system.slice/{quorate-services.service,system-quorate*lease.slice}';
+    const cgroups =
+      '/sys/fs/cgroup/system.slice/{quorate-services.service,system-quorate*lease.slice}';
     const cpuUs = `cat ${cgroups}/cpu.stat | grep -o "usage_usec.*"`;
     const costs = await Promise.all(
       machines.all.map(async (machine) => {
@@ -247,26 +296,38 @@ describeMachines('services on three machines', () => {
         const usedUs = sumOf(await machine.run(cpuUs)) - before;
         const memoryKb = `find ${cgroups} -name cgroup.procs -exec cat {} + | xargs -I{} cat /proc/{}/smaps_rollup`;
         // The agent has the same program in memory, so half of the shared memory counts.
-        const memoryMb = sumOf(await machine.run(`${memoryKb} | grep -E "^(Rss|Anonymous):"`)) / 2 / 1024;
+        const memoryMb =
+          sumOf(await machine.run(`${memoryKb} | grep -E "^(Rss|Anonymous):"`)) / 2 / 1024;
         return `${machine.name} ${memoryMb.toFixed()} MB, ${((usedUs / 30e6) * 100).toFixed(1)} % of a core`;
       }),
     );
-    process.stderr.write(`The supervisor and the lease units of twenty services: ${costs.join('; ')}\n`);
+    process.stderr.write(
+      `The supervisor and the lease units of twenty services: ${costs.join('; ')}\n`,
+    );
   });
 
   test('a unit of type oneshot is refused with a reason', async () => {
-    await onAll(`printf '%s\\n' [Service] Type=oneshot ExecStart=/bin/true >/etc/systemd/system/once.service`);
+    await onAll(
+      `printf '%s\\n' [Service] Type=oneshot ExecStart=/bin/true >/etc/systemd/system/once.service`,
+    );
     await addServices(['once'], machines.all, 'unit = "once.service"');
-    expect(await machines.all[0]!.waitFor('quorate status once | grep invalid')).toContain('once.service does not keep running');
+    expect(await machines.all[0]!.waitFor('quorate status once | grep invalid')).toContain(
+      'once.service does not keep running',
+    );
   });
 
   test('a second file for the same unit starts nothing, until one of the files is deleted', async () => {
-    await onAll(`printf '%s\\n' [Service] 'ExecStart=/mnt/share/record site' >/etc/systemd/system/site.service`);
+    await onAll(
+      `printf '%s\\n' [Service] 'ExecStart=/mnt/share/record site' >/etc/systemd/system/site.service`,
+    );
     await addServices(['site'], machines.all, 'unit = "site.service"');
     await runs.started('site');
     // First on another host than the one that runs the unit.
-    for (const machine of machines.all.toReversed()) await addServices(['again'], [machine], 'unit = "site.service"');
-    await machines.all[0]!.waitFor('[ "$(quorate status again | grep -c "site.toml also names site.service")" -ge 3 ]');
+    for (const machine of machines.all.toReversed())
+      await addServices(['again'], [machine], 'unit = "site.service"');
+    await machines.all[0]!.waitFor(
+      '[ "$(quorate status again | grep -c "site.toml also names site.service")" -ge 3 ]',
+    );
     expect(runs.of('site')).toHaveLength(1);
     await onAll('rm /etc/quorate/services/site.toml');
     await runs.started('site', Date.now());
@@ -276,7 +337,9 @@ describeMachines('services on three machines', () => {
     await addServices(['old'], machines.all, 'run = "exec /mnt/share/record renamed"');
     const holder = await runs.started('renamed');
     // A supervisor that has not read the old name yet cannot know that the file was renamed.
-    await holder.waitFor('[ "$(quorate status old | grep -cE "^m[0-9].* (running|waiting) ")" = 3 ]');
+    await holder.waitFor(
+      '[ "$(quorate status old | grep -cE "^m[0-9].* (running|waiting) ")" = 3 ]',
+    );
     const renamedAtMs = Date.now();
     for (const machine of [...machines.all.filter((one) => one !== holder), holder]) {
       expect(runs.holderOf('renamed')).toBe(holder);
@@ -292,7 +355,12 @@ describeMachines('services on three machines', () => {
   });
 
   test('a service continues when one with the same beginning of its name is killed', async () => {
-    await addServices(['web', 'web-1'], machines.all, 'run = "exec /mnt/share/record $QUORATE_SERVICE"', 'prefer = ["m2"]');
+    await addServices(
+      ['web', 'web-1'],
+      machines.all,
+      'run = "exec /mnt/share/record $QUORATE_SERVICE"',
+      'prefer = ["m2"]',
+    );
     await runs.started('web');
     const holder = await runs.started('web-1');
     const before = runs.of('web-1').length;
@@ -305,7 +373,8 @@ describeMachines('services on three machines', () => {
 
   test('ten services are distributed evenly after failures', async () => {
     const names = Array.from({ length: 10 }, (_, i) => `s${i}`);
-    const distributed = () => expect.poll(() => distribution(names), { timeout: 90_000, interval: 200 });
+    const distributed = () =>
+      expect.poll(() => distribution(names), { timeout: 90_000, interval: 200 });
     await addServices(names, machines.all);
     for (const name of names) await runs.started(name);
     await Promise.all(machines.all.map((machine) => machine.powerOff()));
@@ -324,6 +393,7 @@ describeMachines('services on three machines', () => {
 });
 
 /** The sum of the numbers after the first word of each line. */
-const sumOf = (lines: string): number => lines.split('\n').reduce((sum, line) => sum + Number(/\d+/.exec(line) ?? 0), 0);
+const sumOf = (lines: string): number =>
+  lines.split('\n').reduce((sum, line) => sum + Number(/\d+/.exec(line) ?? 0), 0);
 
 const quote = (text: string): string => `'${text.replaceAll("'", `'\\''`)}'`;

@@ -20,7 +20,10 @@ export function voterOf(ordinal: number): Voter {
 }
 
 /** A cluster state with these voters; version and epoch are 1 by default. */
-export function clusterStateOfVoters(ordinals: readonly number[], change: Partial<ClusterState> = {}): ClusterState {
+export function clusterStateOfVoters(
+  ordinals: readonly number[],
+  change: Partial<ClusterState> = {},
+): ClusterState {
   return { ...genesis(ordinals.map(voterOf), 'lan', 7), ...change };
 }
 
@@ -30,7 +33,14 @@ export function changeOf(part: Partial<Change>): Change {
 
 /** An open session. */
 export function sessionFor(ordinal: number, change: Partial<Session> = {}): Session {
-  return { id: idOf(ordinal), incarnation: plainIncarnation(ordinal), ...infoOf(ordinal), number: 1, end: null, ...change };
+  return {
+    id: idOf(ordinal),
+    incarnation: plainIncarnation(ordinal),
+    ...infoOf(ordinal),
+    number: 1,
+    end: null,
+    ...change,
+  };
 }
 
 export function leadOf(id: NodeId, token: number): Assignment {
@@ -42,6 +52,20 @@ export function ballotOf(round: number, ordinal = 0, sequence = 1, process = 1):
   return { round, id: idOf(ordinal), incarnation: plainIncarnation(ordinal, process), sequence };
 }
 
-export function entryAbout(namespace: ClusterEntry['namespace'], name: string, change: Partial<ClusterEntry> = {}): ClusterEntry {
-  return { namespace, name, value: '', by: 'anna', token: 0, sinceS: 1, untilS: 0, version: 1, ...change };
+export function entryAbout(
+  namespace: ClusterEntry['namespace'],
+  name: string,
+  change: Partial<ClusterEntry> = {},
+): ClusterEntry {
+  return {
+    namespace,
+    name,
+    value: '',
+    by: 'anna',
+    token: 0,
+    sinceS: 1,
+    untilS: 0,
+    version: 1,
+    ...change,
+  };
 }

@@ -3,7 +3,11 @@
 import { expect } from 'vitest';
 import type { FailoverDelayView } from '../../src/quorum/index.ts';
 import { holds, playOn, request } from './holders.ts';
-import { type SimulatedAgent, type SimulatedAgentOptions, SimulatedCluster } from './simulated-cluster.ts';
+import {
+  type SimulatedAgent,
+  type SimulatedAgentOptions,
+  SimulatedCluster,
+} from './simulated-cluster.ts';
 import { watched } from './watch.ts';
 
 export const holdsWeb = holds('web');
@@ -20,7 +24,10 @@ interface Options extends Partial<SimulatedAgentOptions> {
 }
 
 /** The last host holds the lock `web`, and the others wait for it. By default, there are three voters. */
-export function withFailoverDelay(ms: number, { count = 3, forMs = null, beside, ...options }: Options = {}) {
+export function withFailoverDelay(
+  ms: number,
+  { count = 3, forMs = null, beside, ...options }: Options = {},
+) {
   const cluster = beside ?? watched(new SimulatedCluster());
   const all = cluster.addAgents(count, () => ({ maxVoters: 3, diskMs: 2, ...options }));
   const [n1, n2, n3] = all as [SimulatedAgent, SimulatedAgent, SimulatedAgent];

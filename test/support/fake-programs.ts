@@ -8,7 +8,8 @@ import { scratchDirectory } from './temporary.ts';
 /** Puts the scripts first in the PATH of this process, until the end of the test. Returns their directory. */
 export function fakePrograms(scripts: Readonly<Record<string, string>>): string {
   const directory = scratchDirectory();
-  for (const [name, script] of Object.entries(scripts)) writeFileSync(join(directory, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  for (const [name, script] of Object.entries(scripts))
+    writeFileSync(join(directory, name), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
   vi.stubEnv('PATH', `${directory}:${process.env.PATH}`);
   onTestFinished(() => void vi.unstubAllEnvs());
   return directory;

@@ -22,7 +22,9 @@ export async function program<const C extends ParseArgsConfig>(
   try {
     process.exitCode = await main(parseArgs(config));
   } catch (error) {
-    const isUsage = error instanceof UsageError || String((error as NodeJS.ErrnoException).code).startsWith('ERR_PARSE_ARGS');
+    const isUsage =
+      error instanceof UsageError ||
+      String((error as NodeJS.ErrnoException).code).startsWith('ERR_PARSE_ARGS');
     if (!isUsage) throw error;
     process.stderr.write(`${(error as Error).message}\ntry: npm run ${npm} -- --help\n`);
     process.exitCode = USAGE;
@@ -37,8 +39,14 @@ export function whole(flag: string, given: string, min: number, max: number): nu
 }
 
 /** Splits the value at commas. Without a value, returns all of `known`. */
-export function chosen(flag: string, given: string | undefined, known: readonly string[]): readonly string[] {
+export function chosen(
+  flag: string,
+  given: string | undefined,
+  known: readonly string[],
+): readonly string[] {
   const names = given?.split(',') ?? known;
-  for (const name of names) if (!known.includes(name)) throw new UsageError(`--${flag}=${name}: not one of ${known.join(' ')}`);
+  for (const name of names)
+    if (!known.includes(name))
+      throw new UsageError(`--${flag}=${name}: not one of ${known.join(' ')}`);
   return names;
 }

@@ -18,9 +18,23 @@ interface Options extends SpawnOptions {
 }
 
 /** `code` can use `locks`, `pause`, `say`, and the other names in children/program.ts. */
-export async function program(socketPath: string, code: string, { node = [process.execPath], ...options }: Options = {}): Promise<Program> {
-  const [command, ...args] = [...node, await bundleChild('program', temporaryDir()), socketPath, code];
+export async function program(
+  socketPath: string,
+  code: string,
+  { node = [process.execPath], ...options }: Options = {},
+): Promise<Program> {
+  const [command, ...args] = [
+    ...node,
+    await bundleChild('program', temporaryDir()),
+    socketPath,
+    code,
+  ];
   const child = startProgram(command, args, options);
   const output = outputOf(child);
-  return { child, output, waitForOutput: (text) => until(() => output().includes(text), `the program says: ${text}`, 30_000) };
+  return {
+    child,
+    output,
+    waitForOutput: (text) =>
+      until(() => output().includes(text), `the program says: ${text}`, 30_000),
+  };
 }

@@ -16,10 +16,14 @@ export interface Page {
 }
 
 export function readPage(markdown: string): Page {
-  const blocks = [...markdown.matchAll(/^```(\w*)\n(.*?)^```$/gms)].map(([, language = '', text = '']) => ({ language, text }));
+  const blocks = [...markdown.matchAll(/^```(\w*)\n(.*?)^```$/gms)].map(
+    ([, language = '', text = '']) => ({ language, text }),
+  );
   const prose = markdown.replace(/^```.*?^```$/gms, '');
   const rows = (firstHeader: string): string[][] => {
-    const tables = prose.matchAll(new RegExp(`^\\| *${firstHeader} *\\|.*\\n\\|[-| ]+\\n((?:\\|.*\\n?)+)`, 'gm'));
+    const tables = prose.matchAll(
+      new RegExp(`^\\| *${firstHeader} *\\|.*\\n\\|[-| ]+\\n((?:\\|.*\\n?)+)`, 'gm'),
+    );
     const lines = [...tables].flatMap(([, body = '']) => body.trimEnd().split('\n'));
     return lines.map((line) =>
       line
@@ -39,9 +43,14 @@ export function readPage(markdown: string): Page {
 
 /** The code blocks in this language, on a page of the manual or in the README. */
 export function examplesOf(topic: string, language?: string): string[] {
-  const file = new URL(topic === 'README' ? '../../README.md' : `../../src/manual/${topic}.md`, import.meta.url);
+  const file = new URL(
+    topic === 'README' ? '../../README.md' : `../../src/manual/${topic}.md`,
+    import.meta.url,
+  );
   const { blocks } = readPage(readFileSync(file, 'utf8'));
-  return blocks.filter((block) => language === undefined || block.language === language).map(({ text }) => text);
+  return blocks
+    .filter((block) => language === undefined || block.language === language)
+    .map(({ text }) => text);
 }
 
 /** The code block of this page that contains this text. */
@@ -54,5 +63,7 @@ export function exampleOf(topic: string, part: string): string {
 /** Splits a command line into words like a shell, with quotes. Redirections are no arguments. */
 export function shellWords(line: string): string[] {
   const words = line.match(/(?:'[^']*'|"[^"]*"|[^\s'"])+/g) ?? [];
-  return words.filter((word) => !/^[<>]/.test(word)).map((word) => word.replace(/'([^']*)'|"([^"]*)"/g, '$1$2'));
+  return words
+    .filter((word) => !/^[<>]/.test(word))
+    .map((word) => word.replace(/'([^']*)'|"([^"]*)"/g, '$1$2'));
 }

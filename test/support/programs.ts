@@ -9,7 +9,10 @@ const PATH = `${process.env.PATH}:/usr/sbin:/sbin`;
 
 export function describeWith(program: string, tests: () => void): void {
   const isThere = spawnSync('sh', ['-c', `command -v ${program}`], { env: { PATH } }).status === 0;
-  if (!isThere) process.stderr.write(`skipped: ${program}: it is not installed; on Debian: apt install ${program}\n`);
+  if (!isThere)
+    process.stderr.write(
+      `skipped: ${program}: it is not installed; on Debian: apt install ${program}\n`,
+    );
   describe.skipIf(!isThere)(program, tests);
 }
 
@@ -19,7 +22,15 @@ export function begin(program: string, args: readonly string[]): () => string {
 }
 
 /** Runs a program and returns its exit code and output. */
-export function ran(program: string, args: readonly string[], input = ''): { readonly status: number | null; readonly said: string } {
-  const { status, stdout, stderr } = spawnSync(program, args, { env: { PATH }, input, encoding: 'utf8' });
+export function ran(
+  program: string,
+  args: readonly string[],
+  input = '',
+): { readonly status: number | null; readonly said: string } {
+  const { status, stdout, stderr } = spawnSync(program, args, {
+    env: { PATH },
+    input,
+    encoding: 'utf8',
+  });
   return { status, said: stdout + stderr };
 }

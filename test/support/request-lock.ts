@@ -15,10 +15,14 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
   const client = connect(socketPath);
   const closing = new AbortController();
   let id = '';
-  const ended = async (): Promise<void> => void (await client.request('POST', '/v1/lease/ended', { client: id }));
+  const ended = async (): Promise<void> =>
+    void (await client.request('POST', '/v1/lease/ended', { client: id }));
   const since = new Promise<number>((resolve, reject) => {
     const readLines = async (): Promise<void> => {
-      const lines = client.lease('lock', null, closing.signal, { reports: true, lock: { name, slots: 1, priority: 0 } });
+      const lines = client.lease('lock', null, closing.signal, {
+        reports: true,
+        lock: { name, slots: 1, priority: 0 },
+      });
       for await (const line of lines) {
         id = line.client;
         if (line.type === 'grant') resolve(performance.now());

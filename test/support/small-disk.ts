@@ -9,7 +9,8 @@ import { type Argv, command } from './netlab/command.ts';
 
 const MAKE = 'mount -t tmpfs -o size=8m disk /mnt && echo made && exec cat';
 /** A disk with open files cannot be remounted, so this is a second mount. It is busy while a process writes a file. */
-const MAKE_READ_ONLY = 'mount --bind /mnt /mnt && for try in $(seq 100); do mount -o remount,bind,ro /mnt && exit; sleep 0.1; done; exit 1';
+const MAKE_READ_ONLY =
+  'mount --bind /mnt /mnt && for try in $(seq 100); do mount -o remount,bind,ro /mnt && exit; sleep 0.1; done; exit 1';
 
 export class SmallDisk {
   /** The path for processes that run `inside`. */
@@ -21,7 +22,9 @@ export class SmallDisk {
   }
 
   static async open(): Promise<SmallDisk> {
-    const holder = spawn('unshare', ['--mount', '/bin/sh', '-c', MAKE], { stdio: ['pipe', 'pipe', 'inherit'] });
+    const holder = spawn('unshare', ['--mount', '/bin/sh', '-c', MAKE], {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    });
     await once(holder.stdout, 'data');
     return new SmallDisk(holder);
   }

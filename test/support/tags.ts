@@ -15,18 +15,31 @@ import { parsed } from './cli.ts';
 import { temporaryDir } from './temporary.ts';
 
 /** The tags of an agent that is started with this settings file. */
-export function tagSettings(toml: string, flags: readonly string[] = [], env = {}): Pick<AgentOptions, 'tags'> {
+export function tagSettings(
+  toml: string,
+  flags: readonly string[] = [],
+  env = {},
+): Pick<AgentOptions, 'tags'> {
   const path = join(temporaryDir(), 'quorate.toml');
   writeFileSync(path, toml, { mode: 0o600 });
-  return { tags: readAgentOptions(parsed(['agent', '--dev', '--config', path, ...flags]).args, env).tags };
+  return {
+    tags: readAgentOptions(parsed(['agent', '--dev', '--config', path, ...flags]).args, env).tags,
+  };
 }
 
 /** The tags of `member` in the member list of `agent`. */
-export async function tagsSeenBy(agent: TestAgent, member = agent.name): Promise<MemberJson['tags'] | undefined> {
+export async function tagsSeenBy(
+  agent: TestAgent,
+  member = agent.name,
+): Promise<MemberJson['tags'] | undefined> {
   return (await agent.api.members()).members.find(({ name }) => name === member)?.tags;
 }
 
-export async function untilTags(agent: TestAgent, tags: MemberJson['tags'], member = agent.name): Promise<void> {
+export async function untilTags(
+  agent: TestAgent,
+  tags: MemberJson['tags'],
+  member = agent.name,
+): Promise<void> {
   await expect.poll(() => tagsSeenBy(agent, member), { timeout: 15_000 }).toEqual(tags);
 }
 
@@ -35,7 +48,11 @@ export async function listedTags(agent: TestAgent): Promise<readonly TagJson[]> 
 }
 
 /** Sends a request such as `PUT /v1/tags/web`. Returns the status with the fields of the answer. */
-export async function send(socketPath: string, request: string, body?: unknown): Promise<Record<string, unknown>> {
+export async function send(
+  socketPath: string,
+  request: string,
+  body?: unknown,
+): Promise<Record<string, unknown>> {
   const [method = '', target = ''] = request.split(' ');
   const response = await connect(socketPath).request(method, target, body);
   return { ...JSON.parse(response.body), status: response.status };

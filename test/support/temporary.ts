@@ -8,7 +8,9 @@ import { onTestFinished } from 'vitest';
 export function temporaryDir(): string {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-test-'));
   // Retry, because a process that was just killed may still be writing.
-  onTestFinished(() => rmSync(dir, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 }));
+  onTestFinished(() =>
+    rmSync(dir, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 }),
+  );
   return dir;
 }
 
@@ -23,5 +25,6 @@ export function scratchDirectory(parent = tmpdir()): string {
 
 /** remove-scratch.ts calls this after each test file. */
 export function removeScratch(): void {
-  for (const dir of ofFile.splice(0)) rmSync(dir, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
+  for (const dir of ofFile.splice(0))
+    rmSync(dir, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
 }

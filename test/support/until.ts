@@ -11,7 +11,10 @@ export async function until(
   const startMs = performance.now();
   while (!(await condition())) {
     const waitedMs = performance.now() - startMs;
-    if (waitedMs > timeoutMs) throw new Error(`timed out after ${timeoutMs} ms waiting until ${typeof what === 'string' ? what : what()}`);
+    if (waitedMs > timeoutMs)
+      throw new Error(
+        `timed out after ${timeoutMs} ms waiting until ${typeof what === 'string' ? what : what()}`,
+      );
     await new Promise((resolve) => setTimeout(resolve, Math.min(PAUSE_MS_MAX, 2 + waitedMs / 10)));
   }
 }

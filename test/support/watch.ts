@@ -25,7 +25,8 @@ export function watched(cluster: SimulatedCluster): SimulatedCluster {
     for (const one of cluster.stepped) {
       const isLeader = leads(one);
       for (const other of cluster.agents.filter((agent) => agent !== one)) {
-        if (isLeader && leads(other)) expect.fail(`at ${cluster.scheduler.nowMs} ${one.address} and ${other.address} lead`);
+        if (isLeader && leads(other))
+          expect.fail(`at ${cluster.scheduler.nowMs} ${one.address} and ${other.address} lead`);
         if (other.node.id === one.node.id && quorate(one) && quorate(other))
           expect.fail(`at ${cluster.scheduler.nowMs} two act under one id`);
       }
@@ -53,11 +54,22 @@ export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_00
   expect(all.map(quorate)).toStrictEqual(all.map(() => true));
   const leader = all.find(leads)!;
   const others = all.filter((one) => one !== leader) as Agents;
-  return { cluster, all, t0: cluster.scheduler.nowMs, leader, others, seeds: all.map(({ address }) => address) };
+  return {
+    cluster,
+    all,
+    t0: cluster.scheduler.nowMs,
+    leader,
+    others,
+    seeds: all.map(({ address }) => address),
+  };
 }
 
 /** Creates a watched cluster that one agent has begun alone, and that the others join at once. */
-export function grown(count: number, ms: number, overrides: (ordinal: number) => Partial<SimulatedAgentOptions> = () => ({})) {
+export function grown(
+  count: number,
+  ms: number,
+  overrides: (ordinal: number) => Partial<SimulatedAgentOptions> = () => ({}),
+) {
   const cluster = watched(new SimulatedCluster());
   const all = [cluster.addAgent({ name: 'n1', ...overrides(1) })] as Agents;
   for (let i = 2; i <= count; i++) all.push(cluster.join(`n${i}`, all[0], overrides(i)));
@@ -67,6 +79,8 @@ export function grown(count: number, ms: number, overrides: (ordinal: number) =>
 
 /** When the first agent reported this member as failed. Infinity if none did. */
 export function failedAt(cluster: SimulatedCluster, of: SimulatedAgent, sinceMs: number): number {
-  const lines = cluster.eventLog.filter(({ atMs, what }) => atMs >= sinceMs && what === `member-failed ${of.node.name}`);
+  const lines = cluster.eventLog.filter(
+    ({ atMs, what }) => atMs >= sinceMs && what === `member-failed ${of.node.name}`,
+  );
   return lines[0]?.atMs ?? Number.POSITIVE_INFINITY;
 }

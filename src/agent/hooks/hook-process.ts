@@ -34,10 +34,15 @@ const OUTPUT_BYTES_MAX = 8 * 1024;
 const LAST_WORDS_MS = 100;
 
 export function startHook(command: HookCommand, options: HookRunOptions): HookRun {
-  const [program, ...rest] = command.kind === 'shell' ? ['/bin/sh', '-c', command.text] : command.words;
+  const [program, ...rest] =
+    command.kind === 'shell' ? ['/bin/sh', '-c', command.text] : command.words;
   let child: ChildProcess;
   try {
-    child = spawn(program ?? '', rest, { env: { ...process.env, ...options.env }, stdio: ['pipe', 'pipe', 'pipe'], detached: true });
+    child = spawn(program ?? '', rest, {
+      env: { ...process.env, ...options.env },
+      stdio: ['pipe', 'pipe', 'pipe'],
+      detached: true,
+    });
   } catch (thrown) {
     return { ended: Promise.resolve(notStarted(thrown)), kill: () => {} };
   }
@@ -62,7 +67,12 @@ function endOf(child: ChildProcess, options: HookRunOptions, kill: () => void): 
       kill();
       child.stdout?.destroy();
       child.stderr?.destroy();
-      resolve({ kind, reason, output: output.toString('utf8', 0, OUTPUT_BYTES_MAX), isOutputCut: output.length > OUTPUT_BYTES_MAX });
+      resolve({
+        kind,
+        reason,
+        output: output.toString('utf8', 0, OUTPUT_BYTES_MAX),
+        isOutputCut: output.length > OUTPUT_BYTES_MAX,
+      });
     };
     child.once('error', (error) => settle('not-started', notStarted(error).reason));
     child.once('exit', (code, signal) => {
@@ -71,7 +81,11 @@ function endOf(child: ChildProcess, options: HookRunOptions, kill: () => void): 
         clearTimeout(lastWords);
         child.off('close', finish);
         if (code === 0) settle('done', '');
-        else settle('failed', code === null ? `it was ended by ${signal}` : `it ended with exit code ${code}`);
+        else
+          settle(
+            'failed',
+            code === null ? `it was ended by ${signal}` : `it ended with exit code ${code}`,
+          );
       };
       // Wait briefly for output that is still in the pipe. A background process can keep the pipe open, so the wait is limited.
       const lastWords = setTimeout(finish, LAST_WORDS_MS);
@@ -97,5 +111,10 @@ function killGroup(child: ChildProcess, signal: NodeJS.Signals): void {
 }
 
 function notStarted(thrown: unknown): HookEnd {
-  return { kind: 'not-started', reason: `it cannot be started: ${describeErrno(thrown)}`, output: '', isOutputCut: false };
+  return {
+    kind: 'not-started',
+    reason: `it cannot be started: ${describeErrno(thrown)}`,
+    output: '',
+    isOutputCut: false,
+  };
 }

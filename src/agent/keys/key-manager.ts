@@ -1,7 +1,13 @@
 // The key ring of a running agent. Each change is written to disk before it takes effect. Only `useClusterKey` continues if that write fails.
 
 import { OperationalError } from '../../base/errors.ts';
-import { KEYS_MAX, keyIdText, parseKeyId, type Ring, type RingKey } from '../../network/encryption/index.ts';
+import {
+  KEYS_MAX,
+  keyIdText,
+  parseKeyId,
+  type Ring,
+  type RingKey,
+} from '../../network/encryption/index.ts';
 import type { Logger } from '../log/log.ts';
 import { writeRing } from '../state/ring-file.ts';
 
@@ -35,7 +41,10 @@ export class KeyManager {
   /** Removes expired keys. If the write fails, it is retried at the next call. */
   async expire(): Promise<void> {
     if (this.#ring.at(Date.now()) !== this.#ring)
-      await this.#turnTo((ring) => ring.at(Date.now()), 'an old key has been replaced for a day').catch(() => {});
+      await this.#turnTo(
+        (ring) => ring.at(Date.now()),
+        'an old key has been replaced for a day',
+      ).catch(() => {});
   }
 
   async add(held: RingKey): Promise<void> {
@@ -58,17 +67,26 @@ export class KeyManager {
 
   /** Uses the key that the cluster has chosen, even if it cannot be written to disk: after a restart, the cluster state contains it again. */
   async useClusterKey(id: number): Promise<void> {
-    await this.#turnTo((ring) => ring.use(id, Date.now()), 'the cluster state names it', { mustBeWritten: false });
+    await this.#turnTo((ring) => ring.use(id, Date.now()), 'the cluster state names it', {
+      mustBeWritten: false,
+    });
   }
 
   async drop(id: number): Promise<void> {
     await this.#turnTo((ring) => {
       if (find(ring, id) !== ring.first) return ring.drop(id);
-      throw refusal(`this agent encrypts with the key ${keyIdText(id)}`, 'switch to another key first: quorate key use ID');
+      throw refusal(
+        `this agent encrypts with the key ${keyIdText(id)}`,
+        'switch to another key first: quorate key use ID',
+      );
     }, 'dropped');
   }
 
-  #turnTo(next: (ring: Ring) => Ring, reason: string, { mustBeWritten = true } = {}): Promise<void> {
+  #turnTo(
+    next: (ring: Ring) => Ring,
+    reason: string,
+    { mustBeWritten = true } = {},
+  ): Promise<void> {
     const change = this.#change
       .catch(() => {})
       .then(async () => {
@@ -83,7 +101,11 @@ export class KeyManager {
           });
         this.#ring = ring;
         this.#deps.logger.info(
-          { encryptsWith: keyIdText(ring.first.id), accepted: ring.all.map(({ id }) => keyIdText(id)), reason },
+          {
+            encryptsWith: keyIdText(ring.first.id),
+            accepted: ring.all.map(({ id }) => keyIdText(id)),
+            reason,
+          },
           'key-changed',
         );
       });
@@ -96,7 +118,10 @@ export class KeyManager {
 export function keyIdIn(text: string): number {
   const id = parseKeyId(text);
   if (id !== null) return id;
-  throw refusal('this is not the id of a key, which has six hexadecimal digits', 'list the ids: quorate key');
+  throw refusal(
+    'this is not the id of a key, which has six hexadecimal digits',
+    'list the ids: quorate key',
+  );
 }
 
 export function refusal(message: string, hint: string): OperationalError {
@@ -106,5 +131,8 @@ export function refusal(message: string, hint: string): OperationalError {
 function find(ring: Ring, id: number): RingKey {
   const held = ring.get(id);
   if (held !== undefined) return held;
-  throw refusal(`this agent does not have the key ${keyIdText(id)}`, 'list its keys: quorate key; add one: quorate key add FILE');
+  throw refusal(
+    `this agent does not have the key ${keyIdText(id)}`,
+    'list its keys: quorate key; add one: quorate key add FILE',
+  );
 }

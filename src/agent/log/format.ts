@@ -16,8 +16,13 @@ export function readableLine(json: string, isColoured: boolean): string {
   const { time, level, msg, ...fields } = JSON.parse(json) as Readonly<Record<string, unknown>>;
   const word = String(level).toUpperCase().padEnd(5);
   const style = STYLES[String(level)];
-  const parts = [String(time).slice(11, 23), isColoured && style !== undefined ? styleText(style, word) : word, valueText(msg)];
-  for (const [key, value] of Object.entries(fields)) if (value !== '') parts.push(`${escapeText(key)}=${quoted(value)}`);
+  const parts = [
+    String(time).slice(11, 23),
+    isColoured && style !== undefined ? styleText(style, word) : word,
+    valueText(msg),
+  ];
+  for (const [key, value] of Object.entries(fields))
+    if (value !== '') parts.push(`${escapeText(key)}=${quoted(value)}`);
   return `${parts.join(' ')}\n`;
 }
 
@@ -28,7 +33,9 @@ export function harmlessLine(json: string): string {
 
 function quoted(value: unknown): string {
   const text = valueText(value);
-  return typeof value === 'string' && /[\s"=]/.test(text) ? `"${text.replaceAll('"', '\\"')}"` : text;
+  return typeof value === 'string' && /[\s"=]/.test(text)
+    ? `"${text.replaceAll('"', '\\"')}"`
+    : text;
 }
 
 function valueText(value: unknown): string {

@@ -32,7 +32,12 @@ const WORDS: Readonly<Record<string, string>> = {
 };
 
 /** These errors may be caused by a firewall. All others are an answer from a host. */
-const OF_SILENCE: ReadonlySet<string> = new Set(['timeout', 'ETIMEDOUT', 'EHOSTUNREACH', 'ENETUNREACH']);
+const OF_SILENCE: ReadonlySet<string> = new Set([
+  'timeout',
+  'ETIMEDOUT',
+  'EHOSTUNREACH',
+  'ENETUNREACH',
+]);
 
 export function connectionError(reason: string): string {
   return WORDS[reason] ?? `the request failed (${reason})`;

@@ -51,7 +51,11 @@ export function hostProblems({ disk, refused, profile }: HostFacts): readonly Pr
 }
 
 /** Shown until the agent is restarted. `earlierBoot`: the boot id of the previous run of the agent. */
-export function hostResetProblems(earlierBoot: string | null, boot: string | null, path = RESET_FILE): readonly Problem[] {
+export function hostResetProblems(
+  earlierBoot: string | null,
+  boot: string | null,
+  path = RESET_FILE,
+): readonly Problem[] {
   if (earlierBoot === boot) return [];
   const [ended, time = '', reason = ''] = readText(path).split('\n');
   if (ended !== earlierBoot) return [];

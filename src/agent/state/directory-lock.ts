@@ -41,15 +41,21 @@ export async function acquireLock(dir: string): Promise<StateLock> {
       return { warning: null, release };
     }
     const missing = 'the program flock is not installed';
-    if (process.platform === 'linux') throw unusable(dir, missing, 'Install the package util-linux (busybox contains it, too).');
-    return { warning: `${missing}, so a second agent could use the state directory ${dir}`, release };
+    if (process.platform === 'linux')
+      throw unusable(dir, missing, 'Install the package util-linux (busybox contains it, too).');
+    return {
+      warning: `${missing}, so a second agent could use the state directory ${dir}`,
+      release,
+    };
   } catch (thrown) {
     release();
     throw thrown;
   }
 }
 
-type Answer = { readonly kind: 'locked' | 'held' | 'missing' } | { readonly kind: 'failed'; readonly reason: string };
+type Answer =
+  | { readonly kind: 'locked' | 'held' | 'missing' }
+  | { readonly kind: 'failed'; readonly reason: string };
 
 function lockFile(file: number): Promise<Answer> {
   return new Promise((resolve) => {
@@ -59,7 +65,11 @@ function lockFile(file: number): Promise<Answer> {
       said += text;
     });
     child.once('error', (thrown) =>
-      resolve(errnoOf(thrown) === 'ENOENT' ? { kind: 'missing' } : { kind: 'failed', reason: describeErrno(thrown) }),
+      resolve(
+        errnoOf(thrown) === 'ENOENT'
+          ? { kind: 'missing' }
+          : { kind: 'failed', reason: describeErrno(thrown) },
+      ),
     );
     child.once('close', (code, signal) => {
       if (code === 0) resolve({ kind: 'locked' });
@@ -87,8 +97,14 @@ function locked(dir: string, path: string): OperationalError {
   );
 }
 
-const WRITABLE = 'Make it writable for this user on a file system that supports locks, or choose another one with --state-dir.';
+const WRITABLE =
+  'Make it writable for this user on a file system that supports locks, or choose another one with --state-dir.';
 
 function unusable(dir: string, reason: string, hint: string, cause?: unknown): OperationalError {
-  return new OperationalError('state-unwritable', `cannot lock the state directory ${dir}: ${reason}`, hint, { cause });
+  return new OperationalError(
+    'state-unwritable',
+    `cannot lock the state directory ${dir}: ${reason}`,
+    hint,
+    { cause },
+  );
 }

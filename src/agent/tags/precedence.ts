@@ -48,7 +48,8 @@ export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement
 /** Returns why these tags don't all fit, or null. */
 export function roomProblem(entries: readonly TagEntry[]): string | null {
   const reserved = new Map<string, string>();
-  for (const entry of entries) if (needsMoreRoom(reserved, entry)) reserved.set(entry.name, entry.value);
+  for (const entry of entries)
+    if (needsMoreRoom(reserved, entry)) reserved.set(entry.name, entry.value);
   return tagListProblem([...reserved]);
 }
 

@@ -9,7 +9,10 @@ import type { Logger } from '../log/log.ts';
 import { replaceDurably, SYSTEM_FILES } from '../state/store.ts';
 import type { TagEntry } from './precedence.ts';
 
-const schema = list(object({ name: text(TAG_LIMITS.nameLengthMax), value: text(TAG_LIMITS.valueBytesMax) }), TAG_LIMITS.countMax);
+const schema = list(
+  object({ name: text(TAG_LIMITS.nameLengthMax), value: text(TAG_LIMITS.valueBytesMax) }),
+  TAG_LIMITS.countMax,
+);
 
 export class TagFile {
   readonly #path: string | null;
@@ -29,7 +32,8 @@ export class TagFile {
       if (problem !== null) throw new Error(problem);
       return tags.map((tag) => ({ ...tag, rank: 'stored' }));
     } catch (thrown) {
-      if (errnoOf(thrown) !== 'ENOENT') logger.warn({ path: this.#path, reason: describeErrno(thrown) }, 'tags-unreadable');
+      if (errnoOf(thrown) !== 'ENOENT')
+        logger.warn({ path: this.#path, reason: describeErrno(thrown) }, 'tags-unreadable');
       return [];
     }
   }
@@ -43,7 +47,12 @@ export class TagFile {
       await replaceDurably(SYSTEM_FILES, this.#path, json, async () => false);
     } catch (thrown) {
       const message = `the tags cannot be saved in ${this.#path}: ${describeErrno(thrown)}`;
-      throw new OperationalError('state-unwritable', message, 'free some space or repair the disk, then try again', { cause: thrown });
+      throw new OperationalError(
+        'state-unwritable',
+        message,
+        'free some space or repair the disk, then try again',
+        { cause: thrown },
+      );
     }
   }
 }

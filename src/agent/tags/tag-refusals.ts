@@ -6,7 +6,13 @@ import { CHANGES_PER_SECOND } from './change-budget.ts';
 import { roomProblem, type TagEntry } from './precedence.ts';
 
 export interface TagRefusal {
-  readonly code: 'invalid-tag' | 'tag-taken' | 'too-many-tags' | 'too-many-changes' | 'no-such-tag' | 'needs-ttl';
+  readonly code:
+    | 'invalid-tag'
+    | 'tag-taken'
+    | 'too-many-tags'
+    | 'too-many-changes'
+    | 'no-such-tag'
+    | 'needs-ttl';
   readonly message: string;
   readonly hint: string;
 }
@@ -28,7 +34,9 @@ export const NEEDS_TTL: TagRefusal = {
 
 export function refuseMalformed({ name, value }: TagEntry): TagRefusal | null {
   const message = tagProblem(name, value);
-  return message === null ? null : { code: 'invalid-tag', message, hint: 'see the rules for tags: quorate help members' };
+  return message === null
+    ? null
+    : { code: 'invalid-tag', message, hint: 'see the rules for tags: quorate help members' };
 }
 
 /** Without this, the request would succeed and have no effect. */
@@ -47,8 +55,12 @@ export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): T
 export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): TagRefusal | null {
   const counted = entries.filter(({ rank }) => !isAdmin || rank !== 'application');
   const message =
-    counted.length > LEASES_MAX ? `the processes on a host can hold at most ${LEASES_MAX} tags between them` : roomProblem(counted);
-  return message === null ? null : { code: 'too-many-tags', message, hint: 'remove or shorten some. To list them: quorate tag' };
+    counted.length > LEASES_MAX
+      ? `the processes on a host can hold at most ${LEASES_MAX} tags between them`
+      : roomProblem(counted);
+  return message === null
+    ? null
+    : { code: 'too-many-tags', message, hint: 'remove or shorten some. To list them: quorate tag' };
 }
 
 /** The caller has no tag of this name to remove. */
@@ -57,13 +69,28 @@ export function refuseRemoval(name: string, existing: readonly TagEntry[]): TagR
   if (other !== undefined) return tagTakenRefusal(other);
   const names = [...new Set(existing.map((entry) => entry.name))];
   const hint = names.length === 0 ? 'this host has no tags' : didYouMean(name, names);
-  return { code: 'no-such-tag', message: `this host has no tag ${JSON.stringify(name.slice(0, 80))}`, hint };
+  return {
+    code: 'no-such-tag',
+    message: `this host has no tag ${JSON.stringify(name.slice(0, 80))}`,
+    hint,
+  };
 }
 
 function tagTakenRefusal({ name, rank }: TagEntry): TagRefusal {
   const code = 'tag-taken';
   if (rank === 'settings')
-    return { code, message: `the tag ${name} comes from the agent's settings`, hint: 'change it there, then: systemctl reload quorate' };
-  const message = rank === 'stored' ? `the tag ${name} is set permanently` : `the tag ${name} belongs to someone else`;
-  return { code, message, hint: `use another name, or have an admin remove it: quorate tag --remove ${name}` };
+    return {
+      code,
+      message: `the tag ${name} comes from the agent's settings`,
+      hint: 'change it there, then: systemctl reload quorate',
+    };
+  const message =
+    rank === 'stored'
+      ? `the tag ${name} is set permanently`
+      : `the tag ${name} belongs to someone else`;
+  return {
+    code,
+    message,
+    hint: `use another name, or have an admin remove it: quorate tag --remove ${name}`,
+  };
 }

@@ -42,13 +42,22 @@ function setText(element, text) {
 }
 
 function setChildren(parent, children) {
-  if (children.length !== parent.children.length || children.some((child, i) => child !== parent.children[i]))
+  if (
+    children.length !== parent.children.length ||
+    children.some((child, i) => child !== parent.children[i])
+  )
     parent.replaceChildren(...children);
 }
 
 function duration(ms) {
   const [size, unit] =
-    ms < 60_000 ? [1000, ' s'] : ms < 3_600_000 ? [60_000, ' min'] : ms < 172_800_000 ? [3_600_000, ' h'] : [86_400_000, ' days'];
+    ms < 60_000
+      ? [1000, ' s']
+      : ms < 3_600_000
+        ? [60_000, ' min']
+        : ms < 172_800_000
+          ? [3_600_000, ' h']
+          : [86_400_000, ' days'];
   return `${Math.max(1, Math.floor(ms / size))}${unit}`;
 }
 
@@ -67,7 +76,9 @@ function showHead() {
     tone: 'alarm',
     title: `No answer for ${duration(ageMs)}`,
     summary: `Everything below is old: ${name} has stopped, or this browser cannot reach it.`,
-    problems: [{ message: 'the agent does not answer', hint: 'see on its host: systemctl status quorate' }],
+    problems: [
+      { message: 'the agent does not answer', hint: 'see on its host: systemctl status quorate' },
+    ],
   };
   const { tone, title, summary, problems } = isOld ? lost : seen;
   const words = byId('head').firstElementChild;
@@ -82,16 +93,26 @@ function showHead() {
 }
 
 function showProblems(problems) {
-  const more = { message: `and ${problems.length - PROBLEMS_MAX} more`, hint: 'see all: quorate status' };
-  const shown = problems.length > PROBLEMS_MAX ? [...problems.slice(0, PROBLEMS_MAX), more] : problems;
-  const items = shown.map(({ message, hint }) => make('li', '', message, make('p', '', ...withCommands(hint))));
+  const more = {
+    message: `and ${problems.length - PROBLEMS_MAX} more`,
+    hint: 'see all: quorate status',
+  };
+  const shown =
+    problems.length > PROBLEMS_MAX ? [...problems.slice(0, PROBLEMS_MAX), more] : problems;
+  const items = shown.map(({ message, hint }) =>
+    make('li', '', message, make('p', '', ...withCommands(hint))),
+  );
   // A selected command stays selected.
   const list = byId('problems');
-  if (items.map((item) => item.textContent).join() !== [...list.children].map((item) => item.textContent).join())
+  if (
+    items.map((item) => item.textContent).join() !==
+    [...list.children].map((item) => item.textContent).join()
+  )
     list.replaceChildren(...items);
 }
 
-const COMMANDS = /`[^`]+`|\b(?:quorate|systemctl|journalctl|timedatectl|df|ip)(?: [^\s,;()]*[^\s,;().:])+/g;
+const COMMANDS =
+  /`[^`]+`|\b(?:quorate|systemctl|journalctl|timedatectl|df|ip)(?: [^\s,;()]*[^\s,;().:])+/g;
 
 /** Commands in a hint can be selected with one click. */
 function withCommands(hint) {
@@ -146,17 +167,44 @@ function rowOfHost(host, those) {
   const ages = those.flatMap(({ forMs }) => forMs ?? []).sort((a, b) => a - b);
   const [least, most] = [ages[0], ages.at(-1)].map((ms) => (ms === undefined ? '' : duration(ms)));
   const since = least === most ? least : `${least} to ${most}`;
-  return { name: those.map(({ name }) => name).join(', '), state: 'running', hosts: [host], since, next: null };
+  return {
+    name: those.map(({ name }) => name).join(', '),
+    state: 'running',
+    hosts: [host],
+    since,
+    next: null,
+  };
 }
 
-function workRow({ name, state, hosts, forMs = null, since = forMs === null ? '' : duration(forMs), note = '', next }) {
+function workRow({
+  name,
+  state,
+  hosts,
+  forMs = null,
+  since = forMs === null ? '' : duration(forMs),
+  note = '',
+  next,
+}) {
   if (note !== '') {
-    const cell = make('td', '', state === 'stopped' || state === 'done' ? `${note} ${since} ago` : note);
+    const cell = make(
+      'td',
+      '',
+      state === 'stopped' || state === 'done' ? `${note} ${since} ago` : note,
+    );
     cell.colSpan = 3;
     return make('tr', state, make('td', '', name), cell);
   }
-  const others = next === null ? '' : next.length > 3 ? `${next.length} hosts` : next.join(', ') || 'no other host';
-  return make('tr', state, ...[name, some(hosts), since, others].map((text) => make('td', '', text)));
+  const others =
+    next === null
+      ? ''
+      : next.length > 3
+        ? `${next.length} hosts`
+        : next.join(', ') || 'no other host';
+  return make(
+    'tr',
+    state,
+    ...[name, some(hosts), since, others].map((text) => make('td', '', text)),
+  );
 }
 
 function tagWords({ tags }) {
@@ -183,7 +231,9 @@ function showHosts() {
   const members = seen?.hosts ?? [];
   const wanted = byId('filter').value;
   const shown = members.filter((host) =>
-    [host.name, host.state, host.zone, host.address, ...tagWords(host)].some((text) => text.includes(wanted)),
+    [host.name, host.state, host.zone, host.address, ...tagWords(host)].some((text) =>
+      text.includes(wanted),
+    ),
   );
   setText(byId('count'), countText(seen?.status.members ?? {}, members.length));
   byId('filter').hidden = members.length < FEW;
@@ -200,7 +250,9 @@ function showHosts() {
 function tileOf(host) {
   const { id, name, shown, role, runs, isLoaded, since, drained, address, load, phi } = host;
   if (!tiles.has(id)) {
-    const parts = ['state', 'address', 'loads', 'runs', 'drained', 'tags'].map((part) => make('span', part));
+    const parts = ['state', 'address', 'loads', 'runs', 'drained', 'tags'].map((part) =>
+      make('span', part),
+    );
     const fresh = make('button', '', make('b'), ...parts, gauge('load'), gauge('phi'));
     fresh.addEventListener('click', () => showHost(id));
     tiles.set(id, fresh);
@@ -210,10 +262,16 @@ function tileOf(host) {
   const isThere = shown === 'alive' || shown === 'suspect';
   const texts = [
     name,
-    isThere ? [role, name === seen.status.name ? 'this host' : ''].filter(Boolean).join(', ') : shown,
+    isThere
+      ? [role, name === seen.status.name ? 'this host' : ''].filter(Boolean).join(', ')
+      : shown,
     address,
     isLoaded ? `runs ${runs.length} of ${seen.work.length}` : '',
-    isThere ? some(runs) : shown === 'fenced' ? '' : `${duration(Date.now() - Date.parse(since))} ago`,
+    isThere
+      ? some(runs)
+      : shown === 'fenced'
+        ? ''
+        : `${duration(Date.now() - Date.parse(since))} ago`,
     shown === 'suspect' ? 'suspect' : isThere && drained ? 'drained' : '',
     some(tagWords(host)),
   ];
@@ -228,7 +286,13 @@ function tileOf(host) {
 
 /** A label, a bar and a number. */
 function gauge(label) {
-  return make('span', `gauge ${label}`, label, make('span', 'bar', make('span')), make('span', 'value'));
+  return make(
+    'span',
+    `gauge ${label}`,
+    label,
+    make('span', 'bar', make('span')),
+    make('span', 'value'),
+  );
 }
 
 function showGauge(element, value, full, textOf) {
@@ -252,12 +316,16 @@ function votesText({ voter, witness, gossipOnly }) {
 
 function showHost(id) {
   const host = seen.hosts.find((one) => one.id === id);
-  const { name, state, load, phi, since, address, zone, version, rttMs, role, runs, drained } = host;
+  const { name, state, load, phi, since, address, zone, version, rttMs, role, runs, drained } =
+    host;
   const [title, table] = byId('host').children;
   title.textContent = name;
   const rows = [
     ['State', `${state} since ${new Date(since).toLocaleString([], { hourCycle: 'h23' })}`],
-    ['Drained', drained ? `by ${drained.by}${drained.reason === '' ? '' : `: ${drained.reason}`}` : ''],
+    [
+      'Drained',
+      drained ? `by ${drained.by}${drained.reason === '' ? '' : `: ${drained.reason}`}` : '',
+    ],
     ['Runs', runs.join(', ')],
     ['Leads', knowsVoters() ? (role === 'leader' ? 'yes' : 'no') : ''],
     ['Votes', votesText(host)],
@@ -288,7 +356,8 @@ function moveAmongHosts(event) {
 }
 
 function showStory(timeline) {
-  const dayText = (at) => at.toLocaleDateString([], { weekday: 'long', month: 'long', day: 'numeric' });
+  const dayText = (at) =>
+    at.toLocaleDateString([], { weekday: 'long', month: 'long', day: 'numeric' });
   let day = dayText(new Date());
   const items = timeline.flatMap(({ time, tone, text }) => {
     const at = new Date(time);

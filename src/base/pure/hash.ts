@@ -39,7 +39,8 @@ const hashes = new WeakMap<object, number>();
 
 /** A hash of immutable data without dates and functions. The order of properties does not matter. */
 export function hashOfData(data: unknown): number {
-  if (typeof data !== 'object' || data === null) return hash32(`${typeof data} ${data}`, 0x1b873593);
+  if (typeof data !== 'object' || data === null)
+    return hash32(`${typeof data} ${data}`, 0x1b873593);
   const known = hashes.get(data);
   if (known !== undefined) return known;
   const isList = Array.isArray(data);

@@ -59,7 +59,10 @@ export function versionAfter(above: number, by: NodeId): number {
 
 /** Whether this host began this generation. */
 export function hasRecovered(cluster: string, by: NodeId): boolean {
-  return Number.parseInt(cluster.slice(CREATION_DIGITS), 16) % RECOVERED_BY === hash64(by).lo % RECOVERED_BY;
+  return (
+    Number.parseInt(cluster.slice(CREATION_DIGITS), 16) % RECOVERED_BY ===
+    hash64(by).lo % RECOVERED_BY
+  );
 }
 
 /** Whether this is not the first generation: it did not begin with the version in the first digits. */

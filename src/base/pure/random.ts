@@ -68,7 +68,8 @@ export class Random {
   some<Of>(items: readonly Of[], count: number): Of[] {
     const left = [...items];
     const some: Of[] = [];
-    while (some.length < count && left.length > 0) some.push(...left.splice(this.below(left.length), 1));
+    while (some.length < count && left.length > 0)
+      some.push(...left.splice(this.below(left.length), 1));
     return some;
   }
 

@@ -5,7 +5,9 @@ const LOST_ON_THE_WAY = /^\ufeff|\p{Surrogate}/u;
 
 /** Returns why a text would not arrive unchanged, or null. */
 export function travelProblem(text: string): string | null {
-  return LOST_ON_THE_WAY.test(text) ? 'contains half of a character, or begins with a byte order mark' : null;
+  return LOST_ON_THE_WAY.test(text)
+    ? 'contains half of a character, or begins with a byte order mark'
+    : null;
 }
 
 export function utf8Bytes(text: string): number {

@@ -27,10 +27,9 @@ export function withSettings(yargs: Argv) {
 /** Throws a Failure or an OperationalError: exit code 64 for wrong flags, 78 for a wrong environment or settings file. */
 export function readAgentOptions(args: SettingArgs, env: Environment): AgentOptions {
   const { settings, configFile } = gatherSettings(args, env);
-  const sources = new Map(Object.entries(SETTINGS).map(([option, { name }]) => [option, settings.get(name) ?? []])) as Map<
-    keyof typeof SETTINGS | 'dev',
-    readonly Source[]
-  >;
+  const sources = new Map(
+    Object.entries(SETTINGS).map(([option, { name }]) => [option, settings.get(name) ?? []]),
+  ) as Map<keyof typeof SETTINGS | 'dev', readonly Source[]>;
   const dev = settings.get('dev')?.filter(({ given }) => given === true) ?? [];
   sources.set('dev', dev);
   const join = settings.get('join')?.[0];
@@ -38,11 +37,18 @@ export function readAgentOptions(args: SettingArgs, env: Environment): AgentOpti
   if (Array.isArray(join?.given) && join.given.length === 0)
     throw new Failure(EXIT.config, `${join.label}: has no host name`, 'for example: 10.0.0.1');
   const options = readOptions(dev.length > 0, sources, configFile);
-  return options.stateDir === null && options.role !== 'gossip' ? { ...options, settings: withStateDir(options, env) } : options;
+  return options.stateDir === null && options.role !== 'gossip'
+    ? { ...options, settings: withStateDir(options, env) }
+    : options;
 }
 
 /** Adds the default state directory to the settings that `quorate config show` prints. */
-function withStateDir({ isDev, settings }: AgentOptions, env: Environment): AgentOptions['settings'] {
+function withStateDir(
+  { isDev, settings }: AgentOptions,
+  env: Environment,
+): AgentOptions['settings'] {
   const choice = chooseStateDir(null, isDev, env, process.getuid?.() === 0);
-  return choice.kind === 'temporary' ? settings : { ...settings, 'state-dir': { value: choice.path, from: 'default' } };
+  return choice.kind === 'temporary'
+    ? settings
+    : { ...settings, 'state-dir': { value: choice.path, from: 'default' } };
 }

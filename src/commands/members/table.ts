@@ -54,7 +54,12 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
   return lines.map((line) => `${line}\n`).join('');
 }
 
-function withTags(rows: readonly Cell[][], tags: readonly string[], columns: number, isColoured: boolean): string[] {
+function withTags(
+  rows: readonly Cell[][],
+  tags: readonly string[],
+  columns: number,
+  isColoured: boolean,
+): string[] {
   const layOut = (texts: readonly string[], hasColours: boolean): string[] => {
     const full = rows.map((row, i) => [...row, { text: texts[i] ?? '' }]);
     return aligned(HEAD, full, columns, hasColours);
@@ -63,13 +68,27 @@ function withTags(rows: readonly Cell[][], tags: readonly string[], columns: num
   const neededColumns = Math.min(TAGS_COLUMNS_MIN, Math.max(...tags.map(widthOf)));
   if (usedColumns + neededColumns <= columns) return layOut(tags, isColoured);
   const [head = '', ...lines] = layOut([], isColoured);
-  return [head, ...lines.flatMap((line, i) => (tags[i] ? [line, ...wrapped(tags[i], columns, '  ')] : [line]))];
+  return [
+    head,
+    ...lines.flatMap((line, i) => (tags[i] ? [line, ...wrapped(tags[i], columns, '  ')] : [line])),
+  ];
 }
 
 /** Scripts select these columns by position, so new ones go at the end. */
 function scriptRow(member: MemberJson): Cell[] {
   const { name, state, address, ageMs, rttMs, zone, reason, phi, load } = member;
-  const values = [name, state, address, ageMs, rttMs, zone, reason, phi, load, tagWords(member).join(' ')];
+  const values = [
+    name,
+    state,
+    address,
+    ageMs,
+    rttMs,
+    zone,
+    reason,
+    phi,
+    load,
+    tagWords(member).join(' '),
+  ];
   return values.map((value) => ({ text: String(value ?? '') }));
 }
 

@@ -19,7 +19,10 @@ export class Key {
   private constructor(secret: Buffer) {
     this.#secret = secret;
     this.#derivation = new KeyDerivation(secret);
-    this.id = createHmac('sha256', secret).update('quorate key id').digest().readUIntBE(0, KEY_ID_BYTES);
+    this.id = createHmac('sha256', secret)
+      .update('quorate key id')
+      .digest()
+      .readUIntBE(0, KEY_ID_BYTES);
   }
 
   static draw(): Key {

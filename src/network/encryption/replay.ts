@@ -18,7 +18,8 @@ export class SeenNumbers {
     const newest = this.#newest;
     if (number <= newest[this.#smallestAt]! || newest.includes(number)) return false;
     newest[this.#smallestAt] = number;
-    for (let i = 0; i < REMEMBERED; i++) if (newest[i]! < newest[this.#smallestAt]!) this.#smallestAt = i;
+    for (let i = 0; i < REMEMBERED; i++)
+      if (newest[i]! < newest[this.#smallestAt]!) this.#smallestAt = i;
     return true;
   }
 }

@@ -27,7 +27,9 @@ export const KEPT_MS = 24 * 60 * 60 * 1000;
 /** How long a key that a member offers is accepted before the cluster state names it. A rotation takes seconds. */
 const OFFERED_MS = 10 * 60 * 1000;
 
-type RingText = { readonly kind: 'ring'; readonly ring: Ring } | { readonly kind: 'unreadable'; readonly reason: string };
+type RingText =
+  | { readonly kind: 'ring'; readonly ring: Ring }
+  | { readonly kind: 'unreadable'; readonly reason: string };
 
 export class Ring {
   readonly all: readonly RingKey[];
@@ -55,16 +57,20 @@ export class Ring {
       if (word === '' || word.startsWith('#')) continue;
       const key = Key.parse(word);
       // Do not quote the line in the message: it may contain most of a key.
-      if (key === null) return unreadable(`line ${i + 1} is not a key, which has 44 characters of base64`);
+      if (key === null)
+        return unreadable(`line ${i + 1} is not a key, which has 44 characters of base64`);
       const { id } = key;
-      if (all.some((one) => one.id === id)) return unreadable(`line ${i + 1} repeats the key ${keyIdText(id)}`);
+      if (all.some((one) => one.id === id))
+        return unreadable(`line ${i + 1} repeats the key ${keyIdText(id)}`);
       const [since, drop] = [instantIn(notes, 'since='), instantIn(notes, 'drop=')];
-      if (Number.isNaN(since) || Number.isNaN(drop)) return unreadable(`line ${i + 1} has an invalid time`);
+      if (Number.isNaN(since) || Number.isNaN(drop))
+        return unreadable(`line ${i + 1} has an invalid time`);
       const isShared = notes.includes('shared');
       all.push({ id, key, sinceMs: since, dropAtMs: drop, isShared });
     }
     if (all.length === 0) return unreadable('it contains no key');
-    if (all.length > KEYS_MAX) return unreadable(`it has ${all.length} keys, and ${KEYS_MAX} is the maximum`);
+    if (all.length > KEYS_MAX)
+      return unreadable(`it has ${all.length} keys, and ${KEYS_MAX} is the maximum`);
     return { kind: 'ring', ring: new Ring(all) };
   }
 
@@ -94,7 +100,8 @@ export class Ring {
    */
   add(held: RingKey): Ring | null {
     const known = this.get(held.id);
-    if (known !== undefined) return held.isShared ? this : new Ring(this.all.map((one) => (one === known ? held : one)));
+    if (known !== undefined)
+      return held.isShared ? this : new Ring(this.all.map((one) => (one === known ? held : one)));
     if (this.all.length < KEYS_MAX) return new Ring([...this.all, held]);
     const [oldest] = this.all
       .slice(1)
@@ -110,10 +117,14 @@ export class Ring {
   use(id: number, nowMs: number): Ring {
     const next = this.get(id);
     if (next === undefined || next === this.first) return this;
-    const others = this.all.filter((held) => held !== next && (held === this.first || next.isShared || !held.isShared));
+    const others = this.all.filter(
+      (held) => held !== next && (held === this.first || next.isShared || !held.isShared),
+    );
     return new Ring([
       { ...next, dropAtMs: null },
-      ...others.map((held) => (held === this.first ? { ...held, dropAtMs: nowMs + KEPT_MS } : held)),
+      ...others.map((held) =>
+        held === this.first ? { ...held, dropAtMs: nowMs + KEPT_MS } : held,
+      ),
     ]);
   }
 
@@ -124,12 +135,18 @@ export class Ring {
 
   /** Keys that members offered and the cluster has not chosen. */
   get offered(): readonly RingKey[] {
-    return this.all.slice(1).filter(({ isShared, sinceMs, dropAtMs }) => isShared && dropAtMs! <= (sinceMs ?? 0) + OFFERED_MS);
+    return this.all
+      .slice(1)
+      .filter(
+        ({ isShared, sinceMs, dropAtMs }) => isShared && dropAtMs! <= (sinceMs ?? 0) + OFFERED_MS,
+      );
   }
 
   /** The key ring without expired keys. */
   at(nowMs: number): Ring {
-    const left = this.all.filter((held) => held === this.first || held.dropAtMs === null || held.dropAtMs > nowMs);
+    const left = this.all.filter(
+      (held) => held === this.first || held.dropAtMs === null || held.dropAtMs > nowMs,
+    );
     return left.length === this.all.length ? this : new Ring(left);
   }
 }

@@ -60,10 +60,17 @@ export function encryptInto(
 }
 
 /** `encrypted`: ciphertext and tag. Returns null if the authentication fails. */
-export function decrypt(key: Uint8Array, secondHalf: Uint8Array, encrypted: Uint8Array, associated: Uint8Array): Uint8Array | null {
+export function decrypt(
+  key: Uint8Array,
+  secondHalf: Uint8Array,
+  encrypted: Uint8Array,
+  associated: Uint8Array,
+): Uint8Array | null {
   const tagAt = encrypted.length - TAG_BYTES;
   if (tagAt < 0) return null;
-  const decipher = createDecipheriv('aes-256-gcm', key, secondHalf, GCM).setAAD(associated).setAuthTag(encrypted.subarray(tagAt));
+  const decipher = createDecipheriv('aes-256-gcm', key, secondHalf, GCM)
+    .setAAD(associated)
+    .setAuthTag(encrypted.subarray(tagAt));
   const plaintext = decipher.update(encrypted.subarray(0, tagAt));
   // An exception without a stack trace is cheaper, and attackers can send many forged packets.
   const { stackTraceLimit } = Error;

@@ -47,7 +47,9 @@ export class FrameReader {
 
   #reserve(bytes: number): void {
     if (bytes <= this.#room.length) return;
-    const room = new Uint8Array(Math.min(Math.max(bytes, this.#room.length * 2, FIRST_ROOM_BYTES), this.#claimedBytes));
+    const room = new Uint8Array(
+      Math.min(Math.max(bytes, this.#room.length * 2, FIRST_ROOM_BYTES), this.#claimedBytes),
+    );
     room.set(this.#room.subarray(0, this.#arrivedBytes));
     this.#room = room;
   }

@@ -39,7 +39,13 @@ export class Attempt {
   #change: Change | null;
 
   /** `change`: proposed without phase 1, with a ballot of round 0. */
-  constructor(version: number, ballot: Ballot, voters: readonly NodeId[], suspects: readonly NodeId[], change: Change | null = null) {
+  constructor(
+    version: number,
+    ballot: Ballot,
+    voters: readonly NodeId[],
+    suspects: readonly NodeId[],
+    change: Change | null = null,
+  ) {
     this.version = version;
     this.ballot = ballot;
     this.#voters = voters;
@@ -68,14 +74,23 @@ export class Attempt {
   }
 
   /** Returns true when enough voters have promised. To remove a voter, a majority of the remaining ones has to promise, too. */
-  receivePromise(from: NodeId, promise: PromiseFrom, choose: (poll: Poll) => Change | null): boolean {
+  receivePromise(
+    from: NodeId,
+    promise: PromiseFrom,
+    choose: (poll: Poll) => Change | null,
+  ): boolean {
     if (this.#change !== null || !this.#voters.includes(from)) return false;
     this.#promises.set(from, promise);
     if (this.#promises.size < majorityOf(this.#voters.length)) return false;
     const bound = this.#boundValue();
     const change = bound ?? choose(this.#poll());
     // Make sure that the remaining voters still have a live majority (R7).
-    if (bound === null && change?.voters?.kind === 'remove' && !this.#isPromisedWithout(change.voters.id)) return false;
+    if (
+      bound === null &&
+      change?.voters?.kind === 'remove' &&
+      !this.#isPromisedWithout(change.voters.id)
+    )
+      return false;
     this.#change = change;
     this.#phase = this.#change === null ? 'idle' : 'accepting';
     return true;
@@ -100,13 +115,19 @@ export class Attempt {
   }
 
   #isPromisedWithout(id: NodeId): boolean {
-    return this.#promises.size - Number(this.#promises.has(id)) >= majorityOf(this.#voters.length - 1);
+    return (
+      this.#promises.size - Number(this.#promises.has(id)) >= majorityOf(this.#voters.length - 1)
+    );
   }
 
   #boundValue(): Change | null {
     let bound: PromiseFrom['accepted'] = null;
     for (const { accepted } of this.#promises.values()) {
-      if (accepted !== null && (bound === null || compareBallots(accepted.ballot, bound.ballot) > 0)) bound = accepted;
+      if (
+        accepted !== null &&
+        (bound === null || compareBallots(accepted.ballot, bound.ballot) > 0)
+      )
+        bound = accepted;
     }
     return bound?.change ?? null;
   }
@@ -114,9 +135,13 @@ export class Attempt {
   #poll(): Poll {
     const promises = [...this.#promises.values()];
     const needed = majorityOf(this.#voters.length);
-    const reconfigDelaysOver = promises.filter((promise) => promise.reconfigDelayLeftMs <= 0).length;
+    const reconfigDelaysOver = promises.filter(
+      (promise) => promise.reconfigDelayLeftMs <= 0,
+    ).length;
     const leftMs = this.suspects.map((_, i) => {
-      const sorted = promises.map((promise) => promise.leftMs[i] ?? Number.POSITIVE_INFINITY).sort((a, b) => a - b);
+      const sorted = promises
+        .map((promise) => promise.leftMs[i] ?? Number.POSITIVE_INFINITY)
+        .sort((a, b) => a - b);
       return sorted[needed - 1] ?? Number.POSITIVE_INFINITY;
     });
     return { suspects: this.suspects, isReconfigDelayOver: reconfigDelaysOver >= needed, leftMs };

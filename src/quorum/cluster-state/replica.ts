@@ -4,7 +4,14 @@
 import { hashOfData } from '../../base/pure/hash.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
-import { type Change, type ClusterState, type EntryChange, featureLevelOf, isVoter, majorityOf } from '../cluster-state-types.ts';
+import {
+  type Change,
+  type ClusterState,
+  type EntryChange,
+  featureLevelOf,
+  isVoter,
+  majorityOf,
+} from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
 import { type Deltas, LIMITS } from '../message.ts';
 import type { NodeOptions } from '../options.ts';
@@ -43,7 +50,11 @@ export class Replica {
   #epochs: readonly Epoch[];
   readonly #deltas = new Map<number, Change>();
 
-  constructor({ clusterState }: Pick<NodeOptions, 'clusterState'>, self: LocalNode, now: MonotonicMs) {
+  constructor(
+    { clusterState }: Pick<NodeOptions, 'clusterState'>,
+    self: LocalNode,
+    now: MonotonicMs,
+  ) {
     this.#self = self;
     self.clusterState = clusterState;
     this.epochSince = now;
@@ -84,7 +95,9 @@ export class Replica {
   get epochs(): readonly Epoch[] {
     const next = this.#adopting;
     const [present] = this.#epochs;
-    return next !== null && next.epoch - 1 === present?.epoch ? [epochOf(next), present] : this.#epochs;
+    return next !== null && next.epoch - 1 === present?.epoch
+      ? [epochOf(next), present]
+      : this.#epochs;
   }
 
   /** R10: this agent neither accepts nor uses a higher feature level than it understands. `entries`: of a cluster state, or the one that a change writes. */
@@ -98,12 +111,17 @@ export class Replica {
   }
 
   receiveDeltas({ base, changes }: Deltas, step: Step): void {
-    for (const [i, change] of changes.entries()) this.#applyDecided(base + 1 + i, change, false, step);
+    for (const [i, change] of changes.entries())
+      this.#applyDecided(base + 1 + i, change, false, step);
   }
 
   /** Handles a complete newer cluster state, or the right one of this version. */
   receiveSnapshot(clusterState: ClusterState | null, step: Step): void {
-    if (clusterState === null || clusterState.version < (this.newest?.version ?? 0) + Number(!this.hasDiverged)) return;
+    if (
+      clusterState === null ||
+      clusterState.version < (this.newest?.version ?? 0) + Number(!this.hasDiverged)
+    )
+      return;
     if (!this.understands(clusterState.entries)) return step.refuse('newer-state');
     this.#adopt(clusterState, false, step);
   }
@@ -150,13 +168,21 @@ export class Replica {
 
   #use(clusterState: ClusterState, isOwn: boolean, step: Step): void {
     const before = this.#self.clusterState;
-    if (before !== null && clusterState.version < before.version + Number(!this.hasDiverged)) return;
+    if (before !== null && clusterState.version < before.version + Number(!this.hasDiverged))
+      return;
     if (before?.epoch !== clusterState.epoch) {
       // Acknowledgements of the previous epoch still count, but only if it directly precedes this one.
-      this.#epochs = before?.epoch === clusterState.epoch - 1 ? [epochOf(clusterState), epochOf(before)] : [epochOf(clusterState)];
+      this.#epochs =
+        before?.epoch === clusterState.epoch - 1
+          ? [epochOf(clusterState), epochOf(before)]
+          : [epochOf(clusterState)];
       this.epochSince = step.now;
     }
-    if (before !== null && hashOfData(before.failoverDelay) !== hashOfData(clusterState.failoverDelay)) this.failoverDelaySince = step.now;
+    if (
+      before !== null &&
+      hashOfData(before.failoverDelay) !== hashOfData(clusterState.failoverDelay)
+    )
+      this.failoverDelaySince = step.now;
     this.#self.clusterState = clusterState;
     this.adoptions.push({ clusterState, before, isOwn });
     this.hasDiverged = false;

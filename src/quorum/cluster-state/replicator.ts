@@ -26,7 +26,13 @@ export class ClusterStateReplicator {
   /** Since when another member has had a newer cluster state. */
   #behindSince: MonotonicMs | null = null;
 
-  constructor(self: LocalNode, members: ClusterMembers, replica: Replica, { gossipMs }: Timings, random: Random) {
+  constructor(
+    self: LocalNode,
+    members: ClusterMembers,
+    replica: Replica,
+    { gossipMs }: Timings,
+    random: Random,
+  ) {
     this.#self = self;
     this.#members = members;
     this.#replica = replica;
@@ -40,8 +46,12 @@ export class ClusterStateReplicator {
     if (!isOwn && !(isNewEpoch && this.#replica.isVoter)) return;
     const deltas = this.#replica.deltasAfter(clusterState.version - 1);
     if (deltas.changes.length === 0) return;
-    const voters = [...clusterState.voters, ...(before?.voters ?? [])].flatMap(({ id }) => this.#members.get(id) ?? []);
-    const to = new Set(isOwn ? [...voters, ...this.#members.some(RECEIVERS_MAX, this.#random)] : voters);
+    const voters = [...clusterState.voters, ...(before?.voters ?? [])].flatMap(
+      ({ id }) => this.#members.get(id) ?? [],
+    );
+    const to = new Set(
+      isOwn ? [...voters, ...this.#members.some(RECEIVERS_MAX, this.#random)] : voters,
+    );
     if (this.#members.own !== null) to.delete(this.#members.own);
     for (const member of to) member.changesSentAt = step.now;
     step.send(
@@ -54,7 +64,10 @@ export class ClusterStateReplicator {
   requestSync(target: Address, step: Step): void {
     const { clusterId, info } = this.#self;
     if (clusterId !== null)
-      step.request({ kind: 'sync', at: target }, { kind: 'sync', clusterId, address: info.address, stateHash: this.#replica.hash });
+      step.request(
+        { kind: 'sync', at: target },
+        { kind: 'sync', clusterId, address: info.address, stateHash: this.#replica.hash },
+      );
   }
 
   /**
@@ -66,7 +79,11 @@ export class ClusterStateReplicator {
     const { version: own, hash: ownHash, voterIds } = this.#replica;
     if (version !== own || hash === ownHash) return;
     const seen = voterIds.map((id) => this.#members.get(id)?.verified);
-    if (seen.filter((one) => one?.version === version && one.hash === hash).length < majorityOf(voterIds.length)) return;
+    if (
+      seen.filter((one) => one?.version === version && one.hash === hash).length <
+      majorityOf(voterIds.length)
+    )
+      return;
     this.#replica.hasDiverged = true;
     this.requestSync(voter.info.address, step);
   }
@@ -80,7 +97,9 @@ export class ClusterStateReplicator {
     member.stateVersion = Math.max(member.stateVersion, theirs);
     if (theirs < this.#replica.version) {
       // A cluster state that was decided in this step is sent to all at its end.
-      const wasJustSent = this.#replica.adoptions.length > 0 || now - member.changesSentAt < RESEND_AFTER * this.#gossipMs;
+      const wasJustSent =
+        this.#replica.adoptions.length > 0 ||
+        now - member.changesSentAt < RESEND_AFTER * this.#gossipMs;
       if (!this.#replica.isVoter || wasJustSent) return;
       member.changesSentAt = now;
       return step.send([member.info.address], this.#replica.deltasAfter(theirs));

@@ -38,12 +38,25 @@ export class HeartbeatResponder {
    * Handles a heartbeat, received directly or forwarded. Returns whether it asks for a change of the sessions. `from`: where the packet came
    * from, or null if it was forwarded. That is the current address of the member, also if the others do not know it yet. `againMs`: when this agent sends its next one.
    */
-  receiveHeartbeat(member: ClusterMember, heartbeat: Heartbeat, stamp: Stamp, from: Address | null, againMs: number, step: Step): boolean {
+  receiveHeartbeat(
+    member: ClusterMember,
+    heartbeat: Heartbeat,
+    stamp: Stamp,
+    from: Address | null,
+    againMs: number,
+    step: Step,
+  ): boolean {
     const { members, voteCheck, routes, renewRequests } = this.#deps;
     if (members.holds(member)) voteCheck.remember(member, heartbeat.writeCount);
     const hasNews = this.recordHeartbeat(member, heartbeat, stamp, step.now);
     const knowsRequests = renewRequests(member, heartbeat.requestsHash, step.now);
-    const ack = this.ack(member, heartbeat, stamp, { isDirect: from !== null, againMs, knowsRequests }, step.now);
+    const ack = this.ack(
+      member,
+      heartbeat,
+      stamp,
+      { isDirect: from !== null, againMs, knowsRequests },
+      step.now,
+    );
     if (ack !== null) routes.toMember(member.id, ack, step, from ?? member.info.address);
     return hasNews;
   }
@@ -79,16 +92,29 @@ export class HeartbeatResponder {
     const { id, incarnation, info } = member;
     // R6: another process has taken over the id of this member. Without answers, the member supports no leases, and its own expires.
     if (member.hasSession && !members.holds(member)) return null;
-    const acknowledged = vote.acknowledge({ id, incarnation, featureLevel: info.meta.featureLevel }, session, counter, now);
+    const acknowledged = vote.acknowledge(
+      { id, incarnation, featureLevel: info.meta.featureLevel },
+      session,
+      counter,
+      now,
+    );
     // R13: a process that waits for the previous session of its id cannot know how long that will take, so tell it.
     const last = member.hasSession ? null : sessionOf(replica.clusterState, id);
     const waitsMs = last === null ? vote.waitsMs(now) : vote.promisedForMs(last, now);
-    return acknowledged === null ? null : { kind: 'ack', ...acknowledged, ...about, waitsMs, stateHash: replica.hash };
+    return acknowledged === null
+      ? null
+      : { kind: 'ack', ...acknowledged, ...about, waitsMs, stateHash: replica.hash };
   }
 
   /** The acknowledgements of this voter may not arrive directly. */
   throughOthers(member: ClusterMember, heartbeat: Heartbeat, stamp: Stamp, step: Step): void {
-    const ack = this.ack(member, heartbeat, stamp, { isDirect: false, againMs: 0, knowsRequests: true }, step.now);
+    const ack = this.ack(
+      member,
+      heartbeat,
+      stamp,
+      { isDirect: false, againMs: 0, knowsRequests: true },
+      step.now,
+    );
     if (ack !== null) this.#deps.routes.aroundTo(member.id, ack, step);
   }
 }

@@ -25,7 +25,11 @@ export class Fence {
   /** R3: checks the lease. Called before any packet or timer is handled. */
   check(remainingMs: number, step: Step): void {
     if (this.#self.state.isQuorate && remainingMs <= 0)
-      this.begin('lease-lapsed', 'a majority of the voters has not acknowledged this agent in time', step);
+      this.begin(
+        'lease-lapsed',
+        'a majority of the voters has not acknowledged this agent in time',
+        step,
+      );
   }
 
   begin(reason: FenceReason, message: string, step: Step): void {

@@ -5,12 +5,19 @@ import { type ClusterState, extraWaitOf, majorityOf } from '../cluster-state-typ
 import type { ClusterComponents } from '../lifecycle/index.ts';
 import type { FailoverDelayView } from '../view.ts';
 
-export function failoverDelayOf(components: ClusterComponents, now: MonotonicMs, bootMs: number): FailoverDelayView | null {
+export function failoverDelayOf(
+  components: ClusterComponents,
+  now: MonotonicMs,
+  bootMs: number,
+): FailoverDelayView | null {
   const { self, replica, vote, heartbeats, nextChange, timings } = components;
   const { clusterState } = replica;
   if (clusterState === null) return null;
   const majorityMs = heartbeats.remainingMs(now, bootMs);
-  const leaseMs = self.state.isQuorate && self.session !== null ? Math.max(0, majorityMs + clusterState.failoverDelay.ms) : 0;
+  const leaseMs =
+    self.state.isQuorate && self.session !== null
+      ? Math.max(0, majorityMs + clusterState.failoverDelay.ms)
+      : 0;
   const isHeardByMajority = heartbeats.isHeardByMajority({ now, bootMs });
   const waitMs = majorityWaitMs(clusterState, components, now);
   return {
@@ -19,14 +26,22 @@ export function failoverDelayOf(components: ClusterComponents, now: MonotonicMs,
     failoverMs: timings.failMs + extraWaitOf(clusterState),
     leaseMs,
     isCutOff: leaseMs > 0 && majorityMs <= 0,
-    silent: clusterState.failoverDelay.longestMs > 0 && isHeardByMajority ? silentOf(clusterState, components, waitMs, now) : [],
-    reconfigDelayLeftMs: clusterState.voters.length === 1 ? 0 : Math.max(waitMs, vote.reconfigDelayLeftMs(now)),
+    silent:
+      clusterState.failoverDelay.longestMs > 0 && isHeardByMajority
+        ? silentOf(clusterState, components, waitMs, now)
+        : [],
+    reconfigDelayLeftMs:
+      clusterState.voters.length === 1 ? 0 : Math.max(waitMs, vote.reconfigDelayLeftMs(now)),
     recoversInMs: nextChange.waitsAfterRecoveryMs(now),
   };
 }
 
 /** For how long no majority ends a session or changes the voters. A voter that has restarted waits for longer than the others. */
-function majorityWaitMs(clusterState: ClusterState, { self, members, vote }: ClusterComponents, now: MonotonicMs): number {
+function majorityWaitMs(
+  clusterState: ClusterState,
+  { self, members, vote }: ClusterComponents,
+  now: MonotonicMs,
+): number {
   const waits = clusterState.voters.flatMap(({ id }) => {
     if (id === self.id) return vote.waitsMs(now);
     const voter = members.get(id);
@@ -45,7 +60,10 @@ function silentOf(
   return clusterState.sessions.flatMap(({ id, incarnation, name, end }) => {
     const member = members.ofIncarnation(incarnation);
     if (end !== null || (member !== undefined && !members.isOverdue(member, now))) return [];
-    const endsAt = Math.max(member?.freshAt ?? LONG_AGO, self.beganAt) + timings.failMs + extraWaitOf(clusterState);
+    const endsAt =
+      Math.max(member?.freshAt ?? LONG_AGO, self.beganAt) +
+      timings.failMs +
+      extraWaitOf(clusterState);
     return { name, endsInMs: id === self.id ? waitMs : Math.max(waitMs, endsAt - now) };
   });
 }

@@ -32,7 +32,13 @@ export type VoteVerdict =
   | 'disk-is-old'
   | 'too-few-answers';
 
-export function mayVote({ otherVoterCount, answers, isIdInUse, writesOnDisk, writesRemembered }: VoteFacts): VoteVerdict {
+export function mayVote({
+  otherVoterCount,
+  answers,
+  isIdInUse,
+  writesOnDisk,
+  writesRemembered,
+}: VoteFacts): VoteVerdict {
   if (isIdInUse) return 'id-in-use';
   if (writesRemembered > writesOnDisk) return 'disk-is-old';
 

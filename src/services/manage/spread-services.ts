@@ -20,7 +20,10 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
   const leastLoaded = (hosts: readonly string[]): string | undefined =>
     [...hosts]
       .sort()
-      .reduce<string | undefined>((best, host) => (best !== undefined && loadOf(best) <= loadOf(host) ? best : host), undefined);
+      .reduce<string | undefined>(
+        (best, host) => (best !== undefined && loadOf(best) <= loadOf(host) ? best : host),
+        undefined,
+      );
   // Services with a preferred host come first: they have no choice. So the plan for the others stays the same while services start.
   const isFree = (service: PlannedService): number => Number(preferredOf(service) === undefined);
   const sorted = [...services].sort((a, b) => isFree(a) - isFree(b) || (a.name < b.name ? -1 : 1));
@@ -42,6 +45,9 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
   return plan;
 }
 
-function preferredOf({ hosts, prefer }: Pick<PlannedService, 'hosts' | 'prefer'>): string | undefined {
+function preferredOf({
+  hosts,
+  prefer,
+}: Pick<PlannedService, 'hosts' | 'prefer'>): string | undefined {
   return prefer.find((host) => hosts.includes(host));
 }

@@ -8,10 +8,22 @@ import { spawnSync } from 'node:child_process';
 import { EXIT, Failure } from '../../cli/failure.ts';
 import { composeCheckOf } from '../systemd/compose.ts';
 
-const SETTINGS = ['User', 'Group', 'SupplementaryGroups', 'DynamicUser', 'WorkingDirectory', 'Environment', 'EnvironmentFiles'];
+const SETTINGS = [
+  'User',
+  'Group',
+  'SupplementaryGroups',
+  'DynamicUser',
+  'WorkingDirectory',
+  'Environment',
+  'EnvironmentFiles',
+];
 
 /** Throws a Failure if `command` is a `docker compose up` that `unit` would refuse to start. */
-export function tryCompose(command: string, unit: string, env: Readonly<Record<string, string>>): void {
+export function tryCompose(
+  command: string,
+  unit: string,
+  env: Readonly<Record<string, string>>,
+): void {
   const check = composeCheckOf(command);
   if (check === null) return;
   const shown = outputOf('systemctl', ['show', unit, `--property=${SETTINGS.join(',')}`]);
@@ -20,7 +32,11 @@ export function tryCompose(command: string, unit: string, env: Readonly<Record<s
     ...settings.map((line) => `--property=${asSetting(line)}`),
     ...Object.entries(env).map(([name, value]) => `--setenv=${name}=${value}`),
   ];
-  outputOf('systemd-run', ['--quiet', '--pipe', '--wait', '--collect', ...options, '/bin/sh'], check);
+  outputOf(
+    'systemd-run',
+    ['--quiet', '--pipe', '--wait', '--collect', ...options, '/bin/sh'],
+    check,
+  );
 }
 
 /** `systemctl show` prints these two differently from how a unit file spells them. */
@@ -38,5 +54,9 @@ function outputOf(program: string, args: readonly string[], input = ''): string 
   if (status === 0) return stdout;
   // The check is a quorate command too, so its message already has a prefix and a hint.
   const reason = error?.message ?? stderr.replace(/^quorate: |^ {2}\u2192 .*/gm, '').trim();
-  throw new Failure(EXIT.failure, `services add: ${reason}`, 'see the section on containers: quorate help services');
+  throw new Failure(
+    EXIT.failure,
+    `services add: ${reason}`,
+    'see the section on containers: quorate help services',
+  );
 }

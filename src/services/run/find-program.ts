@@ -13,11 +13,18 @@ export interface NoProgram {
 }
 
 export function findProgram(name: string, searchPath: string | undefined): FoundProgram {
-  if (name === '') return notFound('the command is empty', 'put it after two hyphens: quorate run --leader -- ./worker');
+  if (name === '')
+    return notFound(
+      'the command is empty',
+      'put it after two hyphens: quorate run --leader -- ./worker',
+    );
   if (name.includes('/')) {
     const found = judge(name);
     return found.kind === 'closed'
-      ? notExecutable(found.reason, `check the permissions of its directories: namei -l ${shellWord(name)}`)
+      ? notExecutable(
+          found.reason,
+          `check the permissions of its directories: namei -l ${shellWord(name)}`,
+        )
       : found;
   }
   let last: FoundProgram = notFound(
@@ -39,14 +46,21 @@ function judge(path: string): FoundProgram | { readonly kind: 'closed'; readonly
     if (!statSync(path).isFile()) return notExecutable(`${path} is no file`, 'name a program');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT' || code === 'ENOTDIR') return notFound(`there is no file ${path}`, `check: ls -l ${shellWord(dirname(path))}`);
-    return { kind: 'closed', reason: code === 'EACCES' ? `${path} is not executable` : `cannot check ${path}: ${code}` };
+    if (code === 'ENOENT' || code === 'ENOTDIR')
+      return notFound(`there is no file ${path}`, `check: ls -l ${shellWord(dirname(path))}`);
+    return {
+      kind: 'closed',
+      reason: code === 'EACCES' ? `${path} is not executable` : `cannot check ${path}: ${code}`,
+    };
   }
   try {
     accessSync(path, constants.X_OK);
     return { kind: 'found', path };
   } catch {
-    return notExecutable(`${path} is not executable`, `if it is a program: chmod +x ${shellWord(path)}`);
+    return notExecutable(
+      `${path} is not executable`,
+      `if it is a program: chmod +x ${shellWord(path)}`,
+    );
   }
 }
 

@@ -17,7 +17,9 @@ import type { Writable } from 'node:stream';
 import { Guard } from '../../client/deadline-guard.ts';
 import { KernelFence } from './kernel-fence.ts';
 
-export type ChildEnd = { readonly kind: 'exit'; readonly code: number } | { readonly kind: 'signal'; readonly signal: NodeJS.Signals };
+export type ChildEnd =
+  | { readonly kind: 'exit'; readonly code: number }
+  | { readonly kind: 'signal'; readonly signal: NodeJS.Signals };
 
 export interface ChildGroup {
   /** Sends a signal to all processes. */
@@ -50,7 +52,10 @@ export interface ChildHooks {
   readonly onUnhealthy: (reason: string) => void;
 }
 
-export type StartChild = (env: Readonly<Record<string, string | undefined>>, hooks: ChildHooks) => ChildGroup;
+export type StartChild = (
+  env: Readonly<Record<string, string | undefined>>,
+  hooks: ChildHooks,
+) => ChildGroup;
 
 /** The features of this host. */
 export interface HostFeatures {
@@ -61,12 +66,18 @@ export interface HostFeatures {
 }
 
 export function findHostFeatures(): HostFeatures {
-  return { deathSignalTool: findDeathSignalTool(), cgroup: findCgroup(), kernelFence: new KernelFence() };
+  return {
+    deathSignalTool: findDeathSignalTool(),
+    cgroup: findCgroup(),
+    kernelFence: new KernelFence(),
+  };
 }
 
 /** Finds `setpriv`, which makes the kernel kill the command when `run` dies. Null if it is missing or too old. */
 function findDeathSignalTool(): string | null {
-  const { status, error } = spawnSync('setpriv', ['--pdeathsig', 'KILL', 'true'], { stdio: 'ignore' });
+  const { status, error } = spawnSync('setpriv', ['--pdeathsig', 'KILL', 'true'], {
+    stdio: 'ignore',
+  });
   return error === undefined && status === 0 ? 'setpriv' : null;
 }
 
@@ -74,10 +85,14 @@ function findDeathSignalTool(): string | null {
 function findCgroup(): string | null {
   try {
     const [, root = '', mountedAt = ''] =
-      /^\S+ \S+ \S+ (\S+) (\S+) .* - cgroup2 /m.exec(readFileSync('/proc/self/mountinfo', 'utf8')) ?? [];
+      /^\S+ \S+ \S+ (\S+) (\S+) .* - cgroup2 /m.exec(
+        readFileSync('/proc/self/mountinfo', 'utf8'),
+      ) ?? [];
     const [, path = ''] = /^0::(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8')) ?? [];
     const own = join(mountedAt, relative(root, path));
-    const { status } = spawnSync('/bin/sh', ['-c', TRIAL, own, newCgroup(own)], { stdio: 'ignore' });
+    const { status } = spawnSync('/bin/sh', ['-c', TRIAL, own, newCgroup(own)], {
+      stdio: 'ignore',
+    });
     return status === 0 ? own : null;
   } catch {
     return null;
@@ -114,22 +129,38 @@ for pause in 0 0 0 0 0 1 1 1 1 1; do
   [ $pause = 0 ] || sleep $pause
 done`;
 
-export function childStarter(program: string, args: readonly string[], features: HostFeatures): StartChild {
+export function childStarter(
+  program: string,
+  args: readonly string[],
+  features: HostFeatures,
+): StartChild {
   const { deathSignalTool, cgroup, kernelFence } = features;
   const tie = deathSignalTool === null ? [] : [deathSignalTool, '--pdeathsig', 'KILL', '--'];
   return (env, hooks) => {
-    const words = [...tie, '/bin/sh', '-c', GATE, String(process.pid), ...oddlyNamed(env), program, ...args];
+    const words = [
+      ...tie,
+      '/bin/sh',
+      '-c',
+      GATE,
+      String(process.pid),
+      ...oddlyNamed(env),
+      program,
+      ...args,
+    ];
     return new Group(words, env, cgroup === null ? null : newCgroup(cgroup), kernelFence, hooks);
   };
 }
 
 /** Some shells drop variables whose names are invalid in a shell, such as `spring.profile`. `env` sets them again. */
 function oddlyNamed(env: Readonly<Record<string, string | undefined>>): string[] {
-  const odd = Object.entries(env).filter(([name, value]) => value !== undefined && !/^[A-Za-z_]\w*$/.test(name));
+  const odd = Object.entries(env).filter(
+    ([name, value]) => value !== undefined && !/^[A-Za-z_]\w*$/.test(name),
+  );
   return odd.length === 0 ? [] : ['env', ...odd.map(([name, value]) => `${name}=${value}`)];
 }
 
-const STOOD_STILL = 'this `quorate run` was paused: it or the machine was stopped, or had no CPU time';
+const STOOD_STILL =
+  'this `quorate run` was paused: it or the machine was stopped, or had no CPU time';
 
 class Group implements ChildGroup {
   readonly #cgroup: string | null;
@@ -151,17 +182,26 @@ class Group implements ChildGroup {
     this.#hooks = hooks;
     try {
       // `detached` calls setsid, so Ctrl-C in a terminal only reaches the supervisor, which forwards it.
-      this.#child = spawn(file, args, { stdio: ['inherit', 'inherit', 'inherit', 'pipe'], detached: true, env });
+      this.#child = spawn(file, args, {
+        stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
+        detached: true,
+        env,
+      });
       this.#child.once('error', (error) => hooks.onFailure(error.message));
       this.#child.once('exit', (code, signal) => {
         // The message of the guard may be read a moment later.
         setImmediate(() => {
           if (signal === 'SIGKILL' && this.#isGuardKilling) hooks.onUnguarded(STOOD_STILL);
-          hooks.onEnd(signal === null ? { kind: 'exit', code: code ?? 0 } : { kind: 'signal', signal });
+          hooks.onEnd(
+            signal === null ? { kind: 'exit', code: code ?? 0 } : { kind: 'signal', signal },
+          );
         });
       });
       const { pid } = this.#child;
-      if (pid !== undefined) void this.#openGate(pid, this.#child.stdio[3] as Writable).catch(({ message }) => hooks.onFailure(message));
+      if (pid !== undefined)
+        void this.#openGate(pid, this.#child.stdio[3] as Writable).catch(({ message }) =>
+          hooks.onFailure(message),
+        );
     } catch (error) {
       this.release();
       throw error;
@@ -291,7 +331,9 @@ function readProcess(pid: string): Seen[] {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
     // `pid (name) state ppid pgrp session …`: a name can contain any character, so parse only what follows the last parenthesis.
     const [state, , group, session] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-    return [{ group: Number(group), session: Number(session), isDead: state === 'Z' || state === 'X' }];
+    return [
+      { group: Number(group), session: Number(session), isDead: state === 'Z' || state === 'X' },
+    ];
   } catch {
     return [];
   }

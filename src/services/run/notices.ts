@@ -40,9 +40,13 @@ export class Notices {
     this.lastHint = isFailure ? reason.hint : null;
     this.discard();
     const print = (): void => {
-      const hint = isFailure ? `  → ${escapeText(suggested(this.#line, reason.hint))}\n` : this.#advice;
+      const hint = isFailure
+        ? `  → ${escapeText(suggested(this.#line, reason.hint))}\n`
+        : this.#advice;
       if (!isFailure) this.#advice = '';
-      this.#io.err.write(`quorate: waiting: ${words.split('\n').map(escapeText).join('\n')}\n${hint}`);
+      this.#io.err.write(
+        `quorate: waiting: ${words.split('\n').map(escapeText).join('\n')}\n${hint}`,
+      );
     };
     if (isBrief) this.#timer = setTimeout(print, DECIDED_WITHIN_MS);
     else print();

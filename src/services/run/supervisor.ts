@@ -21,7 +21,11 @@ export interface GrantedLease {
 
 export type RunResult =
   | { readonly kind: 'ended'; readonly end: ChildEnd }
-  | { readonly kind: 'stopped'; readonly cause: 'lease' | 'check' | 'operator'; readonly reason: string }
+  | {
+      readonly kind: 'stopped';
+      readonly cause: 'lease' | 'check' | 'operator';
+      readonly reason: string;
+    }
   | { readonly kind: 'not-started'; readonly reason: string }
   /** Another host has the lock, and `--if-free` does not wait. */
   | { readonly kind: 'taken' }
@@ -49,7 +53,12 @@ export interface SupervisorDependencies {
 }
 
 /** Signals that ask a program to end. */
-export const ENDING: ReadonlySet<NodeJS.Signals> = new Set(['SIGINT', 'SIGTERM', 'SIGHUP', 'SIGQUIT']);
+export const ENDING: ReadonlySet<NodeJS.Signals> = new Set([
+  'SIGINT',
+  'SIGTERM',
+  'SIGHUP',
+  'SIGQUIT',
+]);
 
 type Phase = 'waiting' | 'running' | 'stopping' | 'over';
 
@@ -111,7 +120,8 @@ export class Supervisor {
     this.#silence = null;
     this.#deadline.extend(sentAt, line.remainingMs);
     if (this.#phase === 'waiting') this.#start(line);
-    if (line.mustEnd !== undefined) this.#stop({ kind: 'stopped', cause: 'lease', reason: line.mustEnd });
+    if (line.mustEnd !== undefined)
+      this.#stop({ kind: 'stopped', cause: 'lease', reason: line.mustEnd });
     this.#poll();
   }
 
@@ -175,9 +185,18 @@ export class Supervisor {
     };
     const onFailure = (reason: string): void => this.#finish({ kind: 'not-started', reason });
     const onUnguarded = (reason: string): void => this.lost(reason);
-    const onUnhealthy = (reason: string): void => this.#stop({ kind: 'stopped', cause: 'check', reason });
+    const onUnhealthy = (reason: string): void =>
+      this.#stop({ kind: 'stopped', cause: 'check', reason });
     try {
-      this.#group = this.#deps.start(line, { killInMs, leaseMs, takeoverInMs, onEnd, onFailure, onUnguarded, onUnhealthy });
+      this.#group = this.#deps.start(line, {
+        killInMs,
+        leaseMs,
+        takeoverInMs,
+        onEnd,
+        onFailure,
+        onUnguarded,
+        onUnhealthy,
+      });
     } catch (thrown) {
       // `spawn` reports some errors by an exception, and others by an event.
       onFailure(thrown instanceof Error ? thrown.message : String(thrown));
@@ -188,7 +207,9 @@ export class Supervisor {
     this.#cancelTimer();
     if (this.#phase === 'waiting' || this.#phase === 'over') return;
     if (this.#end !== null && this.#group?.isGone() === true) {
-      this.#finish(this.#stopped === null || this.#isToEnd ? { kind: 'ended', end: this.#end } : this.#stopped);
+      this.#finish(
+        this.#stopped === null || this.#isToEnd ? { kind: 'ended', end: this.#end } : this.#stopped,
+      );
       return;
     }
     this.#group?.prolong();
@@ -198,7 +219,8 @@ export class Supervisor {
       this.#polledAt = momentOf(this.#deps.clocks);
       if (this.#endedAt !== null) {
         // Kill the processes that the command has left behind.
-        if (leftMs <= 0 || elapsedMs(this.#endedAt, this.#deps.clocks) >= LINGER_MS) this.#group?.signal('SIGKILL');
+        if (leftMs <= 0 || elapsedMs(this.#endedAt, this.#deps.clocks) >= LINGER_MS)
+          this.#group?.signal('SIGKILL');
         this.#armReaping();
       } else if (leftMs <= 0) this.lost(this.#silence ?? outdated(unseenMs));
       else this.#arm(Math.min(leftMs, this.#deps.pollIntervalMs ?? POLL_INTERVAL_MS));

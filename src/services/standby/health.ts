@@ -59,7 +59,9 @@ export class Health {
     const silentMs = typeof ttl === 'number' ? 1000 * ttl : SILENT_MS;
     const running = members.filter(
       ({ state, value, ageMs }) =>
-        (state === 'alive' || state === 'suspect') && (ageMs ?? 0) <= silentMs && objectIn(value).state === 'running',
+        (state === 'alive' || state === 'suspect') &&
+        (ageMs ?? 0) <= silentMs &&
+        objectIn(value).state === 'running',
     );
     this.#isPaused = pause === true;
     this.#isStrict = synchronous_mode_strict === true && Boolean(synchronous_mode);
@@ -68,9 +70,15 @@ export class Health {
       .filter((name) => NAME_PATTERN.test(name) && !running.some(({ host }) => host === name))
       .slice(0, NAMES_MAX);
     this.#trackCondition('leaderless', leader === null && isCreated);
-    this.#trackCondition('detached', leader !== null && leader.host !== this.#host && this.#postgres?.isFollowing === false);
+    this.#trackCondition(
+      'detached',
+      leader !== null && leader.host !== this.#host && this.#postgres?.isFollowing === false,
+    );
     this.#trackCondition('unset', isCreated && keys.config === undefined);
-    this.#trackCondition('alone', others.length > 0 && !running.some(({ host }) => host !== this.#host));
+    this.#trackCondition(
+      'alone',
+      others.length > 0 && !running.some(({ host }) => host !== this.#host),
+    );
     // Without synchronous replication, Patroni does not write the key `sync`.
     this.#trackCondition('unsynced', sync.leader === this.#host && !sync.sync_standby);
   }
@@ -86,7 +94,8 @@ export class Health {
     if (isLeading) {
       if (postgres === null) return { ...calm, state: 'running' };
       const { isRunning, isPrimary, state } = postgres;
-      if (!isRunning || !isPrimary) return { ...calm, state: 'starting', reason: `its PostgreSQL is ${state}` };
+      if (!isRunning || !isPrimary)
+        return { ...calm, state: 'starting', reason: `its PostgreSQL is ${state}` };
       return { ...calm, state: 'running', warning: calm.warning || this.#whyAlone() };
     }
     this.#trackCondition('obstacle', obstacle !== '');
@@ -95,22 +104,35 @@ export class Health {
     if (postgres === null) return { ...calm, state: 'waiting' };
     if (this.#lasts('down')) {
       const next = this.#isPaused ? PAUSED : 'See why: journalctl -u patroni';
-      return { ...calm, state: 'invalid', reason: `its PostgreSQL does not follow: it is ${postgres.state}. ${next}` };
+      return {
+        ...calm,
+        state: 'invalid',
+        reason: `its PostgreSQL does not follow: it is ${postgres.state}. ${next}`,
+      };
     }
-    if (this.#lasts('detached', DETACHED_MS)) return { ...calm, state: 'invalid', reason: DETACHED };
+    if (this.#lasts('detached', DETACHED_MS))
+      return { ...calm, state: 'invalid', reason: DETACHED };
     if (!this.#lasts('leaderless')) return { ...calm, state: 'waiting' };
     const reason = `no host accepts writes. ${this.#wayOut()}`;
-    const time = new Date(Date.now() - this.#nowMs() + this.#since.get('leaderless')!).toISOString();
+    const time = new Date(
+      Date.now() - this.#nowMs() + this.#since.get('leaderless')!,
+    ).toISOString();
     return { ...calm, state: 'pausing', reason, lastFailure: { time, reason, output: [] } };
   }
 
   /** Why no other host could take over, or an empty text. */
   #whyAlone(): string {
-    if (this.#isPaused) return 'Patroni is paused, so no other host takes over until: patronictl resume';
-    if (this.#lasts('unset')) return 'its settings are missing, so no other host takes over. See why: journalctl -u patroni';
-    const result = this.#isStrict ? 'all commits wait (synchronous_mode_strict)' : 'no other host could take over';
+    if (this.#isPaused)
+      return 'Patroni is paused, so no other host takes over until: patronictl resume';
+    if (this.#lasts('unset'))
+      return 'its settings are missing, so no other host takes over. See why: journalctl -u patroni';
+    const result = this.#isStrict
+      ? 'all commits wait (synchronous_mode_strict)'
+      : 'no other host could take over';
     if (this.#lasts('alone', ALONE_MS)) return `no copy runs, so ${result}`;
-    return this.#lasts('unsynced') ? 'no copy is synchronous, so no other host could take over' : '';
+    return this.#lasts('unsynced')
+      ? 'no copy is synchronous, so no other host could take over'
+      : '';
   }
 
   #wayOut(): string {

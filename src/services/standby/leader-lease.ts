@@ -51,7 +51,12 @@ export class LeaderLease {
   /** `resumed`: the lease client of an earlier supervisor. `leadMs`: the unit has to lead within this time. */
   constructor(
     file: ServiceFile,
-    { manager, kernelFence, withAgent, log }: Pick<ServiceDependencies, 'manager' | 'kernelFence' | 'withAgent' | 'log'>,
+    {
+      manager,
+      kernelFence,
+      withAgent,
+      log,
+    }: Pick<ServiceDependencies, 'manager' | 'kernelFence' | 'withAgent' | 'log'>,
     resumed: string | null,
     leadMs: number,
     warn: (reason: string) => void,
@@ -75,9 +80,14 @@ export class LeaderLease {
       orReboot,
       pollIntervalMs: POLL_INTERVAL_MS,
       probeSignal: (_, tell) => tell(false),
-      onStuck: () => log(`${name}: a killed process lives on, so this host cannot continue. It may wait for a disk`),
+      onStuck: () =>
+        log(
+          `${name}: a killed process lives on, so this host cannot continue. It may wait for a disk`,
+        ),
       start: (held, hooks) => {
-        log(`${name}: this host ${resumed === null ? 'leads' : 'still leads'}, with token ${held.token}`);
+        log(
+          `${name}: this host ${resumed === null ? 'leads' : 'still leads'}, with token ${held.token}`,
+        );
         // The database is more important than its address: a failure is reported, but ends nothing.
         const start = addressedStarter(
           (_, { isReady }) => {
@@ -98,7 +108,10 @@ export class LeaderLease {
       },
       onResult: (result) => {
         if (result.kind === 'stopped') log(`${name}: this host no longer leads: ${result.reason}`);
-        this.#decide({ problem: 'refused', reason: 'reason' in result ? result.reason : 'it was given back' });
+        this.#decide({
+          problem: 'refused',
+          reason: 'reason' in result ? result.reason : 'it was given back',
+        });
         void this.#end(result, resumed !== null).then(() => onResult(result));
       },
     });
@@ -126,10 +139,17 @@ export class LeaderLease {
         if (!mayFollow) this.#giveUp(notHeld(reason, line));
       },
     });
-    this.#link.run().catch((error: Error) => this.#giveUp({ problem: 'refused', reason: error.message }));
+    this.#link
+      .run()
+      .catch((error: Error) => this.#giveUp({ problem: 'refused', reason: error.message }));
     // A resumed lease needs no timeout: it ends with the deadline of its lease unit.
     if (resumed === null)
-      after(DECIDED_MS, () => this.#giveUp({ problem: 'not-confirmed', reason: `${name} did not get ready to lead here in time` }));
+      after(DECIDED_MS, () =>
+        this.#giveUp({
+          problem: 'not-confirmed',
+          reason: `${name} did not get ready to lead here in time`,
+        }),
+      );
   }
 
   async #end(result: RunResult, isResumed: boolean): Promise<void> {
@@ -140,7 +160,9 @@ export class LeaderLease {
     rmSync(clientFile(name), { force: true });
     const dropped = this.#primary === null ? dropLease(name) : this.#primary.dropLease();
     // A host that did not lead lets the others go first.
-    await this.#link.ended(!this.#isConfirmed || (result.kind === 'stopped' && result.cause === 'check'));
+    await this.#link.ended(
+      !this.#isConfirmed || (result.kind === 'stopped' && result.cause === 'check'),
+    );
     await dropped;
   }
 
@@ -212,7 +234,10 @@ export function clientFile(name: string): string {
 function notHeld(reason: string | Failure, line: LeaseNotHeldJson | null): NotHeld {
   if (reason instanceof Failure) return { problem: 'not-quorate', reason: reason.message };
   const { cause } = line ?? {};
-  return { problem: cause === 'taken' ? 'taken' : cause === undefined ? 'not-quorate' : 'refused', reason };
+  return {
+    problem: cause === 'taken' ? 'taken' : cause === undefined ? 'not-quorate' : 'refused',
+    reason,
+  };
 }
 
 function inodeOf(path: string): number | undefined {
@@ -269,7 +294,8 @@ class Primary implements ChildGroup {
   ensureCgroupFenced(): Promise<void> | null {
     if (this.#covering !== null) return this.#covering;
     // After the lead, a new cgroup belongs to a standby.
-    if (this.#phase === 'killed' || this.#phase === 'given-back' || this.#hooks.leaseMs() <= 0) return null;
+    if (this.#phase === 'killed' || this.#phase === 'given-back' || this.#hooks.leaseMs() <= 0)
+      return null;
     const inode = inodeOf(this.#cgroup);
     return inode === undefined || inode === this.#inode ? null : this.#cover(inode);
   }
@@ -297,7 +323,9 @@ class Primary implements ChildGroup {
     if (forMs === null || this.#phase !== 'leading') return;
     this.#timer = setTimeout(() => {
       this.#phase = 'hanging';
-      this.#hooks.onUnhealthy(`${this.#file.unit} has not said for ${Math.round(forMs / 1000)} s that it leads`);
+      this.#hooks.onUnhealthy(
+        `${this.#file.unit} has not said for ${Math.round(forMs / 1000)} s that it leads`,
+      );
     }, forMs);
   }
 
@@ -320,7 +348,10 @@ class Primary implements ChildGroup {
   async #succeeds(text: string): Promise<boolean> {
     const env = { [SLICE_VARIABLE]: this.#slice.name };
     const { ended, kill } = this.#account.startCheck({ kind: 'shell', text }, CHECK_MS, env);
-    return Promise.race([ended.then((failure) => failure === null), pause(CHECK_MS, false)]).finally(kill);
+    return Promise.race([
+      ended.then((failure) => failure === null),
+      pause(CHECK_MS, false),
+    ]).finally(kill);
   }
 
   /** A request to end is part of the next answer to the unit, which then hands over without losing data. */

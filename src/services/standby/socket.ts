@@ -18,7 +18,11 @@ export interface StandbyAnswer {
 }
 
 /** `body`: a JSON object. Throws an HttpError. */
-export type Answerer = (method: string, path: string, body: Readonly<Record<string, unknown>>) => Promise<StandbyAnswer>;
+export type Answerer = (
+  method: string,
+  path: string,
+  body: Readonly<Record<string, unknown>>,
+) => Promise<StandbyAnswer>;
 
 /** Patroni needs two or three. Each one can keep this process busy for 60 ms with the requests of a single packet. */
 const CONNECTIONS_MAX = 8;
@@ -43,9 +47,12 @@ export class StandbySocket {
   constructor(service: string, answer: Answerer) {
     this.path = join(STANDBY_DIR, `${service}.sock`);
     this.#answer = answer;
-    this.#server = createServer({ headersTimeout: 2000, requestTimeout: 5000, requireHostHeader: false }, (request, response) => {
-      void this.#onRequest(request, response);
-    });
+    this.#server = createServer(
+      { headersTimeout: 2000, requestTimeout: 5000, requireHostHeader: false },
+      (request, response) => {
+        void this.#onRequest(request, response);
+      },
+    );
     this.#server.maxConnections = CONNECTIONS_MAX;
   }
 
@@ -61,7 +68,9 @@ export class StandbySocket {
       throw error;
     }
     return new Promise((resolve) => {
-      execFile('chown', ['--', user, this.path], (error, _, stderr) => resolve(error === null ? null : stderr.trim() || error.message));
+      execFile('chown', ['--', user, this.path], (error, _, stderr) =>
+        resolve(error === null ? null : stderr.trim() || error.message),
+      );
     });
   }
 
@@ -97,7 +106,12 @@ export class StandbySocket {
 /** This process also supervises other services, so a request must not end it. */
 function expected(error: unknown): HttpError | OperationalError {
   if (error instanceof HttpError || error instanceof OperationalError) return error;
-  return new HttpError(500, 'internal-error', `internal error: ${String(error)}`, 'please report this');
+  return new HttpError(
+    500,
+    'internal-error',
+    `internal error: ${String(error)}`,
+    'please report this',
+  );
 }
 
 /** Allows some requests at once, and then one after each interval. */
@@ -124,13 +138,25 @@ async function readBody(request: IncomingMessage): Promise<Readonly<Record<strin
   for await (const piece of request) {
     bytes += piece.length;
     if (bytes > BODY_BYTES_MAX)
-      throw new HttpError(413, 'body-too-large', `the body is larger than ${BODY_BYTES_MAX} bytes`, 'send less', { Connection: 'close' });
+      throw new HttpError(
+        413,
+        'body-too-large',
+        `the body is larger than ${BODY_BYTES_MAX} bytes`,
+        'send less',
+        { Connection: 'close' },
+      );
     pieces.push(piece);
   }
   const text = Buffer.concat(pieces).toString();
   try {
     const parsed: unknown = text === '' ? {} : JSON.parse(text);
-    if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed)) return parsed as Readonly<Record<string, unknown>>;
+    if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed))
+      return parsed as Readonly<Record<string, unknown>>;
   } catch {}
-  throw new HttpError(400, 'invalid-body', 'the body is not a JSON object', 'for example: {"value":"text"}');
+  throw new HttpError(
+    400,
+    'invalid-body',
+    'the body is not a JSON object',
+    'for example: {"value":"text"}',
+  );
 }

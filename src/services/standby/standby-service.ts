@@ -53,7 +53,9 @@ export class StandbyService implements SupervisedService {
     this.#deps = deps;
     this.#slice = new Slice(deps.file.name);
     this.#health = new Health(deps.node, () => performance.now());
-    this.#socket = new StandbySocket(deps.file.name, (method, path, body) => this.#answer(method, path, body));
+    this.#socket = new StandbySocket(deps.file.name, (method, path, body) =>
+      this.#answer(method, path, body),
+    );
   }
 
   get file(): ServiceFile {
@@ -125,7 +127,10 @@ export class StandbyService implements SupervisedService {
     const ofUnit = this.#health.status(this.isRunning, this.#obstacle() ?? '');
     // Clients may also use the address of the host, so it continues to lead.
     const unreachable = ofUnit.state === 'running' ? linkProblem(this.file.addresses) : null;
-    const shown = unreachable === null ? ofUnit : { ...ofUnit, warning: `${unreachable}. To move it: quorate move ${this.file.name} HOST` };
+    const shown =
+      unreachable === null
+        ? ofUnit
+        : { ...ofUnit, warning: `${unreachable}. To move it: quorate move ${this.file.name} HOST` };
     if (JSON.stringify(shown) === JSON.stringify(this.#healthStatus)) return;
     if (shown.state !== this.#healthStatus.state) this.#sinceMs = performance.now();
     this.#healthStatus = shown;
@@ -138,29 +143,39 @@ export class StandbyService implements SupervisedService {
    */
   async #endPause(): Promise<void> {
     const lead = this.#lead;
-    if (lead?.needsNoSign !== true || performance.now() - this.#lastRequestAtMs <= SILENT_MS) return;
+    if (lead?.needsNoSign !== true || performance.now() - this.#lastRequestAtMs <= SILENT_MS)
+      return;
     const state = await this.#state().catch(() => null);
     // Patroni may have returned in the meantime.
     const isSilent = performance.now() - this.#lastRequestAtMs > SILENT_MS;
-    if (isSilent && state?.keys.config !== undefined && !this.#health.isPaused) lead.keepAlive(LEAD_MS.min);
+    if (isSilent && state?.keys.config !== undefined && !this.#health.isPaused)
+      lead.keepAlive(LEAD_MS.min);
   }
 
   /** Why this host must not lead, or null. */
   #obstacle(): string | null {
     const { unit } = this.file;
     // PostgreSQL can survive a restart of Patroni, and then stays where it was started.
-    const isOutside = readText(join(CGROUPS, 'system.slice', unit!, 'cgroup.events')).includes('populated 1');
-    if (isOutside) return `${unit} has processes outside of ${this.#slice.name}, where nothing would end them: systemctl restart ${unit}`;
+    const isOutside = readText(join(CGROUPS, 'system.slice', unit!, 'cgroup.events')).includes(
+      'populated 1',
+    );
+    if (isOutside)
+      return `${unit} has processes outside of ${this.#slice.name}, where nothing would end them: systemctl restart ${unit}`;
     if (!this.#slice.hasProcesses) return `${unit} does not run: systemctl status ${unit}`;
     const isSilent = performance.now() - this.#lastRequestAtMs > SILENT_MS;
-    return isSilent ? `${unit} does not ask whether it may lead. See why: journalctl -u ${unit}` : null;
+    return isSilent
+      ? `${unit} does not ask whether it may lead. See why: journalctl -u ${unit}`
+      : null;
   }
 
   #begin(resumed: string | null): LeaderLease {
-    const lead = new LeaderLease(this.file, this.#deps, resumed, this.#leadMs, (reason) => this.#warn(reason));
+    const lead = new LeaderLease(this.file, this.#deps, resumed, this.#leadMs, (reason) =>
+      this.#warn(reason),
+    );
     this.#lead = lead;
     void lead.result.then((result) => {
-      if (result.kind === 'stopped' && result.cause === 'check') this.#leadMs = Math.min(2 * this.#leadMs, LEAD_MS.max);
+      if (result.kind === 'stopped' && result.cause === 'check')
+        this.#leadMs = Math.min(2 * this.#leadMs, LEAD_MS.max);
       this.#lead = null;
       this.#warning = '';
       this.#refresh();
@@ -181,7 +196,8 @@ export class StandbyService implements SupervisedService {
     await this.#lead?.ensureUnitFenced();
     const { name } = this.file;
     const [, key] = /^\/keys\/([a-z]+)$/.exec(path) ?? [];
-    if (method === 'PUT' && key !== undefined) return this.#requestAgent('POST', '/v1/standby/write', { ...body, name, key });
+    if (method === 'PUT' && key !== undefined)
+      return this.#requestAgent('POST', '/v1/standby/write', { ...body, name, key });
     switch (`${method} ${path}`) {
       case 'GET /state':
         return json({ ...(await this.#state()), lease: this.#lease() });
@@ -200,26 +216,44 @@ export class StandbyService implements SupervisedService {
         await this.#lead?.result;
         return json({ done: true });
       default:
-        throw new HttpError(404, 'no-such-route', `there is no ${method} ${path}`, 'see: quorate help services');
+        throw new HttpError(
+          404,
+          'no-such-route',
+          `there is no ${method} ${path}`,
+          'see: quorate help services',
+        );
     }
   }
 
   #lease(): { readonly remainingMs: number; readonly mustEnd: string | null } | null {
     const lead = this.#lead;
-    return lead === null || lead.remainingMs === 0 ? null : { remainingMs: lead.remainingMs, mustEnd: lead.mustEnd };
+    return lead === null || lead.remainingMs === 0
+      ? null
+      : { remainingMs: lead.remainingMs, mustEnd: lead.mustEnd };
   }
 
   #mustLead(): LeaderLease {
     if (this.#lead !== null && this.#lead.remainingMs > 0) return this.#lead;
-    throw new HttpError(409, 'not-leader', `this host does not hold the lock ${this.file.name}`, 'see which host does: GET /state');
+    throw new HttpError(
+      409,
+      'not-leader',
+      `this host does not hold the lock ${this.file.name}`,
+      'see which host does: GET /state',
+    );
   }
 
   /** Gets the lock now, or throws an HttpError. */
   async #acquire({ if: versions = {} }: Body): Promise<StandbyJson> {
     const expected = Object.entries(Object(versions));
     if (!expected.every(([, version]) => Number.isSafeInteger(version)))
-      throw new HttpError(400, 'invalid-body', '`if` has a wrong value', 'for example: {"if":{"sync":812}}, or 0 if there is no such key');
-    if (this.#closing.signal.aborted) throw problemOf({ problem: 'refused', reason: this.#closing.signal.reason });
+      throw new HttpError(
+        400,
+        'invalid-body',
+        '`if` has a wrong value',
+        'for example: {"if":{"sync":812}}, or 0 if there is no such key',
+      );
+    if (this.#closing.signal.aborted)
+      throw problemOf({ problem: 'refused', reason: this.#closing.signal.reason });
     const obstacle = this.#lead === null ? this.#obstacle() : null;
     if (obstacle !== null) throw problemOf({ problem: 'refused', reason: obstacle });
     const earlier = this.#lead;
@@ -229,7 +263,9 @@ export class StandbyService implements SupervisedService {
       if (why !== null) throw problemOf(why);
       const state = await this.#state();
       // The unit has decided with these values. Another host may have led and changed them since.
-      const changed = expected.find(([key, version]) => (state.keys[key]?.version ?? 0) !== version);
+      const changed = expected.find(
+        ([key, version]) => (state.keys[key]?.version ?? 0) !== version,
+      );
       if (changed !== undefined && !lead.isConfirmed)
         throw new HttpError(
           409,
@@ -237,7 +273,11 @@ export class StandbyService implements SupervisedService {
           `another host has changed '${changed[0]}' in the meantime`,
           'read GET /state, and decide again',
         );
-      if (!lead.confirm()) throw problemOf({ problem: 'refused', reason: 'the last lease of this host ends at this moment' });
+      if (!lead.confirm())
+        throw problemOf({
+          problem: 'refused',
+          reason: 'the last lease of this host ends at this moment',
+        });
       this.#refresh();
       return state;
     } finally {
@@ -256,7 +296,9 @@ export class StandbyService implements SupervisedService {
       this.#health.see(state);
       return state;
     }
-    const { code, detail, hint } = type.includes('json') ? JSON.parse(body) : { code: 'invalid', detail: body, hint: '' };
+    const { code, detail, hint } = type.includes('json')
+      ? JSON.parse(body)
+      : { code: 'invalid', detail: body, hint: '' };
     throw new HttpError(status, code, detail, hint);
   }
 
@@ -278,8 +320,14 @@ export class StandbyService implements SupervisedService {
 
 /** The time until the next sign of life of the unit is due. Null: never. */
 function signIn({ forMs }: Body): number | null {
-  if (forMs === null || (typeof forMs === 'number' && forMs >= FOR_MS.min && forMs <= FOR_MS.max)) return forMs;
-  throw new HttpError(400, 'invalid-body', `forMs is not a number from ${FOR_MS.min} to ${FOR_MS.max}`, 'for example: {"forMs":20000}');
+  if (forMs === null || (typeof forMs === 'number' && forMs >= FOR_MS.min && forMs <= FOR_MS.max))
+    return forMs;
+  throw new HttpError(
+    400,
+    'invalid-body',
+    `forMs is not a number from ${FOR_MS.min} to ${FOR_MS.max}`,
+    'for example: {"forMs":20000}',
+  );
 }
 
 const HINTS: Readonly<Record<NotHeld['problem'], string>> = {
@@ -290,9 +338,18 @@ const HINTS: Readonly<Record<NotHeld['problem'], string>> = {
 };
 
 function problemOf({ problem, reason }: NotHeld): HttpError {
-  return new HttpError(problem === 'taken' || problem === 'refused' ? 409 : 503, problem, reason, HINTS[problem]);
+  return new HttpError(
+    problem === 'taken' || problem === 'refused' ? 409 : 503,
+    problem,
+    reason,
+    HINTS[problem],
+  );
 }
 
 function json(value: unknown): StandbyAnswer {
-  return { status: 200, type: 'application/json; charset=utf-8', body: `${JSON.stringify(value)}\n` };
+  return {
+    status: 200,
+    type: 'application/json; charset=utf-8',
+    body: `${JSON.stringify(value)}\n`,
+  };
 }

@@ -74,11 +74,16 @@ export async function checkCompose(compose: readonly string[], slice: string): P
   const project = await readJson<Project>([...compose, '--profile=*', 'config', '--format=json']);
   const changes = changesFor(project, slice);
   if (changes.length > 0) {
-    const lines = ['these containers could run on two hosts at once. In the Compose file:', ...changes];
+    const lines = [
+      'these containers could run on two hosts at once. In the Compose file:',
+      ...changes,
+    ];
     throw new Failure(EXIT.config, lines.join('\n  '), HINT);
   }
   const docker = compose[0]!.endsWith('-compose') ? 'docker' : compose[0]!;
-  const problem = daemonProblem(await readJson<DockerInfo>([docker, 'info', '--format={{json .}}']));
+  const problem = daemonProblem(
+    await readJson<DockerInfo>([docker, 'info', '--format={{json .}}']),
+  );
   if (problem !== null) throw new Failure(EXIT.config, problem, HINT);
 }
 
@@ -99,26 +104,44 @@ function changesFor({ services = {} }: Project, slice: string): string[] {
 }
 
 /** `cgroup_parent` only names our slice if the daemon hands it to this host's systemd. */
-function daemonProblem({ Name, CgroupDriver, SecurityOptions, ServerErrors }: DockerInfo): string | null {
+function daemonProblem({
+  Name,
+  CgroupDriver,
+  SecurityOptions,
+  ServerErrors,
+}: DockerInfo): string | null {
   if (ServerErrors?.[0] !== undefined) return `Docker doesn't answer: ${ServerErrors[0]}`;
   const risk = 'so its containers would outlive the lease';
-  if (Name !== hostname()) return `Docker runs on another host (${Name}), ${risk}: unset DOCKER_HOST and use the default context`;
-  if (SecurityOptions?.includes('name=rootless')) return `Docker is rootless, ${risk}: use the system's daemon`;
+  if (Name !== hostname())
+    return `Docker runs on another host (${Name}), ${risk}: unset DOCKER_HOST and use the default context`;
+  if (SecurityOptions?.includes('name=rootless'))
+    return `Docker is rootless, ${risk}: use the system's daemon`;
   if (CgroupDriver === 'systemd') return null;
   return `Docker uses the cgroup driver ${CgroupDriver}, ${risk}: set native.cgroupdriver=systemd in /etc/docker/daemon.json`;
 }
 
 function readJson<T>(command: readonly string[]): Promise<T> {
   return new Promise((resolve, reject) => {
-    execFile(command[0]!, command.slice(1), { timeout: 60_000, maxBuffer: 64 * 2 ** 20 }, (error, stdout, stderr) => {
-      const fail = (reason: string): void =>
-        reject(new Failure(EXIT.config, `cannot check the containers, because '${command.join(' ')}' failed:\n${reason}`, HINT));
-      if (error !== null) return fail(stderr.trim() || error.message);
-      try {
-        resolve(JSON.parse(stdout) as T);
-      } catch {
-        fail("it didn't print JSON. quorate needs Docker Compose 2 or later");
-      }
-    });
+    execFile(
+      command[0]!,
+      command.slice(1),
+      { timeout: 60_000, maxBuffer: 64 * 2 ** 20 },
+      (error, stdout, stderr) => {
+        const fail = (reason: string): void =>
+          reject(
+            new Failure(
+              EXIT.config,
+              `cannot check the containers, because '${command.join(' ')}' failed:\n${reason}`,
+              HINT,
+            ),
+          );
+        if (error !== null) return fail(stderr.trim() || error.message);
+        try {
+          resolve(JSON.parse(stdout) as T);
+        } catch {
+          fail("it didn't print JSON. quorate needs Docker Compose 2 or later");
+        }
+      },
+    );
   });
 }

@@ -27,7 +27,9 @@ export function containerProblem(text: string, slice: string): string | null {
     .join('\n')
     .split(/[;&|()\n]+/)
     .map((part) => part.replaceAll(/["']/g, '').split(/\s+/).filter(Boolean));
-  return commands.map((words) => problemOf(words, slice)).find((problem) => problem !== null) ?? null;
+  return (
+    commands.map((words) => problemOf(words, slice)).find((problem) => problem !== null) ?? null
+  );
 }
 
 function problemOf(words: readonly string[], slice: string): string | null {
@@ -36,12 +38,24 @@ function problemOf(words: readonly string[], slice: string): string | null {
   const engine = basename(words[at]!);
   const rest = words.slice(at + 1).filter((word, i) => i > 0 || word !== 'container');
   if (engine.endsWith('-compose')) return composeProblem(engine, rest);
-  const actionAt = rest.findIndex((word) => /^(run|create|start|restart|compose|up|play|kube)$/.test(word));
+  const actionAt = rest.findIndex((word) =>
+    /^(run|create|start|restart|compose|up|play|kube)$/.test(word),
+  );
   if (actionAt < 0) return null;
-  const [before, action, options] = [[...words.slice(0, at), ...rest.slice(0, actionAt)], rest[actionAt]!, rest.slice(actionAt + 1)];
+  const [before, action, options] = [
+    [...words.slice(0, at), ...rest.slice(0, actionAt)],
+    rest[actionAt]!,
+    rest.slice(actionAt + 1),
+  ];
   const title = `'${engine} ${action}'`;
   if (action === 'compose') return composeProblem(`${engine} compose`, options);
-  if (before.some((word) => /^(-H|-c|-r|--host|--context|--remote|--url|--connection|DOCKER_HOST|CONTAINER_HOST)(=|$)/.test(word)))
+  if (
+    before.some((word) =>
+      /^(-H|-c|-r|--host|--context|--remote|--url|--connection|DOCKER_HOST|CONTAINER_HOST)(=|$)/.test(
+        word,
+      ),
+    )
+  )
     return `${title} starts a container through another host, and quorate could not stop it in time`;
   // In the units of Podman Quadlet, systemd watches conmon, which runs as long as the container.
   const isWatched = engine === 'podman' && optionOf(options, '--sdnotify') === 'conmon';
@@ -49,11 +63,17 @@ function problemOf(words: readonly string[], slice: string): string | null {
     return `${title} must stay in the foreground: remove -d`;
   if (action === 'play' || action === 'kube')
     return `${title} starts containers outside of the cgroup of the service: use 'podman run --cgroups=split' instead`;
-  if (action === 'start' || action === 'restart') return `${title} cannot be stopped in time: use '${engine} run'`;
+  if (action === 'start' || action === 'restart')
+    return `${title} cannot be stopped in time: use '${engine} run'`;
   if (/^(?!no$)./.test(optionOf(options, '--restart') ?? 'no'))
     return `${title} must not restart the container by itself: remove --restart`;
   if (engine === 'podman' && optionOf(options, '--cgroups') === 'split') return null;
-  if ([slice, `$${SLICE_VARIABLE}`, `\${${SLICE_VARIABLE}}`].includes(optionOf(options, '--cgroup-parent') ?? '')) return null;
+  if (
+    [slice, `$${SLICE_VARIABLE}`, `\${${SLICE_VARIABLE}}`].includes(
+      optionOf(options, '--cgroup-parent') ?? '',
+    )
+  )
+    return null;
   const option = engine === 'podman' ? '--cgroups=split' : `--cgroup-parent=$${SLICE_VARIABLE}`;
   return `${title} starts a container that quorate could not stop in time, so it could run twice. Add this option: ${option}`;
 }

@@ -49,7 +49,10 @@ export class Strays {
 function markedProcesses(service: string): number[] {
   const mark = String(markOf(service));
   return processIds().filter((id) => {
-    return /^Max file locks +(\d+) /m.exec(readProc(id, 'limits'))?.[1] === mark && readProc(id, 'comm').trim() !== SHARED;
+    return (
+      /^Max file locks +(\d+) /m.exec(readProc(id, 'limits'))?.[1] === mark &&
+      readProc(id, 'comm').trim() !== SHARED
+    );
   });
 }
 

@@ -13,7 +13,12 @@ export class Slice {
   constructor(service: string, part?: 'containers') {
     const whole = `quorate-${escapeUnitName(service)}`;
     this.name = part === undefined ? `${whole}.slice` : `${whole}-${part}.slice`;
-    this.path = join(CGROUPS, 'quorate.slice', `${whole}.slice`, part === undefined ? '' : this.name);
+    this.path = join(
+      CGROUPS,
+      'quorate.slice',
+      `${whole}.slice`,
+      part === undefined ? '' : this.name,
+    );
   }
 
   get hasProcesses(): boolean {

@@ -21,9 +21,12 @@ async function portOf(server: Server): Promise<number> {
 
 test('an HTTP check succeeds with a status of 2xx or 3xx', async () => {
   const port = await portOf(
-    createHttpServer((request, response) => response.writeHead(Number(request.url!.slice(1))).end('x'.repeat(1e6))),
+    createHttpServer((request, response) =>
+      response.writeHead(Number(request.url!.slice(1))).end('x'.repeat(1e6)),
+    ),
   );
-  const ask = (status: number): Promise<string | null> => outcome({ kind: 'http', url: `http://127.0.0.1:${port}/${status}` });
+  const ask = (status: number): Promise<string | null> =>
+    outcome({ kind: 'http', url: `http://127.0.0.1:${port}/${status}` });
   expect(await Promise.all([200, 302, 404, 503].map(ask))).toEqual([
     null,
     null,
@@ -38,12 +41,16 @@ test('a TCP check succeeds if the port accepts a connection', { timeout: 5000 },
   expect(await outcome({ kind: 'tcp', host: '127.0.0.1', port })).toBeNull();
   server.close();
   await once(server, 'close');
-  expect(await outcome({ kind: 'tcp', host: '127.0.0.1', port })).toBe('connection refused (ECONNREFUSED)');
+  expect(await outcome({ kind: 'tcp', host: '127.0.0.1', port })).toBe(
+    'connection refused (ECONNREFUSED)',
+  );
 });
 
 test('a check fails if the server accepts the connection but does not answer', async () => {
   const port = await portOf(createServer((socket) => socket.resume()));
-  expect(await outcome({ kind: 'http', url: `http://127.0.0.1:${port}/` }, 50)).toBe('no answer within 0.05 s');
+  expect(await outcome({ kind: 'http', url: `http://127.0.0.1:${port}/` }, 50)).toBe(
+    'no answer within 0.05 s',
+  );
 });
 
 // Parsing these until the timeout kept the supervisor too busy to renew its leases.
@@ -52,16 +59,27 @@ test.each([
   ['chunks', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n', '1\r\nx\r\n', null],
 ])('an HTTP check hangs up on endless %s', async (_, head, piece, reason) => {
   const server = createServer((socket) => {
-    const flood = (): void => void socket.write(piece.repeat(10_000), (error) => error || setImmediate(flood));
+    const flood = (): void =>
+      void socket.write(piece.repeat(10_000), (error) => error || setImmediate(flood));
     socket.on('error', () => {}).write(head, flood);
   });
-  const closed = once(server, 'connection').then(([socket]) => new Promise((resolve) => socket.once('close', resolve)));
-  expect(await outcome({ kind: 'http', url: `http://127.0.0.1:${await portOf(server)}/` }, 600_000)).toBe(reason);
+  const closed = once(server, 'connection').then(
+    ([socket]) => new Promise((resolve) => socket.once('close', resolve)),
+  );
+  expect(
+    await outcome({ kind: 'http', url: `http://127.0.0.1:${await portOf(server)}/` }, 600_000),
+  ).toBe(reason);
   await closed;
 });
 
 test('the output of a failed command is not part of the reason, because all hosts show the reason', async () => {
   expect(await outcome({ kind: 'shell', text: 'true' })).toBeNull();
-  const { ended } = startProbe({ kind: 'shell', text: 'echo looking; echo "bad password geheim" >&2; exit 3' }, WAIT_MS_MAX);
-  expect(await ended).toEqual({ reason: 'it ended with exit code 3', output: ['looking', 'bad password geheim'] });
+  const { ended } = startProbe(
+    { kind: 'shell', text: 'echo looking; echo "bad password geheim" >&2; exit 3' },
+    WAIT_MS_MAX,
+  );
+  expect(await ended).toEqual({
+    reason: 'it ended with exit code 3',
+    output: ['looking', 'bad password geheim'],
+  });
 });

@@ -12,7 +12,9 @@ import { temporaryDir } from '../../support/temporary.ts';
 
 async function starters(count: number): Promise<ChildProcess[]> {
   const file = await bundleChild('lock', temporaryDir());
-  const children = Array.from({ length: count }, () => startChild(file, [], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] }));
+  const children = Array.from({ length: count }, () =>
+    startChild(file, [], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] }),
+  );
   await Promise.all(children.map((child) => once(child, 'message')));
   return children;
 }
@@ -39,7 +41,9 @@ describe('the lock of a state directory', () => {
     const [child] = (await starters(1)) as [ChildProcess];
     expect(await acquireIn(child, dir)).toBe('won');
     child.kill('SIGSTOP');
-    await expect(acquireLock(dir)).rejects.toThrow(`is in use by the agent with process id ${child.pid}`);
+    await expect(acquireLock(dir)).rejects.toThrow(
+      `is in use by the agent with process id ${child.pid}`,
+    );
     child.kill('SIGKILL');
     await ended(child);
     (await acquireLock(dir)).release();
@@ -57,7 +61,9 @@ describe('the lock of a state directory', () => {
   test('requires flock on Linux', async () => {
     const dir = temporaryDir();
     withoutPrograms('linux');
-    await expect(acquireLock(dir)).rejects.toThrow(`cannot lock the state directory ${dir}: the program flock is not installed`);
+    await expect(acquireLock(dir)).rejects.toThrow(
+      `cannot lock the state directory ${dir}: the program flock is not installed`,
+    );
     await expect(acquireLock(dir)).rejects.toThrow(refusal('state-unwritable', 'util-linux'));
     withoutPrograms('darwin');
     const lock = await acquireLock(dir);
@@ -68,6 +74,8 @@ describe('the lock of a state directory', () => {
   test('is an error with a reason if the file cannot be created', async () => {
     const dir = temporaryDir();
     mkdirSync(join(dir, 'lock'));
-    await expect(acquireLock(dir)).rejects.toThrow(`cannot lock the state directory ${dir}: it is a directory (EISDIR)`);
+    await expect(acquireLock(dir)).rejects.toThrow(
+      `cannot lock the state directory ${dir}: it is a directory (EISDIR)`,
+    );
   });
 });

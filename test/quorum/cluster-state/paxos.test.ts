@@ -5,7 +5,12 @@
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Attempt } from '../../../src/quorum/cluster-state/index.ts';
-import { type AcceptorState, type Ballot, type Change, majorityOf } from '../../../src/quorum/cluster-state-types.ts';
+import {
+  type AcceptorState,
+  type Ballot,
+  type Change,
+  majorityOf,
+} from '../../../src/quorum/cluster-state-types.ts';
 import { type Accept, at, type Prepare } from '../../../src/quorum/index.ts';
 import { ballotOf, changeOf, clusterStateOfVoters } from '../../support/cluster-states.ts';
 import { type Answer, LoneVoter } from '../../support/lone-voter.ts';
@@ -13,7 +18,12 @@ import { idOf } from '../../support/members.ts';
 
 type PaxosMessage =
   | { readonly kind: 'prepare' | 'accept'; readonly to: number; readonly attempt: number }
-  | { readonly kind: 'promise'; readonly from: number; readonly attempt: number; readonly accepted: AcceptorState['accepted'] }
+  | {
+      readonly kind: 'promise';
+      readonly from: number;
+      readonly attempt: number;
+      readonly accepted: AcceptorState['accepted'];
+    }
   | { readonly kind: 'accepted'; readonly from: number; readonly attempt: number };
 
 type Move =
@@ -66,9 +76,13 @@ class Soup {
   #begin(proposer: number): void {
     const ordinal = this.#attempts.length;
     const voters = this.#voters.map(({ id }) => id);
-    const isFirst = !this.#haveBegun.has(proposer) && (proposer === LEADER || this.#fault === 'all-skip-phase-1');
+    const isFirst =
+      !this.#haveBegun.has(proposer) && (proposer === LEADER || this.#fault === 'all-skip-phase-1');
     this.#haveBegun.add(proposer);
-    if (isFirst) this.#attempts.push(new Attempt(VERSION, ballotOf(0, proposer, ordinal), voters, [], wishOf(ordinal)));
+    if (isFirst)
+      this.#attempts.push(
+        new Attempt(VERSION, ballotOf(0, proposer, ordinal), voters, [], wishOf(ordinal)),
+      );
     else {
       const ballot: Ballot = ballotOf(++this.#round + 1 - (proposer % 2), proposer, ordinal);
       this.#attempts.push(new Attempt(VERSION, ballot, voters, []));
@@ -85,10 +99,19 @@ class Soup {
     switch (said.kind) {
       case 'prepare': {
         const { ballot } = attempt;
-        this.#hear(said.to, { kind: 'prepare', version: VERSION, ballot, suspects: [] }, (answer) => {
-          if (answer.kind === 'promise')
-            this.#soup.push({ kind: 'promise', from: said.to, attempt: said.attempt, accepted: answer.accepted });
-        });
+        this.#hear(
+          said.to,
+          { kind: 'prepare', version: VERSION, ballot, suspects: [] },
+          (answer) => {
+            if (answer.kind === 'promise')
+              this.#soup.push({
+                kind: 'promise',
+                from: said.to,
+                attempt: said.attempt,
+                accepted: answer.accepted,
+              });
+          },
+        );
         return;
       }
       case 'accept': {
@@ -114,7 +137,8 @@ class Soup {
         return;
       }
       case 'accepted':
-        if (attempt.receiveAccepted(idOf(said.from))) expect(this.chosen).toContain(JSON.stringify(attempt.change));
+        if (attempt.receiveAccepted(idOf(said.from)))
+          expect(this.chosen).toContain(JSON.stringify(attempt.change));
         return;
     }
   }
@@ -146,11 +170,15 @@ const someMove: fc.Arbitrary<Move> = fc.oneof(
 );
 
 function atMostOne(fault: Fault) {
-  return fc.property(fc.integer({ min: 2, max: 5 }), fc.array(someMove, { minLength: 30, maxLength: 150 }), (voters, moves) => {
-    const soup = new Soup(voters, fault);
-    for (const move of moves) soup.move(move);
-    expect(soup.chosen.length).toBeLessThanOrEqual(1);
-  });
+  return fc.property(
+    fc.integer({ min: 2, max: 5 }),
+    fc.array(someMove, { minLength: 30, maxLength: 150 }),
+    (voters, moves) => {
+      const soup = new Soup(voters, fault);
+      for (const move of moves) soup.move(move);
+      expect(soup.chosen.length).toBeLessThanOrEqual(1);
+    },
+  );
 }
 
 describe('Paxos with random messages', () => {
@@ -159,18 +187,22 @@ describe('Paxos with random messages', () => {
   });
 
   test('often decides a value', () => {
-    const chosen = fc.sample(fc.array(someMove, { minLength: 150, maxLength: 150 }), { seed: 1, numRuns: 100 }).filter((moves) => {
-      const soup = new Soup(3, 'none');
-      for (const move of moves) soup.move(move);
-      return soup.chosen.length > 0;
-    });
+    const chosen = fc
+      .sample(fc.array(someMove, { minLength: 150, maxLength: 150 }), { seed: 1, numRuns: 100 })
+      .filter((moves) => {
+        const soup = new Soup(3, 'none');
+        for (const move of moves) soup.move(move);
+        return soup.chosen.length > 0;
+      });
     expect(chosen.length).toBeGreaterThan(30);
   });
 
   test.each(['amnesia', 'speaks-before-written', 'all-skip-phase-1'] as const)(
     'with the bug %s decides two values, which this test detects',
     (fault) => {
-      expect(fc.check(atMostOne(fault), { seed: 1, numRuns: 3000, endOnFailure: true }).failed).toBe(true);
+      expect(
+        fc.check(atMostOne(fault), { seed: 1, numRuns: 3000, endOnFailure: true }).failed,
+      ).toBe(true);
     },
   );
 });

@@ -43,10 +43,13 @@ test('`locks move` reports success when the lock is free, also if the holder has
   const { cluster, all } = atRest(3);
   const [holder, other, third] = all;
   // The first request is decided alone, and the next two together.
-  for (const [i, lock] of ['first', 'a', 'web'].entries()) holder.command({ ...request, lock, number: i + 1 });
+  for (const [i, lock] of ['first', 'a', 'web'].entries())
+    holder.command({ ...request, lock, number: i + 1 });
   cluster.pass(1000);
   const held = holder.held();
-  expect(held.find(({ lock }) => lock === 'a')?.token).toBe(held.find(({ lock }) => lock === 'web')?.token);
+  expect(held.find(({ lock }) => lock === 'a')?.token).toBe(
+    held.find(({ lock }) => lock === 'web')?.token,
+  );
   // The answer of the holder is lost, so only the cluster state shows that the lock was released.
   cluster.cutOneWay([holder, third], [other]);
   const asked = other.command({ kind: 'yield', lock: 'web', to: null });

@@ -12,7 +12,8 @@ const STATE: StandbyJson = {
 function onHost(host: string, state = 'running', role = 'replica') {
   const clock = { ms: 1000 };
   const health = new Health(host, () => clock.ms);
-  const tell = (now: string, as: string, more = {}): void => health.update(JSON.stringify({ state: now, role: as, ...more }));
+  const tell = (now: string, as: string, more = {}): void =>
+    health.update(JSON.stringify({ state: now, role: as, ...more }));
   tell(state, role);
   const pass = (ms: number, isLeading: boolean, obstacle = '') => {
     health.status(isLeading, obstacle);
@@ -41,14 +42,19 @@ test('a primary without a synchronous copy gets a warning, but not during a fail
   expect(pass(60_000, true).warning).toBe('');
   health.see(sync({ leader: 'n1', sync_standby: null }));
   expect(pass(10_000, true).warning).toBe('');
-  expect(pass(30_000, true).warning).toBe('no copy is synchronous, so no other host could take over');
+  expect(pass(30_000, true).warning).toBe(
+    'no copy is synchronous, so no other host could take over',
+  );
   health.see(sync({ leader: 'n1', sync_standby: 'n2' }));
   expect(pass(60_000, true).warning).toBe('');
 });
 
 test('a primary gets a warning while Patroni is paused', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
-  const config = (value: object): StandbyJson => ({ ...STATE, keys: { config: { version: 2, value: JSON.stringify(value) } } });
+  const config = (value: object): StandbyJson => ({
+    ...STATE,
+    keys: { config: { version: 2, value: JSON.stringify(value) } },
+  });
   health.see(config({ pause: true }));
   expect(pass(0, true).warning).toContain('no other host takes over until: patronictl resume');
   health.see(config({ ttl: 20 }));
@@ -60,9 +66,15 @@ test('a copy that does not follow is no host that can take over', () => {
   expect(pass(60_000, false)).toMatchObject({ state: 'waiting' });
   tell('start failed', 'replica');
   expect(pass(5000, false)).toMatchObject({ state: 'waiting' });
-  expect(pass(15_000, false)).toMatchObject({ state: 'invalid', reason: expect.stringContaining('does not follow: it is start failed') });
+  expect(pass(15_000, false)).toMatchObject({
+    state: 'invalid',
+    reason: expect.stringContaining('does not follow: it is start failed'),
+  });
   tell('running', 'replica');
-  expect(pass(15_000, false, 'its guard does not run')).toMatchObject({ state: 'invalid', reason: 'its guard does not run' });
+  expect(pass(15_000, false, 'its guard does not run')).toMatchObject({
+    state: 'invalid',
+    reason: 'its guard does not run',
+  });
 });
 
 test('a copy that gets no data from the primary is shown, for example after `quorate voters recover`', () => {
@@ -75,7 +87,10 @@ test('a copy that gets no data from the primary is shown, for example after `quo
   expect(pass(60_000, false)).toMatchObject({ state: 'waiting' });
   copy({});
   expect(pass(10_000, false)).toMatchObject({ state: 'waiting' });
-  expect(pass(30_000, false)).toMatchObject({ state: 'invalid', reason: expect.stringContaining('patronictl reinit') });
+  expect(pass(30_000, false)).toMatchObject({
+    state: 'invalid',
+    reason: expect.stringContaining('patronictl reinit'),
+  });
   copy({ tags: { nostream: true } });
   expect(pass(60_000, false)).toMatchObject({ state: 'waiting' });
 });
@@ -94,14 +109,18 @@ test('a full disk of the database is shown on each host', () => {
   tell('running', 'primary', { free_mb: 10_000 });
   expect(pass(0, true).warning).toBe('');
   tell('running', 'primary', { free_mb: 12 });
-  expect([pass(0, true).warning, pass(0, false).warning]).toEqual(Array(2).fill('the disk of its PostgreSQL is full, or almost full'));
+  expect([pass(0, true).warning, pass(0, false).warning]).toEqual(
+    Array(2).fill('the disk of its PostgreSQL is full, or almost full'),
+  );
 });
 
-const member = (host: string, state: string, value = 'running') => ({ host, state, value: JSON.stringify({ state: value }) }) as never;
+const member = (host: string, state: string, value = 'running') =>
+  ({ host, state, value: JSON.stringify({ state: value }) }) as never;
 
 test('a primary gets a warning a few seconds after all copies have stopped', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
-  const see = (...copies: readonly never[]): void => health.see({ ...STATE, members: [member('n1', 'alive'), ...copies] });
+  const see = (...copies: readonly never[]): void =>
+    health.see({ ...STATE, members: [member('n1', 'alive'), ...copies] });
   see(member('n2', 'alive'), member('n3', 'failed'));
   expect(pass(60_000, true).warning).toBe('');
   see(member('n2', 'alive', 'stopped'), member('n3', 'failed'));
@@ -111,15 +130,23 @@ test('a primary gets a warning a few seconds after all copies have stopped', () 
 
 test('a primary gets a warning if the Patroni of its only copy has ended without a word', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
-  health.see({ ...STATE, members: [{ host: 'n2', state: 'alive', value: '{"state":"running"}', ageMs: 31_000 }] });
+  health.see({
+    ...STATE,
+    members: [{ host: 'n2', state: 'alive', value: '{"state":"running"}', ageMs: 31_000 }],
+  });
   expect(pass(5000, true).warning).toBe('no copy runs, so no other host could take over');
 });
 
 test('a primary without a copy says that commits wait in strict mode', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
-  const config = { version: 1, value: '{"synchronous_mode":"quorum","synchronous_mode_strict":true}' };
+  const config = {
+    version: 1,
+    value: '{"synchronous_mode":"quorum","synchronous_mode_strict":true}',
+  };
   health.see({ ...STATE, keys: { config }, members: [member('n2', 'failed')] });
-  expect(pass(5000, true).warning).toBe('no copy runs, so all commits wait (synchronous_mode_strict)');
+  expect(pass(5000, true).warning).toBe(
+    'no copy runs, so all commits wait (synchronous_mode_strict)',
+  );
 });
 
 test('a database without settings is shown, because no other host takes over', () => {
@@ -131,21 +158,37 @@ test('a database without settings is shown, because no other host takes over', (
 test('a database without a primary fails with the next command, except before it was created', () => {
   const { health, tell, pass } = onHost('n2');
   const see = (keys: object): void => {
-    const values = Object.entries(keys).map(([key, value]) => [key, { version: 2, value: JSON.stringify(value) }]);
-    health.see({ ...STATE, leader: null, keys: Object.fromEntries(values), members: [member('n1', 'failed'), member('n2', 'alive')] });
+    const values = Object.entries(keys).map(([key, value]) => [
+      key,
+      { version: 2, value: JSON.stringify(value) },
+    ]);
+    health.see({
+      ...STATE,
+      leader: null,
+      keys: Object.fromEntries(values),
+      members: [member('n1', 'failed'), member('n2', 'alive')],
+    });
   };
   see({});
   expect(pass(60_000, false)).toMatchObject({ state: 'waiting' });
   const sync = { leader: 'n1', sync_standby: 'n2' };
   see({ initialize: '7301', sync });
   expect(pass(5000, false)).toMatchObject({ state: 'waiting' });
-  const command = 'Start n1, which can have the last writes. To continue without them: patronictl failover --candidate n2';
-  expect(pass(15_000, false)).toMatchObject({ state: 'pausing', reason: `no host accepts writes. ${command}` });
+  const command =
+    'Start n1, which can have the last writes. To continue without them: patronictl failover --candidate n2';
+  expect(pass(15_000, false)).toMatchObject({
+    state: 'pausing',
+    reason: `no host accepts writes. ${command}`,
+  });
   see({ initialize: '7301', sync, config: { pause: true } });
-  expect(pass(0, false).reason).toBe('no host accepts writes. Patroni is paused until: patronictl resume');
+  expect(pass(0, false).reason).toBe(
+    'no host accepts writes. Patroni is paused until: patronictl resume',
+  );
   tell('stopped', 'replica');
   pass(15_000, false);
-  expect(pass(0, false).reason).toBe('its PostgreSQL does not follow: it is stopped. Patroni is paused until: patronictl resume');
+  expect(pass(0, false).reason).toBe(
+    'its PostgreSQL does not follow: it is stopped. Patroni is paused until: patronictl resume',
+  );
   tell('running', 'replica');
   see({ initialize: '7301', sync: { leader: 'n2; reboot', sync_standby: null } });
   expect(pass(0, false).reason).toBe('no host accepts writes. See why: patronictl list');
@@ -153,7 +196,10 @@ test('a database without a primary fails with the next command, except before it
 
 test('another service than Patroni runs where it leads, and is ready elsewhere, unless something prevents that', () => {
   const health = new Health('n1', () => 60_000);
-  expect([health.status(true, ''), health.status(false, '')]).toMatchObject([{ state: 'running' }, { state: 'waiting' }]);
+  expect([health.status(true, ''), health.status(false, '')]).toMatchObject([
+    { state: 'running' },
+    { state: 'waiting' },
+  ]);
 });
 
 const ODD_VALUES = [

@@ -2,7 +2,15 @@
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
+import {
+  chmodSync,
+  existsSync,
+  mkdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from 'node:fs';
 import { createConnection } from 'node:net';
 import { userInfo } from 'node:os';
 import { dirname, join } from 'node:path';
@@ -21,7 +29,15 @@ const { root, paths } = await vi.hoisted(async () => {
   const { mkdtempSync } = await import('node:fs');
   const root = mkdtempSync('/tmp/quorate-patroni-');
   const in_ = (name: string): string => `${root}/${name}`;
-  return { root, paths: { RUN_DIR: in_('run'), STANDBY_DIR: in_('sockets'), CGROUPS: in_('cgroups'), LINKS: in_('links') } };
+  return {
+    root,
+    paths: {
+      RUN_DIR: in_('run'),
+      STANDBY_DIR: in_('sockets'),
+      CGROUPS: in_('cgroups'),
+      LINKS: in_('links'),
+    },
+  };
 });
 vi.mock('../../../src/services/systemd/paths.ts', () => paths);
 const { StandbyService } = await import('../../../src/services/standby/standby-service.ts');
@@ -38,10 +54,12 @@ esac
 `;
 
 beforeEach(() => {
-  for (const path of [SLICE, join(root, 'run'), join(root, 'bin')]) mkdirSync(path, { recursive: true });
+  for (const path of [SLICE, join(root, 'run'), join(root, 'bin')])
+    mkdirSync(path, { recursive: true });
   writeFileSync(join(root, 'bin/systemctl'), SYSTEMCTL, { mode: 0o755 });
   populate(true);
-  for (const file of ['cgroup.procs', 'cgroup.freeze', 'cgroup.kill']) writeFileSync(join(SLICE, file), '');
+  for (const file of ['cgroup.procs', 'cgroup.freeze', 'cgroup.kill'])
+    writeFileSync(join(SLICE, file), '');
 });
 
 function populate(isPopulated: boolean): void {
@@ -52,33 +70,73 @@ function populate(isPopulated: boolean): void {
 function runPostgres(state: number): void {
   const data = join(root, `data-${state}`);
   mkdirSync(join(data, 'global'), { recursive: true });
-  writeFileSync(join(data, 'global/pg_control'), Buffer.from(new Uint32Array([1, 2, 3, 4, state]).buffer));
+  writeFileSync(
+    join(data, 'global/pg_control'),
+    Buffer.from(new Uint32Array([1, 2, 3, 4, state]).buffer),
+  );
   const { pid } = spawn('sleep', ['60'], { cwd: data });
   onTestFinished(() => void process.kill(pid!, 'SIGKILL'));
   writeFileSync(join(SLICE, 'cgroup.procs'), `${pid}\n`);
 }
 
-const IS_STANDBY = join(import.meta.dirname, '../../../src/patroni/usr/lib/patroni-quorate/is-standby');
+const IS_STANDBY = join(
+  import.meta.dirname,
+  '../../../src/patroni/usr/lib/patroni-quorate/is-standby',
+);
 const FILE = {
-  ...{ name: 'main', unit: 'patroni.service', command: null, isStandby: true, addresses: [], check: null, prefer: [] },
-  ...{ stopMs: 3000, orReboot: false, standbyCheck: `perl ${IS_STANDBY} ${SLICE}`, hash: 'a', startHash: 'a' },
+  ...{
+    name: 'main',
+    unit: 'patroni.service',
+    command: null,
+    isStandby: true,
+    addresses: [],
+    check: null,
+    prefer: [],
+  },
+  ...{
+    stopMs: 3000,
+    orReboot: false,
+    standbyCheck: `perl ${IS_STANDBY} ${SLICE}`,
+    hash: 'a',
+    startHash: 'a',
+  },
 };
 
 /** `earlier`: the lease of a supervisor that was killed. */
-async function start({ isHeld = true, file = FILE as ServiceFile, earlier = null as 'held' | 'lost' | null } = {}) {
+async function start({
+  isHeld = true,
+  file = FILE as ServiceFile,
+  earlier = null as 'held' | 'lost' | null,
+} = {}) {
   const lease = heldLease({ remainingMs: 60_000 });
   // The requests of the supervisor have the numbers 1, 2, and so on.
-  const held: HeldView[] = Array.from({ length: 99 }, (_, i) => ({ request: i + 1, lock: 'main', slot: 1, token: 7, mustEnd: false }));
+  const held: HeldView[] = Array.from({ length: 99 }, (_, i) => ({
+    request: i + 1,
+    lock: 'main',
+    slot: 1,
+    token: 7,
+    mustEnd: false,
+  }));
   const keys: StandbyJson['keys'] = { sync: { version: 5, value: 'a' } };
-  const holder = { ...{ id: '', name: 'n2', address: null, slot: 1, token: 6, since: null, isSelf: false } } as never;
+  const holder = {
+    ...{ id: '', name: 'n2', address: null, slot: 1, token: 6, since: null, isSelf: false },
+  } as never;
   let writeCount = 0;
   const state = { held: isHeld ? held : [], keys };
   const agent = fakeAgent({
-    view: { ...leasedView(lease), held: () => state.held, locks: () => (isHeld ? [] : [{ ...NO_LOCK, holders: [holder] }]) },
+    view: {
+      ...leasedView(lease),
+      held: () => state.held,
+      locks: () => (isHeld ? [] : [{ ...NO_LOCK, holders: [holder] }]),
+    },
     handle: {
       standby: {
         keys: {
-          read: () => ({ version: 9, leader: { host: 'n1', address: null, token: 7 }, keys: state.keys }),
+          read: () => ({
+            version: 9,
+            leader: { host: 'n1', address: null, token: 7 },
+            keys: state.keys,
+          }),
           write: async () => {
             writeCount += 1;
             return { kind: 'done', version: 10 };
@@ -92,24 +150,48 @@ async function start({ isHeld = true, file = FILE as ServiceFile, earlier = null
   vi.stubEnv('PATH', `${root}/bin:${process.env.PATH}`);
   const log: string[] = [];
   if (earlier !== null) {
-    const lock = { name: 'main', slots: 1, priority: 0, period: null, mayOverrun: false, endMs: 1000 };
-    const connection = agent.leases.open({ scope: 'lock', lock, reports: true, resume: null, send: () => {} })!;
+    const lock = {
+      name: 'main',
+      slots: 1,
+      priority: 0,
+      period: null,
+      mayOverrun: false,
+      endMs: 1000,
+    };
+    const connection = agent.leases.open({
+      scope: 'lock',
+      lock,
+      reports: true,
+      resume: null,
+      send: () => {},
+    })!;
     connection.lost();
     mkdirSync(join(root, 'run/main'));
-    const unit = new LeaseUnit('main', { killInMs: () => 60_000, takeoverInMs: () => 60_000 }, false);
+    const unit = new LeaseUnit(
+      'main',
+      { killInMs: () => 60_000, takeoverInMs: () => 60_000 },
+      false,
+    );
     expect(await unit.start()).toBe(null);
     writeFileSync(join(root, 'run/main/client'), connection.client);
     if (earlier === 'lost') state.held = [];
   }
   const fenced: string[] = [];
   const note = (what: string) => (): void => void fenced.push(what);
-  const kernelFence = { cover: async () => note('on')(), extend: () => {}, release: note('ended'), lift: note('off') } as never;
+  const kernelFence = {
+    cover: async () => note('on')(),
+    extend: () => {},
+    release: note('ended'),
+    lift: note('off'),
+  } as never;
   const service = new StandbyService({
     file,
     node: 'n1',
     socketPath: path,
     withAgent: (work) => work({ socketPath: path } as AgentClient),
-    manager: { hold: () => ({ added: Promise.resolve(), isDropped: true, drop: () => {} }) } as never,
+    manager: {
+      hold: () => ({ added: Promise.resolve(), isDropped: true, drop: () => {} }),
+    } as never,
     kernelFence,
     bindUnit: async () => null,
     log: (text) => log.push(text),
@@ -140,18 +222,29 @@ const conflict = (code: string): unknown => [409, expect.objectContaining({ code
 
 test('a host that leads is fenced before Patroni hears of it, and not any more when it has given the lock back', async () => {
   const { ask, fenced, service, socket } = await start();
-  expect([dirname(socket), socket].map((path) => statSync(path).mode & 0o777)).toEqual([0o711, 0o600]);
+  expect([dirname(socket), socket].map((path) => statSync(path).mode & 0o777)).toEqual([
+    0o711, 0o600,
+  ]);
   expect([hasLease('main'), fenced.splice(0)]).toEqual([false, ['off']]);
-  expect(await ask('GET', '/state')).toMatchObject([200, { version: 9, lease: null, keys: { sync: { version: 5 } } }]);
+  expect(await ask('GET', '/state')).toMatchObject([
+    200,
+    { version: 9, lease: null, keys: { sync: { version: 5 } } },
+  ]);
   expect(await ask('POST', '/leader/keep', { forMs: 5000 })).toEqual(conflict('not-leader'));
 
   await ask('PUT', '/member', { value: JSON.stringify({ state: 'running', role: 'replica' }) });
-  expect(await ask('POST', '/leader/take', { if: { sync: 5 } })).toMatchObject([200, { lease: { mustEnd: null }, leader: { token: 7 } }]);
+  expect(await ask('POST', '/leader/take', { if: { sync: 5 } })).toMatchObject([
+    200,
+    { lease: { mustEnd: null }, leader: { token: 7 } },
+  ]);
   expect([hasLease('main'), fenced]).toEqual([true, ['on']]);
   expect(service.report()).toMatchObject({ state: 'starting', unit: 'patroni.service' });
   await ask('PUT', '/member', { value: JSON.stringify({ state: 'running', role: 'primary' }) });
   expect(service.report()).toMatchObject({ state: 'running', reason: '' });
-  expect(await ask('POST', '/leader/keep', { forMs: 5000 })).toMatchObject([200, { mustEnd: null }]);
+  expect(await ask('POST', '/leader/keep', { forMs: 5000 })).toMatchObject([
+    200,
+    { mustEnd: null },
+  ]);
 
   runPostgres(IN_RECOVERY);
   expect(await ask('POST', '/leader/release')).toEqual([200, { done: true }]);
@@ -175,13 +268,17 @@ test('a host that leads says that the network card of the address has no link', 
   await ask('POST', '/leader/take');
   expect(service.report()).toMatchObject({
     state: 'running',
-    warning: 'eth1 has no link, so nobody could reach 192.0.2.1. To move it: quorate move main HOST',
+    warning:
+      'eth1 has no link, so nobody could reach 192.0.2.1. To move it: quorate move main HOST',
   });
 });
 
 test('a lock that another host holds is refused at once', async () => {
   const { ask } = await start({ isHeld: false });
-  expect(await ask('POST', '/leader/take')).toEqual([409, expect.objectContaining({ code: 'taken', detail: 'n2 holds the lock main' })]);
+  expect(await ask('POST', '/leader/take')).toEqual([
+    409,
+    expect.objectContaining({ code: 'taken', detail: 'n2 holds the lock main' }),
+  ]);
   expect(await ask('POST', '/leader/release')).toEqual([200, { done: true }]);
 });
 
@@ -227,7 +324,9 @@ test('a Patroni that hangs loses the lock, but not one that is paused', async ()
   await until(isKilled, 'it is killed');
   populate(false);
   await until(() => !service.isRunning, 'the lock is free');
-  expect(log).toContain('main: this host no longer leads: patroni.service has not said for 2 s that it leads');
+  expect(log).toContain(
+    'main: this host no longer leads: patroni.service has not said for 2 s that it leads',
+  );
 });
 
 // Patroni was stopped during a pause. After `patronictl resume` on another host, this one kept the lock for ever.
@@ -285,7 +384,9 @@ test('a host that has the lock gives it back if it does not lead, and gets more 
     await until(isKilled, 'it is killed');
     populate(false);
     await until(() => !service.isRunning, 'the lock is free');
-    expect(log.at(-1)).toBe(`main: this host no longer leads: patroni.service has not said for ${seconds} s that it leads`);
+    expect(log.at(-1)).toBe(
+      `main: this host no longer leads: patroni.service has not said for ${seconds} s that it leads`,
+    );
   }
 });
 
@@ -316,7 +417,11 @@ test('a request to move the lock is part of the next answer, and Patroni has its
   await ask('POST', '/leader/take');
   state.held = state.held.map((one) => ({ ...one, mustEnd: true }));
   await vi.waitFor(
-    async () => expect(await ask('GET', '/state')).toMatchObject([200, { lease: { mustEnd: 'another host is next' } }]),
+    async () =>
+      expect(await ask('GET', '/state')).toMatchObject([
+        200,
+        { lease: { mustEnd: 'another host is next' } },
+      ]),
     5000,
   );
   expect(isKilled()).toBe(false);
@@ -352,7 +457,10 @@ test('the unit cannot have root move a process into its cgroup', async () => {
   const list = join(SLICE, 'patroni.service/cgroup.procs');
   mkdirSync(dirname(list));
   writeFileSync(list, '');
-  expect(await ask('POST', '/adopt', { pid: process.pid })).toMatchObject([404, { code: 'no-such-route' }]);
+  expect(await ask('POST', '/adopt', { pid: process.pid })).toMatchObject([
+    404,
+    { code: 'no-such-route' },
+  ]);
   expect(readFileSync(list, 'utf8')).toBe('');
 });
 
@@ -367,12 +475,16 @@ test("a standby-check doesn't run if the unit's user is unknown, so the unit is 
   expect(existsSync(join(root, 'checked'))).toBe(false);
 });
 
-test.skipIf(process.getuid?.() !== 0)('is-standby fails if the service has a process that it may not inspect', () => {
-  runPostgres(IN_RECOVERY);
-  chmodSync(root, 0o755);
-  const statusAs = (uid: number): number | null => spawnSync('perl', ['-', SLICE], { uid, input: readFileSync(IS_STANDBY) }).status;
-  expect([statusAs(0), statusAs(65534)]).toEqual([0, 1]);
-});
+test.skipIf(process.getuid?.() !== 0)(
+  'is-standby fails if the service has a process that it may not inspect',
+  () => {
+    runPostgres(IN_RECOVERY);
+    chmodSync(root, 0o755);
+    const statusAs = (uid: number): number | null =>
+      spawnSync('perl', ['-', SLICE], { uid, input: readFileSync(IS_STANDBY) }).status;
+    expect([statusAs(0), statusAs(65534)]).toEqual([0, 1]);
+  },
+);
 
 test('a superuser of the database cannot keep the voters busy', async () => {
   const { ask, writes } = await start();
@@ -397,7 +509,10 @@ test('a request that fails unexpectedly gets an answer, and does not end this pr
   const { ask } = await start();
   await ask('POST', '/leader/take');
   mkdirSync(join(root, 'run/main/sign'));
-  expect(await ask('POST', '/leader/keep', { forMs: null })).toEqual([500, expect.objectContaining({ code: 'internal-error' })]);
+  expect(await ask('POST', '/leader/keep', { forMs: null })).toEqual([
+    500,
+    expect.objectContaining({ code: 'internal-error' }),
+  ]);
   rmSync(join(root, 'run/main/sign'), { recursive: true });
   expect(await ask('GET', '/state')).toMatchObject([200, {}]);
 });

@@ -5,7 +5,14 @@
 // other invariants hold. So `done` needs a decided cluster state that shows the change, and after a
 // definite refusal no cluster state may make that change, unless something else asked for it too.
 
-import type { ClusterState, Command, CommandResult, Effect, Input, NodeId } from '../../../src/quorum/index.ts';
+import type {
+  ClusterState,
+  Command,
+  CommandResult,
+  Effect,
+  Input,
+  NodeId,
+} from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
@@ -17,7 +24,10 @@ export class Answers implements Checker {
   /** By cluster. */
   readonly #histories = new Map<string, History>();
   /** The unanswered commands of each host's process, by ticket. */
-  readonly #waiting = new Map<Host, Map<number, { readonly issued: Issued; readonly history: History }>>();
+  readonly #waiting = new Map<
+    Host,
+    Map<number, { readonly issued: Issued; readonly history: History }>
+  >();
 
   constructor(world: World) {
     this.#world = world;
@@ -50,7 +60,14 @@ export class Answers implements Checker {
       ? this.#world.hosts.filter(({ process }) => process?.node.clusterId === clusterId)
       : [host];
     const fromVersion = Math.max(...witnesses.map(versionOf));
-    const issued = { host, command, wish, fromVersion, lastVersion: Number.POSITIVE_INFINITY, refusal: null };
+    const issued = {
+      host,
+      command,
+      wish,
+      fromVersion,
+      lastVersion: Number.POSITIVE_INFINITY,
+      refusal: null,
+    };
     history.commands.push(issued);
     this.#waiting.get(host)!.set(ticket, { issued, history });
   }
@@ -58,7 +75,9 @@ export class Answers implements Checker {
   #check(host: Host, effect: Effect): string | null {
     if (effect.kind === 'persist') {
       const { clusterId, clusterState } = effect.state;
-      return clusterId === null || clusterState === null ? null : this.#historyOf(clusterId).addClusterState(clusterState);
+      return clusterId === null || clusterState === null
+        ? null
+        : this.#historyOf(clusterId).addClusterState(clusterState);
     }
     if (effect.kind !== 'command-result') return null;
     const waiting = this.#waiting.get(host)!;
@@ -97,7 +116,10 @@ class History {
   /** The member that had this name in this version, or in the newest one that is on a disk. */
   idOf(name: string, version: number): NodeId | undefined {
     const clusterState = this.#clusterStates.get(Math.min(version, this.#newestVersion));
-    return clusterState && [...clusterState.sessions, ...clusterState.voters].find((member) => member.name === name)?.id;
+    return (
+      clusterState &&
+      [...clusterState.sessions, ...clusterState.voters].find((member) => member.name === name)?.id
+    );
   }
 
   addClusterState(clusterState: ClusterState): string | null {
@@ -115,7 +137,11 @@ class History {
       return this.#falseClaim();
     }
     // These two say that the change may still happen: no majority answered, or a leave was cut short.
-    if (result.code === 'not-confirmed' || (result.code === 'leaving' && issued.command.kind === 'leave')) return null;
+    if (
+      result.code === 'not-confirmed' ||
+      (result.code === 'leaving' && issued.command.kind === 'leave')
+    )
+      return null;
     issued.refusal = result.code;
     // A conflict can also mean that the change was made and then overwritten. Nothing comes later.
     issued.lastVersion = result.code === 'conflict' ? version : 0;
@@ -146,7 +172,9 @@ class History {
     const before = this.#clusterStates.get(version - 1);
     const after = this.#clusterStates.get(version);
     if (before === undefined || after === undefined) return null;
-    const causes = this.commands.filter(({ wish, fromVersion }) => version > fromVersion && wish.explains(before, after));
+    const causes = this.commands.filter(
+      ({ wish, fromVersion }) => version > fromVersion && wish.explains(before, after),
+    );
     if (causes.some(({ lastVersion }) => version <= lastVersion)) return null;
     const refused = causes.find(({ refusal }) => refusal !== null);
     if (refused === undefined) return null;

@@ -2,7 +2,13 @@
 // most one for each id and each name. Locks belong to open sessions, and tokens only grow. Majorities of consecutive epochs share a voter. Changes of the voters are at least T_reconfig/(1+ρ) apart. Cluster states are checked
 // when a node writes them to disk, before they have an effect.
 
-import { CLOCK_RATE_ERROR, type ClusterState, type Effect, type Input, type Timings } from '../../../src/quorum/index.ts';
+import {
+  CLOCK_RATE_ERROR,
+  type ClusterState,
+  type Effect,
+  type Input,
+  type Timings,
+} from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
@@ -65,42 +71,67 @@ export class ClusterStates implements Checker {
     this.#voters.get(cluster)![clusterState.epoch] = clusterState.voters.map(({ id }) => id);
     const before = chain.get(clusterState.version - 1);
     if (before === undefined)
-      return clusterState.version === 1 || chain.size === 1 ? null : `version ${clusterState.version} has no version before it`;
+      return clusterState.version === 1 || chain.size === 1
+        ? null
+        : `version ${clusterState.version} has no version before it`;
     return this.#step(chain, before, added);
   }
 
-  #step(chain: ReadonlyMap<number, Known>, { clusterState: a }: Known, { clusterState: b, firstMs }: Known): string | null {
+  #step(
+    chain: ReadonlyMap<number, Known>,
+    { clusterState: a }: Known,
+    { clusterState: b, firstMs }: Known,
+  ): string | null {
     const step = `from version ${a.version} to ${b.version}`;
     const open = b.sessions.filter(({ end }) => end === null);
-    if (new Set(open.map(({ id }) => id)).size < open.length) return `${step} an id has two sessions`;
-    if (new Set(open.map(({ name }) => name)).size < open.length) return `${step} a name has two sessions`;
+    if (new Set(open.map(({ id }) => id)).size < open.length)
+      return `${step} an id has two sessions`;
+    if (new Set(open.map(({ name }) => name)).size < open.length)
+      return `${step} a name has two sessions`;
     for (const session of open) {
       const last = a.sessions.find(({ id }) => id === session.id);
-      const isSame = last?.number === session.number && last.end === null && last.incarnation.lo === session.incarnation.lo;
-      if (!isSame && session.number !== b.version) return `${step} the session ${session.number} of ${session.name} opens again`;
+      const isSame =
+        last?.number === session.number &&
+        last.end === null &&
+        last.incarnation.lo === session.incarnation.lo;
+      if (!isSame && session.number !== b.version)
+        return `${step} the session ${session.number} of ${session.name} opens again`;
     }
     const lost = a.sessions.find(
-      (session) => session.end === null && !b.sessions.some(({ id, name }) => id === session.id || name === session.name),
+      (session) =>
+        session.end === null &&
+        !b.sessions.some(({ id, name }) => id === session.id || name === session.name),
     );
     // If many sessions end at once, the list keeps only the latest ones.
     const isLong = b.sessions.length - open.length >= 64;
     if (lost !== undefined && !isLong) return `${step} the open session of ${lost.name} disappears`;
-    const stray = b.assignments.find(({ id, token }) => !open.some((session) => session.id === id && session.number <= token));
+    const stray = b.assignments.find(
+      ({ id, token }) => !open.some((session) => session.id === id && session.number <= token),
+    );
     if (stray !== undefined) return `${step} the lock ${stray.lock} belongs to no open session`;
     for (const { lock, slot, token } of a.assignments)
       if (b.assignments.some((one) => one.lock === lock && one.slot === slot && one.token < token))
         return `${step} the token of ${lock} falls`;
-    if (b.profile !== a.profile || b.maxVoters !== a.maxVoters) return `${step} timings or the maximum of voters change`;
+    if (b.profile !== a.profile || b.maxVoters !== a.maxVoters)
+      return `${step} timings or the maximum of voters change`;
     if (b.failoverDelay.longestMs < a.failoverDelay.ms && b.failoverDelay.ms !== a.failoverDelay.ms)
       return `${step} the voters wait shorter at once`;
     const votersA = a.voters.map(({ id }) => id);
     const votersB = b.voters.map(({ id }) => id);
-    if (votersA.join() === votersB.join()) return b.epoch === a.epoch ? null : `${step} the epoch changes and the voters do not`;
-    if (b.epoch !== a.epoch + 1) return `${step} the voters change and the epoch goes from ${a.epoch} to ${b.epoch}`;
-    if (!mayFollow(votersA, votersB)) return `${step} a majority of ${votersA.length} voters misses one of ${votersB.length}`;
+    if (votersA.join() === votersB.join())
+      return b.epoch === a.epoch ? null : `${step} the epoch changes and the voters do not`;
+    if (b.epoch !== a.epoch + 1)
+      return `${step} the voters change and the epoch goes from ${a.epoch} to ${b.epoch}`;
+    if (!mayFollow(votersA, votersB))
+      return `${step} a majority of ${votersA.length} voters misses one of ${votersB.length}`;
     if (votersA.length === 1) return null;
     const sinceMs = this.#firstOfEpoch(chain, a.epoch);
-    if (sinceMs === null || firstMs - sinceMs >= this.#reconfigDelayMs + a.failoverDelay.longestMs / (1 - CLOCK_RATE_ERROR)) return null;
+    if (
+      sinceMs === null ||
+      firstMs - sinceMs >=
+        this.#reconfigDelayMs + a.failoverDelay.longestMs / (1 - CLOCK_RATE_ERROR)
+    )
+      return null;
     return `${step} the voters change ${(firstMs - sinceMs).toFixed(0)} ms after epoch ${a.epoch} began`;
   }
 
@@ -108,7 +139,8 @@ export class ClusterStates implements Checker {
   #firstOfEpoch(chain: ReadonlyMap<number, Known>, epoch: number): number | null {
     if (epoch === 1) return null;
     let firstMs = Number.POSITIVE_INFINITY;
-    for (const known of chain.values()) if (known.clusterState.epoch === epoch) firstMs = Math.min(firstMs, known.firstMs);
+    for (const known of chain.values())
+      if (known.clusterState.epoch === epoch) firstMs = Math.min(firstMs, known.firstMs);
     return firstMs;
   }
 }
@@ -118,6 +150,7 @@ function mayFollow(a: readonly string[], b: readonly string[]): boolean {
   if (a.length === 1 && b.includes(a[0]!)) return true;
   const sharedCount = a.filter((voter) => b.includes(voter)).length;
   // A majority first takes the voters that only its own epoch has, and needs so many of the shared ones.
-  const needed = ({ length }: readonly string[]): number => Math.max(0, Math.floor(length / 2) + 1 - (length - sharedCount));
+  const needed = ({ length }: readonly string[]): number =>
+    Math.max(0, Math.floor(length / 2) + 1 - (length - sharedCount));
   return needed(a) + needed(b) > sharedCount;
 }

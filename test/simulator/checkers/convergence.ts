@@ -38,7 +38,10 @@ export class Convergence implements Checker {
       if (difference === null) progress.convergedMs ??= nowMs;
       else if (isOverdue) {
         const sinceMs = nowMs - spell.fromMs;
-        const earlier = progress.convergedMs === null ? '' : ` (it did agree after ${(progress.convergedMs - spell.fromMs).toFixed(0)} ms)`;
+        const earlier =
+          progress.convergedMs === null
+            ? ''
+            : ` (it did agree after ${(progress.convergedMs - spell.fromMs).toFixed(0)} ms)`;
         return `${sinceMs.toFixed(0)} ms after the last fault, bound ${spell.withinMs} ms: ${difference}${earlier}`;
       }
     }
@@ -49,26 +52,39 @@ export class Convergence implements Checker {
     const living = this.#world.hosts.filter(({ process }) => process !== null);
     for (const { name, process, clock } of living) {
       const { alive, suspect } = process!.node.counts(clock.nowMs());
-      const deadCount = suspect === 0 ? 0 : process!.node.members(clock.nowMs()).filter((one) => this.#diedWithoutSession(one)).length;
-      if (alive + suspect - deadCount !== living.length) return `${name} counts ${alive} alive and ${suspect} suspect of ${living.length}`;
+      const deadCount =
+        suspect === 0
+          ? 0
+          : process!.node.members(clock.nowMs()).filter((one) => this.#diedWithoutSession(one))
+              .length;
+      if (alive + suspect - deadCount !== living.length)
+        return `${name} counts ${alive} alive and ${suspect} suspect of ${living.length}`;
     }
-    return isWhole ? (living.map((host) => this.#wrongRow(host)).find((problem) => problem !== null) ?? null) : null;
+    return isWhole
+      ? (living.map((host) => this.#wrongRow(host)).find((problem) => problem !== null) ?? null)
+      : null;
   }
 
   /** No majority will ever declare such a host failed, so it stays suspect until it's forgotten. */
   #diedWithoutSession({ name, state, sessionNumber }: MemberView): boolean {
-    return state === 'suspect' && sessionNumber === 0 && !this.#world.hosts.some((host) => host.name === name && host.process !== null);
+    return (
+      state === 'suspect' &&
+      sessionNumber === 0 &&
+      !this.#world.hosts.some((host) => host.name === name && host.process !== null)
+    );
   }
 
   // The counts are equal, so a list without a wrong member is complete.
   #wrongRow(host: Host): string | null {
     const members = host.process!.node.members(host.clock.nowMs());
     for (const member of members) {
-      if (member.state === 'suspect' && !this.#diedWithoutSession(member)) return `${host.name} suspects ${member.name}`;
+      if (member.state === 'suspect' && !this.#diedWithoutSession(member))
+        return `${host.name} suspects ${member.name}`;
       if (member.state !== 'alive') continue;
       const subject = this.#world.identities.get(member.id);
       const node = subject?.goneSinceMs === null ? subject.host.process?.node : undefined;
-      if (subject === undefined || node === undefined) return `${host.name} shows ${member.name} alive, which is not running`;
+      if (subject === undefined || node === undefined)
+        return `${host.name} shows ${member.name} alive, which is not running`;
       if (member.sessionNumber !== node.sessionNumber)
         return `${host.name} shows ${member.name} as ${member.sessionNumber}, it lives as ${node.sessionNumber}`;
       if (member.address !== subject.host.address)

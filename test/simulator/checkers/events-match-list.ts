@@ -50,7 +50,8 @@ export class EventsMatchList implements Checker {
     }
     // An ended host expires with time alone, so its `member-removed` may be a round late.
     for (const [name, state] of replayed)
-      if (!hasEnded(state) && !members.some((member) => member.name === name)) return `${name} is not listed, but the events say ${state}`;
+      if (!hasEnded(state) && !members.some((member) => member.name === name))
+        return `${name} is not listed, but the events say ${state}`;
     return null;
   }
 }

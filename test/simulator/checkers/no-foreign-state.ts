@@ -24,14 +24,16 @@ export class NoForeignClusterState implements Checker {
       const { id, clusterId, clusterState } = effect.state;
       const known = this.#clusterOf.get(id);
       if (known !== undefined && known !== clusterId && !host.isCopy) {
-        if (!host.mayRecover || this.#recovered.has(id)) return `goes from cluster ${known} to ${clusterId}`;
+        if (!host.mayRecover || this.#recovered.has(id))
+          return `goes from cluster ${known} to ${clusterId}`;
         this.#recovered.add(id);
       }
       this.#clusterOf.set(id, clusterId);
       if (clusterState === null || this.#clusters.get(clusterId)) continue;
       const isNew = !this.#clusters.has(clusterId);
       this.#clusters.set(clusterId, clusterState.sessions.length > 0);
-      const mayFormAlone = host.launch.isFounder || host.mayRecover || this.#world.bootstrappedTogether === clusterId;
+      const mayFormAlone =
+        host.launch.isFounder || host.mayRecover || this.#world.bootstrappedTogether === clusterId;
       if (isNew && clusterState.voters.length === 1 && !mayFormAlone)
         return `holds a cluster state of cluster ${clusterId}, which nobody may have bootstrapped`;
     }
@@ -41,6 +43,8 @@ export class NoForeignClusterState implements Checker {
   ended(host: Host, end: End): string | null {
     if (end.kind === 'killed' || end.reason !== 'rejoin') return null;
     const own = this.#clusterOf.get(host.identity.id) ?? '';
-    return this.#clusters.size > 1 || this.#clusters.get(own) === false ? null : `gives way, and there is no other cluster: ${end.message}`;
+    return this.#clusters.size > 1 || this.#clusters.get(own) === false
+      ? null
+      : `gives way, and there is no other cluster: ${end.message}`;
   }
 }

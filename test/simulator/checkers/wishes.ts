@@ -29,10 +29,16 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
       return failoverDelayWish(command);
     case 'use-key': {
       const isConfirmedBy = ({ keyId }: ClusterState): boolean => keyId === command.keyId;
-      return { isConfirmedBy, explains: (before, after) => !isConfirmedBy(before) && isConfirmedBy(after) };
+      return {
+        isConfirmedBy,
+        explains: (before, after) => !isConfirmedBy(before) && isConfirmedBy(after),
+      };
     }
     case 'leave':
-      return { isConfirmedBy: (later) => !isVoter(later, self) || isLastMember(later, self), explains: losesVote(self) };
+      return {
+        isConfirmedBy: (later) => !isVoter(later, self) || isLastMember(later, self),
+        explains: losesVote(self),
+      };
     case 'forget': {
       const id = idOf(command.name);
       return id === undefined ? null : forgetWish(id);
@@ -40,7 +46,11 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
     case 'voters': {
       const id = idOf(command.add ?? command.remove ?? '');
       if (id === undefined) return null;
-      if (command.add === undefined) return { isConfirmedBy: (clusterState) => !isVoter(clusterState, id), explains: losesVote(id) };
+      if (command.add === undefined)
+        return {
+          isConfirmedBy: (clusterState) => !isVoter(clusterState, id),
+          explains: losesVote(id),
+        };
       // The voters add members by themselves, so an addition can't be blamed on a refused command.
       return { isConfirmedBy: (clusterState) => isVoter(clusterState, id), explains: () => false };
     }
@@ -53,8 +63,12 @@ function entryWish({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>):
   // An order to stop or drain has succeeded whoever gave it. Other entries must have our author.
   const isOrder = entry.namespace === 'stopped' || entry.namespace === 'drained';
   const isConfirmedBy = ({ entries }: ClusterState): boolean => {
-    const found = entries.find(({ namespace, name }) => namespace === entry.namespace && name === entry.name);
-    return found === undefined ? entry.value === null : found.value === entry.value && (isOrder || found.by === entry.by);
+    const found = entries.find(
+      ({ namespace, name }) => namespace === entry.namespace && name === entry.name,
+    );
+    return found === undefined
+      ? entry.value === null
+      : found.value === entry.value && (isOrder || found.by === entry.by);
   };
   return {
     isConfirmedBy,
@@ -80,7 +94,10 @@ function forgetWish(id: NodeId): Wish {
   const explains = (before: ClusterState, after: ClusterState): boolean => {
     const session = before.sessions.find((one) => one.id === id);
     // A host that returns with a new id pushes its old session out of the cluster state.
-    return session !== undefined && !after.sessions.some((one) => one.id === id || one.name === session.name);
+    return (
+      session !== undefined &&
+      !after.sessions.some((one) => one.id === id || one.name === session.name)
+    );
   };
   return { isConfirmedBy, explains };
 }
@@ -88,7 +105,9 @@ function forgetWish(id: NodeId): Wish {
 /** The voters only replace members without a session by themselves. */
 function losesVote(id: NodeId): Wish['explains'] {
   return (before, after) =>
-    isVoter(before, id) && !isVoter(after, id) && before.sessions.some((session) => session.id === id && session.end === null);
+    isVoter(before, id) &&
+    !isVoter(after, id) &&
+    before.sessions.some((session) => session.id === id && session.end === null);
 }
 
 function isVoter({ voters }: ClusterState, id: NodeId): boolean {

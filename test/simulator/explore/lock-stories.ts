@@ -9,13 +9,19 @@ export const twoRequests: Story = {
   name: 'two-requests',
   story: 'two hosts request a free lock at the same moment, and one of them holds it',
   nodes: 3,
-  acts: (sim) => [0, 1].map((host) => ({ host, what: 'requests the lock', happen: () => void sim.host(host).requestLock(A) })),
+  acts: (sim) =>
+    [0, 1].map((host) => ({
+      host,
+      what: 'requests the lock',
+      happen: () => void sim.host(host).requestLock(A),
+    })),
   ending: heldOnce,
 };
 
 export const givenUp: Story = {
   name: 'given-up',
-  story: 'a client gives up a lock while it is being assigned, and the host that requests it next holds it',
+  story:
+    'a client gives up a lock while it is being assigned, and the host that requests it next holds it',
   nodes: 3,
   isRace: true,
   prepare: (sim) => {
@@ -31,7 +37,8 @@ export const givenUp: Story = {
 
 export const releasedAndMoved: Story = {
   name: 'released-and-moved',
-  story: 'the work under a lock ends while an operator moves the lock to another host, and one host holds it afterwards',
+  story:
+    'the work under a lock ends while an operator moves the lock to another host, and one host holds it afterwards',
   nodes: 3,
   prepare: (sim) => requestedInTurn(sim, 3),
   acts: (sim) => {
@@ -48,7 +55,8 @@ export const releasedAndMoved: Story = {
 
 export const holderLeaves: Story = {
   name: 'holder-leaves',
-  story: 'the host that holds a lock leaves while another voter loses its power, and a host that waits gets the lock',
+  story:
+    'the host that holds a lock leaves while another voter loses its power, and a host that waits gets the lock',
   nodes: 4,
   prepare: (sim) => requestedInTurn(sim, 3),
   acts: (sim) => [command(sim, 0, { kind: 'leave' }), powerLoss(sim, 3)],
@@ -57,12 +65,17 @@ export const holderLeaves: Story = {
 
 export const removedHolder: Story = {
   name: 'removed-holder',
-  story: 'a voter that holds a lock loses its vote while its work ends, and one host holds the lock afterwards',
+  story:
+    'a voter that holds a lock loses its vote while its work ends, and one host holds the lock afterwards',
   nodes: 4,
   prepare: (sim) => requestedInTurn(sim, 2),
   acts: (sim) => [
     command(sim, 2, { kind: 'voters', remove: nameOf(0) }),
-    { host: 0, what: 'ends what ran under the lock', happen: () => sim.host(0).lockClients[0]?.finish() },
+    {
+      host: 0,
+      what: 'ends what ran under the lock',
+      happen: () => sim.host(0).lockClients[0]?.finish(),
+    },
   ],
   ending: heldOnce,
 };
@@ -70,12 +83,15 @@ export const removedHolder: Story = {
 /** The first host holds the lock, and the next ones wait for it. */
 function requestedInTurn(sim: Simulation, count: number): void {
   sim.bootstrapped(sim.nodes);
-  for (const index of range(0, count)) sim.at(2000 + 1000 * index, () => void sim.host(index).requestLock(A));
+  for (const index of range(0, count))
+    sim.at(2000 + 1000 * index, () => void sim.host(index).requestLock(A));
 }
 
 /** The hosts on which something runs under the lock. */
 function holders(sim: Simulation): readonly number[] {
-  return sim.world.hosts.flatMap(({ index, children }) => (children.some(({ place }) => place?.lock === A.lock) ? [index] : []));
+  return sim.world.hosts.flatMap(({ index, children }) =>
+    children.some(({ place }) => place?.lock === A.lock) ? [index] : [],
+  );
 }
 
 function heldOnce(sim: Simulation): string | null {

@@ -17,7 +17,9 @@ export type Schedule = readonly Deviation[];
 
 /** For example `7:lost,12:overtaken`, or `first-come` without deviations. */
 export function scheduleText(schedule: Schedule): string {
-  return schedule.length === 0 ? FIRST_COME : schedule.map(({ at, turn }) => `${at}:${turn}`).join();
+  return schedule.length === 0
+    ? FIRST_COME
+    : schedule.map(({ at, turn }) => `${at}:${turn}`).join();
 }
 
 /** Returns null if the text is not a schedule. */

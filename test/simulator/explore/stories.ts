@@ -4,7 +4,10 @@ import * as lockStories from './lock-stories.ts';
 import * as memberStories from './member-stories.ts';
 import type { Story } from './story.ts';
 
-export const STORIES: readonly Story[] = [...Object.values(memberStories), ...Object.values(lockStories)];
+export const STORIES: readonly Story[] = [
+  ...Object.values(memberStories),
+  ...Object.values(lockStories),
+];
 
 /** For each story, a rule that it tests: without this rule, some of its schedules find a violation. */
 export const PLANTED: readonly { readonly story: string; readonly mutant: string }[] = [

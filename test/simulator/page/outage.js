@@ -6,7 +6,11 @@ const KINDS = {
   quorate: ['healthy', 'has a lease.', { leaseUntilMs: Number.POSITIVE_INFINITY }],
   fenced: ['warning', 'has lost its lease, and stops its services.', { leaseUntilMs: null }],
   'member-joined': ['', 'joins.', { seen: 'alive', leaseUntilMs: Number.POSITIVE_INFINITY }],
-  'member-alive': ['healthy', 'answers again.', { seen: 'alive', leaseUntilMs: Number.POSITIVE_INFINITY }],
+  'member-alive': [
+    'healthy',
+    'answers again.',
+    { seen: 'alive', leaseUntilMs: Number.POSITIVE_INFINITY },
+  ],
   'member-failed': ['alarm', 'counts as failed.', { seen: 'failed', leaseUntilMs: null, runs: [] }],
   'member-stopped': ['', 'was stopped.', { seen: 'failed', leaseUntilMs: null, runs: [] }],
   'lock-acquired': ['healthy', 'gets'],
@@ -20,14 +24,23 @@ const SAME_MS = 5000;
 export function outageOf(files) {
   const events = files
     .flatMap((text) => text.split('\n').map(eventOf))
-    .filter((event) => Object.hasOwn(KINDS, event?.type) && event.atMs > 0 && typeof event.member === 'string')
+    .filter(
+      (event) =>
+        Object.hasOwn(KINDS, event?.type) && event.atMs > 0 && typeof event.member === 'string',
+    )
     .sort((a, b) => a.atMs - b.atMs);
   if (events.length === 0) return null;
   const names = [...new Set(events.map(({ member }) => member))].sort();
   const beginMs = events[0].atMs - 1000;
   const nowMs = events.at(-1).atMs + SAME_MS;
   const [lines, spans, failures] = [[], [], []];
-  let hosts = names.map(() => ({ power: 'on', runs: [], leaseUntilMs: Number.POSITIVE_INFINITY, seen: 'alive', heardAtMs: beginMs }));
+  let hosts = names.map(() => ({
+    power: 'on',
+    runs: [],
+    leaseUntilMs: Number.POSITIVE_INFINITY,
+    seen: 'alive',
+    heardAtMs: beginMs,
+  }));
   const frames = [{ atMs: beginMs, hosts, cut: [] }];
   for (const { type, member, lock, atMs } of events) {
     const [tone, words, change] = KINDS[type];
@@ -45,15 +58,31 @@ export function outageOf(files) {
   }
   // A bar for each time in which a host had a lease or a service.
   for (const [host, name] of names.entries())
-    for (const service of [null, ...new Set(events.flatMap(({ member, lock }) => (member === name && lock ? [lock] : [])))])
+    for (const service of [
+      null,
+      ...new Set(events.flatMap(({ member, lock }) => (member === name && lock ? [lock] : []))),
+    ])
       for (const { atMs, hosts: now } of frames) {
-        const isOn = service === null ? now[host].leaseUntilMs !== null : now[host].runs.includes(service);
+        const isOn =
+          service === null ? now[host].leaseUntilMs !== null : now[host].runs.includes(service);
         const last = spans.findLast((span) => span.host === host && span.service === service);
         if (isOn && last?.toMs !== null) spans.push({ host, service, fromMs: atMs, toMs: null });
         if (!isOn && last?.toMs === null) last.toMs = atMs;
       }
   const clock = (ms) => new Date(ms).toLocaleTimeString([], { hourCycle: 'h23' });
-  return { names, beginMs, nowMs, frames, spans, lines, failures, clock, packets: [], timings: { fenceMs: 3000, failMs: 4500 }, run() {} };
+  return {
+    names,
+    beginMs,
+    nowMs,
+    frames,
+    spans,
+    lines,
+    failures,
+    clock,
+    packets: [],
+    timings: { fenceMs: 3000, failMs: 4500 },
+    run() {},
+  };
 }
 
 function eventOf(line) {

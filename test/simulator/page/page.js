@@ -10,7 +10,11 @@ const WINDOW_MS = 30_000;
 const LOOK_MS = 60;
 /** How long a packet is shown. In truth, it arrives within a millisecond. */
 const FLIGHT_MS = 450;
-const AFTER = { free: 'Try it yourself', safe: 'The same with the rule', three: 'Add a third host' };
+const AFTER = {
+  free: 'Try it yourself',
+  safe: 'The same with the rule',
+  three: 'Add a third host',
+};
 
 const byId = (id) => document.getElementById(id);
 const isCalm = matchMedia('(prefers-reduced-motion: reduce)');
@@ -62,7 +66,8 @@ function setText(element, text) {
 
 /** The module game.ts without a rule. Null: with all rules. */
 function simulation(removal) {
-  if (!simulations.has(removal)) simulations.set(removal, new Function(patched(byId('sim').text, PATCHES[removal] ?? []))());
+  if (!simulations.has(removal))
+    simulations.set(removal, new Function(patched(byId('sim').text, PATCHES[removal] ?? []))());
   return simulations.get(removal);
 }
 
@@ -76,9 +81,20 @@ function begin(question) {
 
 /** A failure without this rule, or the same failure with it. */
 function beginRule(rule, isOn) {
-  const twice = [{ text: rule.before }, { when: 'web runs on n1 and', text: rule.twice, quote: rule.quote }];
-  const safe = [{ text: 'Now the same failure, with the rule.' }, { when: rule.safeWhen ?? 'starts web', laterMs: 1500, text: rule.safe }];
-  start({ ...rule, removal: isOn ? null : rule.name, steps: isOn ? safe : twice, after: isOn ? ['free'] : ['safe', 'free'] });
+  const twice = [
+    { text: rule.before },
+    { when: 'web runs on n1 and', text: rule.twice, quote: rule.quote },
+  ];
+  const safe = [
+    { text: 'Now the same failure, with the rule.' },
+    { when: rule.safeWhen ?? 'starts web', laterMs: 1500, text: rule.safe },
+  ];
+  start({
+    ...rule,
+    removal: isOn ? null : rule.name,
+    steps: isOn ? safe : twice,
+    after: isOn ? ['free'] : ['safe', 'free'],
+  });
 }
 
 function start(next) {
@@ -93,7 +109,9 @@ function start(next) {
 /** Shows the next step, if what it waits for has happened. */
 function step() {
   const next = story?.steps[nextStep];
-  const line = next?.when && shown.lines.find(({ atMs, text }) => atMs > lastStepMs && text.includes(next.when));
+  const line =
+    next?.when &&
+    shown.lines.find(({ atMs, text }) => atMs > lastStepMs && text.includes(next.when));
   if (next === undefined || (next.when && !line)) return;
   nextStep += 1;
   lastStepMs = line?.atMs ?? viewMs;
@@ -121,7 +139,10 @@ function resume() {
 
 function say(text, buttons = [], quote = '') {
   byId('note').className = quote && 'alarm';
-  byId('note').firstElementChild.replaceChildren(text, quote && make('i', '', ` RULES.md: “${quote}”`));
+  byId('note').firstElementChild.replaceChildren(
+    text,
+    quote && make('i', '', ` RULES.md: “${quote}”`),
+  );
   byId('note').lastElementChild.replaceChildren(...buttons);
 }
 
@@ -135,7 +156,8 @@ function act(what) {
     shown.run(viewMs);
   }
   shown.act(what);
-  if (nextStep < story.steps.length) say('Now you decide what happens. To see the story, start it again.');
+  if (nextStep < story.steps.length)
+    say('Now you decide what happens. To see the story, start it again.');
   nextStep = story.steps.length;
   isRunning = true;
 }
@@ -159,7 +181,9 @@ function pointAt({ clientX, clientY }) {
 /** The reader draws a line, which cuts all cables that it crosses. */
 function takeKnife(down) {
   const from = pointAt(down);
-  const knife = byId('net').appendChild(draw('line', { class: 'knife', x1: from.x, y1: from.y, x2: from.x, y2: from.y }));
+  const knife = byId('net').appendChild(
+    draw('line', { class: 'knife', x1: from.x, y1: from.y, x2: from.x, y2: from.y }),
+  );
   const abort = new AbortController();
   const { signal } = abort;
   const move = (event) => {
@@ -171,8 +195,10 @@ function takeKnife(down) {
     knife.remove();
     const to = pointAt(event);
     const side = (a, b, c) => (b.x - a.x) * (c.y - a.y) > (b.y - a.y) * (c.x - a.x);
-    const isCrossed = ([a, b]) => side(from, to, a) !== side(from, to, b) && side(a, b, from) !== side(a, b, to);
-    if (event.type === 'pointerup') toggle(cables().filter((cable) => isCrossed(cable.map((i) => places[i]))));
+    const isCrossed = ([a, b]) =>
+      side(from, to, a) !== side(from, to, b) && side(a, b, from) !== side(a, b, to);
+    if (event.type === 'pointerup')
+      toggle(cables().filter((cable) => isCrossed(cable.map((i) => places[i]))));
   };
   addEventListener('pointermove', move, { signal });
   for (const type of ['pointerup', 'pointercancel']) addEventListener(type, end, { signal });
@@ -187,16 +213,27 @@ function show(history) {
   const { names } = shown;
   const height = netHeight();
   // On a circle, from the top. Two hosts stand side by side.
-  const angles = names.map((_, i) => 2 * Math.PI * (i / names.length - (names.length === 2 ? 0.5 : 0.25)));
+  const angles = names.map(
+    (_, i) => 2 * Math.PI * (i / names.length - (names.length === 2 ? 0.5 : 0.25)),
+  );
   const lowest = Math.max(0.5, ...angles.map(Math.sin));
-  places = angles.map((angle) => ({ x: 50 + 36 * Math.cos(angle), y: 12 + ((height - 31) * (1 + Math.sin(angle))) / (1 + lowest) }));
+  places = angles.map((angle) => ({
+    x: 50 + 36 * Math.cos(angle),
+    y: 12 + ((height - 31) * (1 + Math.sin(angle))) / (1 + lowest),
+  }));
   byId('net').setAttribute('viewBox', `0 0 100 ${height}`);
   byId('net').replaceChildren(
     ...cables().flatMap((cable) => {
       const [a, b] = cable.map((i) => places[i]);
       const line = { x1: a.x, y1: a.y, x2: b.x, y2: b.y };
       const label = `cable from ${cable.map((i) => names[i]).join(' to ')}`;
-      const touch = draw('line', { ...line, class: 'touch', role: 'button', tabindex: 0, 'aria-label': label });
+      const touch = draw('line', {
+        ...line,
+        class: 'touch',
+        role: 'button',
+        tabindex: 0,
+        'aria-label': label,
+      });
       touch.addEventListener('click', () => toggle([cable]));
       touch.addEventListener('keydown', ({ key }) => key === 'Enter' && toggle([cable]));
       return [touch, draw('line', { ...line, id: `cable-${cable}` })];
@@ -233,19 +270,29 @@ function showHosts(frame) {
     hosts[i].className = `host ${seen}`;
     hosts[i].ariaPressed = i === selected;
     hosts[i].style.setProperty('--lease', Math.min(1, leaseMs / fenceMs));
-    hosts[i].style.setProperty('--ring', leaseMs < fenceMs / 2 ? 'var(--warning)' : 'var(--healthy)');
-    hosts[i].style.setProperty('--waited', { alive: 0, suspect: 1 - waitMs / failMs, failed: 1 }[seen]);
-    const wanted = runs.map((name) => `chip ${name}${running.indexOf(name) < running.lastIndexOf(name) ? ' twice' : ''}`);
+    hosts[i].style.setProperty(
+      '--ring',
+      leaseMs < fenceMs / 2 ? 'var(--warning)' : 'var(--healthy)',
+    );
+    hosts[i].style.setProperty(
+      '--waited',
+      { alive: 0, suspect: 1 - waitMs / failMs, failed: 1 }[seen],
+    );
+    const wanted = runs.map(
+      (name) => `chip ${name}${running.indexOf(name) < running.lastIndexOf(name) ? ' twice' : ''}`,
+    );
     if (String(wanted) !== [...chips.children].map(({ className }) => className).join())
       chips.replaceChildren(...wanted.map((chip, at) => make('div', chip, runs[at])));
-    const lease = leaseMs === 0 ? 'no lease' : leaseMs > WINDOW_MS ? '' : `lease ${seconds(leaseMs)}`;
+    const lease =
+      leaseMs === 0 ? 'no lease' : leaseMs > WINDOW_MS ? '' : `lease ${seconds(leaseMs)}`;
     const wait = { alive: '', suspect: `others wait ${seconds(waitMs)}`, failed: 'failed' }[seen];
     setText(state, [power === 'on' ? lease : power, wait].filter(Boolean).join('\n'));
   });
 }
 
 function showNet({ cut }) {
-  for (const cable of cables()) byId(`cable-${cable}`).setAttribute('class', cut.includes(String(cable)) ? 'cut' : '');
+  for (const cable of cables())
+    byId(`cable-${cable}`).setAttribute('class', cut.includes(String(cable)) ? 'cut' : '');
   const inFlight = new Map();
   for (const packet of isCalm.matches ? [] : shown.packets) {
     const way = (viewMs - packet.atMs) / (FLIGHT_MS * speed());
@@ -254,7 +301,12 @@ function showNet({ cut }) {
   const dots = [...inFlight.values()].map(({ from, to, isLost, way }) => {
     const [a, b] = [places[from], places[to]];
     const part = 0.15 + way * (isLost ? 0.3 : 0.7);
-    return draw('circle', { cx: a.x + (b.x - a.x) * part, cy: a.y + (b.y - a.y) * part, r: 0.55, class: isLost ? 'lost' : '' });
+    return draw('circle', {
+      cx: a.x + (b.x - a.x) * part,
+      cy: a.y + (b.y - a.y) * part,
+      r: 0.55,
+      class: isLost ? 'lost' : '',
+    });
   });
   byId('packets').replaceChildren(...dots);
 }
@@ -262,7 +314,8 @@ function showNet({ cut }) {
 /** The sentence at the top. For an outage, it is the last event. */
 function showHead(frame) {
   if (story === null) {
-    const { tone, text, atMs } = shown.lines.findLast((line) => line.atMs <= viewMs) ?? shown.lines[0];
+    const { tone, text, atMs } =
+      shown.lines.findLast((line) => line.atMs <= viewMs) ?? shown.lines[0];
     return setHead(tone, text, new Date(atMs).toLocaleString());
   }
   const { names } = shown;
@@ -285,7 +338,11 @@ function showHead(frame) {
               ? 'Another host starts it when it has surely ended.'
               : `A host may run services while ${majority} answer it.`;
   const tone = runs > 1 ? 'alarm' : runs === 0 || alone || silent ? 'warning' : 'healthy';
-  setHead(tone, runs > 1 ? `web runs on ${on} at the same time` : `web runs ${on ? `on ${on}` : 'nowhere'}`, why);
+  setHead(
+    tone,
+    runs > 1 ? `web runs on ${on} at the same time` : `web runs ${on ? `on ${on}` : 'nowhere'}`,
+    why,
+  );
 }
 
 function setHead(tone, title, text) {
@@ -304,21 +361,48 @@ function showLanes() {
   const fromMs = Math.max(beginMs, Math.min(viewMs - WINDOW_MS / 2, nowMs - WINDOW_MS));
   const x = (ms) => left + Math.max(0, Math.min(1, (ms - fromMs) / WINDOW_MS)) * width;
   const bar = (className, lane, begin, end, inset = 2) =>
-    draw('rect', { class: className, x: begin, y: lane * height + inset, width: end - begin, height: height - 2 - 2 * inset, rx: 2 });
+    draw('rect', {
+      class: className,
+      x: begin,
+      y: lane * height + inset,
+      width: end - begin,
+      height: height - 2 - 2 * inset,
+      rx: 2,
+    });
   const bars = spans.map(({ host, service, fromMs: begin, toMs }) => {
     const className = service === null ? 'lease' : service === 'web' ? 'web' : 'other';
-    return bar(className, host, x(begin), x(toMs ?? nowMs), { lease: 2, web: 6, other: 10 }[className]);
+    return bar(
+      className,
+      host,
+      x(begin),
+      x(toMs ?? nowMs),
+      { lease: 2, web: 6, other: 10 }[className],
+    );
   });
-  const ticks = [0, 1, 2, 3, 4, 5].map((i) => (Math.ceil(fromMs / 5000) + i) * 5000).filter((ms) => x(ms) < left + width - 20);
+  const ticks = [0, 1, 2, 3, 4, 5]
+    .map((i) => (Math.ceil(fromMs / 5000) + i) * 5000)
+    .filter((ms) => x(ms) < left + width - 20);
   drawing.setAttribute('height', names.length * height + 16);
   drawing.replaceChildren(
-    ...names.flatMap((name, i) => [draw('text', { y: i * height + 17 }, name.slice(0, 6)), bar('track', i, left, left + width)]),
+    ...names.flatMap((name, i) => [
+      draw('text', { y: i * height + 17 }, name.slice(0, 6)),
+      bar('track', i, left, left + width),
+    ]),
     ...bars,
-    ...failures.filter(({ atMs }) => atMs > fromMs).map(({ host, atMs }) => bar('failure', host, x(atMs), x(atMs) + 3, 0)),
-    ...ticks.map((ms) => draw('text', { x: x(ms), y: names.length * height + 13, 'text-anchor': 'middle' }, clock(ms))),
+    ...failures
+      .filter(({ atMs }) => atMs > fromMs)
+      .map(({ host, atMs }) => bar('failure', host, x(atMs), x(atMs) + 3, 0)),
+    ...ticks.map((ms) =>
+      draw('text', { x: x(ms), y: names.length * height + 13, 'text-anchor': 'middle' }, clock(ms)),
+    ),
     draw('path', { d: `M${x(viewMs)} 0h2v${names.length * height}h-2` }),
   );
-  [slider.min, slider.max, slider.value, slider.ariaValueText] = [fromMs, fromMs + WINDOW_MS, viewMs, clock(viewMs)];
+  [slider.min, slider.max, slider.value, slider.ariaValueText] = [
+    fromMs,
+    fromMs + WINDOW_MS,
+    viewMs,
+    clock(viewMs),
+  ];
   setText(document.querySelector('output'), clock(viewMs));
   setText(byId('run'), isRunning ? 'Pause' : 'Play');
 }
@@ -330,7 +414,12 @@ function showStory() {
   if (list.shown === shown && list.key === key) return;
   [list.shown, list.key] = [shown, key];
   const items = lines.map(({ atMs, tone, text }) => {
-    const item = make('li', `${tone} ${atMs > viewMs ? 'later' : ''}`, make('time', '', shown.clock(atMs)), text);
+    const item = make(
+      'li',
+      `${tone} ${atMs > viewMs ? 'later' : ''}`,
+      make('time', '', shown.clock(atMs)),
+      text,
+    );
     item.addEventListener('click', () => seek(atMs + LOOK_MS));
     return item;
   });
@@ -373,33 +462,55 @@ function tick(nowMs) {
 
 async function open(files) {
   const outage = outageOf(await Promise.all([...files].map((file) => file.text())));
-  if (outage === null) return say('These files contain no events. Write them with: quorate events --json --since 2h');
+  if (outage === null)
+    return say('These files contain no events. Write them with: quorate events --json --since 2h');
   story = null;
   for (const one of byId('lessons').children) one.ariaCurrent = false;
   show(outage);
-  seek((outage.lines.find(({ tone }) => tone === 'alarm' || tone === 'warning') ?? outage.lines[0]).atMs);
-  say(`${outage.lines.length} events on ${outage.names.length} hosts. Click an event to see the hosts at that time.`);
+  seek(
+    (outage.lines.find(({ tone }) => tone === 'alarm' || tone === 'warning') ?? outage.lines[0])
+      .atMs,
+  );
+  say(
+    `${outage.lines.length} events on ${outage.names.length} hosts. Click an event to see the hosts at that time.`,
+  );
 }
 
-byId('lessons').append(...QUESTIONS.filter(({ title }) => title).map((one) => button(one.title, () => begin(one), one.name)));
+byId('lessons').append(
+  ...QUESTIONS.filter(({ title }) => title).map((one) =>
+    button(one.title, () => begin(one), one.name),
+  ),
+);
 for (const one of RULES) {
   const element = button('', () => beginRule(one, element.ariaChecked === 'false'), one.name);
   element.role = 'switch';
   element.append(make('span', '', one.rule), one.title, make('i'));
   byId('rules').append(element);
 }
-const ACTS = { off: 'Power off', freeze: 'Freeze', slow: 'Delay packets', 'new-disk': 'New disk', move: 'Move web here' };
+const ACTS = {
+  off: 'Power off',
+  freeze: 'Freeze',
+  slow: 'Delay packets',
+  'new-disk': 'New disk',
+  move: 'Move web here',
+};
 byId('acts').append(
   make('b'),
   button('Unplug', () => toggle(cables().filter((cable) => cable.includes(selected)))),
-  ...Object.entries(ACTS).map(([kind, title]) => button(title, () => act({ kind, host: selected }))),
+  ...Object.entries(ACTS).map(([kind, title]) =>
+    button(title, () => act({ kind, host: selected })),
+  ),
 );
 byId('run').addEventListener('click', () => {
   isRunning = !isRunning;
 });
-byId('lanes').lastElementChild.addEventListener('input', ({ target }) => seek(Number(target.value)));
+byId('lanes').lastElementChild.addEventListener('input', ({ target }) =>
+  seek(Number(target.value)),
+);
 byId('stage').addEventListener('pointerdown', takeKnife);
-document.querySelector('[type=file]').addEventListener('change', ({ target }) => open(target.files));
+document
+  .querySelector('[type=file]')
+  .addEventListener('change', ({ target }) => open(target.files));
 addEventListener('dragover', (event) => event.preventDefault());
 addEventListener('drop', (event) => {
   event.preventDefault();

@@ -42,7 +42,9 @@ export interface Rule extends Story {
 
 /** All cables between these hosts and the others. */
 function around(side: readonly number[], hosts: number): Cable[] {
-  const all = Array.from({ length: hosts }, (_, a) => Array.from({ length: hosts - 1 - a }, (_, i): Cable => [a, a + 1 + i])).flat();
+  const all = Array.from({ length: hosts }, (_, a) =>
+    Array.from({ length: hosts - 1 - a }, (_, i): Cable => [a, a + 1 + i]),
+  ).flat();
   return all.filter(([a, b]) => side.includes(a) !== side.includes(b));
 }
 
@@ -126,7 +128,9 @@ export const QUESTIONS: readonly Question[] = [
     hosts: 2,
     acts: [{ atMs: 7000, kind: 'cut', cables: [[0, 1]] }],
     steps: [
-      { text: 'Only two hosts, and both vote. web runs on n1. A majority is more than half, so of two hosts, both have to answer.' },
+      {
+        text: 'Only two hosts, and both vote. web runs on n1. A majority is more than half, so of two hosts, both have to answer.',
+      },
       {
         when: 'n1 has stopped web',
         text: 'The cable is cut. Is n2 dead, or does it think the same about n1? Neither of them can know. If both continued alone, web would run twice. So both stop, and web runs nowhere.',
@@ -143,7 +147,9 @@ export const QUESTIONS: readonly Question[] = [
       { atMs: 13_000, kind: 'cut', cables: [[0, 2]] },
     ],
     steps: [
-      { text: 'The same with a third host. A majority is now two of three. First, the same cable will be cut.' },
+      {
+        text: 'The same with a third host. A majority is now two of three. First, the same cable will be cut.',
+      },
       {
         when: 'n1 to n3 is cut',
         text: 'For six seconds, nothing happened: n3 answered both, so each of them had a majority. Now n1 loses its last cable.',
@@ -171,8 +177,10 @@ export const RULES: readonly Rule[] = [
     ],
     before:
       'Without this rule, a lease begins when the answers arrive. Packets to n1 will be delayed by up to 4 s, and then it will be cut off.',
-    twice: 'Old answers were still on their way to n1, and renewed its lease after the others had stopped answering.',
-    quote: 'If the time of arrival counted: a process resumes, and old packets in its socket buffer look new',
+    twice:
+      'Old answers were still on their way to n1, and renewed its lease after the others had stopped answering.',
+    quote:
+      'If the time of arrival counted: a process resumes, and old packets in its socket buffer look new',
     safe: 'The lease of n1 ended 3 s after its last question that was answered, however late the answers came.',
   },
   {
@@ -182,10 +190,12 @@ export const RULES: readonly Rule[] = [
     mutants: ['half-is-enough', 'voter-jump'],
     hosts: 4,
     acts: [{ atMs: 7000, kind: 'cut', cables: around([0, 1], 4) }],
-    before: 'Without this rule, half of the hosts is enough: two of four. The network will split into two halves.',
+    before:
+      'Without this rule, half of the hosts is enough: two of four. The network will split into two halves.',
     twice:
       'Each half declares the other one failed, and starts its services. Two majorities would have a host in common, and that host would prevent this.',
-    quote: 'A lease needs a majority of acknowledgements, so it needs a voter that accepted the end.',
+    quote:
+      'A lease needs a majority of acknowledgements, so it needs a voter that accepted the end.',
     safeWhen: 'n1 has stopped web',
     safe: 'Two of four are no majority, so both halves stop. web runs nowhere, but never twice. With five hosts, one side would continue.',
   },
@@ -198,7 +208,8 @@ export const RULES: readonly Rule[] = [
     acts: [{ atMs: 7500, kind: 'deaf', host: 0 }],
     before:
       'Without this rule, a host that has lost its lease begins a new session at once. The network card of n1 will break: it sends, but receives nothing.',
-    twice: 'The others hear from n1 that its last session is over, and with it web. But web needs a second to stop.',
+    twice:
+      'The others hear from n1 that its last session is over, and with it web. But web needs a second to stop.',
     quote: 'Its session is over for ever, and it asks for the next one when all commands are dead',
     safe: 'n1 stopped web first. Only then, its next session began, and the others could start web.',
   },
@@ -209,7 +220,8 @@ export const RULES: readonly Rule[] = [
     mutants: ['no-wait'],
     hosts: 5,
     acts: [{ atMs: 7000, kind: 'cut', cables: around([0, 1], 5) }],
-    before: 'Without this rule, a host counts as failed when it is silent for a moment. n1 and n2 will be cut off.',
+    before:
+      'Without this rule, a host counts as failed when it is silent for a moment. n1 and n2 will be cut off.',
     twice: 'n1 is alive, and web still runs there.',
     quote: 'each acknowledgement promises that the voter does not accept this end for T_fail.',
     safe: 'The majority waited for 4.5 s. By then, web had ended on n1: the two green bars below do not overlap.',
@@ -221,9 +233,12 @@ export const RULES: readonly Rule[] = [
     mutants: ['shorter-wait'],
     hosts: 3,
     acts: [{ atMs: 7200, kind: 'cut', cables: around([0], 3) }],
-    before: 'This rule rejects a wait that is too short. Here, the wait is 3.5 s instead of 4.5 s. n1 will be cut off.',
-    twice: 'The lease lasted 3 s. Then n1 needed a quarter of a second to notice its end, and web a second to stop.',
-    quote: 'By the slowest clock, the lease of a member has ended and its commands are dead, before the fastest clock ends its session.',
+    before:
+      'This rule rejects a wait that is too short. Here, the wait is 3.5 s instead of 4.5 s. n1 will be cut off.',
+    twice:
+      'The lease lasted 3 s. Then n1 needed a quarter of a second to notice its end, and web a second to stop.',
+    quote:
+      'By the slowest clock, the lease of a member has ended and its commands are dead, before the fastest clock ends its session.',
     safe: 'With 4.5 s, web has ended on n1 before it starts again.',
   },
   {
@@ -246,7 +261,8 @@ export const RULES: readonly Rule[] = [
     mutants: ['early-release'],
     hosts: 5,
     acts: [{ atMs: 7000, kind: 'move', host: 3 }],
-    before: 'Without this rule, a host releases a lock as soon as it is asked to. An operator will move web to n4.',
+    before:
+      'Without this rule, a host releases a lock as soon as it is asked to. An operator will move web to n4.',
     twice: 'web needs a second to stop on n1, but the next host already has the lock.',
     quote: 'The command is dead first',
     safe: 'n1 stopped web, released the lock, and the next host got it.',

@@ -27,10 +27,17 @@ export const bootstrap: Scene = {
     // Fewer than half of the voters, so that the others continue without them.
     const lost = range(0, 1 + random.below(Math.ceil(Math.min(7, sim.nodes) / 2) - 1));
     const how = (['crash', 'leave', 'cut'] as const)[random.below(3)]!;
-    if (how === 'leave') for (const index of lost) sim.command(100_000 + index * 8000, index, { kind: 'leave' });
-    if (how === 'cut') sim.injectFault(130_000, 200_000, { kind: 'partition', side: lost, otherSide: range(lost.length, sim.nodes) });
+    if (how === 'leave')
+      for (const index of lost) sim.command(100_000 + index * 8000, index, { kind: 'leave' });
+    if (how === 'cut')
+      sim.injectFault(130_000, 200_000, {
+        kind: 'partition',
+        side: lost,
+        otherSide: range(lost.length, sim.nodes),
+      });
     // Three empty hosts that are all the seeds create a cluster if they can't reach the old one.
-    if (how === 'cut' && lost.length === seeds.length) world.brokenAssumption = 'one-key-one-cluster';
+    if (how === 'cut' && lost.length === seeds.length)
+      world.brokenAssumption = 'one-key-one-cluster';
     getNewDisks(sim, 140_000, lost);
     oneCluster(sim, sim.untilMs - 1);
   },
@@ -57,12 +64,17 @@ export const recovering: Scene = {
     const site = range(0, 1 + random.below(Math.floor(sim.nodes / 2)));
     const others = range(site.length, sim.nodes);
     const isOff = random.chance(0.3);
-    if (isOff && random.chance(0.5)) for (const index of others) switchOff(sim, CUT_MS + random.between(0, 3000), HEAL_MS, sim.host(index));
-    else if (isOff) for (const index of others) sim.injectFault(CUT_MS, HEAL_MS, { kind: 'power-loss', host: index });
+    if (isOff && random.chance(0.5))
+      for (const index of others)
+        switchOff(sim, CUT_MS + random.between(0, 3000), HEAL_MS, sim.host(index));
+    else if (isOff)
+      for (const index of others)
+        sim.injectFault(CUT_MS, HEAL_MS, { kind: 'power-loss', host: index });
     else sim.injectFault(CUT_MS, HEAL_MS, { kind: 'partition', side: site, otherSide: others });
     recover(sim, CUT_MS + random.between(20_000, 30_000), sim.host(random.below(site.length)));
     const isHalf = site.length * 2 === sim.nodes;
-    if (isHalf && !isOff) recover(sim, CUT_MS + random.between(20_000, 30_000), sim.host(site.length));
+    if (isHalf && !isOff)
+      recover(sim, CUT_MS + random.between(20_000, 30_000), sim.host(site.length));
     oneCluster(sim, HEAL_MS + 40_000);
   },
 };
@@ -100,10 +112,18 @@ export const twoFounders: Scene = {
     sim.addHosts();
     for (const host of world.hosts) sim.at(random.between(0, 50), () => host.start());
     sim.injectFault(0, 20_000, { kind: 'partition', side: [0], otherSide: [1] });
-    sim.injectFault(random.between(500, 800), 20_000, { kind: 'partition', side: [0, 2], otherSide: [1, 3] });
+    sim.injectFault(random.between(500, 800), 20_000, {
+      kind: 'partition',
+      side: [0, 2],
+      otherSide: [1, 3],
+    });
     for (const atMs of [2000, 5000, 10_000, 19_000])
       sim.expect(atMs, 'at most one cluster has begun', () => {
-        const begun = new Set(world.hosts.filter((host) => host.isQuorate).map(({ process }) => process?.node.clusterId));
+        const begun = new Set(
+          world.hosts
+            .filter((host) => host.isQuorate)
+            .map(({ process }) => process?.node.clusterId),
+        );
         return begun.size <= 1 ? null : `${begun.size} have`;
       });
     oneCluster(sim, 50_000);
@@ -122,7 +142,11 @@ export const drill: Scene = {
     sim.bootstrapped(3, (index) => (index < 3 ? {} : { seeds: [] }));
     const [original, copy, fresh] = [sim.host(1), sim.host(3), sim.host(4)];
     const members = range(0, 3);
-    sim.injectFault(0, 90_000, { kind: 'partition', side: [copy.index, fresh.index], otherSide: members });
+    sim.injectFault(0, 90_000, {
+      kind: 'partition',
+      side: [copy.index, fresh.index],
+      otherSide: members,
+    });
     sim.at(20_000, () => {
       for (const host of [copy, fresh]) {
         host.losePower();
@@ -143,13 +167,22 @@ export const drill: Scene = {
       fresh.launch = { ...fresh.launch, seeds: [seedOf(copy.name)] };
       fresh.start();
     });
-    sim.expectTrue(89_000, 'the test network has a cluster of its own', () => copy.isQuorate && fresh.isQuorate);
+    sim.expectTrue(
+      89_000,
+      'the test network has a cluster of its own',
+      () => copy.isQuorate && fresh.isQuorate,
+    );
     sim.at(90_000, () =>
-      world.expectOfEvents('no member is fenced', (host, { type }) => type !== 'fenced' || !members.includes(host.index)),
+      world.expectOfEvents(
+        'no member is fenced',
+        (host, { type }) => type !== 'fenced' || !members.includes(host.index),
+      ),
     );
     sim.expectQuorate(140_000, members);
     sim.expectTrue(140_000, 'the members are in their old cluster', () =>
-      members.every((index) => sim.host(index).process?.node.clusterId === world.bootstrappedTogether),
+      members.every(
+        (index) => sim.host(index).process?.node.clusterId === world.bootstrappedTogether,
+      ),
     );
   },
 };
@@ -179,18 +212,29 @@ export const failoverDelayClusters: Scene = {
     // The member is cut off, or it hears the recovered host and no voter. One voter may be left, which has no majority.
     const away = [[member], [member, 2], [1, 2]][sim.seed % 3]!;
     for (const host of away) isolate(host);
-    sim.expect(backMs + 20_000, 'the member only continues if it is cut off, and the other cluster waits for it', () => {
-      const clusters = new Set(sim.world.hosts.filter((host) => host.isQuorate).map(({ process }) => process?.node.clusterId));
-      const isQuorate = sim.host(member).isQuorate;
-      return clusters.size < 2 && isQuorate === away.includes(member) ? null : `${clusters.size} clusters run, the member: ${isQuorate}`;
-    });
+    sim.expect(
+      backMs + 20_000,
+      'the member only continues if it is cut off, and the other cluster waits for it',
+      () => {
+        const clusters = new Set(
+          sim.world.hosts
+            .filter((host) => host.isQuorate)
+            .map(({ process }) => process?.node.clusterId),
+        );
+        const isQuorate = sim.host(member).isQuorate;
+        return clusters.size < 2 && isQuorate === away.includes(member)
+          ? null
+          : `${clusters.size} clusters run, the member: ${isQuorate}`;
+      },
+    );
     sim.expectQuorate(sim.untilMs - 1, [recovered]);
   },
 };
 
 export const backdatedCluster: Scene = {
   name: 'backdated-cluster',
-  story: 'a host whose wall clock is a day behind creates a second cluster, and meets one that has run for ten minutes: that one continues',
+  story:
+    'a host whose wall clock is a day behind creates a second cluster, and meets one that has run for ten minutes: that one continues',
   nodes: 2,
   untilMs: 680_000,
   play(sim) {
@@ -204,7 +248,9 @@ export const backdatedCluster: Scene = {
     sim.isolate(createMs - 1, meetMs, newcomer.index);
     sim.at(createMs, () => {
       // A cluster id begins with the time of its creation, so the new cluster looks older by its id.
-      newcomer.clock.jumpWallClock(established.clock.wallNowMs() - newcomer.clock.wallNowMs() - 86_400_000);
+      newcomer.clock.jumpWallClock(
+        established.clock.wallNowMs() - newcomer.clock.wallNowMs() - 86_400_000,
+      );
       newcomer.start();
     });
     sim.expectQuorate(meetMs - 1, [0, 1]);
@@ -244,9 +290,12 @@ function recover(sim: Simulation, atMs: number, host: Host): void {
     const { process } = host;
     const voters = process?.node.clusterState?.voters ?? [];
     const members = process?.node.members(host.clock.nowMs()) ?? [];
-    const lost = voters.filter(({ id }) => !members.some((member) => member.id === id && member.isReachable));
+    const lost = voters.filter(
+      ({ id }) => !members.some((member) => member.id === id && member.isReachable),
+    );
     process?.command({ kind: 'recover', lost: lost.map(({ name }) => name) }, (result) => {
-      if (result.kind === 'refused') sim.world.fail('expectation', host.name, `recovers; but ${result.message}`);
+      if (result.kind === 'refused')
+        sim.world.fail('expectation', host.name, `recovers; but ${result.message}`);
     });
   });
 }
@@ -255,6 +304,8 @@ function oneCluster(sim: Simulation, atMs: number): void {
   sim.expect(atMs, 'there is one cluster, and all hosts are quorate', () => {
     const clusters = new Set(sim.world.hosts.map(({ process }) => process?.node.clusterId));
     const out = sim.world.hosts.filter((host) => !host.isQuorate).map(({ name }) => name);
-    return clusters.size === 1 && out.length === 0 ? null : `${clusters.size} clusters, not quorate: ${out.join()}`;
+    return clusters.size === 1 && out.length === 0
+      ? null
+      : `${clusters.size} clusters, not quorate: ${out.join()}`;
   });
 }

@@ -11,12 +11,16 @@ export const votersInAHurry: Scene = {
   untilMs: 120_000,
   play(sim) {
     sim.bootstrapped(3);
-    for (const atMs of [5000, 5001]) for (const name of [nameOf(3), nameOf(4)]) sim.command(atMs, 0, { kind: 'voters', add: name });
+    for (const atMs of [5000, 5001])
+      for (const name of [nameOf(3), nameOf(4)])
+        sim.command(atMs, 0, { kind: 'voters', add: name });
     // The partition starts during the changes: the old side still has the first epoch.
     sim.injectFault(9800, 24_000, { kind: 'partition', side: [0, 1], otherSide: [2, 3, 4] });
     sim.injectFault(16_000, 18_000, { kind: 'power-loss', host: 1 });
     sim.recovered(24_000, 30_000, 55_000);
-    for (const atMs of [55_000, 55_001]) for (const name of [nameOf(0), nameOf(1)]) sim.command(atMs, 2, { kind: 'voters', remove: name });
+    for (const atMs of [55_000, 55_001])
+      for (const name of [nameOf(0), nameOf(1)])
+        sim.command(atMs, 2, { kind: 'voters', remove: name });
     sim.injectFault(56_500, 75_000, { kind: 'partition', side: [0, 1], otherSide: [2, 3, 4] });
     sim.injectFault(62_000, 64_000, { kind: 'power-loss', host: 0 });
     sim.recovered(75_000, 30_000);
@@ -38,7 +42,12 @@ export const leaveWhileDown: Scene = {
     sim.at(50_000, () => sim.host(2).crash());
     sim.at(60_000, () =>
       sim.host(1).command({ kind: 'leave' }, (result) => {
-        if (result.kind === 'done') sim.world.fail('expectation', 'n2', 'left, although the others lose their quorum by that');
+        if (result.kind === 'done')
+          sim.world.fail(
+            'expectation',
+            'n2',
+            'left, although the others lose their quorum by that',
+          );
       }),
     );
   },
@@ -46,7 +55,8 @@ export const leaveWhileDown: Scene = {
 
 export const slowDisk: Scene = {
   name: 'slow-disk',
-  story: 'the voters change while each write on a host without a vote takes 3.5 seconds: it keeps its lease',
+  story:
+    'the voters change while each write on a host without a vote takes 3.5 seconds: it keeps its lease',
   nodes: 6,
   untilMs: 60_000,
   play(sim) {
@@ -63,7 +73,11 @@ export const slowDisk: Scene = {
       };
       sim.forbid('fenced');
     });
-    sim.expectTrue(59_000, 'n4 and n5 vote', () => slow.process?.node.clusterState?.voters.length === 5);
+    sim.expectTrue(
+      59_000,
+      'n4 and n5 vote',
+      () => slow.process?.node.clusterState?.voters.length === 5,
+    );
   },
 };
 
@@ -75,6 +89,10 @@ export const newEpoch: Scene = {
   play(sim) {
     sim.bootstrapped(3);
     sim.forbid('fenced');
-    sim.expectTrue(sim.untilMs - 1, 'there are five voters', () => sim.host(0).process?.node.clusterState?.voters.length === 5);
+    sim.expectTrue(
+      sim.untilMs - 1,
+      'there are five voters',
+      () => sim.host(0).process?.node.clusterState?.voters.length === 5,
+    );
   },
 };

@@ -8,7 +8,8 @@ const CUT_MS = 20_000;
 
 export const longPartition: Scene = {
   name: 'long-partition',
-  story: 'a partition for 25 hours, longer than failed members are listed: afterwards, all members are alive again in all lists',
+  story:
+    'a partition for 25 hours, longer than failed members are listed: afterwards, all members are alive again in all lists',
   nodes: 3,
   untilMs: CUT_MS + 25 * HOUR_MS + 120_000,
   profile: 'wan',
@@ -42,7 +43,12 @@ export const calmLoss: Scene = {
     const all = range(0, sim.nodes);
     sim.bootstrapped(Math.min(sim.world.maxVoters, sim.nodes));
     sim.expectQuorate(BOOTSTRAPPED_MS - 1, all);
-    sim.injectFault(BOOTSTRAPPED_MS, sim.untilMs + 1, { kind: 'loss', from: all, to: all, probability: 0.2 });
+    sim.injectFault(BOOTSTRAPPED_MS, sim.untilMs + 1, {
+      kind: 'loss',
+      from: all,
+      to: all,
+      probability: 0.2,
+    });
     sim.forbid('fenced', 'member-failed', 'member-left', 'member-stopped');
     sim.at(BOOTSTRAPPED_MS, () => sim.forbid('voter-added', 'leader-changed'));
     sim.expectQuorate(sim.untilMs - 1, all);

@@ -24,9 +24,16 @@ export function withRandomFailoverDelay(scene: Scene): Scene {
         atMs < (scene.failoverDelayUntilMs ?? 0.6 * untilMs);
         atMs += random.between(0, everyMs)
       ) {
-        const ms = random.chance(0.5) ? longestMs : Math.min(longestMs, FAILOVER_DELAYS_MS[random.below(FAILOVER_DELAYS_MS.length)]!);
+        const ms = random.chance(0.5)
+          ? longestMs
+          : Math.min(longestMs, FAILOVER_DELAYS_MS[random.below(FAILOVER_DELAYS_MS.length)]!);
         const forMs = random.chance(0.3) ? Math.round(random.between(1000, everyMs)) : null;
-        sim.injectFault(atMs, atMs, { kind: 'failover-delay', host: random.below(world.hosts.length), ms, forMs });
+        sim.injectFault(atMs, atMs, {
+          kind: 'failover-delay',
+          host: random.below(world.hosts.length),
+          ms,
+          forMs,
+        });
       }
     },
   };
@@ -49,7 +56,8 @@ export const failoverDelayWorstCase: Scene = {
     world.rateOf = (index) => (index === SLOW ? 0.99 : 1.01);
     sim.bootstrapped(3, (index) => ({ canVote: index !== SLOW }));
     set(sim, SET_MS, 120_000);
-    const cutOff = (): void => sim.injectFault(CUT_MS, sim.untilMs, { kind: 'partition', side: [SLOW], otherSide: VOTERS });
+    const cutOff = (): void =>
+      sim.injectFault(CUT_MS, sim.untilMs, { kind: 'partition', side: [SLOW], otherSide: VOTERS });
     const knows = (): boolean => {
       const { process, clock } = sim.host(SLOW);
       return process?.node.failoverDelay(clock.nowMs(), clock.bootMs())?.ms === 0;
@@ -63,9 +71,15 @@ export const failoverDelayWorstCase: Scene = {
       },
       // It hears that, and stops its commands. The voters learn that it knows, and have not supported it for a long time.
       () => {
-        for (let atMs = CUT_MS; atMs < sim.untilMs - 20_000; atMs += random.between(14_000, 15_000)) {
+        for (
+          let atMs = CUT_MS;
+          atMs < sim.untilMs - 20_000;
+          atMs += random.between(14_000, 15_000)
+        ) {
           const shortMs = atMs + 6000;
-          sim.at(atMs, () => sim.when(shortMs, knows, sim.begin({ kind: 'one-way', from: [SLOW], to: VOTERS })));
+          sim.at(atMs, () =>
+            sim.when(shortMs, knows, sim.begin({ kind: 'one-way', from: [SLOW], to: VOTERS })),
+          );
           set(sim, shortMs, 0);
           set(sim, atMs + 12_000, 120_000);
         }
@@ -73,17 +87,25 @@ export const failoverDelayWorstCase: Scene = {
       // It says that it knows, and then its agent hangs. Its commands only have their own deadlines.
       () => {
         set(sim, 20_000, 0);
-        sim.when(20_000, knows, () => sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW).pause()));
+        sim.when(20_000, knows, () =>
+          sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW).pause()),
+        );
       },
       // It hears of the failover delay, and the voters never learn that.
       () => sim.injectFault(SET_MS, sim.untilMs, { kind: 'one-way', from: [SLOW], to: VOTERS }),
       // A voter is paused, and must vote again afterwards.
       () => {
         sim.injectFault(CUT_MS, 20_000, { kind: 'pause', host: 1 });
-        sim.injectFault(30_000, sim.untilMs, { kind: 'partition', side: [SLOW], otherSide: VOTERS });
+        sim.injectFault(30_000, sim.untilMs, {
+          kind: 'partition',
+          side: [SLOW],
+          otherSide: VOTERS,
+        });
         sim.expect(29_000, 'all voters acknowledge', () => {
           const { process, clock } = sim.host(0);
-          return process?.node.quorum(clock.nowMs(), clock.bootMs())?.acking === 3 ? null : 'one does not';
+          return process?.node.quorum(clock.nowMs(), clock.bootMs())?.acking === 3
+            ? null
+            : 'one does not';
         });
       },
     ];

@@ -15,18 +15,24 @@ function setValueWhileCutOff(sim: Simulation): void {
   sim.command(40_100, owner, { kind: 'set-values', changes: { color: 'green' } });
   for (const host of OTHERS.map((index) => sim.host(index))) {
     sim.expectTrue(55_000, `${host.name} has the value of ${nameOf(owner)}`, () => {
-      return host.process?.node.member(nameOf(owner), host.clock.nowMs())?.values.get('color') === 'green';
+      return (
+        host.process?.node.member(nameOf(owner), host.clock.nowMs())?.values.get('color') ===
+        'green'
+      );
     });
   }
   const names = OTHERS.map(nameOf);
   sim.world.expectOfEvents('no running host is suspected', (_host, event) => {
-    return sim.world.nowMs < 30_000 || event.type !== 'member-suspect' || !names.includes(event.member);
+    return (
+      sim.world.nowMs < 30_000 || event.type !== 'member-suspect' || !names.includes(event.member)
+    );
   });
 }
 
 export const gossipWithMajority: Scene = {
   name: 'gossip-with-majority',
-  story: 'a member sets a value during a brief outage: the others get it anyway, and nobody is suspected',
+  story:
+    'a member sets a value during a brief outage: the others get it anyway, and nobody is suspected',
   nodes: NODES,
   untilMs: 60_000,
   play(sim) {
@@ -38,7 +44,8 @@ export const gossipWithMajority: Scene = {
 
 export const gossipWithoutMajority: Scene = {
   name: 'gossip-without-majority',
-  story: 'all voters die, and a member sets a value during a brief outage: the others get it anyway, and suspect only the voters',
+  story:
+    'all voters die, and a member sets a value during a brief outage: the others get it anyway, and suspect only the voters',
   nodes: NODES,
   untilMs: 60_000,
   play(sim) {

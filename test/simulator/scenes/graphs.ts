@@ -24,11 +24,13 @@ export const graphs: Scene = {
     sim.bootstrapped(nodes);
     for (const from of range(0, nodes)) {
       const to = range(0, nodes).filter((index) => index !== from && !hears(from, index));
-      if (to.length > 0) sim.injectFault(CUT_MS, sim.untilMs + 1, { kind: 'one-way', from: [from], to });
+      if (to.length > 0)
+        sim.injectFault(CUT_MS, sim.untilMs + 1, { kind: 'one-way', from: [from], to });
     }
     const together = mutuallyReachable(nodes, hears).find((members) => members.length > nodes / 2);
     if (together === undefined) return;
-    for (let ms = SETTLED_MS; ms < SETTLED_MS + HELD_MS; ms += 250) sim.expectQuorate(CUT_MS + ms, together);
+    for (let ms = SETTLED_MS; ms < SETTLED_MS + HELD_MS; ms += 250)
+      sim.expectQuorate(CUT_MS + ms, together);
   },
 };
 
@@ -37,17 +39,26 @@ function edgesOf(graph: number, nodes: number): (from: number, to: number) => bo
 }
 
 /** Returns the sets in which each member reaches all others within EDGES_MAX hops, using only members of the set. */
-function mutuallyReachable(nodes: number, hears: (from: number, to: number) => boolean): number[][] {
+function mutuallyReachable(
+  nodes: number,
+  hears: (from: number, to: number) => boolean,
+): number[][] {
   const found: number[][] = [];
   for (let mask = (1 << nodes) - 1; mask > 0; mask--) {
     const members = range(0, nodes).filter((index) => ((mask >>> index) & 1) === 1);
-    if (members.every((from) => reached(from, members, hears).length === members.length)) found.push(members);
+    if (members.every((from) => reached(from, members, hears).length === members.length))
+      found.push(members);
   }
   return found.sort((a, b) => b.length - a.length);
 }
 
-function reached(from: number, members: readonly number[], hears: (from: number, to: number) => boolean): number[] {
+function reached(
+  from: number,
+  members: readonly number[],
+  hears: (from: number, to: number) => boolean,
+): number[] {
   let known = [from];
-  for (let edge = 0; edge < EDGES_MAX; edge++) known = members.filter((to) => known.includes(to) || known.some((via) => hears(via, to)));
+  for (let edge = 0; edge < EDGES_MAX; edge++)
+    known = members.filter((to) => known.includes(to) || known.some((via) => hears(via, to)));
   return known;
 }

@@ -19,7 +19,8 @@ export const steady: Scene = {
 
 export const crashOne: Scene = {
   name: 'crash-one',
-  story: 'one process is killed: all members show it as failed soon after T_fail, and no other member',
+  story:
+    'one process is killed: all members show it as failed soon after T_fail, and no other member',
   nodes: 5,
   nodesMin: 2,
   untilMs: 45_000,
@@ -71,7 +72,11 @@ export const leave: Scene = {
     sim.joined(19_000);
     sim.command(20_000, leaver, { kind: 'leave' });
     sim.expectMemberState(30_000, range(0, leaver), [leaver], 'left');
-    sim.expectTrue(31_000, 'the process of the member that left has ended', () => sim.host(leaver).process === null);
+    sim.expectTrue(
+      31_000,
+      'the process of the member that left has ended',
+      () => sim.host(leaver).process === null,
+    );
     sim.calm(31_000);
     sim.forbid('member-failed', 'member-stopped');
   },

@@ -29,26 +29,43 @@ export const unknownSession: Scene = {
       const arrive = sim.begin({ kind: 'stall', from: [host], to: voters });
       const failedMs = world.nowMs + world.timings.failMs;
       for (const voter of voters)
-        if (random.chance(0.2)) sim.injectFault(world.nowMs, HEALED_MS, { kind: 'disk', host: voter, health: 'slow' });
+        if (random.chance(0.2))
+          sim.injectFault(world.nowMs, HEALED_MS, { kind: 'disk', host: voter, health: 'slow' });
       const hasPromised = (voter: number): boolean => {
         const { disk, process } = sim.host(voter);
-        return disk.durable?.acceptor?.promised != null && disk.durable.acceptor.version > (process?.node.clusterState?.version ?? 0);
+        return (
+          disk.durable?.acceptor?.promised != null &&
+          disk.durable.acceptor.version > (process?.node.clusterState?.version ?? 0)
+        );
       };
-      const isDeciding = (): boolean => 2 * voters.filter(hasPromised).length > voters.length || world.nowMs > failedMs + 1500;
+      const isDeciding = (): boolean =>
+        2 * voters.filter(hasPromised).length > voters.length || world.nowMs > failedMs + 1500;
       sim.at(failedMs - 1000, () => once(isDeciding, () => interrupt(heal, arrive)));
     };
 
     /** The proposal reaches only some voters. When they have accepted it, the host is back. */
     const interrupt = (heal: () => void, arrive: () => void): void => {
       const { nowMs } = world;
-      const proposer = voters.find((voter) => sim.host(voter).identity.id === sim.promised(voter)?.id) ?? 0;
+      const proposer =
+        voters.find((voter) => sim.host(voter).identity.id === sim.promised(voter)?.id) ?? 0;
       const missed = voters.filter((voter) => voter !== proposer && random.chance(0.5));
-      sim.injectFault(nowMs, nowMs + random.between(0, 2000), { kind: 'one-way', from: [proposer], to: missed });
+      sim.injectFault(nowMs, nowMs + random.between(0, 2000), {
+        kind: 'one-way',
+        from: [proposer],
+        to: missed,
+      });
       const hasAccepted = (voter: number): boolean => sim.accepted(voter)?.change.ends.length === 1;
       once(
-        () => voters.filter(hasAccepted).length >= voters.length - missed.length || world.nowMs > nowMs + 500,
+        () =>
+          voters.filter(hasAccepted).length >= voters.length - missed.length ||
+          world.nowMs > nowMs + 500,
         () => {
-          sim.injectFault(world.nowMs, world.nowMs + 1000, { kind: 'loss', from: voters, to: [host], probability: random.unit() });
+          sim.injectFault(world.nowMs, world.nowMs + 1000, {
+            kind: 'loss',
+            from: voters,
+            to: [host],
+            probability: random.unit(),
+          });
           heal();
           arrive();
         },

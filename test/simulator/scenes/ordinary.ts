@@ -37,14 +37,26 @@ export const ordinary: Scene = {
 
     const script = new Script(sim, healedMs);
     // Cubing gives bursts of events with a few longer breaks between them.
-    for (let atMs = READY_MS; atMs < healedMs - SHUTDOWN_MS; atMs += 100 + 9000 * random.unit() ** 3) script.addEvent(atMs);
-    for (let atMs = READY_MS; atMs < healedMs; atMs += random.between(0, 5000)) script.addEntry(atMs);
+    for (
+      let atMs = READY_MS;
+      atMs < healedMs - SHUTDOWN_MS;
+      atMs += 100 + 9000 * random.unit() ** 3
+    )
+      script.addEvent(atMs);
+    for (let atMs = READY_MS; atMs < healedMs; atMs += random.between(0, 5000))
+      script.addEntry(atMs);
 
     sim.recovered(healedMs, RECOVERED_MS);
-    sim.expectTrue(sim.untilMs - 1, 'a command runs under the lock, unless most voters have lost their disks', () => {
-      const isRunning = world.hosts.some(({ children }) => children.some(({ place }) => place?.lock === 'web'));
-      return isRunning || isMajorityLost(world.hosts.map(({ disk }) => disk));
-    });
+    sim.expectTrue(
+      sim.untilMs - 1,
+      'a command runs under the lock, unless most voters have lost their disks',
+      () => {
+        const isRunning = world.hosts.some(({ children }) =>
+          children.some(({ place }) => place?.lock === 'web'),
+        );
+        return isRunning || isMajorityLost(world.hosts.map(({ disk }) => disk));
+      },
+    );
   },
 };
 
@@ -70,7 +82,8 @@ class Script {
     else if (draw < 5) this.#split(atMs, [host], this.#sim.others(host));
     else if (draw < 7) this.#split(atMs, group, rest);
     else if (draw < 8) this.#delayPackets(atMs, group);
-    else if (draw < 9) for (const index of group) this.#inject(atMs, { kind: 'disk', host: index, health: 'slow' });
+    else if (draw < 9)
+      for (const index of group) this.#inject(atMs, { kind: 'disk', host: index, health: 'slow' });
     else if (draw < 10) this.#replaceDisk(atMs, host);
     else this.#changeVoters(atMs, host);
   }
@@ -78,7 +91,12 @@ class Script {
   /** Operators stop and start another service, so that there are answers to check (I12). */
   addEntry(atMs: number): void {
     const { random, nodes } = this.#sim;
-    const entry = { namespace: 'stopped', name: 'db', value: random.chance(0.5) ? '' : null, by: 'anna' } as const;
+    const entry = {
+      namespace: 'stopped',
+      name: 'db',
+      value: random.chance(0.5) ? '' : null,
+      by: 'anna',
+    } as const;
     this.#sim.command(atMs, random.below(nodes), { kind: 'entry', entry });
   }
 
@@ -90,34 +108,58 @@ class Script {
     for (const host of hosts) {
       const backMs = this.#drawEnd(downMs);
       if (how !== 'crash') this.#sim.injectFault(atMs, backMs, { kind: how, host });
-      this.#sim.injectFault(downMs, backMs, { kind: 'crash', host, isMoved: random.chance(0.2), isRenamed: random.chance(0.1) });
+      this.#sim.injectFault(downMs, backMs, {
+        kind: 'crash',
+        host,
+        isMoved: random.chance(0.2),
+        isRenamed: random.chance(0.1),
+      });
     }
   }
 
   #split(atMs: number, side: readonly number[], otherSide: readonly number[]): void {
     if (otherSide.length === 0) return;
     const isOneWay = this.#sim.random.chance(0.3);
-    this.#inject(atMs, isOneWay ? { kind: 'one-way', from: side, to: otherSide } : { kind: 'partition', side, otherSide });
+    this.#inject(
+      atMs,
+      isOneWay
+        ? { kind: 'one-way', from: side, to: otherSide }
+        : { kind: 'partition', side, otherSide },
+    );
   }
 
   #delayPackets(atMs: number, from: readonly number[]): void {
     const { random, nodes } = this.#sim;
     const to = range(0, nodes);
     const upToMs = random.chance(0.5) ? 300 : 6000;
-    this.#inject(atMs, random.chance(0.3) ? { kind: 'stall', from, to } : { kind: 'delay', from, to, upToMs });
+    this.#inject(
+      atMs,
+      random.chance(0.3) ? { kind: 'stall', from, to } : { kind: 'delay', from, to, upToMs },
+    );
   }
 
   #replaceDisk(atMs: number, host: number): void {
     if (this.#newDiskCount === NEW_DISKS_MAX) return;
     this.#newDiskCount += 1;
-    this.#inject(atMs, { kind: 'crash', host, isWiped: true, isMoved: this.#sim.random.chance(0.2) });
+    this.#inject(atMs, {
+      kind: 'crash',
+      host,
+      isWiped: true,
+      isMoved: this.#sim.random.chance(0.2),
+    });
   }
 
   #changeVoters(atMs: number, host: number): void {
     const { random, nodes } = this.#sim;
     const request = (['remove', 'remove', 'add', 'forget', 'leave'] as const)[random.below(5)]!;
     if (request === 'leave') this.#inject(atMs, { kind: 'leave', host });
-    else this.#sim.injectFault(atMs, atMs, { kind: 'operator-request', host, request, of: random.below(nodes) });
+    else
+      this.#sim.injectFault(atMs, atMs, {
+        kind: 'operator-request',
+        host,
+        request,
+        of: random.below(nodes),
+      });
   }
 
   #inject(atMs: number, action: FaultAction): void {

@@ -23,11 +23,15 @@ export const randomFaults: Scene = {
     const others = sim.nodes - voters + random.below(2);
     const seeds = range(0, voters).map(nameOf).map(seedOf);
     sim.addHosts(() => ({ seeds }), voters + others + 1);
-    world.bootstrapTogether(world.hosts.slice(0, voters), world.hosts.slice(voters, voters + others));
+    world.bootstrapTogether(
+      world.hosts.slice(0, voters),
+      world.hosts.slice(voters, voters + others),
+    );
     world.links.capture(256, 7);
     const healedMs = Math.max(QUIET_MS + 1000, sim.untilMs - CALM_MS);
     // The last host joins when a fault says so, or never.
-    for (const index of range(0, voters + others)) sim.at(random.unit() * 500, () => sim.host(index).start());
+    for (const index of range(0, voters + others))
+      sim.at(random.unit() * 500, () => sim.host(index).start());
     sim.injectRandomFaults(QUIET_MS, healedMs);
     sim.calm(healedMs);
     sim.recovered(healedMs, RECOVERED_MS);

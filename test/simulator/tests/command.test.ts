@@ -9,8 +9,15 @@ vi.setConfig({ testTimeout: 120_000 });
 
 const root = join(import.meta.dirname, '../../..');
 
-function sim(...args: string[]): { readonly status: number | null; readonly stdout: string; readonly stderr: string } {
-  return spawnSync(process.execPath, ['scripts/run.mjs', 'simulator', ...args], { cwd: root, encoding: 'utf8' });
+function sim(...args: string[]): {
+  readonly status: number | null;
+  readonly stdout: string;
+  readonly stderr: string;
+} {
+  return spawnSync(process.execPath, ['scripts/run.mjs', 'simulator', ...args], {
+    cwd: root,
+    encoding: 'utf8',
+  });
 }
 
 test('a scene reports its result', () => {
@@ -22,7 +29,9 @@ test('a scene reports its result', () => {
 
 test('a mutant is caught, and an unknown name gets suggestions', () => {
   const caught = sim('--mutate=half-is-enough');
-  expect(caught.stdout).toMatch(/^half-is-enough caught by I4-I6-I8-leases-stand-on-acks, --scene=random-faults --seed=6/);
+  expect(caught.stdout).toMatch(
+    /^half-is-enough caught by I4-I6-I8-leases-stand-on-acks, --scene=random-faults --seed=6/,
+  );
   expect(caught.status).toBe(0);
   const wrong = sim('--scene=crash-on');
   expect(wrong.stderr).toMatch(/^--scene=crash-on: not one of .*crash-one/);

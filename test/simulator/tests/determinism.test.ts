@@ -8,14 +8,18 @@ describe('one seed', () => {
     const settings = { seed: 11, scene: 'chaos', nodes: null, untilMs: null };
     const first = run(settings);
     const lines: string[] = [];
-    const second = run(settings, { narrate: (atMs, who, what) => lines.push(`${atMs} ${who} ${what}`) });
+    const second = run(settings, {
+      narrate: (atMs, who, what) => lines.push(`${atMs} ${who} ${what}`),
+    });
     expect(second.traceHash).toBe(first.traceHash);
     expect(second.traceCount).toBe(first.traceCount);
     expect(lines.length).toBeGreaterThan(50);
   });
 
   test('gives a different history than the next one', () => {
-    const hashes = [1, 2, 3, 4].map((seed) => run({ seed, scene: 'steady', nodes: 3, untilMs: 5000 }).traceHash);
+    const hashes = [1, 2, 3, 4].map(
+      (seed) => run({ seed, scene: 'steady', nodes: 3, untilMs: 5000 }).traceHash,
+    );
     expect(new Set(hashes).size).toBe(4);
   });
 });

@@ -6,6 +6,9 @@ import { MUTANTS } from '../mutants.ts';
 
 const sources = sourcesWithRules();
 
-test.each(MUTANTS.map((mutant) => [mutant.name, mutant.rule, mutant] as const))('%s applies: %s', (_name, _rule, mutant) => {
-  expect(() => editedTexts(mutant, sources)).not.toThrow();
-});
+test.each(MUTANTS.map((mutant) => [mutant.name, mutant.rule, mutant] as const))(
+  '%s applies: %s',
+  (_name, _rule, mutant) => {
+    expect(() => editedTexts(mutant, sources)).not.toThrow();
+  },
+);

@@ -17,6 +17,11 @@ const UNTIL_MS: Readonly<Record<string, number>> = { 'calm-loss': 600_000 };
 const short = SCENES.filter(({ name }) => !LONG_SCENES.has(name));
 
 test.each(short.map(({ name, story }) => [name, story] as const))('%s: %s', (name) => {
-  const { violation } = run({ seed: 1, scene: name, nodes: NODES[name] ?? null, untilMs: UNTIL_MS[name] ?? null });
+  const { violation } = run({
+    seed: 1,
+    scene: name,
+    nodes: NODES[name] ?? null,
+    untilMs: UNTIL_MS[name] ?? null,
+  });
   expect(violation, `npm run sim -- --scene=${name} --narrate`).toBeNull();
 });

@@ -11,7 +11,10 @@ describe('transcripts', () => {
     ['restart-new-address', 3],
   ])('%s reads as written down', async (scene, nodes) => {
     const lines: string[] = [];
-    const report = run({ seed: 1, scene, nodes, untilMs: null }, { narrate: (atMs, who, what) => lines.push(narration(atMs, who, what)) });
+    const report = run(
+      { seed: 1, scene, nodes, untilMs: null },
+      { narrate: (atMs, who, what) => lines.push(narration(atMs, who, what)) },
+    );
     expect(report.violation).toBeNull();
     await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot(`../../scenarios/${scene}.txt`);
   });

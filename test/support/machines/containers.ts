@@ -44,7 +44,11 @@ printf '[storage]\\ndriver = "vfs"\\nrunroot = "/run/containers"\\ngraphroot = "
 };
 
 /** Leaves only this engine on the machine, and gives it the image. */
-export async function installEngine(machines: Machines, machine: Machine, engine: EngineName): Promise<void> {
+export async function installEngine(
+  machines: Machines,
+  machine: Machine,
+  engine: EngineName,
+): Promise<void> {
   writeFileSync(join(machines.share, 'server.py'), SERVER);
   const files = `/usr/bin/python3* /usr/lib/python3.* $(ldd /usr/bin/python3 /usr/lib/python3.*/lib-dynload/_sqlite3* | grep -o '[[:space:]]/lib[^ :]* ' | sort -u)`;
   const image = `tar --create --dereference --hard-dereference ${files} /mnt/share/server.py --transform s,mnt/share,app, 2>/dev/null |

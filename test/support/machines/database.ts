@@ -7,10 +7,14 @@ import { command } from '../netlab/command.ts';
 import type { Machine, Machines } from './index.ts';
 
 /** The options of machines for a database. */
-export const DATABASE_MACHINES = { suite: 'trixie', packages: ['etcd-server', 'patroni', 'postgresql', 'python3-etcd'] } as const;
+export const DATABASE_MACHINES = {
+  suite: 'trixie',
+  packages: ['etcd-server', 'patroni', 'postgresql', 'python3-etcd'],
+} as const;
 
 /** The packages of Debian have started an empty database, and etcd. */
-const INSTALL = 'pg_dropcluster --stop 17 main; systemctl disable --now etcd; dpkg --install /mnt/share/patroni-quorate.deb';
+const INSTALL =
+  'pg_dropcluster --stop 17 main; systemctl disable --now etcd; dpkg --install /mnt/share/patroni-quorate.deb';
 
 const SECRET = 'abcdefghijkmnpqrstuvwxyz23';
 
@@ -63,7 +67,11 @@ export class Database {
 
   /** Resolves when the clients write, and all copies are complete. */
   async create(hosts: readonly Machine[]): Promise<void> {
-    const [built] = (await command(['node', 'scripts/package.mjs', 'patroni', '--output', this.#machines.share])).trim().split('\n');
+    const [built] = (
+      await command(['node', 'scripts/package.mjs', 'patroni', '--output', this.#machines.share])
+    )
+      .trim()
+      .split('\n');
     copyFileSync(built!, join(this.#machines.share, 'patroni-quorate.deb'));
     // All hosts try to create the database, and one succeeds.
     await Promise.all(hosts.map((host) => this.#install(host)));
@@ -86,7 +94,9 @@ export class Database {
     for (const number of [1, 2])
       await this.#client.run(`systemctl is-active --quiet ${host.name}-${number} || systemd-run --quiet --unit=${host.name}-${number} \\
         python3 /mnt/share/writer.py '/mnt/share/writes/${host.name} ${number}' 'host=${host.address} user=client password=client'`);
-    await host.run(`cat >/etc/systemd/system/writer.service <<'END'\n${LOCAL_WRITER}\nEND\nsystemctl enable --now writer`);
+    await host.run(
+      `cat >/etc/systemd/system/writer.service <<'END'\n${LOCAL_WRITER}\nEND\nsystemctl enable --now writer`,
+    );
   }
 
   /** Waits until these hosts have all data, and one of them is the primary. Returns it. */
@@ -94,16 +104,23 @@ export class Database {
     const deadlineMs = performance.now() + COMPLETE_MS_MAX;
     while (true) {
       const members = await this.#members(hosts);
-      const leader = hosts.find(({ name }) => members.some((one) => one.Member === name && one.Role === 'Leader'));
+      const leader = hosts.find(({ name }) =>
+        members.some((one) => one.Member === name && one.Role === 'Leader'),
+      );
       const isComplete = (host: Machine): boolean =>
         members.some(
           ({ Member, Role, State, TL }) =>
             Member === host.name &&
-            (Role === 'Leader' ? State === 'running' : /Standby/.test(Role) && State === 'streaming') &&
-            members.every((other) => other.TL === TL || !hosts.some(({ name }) => name === other.Member)),
+            (Role === 'Leader'
+              ? State === 'running'
+              : /Standby/.test(Role) && State === 'streaming') &&
+            members.every(
+              (other) => other.TL === TL || !hosts.some(({ name }) => name === other.Member),
+            ),
         );
       if (leader !== undefined && hosts.every(isComplete)) return leader;
-      if (performance.now() > deadlineMs) throw new Error(`the database did not become complete: ${JSON.stringify(members)}`);
+      if (performance.now() > deadlineMs)
+        throw new Error(`the database did not become complete: ${JSON.stringify(members)}`);
       await new Promise((resolve) => setTimeout(resolve, 500));
     }
   }
@@ -117,7 +134,9 @@ export class Database {
   async printLogs(): Promise<void> {
     for (const host of this.#hosts) {
       const log = await host
-        .run('patronictl list; journalctl --unit="quorate*" --unit=patroni --output=short-precise --lines=150')
+        .run(
+          'patronictl list; journalctl --unit="quorate*" --unit=patroni --output=short-precise --lines=150',
+        )
         .catch(String);
       process.stderr.write(`${host.name}:\n${log}\n`);
     }
@@ -140,8 +159,16 @@ export class Database {
         .filter(({ isLocal, acknowledgedAtMs }) => !isLocal && acknowledgedAtMs > sinceMs - 1000)
         .map(({ acknowledgedAtMs }) => acknowledgedAtMs);
       const pauses = times.slice(1).map((time, i) => ({ endMs: time, ms: time - times[i]! }));
-      const longest = pauses.reduce((a, b) => (b.ms > a.ms ? b : a), { endMs: Number.POSITIVE_INFINITY, ms: 0 });
-      if (Date.now() - longest.endMs > 2000 && Date.now() - times.at(-1)! < 1000 && Date.now() - sinceMs > watchMs) return longest.ms;
+      const longest = pauses.reduce((a, b) => (b.ms > a.ms ? b : a), {
+        endMs: Number.POSITIVE_INFINITY,
+        ms: 0,
+      });
+      if (
+        Date.now() - longest.endMs > 2000 &&
+        Date.now() - times.at(-1)! < 1000 &&
+        Date.now() - sinceMs > watchMs
+      )
+        return longest.ms;
       await new Promise((resolve) => setTimeout(resolve, 200));
     }
     throw new Error('no client could write any more');
@@ -151,7 +178,9 @@ export class Database {
   async lost(): Promise<readonly string[]> {
     const acknowledged = this.#writes().filter(({ isLocal }) => !isLocal);
     const primary = await this.complete();
-    const stored = new Set((await sql(primary, `SELECT writer || ' ' || number FROM writes`)).split('\n'));
+    const stored = new Set(
+      (await sql(primary, `SELECT writer || ' ' || number FROM writes`)).split('\n'),
+    );
     return acknowledged.map(({ id }) => id).filter((id) => !stored.has(id));
   }
 
@@ -182,7 +211,13 @@ export class Database {
         return lines.map((line) => {
           const [began, acknowledged] = line.split(' ') as [string, string];
           const id = `/mnt/share/writes/${file} ${began}`;
-          return { host, isLocal: number === 'local', beganAtMs: Number(began) / 1e6, acknowledgedAtMs: Number(acknowledged) / 1e6, id };
+          return {
+            host,
+            isLocal: number === 'local',
+            beganAtMs: Number(began) / 1e6,
+            acknowledgedAtMs: Number(acknowledged) / 1e6,
+            id,
+          };
         });
       })
       .sort((a, b) => a.acknowledgedAtMs - b.acknowledgedAtMs);
@@ -190,5 +225,7 @@ export class Database {
 }
 
 function sql(host: Machine, text: string): Promise<string> {
-  return host.run(`su postgres -c 'psql --quiet --no-align --tuples-only --set ON_ERROR_STOP=1' <<'END'\n${text}\nEND`);
+  return host.run(
+    `su postgres -c 'psql --quiet --no-align --tuples-only --set ON_ERROR_STOP=1' <<'END'\n${text}\nEND`,
+  );
 }

@@ -30,7 +30,8 @@ import { type Argv, command, commandNow } from '../netlab/command.ts';
 import { type Lift, Netlab, netlabObstacle } from '../netlab/index.ts';
 
 /** Disk images and packages for this architecture. */
-const cacheFor = (architecture = ''): string => join(import.meta.dirname, '..', '..', '..', '.cache', `machines${architecture}`);
+const cacheFor = (architecture = ''): string =>
+  join(import.meta.dirname, '..', '..', '..', '.cache', `machines${architecture}`);
 const script = (name: string): string => join(import.meta.dirname, name);
 
 export interface MachinesOptions {
@@ -48,22 +49,44 @@ export interface MachinesOptions {
 }
 
 /** Null if machines can be created here. Otherwise, the reason why not. */
-function machinesObstacle({ suite = 'bookworm', architecture, areCopies = false }: MachinesOptions = {}): string | null {
+function machinesObstacle({
+  suite = 'bookworm',
+  architecture,
+  areCopies = false,
+}: MachinesOptions = {}): string | null {
   const lab = netlabObstacle();
   if (lab !== null) return lab;
-  if (!existsSync(join(cgroupRoot(), 'cgroup.procs'))) return 'cgroup version 2 is not mounted here';
-  const needed = areCopies ? ['dpkg-deb', '/lib/systemd/systemd', 'dbus-daemon'] : ['dpkg-deb', 'debootstrap'];
+  if (!existsSync(join(cgroupRoot(), 'cgroup.procs')))
+    return 'cgroup version 2 is not mounted here';
+  const needed = areCopies
+    ? ['dpkg-deb', '/lib/systemd/systemd', 'dbus-daemon']
+    : ['dpkg-deb', 'debootstrap'];
   const missing = needed.filter((program) => !commandNow(['which', program]).isDone);
   if (missing.length > 0) return `there is no ${missing.join(' and no ')}`;
-  if (architecture === 'arm64' && process.arch !== 'arm64' && !existsSync('/proc/sys/fs/binfmt_misc/qemu-aarch64'))
+  if (
+    architecture === 'arm64' &&
+    process.arch !== 'arm64' &&
+    !existsSync('/proc/sys/fs/binfmt_misc/qemu-aarch64')
+  )
     return 'programs for arm64 cannot run here; on Debian: apt install qemu-user-static';
   if (areCopies || existsSync(join(cacheFor(architecture), suite))) return null;
-  const asked = commandNow(['wget', '-q', '--spider', '-t1', '-T10', `http://deb.debian.org/debian/dists/${suite}/Release`]);
+  const asked = commandNow([
+    'wget',
+    '-q',
+    '--spider',
+    '-t1',
+    '-T10',
+    `http://deb.debian.org/debian/dists/${suite}/Release`,
+  ]);
   return asked.isDone ? null : 'deb.debian.org cannot be reached, and there is no disk image yet';
 }
 
 /** Like `describe`. The tests are skipped with a message if machines cannot be created here. */
-export function describeMachines(title: string, tests: () => void, options?: MachinesOptions): void {
+export function describeMachines(
+  title: string,
+  tests: () => void,
+  options?: MachinesOptions,
+): void {
   const obstacle = machinesObstacle(options);
   if (obstacle !== null) process.stderr.write(`skipped: ${title}: ${obstacle}\n`);
   describe.skipIf(obstacle !== null)(title, tests);
@@ -112,17 +135,32 @@ export class Machines {
     return this.#booted!.share;
   }
 
-  async boot({ suite = 'bookworm', architecture, packages = [], areCopies = false }: MachinesOptions = {}): Promise<void> {
+  async boot({
+    suite = 'bookworm',
+    architecture,
+    packages = [],
+    areCopies = false,
+  }: MachinesOptions = {}): Promise<void> {
     const from = areCopies ? ['--this-host'] : [suite, ...packages];
-    const prepared = await command(['env', `ARCHITECTURE=${architecture ?? ''}`, script('prepare.sh'), cacheFor(architecture), ...from]);
+    const prepared = await command([
+      'env',
+      `ARCHITECTURE=${architecture ?? ''}`,
+      script('prepare.sh'),
+      cacheFor(architecture),
+      ...from,
+    ]);
     const [image, deb] = prepared.trim().split('\n') as [string, string];
     const directory = mkdtempSync(join(tmpdir(), 'quorate-machines-'));
     const cgroup = join(cgroupRoot(), `quorate-${process.pid}-${randomBytes(3).toString('hex')}`);
     // In a session of its own, so that Ctrl-C does not end it before it has cleaned up.
-    const holder = spawn('unshare', ['--mount', script('disks.sh'), directory, cgroup, image, deb], {
-      stdio: ['pipe', 'pipe', 'inherit'],
-      detached: true,
-    });
+    const holder = spawn(
+      'unshare',
+      ['--mount', script('disks.sh'), directory, cgroup, image, deb],
+      {
+        stdio: ['pipe', 'pipe', 'inherit'],
+        detached: true,
+      },
+    );
     const areDisksReady = firstOutput(holder);
     areDisksReady.catch(() => {});
     const net = await Netlab.open(this.all.length);
@@ -153,7 +191,8 @@ export class Machines {
     const start = `cp /mnt/share/key /etc/quorate/key; echo '${join}' >>/etc/quorate/quorate.toml; systemctl enable --now quorate`;
     await Promise.all(hosts.map((machine) => machine.run(start)));
     await first.run('rm /mnt/share/key');
-    for (const machine of hosts) await machine.run(`quorate wait members=${hosts.length} && quorate wait can-lose=1`);
+    for (const machine of hosts)
+      await machine.run(`quorate wait members=${hosts.length} && quorate wait can-lose=1`);
   }
 
   async printLogs(): Promise<void> {
@@ -215,12 +254,21 @@ export class Machine {
   async run(line: string): Promise<string> {
     // Without this cgroup, the command would continue while the machine is paused.
     const inShell = inCgroup(join(this.#cgroup, 'shell'));
-    const [program, ...args] = [...inShell, 'nsenter', '--target', String(this.pid), '--all', ...BASH, line];
+    const [program, ...args] = [
+      ...inShell,
+      'nsenter',
+      '--target',
+      String(this.pid),
+      '--all',
+      ...BASH,
+      line,
+    ];
     const child = spawn(program, args, { stdio: ['ignore', 'pipe', 'pipe'] });
     const closed = once(child, 'close');
     const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr)]);
     const [code] = await closed;
-    if (code !== 0) throw new Error(`on ${this.name}, this ended with ${code}: ${line}\n${stdout}${stderr}`);
+    if (code !== 0)
+      throw new Error(`on ${this.name}, this ended with ${code}: ${line}\n${stdout}${stderr}`);
     return stdout;
   }
 
@@ -231,7 +279,8 @@ export class Machine {
       try {
         return await this.run(line);
       } catch (error) {
-        if (performance.now() > deadlineMs) throw new Error(`${this.name}: timed out after ${timeoutMs} ms`, { cause: error });
+        if (performance.now() > deadlineMs)
+          throw new Error(`${this.name}: timed out after ${timeoutMs} ms`, { cause: error });
       }
       await new Promise((resolve) => setTimeout(resolve, 100));
     }
@@ -243,18 +292,31 @@ export class Machine {
     const seesDisks = ['nsenter', '--target', String(disksPid), '--mount'];
     const namespaces = ['unshare', '--mount', '--pid', '--uts', '--ipc', '--cgroup', '--fork'];
     const init = [script('boot.sh'), join(disks, this.name), this.name, image, deb, share];
-    const [program, ...args] = [...inCgroup(this.#cgroup), ...net.onHost(this.#number), ...seesDisks, ...namespaces, ...init];
+    const [program, ...args] = [
+      ...inCgroup(this.#cgroup),
+      ...net.onHost(this.#number),
+      ...seesDisks,
+      ...namespaces,
+      ...init,
+    ];
     const parent = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'], detached: true });
     const ended = once(parent, 'exit');
     await firstOutput(parent);
-    this.#system = { pid: Number(readFileSync(`/proc/${parent.pid}/task/${parent.pid}/children`, 'utf8')), ended };
-    await this.run('until systemctl is-system-running --wait 2>/dev/null | grep -E "running|degraded"; do sleep 0.1; done');
+    this.#system = {
+      pid: Number(readFileSync(`/proc/${parent.pid}/task/${parent.pid}/children`, 'utf8')),
+      ended,
+    };
+    await this.run(
+      'until systemctl is-system-running --wait 2>/dev/null | grep -E "running|degraded"; do sleep 0.1; done',
+    );
   }
 
   /** Drops all packets between this machine and the others, until the result is called. */
   cut(): Promise<Lift> {
     const { net } = this.#setUp();
-    const others = Array.from({ length: net.hostCount }, (_, i) => i + 1).filter((number) => number !== this.#number);
+    const others = Array.from({ length: net.hostCount }, (_, i) => i + 1).filter(
+      (number) => number !== this.#number,
+    );
     return net.split([this.#number], others);
   }
 
@@ -272,7 +334,8 @@ export class Machine {
     await this.#system.ended;
     this.#system = null;
     // Killed processes outside of its process namespace, such as a shell, can need a moment.
-    const removal = 'for i in $(seq 100); do find "$0" -depth -type d -delete 2>/dev/null && exit; sleep 0.05; done; exit 1';
+    const removal =
+      'for i in $(seq 100); do find "$0" -depth -type d -delete 2>/dev/null && exit; sleep 0.05; done; exit 1';
     await command(['sh', '-c', removal, this.#cgroup]);
   }
 
@@ -288,11 +351,27 @@ export class Machine {
   /** Replaces the disk of a machine that is off by a new one, on which quorate is installed, but not configured. */
   async wipe(): Promise<void> {
     const { disks, disksPid } = this.#setUp();
-    await command(['nsenter', '--target', String(disksPid), '--mount', 'rm', '-rf', join(disks, this.name)]);
+    await command([
+      'nsenter',
+      '--target',
+      String(disksPid),
+      '--mount',
+      'rm',
+      '-rf',
+      join(disks, this.name),
+    ]);
   }
 }
 
-const BASH = ['env', '--ignore-environment', 'HOME=/root', 'LANG=C.UTF-8', 'PATH=/usr/sbin:/usr/bin:/sbin:/bin', 'bash', '-c'];
+const BASH = [
+  'env',
+  '--ignore-environment',
+  'HOME=/root',
+  'LANG=C.UTF-8',
+  'PATH=/usr/sbin:/usr/bin:/sbin:/bin',
+  'bash',
+  '-c',
+];
 
 /** A prefix for a command that runs it in this cgroup, with the same pid. */
 function inCgroup(path: string): Argv {
@@ -300,7 +379,13 @@ function inCgroup(path: string): Argv {
 }
 
 function cgroupRoot(): string {
-  return commandNow(['findmnt', '--noheadings', '--first-only', '--types=cgroup2', '--output=TARGET']).stdout.trim();
+  return commandNow([
+    'findmnt',
+    '--noheadings',
+    '--first-only',
+    '--types=cgroup2',
+    '--output=TARGET',
+  ]).stdout.trim();
 }
 
 /** Waits until this process has written its first line. */

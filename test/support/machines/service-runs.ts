@@ -46,7 +46,9 @@ export class ServiceRuns {
       .flatMap((file) => {
         const times = readFileSync(join(this.#directory, file), 'latin1').split('\n').slice(0, -1);
         const [first, last] = [Number(times[0]) * 1000, Number(times.at(-1)) * 1000];
-        return times.length === 0 ? [] : [{ host: file.split(' ')[1]!, startedAtMs: first, lastAtMs: last }];
+        return times.length === 0
+          ? []
+          : [{ host: file.split(' ')[1]!, startedAtMs: first, lastAtMs: last }];
       })
       .sort((a, b) => a.startedAtMs - b.startedAtMs);
   }
@@ -66,12 +68,15 @@ export class ServiceRuns {
       if (holder !== null && this.of(service).at(-1)!.startedAtMs > afterMs) return holder;
       await new Promise((resolve) => setTimeout(resolve, 50));
     }
-    throw new Error(`no machine has started ${service}; its runs: ${JSON.stringify(this.of(service))}`);
+    throw new Error(
+      `no machine has started ${service}; its runs: ${JSON.stringify(this.of(service))}`,
+    );
   }
 
   /** Removes the cluster states of a service. */
   forget(service: string): void {
-    for (const file of readdirSync(this.#directory)) if (file.startsWith(`${service} `)) rmSync(join(this.#directory, file));
+    for (const file of readdirSync(this.#directory))
+      if (file.startsWith(`${service} `)) rmSync(join(this.#directory, file));
   }
 
   /** Pairs of runs of the same service at the same time. */
@@ -79,9 +84,13 @@ export class ServiceRuns {
     return this.names().flatMap((service) => {
       const runs = this.of(service);
       return runs.slice(1).flatMap((run, i) => {
-        const before = runs.slice(0, i + 1).reduce((late, one) => (one.lastAtMs > late.lastAtMs ? one : late));
+        const before = runs
+          .slice(0, i + 1)
+          .reduce((late, one) => (one.lastAtMs > late.lastAtMs ? one : late));
         const ms = Math.round(before.lastAtMs - run.startedAtMs);
-        return ms < 0 ? [] : [`${service} ran on ${before.host} and ${run.host} at once, for ${ms} ms`];
+        return ms < 0
+          ? []
+          : [`${service} ran on ${before.host} and ${run.host} at once, for ${ms} ms`];
       });
     });
   }

@@ -20,7 +20,9 @@ export function command([program, ...args]: Argv, stdin = ''): Promise<string> {
       if (code === 0) resolve(stdout);
       else
         reject(
-          new Error(`${program} ${args.join(' ')} ended with ${code}: ${stderr.trim()}${stdin === '' ? '' : `\nit was given:\n${stdin}`}`),
+          new Error(
+            `${program} ${args.join(' ')} ended with ${code}: ${stderr.trim()}${stdin === '' ? '' : `\nit was given:\n${stdin}`}`,
+          ),
         );
     });
     // If a tool fails at once, it closes its input first. The exit code is more useful than EPIPE.
@@ -34,7 +36,10 @@ export function commandNow(
   [program, ...args]: Argv,
   stdin = '',
 ): { readonly isDone: boolean; readonly stdout: string; readonly problem: string } {
-  const { status, error, stdout, stderr } = spawnSync(program, args, { input: stdin, encoding: 'utf8' });
+  const { status, error, stdout, stderr } = spawnSync(program, args, {
+    input: stdin,
+    encoding: 'utf8',
+  });
   const problem = error === undefined ? `it ended with ${status}: ${stderr.trim()}` : error.message;
   return { isDone: status === 0, stdout: stdout ?? '', problem };
 }

@@ -4,7 +4,17 @@
 
 import { randomBytes } from 'node:crypto';
 import { type Argv, command, commandNow } from './command.ts';
-import { type Counted, type Drop, dropRules, type Lost, type Noise, noiseRules, portOf, readCounters, trafficRules } from './rules.ts';
+import {
+  type Counted,
+  type Drop,
+  dropRules,
+  type Lost,
+  type Noise,
+  noiseRules,
+  portOf,
+  readCounters,
+  trafficRules,
+} from './rules.ts';
 
 const NAME = /^quorate-(\d+)-[0-9a-f]{6}-(?:switch|\d+)$/;
 
@@ -18,15 +28,21 @@ export type Lift = () => Promise<void>;
 
 /** Null if hosts can be created here. Otherwise, the reason why not. */
 export function netlabObstacle(): string | null {
-  if (process.platform !== 'linux') return `network namespaces are Linux's, and this is ${process.platform}`;
+  if (process.platform !== 'linux')
+    return `network namespaces are Linux's, and this is ${process.platform}`;
   if (process.getuid?.() !== 0) return 'hosts of their own need root';
   const trial = namePrefix();
   const name = `${trial}-switch`;
   const added = commandNow(['ip', 'netns', 'add', name]);
   if (!added.isDone) return `ip netns add does not work here (${added.problem})`;
-  const ruled = commandNow(['ip', 'netns', 'exec', name, 'nft', '-f', '-'], `${dropRules([])}${trafficRules(1)}`);
+  const ruled = commandNow(
+    ['ip', 'netns', 'exec', name, 'nft', '-f', '-'],
+    `${dropRules([])}${trafficRules(1)}`,
+  );
   commandNow(['ip', 'netns', 'del', name]);
-  return ruled.isDone ? null : `nft does not work here; Debian's package is nftables (${ruled.problem})`;
+  return ruled.isDone
+    ? null
+    : `nft does not work here; Debian's package is nftables (${ruled.problem})`;
 }
 
 export class Netlab {
@@ -73,21 +89,28 @@ export class Netlab {
   /** Disconnects the groups from each other. Connections within a group stay. */
   async split(...groups: readonly (readonly number[])[]): Promise<Lift> {
     const pairs = groups.flatMap((group, i) =>
-      group.flatMap((from) => groups.flatMap((other, j) => (i === j ? [] : other.map((to) => [from, to] as const)))),
+      group.flatMap((from) =>
+        groups.flatMap((other, j) => (i === j ? [] : other.map((to) => [from, to] as const))),
+      ),
     );
     return await this.#drop(pairs, 'frames');
   }
 
   /** Disconnects both hosts of each pair. */
   async separate(pairs: readonly (readonly [number, number])[]): Promise<Lift> {
-    const bothWays = pairs.flatMap(([one, other]) => [[one, other] as const, [other, one] as const]);
+    const bothWays = pairs.flatMap(([one, other]) => [
+      [one, other] as const,
+      [other, one] as const,
+    ]);
     return await this.#drop(bothWays, 'frames');
   }
 
   /** Drops packets from `from` to `to`, but not in the other direction. */
   async loseOneWay(from: readonly number[], to: readonly number[]): Promise<Lift> {
     return await this.#drop(
-      from.flatMap((one) => to.filter((other) => other !== one).map((other) => [one, other] as const)),
+      from.flatMap((one) =>
+        to.filter((other) => other !== one).map((other) => [one, other] as const),
+      ),
       'packets',
     );
   }
@@ -114,10 +137,25 @@ export class Netlab {
 
   /** Limits the rate of packets to this host. Up to a megabyte waits in a queue, and arrives at once when the fault ends. */
   async hold(host: number, bytesPerSecond: number): Promise<Lift> {
-    const queue = (rate: number, burst: number): string[] => ['tbf', 'rate', `${rate}bps`, 'burst', String(burst), 'limit', '1000000'];
+    const queue = (rate: number, burst: number): string[] => [
+      'tbf',
+      'rate',
+      `${rate}bps`,
+      'burst',
+      String(burst),
+      'limit',
+      '1000000',
+    ];
     const of = ['dev', portOf(host), 'root'];
     await this.#onSwitch('tc', 'qdisc', 'replace', ...of, ...queue(bytesPerSecond, 1600));
-    return async () => void (await this.#onSwitch('tc', 'qdisc', 'replace', ...of, ...queue(1_000_000_000, 1_000_000)));
+    return async () =>
+      void (await this.#onSwitch(
+        'tc',
+        'qdisc',
+        'replace',
+        ...of,
+        ...queue(1_000_000_000, 1_000_000),
+      ));
   }
 
   /** Ends all faults that disconnect hosts. */
@@ -128,8 +166,14 @@ export class Netlab {
 
   /** Like DHCP: the host gets another address, and loses the old one. */
   async readdress(host: number, address: string): Promise<void> {
-    const lines = [`addr del ${this.addressOf(host)}/24 dev eth0`, `addr add ${address}/24 dev eth0`];
-    await command(['ip', '-n', this.#nameOf(host), '-batch', '-'], lines.map((line) => `${line}\n`).join(''));
+    const lines = [
+      `addr del ${this.addressOf(host)}/24 dev eth0`,
+      `addr add ${address}/24 dev eth0`,
+    ];
+    await command(
+      ['ip', '-n', this.#nameOf(host), '-batch', '-'],
+      lines.map((line) => `${line}\n`).join(''),
+    );
   }
 
   /** Disconnects this host from the switch. */
@@ -139,8 +183,11 @@ export class Netlab {
   }
 
   async traffic(): Promise<Traffic> {
-    const bySender = readCounters(await this.#onSwitch('nft', '-j', 'list', 'set', 'bridge', 'traffic', 'sent'));
-    const of = (host: number, protocol: string): Counted => bySender.get(`${portOf(host)} ${protocol}`) ?? { packets: 0, bytes: 0 };
+    const bySender = readCounters(
+      await this.#onSwitch('nft', '-j', 'list', 'set', 'bridge', 'traffic', 'sent'),
+    );
+    const of = (host: number, protocol: string): Counted =>
+      bySender.get(`${portOf(host)} ${protocol}`) ?? { packets: 0, bytes: 0 };
     return {
       sentByHost: this.#hosts().map((host) => ({ udp: of(host, 'udp'), tcp: of(host, 'tcp') })),
     };
@@ -158,7 +205,11 @@ export class Netlab {
     const sw = this.#switchName();
     await command(['ip', 'netns', 'add', sw]);
     // Without the spanning tree protocol, a port forwards packets immediately. IPv6 is off, because its own packets would be counted, too.
-    const bridge = ['link set lo up', 'link add br0 type bridge stp_state 0 forward_delay 0', 'link set br0 addrgenmode none up'];
+    const bridge = [
+      'link set lo up',
+      'link add br0 type bridge stp_state 0 forward_delay 0',
+      'link set br0 addrgenmode none up',
+    ];
     await command(['ip', '-n', sw, '-batch', '-'], bridge.map((line) => `${line}\n`).join(''));
     await this.#connect(this.#hosts());
     await this.#onSwitchWith(`${dropRules([])}${trafficRules(this.hostCount)}`);
@@ -166,22 +217,33 @@ export class Netlab {
 
   async #connect(hosts: readonly number[]): Promise<void> {
     const sw = this.#switchName();
-    const lines = (lineOf: (host: number) => string): string => hosts.map((host) => `${lineOf(host)}\n`).join('');
+    const lines = (lineOf: (host: number) => string): string =>
+      hosts.map((host) => `${lineOf(host)}\n`).join('');
     await command(
       ['ip', '-batch', '-'],
       lines((host) => `netns add ${this.#nameOf(host)}`),
     );
     await command(
       ['ip', '-batch', '-'],
-      lines((host) => `link add eth0 netns ${this.#nameOf(host)} type veth peer name ${portOf(host)} netns ${sw}`),
+      lines(
+        (host) =>
+          `link add eth0 netns ${this.#nameOf(host)} type veth peer name ${portOf(host)} netns ${sw}`,
+      ),
     );
     await command(
       ['ip', '-n', sw, '-batch', '-'],
       lines((host) => `link set ${portOf(host)} master br0 addrgenmode none up`),
     );
     for (const host of hosts) {
-      const ownLines = [`addr add ${this.addressOf(host)}/24 dev eth0`, 'link set lo up', 'link set eth0 addrgenmode none up'];
-      await command(['ip', '-n', this.#nameOf(host), '-batch', '-'], ownLines.map((line) => `${line}\n`).join(''));
+      const ownLines = [
+        `addr add ${this.addressOf(host)}/24 dev eth0`,
+        'link set lo up',
+        'link set eth0 addrgenmode none up',
+      ];
+      await command(
+        ['ip', '-n', this.#nameOf(host), '-batch', '-'],
+        ownLines.map((line) => `${line}\n`).join(''),
+      );
     }
   }
 
@@ -238,7 +300,9 @@ function namePrefix(): string {
 
 /** A run that was killed could not clean up. Its labs contain the id of a process that no longer exists. */
 async function sweep(): Promise<void> {
-  const names = (await command(['ip', 'netns', 'list'])).split('\n').map((line) => line.split(' ')[0]!);
+  const names = (await command(['ip', 'netns', 'list']))
+    .split('\n')
+    .map((line) => line.split(' ')[0]!);
   removeNow(names.filter((name) => isAbandoned(Number(NAME.exec(name)?.[1]))));
 }
 

@@ -16,7 +16,9 @@ export const portOf = (host: number): string => `p${host}`;
 
 export function dropRules(drops: readonly Drop[]): string {
   const set = (lost: Lost): string => {
-    const pairs = drops.filter((drop) => drop.lost === lost).map(({ from, to }) => `"${portOf(from)}" . "${portOf(to)}"`);
+    const pairs = drops
+      .filter((drop) => drop.lost === lost)
+      .map(({ from, to }) => `"${portOf(from)}" . "${portOf(to)}"`);
     const elements = pairs.length === 0 ? '' : `elements = { ${[...new Set(pairs)].join(', ')} };`;
     return `  set ${lost} { type ifname . ifname; ${elements} }`;
   };
@@ -52,14 +54,22 @@ export function noiseRules(noises: readonly Noise[]): string {
     ...noises.filter((noise) => noise.to === to).flatMap((noise) => noiseRulesOf(noise)),
     '  }',
   ]);
-  return ['table netdev noise', 'delete table netdev noise', 'table netdev noise {', ...chains.flat(), '}', ''].join('\n');
+  return [
+    'table netdev noise',
+    'delete table netdev noise',
+    'table netdev noise {',
+    ...chains.flat(),
+    '}',
+    '',
+  ].join('\n');
 }
 
 /** Bits after the start of the UDP or TCP header: in the envelope, and in the encrypted part. Nothing in a lab checks the checksums. */
 const DAMAGED_BITS = [96, 400, 640];
 
 function noiseRulesOf({ to, kind, percent }: Noise): string[] {
-  const some = (share: number): string => `    ip protocol { tcp, udp } numgen random mod 1000 < ${Math.round(share * 10)}`;
+  const some = (share: number): string =>
+    `    ip protocol { tcp, udp } numgen random mod 1000 < ${Math.round(share * 10)}`;
   if (kind === 'loss') return [`${some(percent)} drop`];
   if (kind === 'duplicates') return [`${some(percent)} dup to "${portOf(to)}"`];
   return DAMAGED_BITS.map((bit) => `${some(percent / DAMAGED_BITS.length)} @th,${bit},8 set 0x5a`);
@@ -90,12 +100,17 @@ export interface Counted {
 }
 
 interface ElementJson {
-  readonly elem: { readonly val: number | { readonly concat: readonly string[] }; readonly counter: Counted };
+  readonly elem: {
+    readonly val: number | { readonly concat: readonly string[] };
+    readonly counter: Counted;
+  };
 }
 
 /** The counters in the output of `nft -j list set`, by the text of the element: `p1 udp`, or `7`. */
 export function readCounters(json: string): ReadonlyMap<string, Counted> {
-  const { nftables } = JSON.parse(json) as { readonly nftables: readonly { readonly set?: { readonly elem?: readonly ElementJson[] } }[] };
+  const { nftables } = JSON.parse(json) as {
+    readonly nftables: readonly { readonly set?: { readonly elem?: readonly ElementJson[] } }[];
+  };
   const elements = nftables.flatMap(({ set }) => set?.elem ?? []);
   return new Map(
     elements.map(({ elem: { val, counter } }) => [
