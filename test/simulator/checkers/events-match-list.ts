@@ -4,11 +4,11 @@
 // Two things are exempt. The agent's own state has events of its own (`quorate` and `fenced`). And
 // a host that had already ended when the agent first heard of it is history, not an event.
 
-import type { CoreEvent, MemberView, ShownState } from '../../../src/quorum/index.ts';
+import type { CoreEvent, MemberState, MemberView } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { Checker } from './checker.ts';
 
-const STATE_AFTER: Partial<Record<CoreEvent['type'], ShownState>> = {
+const STATE_AFTER: Partial<Record<CoreEvent['type'], MemberState>> = {
   'member-joined': 'alive',
   'member-alive': 'alive',
   'member-suspect': 'suspect',
@@ -18,13 +18,13 @@ const STATE_AFTER: Partial<Record<CoreEvent['type'], ShownState>> = {
   'member-left': 'left',
 };
 
-function hasEnded(state: ShownState | undefined): boolean {
+function hasEnded(state: MemberState | undefined): boolean {
   return state === 'failed' || state === 'stopped' || state === 'left';
 }
 
 export class EventsMatchList implements Checker {
   readonly rule = 'events-match-list';
-  readonly #replayed: Map<string, ShownState>[] = [];
+  readonly #replayed: Map<string, MemberState>[] = [];
 
   started(host: Host): void {
     this.#replayed[host.index] = new Map();
