@@ -1,10 +1,12 @@
-// The state machine of this agent (R4, R11). Each session has at most one uninterrupted lease, the state `quorate`.
+// The states that an agent goes through (R4, R11).
 //
-//   seeking ──joined or created a cluster──▶ beginning ──on disk──▶ joining ──majority acks, and has a session──▶ quorate
-//                                                                      ▲                                             │
-//                                                                      └──commands are dead── fencing ◀──lease lost──┘
+//   seeking ──has a cluster──▶ entering ──on disk──▶ joining ──session and lease──▶ quorate
+//                                                       ▲                             │
+//                                                 commands dead                   lease lost
+//                                                       └────────── fencing ◀─────────┘
 //
-//   Every state can change to `exiting`, and then to `exited`.
+// Any state can change to `exiting` or `exited`. No arrow leads from `fencing` back to `quorate`:
+// a session has a single, uninterrupted lease (I7).
 
 import { assert } from '../base/pure/assert.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';
@@ -14,20 +16,20 @@ import type { AgentState, FenceReason, FenceView } from './view.ts';
 export type State =
   /** The agent has no cluster. */
   | { readonly kind: 'seeking' }
-  /** The first cluster state is being written to disk. */
-  | { readonly kind: 'beginning' }
-  /** It has no lease or no session. */
+  /** It has chosen a cluster, and is writing that choice to disk. */
+  | { readonly kind: 'entering' }
+  /** It's waiting for a session or a lease. */
   | { readonly kind: 'joining' }
   | { readonly kind: 'quorate'; readonly since: MonotonicMs }
-  /** This session is over, and its commands are being stopped. `hasFailed`: one of them could not be stopped in time. */
+  /** Its commands are being stopped. `hasFailed` means that one didn't die in time. */
   | { readonly kind: 'fencing'; readonly hasFailed: boolean }
-  /** The agent sends its last messages and writes its last state. It handles no more packets. */
+  /** It's sending its last messages and making its last write, and ignores packets. */
   | { readonly kind: 'exiting' }
   | { readonly kind: 'exited' };
 
-const NEXT: Readonly<Record<State['kind'], readonly State['kind'][]>> = {
-  seeking: ['beginning'],
-  beginning: ['joining'],
+const TRANSITIONS: Readonly<Record<State['kind'], readonly State['kind'][]>> = {
+  seeking: ['entering'],
+  entering: ['joining'],
   joining: ['quorate'],
   quorate: ['fencing'],
   fencing: ['fencing', 'joining'],
@@ -35,7 +37,10 @@ const NEXT: Readonly<Record<State['kind'], readonly State['kind'][]>> = {
   exited: [],
 };
 
-/** The agent is leaving or stopping (R7). Until its commands are dead and its vote is removed, its state continues as above. */
+/**
+ * A leave or a stop in progress (R7). It runs alongside the states above until the agent's commands
+ * are dead and, for a leave, its vote has been removed.
+ */
 export interface Departure {
   readonly kind: 'left' | 'stopped';
   readonly ticket: number | null;
@@ -45,33 +50,35 @@ export interface Departure {
   readonly since: MonotonicMs;
   /** Whether this agent was a voter. */
   hadVote: boolean;
-  /** After this time, it only waits if the others need its vote. */
+  /** After this deadline, we only keep waiting if the others need our vote. */
   readonly until: MonotonicMs;
 }
 
 export class AgentStateMachine {
   departure: Departure | null = null;
   #state: State = { kind: 'seeking' };
-  /** The last fence. */
-  #fence: FenceView | null;
-  /** This run has not been quorate since the last fence. */
+  #lastFence: FenceView | null;
+  /** This process was fenced, and hasn't been quorate since. */
   #isFenced = false;
 
   constructor(lastFence: FenceView | null) {
-    this.#fence = lastFence;
+    this.#lastFence = lastFence;
   }
 
   become(next: State): void {
-    const isEnd = next.kind === 'exiting' || next.kind === 'exited';
+    const isExit = next.kind === 'exiting' || next.kind === 'exited';
     assert(
-      isEnd || NEXT[this.#state.kind].includes(next.kind),
+      isExit || TRANSITIONS[this.#state.kind].includes(next.kind),
       `${this.#state.kind} does not change to ${next.kind}`,
     );
     if (next.kind === 'quorate') this.#isFenced = false;
     this.#state = next;
   }
 
-  /** The first thing that happens when a lease is over (R4). After an exception in a step, it can follow any state. */
+  /**
+   * R4: the first thing to do when a lease is over. This bypasses `become`, because a crash can
+   * fence the agent in any state.
+   */
   beginFence(
     reason: FenceReason,
     message: string,
@@ -80,7 +87,7 @@ export class AgentStateMachine {
   ): void {
     this.#state = { kind: 'fencing', hasFailed: false };
     this.#isFenced = true;
-    this.#fence = { since: now, reason, message, evidence };
+    this.#lastFence = { since: now, reason, message, evidence };
   }
 
   is(...kinds: readonly State['kind'][]): boolean {
@@ -91,13 +98,16 @@ export class AgentStateMachine {
     return this.#state.kind === 'quorate';
   }
 
-  /** Since when this session has been quorate. Null if it is not. */
+  get isShuttingDown(): boolean {
+    return this.is('exiting', 'exited');
+  }
+
   get quorateSince(): MonotonicMs | null {
     return this.#state.kind === 'quorate' ? this.#state.since : null;
   }
 
   get fence(): FenceView | null {
-    return this.#fence;
+    return this.#lastFence;
   }
 
   get hasFenceFailed(): boolean {
@@ -108,16 +118,16 @@ export class AgentStateMachine {
     return this.#isFenced;
   }
 
-  /** Since when the agent has been leaving the cluster for good. */
+  /** When the agent began to leave the cluster for good. Null unless that is still in progress. */
   get leavingSince(): MonotonicMs | null {
-    return this.departure?.kind === 'left' && this.departure.phase !== 'final-messages'
-      ? this.departure.since
-      : null;
+    const { departure } = this;
+    const isLeaving = departure?.kind === 'left' && departure.phase !== 'final-messages';
+    return isLeaving ? departure.since : null;
   }
 
-  /** How this agent has stopped or left. Its cluster state does not say so yet. */
+  /** Whether this agent has stopped or left, which its cluster state doesn't show yet. */
   get end(): Departure['kind'] | null {
-    return this.is('exiting', 'exited') ? (this.departure?.kind ?? null) : null;
+    return this.isShuttingDown ? (this.departure?.kind ?? null) : null;
   }
 
   get reported(): AgentState {

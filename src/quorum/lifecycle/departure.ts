@@ -1,5 +1,10 @@
-// The steps of a leave or a stop (R7): stop all commands, release all locks, give up the vote (only for a leave), and tell the others.
-// This file decides how long each step waits; lifecycle.ts executes them.
+// Decides when a departing agent may move on to its next step (R7). It stops its commands, releases
+// its locks, gives up its vote if it's leaving for good, and finally tells the others. lifecycle.ts
+// carries these steps out.
+//
+// The vote is the delicate part. Suppose A, B and C are the voters, and A and B leave without
+// giving up their votes. C is healthy, but it will never have a majority again. So a voter that
+// leaves stays until a cluster state without its vote is safely in the hands of the others.
 
 import type { NodeId } from '../../base/pure/ids.ts';
 import { at, type MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -11,10 +16,10 @@ import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import type { ClusterComponents } from './components.ts';
 
-/** The timeout of a leave, in T_fail. A change of the voters may have to wait for several others. */
+/** How long a leave may take, in multiples of T_fail. Other voter changes may be ahead of ours. */
 const LEAVE_TIMEOUT_FACTOR = 10;
 
-export function departure(
+export function newDeparture(
   kind: Departure['kind'],
   ticket: number | null,
   timings: Timings,
@@ -33,16 +38,20 @@ export function departure(
   };
 }
 
-/** SIGTERM during a leave: the agent stops immediately, and the leave command fails. */
+/** Handles SIGTERM during a leave: the leave command fails, and the agent stops without waiting. */
 export function replaceByStop(leave: Departure, stop: Departure, step: Step): Departure {
   const message =
-    'this agent was stopped before it could give its vote back: it has not left, and the cluster still counts its vote';
+    'this agent was stopped before it could give its vote back: ' +
+    'it has not left, and the cluster still counts its vote';
   if (leave.ticket !== null)
     step.answer(leave.ticket, { kind: 'refused', code: 'leaving', message });
   return { ...stop, phase: leave.phase };
 }
 
-/** Returns why a voter may not leave now: there is no majority that could remove its vote, or the remaining voters would have none. */
+/**
+ * Why we may not leave now, or null if we may. A voter needs a majority to remove its vote, and
+ * must leave a majority behind.
+ */
 export function leaveRefusal(
   self: LocalNode,
   { members, replica }: ClusterComponents,
@@ -50,81 +59,92 @@ export function leaveRefusal(
 ): CommandResult | null {
   const { clusterState } = replica;
   if (clusterState === null || !replica.isVoter) return null;
-  const rest = clusterState.voters.filter(({ id }) => id !== self.id);
-  if (rest.length === 0) {
-    const mayFollow =
-      clusterState.maxVoters > 1 &&
-      members.others.some(
-        ({ info, candidacy }) => info.meta.canVote && candidacy?.mayGetVote !== false,
-      );
-    const away = absentHost(clusterState);
-    if (mayFollow || (members.others.length === 0 && away === undefined)) return null;
-    if (members.others.length === 0) {
-      return wouldLoseQuorum(
-        `this agent is the only voter, and ${away?.name} would come back to a cluster without voters: remove that host first (quorate leave NAME), or stop this agent without leaving`,
-      );
-    }
-    return wouldLoseQuorum(
-      'this agent is the only voter, and no other member can vote: without it, no leader and no lock could be chosen',
-    );
-  }
+  const remaining = clusterState.voters.filter(({ id }) => id !== self.id);
+  if (remaining.length === 0) return soleVoterRefusal(clusterState, members);
+
   if (!self.canChangeClusterState) {
     const message =
-      'this agent is not quorate, so no majority can remove its vote now: leave when it is quorate again, or stop the agent, which keeps its vote';
+      'this agent is not quorate, so no majority can remove its vote now: ' +
+      'leave when it is quorate again, or stop the agent, which keeps its vote';
     return { kind: 'refused', code: 'not-quorate', message };
   }
-  const living = rest
+
+  const aliveCount = remaining
     .flatMap(({ id }) => members.get(id) ?? [])
     .filter((member) => !members.isOverdue(member, now)).length;
-  const needed = majorityOf(rest.length);
-  if (living >= needed) return null;
+  const needed = majorityOf(remaining.length);
+  if (aliveCount >= needed) return null;
   return wouldLoseQuorum(
-    `only ${living} of the ${rest.length} voters that would remain are alive, and ${needed} are needed`,
+    `only ${aliveCount} of the ${remaining.length} voters that would remain are alive, and ${needed} are needed`,
   );
 }
 
-/** Returns true when the agent may tell the others and exit. */
+/** The only voter may leave if it has a successor, or if nobody is left to need one. */
+function soleVoterRefusal(
+  clusterState: ClusterState,
+  members: ClusterComponents['members'],
+): CommandResult | null {
+  if (members.others.length === 0) {
+    const absent = absentHost(clusterState);
+    if (absent === undefined) return null;
+    return wouldLoseQuorum(
+      `this agent is the only voter, and ${absent.name} would come back to a cluster without ` +
+        'voters: remove that host first (quorate leave NAME), or stop this agent without leaving',
+    );
+  }
+
+  const hasSuccessor =
+    clusterState.maxVoters > 1 &&
+    members.others.some(
+      ({ info, candidacy }) => info.meta.canVote && candidacy?.mayGetVote !== false,
+    );
+  if (hasSuccessor) return null;
+  return wouldLoseQuorum(
+    'this agent is the only voter, and no other member can vote: ' +
+      'without it, no leader and no lock could be chosen',
+  );
+}
+
+/** Asks the voters for whatever must be decided before we exit. Returns true once nothing is. */
 export function prepareExit(
-  of: Departure,
+  departure: Departure,
   self: LocalNode,
   components: ClusterComponents,
   step: Step,
 ): boolean {
   const { replica, paxos } = components;
-  const isInTime = step.now < of.until;
-  if (of.phase !== 'vote') return false;
-  // A stopped agent keeps its vote.
-  if (of.kind === 'stopped') return true;
   const { clusterState } = replica;
-  // If this is the last voter, it first gives its vote to a member that stays (consensus/voters.ts).
-  const isStillVoter =
-    clusterState !== null &&
-    isVoter(clusterState, self.id) &&
-    (clusterState.voters.length > 1 || isAwaited(components));
-  of.hadVote ||= isStillVoter;
-  // If it exited as a voter, the others might never have a majority again. An agent that lost its name has to exit anyway.
-  const mayWait = isInTime || (of.exit === 'left' && of.hadVote && isAwaited(components));
-  if (isStillVoter && mayWait) {
-    paxos.request({ kind: 'remove-voter', id: self.id }, step.now);
-    return false;
+  // An agent that merely stops keeps its vote.
+  if (departure.kind === 'stopped' || clusterState === null) return true;
+
+  // The last voter first hands its vote to a member that stays (consensus/voters.ts).
+  const mustGiveUpVote =
+    isVoter(clusterState, self.id) && (clusterState.voters.length > 1 || othersRemain(components));
+  departure.hadVote ||= mustGiveUpVote;
+
+  // If we exited as a voter, the others might never have a majority again, so that wait has no
+  // deadline. It doesn't apply to a rejoin, in which the whole cluster dissolves.
+  const isBeforeDeadline = step.now < departure.until;
+  const isNeeded = departure.exit === 'left' && departure.hadVote && othersRemain(components);
+  const mayWait = isBeforeDeadline || isNeeded;
+  if (mustGiveUpVote) {
+    if (mayWait) paxos.request({ kind: 'remove-voter', id: self.id }, step.now);
+    return !mayWait;
   }
-  // With one voter, end the session in the cluster state before exiting: that voter may just have given this agent a vote, and would need it.
-  const session =
-    clusterState?.voters.length === 1 && !isStillVoter && isInTime && self.state.isQuorate
-      ? self.session
-      : null;
-  if (session !== null) {
+
+  // A sole voter may just have given us a vote, and would be stuck without us. So we stay until the
+  // cluster state shows that our session has ended.
+  const { session } = self;
+  const hasSoleVoter = clusterState.voters.length === 1;
+  if (hasSoleVoter && isBeforeDeadline && self.state.isQuorate && session !== null) {
     paxos.request({ kind: 'end', id: self.id, number: session.number, how: 'left' }, step.now);
     return false;
   }
-  if (clusterState !== null && !isStillVoter && !isAdoptedByMajority(self, components) && mayWait)
-    return false;
-  of.phase = 'final-messages';
-  return true;
+  return isAdoptedByMajority(self, components) || !mayWait;
 }
 
-/** Whether other members remain or are expected back, so that they need this vote or its successor. */
-function isAwaited({ members, replica }: ClusterComponents): boolean {
+/** Whether other members are still here or expected back, and so need our vote or a successor. */
+function othersRemain({ members, replica }: ClusterComponents): boolean {
   const { clusterState, voterIds } = replica;
   const hasLeft = (id: NodeId): boolean =>
     clusterState?.sessions.find((session) => session.id === id)?.end === 'left';
@@ -135,13 +155,14 @@ function isAwaited({ members, replica }: ClusterComponents): boolean {
   );
 }
 
-/** A host that may return. */
+/** A host whose session has ended, but that hasn't left for good. */
 function absentHost(clusterState: ClusterState | null): Session | undefined {
   return clusterState?.sessions.find(({ end }) => end !== null && end !== 'left');
 }
 
 /**
- * A voter that removed itself waits until a majority of the remaining voters has that cluster state. Otherwise the decision could be lost with it.
+ * Whether a majority of the voters has our version of the cluster state. Until then, the decision
+ * that removed our vote could be lost along with us.
  */
 function isAdoptedByMajority(self: LocalNode, { members, replica }: ClusterComponents): boolean {
   const { voterIds, version } = replica;

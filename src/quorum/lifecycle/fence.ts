@@ -1,53 +1,68 @@
-// When and how this agent stops its services (R3, R4): its lease has ended. First the state
-// changes, then all commands are stopped, and the `fenced` hooks run. lifecycle.ts asks for the next session only when all commands are dead.
+// Stops this host's work when its lease runs out (R3, R4).
+//
+// Host A runs a database and is cut off. B and C can't tell that from a crash, so after T_fail they
+// start the database on B. Nobody can reach A to tell it to stop. Unless A stops by itself, and in
+// time, two databases write to the same data.
+//
+// The order matters. First the agent stops being quorate, so that no client is told that it still
+// holds a lock. Then it stops its heartbeats, and has all commands killed within T_stop. Neither of
+// these waits for the disk, which may be the very thing that hangs. Only the `fenced` event, which
+// starts the user's hooks, waits until the reason is on disk.
+//
+// A fence is never called off, even if the network heals a moment later. lifecycle.ts asks for a
+// new session once the commands are dead.
 
+import { assert } from '../../base/pure/assert.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 import { nameOf } from '../cluster-state-types.ts';
 import { instant } from '../lease/index.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import type { FenceReason } from '../view.ts';
-import type { ClusterComponents } from './components.ts';
+import type { CurrentCluster } from './components.ts';
 
 export class Fence {
-  /** The commands of this session are being stopped, and are not confirmed dead. The next one can open in the meantime. */
+  /** The session whose commands we have ordered to stop, until they're confirmed dead. */
   dyingSession: number | null = null;
   readonly #self: LocalNode;
-  readonly #lifecycle: { readonly components: ClusterComponents | null };
-  /** The message of a fence whose event has not been emitted. */
+  readonly #cluster: Readonly<CurrentCluster>;
+  /** The reason for a fence whose event we still have to emit. */
   #pendingMessage: string | null = null;
 
-  constructor(self: LocalNode, lifecycle: { readonly components: ClusterComponents | null }) {
+  constructor(self: LocalNode, cluster: Readonly<CurrentCluster>) {
     this.#self = self;
-    this.#lifecycle = lifecycle;
+    this.#cluster = cluster;
   }
 
-  /** R3: checks the lease. Called before any packet or timer is handled. */
+  /** R3: fences if the lease has run out. This runs before any packet or timer is handled. */
   check(remainingMs: number, step: Step): void {
-    if (this.#self.state.isQuorate && remainingMs <= 0)
-      this.begin(
-        'lease-lapsed',
-        'a majority of the voters has not acknowledged this agent in time',
-        step,
-      );
+    if (!this.#self.state.isQuorate || remainingMs > 0) return;
+    const message = 'a majority of the voters has not acknowledged this agent in time';
+    this.begin('lease-lapsed', message, step);
   }
 
+  /** Does nothing unless the agent is quorate: otherwise there is no lease to give up. */
   begin(reason: FenceReason, message: string, step: Step): void {
     const { state } = this.#self;
-    const { components } = this.#lifecycle;
-    if (!state.isQuorate || components === null) return;
+    const { components } = this.#cluster;
+    if (!state.isQuorate) return;
+    assert(components !== null, 'only a member of a cluster can be quorate');
+
     const { heartbeats, members, replica, timings } = components;
-    const present = instant(step.now, step.bootMs);
+    const now = instant(step.now, step.bootMs);
     const evidence = replica.voterIds.map((id) => ({
       voter: nameOf(replica.clusterState, id),
-      ackAgeMs: heartbeats.lease.ackAgeMs(id, present),
+      ackAgeMs: heartbeats.lease.ackAgeMs(id, now),
     }));
+
     state.beginFence(reason, message, evidence, step.now);
     heartbeats.stopSending();
     members.listenFrom(step.now);
     this.stopCommands(timings, step);
+
     this.#pendingMessage = message;
-    // The reason is on disk before the hooks run. If the disk has failed, lifecycle.ts runs them immediately.
+    // If the disk has failed, there is no point in waiting, and lifecycle.ts emits the event
+    // itself.
     if (reason !== 'storage') step.persist((later) => this.emitEvent(later));
   }
 
@@ -56,7 +71,7 @@ export class Fence {
     step.do({ kind: 'stop-workloads', sessionNumber: this.dyingSession, deadMs: stopMs });
   }
 
-  /** Emits the event that starts the hooks, once. */
+  /** Emits `fenced`, which starts the hooks, at most once per fence. */
   emitEvent(step: Step): void {
     const { info, sessionNumber } = this.#self;
     if (this.#pendingMessage === null) return;

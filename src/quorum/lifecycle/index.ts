@@ -1,4 +1,9 @@
-// Decides when this agent is quorate, fences itself (R4), leaves, or recovers a cluster.
+// Decides when this agent is quorate, and when it fences itself (R4), leaves or recovers a cluster.
 
-export { type ClusterComponents, createComponents, type NodeContext } from './components.ts';
+export {
+  type ClusterComponents,
+  type CurrentCluster,
+  createComponents,
+  type NodeContext,
+} from './components.ts';
 export { Lifecycle } from './lifecycle.ts';

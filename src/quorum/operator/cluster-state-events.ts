@@ -20,7 +20,7 @@ import type { LeaderView } from '../view.ts';
 
 const NAMED_MAX = 8;
 
-export class LeaderNews {
+export class LeaderEvents {
   #last: string | null = null;
 
   update(leader: LeaderView | null, step: Step): void {
@@ -87,7 +87,7 @@ function isIn(
 }
 
 /** Votes and failures. Other changes have events of their own. */
-export function whatChanged({ clusterState, before }: Adoption): string {
+export function describeChange({ clusterState, before }: Adoption): string {
   if (before === null) return 'the first that this host knows';
   if (clusterState.version === before.version)
     return 'most voters had other data in this version, so this host has replaced its own';
