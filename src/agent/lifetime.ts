@@ -1,4 +1,4 @@
-// The open resources of an agent, and its result. They are closed once, in reverse order.
+// Tracks what an agent has opened, and closes it all exactly once, in reverse order.
 
 import type { Finished } from '../base/errors.ts';
 import type { AgentContext } from './context.ts';
@@ -7,15 +7,15 @@ import type { Logger } from './log/log.ts';
 export class Lifetime {
   readonly #logger: Logger;
   readonly #closers: (() => unknown)[] = [];
-  #hasEnded: (how: Finished) => void = () => {};
+  #resolveFinished: (result: Finished) => void = () => {};
   #isEnding = false;
-  /** Resolves when everything is closed after `end`. */
+  /** Resolves once `end` has closed everything. */
   readonly finished: Promise<Finished>;
 
   constructor(logger: Logger) {
     this.#logger = logger;
     this.finished = new Promise((resolve) => {
-      this.#hasEnded = resolve;
+      this.#resolveFinished = resolve;
     });
   }
 
@@ -23,7 +23,10 @@ export class Lifetime {
     return this.#isEnding;
   }
 
-  /** The timer for repeated checks. It does not call back once the agent is ending, so the checks need no end of their own. */
+  /**
+   * A timer for periodic checks. It stops calling back once the agent is ending, so the checks
+   * don't need a shutdown of their own.
+   */
   readonly after: AgentContext['after'] = (ms, callback) => {
     const timeout = setTimeout(() => {
       if (!this.#isEnding) callback();
@@ -40,12 +43,13 @@ export class Lifetime {
   }
 
   /** Only the first call counts. */
-  async end(how: Finished): Promise<void> {
+  async end(result: Finished): Promise<void> {
     if (this.#isEnding) return;
     this.#isEnding = true;
-    if (how.code === 0) this.#logger.info({}, 'ended');
-    else this.#logger.error({ reason: how.message }, 'ended');
+
+    if (result.code === 0) this.#logger.info({}, 'ended');
+    else this.#logger.error({ reason: result.message }, 'ended');
     await this.close();
-    this.#hasEnded(how);
+    this.#resolveFinished(result);
   }
 }

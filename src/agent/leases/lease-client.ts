@@ -1,0 +1,98 @@
+// What a client asks of the lease registry, and what the registry remembers about it.
+
+import type { LeaseLineJson, LeaseScopeJson } from '../../api-types.ts';
+import { hasEnded } from '../../base/process-id.ts';
+import type { MonotonicMs } from '../../quorum/index.ts';
+import type { Period } from './period.ts';
+
+/** A request for a lock (R8). */
+export interface RequestedLock {
+  readonly name: string;
+  /** How many clients in the whole cluster can hold the lock at once. */
+  readonly slots: number;
+  readonly priority: number;
+  /** For a periodic job, the period in which the work may start only once. */
+  readonly period: Period | null;
+  /** Whether the work may keep running after the lock is lost, alongside the next holder's. */
+  readonly mayOverrun: boolean;
+  /** How long the work gets to finish in an orderly handover, such as a move or an agent stop. */
+  readonly endMs: number;
+}
+
+export interface LeaseRequest {
+  readonly scope: LeaseScopeJson;
+  /** Only for the scope `lock`. */
+  readonly lock?: RequestedLock | null;
+  /** Whether this program is allowed to have the lock. The answer can change over time. */
+  readonly mayHold?: () => boolean;
+  /** Whether the client promises to report when its work has ended. */
+  readonly reports: boolean;
+  /** The id that the client had on an earlier connection. */
+  readonly resume: string | null;
+  /** The process that does the work (process-id.ts). Null if the work could outlive the client. */
+  readonly process?: string | null;
+  readonly send: (line: LeaseLineJson) => void;
+  /** Called when the client has reported the end or hung. No more lines are sent after that. */
+  readonly endStream?: () => void;
+}
+
+/** A client's report that its work has ended. */
+export interface LeaseEnd {
+  readonly client: string;
+  /** The work failed here, so other hosts should get the lock first. */
+  readonly isLast?: boolean;
+  readonly exitCode?: number | null;
+  /** The work never started, so a periodic job may still run elsewhere. */
+  readonly isUnused?: boolean;
+}
+
+export interface LeaseConnection {
+  readonly client: string;
+  /** Call this when the connection closes. The client's work may well still be running. */
+  lost(): void;
+}
+
+export interface LeaseClient {
+  readonly id: string;
+  readonly scope: LeaseScopeJson;
+  readonly lock: RequestedLock | null;
+  readonly mayHold: () => boolean;
+  readonly process: string | null;
+  readonly reports: boolean;
+
+  /** Null while the client is disconnected. */
+  send: ((line: LeaseLineJson) => void) | null;
+  endStream: () => void;
+  /** When the client last made a request. */
+  heardAt: MonotonicMs;
+  /** What we last told a waiting client, so that we don't repeat ourselves. */
+  lastWaitReason: string;
+
+  /** `stopping` means that the lease has been revoked, but the work may still be running. */
+  phase: 'waiting' | 'holding' | 'stopping';
+  /** The number of its lock request in the core, or null if it has none. */
+  request: number | null;
+  sessionNumber: number;
+  token: number | null;
+  slot: number | null;
+  /** The latest deadline that we have given the client in reply to one of its requests. */
+  deadline: MonotonicMs;
+  /** Set once the client has been asked to end its work. Its lease isn't renewed beyond this. */
+  endsBy: MonotonicMs | null;
+}
+
+/** Whether the work may be running and no report will come, so that we have to wait it out. */
+export function willNotReport({ phase, reports, send, lock }: LeaseClient): boolean {
+  if (phase === 'waiting') return false;
+  if (send === null) return true;
+  return phase === 'stopping' && (!reports || lock?.mayOverrun === true);
+}
+
+/** Whether the client has disconnected, and its process exiting would prove the work dead. */
+export function isWatchedForExit({ send, process }: LeaseClient): boolean {
+  return send === null && process !== null;
+}
+
+export function hasExited(client: LeaseClient): boolean {
+  return isWatchedForExit(client) && hasEnded(client.process ?? '');
+}

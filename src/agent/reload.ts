@@ -1,0 +1,90 @@
+// Rereads the settings of a running agent. A few of them take effect at once, and the rest need a
+// restart. If the new settings are invalid, the agent carries on with the old ones.
+
+import { OperationalError } from '../base/errors.ts';
+import type { AgentOptions } from '../settings/agent-options.ts';
+import type { AgentLog } from './log/log.ts';
+
+export interface ReloadResult {
+  readonly changed: readonly string[];
+  readonly needsRestart: readonly string[];
+  /** Why the new settings were rejected, or null. */
+  readonly problem: string | null;
+}
+
+interface ReloaderDependencies {
+  readonly log: AgentLog;
+  /** Throws an Error whose message is meant for the operator. */
+  readonly readOptions: () => AgentOptions;
+  /** Applies the settings for hooks, tags and the TCP listeners. Throws an OperationalError. */
+  readonly apply: (options: AgentOptions) => Promise<void>;
+}
+
+const RELOADABLE: ReadonlySet<string> = new Set([
+  'log-level',
+  'on',
+  'tag',
+  'http',
+  'http-name',
+  'agent-check',
+]);
+
+export class Reloader {
+  readonly #deps: ReloaderDependencies;
+  #settings: AgentOptions['settings'];
+  #problem: string | null = null;
+
+  constructor(settings: AgentOptions['settings'], deps: ReloaderDependencies) {
+    this.#settings = settings;
+    this.#deps = deps;
+  }
+
+  /** The settings that are in effect. */
+  get settings(): AgentOptions['settings'] {
+    return this.#settings;
+  }
+
+  /** Why the last reload failed, or null. */
+  get problem(): string | null {
+    return this.#problem;
+  }
+
+  async reload(): Promise<ReloadResult> {
+    const { log, readOptions, apply } = this.#deps;
+    let next: AgentOptions;
+    try {
+      next = readOptions();
+    } catch (thrown) {
+      return this.#reject(thrown instanceof Error ? thrown.message : String(thrown));
+    }
+
+    const differing = Object.keys(next.settings).filter(
+      (name) => valueText(next.settings, name) !== valueText(this.#settings, name),
+    );
+    const changed = differing.filter((name) => RELOADABLE.has(name));
+    const needsRestart = differing.filter((name) => !RELOADABLE.has(name));
+
+    try {
+      await apply(next);
+    } catch (thrown) {
+      if (!(thrown instanceof OperationalError)) throw thrown;
+      return this.#reject(`${thrown.message}; ${thrown.hint}`);
+    }
+    if (changed.includes('log-level')) log.setLevel(next.logLevel);
+
+    const updates = Object.fromEntries(changed.map((name) => [name, next.settings[name]!]));
+    this.#settings = { ...this.#settings, ...updates };
+    this.#problem = null;
+    log.logger.info({ changed, needsRestart }, 'reloaded');
+    return { changed, needsRestart, problem: null };
+  }
+
+  #reject(problem: string): ReloadResult {
+    this.#problem = problem;
+    return { changed: [], needsRestart: [], problem };
+  }
+}
+
+function valueText(settings: AgentOptions['settings'], name: string): string {
+  return JSON.stringify(settings[name]?.value);
+}

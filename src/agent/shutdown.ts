@@ -1,0 +1,99 @@
+// The three ways in which an agent ends: it is asked to stop, the core decides to exit, or we hit a
+// bug. In each case, the work under our lease is told to stop before the process goes away.
+
+import type { Finished } from '../base/errors.ts';
+import { setting } from '../base/setting.ts';
+import type { ExitReason } from '../quorum/index.ts';
+import type { HostContext } from './context.ts';
+import type { Deferred } from './deferred.ts';
+import type { Driver } from './driver.ts';
+import type { LeaseRegistry } from './leases/registry.ts';
+import type { Lifetime } from './lifetime.ts';
+import { OWN_DIRECTORY } from './state/identity.ts';
+
+/** After this long plus T_stop, the process exits anyway. Our peers will notice the silence. */
+const STOP_TIMEOUT_MS = 5000;
+const STOP_OVERDUE = {
+  reason:
+    'the agent could not stop in time: a command that ran under its lease may still run, or the disk does not respond',
+  hint: 'find and end this command, and its `quorate run` if that hangs as well: other hosts take over soon',
+};
+const DONE: Finished = { code: 0, message: '', hint: '' };
+
+interface ShutdownDependencies extends Pick<HostContext, 'emit' | 'logger'> {
+  readonly driver: Deferred<Driver>;
+  readonly leases: LeaseRegistry;
+  readonly lifetime: Lifetime;
+}
+
+export class Shutdown {
+  readonly #deps: ShutdownDependencies;
+  #hasCrashed = false;
+
+  constructor(deps: ShutdownDependencies) {
+    this.#deps = deps;
+  }
+
+  /** Lets the workloads finish while we still hold the lease, then says goodbye to our peers. */
+  async stop(): Promise<void> {
+    const { leases, lifetime, logger } = this.#deps;
+    const driver = this.#deps.driver.get();
+    const woundDown = new Promise<void>((resolve) => leases.windDown(resolve));
+    await Promise.race([woundDown, lifetime.finished]);
+    if (lifetime.isEnding || this.#hasCrashed) {
+      await lifetime.finished;
+      return;
+    }
+
+    const timeout = setTimeout(() => {
+      logger.error(STOP_OVERDUE, 'stopped-uncleanly');
+      driver.halt();
+      void lifetime.end(DONE);
+    }, STOP_TIMEOUT_MS + driver.node.timings.stopMs);
+    driver.command({ kind: 'stop' }, () => {});
+    await lifetime.finished;
+    clearTimeout(timeout);
+  }
+
+  /** Called when the core has decided to exit. */
+  exit(reason: ExitReason, message: string): void {
+    void this.#deps.lifetime.end(resultOf(reason, message));
+  }
+
+  /** After a bug we can't trust the core to fence this host, so we do it ourselves. */
+  crash(thrown: unknown): void {
+    const { leases, lifetime, emit } = this.#deps;
+    if (this.#hasCrashed || lifetime.isEnding) return;
+    this.#hasCrashed = true;
+
+    const driver = this.#deps.driver.get();
+    const message = `internal error: ${thrown instanceof Error ? thrown.message : String(thrown)}`;
+    driver.abandon(message);
+
+    const { name, sessionNumber, timings } = driver.node;
+    emit({ type: 'fenced', member: name, sessionNumber, reason: message });
+    leases.stop({ sessionNumber, deadMs: timings.stopMs }, () => {
+      void lifetime.end({ code: 1, message, hint: '' });
+    });
+  }
+}
+
+function resultOf(reason: ExitReason, message: string): Finished {
+  if (reason === 'left' || reason === 'stopped') return DONE;
+  const failure: Finished = { code: 1, message, hint: hintFor(reason) };
+  const mustRestart = reason === 'rejoin' || reason === 'recovered';
+  return mustRestart ? { ...failure, mustRestart } : failure;
+}
+
+function hintFor(reason: ExitReason): string {
+  switch (reason) {
+    case 'name-clash':
+      return `rename one of the hosts: hostnamectl set-hostname NAME. Or only its agent: ${setting('name', 'NAME')}`;
+    case 'superseded':
+      return OWN_DIRECTORY;
+    case 'storage':
+      return 'free some space or repair the disk, then start the agent again: it continues with its last state';
+    default:
+      return '';
+  }
+}
