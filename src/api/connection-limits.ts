@@ -1,65 +1,70 @@
-// Limits connections fairly. With `maxConnections`, a Node server rejects new connections, so one process could lock out all others. Here a
-// new connection is accepted, and the one that has been idle longest is closed (an incomplete request counts as idle). If none is idle, the
-// one that has not read its answers for longest is closed. Streams are never closed for this; they have their own limit.
+// Limits the number of connections without letting one client lock out the rest.
+//
+// Node's own `maxConnections` rejects newcomers, so a process that opens connections and sits on
+// them would shut everyone else out. We accept the newcomer and evict the connection that has been
+// idle longest, counting an incomplete request as idle. If none is idle, we evict the one that has
+// left its responses unread for longest. Streams are never evicted, and have a limit of their own.
 
 import type { ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
 interface Connection {
-  /** Answers that the client has not read yet. */
+  /** Responses that the client hasn't finished reading. */
   readonly answers: Set<ServerResponse>;
   isStream: boolean;
 }
 
 export class ConnectionLimits {
   readonly #max: number;
-  /** In order of last activity, the most recent last. */
-  readonly #all = new Map<Socket, Connection>();
+  /** Least recently active first. */
+  readonly #connections = new Map<Socket, Connection>();
 
   constructor(max: number) {
     this.#max = max;
   }
 
   get count(): number {
-    return this.#all.size;
+    return this.#connections.size;
   }
 
   add(socket: Socket): void {
-    if (this.#all.size >= this.#max) this.#makeRoom();
-    this.#all.set(socket, { answers: new Set(), isStream: false });
-    socket.once('close', () => this.#all.delete(socket));
+    if (this.#connections.size >= this.#max) this.#makeRoom();
+    this.#connections.set(socket, { answers: new Set(), isStream: false });
+    socket.once('close', () => this.#connections.delete(socket));
   }
 
-  /** Call this when a request is complete. Returns the number of pending answers of this connection. */
+  /**
+   * Call this once a request is complete. Returns how many responses its connection has pending.
+   */
   answering(response: ServerResponse): number {
     const { socket } = response.req;
-    const connection = this.#all.get(socket);
+    const connection = this.#connections.get(socket);
     if (connection === undefined) return 0;
     connection.answers.add(response);
-    this.#putLast(socket, connection);
+    this.#markActive(socket, connection);
     response.once('close', () => {
       connection.answers.delete(response);
       connection.isStream = false;
-      this.#putLast(socket, connection);
+      this.#markActive(socket, connection);
     });
     return connection.answers.size;
   }
 
   streaming({ req }: ServerResponse): void {
-    const connection = this.#all.get(req.socket);
+    const connection = this.#connections.get(req.socket);
     if (connection !== undefined) connection.isStream = true;
   }
 
   isAnswering(socket: Socket): boolean {
-    return (this.#all.get(socket)?.answers.size ?? 0) > 0;
+    return (this.#connections.get(socket)?.answers.size ?? 0) > 0;
   }
 
   /**
-   * Limits the memory for answers that clients have not read. Beyond `bytesMax`, the slowest readers are disconnected, but never the latest
-   * client.
+   * Caps the memory held by unread responses. Beyond `bytesMax` we disconnect the slowest readers,
+   * but never the most recent client.
    */
   limitBufferedBytes(bytesMax: number): void {
-    const waiting = [...this.#all].filter(
+    const waiting = [...this.#connections].filter(
       ([, { answers, isStream }]) => answers.size > 0 && !isStream,
     );
     const sizes = waiting.map(([, { answers }]) =>
@@ -69,26 +74,26 @@ export class ConnectionLimits {
     for (const [i, [socket]] of waiting.slice(0, -1).entries()) {
       if (bytes <= bytesMax) return;
       bytes -= sizes[i]!;
-      this.#cut(socket);
+      this.#evict(socket);
     }
   }
 
   #makeRoom(): void {
-    const all = [...this.#all];
+    const all = [...this.#connections];
     const [socket] =
       all.find(([, { answers }]) => answers.size === 0) ??
       all.find(([, { isStream }]) => !isStream) ??
       [];
-    if (socket !== undefined) this.#cut(socket);
+    if (socket !== undefined) this.#evict(socket);
   }
 
-  // Remove it immediately instead of waiting for `close`, to make room for the next connection.
-  #cut(socket: Socket): void {
-    this.#all.delete(socket);
+  // Forget the connection now rather than on `close`, so that its slot is free right away.
+  #evict(socket: Socket): void {
+    this.#connections.delete(socket);
     socket.destroy();
   }
 
-  #putLast(socket: Socket, connection: Connection): void {
-    if (this.#all.delete(socket)) this.#all.set(socket, connection);
+  #markActive(socket: Socket, connection: Connection): void {
+    if (this.#connections.delete(socket)) this.#connections.set(socket, connection);
   }
 }

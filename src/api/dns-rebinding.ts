@@ -1,15 +1,18 @@
-// Protects the HTTP server from web pages of other origins and from DNS rebinding. A page can make the browser of an operator send requests
-// to this agent, but the headers `Host` and `Origin` reveal that. An attacker can point their own DNS name to this address, so only IP
-// addresses, short names and names of local networks are accepted as `Host`.
+// Keeps other websites from reading the API through an operator's browser.
+//
+// Any page can make a browser send requests to this agent, but the `Origin` header gives that away.
+// To get around it, an attacker can point their own domain at our address (DNS rebinding), and then
+// only the `Host` header shows it. So we accept only hosts that an outsider can't register: IP
+// addresses, short names, local domains, and the names that the operator has allowed.
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { hostname } from 'node:os';
 import { HttpError, quoted } from './http-error.ts';
 
 /** Domains of local networks, which cannot be registered publicly. */
-const LOCAL = /\.(localhost|local|internal|lan|home\.arpa)$/;
+const LOCAL_DOMAIN = /\.(localhost|local|internal|lan|home\.arpa)$/;
 
-/** Throws an HttpError. `names`: DNS names that the operator allows. */
+/** Throws an HttpError for a foreign host or origin. `names` are the extra DNS names to allow. */
 export function refuseOtherOrigins(
   { host = '', origin }: IncomingHttpHeaders,
   names: readonly string[],
@@ -19,8 +22,8 @@ export function refuseOtherOrigins(
   const isOurs =
     isAddress ||
     !name.includes('.') ||
-    LOCAL.test(name) ||
-    [hostname(), ...names].some((one) => one.toLowerCase() === name);
+    LOCAL_DOMAIN.test(name) ||
+    [hostname(), ...names].some((allowed) => allowed.toLowerCase() === name);
   if (!isOurs) {
     const hint = `use an address or a short name, or start the agent with --http-name ${name}`;
     throw new HttpError(403, 'strange-host', `this agent is not called ${quoted(name)}`, hint);

@@ -1,15 +1,15 @@
-// Sends an API read to another agent, for documents about the whole cluster.
+// Reads from another agent's API, for responses that cover the whole cluster.
 
 import type { AgentHandle } from '../agent/index.ts';
 import type { Schema } from '../base/schema.ts';
 import type { MemberView } from '../quorum/index.ts';
 
-/** A host that doesn't answer must not delay a view for long. */
+/** An unresponsive host must not hold up the whole response for long. */
 const VIEW_TIMEOUT_MS = 1500;
 
 const BODY_LENGTH_MAX = 1024 * 1024;
 
-/** Undefined: no answer in time, or one that does not fit the schema. */
+/** Returns undefined unless a valid answer arrives in time. */
 export async function fetchFromHost<T>(
   agent: AgentHandle,
   member: MemberView,

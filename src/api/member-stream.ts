@@ -9,13 +9,14 @@ import type { AgentHandle } from '../agent/index.ts';
 import type { KeepAliveJson, MemberJson, MembersJson } from '../api-types.ts';
 import { memberMatcher } from '../client/member-filter.ts';
 import { ownTurn } from './fair-queue.ts';
-import { surviveRead } from './http-error.ts';
-import { NDJSON, type Stream } from './response-streams.ts';
+import { NDJSON, runStream, type Stream, withStreamListeners } from './response-streams.ts';
 import type { MembersQuery } from './validate.ts';
 import { isQuorate, isStarting, membersJson } from './views.ts';
 
 const REST_MIN_MS = 50;
-/** Otherwise a pause in the middle of one snapshot would hold back the next for ten times as long. */
+/**
+ * Otherwise a pause in the middle of one snapshot would hold back the next for ten times as long.
+ */
 const REST_MAX_MS = 2000;
 /** Building snapshots takes about a tenth of the agent's time. */
 const REST_FACTOR = 10;
@@ -55,11 +56,7 @@ export class MemberStream implements Stream {
   }
 
   start(response: ServerResponse): void {
-    response.flushHeaders();
-    this.#run(response).catch((error) => {
-      surviveRead(this.#agent, error);
-      response.destroy();
-    });
+    runStream(this.#agent, response, () => this.#run(response));
   }
 
   finish(): void {
@@ -68,27 +65,25 @@ export class MemberStream implements Stream {
   }
 
   async #run(response: ServerResponse): Promise<void> {
-    const { socket } = response.req;
-    const wake = (): void => this.#wake();
-    const finish = (): void => this.finish();
-    const unsubscribe = this.#agent.memberChanges.subscribe(wake);
-    response.on('drain', wake).on('close', wake);
-    socket.on('end', finish);
-    try {
+    const listeners = {
+      source: this.#agent.memberChanges,
+      wake: () => this.#wake(),
+      finish: () => this.finish(),
+    };
+    await withStreamListeners(response, listeners, async () => {
       do {
         await this.#untilWritable(response);
         if (this.#msUntilUpdate() <= 0) await this.#update(response);
         if (performance.now() >= this.#keepAliveAtMs) this.#keepAlive(response);
-        if (!this.#isFinished)
-          await this.#sleep(
-            Math.min(this.#msUntilUpdate(), this.#keepAliveAtMs - performance.now()),
+        if (!this.#isFinished) {
+          const msUntilDue = Math.min(
+            this.#msUntilUpdate(),
+            this.#keepAliveAtMs - performance.now(),
           );
+          await this.#sleep(msUntilDue);
+        }
       } while (!response.destroyed && !this.#isFinished);
-      response.end();
-    } finally {
-      socket.off('end', finish);
-      unsubscribe();
-    }
+    });
   }
 
   #msUntilUpdate(): number {

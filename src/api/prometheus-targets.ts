@@ -24,7 +24,9 @@ export function prometheusTargets(members: readonly MemberJson[], portTag: strin
   });
 }
 
-/** Prometheus drops `__meta_` labels after relabeling, so a new state doesn't start a new series. */
+/**
+ * Prometheus drops `__meta_` labels after relabeling, so a new state doesn't start a new series.
+ */
 function labelsOf({ name, state, zone, tags }: MemberJson): Record<string, string> {
   const labels: Record<string, string> = {
     __meta_quorate_name: name,

@@ -1,4 +1,5 @@
-// The key ring of a running agent. Each change is written to disk before it takes effect. Only `useClusterKey` continues if that write fails.
+// Owns the key ring of a running agent. Every change is written to disk before it takes effect, so
+// that a restart doesn't lose a key that is in use. Only `useClusterKey` survives a failed write.
 
 import { OperationalError } from '../../base/errors.ts';
 import {
@@ -12,7 +13,7 @@ import type { Logger } from '../log/log.ts';
 import { writeRing } from '../state/ring-file.ts';
 
 export interface KeyManagerDependencies {
-  /** Null: changes only last until the agent exits. */
+  /** Null if changes only last until the agent exits. */
   readonly stateDir: string | null;
   readonly ring: Ring;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
@@ -21,8 +22,8 @@ export interface KeyManagerDependencies {
 export class KeyManager {
   readonly #deps: KeyManagerDependencies;
   #ring: Ring;
-  /** The last change. Changes run one after another. */
-  #change: Promise<unknown> = Promise.resolve();
+  /** Updates run one at a time, each chained to this promise. */
+  #lastUpdate: Promise<unknown> = Promise.resolve();
 
   constructor(deps: KeyManagerDependencies) {
     this.#deps = deps;
@@ -35,20 +36,20 @@ export class KeyManager {
 
   /** Throws `key-refused` if this agent does not have the key. */
   require(id: number): void {
-    find(this.#ring, id);
+    requireKey(this.#ring, id);
   }
 
-  /** Removes expired keys. If the write fails, it is retried at the next call. */
+  /** Removes expired keys. If the write fails, the next call tries again. */
   async expire(): Promise<void> {
     if (this.#ring.at(Date.now()) !== this.#ring)
-      await this.#turnTo(
+      await this.#update(
         (ring) => ring.at(Date.now()),
         'an old key has been replaced for a day',
       ).catch(() => {});
   }
 
   async add(held: RingKey): Promise<void> {
-    await this.#turnTo((ring) => {
+    await this.#update((ring) => {
       const next = ring.add(held);
       if (next !== null) return next;
       throw refusal(
@@ -59,22 +60,25 @@ export class KeyManager {
   }
 
   async use(id: number, reason: string): Promise<void> {
-    await this.#turnTo((ring) => {
-      find(ring, id);
+    await this.#update((ring) => {
+      requireKey(ring, id);
       return ring.use(id, Date.now());
     }, reason);
   }
 
-  /** Uses the key that the cluster has chosen, even if it cannot be written to disk: after a restart, the cluster state contains it again. */
+  /**
+   * Switches to the key that the cluster has chosen, even if the ring can't be saved. After a
+   * restart, the cluster state tells us about the choice again.
+   */
   async useClusterKey(id: number): Promise<void> {
-    await this.#turnTo((ring) => ring.use(id, Date.now()), 'the cluster state names it', {
+    await this.#update((ring) => ring.use(id, Date.now()), 'the cluster state names it', {
       mustBeWritten: false,
     });
   }
 
   async drop(id: number): Promise<void> {
-    await this.#turnTo((ring) => {
-      if (find(ring, id) !== ring.first) return ring.drop(id);
+    await this.#update((ring) => {
+      if (requireKey(ring, id) !== ring.first) return ring.drop(id);
       throw refusal(
         `this agent encrypts with the key ${keyIdText(id)}`,
         'switch to another key first: quorate key use ID',
@@ -82,12 +86,12 @@ export class KeyManager {
     }, 'dropped');
   }
 
-  #turnTo(
+  #update(
     next: (ring: Ring) => Ring,
     reason: string,
     { mustBeWritten = true } = {},
   ): Promise<void> {
-    const change = this.#change
+    const change = this.#lastUpdate
       .catch(() => {})
       .then(async () => {
         const before = this.#ring;
@@ -109,7 +113,7 @@ export class KeyManager {
           'key-changed',
         );
       });
-    this.#change = change;
+    this.#lastUpdate = change;
     return change;
   }
 }
@@ -128,7 +132,7 @@ export function refusal(message: string, hint: string): OperationalError {
   return new OperationalError('key-refused', message, hint);
 }
 
-function find(ring: Ring, id: number): RingKey {
+function requireKey(ring: Ring, id: number): RingKey {
   const held = ring.get(id);
   if (held !== undefined) return held;
   throw refusal(

@@ -1,4 +1,5 @@
-// Problems of this host that do not depend on others: its disk, settings that are not used, and a reset.
+// Problems that are local to this host: its disk, settings that aren't in effect, and a recent
+// reset.
 
 import { setting } from '../../base/setting.ts';
 import { readText } from '../../base/text-file.ts';
@@ -6,8 +7,8 @@ import type { Problem } from '../context.ts';
 import type { DiskTrouble } from '../state/store.ts';
 
 /**
- * Written before a service with `or-reboot` resets this host (services/systemd/reset.ts): the boot
- * id that has ended, the time, and the reason.
+ * Written just before a service with `or-reboot` resets this host (services/systemd/reset.ts). It
+ * has three lines: the id of the boot that is ending, the time, and the reason.
  */
 const RESET_FILE = '/var/log/quorate-reset';
 
@@ -34,7 +35,8 @@ export function hostProblems({ disk, refused, profile }: HostFacts): readonly Pr
       message: `the disk of the state directory ${directory} does not respond, so this agent cannot vote: if another host fails, its services may not start elsewhere`,
       hint: `check this disk: journalctl -k. If it does not recover, restart this host`,
     });
-  // Without this, an error that is made today stops the agent at the next boot.
+  // Otherwise a typo made today would go unnoticed until it keeps the agent from starting at the
+  // next boot.
   if (refused !== null)
     problems.push({
       code: 'settings-refused',
@@ -50,7 +52,9 @@ export function hostProblems({ disk, refused, profile }: HostFacts): readonly Pr
   return problems;
 }
 
-/** Shown until the agent is restarted. `earlierBoot`: the boot id of the previous run of the agent. */
+/**
+ * Reports a reset until the agent is restarted. `earlierBoot` is the boot id of its previous run.
+ */
 export function hostResetProblems(
   earlierBoot: string | null,
   boot: string | null,

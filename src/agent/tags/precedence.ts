@@ -8,7 +8,9 @@
 import { utf8Bytes } from '../../base/pure/text.ts';
 import { tagListProblem } from '../../membership/index.ts';
 
-/** Highest first. `admin` and `application` tags have a TTL, and differ in the socket that set them. */
+/**
+ * Highest first. `admin` and `application` tags have a TTL, and differ in the socket that set them.
+ */
 const RANKS = ['settings', 'stored', 'admin', 'application'] as const;
 
 export interface TagEntry {
@@ -19,7 +21,10 @@ export interface TagEntry {
 
 export type Placement = 'chosen' | 'overridden' | 'no-room';
 
-/** `entries`: oldest first. Within a rank, older tags get room first, and a name's newest value wins. */
+/**
+ * `entries` is ordered oldest first. Within a rank, older tags get room first, and a name's newest
+ * value wins.
+ */
 export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement> {
   const placements = new Map<TagEntry, Placement>();
   const chosen = new Map<string, TagEntry>();

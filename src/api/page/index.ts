@@ -1,17 +1,18 @@
-// The web page: one HTML file that includes its style and script. Its Content-Security-Policy allows only these.
+// Assembles the web page into one HTML file with its style and script inlined. The
+// Content-Security-Policy allows those two by hash, and nothing else.
 
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
 import { EVENT_TYPES } from '../../event-types.ts';
 
-export interface PageDependencies {
+export interface PageSources {
   readonly html: string;
   readonly css: string;
   readonly js: string;
 }
 
-/** Set by scripts/build.mjs. Without a build, the files are read from this folder. */
-declare const PAGE: PageDependencies | undefined;
+/** Injected by scripts/build.mjs. When running from source, we read the files in this folder. */
+declare const PAGE: PageSources | undefined;
 
 export interface Page {
   readonly headers: Readonly<Record<string, string>>;
@@ -21,12 +22,12 @@ export interface Page {
 let page: Page | null = null;
 
 export function thePage(): Page {
-  page ??= pageOf(typeof PAGE === 'undefined' ? partsOfSources() : PAGE);
+  page ??= pageOf(typeof PAGE === 'undefined' ? readSources() : PAGE);
   return page;
 }
 
-function pageOf({ html, css, js: script }: PageDependencies): Page {
-  // An EventSource only receives named events that it listens for, so the page needs the list.
+function pageOf({ html, css, js: script }: PageSources): Page {
+  // An EventSource only delivers the named events that it listens for, so the page needs the list.
   const js = `const EVENT_TYPES = ${JSON.stringify(EVENT_TYPES)};\n${script}`;
   const policy = [
     "default-src 'none'",
@@ -45,7 +46,7 @@ function pageOf({ html, css, js: script }: PageDependencies): Page {
       'Referrer-Policy': 'no-referrer',
       'Cache-Control': 'no-cache',
     },
-    // A function as replacement, because `$` has a special meaning in a replacement text.
+    // Replace with a function, because `$` is special in a replacement string.
     body: html.replace('<style>', (tag) => tag + css).replace('<script>', (tag) => tag + js),
   };
 }
@@ -54,7 +55,7 @@ function hashOf(text: string): string {
   return `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
 }
 
-function partsOfSources(): PageDependencies {
+function readSources(): PageSources {
   const read = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8');
   return { html: read('./page.html'), css: read('./page.css'), js: read('./page.js') };
 }

@@ -1,11 +1,12 @@
-// The script of the web page. It gets all data from the agent that served the page. Names and texts come from the network, so they are only
-// inserted as text, never as HTML.
-// The server adds the constant EVENT_TYPES.
+// The web page's script. All data comes from the agent that served the page. Names and messages
+// originate on the network, so we only ever insert them as text, never as HTML.
+//
+// The server prepends the constant EVENT_TYPES.
 
-const OLD_MS = 4000;
+const STALE_MS = 4000;
 /** With fewer hosts, the filter is hidden. */
-const FEW = 12;
-/** In longer lists, the services of a host share a row. */
+const FILTER_HOSTS_MIN = 12;
+/** In a longer list, each host's services share one row. */
 const WORK_ROWS_MAX = 12;
 const PROBLEMS_MAX = 8;
 const NAMED_MAX = 4;
@@ -20,10 +21,10 @@ const PHI_HOSTS_MAX = 100;
 
 const byId = (id) => document.getElementById(id);
 /** The last answer to GET /v1/overview. */
-let seen = null;
-let seenAtMs = performance.now();
+let overview = null;
+let overviewAtMs = performance.now();
 
-async function ask(path) {
+async function fetchJson(path) {
   const response = await fetch(path, { signal: AbortSignal.timeout(5000) });
   if (!response.ok) throw new Error((await response.json()).detail);
   return response.json();
@@ -36,43 +37,41 @@ function make(tag, className = '', ...children) {
   return element;
 }
 
-/** Only changes elements whose text differs, so that screen readers do not repeat it, and the keyboard focus is kept. */
+/**
+ * Only touches the element if its text differs, so that screen readers don't repeat it and the
+ * keyboard focus stays put.
+ */
 function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
 function setChildren(parent, children) {
-  if (
-    children.length !== parent.children.length ||
-    children.some((child, i) => child !== parent.children[i])
-  )
-    parent.replaceChildren(...children);
+  const isSame =
+    children.length === parent.children.length &&
+    children.every((child, i) => child === parent.children[i]);
+  if (!isSame) parent.replaceChildren(...children);
 }
 
 function duration(ms) {
-  const [size, unit] =
-    ms < 60_000
-      ? [1000, ' s']
-      : ms < 3_600_000
-        ? [60_000, ' min']
-        : ms < 172_800_000
-          ? [3_600_000, ' h']
-          : [86_400_000, ' days'];
-  return `${Math.max(1, Math.floor(ms / size))}${unit}`;
+  const inUnits = (unitMs, unit) => `${Math.max(1, Math.floor(ms / unitMs))} ${unit}`;
+  if (ms < 60_000) return inUnits(1000, 's');
+  if (ms < 3_600_000) return inUnits(60_000, 'min');
+  if (ms < 172_800_000) return inUnits(3_600_000, 'h');
+  return inUnits(86_400_000, 'days');
 }
 
-function some(names) {
-  // Instead of "and 1 more", the name is shown.
+function shortList(names) {
+  // "and 1 more" would take as much room as the name itself.
   if (names.length <= NAMED_MAX + 1) return names.join(', ');
   return `${names.slice(0, NAMED_MAX).join(', ')} and ${names.length - NAMED_MAX} more`;
 }
 
 function showHead() {
-  const ageMs = performance.now() - seenAtMs;
-  const isOld = ageMs > OLD_MS;
-  if (seen === null && !isOld) return;
-  const name = seen?.status.name ?? 'the agent';
-  const lost = {
+  const ageMs = performance.now() - overviewAtMs;
+  const isStale = ageMs > STALE_MS;
+  if (overview === null && !isStale) return;
+  const name = overview?.status.name ?? 'the agent';
+  const noAnswer = {
     tone: 'alarm',
     title: `No answer for ${duration(ageMs)}`,
     summary: `Everything below is old: ${name} has stopped, or this browser cannot reach it.`,
@@ -80,14 +79,14 @@ function showHead() {
       { message: 'the agent does not answer', hint: 'see on its host: systemctl status quorate' },
     ],
   };
-  const { tone, title, summary, problems } = isOld ? lost : seen;
-  const words = byId('head').firstElementChild;
+  const { tone, title, summary, problems } = isStale ? noAnswer : overview;
+  const headline = byId('head').firstElementChild;
   byId('head').className = tone;
-  document.body.classList.toggle('old', isOld);
-  // Screen readers announce changes, but not every second without an answer.
-  words.ariaLive = ageMs > OLD_MS + 1000 ? 'off' : 'polite';
-  setText(words.children[0], title);
-  setText(words.children[1], summary);
+  document.body.classList.toggle('old', isStale);
+  // Let screen readers announce the outage once, rather than every second.
+  headline.ariaLive = ageMs > STALE_MS + 1000 ? 'off' : 'polite';
+  setText(headline.children[0], title);
+  setText(headline.children[1], summary);
   if (document.title !== title) document.title = title;
   showProblems(problems);
 }
@@ -102,19 +101,16 @@ function showProblems(problems) {
   const items = shown.map(({ message, hint }) =>
     make('li', '', message, make('p', '', ...withCommands(hint))),
   );
-  // A selected command stays selected.
+  // Leave an unchanged list alone, so that a selected command stays selected.
   const list = byId('problems');
-  if (
-    items.map((item) => item.textContent).join() !==
-    [...list.children].map((item) => item.textContent).join()
-  )
-    list.replaceChildren(...items);
+  const textOf = (elements) => [...elements].map((element) => element.textContent).join();
+  if (textOf(items) !== textOf(list.children)) list.replaceChildren(...items);
 }
 
 const COMMANDS =
   /`[^`]+`|\b(?:quorate|systemctl|journalctl|timedatectl|df|ip)(?: [^\s,;()]*[^\s,;().:])+/g;
 
-/** Commands in a hint can be selected with one click. */
+/** Wraps the commands in a hint in <code>, so that one click selects them. */
 function withCommands(hint) {
   const parts = [];
   let end = 0;
@@ -128,8 +124,8 @@ function withCommands(hint) {
 function showVoters({ id: self, clusterState }) {
   const voters = (clusterState?.voters ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const items = voters.map(({ id, name, ackAgeMs }) => {
-    const answers = id === self || (ackAgeMs !== null && ackAgeMs < OLD_MS);
-    // If a voter has not been heard since the start of this agent, only its id may be known.
+    const answers = id === self || (ackAgeMs !== null && ackAgeMs < STALE_MS);
+    // We may only know a voter's id if the agent hasn't heard from it since it started.
     const shown = name === id ? `${id.slice(0, 8)}…` : name;
     return make('li', answers ? 'voter' : 'voter silent', answers ? shown : `${shown} is silent`);
   });
@@ -142,33 +138,30 @@ function showWork({ status, work, hosts }) {
   setText(byId('work-head'), isKnown ? 'What runs where' : 'What ran where, as last known');
   const isLong = work.length > WORK_ROWS_MAX;
   const isPlain = ({ note }) => note === '';
+  const plainWorkOf = ({ runs }) =>
+    work.filter((item) => isPlain(item) && runs.includes(item.name));
+  const busyHosts = isLong ? hosts.filter(({ runs }) => runs.length > 0) : [];
   const rows = [
-    ...work.filter((one) => one.state === 'failing'),
-    ...work.filter((one) => one.state !== 'failing' && !(isLong && isPlain(one))),
-    ...(isLong
-      ? hosts
-          .filter(({ runs }) => runs.length > 0)
-          .map(({ name, runs }) =>
-            rowOfHost(
-              name,
-              work.filter((one) => isPlain(one) && runs.includes(one.name)),
-            ),
-          )
-      : []),
+    ...work.filter((item) => item.state === 'failing'),
+    ...work.filter((item) => item.state !== 'failing' && !(isLong && isPlain(item))),
+    ...busyHosts.map((host) => rowOfHost(host.name, plainWorkOf(host))),
   ];
+
   byId('work').className = isLong ? 'long' : '';
   byId('work').hidden = rows.length === 0;
   byId('no-work').hidden = rows.length > 0;
   byId('work').tBodies[0].replaceChildren(...rows.map(workRow));
 }
 
-/** All services of a host in one row. */
-function rowOfHost(host, those) {
-  const ages = those.flatMap(({ forMs }) => forMs ?? []).sort((a, b) => a - b);
-  const [least, most] = [ages[0], ages.at(-1)].map((ms) => (ms === undefined ? '' : duration(ms)));
+/** Collapses all of a host's services into one row. */
+function rowOfHost(host, services) {
+  const ages = services.flatMap(({ forMs }) => forMs ?? []).sort((a, b) => a - b);
+  const ageText = (ms) => (ms === undefined ? '' : duration(ms));
+  const least = ageText(ages[0]);
+  const most = ageText(ages.at(-1));
   const since = least === most ? least : `${least} to ${most}`;
   return {
-    name: those.map(({ name }) => name).join(', '),
+    name: services.map(({ name }) => name).join(', '),
     state: 'running',
     hosts: [host],
     since,
@@ -194,17 +187,14 @@ function workRow({
     cell.colSpan = 3;
     return make('tr', state, make('td', '', name), cell);
   }
-  const others =
-    next === null
-      ? ''
-      : next.length > 3
-        ? `${next.length} hosts`
-        : next.join(', ') || 'no other host';
-  return make(
-    'tr',
-    state,
-    ...[name, some(hosts), since, others].map((text) => make('td', '', text)),
-  );
+  const cells = [name, shortList(hosts), since, successorsText(next)];
+  return make('tr', state, ...cells.map((text) => make('td', '', text)));
+}
+
+function successorsText(hosts) {
+  if (hosts === null) return '';
+  if (hosts.length > 3) return `${hosts.length} hosts`;
+  return hosts.join(', ') || 'no other host';
 }
 
 function tagWords({ tags }) {
@@ -224,31 +214,31 @@ function countText(counts, listedCount) {
   return `Hosts: ${states.map(([state, count]) => `${count} ${state}`).join(', ')}${listed}`;
 }
 
-/** The button of each host, by its id. */
+/** Each host's button, by id. Reusing the buttons preserves the keyboard focus. */
 const tiles = new Map();
 
 function showHosts() {
-  const members = seen?.hosts ?? [];
-  const wanted = byId('filter').value;
+  const members = overview?.hosts ?? [];
+  const query = byId('filter').value;
   const shown = members.filter((host) =>
     [host.name, host.state, host.zone, host.address, ...tagWords(host)].some((text) =>
-      text.includes(wanted),
+      text.includes(query),
     ),
   );
-  setText(byId('count'), countText(seen?.status.members ?? {}, members.length));
-  byId('filter').hidden = members.length < FEW;
+  setText(byId('count'), countText(overview?.status.members ?? {}, members.length));
+  byId('filter').hidden = members.length < FILTER_HOSTS_MIN;
   setChildren(byId('hosts'), shown.map(tileOf));
   // A gossip-only member has a new id after each restart.
   const ids = new Set(members.map(({ id }) => id));
   for (const id of tiles.keys()) if (!ids.has(id)) tiles.delete(id);
-  // The Tab key selects one of the hosts, and the arrow keys select the others.
+  // Tab stops at only one host. The arrow keys reach the others.
   const buttons = [...byId('hosts').querySelectorAll('button')];
   const current = buttons.find((button) => button === document.activeElement) ?? buttons[0];
   for (const button of buttons) button.tabIndex = button === current ? 0 : -1;
 }
 
 function tileOf(host) {
-  const { id, name, shown, role, runs, isLoaded, since, drained, address, load, phi } = host;
+  const { id, name, shown, role, runs, isLoaded, address, load, phi } = host;
   if (!tiles.has(id)) {
     const parts = ['state', 'address', 'loads', 'runs', 'drained', 'tags'].map((part) =>
       make('span', part),
@@ -259,21 +249,17 @@ function tileOf(host) {
   }
   const tile = tiles.get(id);
   tile.className = `tile ${shown}${isLoaded ? ' loaded' : ''}`;
-  const isThere = shown === 'alive' || shown === 'suspect';
+  const isUp = shown === 'alive' || shown === 'suspect';
   const texts = [
     name,
-    isThere
-      ? [role, name === seen.status.name ? 'this host' : ''].filter(Boolean).join(', ')
+    isUp
+      ? [role, name === overview.status.name ? 'this host' : ''].filter(Boolean).join(', ')
       : shown,
     address,
-    isLoaded ? `runs ${runs.length} of ${seen.work.length}` : '',
-    isThere
-      ? some(runs)
-      : shown === 'fenced'
-        ? ''
-        : `${duration(Date.now() - Date.parse(since))} ago`,
-    shown === 'suspect' ? 'suspect' : isThere && drained ? 'drained' : '',
-    some(tagWords(host)),
+    isLoaded ? `runs ${runs.length} of ${overview.work.length}` : '',
+    isUp ? shortList(runs) : downtimeText(host),
+    badgeText(host),
+    shortList(tagWords(host)),
   ];
   texts.forEach((text, i) => {
     setText(tile.children[i], text);
@@ -282,6 +268,15 @@ function tileOf(host) {
   showGauge(tile.querySelector('.phi'), phi, PHI_SUSPECT, phiText);
   tile.querySelector('.phi').classList.toggle('doubtful', phi >= PHI_DOUBTFUL);
   return tile;
+}
+
+function downtimeText({ shown, since }) {
+  return shown === 'fenced' ? '' : `${duration(Date.now() - Date.parse(since))} ago`;
+}
+
+function badgeText({ shown, drained }) {
+  if (shown === 'suspect') return 'suspect';
+  return shown === 'alive' && drained ? 'drained' : '';
 }
 
 /** A label, a bar and a number. */
@@ -305,17 +300,18 @@ function showGauge(element, value, full, textOf) {
 
 /** A gossip-only agent knows nothing about voters, locks or services. */
 function knowsVoters() {
-  return seen.status.state !== 'gossip-only';
+  return overview.status.state !== 'gossip-only';
 }
 
 function votesText({ voter, witness, gossipOnly }) {
   if (gossipOnly) return 'no, it only gossips';
   if (!knowsVoters()) return '';
-  return voter ? (witness ? 'yes, as a witness' : 'yes') : 'no';
+  if (!voter) return 'no';
+  return witness ? 'yes, as a witness' : 'yes';
 }
 
 function showHost(id) {
-  const host = seen.hosts.find((one) => one.id === id);
+  const host = overview.hosts.find((candidate) => candidate.id === id);
   const { name, state, load, phi, since, address, zone, version, rttMs, role, runs, drained } =
     host;
   const [title, table] = byId('host').children;
@@ -343,11 +339,11 @@ function showHost(id) {
   byId('host').showModal();
 }
 
-const STEPS = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 };
+const ARROW_STEPS = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 };
 
 function moveAmongHosts(event) {
   const buttons = [...byId('hosts').querySelectorAll('button')];
-  const next = buttons[buttons.indexOf(event.target) + STEPS[event.key]];
+  const next = buttons[buttons.indexOf(event.target) + ARROW_STEPS[event.key]];
   if (next === undefined) return;
   event.preventDefault();
   event.target.tabIndex = -1;
@@ -355,7 +351,7 @@ function moveAmongHosts(event) {
   next.focus();
 }
 
-function showStory(timeline) {
+function showTimeline(timeline) {
   const dayText = (at) =>
     at.toLocaleDateString([], { weekday: 'long', month: 'long', day: 'numeric' });
   let day = dayText(new Date());
@@ -371,29 +367,32 @@ function showStory(timeline) {
   byId('story').replaceChildren(...items);
 }
 
-async function look() {
+async function refresh() {
   if (document.hidden) return;
   const sentAtMs = performance.now();
   try {
-    seen = await ask('/v1/overview');
-    seenAtMs = sentAtMs;
-    showVoters(seen.status);
-    showWork(seen);
-    showStory(seen.timeline);
+    overview = await fetchJson('/v1/overview');
+    overviewAtMs = sentAtMs;
+    showVoters(overview.status);
+    showWork(overview);
+    showTimeline(overview.timeline);
     showHosts();
   } catch {
-    // The header shows since when there is no answer.
+    // The header shows how long the agent has been silent.
   }
   showHead();
 }
 
-/** Refreshes phi and load. They change without an event, and are cheaper to ask for than an overview. */
+/**
+ * Refreshes phi and load. They change without an event, and are cheaper to ask for than an
+ * overview.
+ */
 async function pollPhi() {
-  if (!document.hidden && seen !== null && seen.hosts.length <= PHI_HOSTS_MAX) {
+  if (!document.hidden && overview !== null && overview.hosts.length <= PHI_HOSTS_MAX) {
     // The header already reports an agent that doesn't answer.
-    const { members } = await ask('/v1/members').catch(() => ({ members: [] }));
+    const { members } = await fetchJson('/v1/members').catch(() => ({ members: [] }));
     for (const { id, phi, load } of members) {
-      const host = seen.hosts.find((one) => one.id === id);
+      const host = overview.hosts.find((candidate) => candidate.id === id);
       if (host !== undefined) Object.assign(host, { phi, load });
     }
     showHosts();
@@ -401,20 +400,20 @@ async function pollPhi() {
   setTimeout(pollPhi, PHI_EVERY_MS);
 }
 
-let timer = 0;
+let refreshTimer = 0;
 
-/** Events that arrive together cause one request. */
-function lookSoon() {
-  clearTimeout(timer);
-  timer = setTimeout(look, 200);
+/** Debounces, so that a burst of events causes a single request. */
+function refreshSoon() {
+  clearTimeout(refreshTimer);
+  refreshTimer = setTimeout(refresh, 200);
 }
 
 const events = new EventSource('/v1/events');
-for (const type of EVENT_TYPES) events.addEventListener(type, lookSoon);
+for (const type of EVENT_TYPES) events.addEventListener(type, refreshSoon);
 byId('filter').addEventListener('input', showHosts);
 byId('hosts').addEventListener('keydown', moveAmongHosts);
-document.addEventListener('visibilitychange', lookSoon);
+document.addEventListener('visibilitychange', refreshSoon);
 setInterval(showHead, 500);
-setInterval(look, 2000);
-look();
+setInterval(refresh, 2000);
+refresh();
 pollPhi();
