@@ -32,7 +32,7 @@ export function refuseOtherOrigins(
   throw new HttpError(
     403,
     'strange-origin',
-    `a web page of ${quoted(origin)} asks`,
-    'only programs and the page of this agent can use this API',
+    `this request comes from a web page at ${quoted(origin)}`,
+    'this API is only for programs, and for the web page that it serves',
   );
 }

@@ -1,4 +1,4 @@
-// GET /v1/members?format=prometheus: the members as targets for Prometheus's HTTP service discovery.
+// GET /v1/members?format=prometheus: the members as targets for HTTP service discovery.
 
 import type { MemberJson } from '../api-types.ts';
 import { isPort } from '../client/member-filter.ts';

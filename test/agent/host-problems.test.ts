@@ -35,7 +35,7 @@ test('a full disk, refused settings and an unused profile are problems', () => {
   });
   expect(problems.map(({ code, hint }) => `${code}: ${hint}`)).toEqual([
     'disk-full: free some space: df -h /var/lib/quorate',
-    'settings-refused: correct them, then type: systemctl reload quorate',
+    'settings-refused: correct them, then run: systemctl reload quorate',
     expect.stringMatching(/^profile-differs: .*start this agent with --profile wan/),
   ]);
 });

@@ -85,12 +85,12 @@ test('a value for the other hosts is passed on', async () => {
 });
 
 test.each([
-  ['write', { key: 'a.b', value: 'x' }, 'key has a wrong value: "a.b"'],
-  ['write', { key: 'sync', value: 'é' }, 'value has a wrong value'],
+  ['write', { key: 'a.b', value: 'x' }, 'key has an invalid value: "a.b"'],
+  ['write', { key: 'sync', value: 'é' }, 'value has an invalid value'],
   ['write', { key: 'sync' }, 'value is missing'],
-  ['write', { key: 'sync', value: 'x', if: -1 }, 'if has a wrong value: -1'],
-  ['write', { key: 'sync', value: 'x', name: 'a b' }, 'name has a wrong value'],
-  ['publish', { value: 'x'.repeat(8193) }, 'value has a wrong value'],
+  ['write', { key: 'sync', value: 'x', if: -1 }, 'if has an invalid value: -1'],
+  ['write', { key: 'sync', value: 'x', name: 'a b' }, 'name has an invalid value'],
+  ['publish', { value: 'x'.repeat(8193) }, 'value has an invalid value'],
   ['publish', {}, 'value is missing'],
 ])('%s with %j is refused', async (what, body, reason) => {
   const { ask, told } = await served();

@@ -42,10 +42,7 @@ export class KeyManager {
   /** Removes expired keys. If the write fails, the next call tries again. */
   async expire(): Promise<void> {
     if (this.#ring.at(Date.now()) !== this.#ring)
-      await this.#update(
-        (ring) => ring.at(Date.now()),
-        'an old key has been replaced for a day',
-      ).catch(() => {});
+      await this.#update((ring) => ring.at(Date.now()), 'an old key has expired').catch(() => {});
   }
 
   async add(held: RingKey): Promise<void> {

@@ -10,25 +10,38 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
   const problems: Problem[] = silent.map(({ name, endsInMs }) => ({
     code: 'host-unresponsive',
     subject: name,
-    message: `${name} may still run its services, because of the failover delay: they can start again ${deadlineText(endsInMs)}`,
-    hint: 'if that host is only cut off, repair its network. A shorter failover delay cannot end this wait, because the host would not hear of it',
+    message:
+      `${name} may still be running its services because of the failover delay: ` +
+      `they can start again ${deadlineText(endsInMs)}`,
+    hint:
+      'if that host is only cut off, repair its network. ' +
+      'A shorter failover delay cannot end this wait, ' +
+      'because that host would never learn of the change',
   }));
   if (isCutOff && isHeardByMajority)
     problems.push({
       code: 'no-majority',
-      message: `most voters answer, but confirm no lease before they have a session themselves: the services of this host continue, and stop ${deadlineText(leaseMs)}`,
-      hint: 'after a crash or a power failure of these voters, wait: services start again when their last sessions have ended',
+      message:
+        'most voters answer, but cannot renew leases until they have sessions of their own: ' +
+        `this host's services keep running, but will stop ${deadlineText(leaseMs)}`,
+      hint:
+        'after a crash or a power failure of these voters, wait: ' +
+        'services start again when their last sessions have ended',
     });
   else if (isCutOff)
     problems.push({
       code: 'no-majority',
-      message: `no majority of the voters answers: the services of this host continue, and stop ${deadlineText(leaseMs)}`,
+      message:
+        'this host cannot reach a majority of the voters: its services keep running, ' +
+        `but will stop ${deadlineText(leaseMs)}`,
       hint: 'repair the network before then. To test the connections: quorate doctor',
     });
   if (recoversInMs > 0)
     problems.push({
       code: 'waiting-for-session',
-      message: `hosts that were only cut off may still run services, because of the failover delay: this cluster starts them ${deadlineText(recoversInMs)}`,
+      message:
+        'hosts that were only cut off may still be running services because of the failover ' +
+        `delay: this cluster will start them ${deadlineText(recoversInMs)}`,
       hint: 'wait until then',
     });
   return problems;

@@ -26,13 +26,18 @@ export function hostProblems({ disk, refused, profile }: HostFacts): readonly Pr
   if (trouble === 'full')
     problems.push({
       code: 'disk-full',
-      message: `the disk of the state directory ${directory} is full: there is reserved space for the next change of the cluster, but this agent may stop at a later one`,
+      message:
+        `the disk holding the state directory ${directory} is full: ` +
+        'reserved space covers the next change to the cluster state, ' +
+        'but a later one may stop this agent',
       hint: `free some space: df -h ${directory}`,
     });
   if (trouble === 'silent')
     problems.push({
       code: 'disk-unresponsive',
-      message: `the disk of the state directory ${directory} does not respond, so this agent cannot vote: if another host fails, its services may not start elsewhere`,
+      message:
+        `the disk holding the state directory ${directory} is not responding, ` +
+        'so this agent cannot vote: if another host fails, its services may not start elsewhere',
       hint: `check this disk: journalctl -k. If it does not recover, restart this host`,
     });
   // Otherwise a typo made today would go unnoticed until it keeps the agent from starting at the
@@ -40,14 +45,20 @@ export function hostProblems({ disk, refused, profile }: HostFacts): readonly Pr
   if (refused !== null)
     problems.push({
       code: 'settings-refused',
-      message: `the agent continues with its old settings, and cannot start with the new ones: ${refused}`,
-      hint: 'correct them, then type: systemctl reload quorate',
+      message:
+        'the agent is still using its old settings, and would fail to start with the new ones: ' +
+        `${refused}`,
+      hint: 'correct them, then run: systemctl reload quorate',
     });
   if (profile.configured !== profile.used)
     problems.push({
       code: 'profile-differs',
-      message: `the cluster uses profile ${profile.used}, so this agent ignores --profile ${profile.configured}`,
-      hint: `a cluster's timings are set when it is created; start this agent with ${setting('profile', profile.used)}`,
+      message:
+        `the cluster uses profile ${profile.used}, ` +
+        `so this agent ignores --profile ${profile.configured}`,
+      hint:
+        "a cluster's timings are set when it is created; " +
+        `start this agent with ${setting('profile', profile.used)}`,
     });
   return problems;
 }
@@ -67,7 +78,9 @@ export function hostResetProblems(
     {
       code: 'host-reset',
       message: `quorate reset this host at ${time}: ${reason}`,
-      hint: 'see which disk or mount did not respond: journalctl -k -b -1. This message ends when the agent is restarted',
+      hint:
+        'see which disk or mount did not respond: journalctl -k -b -1. ' +
+        'Restarting the agent clears this message',
     },
   ];
 }

@@ -74,9 +74,10 @@ function showHead() {
   const noAnswer = {
     tone: 'alarm',
     title: `No answer for ${duration(ageMs)}`,
-    summary: `Everything below is old: ${name} has stopped, or this browser cannot reach it.`,
+    summary:
+      `Everything below is out of date: ${name} has stopped, ` + 'or this browser cannot reach it.',
     problems: [
-      { message: 'the agent does not answer', hint: 'see on its host: systemctl status quorate' },
+      { message: 'the agent does not answer', hint: 'check on its host: systemctl status quorate' },
     ],
   };
   const { tone, title, summary, problems } = isStale ? noAnswer : overview;

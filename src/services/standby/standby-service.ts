@@ -249,7 +249,7 @@ export class StandbyService implements SupervisedService {
       throw new HttpError(
         400,
         'invalid-body',
-        '`if` has a wrong value',
+        '`if` has an invalid value',
         'for example: {"if":{"sync":812}}, or 0 if there is no such key',
       );
     if (this.#closing.signal.aborted)
