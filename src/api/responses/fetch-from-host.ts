@@ -1,8 +1,8 @@
 // Reads from another agent's API, for responses that cover the whole cluster.
 
-import type { AgentHandle } from '../agent/index.ts';
-import type { Schema } from '../base/schema.ts';
-import type { MemberView } from '../quorum/index.ts';
+import type { AgentHandle } from '../../agent/index.ts';
+import type { Schema } from '../../base/schema.ts';
+import type { MemberView } from '../../quorum/index.ts';
 
 /** An unresponsive host must not hold up the whole response for long. */
 const VIEW_TIMEOUT_MS = 1500;

@@ -7,11 +7,11 @@
 //   load       up unless drained, even without a majority, with a weight that falls as load rises
 
 import { createServer, type Server, type Socket } from 'node:net';
-import { type AgentHandle, listenOnTcp } from '../agent/index.ts';
-import { type Address, LEADER_LOCK } from '../quorum/index.ts';
-import type { Bind } from '../settings/agent-options.ts';
-import { surviveRead } from './http-error.ts';
-import { isQuorate } from './views.ts';
+import { type AgentHandle, listenOnTcp } from '../../agent/index.ts';
+import { type Address, LEADER_LOCK } from '../../quorum/index.ts';
+import type { Bind } from '../../settings/agent-options.ts';
+import { surviveRead } from '../http-error.ts';
+import { isQuorate } from '../responses/views.ts';
 
 /** HAProxy sends its line right after connecting, so we needn't wait long. */
 const REQUEST_TIMEOUT_MS = 100;

@@ -1,9 +1,9 @@
 // GET /v1/standby/{name}: the shared state of a service that runs on every host. The supervisor
 // (services/standby) reads it and passes it on to the service.
 
-import type { AgentHandle } from '../agent/index.ts';
-import type { StandbyJson } from '../api-types.ts';
-import { HttpError } from './http-error.ts';
+import type { AgentHandle } from '../../agent/index.ts';
+import type { StandbyJson } from '../../api-types.ts';
+import { HttpError } from '../http-error.ts';
 import { isQuorate } from './views.ts';
 
 export function standbyJson(agent: AgentHandle, name: string): StandbyJson {

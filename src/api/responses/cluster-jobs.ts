@@ -1,8 +1,8 @@
 // Lists the cluster's periodic jobs (`quorate run --every`), each with the result of its last run.
 
-import type { AgentHandle } from '../agent/index.ts';
-import type { JobJson, LockJson } from '../api-types.ts';
-import { lockPast } from './lock-past.ts';
+import type { AgentHandle } from '../../agent/index.ts';
+import type { JobJson, LockJson } from '../../api-types.ts';
+import { lockPast } from './lock-history.ts';
 
 const JOBS_MAX = 200;
 

@@ -7,7 +7,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { hostname } from 'node:os';
-import { HttpError, quoted } from './http-error.ts';
+import { HttpError, quoted } from '../http-error.ts';
 
 /** Domains of local networks, which cannot be registered publicly. */
 const LOCAL_DOMAIN = /\.(localhost|local|internal|lan|home\.arpa)$/;

@@ -1,10 +1,10 @@
 // GET /v1/locks/{name}: a lock's recent holders. Only the host that ran a periodic job knows its
 // exit code, so we ask that host.
 
-import { type AgentHandle, isAnswering } from '../agent/index.ts';
-import type { LockHistoryJson, LockTurnJson } from '../api-types.ts';
-import { flag, list, object, orNull, whole } from '../base/schema.ts';
-import { rfc3339 } from '../base/time.ts';
+import { type AgentHandle, isAnswering } from '../../agent/index.ts';
+import type { LockHistoryJson, LockTurnJson } from '../../api-types.ts';
+import { flag, list, object, orNull, whole } from '../../base/schema.ts';
+import { rfc3339 } from '../../base/time.ts';
 import { fetchFromHost } from './fetch-from-host.ts';
 
 const resultsSchema = object({
