@@ -21,7 +21,7 @@ export interface Page {
 
 let page: Page | null = null;
 
-export function thePage(): Page {
+export function webPage(): Page {
   page ??= pageOf(typeof PAGE === 'undefined' ? readSources() : PAGE);
   return page;
 }

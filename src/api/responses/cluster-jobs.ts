@@ -2,7 +2,7 @@
 
 import type { AgentHandle } from '../../agent/index.ts';
 import type { JobJson, LockJson } from '../../api-types.ts';
-import { lockPast } from './lock-history.ts';
+import { lockHistoryJson } from './lock-history.ts';
 
 const JOBS_MAX = 200;
 
@@ -20,7 +20,7 @@ function hasFailed({ state }: JobJson): boolean {
 }
 
 async function periodicJob(agent: AgentHandle, { name }: LockJson): Promise<JobJson> {
-  const [last] = (await lockPast(agent, name, 1)).turns;
+  const [last] = (await lockHistoryJson(agent, name, 1)).turns;
   if (last === undefined)
     return { name, state: 'unknown', host: null, ageMs: null, exitCode: null };
   const started = {

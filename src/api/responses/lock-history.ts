@@ -12,7 +12,7 @@ const resultsSchema = object({
 });
 
 /** The history as far as this agent has seen it. */
-export function ownLockPast({ lockHistory, view }: AgentHandle, name: string): LockHistoryJson {
+export function ownLockHistory({ lockHistory, view }: AgentHandle, name: string): LockHistoryJson {
   const {
     turns = [],
     unheldMs = 0,
@@ -34,12 +34,12 @@ export function ownLockPast({ lockHistory, view }: AgentHandle, name: string): L
 }
 
 /** The history, with the results of the newest `count` turns filled in by the hosts that answer. */
-export async function lockPast(
+export async function lockHistoryJson(
   agent: AgentHandle,
   name: string,
   count = Number.POSITIVE_INFINITY,
 ): Promise<LockHistoryJson> {
-  const history = ownLockPast(agent, name);
+  const history = ownLockHistory(agent, name);
   const lacksResult = ({ exitCode, isLost }: LockTurnJson): boolean =>
     history.lastRun !== null && exitCode === null && !isLost;
   const unresolved = history.turns.slice(0, count).filter(lacksResult);
