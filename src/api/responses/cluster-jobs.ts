@@ -2,7 +2,7 @@
 
 import type { AgentHandle } from '../../agent/index.ts';
 import type { JobJson, LockJson } from '../../api-types.ts';
-import { lockHistoryJson } from './lock-history.ts';
+import { lockHistoryJson } from './lock-holders.ts';
 
 const JOBS_MAX = 200;
 
