@@ -1,4 +1,4 @@
-// The routes for services that run on all hosts. Only the supervisor of services uses them.
+// The routes for services that run on every host. Only the supervisor uses them.
 
 import { expect, test } from 'vitest';
 import type { AgentHandle } from '../../src/agent/index.ts';

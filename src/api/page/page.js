@@ -74,8 +74,7 @@ function showHead() {
   const noAnswer = {
     tone: 'alarm',
     title: `No answer for ${duration(ageMs)}`,
-    summary:
-      `Everything below is out of date: ${name} has stopped, ` + 'or this browser cannot reach it.',
+    summary: `Everything below is out of date: ${name} has stopped, or cannot be reached.`,
     problems: [
       { message: 'the agent does not answer', hint: 'check on its host: systemctl status quorate' },
     ],
