@@ -1,10 +1,10 @@
-// Validates the name and the zone of this member. Peers reject all packets with invalid facts, so they are checked here, when they are
-// set. wire/ checks the facts of other members.
+// Validates this member's name and zone. Peers drop any packet in which these are invalid, so we
+// catch the mistake here, where we can still tell the user. wire/ validates what others send us.
 
 import { travelProblem, utf8Bytes } from '../base/pure/text.ts';
 import { LIMITS, type MemberInfo, NAME_PATTERN } from './message.ts';
 
-/** Returns a sentence that says what is invalid, or null. */
+/** Returns what is wrong, or null if nothing is. */
 export function infoProblem(info: MemberInfo): string | null {
   if (!NAME_PATTERN.test(info.name)) return `the name ${JSON.stringify(info.name)} is not valid`;
   return textProblem('the zone', info.meta.zone, LIMITS.zoneLengthMax);

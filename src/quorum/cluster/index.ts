@@ -1,4 +1,4 @@
-// Decides which process of the own cluster uses an id, and remembers when each was last heard.
+// Tracks the processes in our own cluster, and which of them gets to use each id.
 
 export { ClusterMember } from './cluster-member.ts';
-export { ClusterMembers } from './cluster-members.ts';
+export { ClusterMembers, hasChanged } from './cluster-members.ts';

@@ -43,8 +43,9 @@ export function replaceByStop(leave: Departure, stop: Departure, step: Step): De
   const message =
     'this agent was stopped before it could give its vote back: ' +
     'it has not left, and the cluster still counts its vote';
-  if (leave.ticket !== null)
+  if (leave.ticket !== null) {
     step.answer(leave.ticket, { kind: 'refused', code: 'leaving', message });
+  }
   return { ...stop, phase: leave.phase };
 }
 

@@ -1,4 +1,4 @@
-// Creates the view of the failover delay for the API: what it costs, and what waits because of it (R13). It only reads.
+// Builds the API's view of the failover delay: what it costs, and what it's holding up (R13).
 
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import { type ClusterState, extraWaitOf, majorityOf } from '../cluster-state-types.ts';
@@ -20,23 +20,24 @@ export function failoverDelayOf(
       : 0;
   const isHeardByMajority = heartbeats.isHeardByMajority({ now, bootMs });
   const waitMs = majorityWaitMs(clusterState, components, now);
+  const showsSilent = clusterState.failoverDelay.longestMs > 0 && isHeardByMajority;
   return {
     ...clusterState.failoverDelay,
     isHeardByMajority,
     failoverMs: timings.failMs + extraWaitOf(clusterState),
     leaseMs,
     isCutOff: leaseMs > 0 && majorityMs <= 0,
-    silent:
-      clusterState.failoverDelay.longestMs > 0 && isHeardByMajority
-        ? silentOf(clusterState, components, waitMs, now)
-        : [],
+    silent: showsSilent ? silentHosts(clusterState, components, waitMs, now) : [],
     reconfigDelayLeftMs:
       clusterState.voters.length === 1 ? 0 : Math.max(waitMs, vote.reconfigDelayLeftMs(now)),
     recoversInMs: nextChange.waitsAfterRecoveryMs(now),
   };
 }
 
-/** For how long no majority ends a session or changes the voters. A voter that has restarted waits for longer than the others. */
+/**
+ * How long until a majority of the voters is willing to end a session or change the voters. They
+ * don't all wait equally long: one that has restarted begins its wait again.
+ */
 function majorityWaitMs(
   clusterState: ClusterState,
   { self, members, vote }: ClusterComponents,
@@ -47,11 +48,15 @@ function majorityWaitMs(
     const voter = members.get(id);
     return voter === undefined || members.isOverdue(voter, now) ? [] : voter.waitsUntil - now;
   });
-  return Math.max(0, waits.sort((a, b) => a - b)[majorityOf(clusterState.voters.length) - 1] ?? 0);
+  const shortestFirst = waits.sort((a, b) => a - b);
+  return Math.max(0, shortestFirst[majorityOf(clusterState.voters.length) - 1] ?? 0);
 }
 
-/** The silent hosts, and when their sessions end. For a host that this process has never heard, that is the latest possible time. */
-function silentOf(
+/**
+ * The silent hosts, and when their sessions will end. For one that we have never heard, we assume
+ * the latest possible time.
+ */
+function silentHosts(
   clusterState: ClusterState,
   { self, members, timings }: ClusterComponents,
   waitMs: number,
@@ -60,10 +65,8 @@ function silentOf(
   return clusterState.sessions.flatMap(({ id, incarnation, name, end }) => {
     const member = members.ofIncarnation(incarnation);
     if (end !== null || (member !== undefined && !members.isOverdue(member, now))) return [];
-    const endsAt =
-      Math.max(member?.freshAt ?? LONG_AGO, self.beganAt) +
-      timings.failMs +
-      extraWaitOf(clusterState);
+    const silentSince = Math.max(member?.freshAt ?? LONG_AGO, self.beganAt);
+    const endsAt = silentSince + timings.failMs + extraWaitOf(clusterState);
     return { name, endsInMs: id === self.id ? waitMs : Math.max(waitMs, endsAt - now) };
   });
 }
