@@ -1,5 +1,6 @@
-// Runs the command of a hook once. It runs without a shell unless configured, in its own process group, so that everything it started is
-// killed with it. The event goes to its standard input. Its output is returned up to a limit. hooks.ts decides when it runs and how often.
+// Runs a hook's command once, with the event on its standard input, and captures a bounded amount
+// of its output. The command gets its own process group, so that whatever it starts is killed along
+// with it. No shell is involved unless the hook asks for one. hooks.ts decides when to run it.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { describeErrno } from '../../base/errors.ts';
@@ -9,7 +10,7 @@ export type HookCommand = HookOptions['command'];
 
 export interface HookEnd {
   readonly kind: 'done' | 'failed' | 'timed-out' | 'not-started';
-  /** The error in one sentence. Empty after success. */
+  /** What went wrong, in one sentence. Empty on success. */
   readonly reason: string;
   readonly output: string;
   readonly isOutputCut: boolean;
@@ -24,14 +25,14 @@ export interface HookRun {
 export interface HookRunOptions {
   readonly env: Readonly<Record<string, string>>;
   readonly stdin: string;
-  /** The time until its processes get SIGTERM. */
+  /** How long the command may run before its processes get SIGTERM. */
   readonly timeoutMs: number;
   /** The time from SIGTERM to SIGKILL. */
   readonly graceMs: number;
 }
 
 const OUTPUT_BYTES_MAX = 8 * 1024;
-const LAST_WORDS_MS = 100;
+const OUTPUT_DRAIN_MS = 100;
 
 export function startHook(command: HookCommand, options: HookRunOptions): HookRun {
   const [program, ...rest] =
@@ -47,10 +48,14 @@ export function startHook(command: HookCommand, options: HookRunOptions): HookRu
     return { ended: Promise.resolve(notStarted(thrown)), kill: () => {} };
   }
   const kill = (): void => killGroup(child, 'SIGKILL');
-  return { ended: endOf(child, options, kill), kill };
+  return { ended: waitForEnd(child, options, kill), kill };
 }
 
-function endOf(child: ChildProcess, options: HookRunOptions, kill: () => void): Promise<HookEnd> {
+function waitForEnd(
+  child: ChildProcess,
+  options: HookRunOptions,
+  kill: () => void,
+): Promise<HookEnd> {
   return new Promise((resolve) => {
     let output = Buffer.alloc(0);
     let isTimedOut = false;
@@ -63,7 +68,7 @@ function endOf(child: ChildProcess, options: HookRunOptions, kill: () => void): 
     const settle = (kind: HookEnd['kind'], reason: string): void => {
       clearTimeout(termTimer);
       if (killTimer !== null) clearTimeout(killTimer);
-      // Kill the processes that it left behind in its group.
+      // Kill any processes that it left behind in its group.
       kill();
       child.stdout?.destroy();
       child.stderr?.destroy();
@@ -78,17 +83,15 @@ function endOf(child: ChildProcess, options: HookRunOptions, kill: () => void): 
     child.once('exit', (code, signal) => {
       if (isTimedOut) return settle('timed-out', `it took longer than ${options.timeoutMs} ms`);
       const finish = (): void => {
-        clearTimeout(lastWords);
+        clearTimeout(drainTimer);
         child.off('close', finish);
         if (code === 0) settle('done', '');
-        else
-          settle(
-            'failed',
-            code === null ? `it was ended by ${signal}` : `it ended with exit code ${code}`,
-          );
+        else if (code === null) settle('failed', `it was ended by ${signal}`);
+        else settle('failed', `it ended with exit code ${code}`);
       };
-      // Wait briefly for output that is still in the pipe. A background process can keep the pipe open, so the wait is limited.
-      const lastWords = setTimeout(finish, LAST_WORDS_MS);
+      // Wait for output that is still in the pipe, but only briefly, since a background process
+      // could hold the pipe open forever.
+      const drainTimer = setTimeout(finish, OUTPUT_DRAIN_MS);
       child.once('close', finish);
     });
     for (const stream of [child.stdout, child.stderr])

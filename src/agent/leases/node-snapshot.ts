@@ -12,7 +12,7 @@ import {
   type NodeView,
 } from '../../quorum/index.ts';
 import type { Clock } from '../ports.ts';
-import type { LeaseClient } from './lease-client.ts';
+import type { RegisteredClient } from './registered-client.ts';
 
 interface Reading {
   readonly nowMs: MonotonicMs;
@@ -64,7 +64,7 @@ export class NodeSnapshot {
   }
 
   /** The lock slot that this host holds for a client. `--leader` work shares the agent's own. */
-  slotOf(client: LeaseClient): HeldView | null {
+  slotOf(client: RegisteredClient): HeldView | null {
     const request = client.scope === 'leader' ? LEADER_REQUEST : client.request;
     if (request === null) return null;
     return this.current().held.find((slot) => slot.request === request) ?? null;

@@ -1,5 +1,8 @@
-// Formats a JSON log line for a terminal: `12:03:04.567 INFO  member-joined member=n2 address=10.0.0.2:7946`. Control characters are
-// escaped, because names and reasons come from the network.
+// Formats a JSON log line for a terminal:
+//
+//   12:03:04.567 INFO  member-joined member=n2 address=10.0.0.2:7946
+//
+// Names and reasons come from the network, so control characters are escaped.
 
 import { styleText } from 'node:util';
 import { escapeText } from '../../base/escape.ts';
@@ -12,13 +15,13 @@ const STYLES: Readonly<Record<string, Parameters<typeof styleText>[0]>> = {
   debug: 'gray',
 };
 
-export function readableLine(json: string, isColoured: boolean): string {
+export function readableLine(json: string, isColored: boolean): string {
   const { time, level, msg, ...fields } = JSON.parse(json) as Readonly<Record<string, unknown>>;
   const word = String(level).toUpperCase().padEnd(5);
   const style = STYLES[String(level)];
   const parts = [
     String(time).slice(11, 23),
-    isColoured && style !== undefined ? styleText(style, word) : word,
+    isColored && style !== undefined ? styleText(style, word) : word,
     valueText(msg),
   ];
   for (const [key, value] of Object.entries(fields))
@@ -26,7 +29,7 @@ export function readableLine(json: string, isColoured: boolean): string {
   return `${parts.join(' ')}\n`;
 }
 
-/** Escapes C1 control characters in JSON, because JSON.stringify does not, and some terminals interpret them. */
+/** Escapes C1 control characters. JSON.stringify doesn't, and some terminals act on them. */
 export function harmlessLine(json: string): string {
   return `${escapeText(json.trimEnd())}\n`;
 }

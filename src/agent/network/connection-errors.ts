@@ -1,11 +1,12 @@
-// Texts for the reasons why a request to another host failed: error codes of the system, and reasons of `transport` and `wire`.
+// Translates the reason why a request failed into words. A reason is either an OS error code or
+// comes from `transport` or `wire`.
 
 const SILENT = 'no answer: is there a firewall, or is the host down?';
 const RESET = 'the connection was reset';
 const BLOCKED_HERE = 'this host blocks the connection: is there a firewall?';
 const UNREADABLE = 'its answer cannot be read: is that an agent?';
 
-const WORDS: Readonly<Record<string, string>> = {
+const MESSAGES: Readonly<Record<string, string>> = {
   timeout: SILENT,
   ETIMEDOUT: SILENT,
   ECONNREFUSED: 'connection refused: no agent listens there',
@@ -31,8 +32,8 @@ const WORDS: Readonly<Record<string, string>> = {
   'unknown-kind': 'the agent there uses a newer version of the protocol',
 };
 
-/** These errors may be caused by a firewall. All others are an answer from a host. */
-const OF_SILENCE: ReadonlySet<string> = new Set([
+/** The errors that a firewall or a dead host would cause. */
+const SILENCE_REASONS: ReadonlySet<string> = new Set([
   'timeout',
   'ETIMEDOUT',
   'EHOSTUNREACH',
@@ -40,10 +41,10 @@ const OF_SILENCE: ReadonlySet<string> = new Set([
 ]);
 
 export function connectionError(reason: string): string {
-  return WORDS[reason] ?? `the request failed (${reason})`;
+  return MESSAGES[reason] ?? `the request failed (${reason})`;
 }
 
 /** Whether the host did not answer at all. */
 export function isSilence(reason: string): boolean {
-  return OF_SILENCE.has(reason);
+  return SILENCE_REASONS.has(reason);
 }

@@ -1,5 +1,5 @@
-// Restores the file of a listening socket if it is deleted, for example by a cleanup job. Without the file no command finds the agent, and
-// `quorate run` would stop its command when the lease ends.
+// Recreates the API's socket file if something deletes it, such as a /tmp cleaner. Without it, no
+// command could find the agent, and `quorate run` would stop its work when the lease ran out.
 
 import { OperationalError } from '../../base/errors.ts';
 import type { Logger } from '../log/log.ts';
@@ -8,14 +8,14 @@ import type { SocketFile } from './unix-socket.ts';
 export interface SocketWatchDependencies {
   readonly sockets: () => readonly SocketFile[];
   readonly logger: Pick<Logger, 'warn'>;
-  /** Several times per lease, so that the file is restored in time. */
+  /** Should be several times per lease, so that the file is back before a lease runs out. */
   readonly everyMs: () => number;
   readonly after: (ms: number, callback: () => void) => () => void;
 }
 
 export class SocketWatch {
   readonly #deps: SocketWatchDependencies;
-  /** Sockets that could not be restored. Each is reported once. */
+  /** Sockets that we couldn't restore, so that we report each only once. */
   readonly #lost = new Set<string>();
 
   constructor(deps: SocketWatchDependencies) {

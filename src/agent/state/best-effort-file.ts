@@ -1,4 +1,5 @@
-// A small JSON file in the state directory, for what should survive a restart but may be lost: errors are ignored, and writes are not synced.
+// A small JSON file in the state directory, for data that is nice to have after a restart but safe
+// to lose. Writes aren't synced, and errors are ignored.
 
 import { readFileSync } from 'node:fs';
 import { rename, writeFile } from 'node:fs/promises';
@@ -8,26 +9,26 @@ import type { Schema } from '../../base/schema.ts';
 const WRITE_AFTER_MS = 1000;
 
 export class BestEffortFile<T> {
-  /** What the previous run has written last. Null: nothing valid. */
+  /** What the previous run wrote last, or null if there is nothing valid. */
   readonly earlier: T | null;
   readonly #path: string | null;
   #next: T | undefined;
   #writing: Promise<void> | null = null;
   #timer: NodeJS.Timeout | undefined;
 
-  /** Without a directory, nothing is kept. */
+  /** Without a directory, nothing is stored. */
   constructor(dir: string | null, file: string, schema: Schema<T>) {
     this.#path = dir === null ? null : join(dir, file);
     this.earlier = this.#path === null ? null : (read(this.#path, schema) ?? null);
   }
 
-  /** Many changes within a second are one write. */
+  /** Changes within the same second are coalesced into one write. */
   write(value: T): void {
     this.#next = value;
     this.#timer ??= setTimeout(() => void this.idle(), WRITE_AFTER_MS).unref();
   }
 
-  /** Resolves when everything so far is written, or lost. */
+  /** Resolves once everything so far has been written, or has failed to be. */
   async idle(): Promise<void> {
     clearTimeout(this.#timer);
     this.#timer = undefined;

@@ -1,23 +1,29 @@
-// Locks the state directory, so that only one agent uses it (R6). Node cannot lock files, so `flock(1)` locks a file descriptor that it
-// inherits. The lock belongs to the open file, which stays with the agent, and the kernel releases it when the process ends. A stopped
-// process (SIGSTOP) keeps it.
+// Locks the state directory (R6). Two agents sharing one would vote under the same id and overwrite
+// each other's promises.
+//
+// Node can't lock files, so we pass a file descriptor to `flock(1)` and let it take the lock. The
+// lock belongs to the open file rather than to that child, so it stays with us until the kernel
+// releases it on exit. Unlike a PID file it can't go stale, and a paused process still holds it.
 
 import { spawn } from 'node:child_process';
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
 import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
 
-/** This file is never deleted. Otherwise a process that already had it open would lock a file that others cannot find. */
+/** Never deleted. A process that already had it open would lock a file that nobody else can see. */
 const LOCK_FILE = 'lock';
 
 export interface StateLock {
   /** Why the directory could not be locked. Null if it is locked. */
   readonly warning: string | null;
-  /** Call this last: another agent can use the directory immediately. */
+  /** Call this last, because another agent can take over the directory at once. */
   release(): void;
 }
 
-/** `dir` must exist. Throws `state-locked` if another agent uses it, and `state-unwritable` if the lock file cannot be opened. */
+/**
+ * `dir` must exist. Throws `state-locked` if another agent is using it, and `state-unwritable` if
+ * it can't be locked.
+ */
 export async function acquireLock(dir: string): Promise<StateLock> {
   const path = join(dir, LOCK_FILE);
   let file: number;
@@ -25,7 +31,7 @@ export async function acquireLock(dir: string): Promise<StateLock> {
     // NFS only locks files that are open for writing.
     file = openSync(path, 'a+', 0o600);
   } catch (thrown) {
-    throw unusable(dir, describeErrno(thrown), WRITABLE, thrown);
+    throw unusable(dir, describeErrno(thrown), WRITABLE_HINT, thrown);
   }
   let isOpen = true;
   const release = (): void => {
@@ -35,7 +41,7 @@ export async function acquireLock(dir: string): Promise<StateLock> {
   try {
     const answer = await lockFile(file);
     if (answer.kind === 'held') throw locked(dir, path);
-    if (answer.kind === 'failed') throw unusable(dir, answer.reason, WRITABLE);
+    if (answer.kind === 'failed') throw unusable(dir, answer.reason, WRITABLE_HINT);
     if (answer.kind === 'locked') {
       writeOwner(file);
       return { warning: null, release };
@@ -53,16 +59,16 @@ export async function acquireLock(dir: string): Promise<StateLock> {
   }
 }
 
-type Answer =
+type LockResult =
   | { readonly kind: 'locked' | 'held' | 'missing' }
   | { readonly kind: 'failed'; readonly reason: string };
 
-function lockFile(file: number): Promise<Answer> {
+function lockFile(file: number): Promise<LockResult> {
   return new Promise((resolve) => {
     const child = spawn('flock', ['-n', '3'], { stdio: ['ignore', 'ignore', 'pipe', file] });
-    let said = '';
+    let stderr = '';
     child.stderr?.setEncoding('utf8').on('data', (text: string) => {
-      said += text;
+      stderr += text;
     });
     child.once('error', (thrown) =>
       resolve(
@@ -72,15 +78,16 @@ function lockFile(file: number): Promise<Answer> {
       ),
     );
     child.once('close', (code, signal) => {
+      // flock exits silently with 1 if another process has the lock.
+      const isHeld = code === 1 && stderr === '';
+      const reason = stderr.trim() || `flock ended with ${signal ?? code}`;
       if (code === 0) resolve({ kind: 'locked' });
-      // flock exits with 1 and no output if another process has the lock.
-      else if (code === 1 && said === '') resolve({ kind: 'held' });
-      else resolve({ kind: 'failed', reason: said.trim() || `flock ended with ${signal ?? code}` });
+      else resolve(isHeld ? { kind: 'held' } : { kind: 'failed', reason });
     });
   });
 }
 
-// The content is only used in error messages, so write errors are ignored.
+// The process id only serves to improve an error message, so a failed write doesn't matter.
 function writeOwner(file: number): void {
   try {
     ftruncateSync(file);
@@ -90,14 +97,16 @@ function writeOwner(file: number): void {
 
 function locked(dir: string, path: string): OperationalError {
   const owner = /^[0-9]{1,10}\n$/.exec(readFileSync(path, 'latin1'))?.[0].trim();
+  const user = owner === undefined ? 'another process' : `the agent with process id ${owner}`;
+  const command = owner === undefined ? `fuser -v ${path}` : `ps -fp ${owner}`;
   return new OperationalError(
     'state-locked',
-    `the state directory ${dir} is in use by ${owner === undefined ? 'another process' : `the agent with process id ${owner}`}`,
-    `Use that one, or stop it first (\`${owner === undefined ? `fuser -v ${path}` : `ps -fp ${owner}`}\` shows it). A second agent on this host needs another directory: --state-dir DIR.`,
+    `the state directory ${dir} is in use by ${user}`,
+    `Use that one, or stop it first (\`${command}\` shows it). A second agent on this host needs another directory: --state-dir DIR.`,
   );
 }
 
-const WRITABLE =
+const WRITABLE_HINT =
   'Make it writable for this user on a file system that supports locks, or choose another one with --state-dir.';
 
 function unusable(dir: string, reason: string, hint: string, cause?: unknown): OperationalError {

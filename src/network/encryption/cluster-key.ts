@@ -1,5 +1,6 @@
-// A key of the cluster and its short id, which is used on the wire, in the cluster state and in commands. The id reveals nothing about the key.
-// The key itself is only written to files and sent to other members, never to a log or an API response.
+// A cluster key and its short id. The id is what appears on the wire, in the cluster state and in
+// commands, and it reveals nothing about the key. The key itself is only ever written to key files
+// or sent to other members. It never appears in a log or an API response.
 
 import { createHmac, randomBytes } from 'node:crypto';
 import { KEY_BYTES, KeyDerivation } from './xaes.ts';
@@ -9,7 +10,7 @@ export const NO_KEY = 0;
 export const KEY_ID_BYTES = 3;
 
 export class Key {
-  /** Everybody knows this key. It is for agents that only listen on loopback, such as those that try quorate out. */
+  /** A well-known key for agents that only listen on loopback, as when trying quorate out. */
   static readonly LOOPBACK = new Key(Buffer.alloc(KEY_BYTES, 'loopback'));
 
   readonly id: number;

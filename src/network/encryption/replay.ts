@@ -1,24 +1,29 @@
-// Replay protection for the packets of one replay window of one sender. Packet numbers only grow, so a number that was seen before, or is older
-// than the remembered ones, is rejected. Note only authenticated packets: otherwise a forged packet could block the real sender.
+// Detects duplicates among one sender's packets. Packet numbers are timestamps rather than
+// consecutive integers, so the sliding bitmap of IPsec won't work. Instead we remember the 64
+// highest numbers, and reject any number that is among them or below them all.
+//
+// Only pass in authenticated packets. One forged high number after another would lock out the real
+// sender.
 
-const REMEMBERED = 64;
-/** Packets may overtake each other on the way. One that is older than the newest packet of its sender by more than this is rejected. */
+const REMEMBERED_COUNT = 64;
+/** Allows for reordering. A packet further than this behind its sender's newest is rejected. */
 export const OVERTAKEN_US = 10_000_000;
 
 export class SeenNumbers {
-  readonly #newest = new Float64Array(REMEMBERED);
+  readonly #newest = new Float64Array(REMEMBERED_COUNT);
   #smallestAt = 0;
 
   constructor(first: number) {
     this.#newest.fill(first - OVERTAKEN_US);
   }
 
-  /** Returns false if the packet was seen before, or is too old to know. */
+  /** Records a number. Returns false if we have seen it before, or it's too old to tell. */
   accept(number: number): boolean {
     const newest = this.#newest;
     if (number <= newest[this.#smallestAt]! || newest.includes(number)) return false;
+
     newest[this.#smallestAt] = number;
-    for (let i = 0; i < REMEMBERED; i++)
+    for (let i = 0; i < REMEMBERED_COUNT; i++)
       if (newest[i]! < newest[this.#smallestAt]!) this.#smallestAt = i;
     return true;
   }

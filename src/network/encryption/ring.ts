@@ -1,30 +1,32 @@
-// The key ring: all keys that are accepted. Packets are encrypted with the first one. The text format has one line per key. It is used
-// for the key ring in the state directory and for key files that are copied between hosts.
+// The key ring holds every key that we accept. We encrypt with the first one. Having several lets a
+// cluster change its key without all hosts switching at the same instant.
+//
+// The text format, used both in the state directory and for key files, has one line per key:
 //
 //   BASE64 since=2026-12-21T04:16:00.000Z drop=2026-12-22T04:16:00.000Z shared
 //
-// A key ring is immutable; each change returns a new one.
+// Rings are immutable, so every change returns a new one.
 
 import { Key, keyIdText } from './cluster-key.ts';
 
 export interface RingKey {
   readonly id: number;
   readonly key: Key;
-  /** When the key was added, in wall-clock time; only shown to users. Null if unknown. */
+  /** When the key was added, in wall-clock time, or null if we don't know. */
   readonly sinceMs: number | null;
   /** When the key expires, in wall-clock time. */
   readonly dropAtMs: number | null;
   /**
-   * Created by a rotation, and sent to members that lack it. A key that was copied by hand is never sent: after a leak, an attacker could
-   * request it.
+   * The key was created by a rotation, and is sent to members that lack it. A key that was copied
+   * by hand is never sent, or an attacker with a leaked key could simply ask for its replacement.
    */
   readonly isShared: boolean;
 }
 
 export const KEYS_MAX = 8;
-/** How long a replaced key is still accepted. A host that was offline for less time returns without help. */
+/** How long a replaced key is still accepted. A host that's back by then catches up by itself. */
 export const KEPT_MS = 24 * 60 * 60 * 1000;
-/** How long a key that a member offers is accepted before the cluster state names it. A rotation takes seconds. */
+/** How long we accept an offered key that the cluster hasn't chosen. A rotation takes seconds. */
 const OFFERED_MS = 10 * 60 * 1000;
 
 type RingText =
@@ -43,8 +45,8 @@ export class Ring {
   }
 
   /**
-   * A key that a member made for a rotation. It expires unless the cluster chooses it, because an attacker with a leaked key can offer one,
-   * too.
+   * A key that a member has generated for a rotation. It expires unless the cluster chooses it,
+   * because an attacker with a leaked key can make offers too.
    */
   static offer(key: Key, nowMs: number): RingKey {
     return { id: key.id, key, sinceMs: nowMs, dropAtMs: nowMs + OFFERED_MS, isShared: true };
@@ -56,13 +58,14 @@ export class Ring {
       const [word = '', ...notes] = line.trim().split(/\s+/);
       if (word === '' || word.startsWith('#')) continue;
       const key = Key.parse(word);
-      // Do not quote the line in the message: it may contain most of a key.
+      // Don't quote the line in the message, since it may contain most of a key.
       if (key === null)
         return unreadable(`line ${i + 1} is not a key, which has 44 characters of base64`);
       const { id } = key;
-      if (all.some((one) => one.id === id))
+      if (all.some((other) => other.id === id))
         return unreadable(`line ${i + 1} repeats the key ${keyIdText(id)}`);
-      const [since, drop] = [instantIn(notes, 'since='), instantIn(notes, 'drop=')];
+      const since = instantIn(notes, 'since=');
+      const drop = instantIn(notes, 'drop=');
       if (Number.isNaN(since) || Number.isNaN(drop))
         return unreadable(`line ${i + 1} has an invalid time`);
       const isShared = notes.includes('shared');
@@ -75,14 +78,13 @@ export class Ring {
   }
 
   print(): string {
-    const lines = this.all.map(({ key, sinceMs, dropAtMs, isShared }) =>
-      [
-        key.reveal(),
-        ...(sinceMs === null ? [] : [`since=${new Date(sinceMs).toISOString()}`]),
-        ...(dropAtMs === null ? [] : [`drop=${new Date(dropAtMs).toISOString()}`]),
-        ...(isShared ? ['shared'] : []),
-      ].join(' '),
-    );
+    const lines = this.all.map(({ key, sinceMs, dropAtMs, isShared }) => {
+      const words = [key.reveal()];
+      if (sinceMs !== null) words.push(`since=${new Date(sinceMs).toISOString()}`);
+      if (dropAtMs !== null) words.push(`drop=${new Date(dropAtMs).toISOString()}`);
+      if (isShared) words.push('shared');
+      return words.join(' ');
+    });
     return `${lines.join('\n')}\n`;
   }
 
@@ -95,14 +97,17 @@ export class Ring {
   }
 
   /**
-   * A key that was copied by hand replaces one with the same id. A full ring drops the key that expires first. Returns null if none
-   * expires.
+   * Adds a key. One that was copied by hand replaces an existing key with the same id. A full ring
+   * makes room by dropping the key that expires soonest, or returns null if none expires.
    */
   add(held: RingKey): Ring | null {
-    const known = this.get(held.id);
-    if (known !== undefined)
-      return held.isShared ? this : new Ring(this.all.map((one) => (one === known ? held : one)));
+    const existing = this.get(held.id);
+    if (existing !== undefined) {
+      if (held.isShared) return this;
+      return new Ring(this.all.map((other) => (other === existing ? held : other)));
+    }
     if (this.all.length < KEYS_MAX) return new Ring([...this.all, held]);
+
     const [oldest] = this.all
       .slice(1)
       .filter(({ dropAtMs }) => dropAtMs !== null)
@@ -111,8 +116,9 @@ export class Ring {
   }
 
   /**
-   * Encrypts with this key from now on. The previous key is accepted for another day. Operators change to a key that was copied by hand
-   * after a leak, so all keys that came over the network are dropped at once.
+   * Switches encryption to this key. The previous one is still accepted for a day. Switching to a
+   * key that was copied by hand is how operators respond to a leak, so in that case every other key
+   * that came over the network is dropped at once.
    */
   use(id: number, nowMs: number): Ring {
     const next = this.get(id);
@@ -133,7 +139,7 @@ export class Ring {
     return new Ring(this.all.filter((held) => held === this.first || held.id !== id));
   }
 
-  /** Keys that members offered and the cluster has not chosen. */
+  /** Keys that members have offered, but that the cluster hasn't chosen. */
   get offered(): readonly RingKey[] {
     return this.all
       .slice(1)
@@ -156,6 +162,6 @@ function unreadable(reason: string): RingText {
 }
 
 function instantIn(notes: readonly string[], name: string): number | null {
-  const note = notes.find((one) => one.startsWith(name));
+  const note = notes.find((word) => word.startsWith(name));
   return note === undefined ? null : Date.parse(note.slice(name.length));
 }

@@ -1,6 +1,9 @@
-// XAES-256-GCM (https://c2sp.org/XAES-256-GCM) with node:crypto: AES-256-GCM with a nonce of 24 bytes. A key for AES-256-GCM is derived
-// from the key and the first half of the nonce; the second half is the nonce of AES-256-GCM. With a constant first half the derived key can
-// be cached, and the cost is that of plain AES-256-GCM.
+// XAES-256-GCM (https://c2sp.org/XAES-256-GCM), built on node:crypto.
+//
+// Plain AES-GCM has a 12-byte nonce, which leaves no room for both a random sender id and a packet
+// number when a whole cluster shares one key. XAES extends it to 24 bytes: the first half derives a
+// subkey, and the second half is the ordinary GCM nonce. As long as the first half stays the same,
+// the subkey can be cached, and the cost is that of plain AES-256-GCM.
 
 import { type Cipher, createCipheriv, createDecipheriv } from 'node:crypto';
 
@@ -11,7 +14,7 @@ export const TAG_BYTES = 16;
 const BLOCK_BYTES = 16;
 const GCM = { authTagLength: TAG_BYTES } as const;
 
-/** Derives the keys for AES-256-GCM from one key: the KDF of NIST SP 800-108 with CMAC and a single block. */
+/** Derives GCM keys from a cluster key, using the NIST SP 800-108 KDF with single-block CMAC. */
 export class KeyDerivation {
   /** AES-256 in ECB mode, for single blocks. */
   readonly #aes: Cipher;
@@ -23,7 +26,7 @@ export class KeyDerivation {
     this.#subkey = doubled(this.#aes.update(new Uint8Array(BLOCK_BYTES)));
   }
 
-  /** `firstHalf`: the first half of the nonce. */
+  /** Derives the GCM key for the first half of a nonce. */
   derive(firstHalf: Uint8Array): Uint8Array {
     const blocks = new Uint8Array(2 * BLOCK_BYTES);
     for (const [i, at] of [0, BLOCK_BYTES].entries()) {
@@ -59,7 +62,7 @@ export function encryptInto(
   into.set(cipher.getAuthTag(), at + plaintext.length);
 }
 
-/** `encrypted`: ciphertext and tag. Returns null if the authentication fails. */
+/** `encrypted` is the ciphertext followed by the tag. Returns null if authentication fails. */
 export function decrypt(
   key: Uint8Array,
   secondHalf: Uint8Array,
@@ -72,7 +75,7 @@ export function decrypt(
     .setAAD(associated)
     .setAuthTag(encrypted.subarray(tagAt));
   const plaintext = decipher.update(encrypted.subarray(0, tagAt));
-  // An exception without a stack trace is cheaper, and attackers can send many forged packets.
+  // Node reports a bad tag by throwing. Skip the stack trace, so a flood of forgeries stays cheap.
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;
   try {

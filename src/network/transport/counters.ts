@@ -1,5 +1,5 @@
-// Counts network errors by name instead of throwing them. Names consist of fixed words and error codes of the operating system,
-// never of received bytes, so their number is bounded.
+// Counts network errors by name, since throwing them would help nobody. A name is made up of fixed
+// words and OS error codes, never of received bytes, so the map can't grow without bound.
 
 export class Counters {
   readonly #counts = new Map<string, number>();

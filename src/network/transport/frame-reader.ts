@@ -1,18 +1,18 @@
-// Reads one length-prefixed frame from the chunks of a stream. The buffer grows with the bytes that have arrived, not with the length
-// that the peer claims, so a false length allocates no memory.
+// Reads one length-prefixed frame from a stream. The buffer grows with the bytes that actually
+// arrive, so a peer can't make us allocate memory just by claiming a huge length.
 
 const PREFIX_BYTES = 4;
 
-const FIRST_ROOM_BYTES = 4096;
+const INITIAL_BUFFER_BYTES = 4096;
 
-/** `excess`: there are bytes after the frame, which no agent sends. */
+/** `excess` means that bytes follow the frame, which no real agent would send. */
 type ReadState = 'partial' | 'whole' | 'too-long' | 'excess';
 
 export class FrameReader {
   readonly #frameBytesMax: number;
   #prefixBytes = 0;
   #claimedBytes = 0;
-  #room: Uint8Array = new Uint8Array(0);
+  #buffer: Uint8Array = new Uint8Array(0);
   #arrivedBytes = 0;
 
   constructor(frameBytesMax: number) {
@@ -20,12 +20,12 @@ export class FrameReader {
   }
 
   get heldBytes(): number {
-    return this.#room.length;
+    return this.#buffer.length;
   }
 
   /** Valid after `push` has returned `whole`. */
   get frame(): Uint8Array {
-    return this.#room.subarray(0, this.#arrivedBytes);
+    return this.#buffer.subarray(0, this.#arrivedBytes);
   }
 
   push(chunk: Uint8Array): ReadState {
@@ -40,18 +40,18 @@ export class FrameReader {
     const arrivedBytes = this.#arrivedBytes + chunk.length - at;
     if (arrivedBytes > this.#claimedBytes) return 'excess';
     this.#reserve(arrivedBytes);
-    this.#room.set(at === 0 ? chunk : chunk.subarray(at), this.#arrivedBytes);
+    this.#buffer.set(at === 0 ? chunk : chunk.subarray(at), this.#arrivedBytes);
     this.#arrivedBytes = arrivedBytes;
     return arrivedBytes === this.#claimedBytes ? 'whole' : 'partial';
   }
 
   #reserve(bytes: number): void {
-    if (bytes <= this.#room.length) return;
-    const room = new Uint8Array(
-      Math.min(Math.max(bytes, this.#room.length * 2, FIRST_ROOM_BYTES), this.#claimedBytes),
+    if (bytes <= this.#buffer.length) return;
+    const buffer = new Uint8Array(
+      Math.min(Math.max(bytes, this.#buffer.length * 2, INITIAL_BUFFER_BYTES), this.#claimedBytes),
     );
-    room.set(this.#room.subarray(0, this.#arrivedBytes));
-    this.#room = room;
+    buffer.set(this.#buffer.subarray(0, this.#arrivedBytes));
+    this.#buffer = buffer;
   }
 }
 

@@ -1,4 +1,4 @@
-// Sends and receives encrypted packets over UDP and TCP. It does not read their content.
+// Carries encrypted packets over UDP and TCP, without knowing what is in them.
 
 export { EncryptedTransport, type OnRequest, type Refusal } from './encrypted.ts';
 export { type OpenTransport, openTransport } from './open-transport.ts';

@@ -1,10 +1,10 @@
-// Thrown if a socket cannot be bound when an agent starts. The agent turns it into a message for the user.
+// Thrown when a socket can't be bound at startup. The agent turns it into advice for the user.
 
 export type Protocol = 'udp' | 'tcp';
 
 export class TransportError extends Error {
   override readonly name = 'TransportError';
-  /** The error code of the operating system: EADDRINUSE, EADDRNOTAVAIL, EACCES, … */
+  /** The OS error code, such as EADDRINUSE, EADDRNOTAVAIL or EACCES. */
   readonly code: string;
   readonly protocol: Protocol;
   readonly address: string;

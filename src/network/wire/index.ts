@@ -1,4 +1,4 @@
-// Encodes the messages of the core, and decides whether received bytes are a valid one.
+// The wire format: encodes the core's messages, and decides whether received bytes are valid.
 
 export { type Decoded, decode, encode, encodeFrame } from './codec.ts';
 export { commandProblem } from './commands.ts';

@@ -1,4 +1,4 @@
-// The lock of a state directory, with real processes that are killed, stopped, and started at the same moment.
+// Tests the state directory's lock with real processes that are killed, paused and raced.
 
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
