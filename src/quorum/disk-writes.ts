@@ -1,16 +1,21 @@
-// Delays messages until the state that they depend on is on disk (R5): a continuation runs when everything up to its call has been
-// written. There is one write at a time, started at the end of a step. Changes in the meantime are combined into the next write.
+// Holds messages back until the state that they depend on is on disk (R5).
+//
+// A voter that says "accepted" and then crashes before the write has finished would come back
+// without that promise. So callers queue a continuation, which runs once everything up to that
+// point has been written. Only one write is in flight at a time. It starts at the end of a step,
+// and whatever changes in the meantime is batched into the next one.
 
 import type { Continuation, Step } from './step.ts';
 
-/** The maximum number of waiting continuations, in case the disk hangs. */
+/** With this many continuations waiting, the disk is considered to be behind. It may be hung. */
 const WAITING_MAX = 1000;
 
 export class DiskWrites {
-  /** The number in the state on disk. Others remember it, to detect a restored state directory (R6). */
+  /**
+   * The write count that is on disk. Other voters remember it, to detect a restored backup (R6).
+   */
   writeCount: number;
-  /** Writes only count while this process may vote. Otherwise, restarts with an old state would reach the number that others remember. */
-  isCounting = false;
+  #isCounting = false;
   #nextTicket = 1;
   #inFlight: {
     readonly ticket: number;
@@ -23,10 +28,22 @@ export class DiskWrites {
     this.writeCount = writeCount;
   }
 
-  /** Marks this state directory, so that no agent starts with it again. */
+  /**
+   * Writes are only counted while this process may vote. Otherwise a process on an old disk could
+   * write its way up to the count that the others remember, and pass for current.
+   */
+  startCounting(): void {
+    this.#isCounting = true;
+  }
+
+  stopCounting(): void {
+    this.#isCounting = false;
+  }
+
+  /** Makes the next write mark the state directory, so that no agent starts from it again. */
   giveUp(): void {
     this.writeCount = 0;
-    this.isCounting = false;
+    this.stopCounting();
   }
 
   get isBehind(): boolean {
@@ -37,7 +54,10 @@ export class DiskWrites {
     this.#waiting.push(after);
   }
 
-  /** Writes the last state of this run. Whatever waits for earlier writes is dropped, because this state may not contain it. */
+  /**
+   * Queues this process's final write. Continuations that wait for earlier writes are dropped,
+   * because the final state may no longer contain what they depend on.
+   */
   writeLast(after: Continuation): void {
     if (this.#inFlight !== null) this.#inFlight = { ...this.#inFlight, after: [] };
     this.#waiting = [after];
@@ -47,7 +67,7 @@ export class DiskWrites {
   begin(): { readonly ticket: number; readonly writeCount: number } | null {
     if (this.#inFlight !== null || this.#waiting.length === 0) return null;
     const ticket = this.#nextTicket++;
-    const writeCount = this.writeCount + (this.isCounting ? 1 : 0);
+    const writeCount = this.writeCount + (this.#isCounting ? 1 : 0);
     this.#inFlight = { ticket, writeCount, after: this.#waiting };
     this.#waiting = [];
     return { ticket, writeCount };
@@ -56,8 +76,8 @@ export class DiskWrites {
   persisted(ticket: number, step: Step): void {
     if (this.#inFlight?.ticket !== ticket) return;
     const { writeCount, after } = this.#inFlight;
-    // Do not restore the count if the state directory was given up during the write.
-    if (this.isCounting) this.writeCount = Math.max(this.writeCount, writeCount);
+    // Don't bring the count back if the state directory was given up during the write.
+    if (this.#isCounting) this.writeCount = Math.max(this.writeCount, writeCount);
     this.#inFlight = null;
     for (const continuation of after) continuation(step);
   }

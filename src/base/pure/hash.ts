@@ -1,7 +1,7 @@
-// Hashes for the incarnations of processes, for cluster ids and for the cluster state. They are not cryptographic, because encryption already
-// authenticates all packets.
+// Hashes for process incarnations, cluster ids and the cluster state. They needn't be
+// cryptographic, because every packet is already authenticated.
 
-/** Two unsigned 32-bit halves, because numbers only have 53 bits, and bigints are slow. */
+/** 64 bits as two unsigned halves, because a number holds only 53 and bigints are slow. */
 export interface Incarnation {
   readonly lo: number;
   readonly hi: number;
@@ -13,7 +13,7 @@ export function sameIncarnation(a: Incarnation, b: Incarnation): boolean {
   return a.lo === b.lo && a.hi === b.hi;
 }
 
-// The finalizer of MurmurHash3: each input bit changes about half of the output bits.
+/** The finalizer of MurmurHash3: each input bit flips about half of the output bits. */
 export function mix32(value: number): number {
   let h = value | 0;
   h = Math.imul(h ^ (h >>> 16), 0x85ebca6b);
@@ -34,20 +34,21 @@ export function hash64(text: string): Incarnation {
   return { lo: hash32(text, 0x9747b28c), hi: hash32(text, 0x3c6ef372) };
 }
 
-/** Parts of a cluster state are shared by many versions, so each one is hashed once. */
+/** Versions of the cluster state share most of their objects, so we hash each object only once. */
 const hashes = new WeakMap<object, number>();
 
-/** A hash of immutable data without dates and functions. The order of properties does not matter. */
+/** Hashes immutable, JSON-like data. The order of an object's properties doesn't matter. */
 export function hashOfData(data: unknown): number {
   if (typeof data !== 'object' || data === null)
     return hash32(`${typeof data} ${data}`, 0x1b873593);
-  const known = hashes.get(data);
-  if (known !== undefined) return known;
+  const cached = hashes.get(data);
+  if (cached !== undefined) return cached;
+
   const isList = Array.isArray(data);
   let hash = isList ? 1 : 2;
   for (const [key, value] of Object.entries(data)) {
-    const ofEntry = mix32(hash32(key, hashOfData(value)));
-    hash = isList ? mix32(hash ^ ofEntry) : (hash + ofEntry) >>> 0;
+    const entryHash = mix32(hash32(key, hashOfData(value)));
+    hash = isList ? mix32(hash ^ entryHash) : (hash + entryHash) >>> 0;
   }
   hashes.set(data, hash);
   return hash;
@@ -58,7 +59,10 @@ export function keyOf({ lo, hi }: Incarnation): string {
   return `${hi} ${lo}`;
 }
 
-/** 53 of its 64 bits. A number is a much faster key than a string, and a collision among 16,384 members has odds of 1 in 70 million. */
+/**
+ * A faster key that uses 53 of the 64 bits. The odds of a collision among 16,384 members are about
+ * 1 in 70 million.
+ */
 export function shortKeyOf({ lo, hi }: Incarnation): number {
   return (hi % 2 ** 21) * 2 ** 32 + lo;
 }

@@ -1,4 +1,5 @@
-// Identifiers of members, runs and clusters, as branded types, so that they cannot be mixed up. The agent generates them randomly.
+// Identifiers for members, processes and clusters. They are branded types, so that the compiler
+// notices if one is passed for another.
 
 import { hash64, type Incarnation } from './hash.ts';
 
@@ -14,7 +15,7 @@ export type RunNonce = Brand<string, 'RunNonce'>;
 /** `1.2.3.4:7946` or `[::1]:7946` in canonical form, so that equal addresses are equal strings. */
 export type Address = Brand<string, 'Address'>;
 
-// These functions check a value and convert it to a branded type. There are no other casts to these types.
+// These functions validate a string and brand it. Nothing else should cast to these types.
 
 const hex32 = /^[0-9a-f]{32}$/;
 
@@ -33,18 +34,26 @@ export function runNonce(text: string): RunNonce {
   return text as RunNonce;
 }
 
-/** The digits of a cluster id that name the cluster: 11 for the time at which it was created, and 7 random ones. */
+// A cluster id has three parts (R11):
+//
+//   11 digits   the cluster's very first version, which is the time of its creation
+//    7 digits   random
+//   14 digits   the generation: the version with which it began, or began again after `recover`
+
+/** The leading digits, which all generations of a cluster share. */
 const CREATION_DIGITS = 18;
-/** A generation's first version, modulo this, is a hash of the host that recovered. That spans about a minute, so time decides the order. */
+/**
+ * After `recover`, the first version modulo this is a hash of the recovering host. Versions start
+ * from the time in milliseconds, so that only blurs their order by about a minute.
+ */
 const RECOVERED_BY = 2 ** 16;
 
-/** R11: the last 14 digits of a cluster id are its generation: the cluster state version with which it began. */
 export function newClusterId(version: number, random: string): ClusterId {
   return clusterId(`${hexOf(version, 11)}${random.slice(0, 7)}${hexOf(version, 14)}`);
 }
 
-export function nextGeneration(of: ClusterId, version: number): ClusterId {
-  return clusterId(`${of.slice(0, CREATION_DIGITS)}${hexOf(version, 14)}`);
+export function nextGeneration(cluster: ClusterId, version: number): ClusterId {
+  return clusterId(`${cluster.slice(0, CREATION_DIGITS)}${hexOf(version, 14)}`);
 }
 
 /** The version with which this generation began. */
@@ -52,27 +61,25 @@ export function firstVersionOf(cluster: ClusterId): number {
   return Number.parseInt(cluster.slice(CREATION_DIGITS), 16);
 }
 
-/** The first version of a generation above `above`. It is different for each host that recovers. */
+/** The first version for a new generation. It exceeds `above`, and depends on who recovers. */
 export function versionAfter(above: number, by: NodeId): number {
   return (Math.floor(above / RECOVERED_BY) + 1) * RECOVERED_BY + (hash64(by).lo % RECOVERED_BY);
 }
 
 /** Whether this host began this generation. */
 export function hasRecovered(cluster: string, by: NodeId): boolean {
-  return (
-    Number.parseInt(cluster.slice(CREATION_DIGITS), 16) % RECOVERED_BY ===
-    hash64(by).lo % RECOVERED_BY
-  );
+  const firstVersion = Number.parseInt(cluster.slice(CREATION_DIGITS), 16);
+  return firstVersion % RECOVERED_BY === hash64(by).lo % RECOVERED_BY;
 }
 
-/** Whether this is not the first generation: it did not begin with the version in the first digits. */
+/** Whether this is a later generation, which didn't begin with the cluster's very first version. */
 export function wasRecovered(cluster: ClusterId): boolean {
   return cluster.slice(0, 11) !== cluster.slice(-11);
 }
 
 /** Whether these are two generations of one cluster. */
-export function isSameCluster(one: string, other: string): boolean {
-  return one.slice(0, CREATION_DIGITS) === other.slice(0, CREATION_DIGITS);
+export function isSameCluster(a: string, b: string): boolean {
+  return a.slice(0, CREATION_DIGITS) === b.slice(0, CREATION_DIGITS);
 }
 
 function hexOf(value: number, digits: number): string {
@@ -88,23 +95,23 @@ export function formatAddress(host: string, port: number): Address {
   return (host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`) as Address;
 }
 
-export function hostOf(of: Address): string {
-  const colon = of.lastIndexOf(':');
-  return of.startsWith('[') ? of.slice(1, colon - 1) : of.slice(0, colon);
+export function hostOf(address: Address): string {
+  const colon = address.lastIndexOf(':');
+  return address.startsWith('[') ? address.slice(1, colon - 1) : address.slice(0, colon);
 }
 
-export function portOf(of: Address): number {
-  return Number(of.slice(of.lastIndexOf(':') + 1));
+export function portOf(address: Address): number {
+  return Number(address.slice(address.lastIndexOf(':') + 1));
 }
 
-/** The eight bytes in each packet header that identify a process (R12). It belongs to at most one cluster. */
+/** The eight bytes that identify a process in each packet header (R12). */
 export function incarnationOf(id: NodeId, nonce: RunNonce): Incarnation {
   return hash64(`${id} ${nonce}`);
 }
 
 /**
- * The four bytes in each packet header that identify the cluster, so that packets of other clusters are dropped early. 0 means "no cluster
- * yet".
+ * The four bytes that identify the cluster in each packet header, so that foreign packets are
+ * recognized early. It is never 0, which means "no cluster yet".
  */
 export function clusterHashOf(cluster: ClusterId): number {
   const hash = hash64(cluster);

@@ -1,8 +1,8 @@
-// Times of a monotonic clock. The core never reads a clock: it gets the time as an argument.
+// Monotonic time. The core never reads a clock; the time is always passed in.
 
 declare const brand: unique symbol;
 
-/** Milliseconds of a monotonic clock. Only comparable with other values of the same clock. */
+/** Milliseconds on a monotonic clock. Only values from the same clock can be compared. */
 export type MonotonicMs = number & { readonly [brand]: 'MonotonicMs' };
 
 export const NEVER = Number.POSITIVE_INFINITY as MonotonicMs;
@@ -12,5 +12,5 @@ export function at(ms: number): MonotonicMs {
   return ms as MonotonicMs;
 }
 
-/** One step of a counter. A counter is the time since the start of the process, in ticks. */
+/** The unit of heartbeat counters, which count the time since their process started. */
 export const TICK_MS = 10;

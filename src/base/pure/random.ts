@@ -1,4 +1,5 @@
-// A random number generator with a seed. The agent uses a random seed, and the simulator that of the run.
+// A seeded random number generator. The agent seeds it randomly, while the simulator uses the seed
+// of the run, so that every run can be replayed.
 
 export class Random {
   #a: number;
@@ -55,6 +56,7 @@ export class Random {
     return this.unit() < probability;
   }
 
+  /** Shuffles the first `count` items in place (Fisher-Yates). */
   shuffle(items: Uint32Array, count: number): void {
     for (let i = count - 1; i > 0; i--) {
       const j = this.below(i + 1);
@@ -65,12 +67,13 @@ export class Random {
   }
 
   /** Returns up to `count` different items, in random order. */
-  some<Of>(items: readonly Of[], count: number): Of[] {
-    const left = [...items];
-    const some: Of[] = [];
-    while (some.length < count && left.length > 0)
-      some.push(...left.splice(this.below(left.length), 1));
-    return some;
+  some<Item>(items: readonly Item[], count: number): Item[] {
+    const remaining = [...items];
+    const picked: Item[] = [];
+    while (picked.length < count && remaining.length > 0) {
+      picked.push(...remaining.splice(this.below(remaining.length), 1));
+    }
+    return picked;
   }
 
   /** Returns 32 hex digits. The simulator uses them for ids and nonces. */

@@ -3,7 +3,7 @@
 // UTF-8 cannot encode an unpaired surrogate, and decoders remove a byte order mark at the start.
 const LOST_ON_THE_WAY = /^\ufeff|\p{Surrogate}/u;
 
-/** Returns why a text would not arrive unchanged, or null. */
+/** Says why a string wouldn't arrive unchanged, or returns null if it would. */
 export function travelProblem(text: string): string | null {
   return LOST_ON_THE_WAY.test(text)
     ? 'contains half of a character, or begins with a byte order mark'

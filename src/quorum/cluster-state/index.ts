@@ -1,4 +1,5 @@
-// Decides which changes of the cluster state are valid, and when this agent uses a new version (R5).
+// The replicated cluster state: which changes are valid, and how new versions are decided, adopted
+// and passed on (R5).
 
 export { applyChange, ENDED_MAX, genesis, NO_CHANGE, withEntry } from './change-rules.ts';
 export { Attempt, NO_POLL, type Poll } from './paxos-proposer.ts';

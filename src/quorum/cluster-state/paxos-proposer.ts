@@ -1,6 +1,18 @@
-// The Paxos proposer for one attempt (R5): collects promises, proposes a value, and counts acceptances. consensus/ sends its messages. If
-// an acceptor has already accepted a value, that one is proposed. Otherwise `choose` decides with the results of the poll (R2).
+// One ballot of a Paxos proposer (R5): it collects promises, picks a value and counts acceptances.
+// consensus/paxos.ts sends the messages.
+//
+// Suppose voters A and B accept "give the lock to A", and the proposer crashes before telling
+// anyone. The value is decided, although nobody knows it. If C now proposed "give the lock to C"
+// for the same version, there could be two holders.
+//
+// So a proposer first asks a majority what they have accepted. That majority includes A or B, and
+// if anyone reports a value, we must propose the one with the highest ballot instead of our own.
+// This is rule P2c in Lamport's "Paxos Made Simple" (2001).
+//
+// We also use phase 1 as a poll. Each promise says how long that voter's waits still run (R2, R7),
+// so when we are free to choose, we choose something that a majority will accept.
 
+import { assert } from '../../base/pure/assert.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
 import { type Ballot, type Change, compareBallots, majorityOf } from '../cluster-state-types.ts';
 
@@ -15,7 +27,7 @@ export interface Poll {
   readonly suspects: readonly NodeId[];
   /** T_reconfig is over for a majority, so the voters can be changed. */
   readonly isReconfigDelayOver: boolean;
-  /** For each suspect: when a majority would accept that its session ends for its silence. 0: now. */
+  /** For each suspect, how long until a majority would end its session as silent. 0 means now. */
   readonly leftMs: readonly number[];
 }
 
@@ -23,8 +35,8 @@ export interface Poll {
 export const NO_POLL: Poll = { suspects: [], isReconfigDelayOver: false, leftMs: [] };
 
 /**
- * `idle`: the promises so far allow no change. A later promise still can: a voter that has restarted waits longer than the others before it
- * lets a session end, so another majority may agree earlier.
+ * `idle` means that the promises so far allow no change. A later promise still may: a voter that
+ * has restarted waits longer than the others, so a majority without it could agree sooner.
  */
 export type Phase = 'preparing' | 'accepting' | 'chosen' | 'idle';
 
@@ -38,7 +50,7 @@ export class Attempt {
   #phase: Phase;
   #change: Change | null;
 
-  /** `change`: proposed without phase 1, with a ballot of round 0. */
+  /** With a `change`, the attempt skips phase 1. */
   constructor(
     version: number,
     ballot: Ballot,
@@ -46,6 +58,7 @@ export class Attempt {
     suspects: readonly NodeId[],
     change: Change | null = null,
   ) {
+    assert(change === null || ballot.round === 0, 'only round 0 may skip phase 1');
     this.version = version;
     this.ballot = ballot;
     this.#voters = voters;
@@ -62,18 +75,18 @@ export class Attempt {
     return this.#change;
   }
 
-  /** Whether a majority has promised. Some changes need more. */
+  /** A majority has promised, but we are still in phase 1 because removing a voter takes more. */
   get isPromised(): boolean {
     return this.#phase === 'preparing' && this.#promises.size >= majorityOf(this.#voters.length);
   }
 
   /** The voters that have not answered in the current phase. */
   get missing(): readonly NodeId[] {
-    const heard = this.#phase === 'preparing' ? this.#promises : this.#acceptances;
-    return this.#voters.filter((id) => !heard.has(id));
+    const answered = this.#phase === 'preparing' ? this.#promises : this.#acceptances;
+    return this.#voters.filter((id) => !answered.has(id));
   }
 
-  /** Returns true when enough voters have promised. To remove a voter, a majority of the remaining ones has to promise, too. */
+  /** Returns true once enough voters have promised for us to pick a value, or to go idle. */
   receivePromise(
     from: NodeId,
     promise: PromiseFrom,
@@ -82,21 +95,22 @@ export class Attempt {
     if (this.#change !== null || !this.#voters.includes(from)) return false;
     this.#promises.set(from, promise);
     if (this.#promises.size < majorityOf(this.#voters.length)) return false;
+
     const bound = this.#boundValue();
     const change = bound ?? choose(this.#poll());
-    // Make sure that the remaining voters still have a live majority (R7).
-    if (
-      bound === null &&
-      change?.voters?.kind === 'remove' &&
-      !this.#isPromisedWithout(change.voters.id)
-    )
-      return false;
+    // Before we remove a voter by choice, a majority of the remaining ones must have promised too.
+    // That shows that the cluster will still work afterward (R7).
+    const removal = bound === null && change?.voters?.kind === 'remove' ? change.voters : null;
+    if (removal !== null && !this.#isPromisedWithout(removal.id)) return false;
+
     this.#change = change;
     this.#phase = this.#change === null ? 'idle' : 'accepting';
     return true;
   }
 
-  /** The remaining voters have not promised in time, so the value is chosen without a change of the voters. */
+  /**
+   * Stops waiting for the remaining voters if there is something else to decide in the meantime.
+   */
   settle(choose: (poll: Poll) => Change | null): void {
     if (!this.isPromised) return;
     const change = this.#boundValue() ?? choose({ ...this.#poll(), isReconfigDelayOver: false });
@@ -110,6 +124,7 @@ export class Attempt {
     if (this.#phase !== 'accepting' || !this.#voters.includes(from)) return false;
     this.#acceptances.add(from);
     if (this.#acceptances.size < majorityOf(this.#voters.length)) return false;
+    assert(this.#change !== null, 'a ballot in phase 2 has a value');
     this.#phase = 'chosen';
     return true;
   }
@@ -120,14 +135,14 @@ export class Attempt {
     );
   }
 
+  /**
+   * The accepted value with the highest ballot. It may have been decided, so we must propose it.
+   */
   #boundValue(): Change | null {
     let bound: PromiseFrom['accepted'] = null;
     for (const { accepted } of this.#promises.values()) {
-      if (
-        accepted !== null &&
-        (bound === null || compareBallots(accepted.ballot, bound.ballot) > 0)
-      )
-        bound = accepted;
+      if (accepted === null) continue;
+      if (bound === null || compareBallots(accepted.ballot, bound.ballot) > 0) bound = accepted;
     }
     return bound?.change ?? null;
   }

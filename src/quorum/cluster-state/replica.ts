@@ -1,6 +1,12 @@
-// The current cluster state, and its updates: as single changes over UDP, or as a whole over TCP. A whole cluster state, or a change of the voters or the
-// key, is used when it is on this disk. Other changes are used at once and written later, because a majority has already written them (R5).
+// This agent's copy of the cluster state (R5). It advances by single decided changes, or by a whole
+// snapshot if it has fallen too far behind.
+//
+// Most changes take effect at once and are written later. A majority already has them on disk, so a
+// failover needn't wait for our disk too. Changes of the voters or of the key, and snapshots, are
+// written first. Otherwise a voter could acknowledge heartbeats under a new epoch, crash, and come
+// back voting in the old one.
 
+import { assert } from '../../base/pure/assert.ts';
 import { hashOfData } from '../../base/pure/hash.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -34,13 +40,16 @@ export interface Adoption {
 }
 
 export class Replica {
-  /** Since when this agent has used the current epoch. After a restart, since the start (R7). */
+  /** When we entered the current epoch, or when this process started if that was later (R7). */
   epochSince: MonotonicMs;
   /** The same for the current failover delay (R13). */
   failoverDelaySince: MonotonicMs;
-  /** Most voters have another cluster state with the same version (`ClusterStateReplicator.verify`). Until this one is replaced, this agent does not vote. */
+  /**
+   * A majority of the voters has different contents for our version (see `verify` in
+   * replicator.ts). We don't vote until our copy has been replaced.
+   */
   hasDiverged = false;
-  /** node.ts handles these after the step. */
+  /** The versions adopted during this step. node.ts announces them afterward. */
   readonly adoptions: Adoption[] = [];
   readonly #self: LocalNode;
   /** The cluster state that is being written to disk. */
@@ -48,6 +57,7 @@ export class Replica {
   /** Sessions or locks have changed since the last call of `writeLate`. */
   #isUnwritten = false;
   #epochs: readonly Epoch[];
+  /** The most recent changes by version, for members that have missed them. */
   readonly #deltas = new Map<number, Change>();
 
   constructor(
@@ -75,7 +85,7 @@ export class Replica {
     return this.#self.stateVersion;
   }
 
-  /** Equal for all agents with this version. 0: there is no cluster state. */
+  /** The same on every agent that has this version. 0 without a cluster state. */
   get hash(): number {
     return this.clusterState === null ? 0 : hashOfData(this.clusterState);
   }
@@ -89,23 +99,26 @@ export class Replica {
   }
 
   /**
-   * The epochs that can provide a lease: the current one, and the previous one until its acknowledgements expire. A decided cluster state counts
-   * while it is written to disk, because the voters already acknowledge under its epoch. Nothing is sent that depends on it (R5).
+   * The epochs that our lease can rest on: the current one, then the previous one. A new epoch
+   * counts here while it is still being written, because the voters already acknowledge under it.
+   * That is safe, since nothing that we send depends on it (R5).
    */
   get epochs(): readonly Epoch[] {
     const next = this.#adopting;
-    const [present] = this.#epochs;
-    return next !== null && next.epoch - 1 === present?.epoch
-      ? [epochOf(next), present]
+    const [current] = this.#epochs;
+    return next !== null && next.epoch - 1 === current?.epoch
+      ? [epochOf(next), current]
       : this.#epochs;
   }
 
-  /** R10: this agent neither accepts nor uses a higher feature level than it understands. `entries`: of a cluster state, or the one that a change writes. */
+  /**
+   * Whether we understand the feature level in these entries. If not, we must not use them (R10).
+   */
   understands(entries: readonly Pick<EntryChange, 'namespace' | 'name' | 'value'>[]): boolean {
     return featureLevelOf(entries) <= this.#self.info.meta.featureLevel;
   }
 
-  /** Applies a change that this agent proposed and that was decided. */
+  /** Applies our own proposal, now that it has been decided. */
   decide(version: number, change: Change, step: Step): void {
     this.#applyDecided(version, change, true, step);
   }
@@ -115,18 +128,16 @@ export class Replica {
       this.#applyDecided(base + 1 + i, change, false, step);
   }
 
-  /** Handles a complete newer cluster state, or the right one of this version. */
+  /** Handles a whole cluster state from a peer. */
   receiveSnapshot(clusterState: ClusterState | null, step: Step): void {
-    if (
-      clusterState === null ||
-      clusterState.version < (this.newest?.version ?? 0) + Number(!this.hasDiverged)
-    )
-      return;
+    if (clusterState === null || !this.#replaces(clusterState, this.newest)) return;
     if (!this.understands(clusterState.entries)) return step.refuse('newer-state');
     this.#adopt(clusterState, false, step);
   }
 
-  /** Returns the changes after `version`. Without changes, the receiver has to request the cluster state. */
+  /**
+   * The changes after `version`. If some are gone we return none, and the peer asks for a snapshot.
+   */
   deltasAfter(version: number): Deltas {
     const changes: Change[] = [];
     for (let next = version + 1; next <= this.version; next++) {
@@ -137,21 +148,34 @@ export class Replica {
     return { kind: 'deltas', base: version, changes };
   }
 
+  /**
+   * Only a newer version replaces ours, unless ours has diverged. Then the same version will do.
+   */
+  #replaces(next: ClusterState, current: ClusterState | null): boolean {
+    const version = current?.version ?? 0;
+    return this.hasDiverged ? next.version >= version : next.version > version;
+  }
+
   #applyDecided(version: number, change: Change, isOwn: boolean, step: Step): void {
     const base = this.newest;
     if (base === null || version !== base.version + 1 || this.hasDiverged) return;
     const applied = applyChange(base, change);
     if (applied.kind === 'refused' || !this.understands(applied.clusterState.entries)) return;
+    assert(applied.clusterState.version === version, 'a change produces the version it was decided for');
+
     this.#deltas.set(version, change);
     this.#deltas.delete(version - LIMITS.deltasMax);
-    // R5: a majority wrote this change to disk before it was decided, and acknowledgements only depend on the voters in the cluster state.
-    if (change.voters === null && change.keyId === null && base === this.clusterState) {
+
+    const mayWriteLater = change.voters === null && change.keyId === null && base === this.clusterState;
+    if (mayWriteLater) {
       this.#isUnwritten = true;
       this.#use(applied.clusterState, isOwn, step);
-    } else this.#adopt(applied.clusterState, isOwn, step);
+    } else {
+      this.#adopt(applied.clusterState, isOwn, step);
+    }
   }
 
-  /** Writes the changes that are already in use. The next write for another reason contains them, too. */
+  /** Writes the changes that are already in use. Any other write includes them as well. */
   writeLate(step: Step): void {
     if (this.#isUnwritten) step.persist(() => {});
     this.#isUnwritten = false;
@@ -168,8 +192,8 @@ export class Replica {
 
   #use(clusterState: ClusterState, isOwn: boolean, step: Step): void {
     const before = this.#self.clusterState;
-    if (before !== null && clusterState.version < before.version + Number(!this.hasDiverged))
-      return;
+    if (before !== null && !this.#replaces(clusterState, before)) return;
+
     if (before?.epoch !== clusterState.epoch) {
       // Acknowledgements of the previous epoch still count, but only if it directly precedes this one.
       this.#epochs =
@@ -178,11 +202,10 @@ export class Replica {
           : [epochOf(clusterState)];
       this.epochSince = step.now;
     }
-    if (
-      before !== null &&
-      hashOfData(before.failoverDelay) !== hashOfData(clusterState.failoverDelay)
-    )
-      this.failoverDelaySince = step.now;
+    const isNewDelay =
+      before !== null && hashOfData(before.failoverDelay) !== hashOfData(clusterState.failoverDelay);
+    if (isNewDelay) this.failoverDelaySince = step.now;
+
     this.#self.clusterState = clusterState;
     this.adoptions.push({ clusterState, before, isOwn });
     this.hasDiverged = false;

@@ -1,5 +1,9 @@
-// Distributes new cluster states (R5). The proposer sends a decided change to all members. If the voters change, each voter also sends it to the
-// others. Each packet contains the version of its sender: members with an older cluster state get the changes, or request them.
+// Gets each new version of the cluster state to every member (R5).
+//
+// The proposer pushes a decided change to the members, and if the voters have changed, each voter
+// also pushes it to the other voters. Those packets can be lost, so every packet carries its
+// sender's version. A voter that sees an older one resends the missing changes, and a member that
+// keeps seeing a newer one fetches a snapshot over TCP.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -11,10 +15,10 @@ import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import type { Adoption, Replica } from './replica.ts';
 
-/** The maximum number of members that get a change immediately. Others get it after their next heartbeat. */
+/** A change is pushed to the voters and this many members. The rest get it after a heartbeat. */
 const RECEIVERS_MAX = 256;
-/** In gossip intervals. */
-const RESEND_AFTER = 1 / 2;
+/** How long we wait, in gossip intervals, before we resend changes or fetch a snapshot. */
+const RESEND_AFTER_INTERVALS = 1 / 2;
 const SYNC_AFTER_INTERVALS = 1 / 2;
 
 export class ClusterStateReplicator {
@@ -23,7 +27,7 @@ export class ClusterStateReplicator {
   readonly #replica: Replica;
   readonly #gossipMs: number;
   readonly #random: Random;
-  /** Since when another member has had a newer cluster state. */
+  /** Since when we have known that a peer has a newer version. */
   #behindSince: MonotonicMs | null = null;
 
   constructor(
@@ -46,6 +50,7 @@ export class ClusterStateReplicator {
     if (!isOwn && !(isNewEpoch && this.#replica.isVoter)) return;
     const deltas = this.#replica.deltasAfter(clusterState.version - 1);
     if (deltas.changes.length === 0) return;
+
     const voters = [...clusterState.voters, ...(before?.voters ?? [])].flatMap(
       ({ id }) => this.#members.get(id) ?? [],
     );
@@ -71,39 +76,41 @@ export class ClusterStateReplicator {
   }
 
   /**
-   * Compares the content of the cluster state with that of a voter, which has acknowledged a heartbeat. It can only differ after a bug, or if a disk has
-   * changed. If most voters have another one, this agent takes theirs.
+   * Compares our cluster state with the hash in a voter's acknowledgement. For one version, they
+   * can only differ after a bug or a tampered disk. If a majority of the voters agrees on another
+   * hash, we fetch their copy.
    */
   verify(voter: ClusterMember, version: number, hash: number, step: Step): void {
     voter.verified = { version, hash };
     const { version: own, hash: ownHash, voterIds } = this.#replica;
     if (version !== own || hash === ownHash) return;
-    const seen = voterIds.map((id) => this.#members.get(id)?.verified);
-    if (
-      seen.filter((one) => one?.version === version && one.hash === hash).length <
-      majorityOf(voterIds.length)
-    )
-      return;
+
+    const agreeing = voterIds
+      .map((id) => this.#members.get(id)?.verified)
+      .filter((verified) => verified?.version === version && verified.hash === hash);
+    if (agreeing.length < majorityOf(voterIds.length)) return;
     this.#replica.hasDiverged = true;
     this.requestSync(voter.info.address, step);
   }
 
-  /** Compares the cluster state version of a member. Requests a newer one if its changes do not arrive. `from`: where its packet came from. */
+  /** Compares our version with the one in a member's packet, and helps whoever is behind. */
   compare(member: ClusterMember, theirs: number, from: Address, step: Step): void {
     const { now } = step;
     if (theirs >= this.#replica.version) member.behindSince = null;
     else if (member.behindSince === null || theirs > member.stateVersion) member.behindSince = now;
-    // Packets can overtake each other, and the cluster state of a process never gets older.
+    // Packets can overtake each other, but a process never goes back to an older version.
     member.stateVersion = Math.max(member.stateVersion, theirs);
+
     if (theirs < this.#replica.version) {
-      // A cluster state that was decided in this step is sent to all at its end.
+      // A version that was decided in this step is pushed at the end of the step anyway.
       const wasJustSent =
         this.#replica.adoptions.length > 0 ||
-        now - member.changesSentAt < RESEND_AFTER * this.#gossipMs;
+        now - member.changesSentAt < RESEND_AFTER_INTERVALS * this.#gossipMs;
       if (!this.#replica.isVoter || wasJustSent) return;
       member.changesSentAt = now;
       return step.send([member.info.address], this.#replica.deltasAfter(theirs));
     }
+
     if (theirs <= (this.#replica.newest?.version ?? 0)) return;
     // Usually the changes are already on their way, so wait a moment before requesting them.
     this.#behindSince ??= now;

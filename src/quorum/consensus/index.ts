@@ -1,6 +1,8 @@
-// Decides which change of the cluster state a voter proposes, such as the end of a failed host's session, and runs Paxos for it.
+// Chooses the next change to the cluster state, such as ending a failed host's session, and runs
+// Paxos to decide it.
 
 export { ChangeRequests, isSettled } from './change-requests.ts';
+export { Housekeeping } from './housekeeping.ts';
 export { NextChange } from './next-change.ts';
 export { Paxos, type PaxosMessage } from './paxos.ts';
 export { bootstrapVoters, Voters } from './voters.ts';

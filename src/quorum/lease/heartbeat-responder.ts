@@ -1,5 +1,6 @@
-// Answers heartbeats (R3), and notes what they say about their process. vote/ decides what an answer supports, and heartbeats.ts is the sender's
-// side.
+// The voter's side of a heartbeat (R3): records what it says about its sender, and sends back an
+// acknowledgement. Whether that acknowledgement supports a lease is up to vote/vote.ts. The
+// sender's side is in heartbeats.ts.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -12,10 +13,9 @@ import type { Routes } from '../routing/index.ts';
 import type { Step } from '../step.ts';
 import type { Vote, VoteCheck } from '../vote/index.ts';
 
-/** From the header of a heartbeat: the counter, which is the time by the clock of the sender, and the version of its cluster state. */
+/** From a heartbeat's header: the sender's clock in ticks, and its cluster state version. */
 export type Stamp = Pick<Envelope, 'counter' | 'stateVersion'>;
 
-/** The parts of the core that this one uses. */
 interface Dependencies {
   readonly members: ClusterMembers;
   readonly replica: Replica;
@@ -23,7 +23,7 @@ interface Dependencies {
   readonly vote: Vote;
   readonly voteCheck: VoteCheck;
   readonly routes: Routes;
-  /** R8: a heartbeat keeps lock requests valid. Returns false if this voter does not know exactly the requests with this hash. */
+  /** Renews the member's lock requests (R8). Returns false if our copy doesn't match the hash. */
   readonly renewRequests: (member: ClusterMember, hash: number, now: MonotonicMs) => boolean;
 }
 
@@ -35,8 +35,11 @@ export class HeartbeatResponder {
   }
 
   /**
-   * Handles a heartbeat, received directly or forwarded. Returns whether it asks for a change of the sessions. `from`: where the packet came
-   * from, or null if it was forwarded. That is the current address of the member, also if the others do not know it yet. `againMs`: when this agent sends its next one.
+   * Handles a heartbeat, and returns whether it calls for a session to be opened or ended.
+   *
+   * `from` is the packet's source address, or null if it was forwarded. We reply there, because the
+   * member may have moved without the cluster knowing yet. `againMs` is the time until our own next
+   * heartbeat.
    */
   receiveHeartbeat(
     member: ClusterMember,
@@ -61,7 +64,10 @@ export class HeartbeatResponder {
     return hasNews;
   }
 
-  /** Stores what a heartbeat says, unless a newer one has arrived. Returns whether it asks for a change of the sessions. */
+  /**
+   * Records a heartbeat unless a newer one has overtaken it. Returns whether it calls for a session
+   * to be opened or ended.
+   */
   recordHeartbeat(
     member: ClusterMember,
     { mayGetVote, isStable, wantsSession, session }: Heartbeat,
@@ -71,6 +77,8 @@ export class HeartbeatResponder {
     if (counter < member.heartbeat.counter) return false;
     if (now - member.heartbeat.at > 2 * heartbeatMs(this.#deps.timings)) member.steadySince = now;
     if (counter > member.heartbeat.counter) member.heartbeat = { counter, at: now };
+
+    // A process that has seen its session in the cluster state, yet names none, has given it up.
     const { number = 0 } = member.session ?? {};
     const isOver = session === 0 && number <= stateVersion && number > member.endedSession;
     if (isOver) member.endedSession = number;
@@ -80,17 +88,18 @@ export class HeartbeatResponder {
     return hasNews;
   }
 
-  /** Null if this agent has no vote, or may not answer. */
+  /** Makes the promise and builds the acknowledgement. Returns null if we may not answer. */
   ack(
     member: ClusterMember,
     { session }: Heartbeat,
     { counter }: Stamp,
-    about: Pick<Ack, 'isDirect' | 'againMs' | 'knowsRequests'>,
+    details: Pick<Ack, 'isDirect' | 'againMs' | 'knowsRequests'>,
     now: MonotonicMs,
   ): Ack | null {
     const { members, vote, replica } = this.#deps;
     const { id, incarnation, info } = member;
-    // R6: another process has taken over the id of this member. Without answers, the member supports no leases, and its own expires.
+    // Another process has taken over this member's id (R6). If we stay silent, the old process
+    // stops supporting leases and loses its own.
     if (member.hasSession && !members.holds(member)) return null;
     const acknowledged = vote.acknowledge(
       { id, incarnation, featureLevel: info.meta.featureLevel },
@@ -98,15 +107,16 @@ export class HeartbeatResponder {
       counter,
       now,
     );
-    // R13: a process that waits for the previous session of its id cannot know how long that will take, so tell it.
-    const last = member.hasSession ? null : sessionOf(replica.clusterState, id);
-    const waitsMs = last === null ? vote.waitsMs(now) : vote.promisedForMs(last, now);
-    return acknowledged === null
-      ? null
-      : { kind: 'ack', ...acknowledged, ...about, waitsMs, stateHash: replica.hash };
+    if (acknowledged === null) return null;
+
+    // A process that is waiting for its predecessor's session to end can't know how long that will
+    // take, so we tell it (R13).
+    const predecessor = member.hasSession ? null : sessionOf(replica.clusterState, id);
+    const waitsMs = predecessor === null ? vote.waitsMs(now) : vote.promisedForMs(predecessor, now);
+    return { kind: 'ack', ...acknowledged, ...details, waitsMs, stateHash: replica.hash };
   }
 
-  /** The acknowledgements of this voter may not arrive directly. */
+  /** Acknowledges by way of other members, in case our direct packets don't get through. */
   throughOthers(member: ClusterMember, heartbeat: Heartbeat, stamp: Stamp, step: Step): void {
     const ack = this.ack(
       member,

@@ -1,4 +1,4 @@
-// Decides whether this agent has a lease, by the acknowledgements of its heartbeats (R3).
+// This process's lease, and the heartbeats and acknowledgements that sustain it (R3).
 
 export { HeartbeatResponder } from './heartbeat-responder.ts';
 export { Heartbeats } from './heartbeats.ts';

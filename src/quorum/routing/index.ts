@@ -1,3 +1,3 @@
-// Finds a way to a member: directly, or through another one.
+// Gets a message to a member, directly or by way of another member.
 
 export { Routes } from './routes.ts';

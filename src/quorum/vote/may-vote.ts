@@ -5,8 +5,8 @@
 // side could have a majority. The same goes for a process on an old copy of A's disk, which has
 // forgotten what A promised to Paxos proposers.
 //
-// A process with a session is safe, because the cluster state allows one open session per id. After a
-// power failure, though, nobody has a session until a majority votes again. So a process without
+// A process with a session is safe, because the cluster state allows one open session per id. After
+// a power failure, though, nobody has a session until a majority votes again. So a process without
 // one asks the other voters whether they hear another process with its id, and how many disk writes
 // they remember from it. This function turns their answers into a verdict.
 

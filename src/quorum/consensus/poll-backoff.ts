@@ -1,0 +1,43 @@
+// Slows down polls about silent sessions that keep coming to nothing.
+//
+// Suppose host A's packets reach every voter except B. To B, A looks silent forever, so B would
+// poll the others every few seconds, and every poll costs each voter a disk write.
+
+import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
+import type { Session } from '../cluster-state-types.ts';
+
+const POLLS_BEFORE_BACKOFF = 3;
+/** The longest pause between two polls, in gossip intervals. */
+const BACKOFF_INTERVALS_MAX = 16;
+
+export class PollBackoff {
+  readonly #gossipMs: number;
+  /** Identifies the set of sessions that we have been polling about. */
+  #subject = '';
+  #fruitlessPolls = 0;
+  #nextPollAt = 0;
+
+  constructor(gossipMs: number) {
+    this.#gossipMs = gossipMs;
+  }
+
+  allowsPoll(now: MonotonicMs): boolean {
+    return now >= this.#nextPollAt;
+  }
+
+  /** Notes which sessions are silent. A different set is polled without delay. */
+  track(silent: readonly Session[]): void {
+    const subject = silent.map(({ id, number }) => `${id} ${number}`).join();
+    if (subject === this.#subject) return;
+    this.#subject = subject;
+    this.#fruitlessPolls = 0;
+    this.#nextPollAt = LONG_AGO;
+  }
+
+  recordFruitlessPoll(now: MonotonicMs): void {
+    this.#fruitlessPolls += 1;
+    const excess = this.#fruitlessPolls - POLLS_BEFORE_BACKOFF;
+    if (excess <= 0) return;
+    this.#nextPollAt = now + this.#gossipMs * Math.min(BACKOFF_INTERVALS_MAX, 2 ** excess);
+  }
+}
