@@ -161,12 +161,16 @@ export class Replica {
     if (base === null || version !== base.version + 1 || this.hasDiverged) return;
     const applied = applyChange(base, change);
     if (applied.kind === 'refused' || !this.understands(applied.clusterState.entries)) return;
-    assert(applied.clusterState.version === version, 'a change produces the version it was decided for');
+    assert(
+      applied.clusterState.version === version,
+      'a change produces the version it was decided for',
+    );
 
     this.#deltas.set(version, change);
     this.#deltas.delete(version - LIMITS.deltasMax);
 
-    const mayWriteLater = change.voters === null && change.keyId === null && base === this.clusterState;
+    const mayWriteLater =
+      change.voters === null && change.keyId === null && base === this.clusterState;
     if (mayWriteLater) {
       this.#isUnwritten = true;
       this.#use(applied.clusterState, isOwn, step);
@@ -203,7 +207,8 @@ export class Replica {
       this.epochSince = step.now;
     }
     const isNewDelay =
-      before !== null && hashOfData(before.failoverDelay) !== hashOfData(clusterState.failoverDelay);
+      before !== null &&
+      hashOfData(before.failoverDelay) !== hashOfData(clusterState.failoverDelay);
     if (isNewDelay) this.failoverDelaySince = step.now;
 
     this.#self.clusterState = clusterState;
