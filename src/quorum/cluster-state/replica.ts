@@ -199,7 +199,7 @@ export class Replica {
     if (before !== null && !this.#replaces(clusterState, before)) return;
 
     if (before?.epoch !== clusterState.epoch) {
-      // Acknowledgements of the previous epoch still count, but only if it directly precedes this one.
+      // Acks from the epoch that we are leaving still count, unless we have skipped one in between.
       this.#epochs =
         before?.epoch === clusterState.epoch - 1
           ? [epochOf(clusterState), epochOf(before)]
