@@ -1,0 +1,40 @@
+// Controls the agent's systemd unit, and finds out why when that fails.
+
+import { execFile } from 'node:child_process';
+import { promisify } from 'node:util';
+import { EXIT, Failure } from '../../cli/failure.ts';
+
+export async function systemctl(
+  verb: 'enable' | 'start' | 'stop' | 'restart',
+  unit: string,
+): Promise<void> {
+  try {
+    await promisify(execFile)('systemctl', ['--quiet', verb, unit]);
+  } catch (error) {
+    const { reason, hint } = await whyNotRunning();
+    throw new Failure(
+      EXIT.failure,
+      `up: the agent does not ${verb}: ${reason || String(error)}`,
+      hint,
+    );
+  }
+}
+
+/** The last error in the log of the agent, with its hint. An older one can have another cause. */
+export async function whyNotRunning(): Promise<{ readonly reason: string; readonly hint: string }> {
+  const { stdout } = await promisify(execFile)('journalctl', [
+    '--unit=quorate',
+    '--since=-1min',
+    '--output=cat',
+    '--no-pager',
+  ]).catch(() => ({
+    stdout: '',
+  }));
+  const lines = stdout.split('\n');
+  const last = lines.findLastIndex((text) => text.startsWith('quorate: '));
+  const [, hint] = /^\s*\u2192 (.*)$/.exec(lines[last + 1] ?? '') ?? [];
+  return {
+    reason: lines[last]?.slice('quorate: '.length) ?? '',
+    hint: hint ?? 'see its log: journalctl -u quorate -n 20',
+  };
+}

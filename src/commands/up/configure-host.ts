@@ -1,0 +1,61 @@
+// Writes the key and the settings file, and starts the agent with them.
+
+import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { makeKeyFile, ringPath, STATE_DIR, USUAL_KEY_FILE } from '../../agent/index.ts';
+import { errnoOf } from '../../base/errors.ts';
+import { replaceFile } from '../../base/text-file.ts';
+import { EXIT, Failure } from '../../cli/failure.ts';
+import { readConfigFile } from '../../cli/settings/config-file.ts';
+import { withSetting } from '../../cli/settings/write.ts';
+import type { Key } from '../../network/encryption/index.ts';
+import type { Role } from '../../settings/agent-options.ts';
+import { systemctl } from './agent-unit.ts';
+import type { Known } from './existing-state.ts';
+import { ownAddress } from './own-addresses.ts';
+
+export const SETTINGS_FILE = '/etc/quorate/quorate.toml';
+
+interface Wanted {
+  readonly known: Known;
+  /** Null: the one that this host has, or a new one. */
+  readonly key: Key | null;
+  readonly seed: string | null;
+  /** Null: keep the role in the settings. */
+  readonly role: Role | null;
+}
+
+export async function setUp({ known, key, seed, role }: Wanted): Promise<void> {
+  // The agent, which is another user, reads the settings.
+  process.umask(0o022);
+  const isNewKey = known.ring === null || (key !== null && known.ring.get(key.id) === undefined);
+  if (!existsSync(SETTINGS_FILE)) writeSettings('');
+  const before = readFileSync(SETTINGS_FILE, 'utf8');
+  const { entries } = readConfigFile(SETTINGS_FILE);
+  let settings = role === null ? before : withSetting(before, 'role', role);
+  // A member knows the others. A cluster of one host has no list.
+  if (
+    known.clusterId === null &&
+    (seed !== null || !['join', 'max-voters'].some((name) => entries.has(name)))
+  )
+    settings = withSetting(settings, 'join', [seed ?? (await ownAddress())]);
+  if (isNewKey) {
+    await systemctl('stop', 'quorate.service');
+    for (const path of [ringPath(STATE_DIR), USUAL_KEY_FILE]) rmSync(path, { force: true });
+    makeKeyFile(USUAL_KEY_FILE, key ?? undefined);
+  }
+  if (settings !== before) writeSettings(settings);
+  await systemctl('enable', 'quorate.service');
+  await systemctl(settings === before ? 'start' : 'restart', 'quorate.service');
+}
+
+export function writeSettings(text: string): void {
+  try {
+    replaceFile(SETTINGS_FILE, text);
+  } catch (error) {
+    throw new Failure(
+      EXIT.failure,
+      `up: ${SETTINGS_FILE} cannot be written: ${errnoOf(error)}`,
+      'check the disk: df -h /etc',
+    );
+  }
+}

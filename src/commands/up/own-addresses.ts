@@ -1,0 +1,34 @@
+import { chooseAdvertised, HostResolver, listInterfaces, shortSeed } from '../../agent/index.ts';
+import { PORTS } from '../../api-types.ts';
+import { OperationalError } from '../../base/errors.ts';
+import { EXIT, Failure } from '../../cli/failure.ts';
+import { isLinkLocalHost, isLoopbackHost, parseEndpoint } from '../../settings/endpoint.ts';
+
+export async function ownAddress(): Promise<string> {
+  const bound = { host: null, port: PORTS.agent };
+  try {
+    return shortSeed(
+      (await chooseAdvertised({ advertise: null, bound, seeds: [], resolver: new HostResolver() }))
+        .address,
+    );
+  } catch (error) {
+    if (!(error instanceof OperationalError)) throw error;
+    throw new Failure(
+      EXIT.failure,
+      `up: ${error.message}`,
+      'type the address of this host: quorate up ADDRESS',
+    );
+  }
+}
+
+export function isOwn(seed: string): boolean {
+  const endpoint = parseEndpoint(seed);
+  return endpoint.kind === 'address' && listInterfaces().some(({ host }) => host === endpoint.host);
+}
+
+export function otherAddresses(own: string): string[] {
+  const hosts = listInterfaces().map(({ host }) => host);
+  return [...new Set(hosts)].filter(
+    (host) => host !== own && !isLoopbackHost(host) && !isLinkLocalHost(host),
+  );
+}
