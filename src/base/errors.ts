@@ -1,4 +1,5 @@
-// Errors of the machine, such as a full disk. They are turned into an exit code or an HTTP status in one place.
+// Errors caused by the machine rather than by a bug, such as a full disk. Each carries a code,
+// which the command line maps to an exit code, and a hint for the operator.
 
 export type OperationalCode =
   | 'lock-slots-differ'
@@ -24,7 +25,7 @@ export class OperationalError extends Error {
   /** The next step: a sentence or a command. */
   readonly hint: string;
 
-  /** `message`: what the agent tried, with which value, and what went wrong. */
+  /** `message` says what the agent tried to do, with which value, and what went wrong. */
   constructor(code: OperationalCode, message: string, hint: string, options?: ErrorOptions) {
     super(message, options);
     this.code = code;
@@ -32,8 +33,7 @@ export class OperationalError extends Error {
   }
 }
 
-/** Readable texts for system error codes. */
-const WORDS: Readonly<Record<string, string>> = {
+const ERRNO_DESCRIPTIONS: Readonly<Record<string, string>> = {
   EACCES: 'permission denied',
   EPERM: 'operation not permitted',
   EROFS: 'the file system is read-only',
@@ -58,13 +58,17 @@ const WORDS: Readonly<Record<string, string>> = {
   EAI_AGAIN: 'no name server answered',
 };
 
+/** How an agent's run ended. */
 export interface Finished {
   readonly code: number;
-  /** One sentence with the reason if the code is not 0. Empty after a clean stop. */
+  /** The reason for a nonzero exit code. Empty after a clean stop. */
   readonly message: string;
   /** The next step. Can be empty. */
   readonly hint: string;
-  /** R11: the agent has to start again in the same process, because it now belongs to another cluster. */
+  /**
+   * R11: the agent has to start again in the same process, because it now belongs to another
+   * cluster.
+   */
   readonly mustRestart?: true;
 }
 
@@ -75,10 +79,10 @@ export function errnoOf(thrown: unknown): string {
     : '';
 }
 
-/** Example: `permission denied (EACCES)`. Unknown codes keep the message of the system. */
+/** For example, `permission denied (EACCES)`. Unknown codes keep the system's own message. */
 export function describeErrno(thrown: unknown): string {
   const code = errnoOf(thrown);
-  const words = WORDS[code];
-  if (words !== undefined) return `${words} (${code})`;
+  const description = ERRNO_DESCRIPTIONS[code];
+  if (description !== undefined) return `${description} (${code})`;
   return thrown instanceof Error ? thrown.message : String(thrown);
 }

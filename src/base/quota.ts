@@ -1,23 +1,25 @@
-// Allows a number of packets per second for each destination.
+// A rate limiter that allows each destination a fixed number of packets per second.
 
 export class Quota {
-  /** In the current second. */
+  /** Packets sent to each destination in the current one-second window. */
   readonly #sent = new Map<string, number>();
-  readonly #aSecond: number;
-  #since = Number.NEGATIVE_INFINITY;
+  readonly #packetsPerSecond: number;
+  #windowStartMs = Number.NEGATIVE_INFINITY;
   withheldCount = 0;
 
-  constructor(aSecond: number) {
-    this.#aSecond = aSecond;
+  constructor(packetsPerSecond: number) {
+    this.#packetsPerSecond = packetsPerSecond;
   }
 
+  /** Counts a packet against the quota, and returns whether it may be sent. */
   allows(to: string, nowMs: number): boolean {
-    if (nowMs - this.#since >= 1000) {
-      this.#since = nowMs;
+    if (nowMs - this.#windowStartMs >= 1000) {
+      this.#windowStartMs = nowMs;
       this.#sent.clear();
     }
+
     const count = this.#sent.get(to) ?? 0;
-    if (count >= this.#aSecond) {
+    if (count >= this.#packetsPerSecond) {
       this.withheldCount += 1;
       return false;
     }

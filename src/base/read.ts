@@ -1,4 +1,4 @@
-// The result of reading a setting: the value, or the error with an example of the correct format.
+// The result of parsing user input: either the value, or what is wrong with it and how to fix it.
 
 export type Read<T> = { readonly kind: 'read'; readonly value: T } | Wrong;
 

@@ -1,6 +1,10 @@
-// How hints name a setting of the agent.
+// Formats an agent setting for use in a hint.
 
-/** The option, and the line in a settings file: agents of the Debian package have no command line. */
+/**
+ * Shows the settings file's syntax as well as the flag, because an agent installed from a package
+ * has no command line to edit.
+ */
 export function setting(name: string, value: string): string {
-  return `--${name} ${value} (in a settings file: ${name} = ${name === 'join' ? `["${value}"]` : `"${value}"`})`;
+  const tomlValue = name === 'join' ? `["${value}"]` : `"${value}"`;
+  return `--${name} ${value} (in a settings file: ${name} = ${tomlValue})`;
 }

@@ -1,3 +1,4 @@
+/** Quotes `text` if necessary, so that a shell reads it as a single word. */
 export function shellWord(text: string): string {
   return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
 }

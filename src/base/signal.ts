@@ -1,4 +1,4 @@
-/** Tells its listeners that something has changed, but not what. They read the state themselves. */
+/** Notifies listeners that something changed. They read the new state for themselves. */
 export class Signal {
   readonly #listeners = new Set<() => void>();
 

@@ -1,4 +1,4 @@
-// Durations as users write and read them, such as `500ms`, `10s`, `2m`, `1h` and `7d`, and timers.
+// Parses and formats times and durations, such as `500ms`, `10s`, `2m`, `1h` and `7d`.
 
 const UNIT_MS: Readonly<Record<string, number>> = {
   ms: 1,
@@ -8,14 +8,14 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** `unit`: for numbers without a unit. Returns null if the text is not a duration. */
+/** A bare number is taken to be in `unit`. Returns null if the text is not a duration. */
 export function readDurationMs(text: string, unit: 'ms' | 's' = 's'): number | null {
   const match = /^(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h|d)?$/.exec(text);
   if (match === null) return null;
   return Number(match[1]) * (UNIT_MS[match[2] ?? unit] ?? 0);
 }
 
-/** `180ms`, `4.2s`, `12m`, `3h`, `5d`. */
+/** An approximate duration in a single unit: `180ms`, `4.2s`, `12m`, `3h` or `5d`. */
 export function shortDuration(ms: number): string {
   if (ms < 1000) return `${Math.round(ms)}ms`;
   if (ms < 60_000) return `${(ms / 1000).toFixed(1)}s`;
@@ -24,7 +24,7 @@ export function shortDuration(ms: number): string {
   return `${Math.floor(ms / 86_400_000)}d`;
 }
 
-/** Calls back once after this time, never earlier. Returns a function that cancels it. */
+/** Calls back once after `ms`. Returns a function that cancels the timer. */
 export function after(ms: number, callback: () => void): () => void {
   const timeout = setTimeout(callback, ms);
   return () => clearTimeout(timeout);
@@ -32,13 +32,13 @@ export function after(ms: number, callback: () => void): () => void {
 
 const YEAR_10000_MS = 253_402_300_800_000;
 
-/** Never throws. Times without a valid date become the nearest valid one. */
+/** Never throws: a time outside the valid range is clamped to it. */
 export function rfc3339(wallClockMs: number): string {
   const ms = Number.isNaN(wallClockMs) ? 0 : Math.min(Math.max(wallClockMs, 0), YEAR_10000_MS - 1);
   return new Date(ms).toISOString();
 }
 
-/** Without rounding to one unit: `20s`, `1m 30s`, `1h`. */
+/** A duration rounded up to whole seconds: `20s`, `1m 30s` or `1h`. */
 export function exactDuration(ms: number): string {
   const seconds = Math.ceil(ms / 1000);
   const parts = {
@@ -53,7 +53,7 @@ export function exactDuration(ms: number): string {
   );
 }
 
-/** `14:03:20`, in the time zone of this host. */
+/** For example, `14:03:20`, in this host's time zone. */
 export function timeOfDay(time: number | string): string {
   return new Date(time).toTimeString().slice(0, 8);
 }

@@ -1,10 +1,10 @@
-// The message for a bug in quorate itself: a few lines with the source locations of the stack trace.
+// Reports a bug in quorate itself: the error message, and the top few frames of its stack trace.
 
 import { readFileSync } from 'node:fs';
 import { SourceMap } from 'node:module';
 import { escapeText } from './output.ts';
 
-const PLACES_MAX = 5;
+const FRAMES_MAX = 5;
 
 export function internalError(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
@@ -16,19 +16,25 @@ export function internalError(error: unknown): string {
   return `${lines.map(escapeText).join('\n')}\n`;
 }
 
-/** The executable is one bundled file. If its source map exists, these are locations in the original files. */
+/**
+ * The top stack frames. The executable is a single bundle, so we translate them back to the
+ * original files if its source map is available.
+ */
 export function placesOf(error: unknown): string[] {
   const stack = error instanceof Error ? (error.stack ?? '') : '';
   const maps = new Map<string, SourceMap | null>();
   const frames = stack.split('\n').filter((line) => /^ +at /.test(line) && !line.includes('node:'));
-  return frames.slice(0, PLACES_MAX).map((frame) =>
-    frame.replace(/(\/[^()]+):(\d+):(\d+)/, (place, file: string, line: string, column: string) => {
-      if (!maps.has(file)) maps.set(file, sourceMap(file));
-      const origin = maps.get(file)?.findOrigin(Number(line), Number(column));
-      return origin !== undefined && 'fileName' in origin
-        ? `${origin.fileName.replace(/^(\.\.\/)+/, '')}:${origin.lineNumber}`
-        : place;
-    }),
+  return frames.slice(0, FRAMES_MAX).map((frame) =>
+    frame.replace(
+      /(\/[^()]+):(\d+):(\d+)/,
+      (location, file: string, line: string, column: string) => {
+        if (!maps.has(file)) maps.set(file, sourceMap(file));
+        const origin = maps.get(file)?.findOrigin(Number(line), Number(column));
+        return origin !== undefined && 'fileName' in origin
+          ? `${origin.fileName.replace(/^(\.\.\/)+/, '')}:${origin.lineNumber}`
+          : location;
+      },
+    ),
   );
 }
 

@@ -1,4 +1,5 @@
-// Breaks texts and tables into lines that fit the terminal. Texts from the network are escaped.
+// Lays out text and tables to fit the terminal. Everything is escaped, since it may have come from
+// the network.
 
 import { type Cell, escapeText, hasColour, type Io, paint, widthOf } from './output.ts';
 
@@ -9,7 +10,10 @@ export function columnsOf({ out }: Io): number {
   return out.columns || COLUMNS_DEFAULT;
 }
 
-/** On a terminal: aligned, with a header. Otherwise: separated by tabs, without a header. An empty cell is `-`. */
+/**
+ * Aligned columns with a header on a terminal, and tab-separated values without one elsewhere.
+ * Empty cells are shown as `-`.
+ */
 export function table(io: Io, head: readonly string[], rows: readonly (readonly Cell[])[]): string {
   const filled = rows.map((row) => row.map((cell) => ({ ...cell, text: cell.text || '-' })));
   const lines = io.out.isTerminal
@@ -18,10 +22,10 @@ export function table(io: Io, head: readonly string[], rows: readonly (readonly 
   return lines.map((line) => `${line}\n`).join('');
 }
 
-/** The last column is not wrapped into less than this. */
-const WRAPPED_MIN = 20;
+/** The last column is never wrapped to a narrower width than this. */
+const WRAPPED_COLUMNS_MIN = 20;
 
-/** Words are never broken. All lines but the first are indented by the width of `label`. */
+/** Wraps at spaces. The first line starts with `label`, and the rest are indented to match. */
 export function wrapped(text: string, columns: number, label = ''): string[] {
   const lines: string[] = [];
   let line = '';
@@ -31,10 +35,15 @@ export function wrapped(text: string, columns: number, label = ''): string[] {
       line = word;
     } else line = line === '' ? word : `${line} ${word}`;
   }
-  return [...lines, line].map((one, i) => `${i === 0 ? label : ' '.repeat(widthOf(label))}${one}`);
+  return [...lines, line].map(
+    (part, i) => `${i === 0 ? label : ' '.repeat(widthOf(label))}${part}`,
+  );
 }
 
-/** Without empty columns. A row can be shorter than the header: then its last cell uses the remaining width. */
+/**
+ * Aligns rows under a header, and drops empty columns. If a row is shorter than the header, its
+ * last cell takes up the remaining width.
+ */
 export function aligned(
   head: readonly string[],
   rows: readonly (readonly Cell[])[],
@@ -51,24 +60,29 @@ export function aligned(
       ? 0
       : Math.max(...[title, ...texts].map(widthOf)) + 2;
   });
+
   const linesOf = (row: readonly Cell[]): string[] => {
-    let [line, indent] = ['', 0];
-    const rest: string[] = [];
+    let line = '';
+    let indent = 0;
+    const continuationLines: string[] = [];
     for (const [column, { text, colour = null }] of row.entries()) {
       const width = widths[column] ?? 0;
       const isLast = column === row.length - 1;
       if (width === 0 && !isLast) continue;
       const [first = '', ...more] = isLast
-        ? wrapped(text, Math.max(WRAPPED_MIN, columns - indent))
+        ? wrapped(text, Math.max(WRAPPED_COLUMNS_MIN, columns - indent))
         : [escapeText(text)];
       line +=
         paint(first, colour, isColoured) +
         (isLast ? '' : ' '.repeat(Math.max(0, width - widthOf(first))));
-      rest.push(...more.map((one) => ' '.repeat(indent) + paint(one, colour, isColoured)));
+      continuationLines.push(
+        ...more.map((part) => ' '.repeat(indent) + paint(part, colour, isColoured)),
+      );
       indent += width;
     }
-    return [line.trimEnd(), ...rest];
+    return [line.trimEnd(), ...continuationLines];
   };
+
   const titles = head.map(
     (text, column): Cell => ({ text: widths[column] === 0 ? '' : text, colour: 'dim' }),
   );

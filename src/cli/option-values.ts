@@ -1,4 +1,5 @@
-// Reads the values that users type after options, with the readers of the settings. Errors name the command and the option.
+// Parses option values with the same readers as the settings. Errors name the command and the
+// option.
 
 import { type Read, read, wrong } from '../base/read.ts';
 import { readDurationMs, shortDuration } from '../base/time.ts';
@@ -16,7 +17,7 @@ export function optionOf<Line extends CommandLine, T>(
   return typeof text === 'string' ? valid(line, readValue(text), `--${flag}: `) : null;
 }
 
-/** Returns null if the option is not set. `unit`: for numbers without a unit. */
+/** Returns null if the option is not set. A bare number is taken to be in `unit`. */
 export function durationOf<Line extends CommandLine>(
   line: Line,
   flag: keyof Line & string,
@@ -35,8 +36,8 @@ export function durationOf<Line extends CommandLine>(
   });
 }
 
-/** The value, or a Failure with exit code 64. */
-export function valid<T>(line: CommandLine, result: Read<T>, where = ''): T {
+/** Unwraps `result`, or throws a usage error. `prefix` says which option was wrong. */
+export function valid<T>(line: CommandLine, result: Read<T>, prefix = ''): T {
   if (result.kind === 'read') return result.value;
-  throw new Failure(EXIT.usage, `${line._[0]}: ${where}${result.reason}`, result.hint);
+  throw new Failure(EXIT.usage, `${line._[0]}: ${prefix}${result.reason}`, result.hint);
 }

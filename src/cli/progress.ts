@@ -1,11 +1,12 @@
-// Shows a progress line for operations that take longer than a second: what the command waits for, how long it has waited, and the timeout.
-// The line disappears when the operation ends. Without a terminal nothing is printed, because scripts read the output.
+// Shows a progress line during operations that take more than a second: what we're waiting for, how
+// long we've waited, and the timeout. The line is erased afterwards. It only appears on a terminal,
+// so that scripts never see it.
 
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { cut, escapeText, type Io } from './output.ts';
 
-const EVERY_MS = 1000;
+const REDRAW_INTERVAL_MS = 1000;
 const POLL_INTERVAL_MS = 200;
 const CLEAR_LINE = '\r\u001b[K';
 
@@ -16,21 +17,21 @@ export function printNotice({ err }: Io, sentence: string): void {
   err.write(`${isShown ? CLEAR_LINE : ''}${escapeText(sentence)}\n`);
 }
 
-/** `what` is called every second. */
+/** Runs `work` behind a progress line. `activity` supplies its text, and is called every second. */
 export async function waiting<T>(
   { err }: Io,
-  what: () => string,
-  mostMs: number,
+  activity: () => string,
+  timeoutMs: number,
   work: () => Promise<T>,
 ): Promise<T> {
   if (!err.isTerminal) return await work();
   const startedMs = performance.now();
   const timer = setInterval(() => {
     const seconds = Math.round((performance.now() - startedMs) / 1000);
-    const line = `${escapeText(what())} (${seconds} s, at most ${Math.ceil(mostMs / 1000)} s)`;
+    const line = `${escapeText(activity())} (${seconds} s, at most ${Math.ceil(timeoutMs / 1000)} s)`;
     err.write(`${CLEAR_LINE}${cut(line, (err.columns ?? 80) - 1)}`);
     isShown = true;
-  }, EVERY_MS);
+  }, REDRAW_INTERVAL_MS);
   try {
     return await work();
   } finally {
@@ -40,19 +41,22 @@ export async function waiting<T>(
   }
 }
 
-/** Polls `check` until it returns null. Any other result is shown as progress, and the last one is returned after a timeout. */
+/**
+ * Polls `check` until it returns null. Until then, it returns what is still missing, which we show
+ * as progress. Resolves with null on success, or with the last such text on a timeout.
+ */
 export function waitFor(
   io: Io,
-  mostMs: number,
-  check: (leftMs: number) => Promise<string | null>,
+  timeoutMs: number,
+  check: (remainingMs: number) => Promise<string | null>,
 ): Promise<string | null> {
-  const endsAtMs = performance.now() + mostMs;
+  const deadlineMs = performance.now() + timeoutMs;
   let missing: string | null = 'asking the agent';
-  const repeat = async (): Promise<string | null> => {
+  const poll = async (): Promise<string | null> => {
     for (; ; await sleep(POLL_INTERVAL_MS)) {
-      missing = await check(endsAtMs - performance.now());
-      if (missing === null || performance.now() + POLL_INTERVAL_MS >= endsAtMs) return missing;
+      missing = await check(deadlineMs - performance.now());
+      if (missing === null || performance.now() + POLL_INTERVAL_MS >= deadlineMs) return missing;
     }
   };
-  return waiting(io, () => missing?.split('\n')[0] ?? '', mostMs, repeat);
+  return waiting(io, () => missing?.split('\n')[0] ?? '', timeoutMs, poll);
 }

@@ -1,10 +1,11 @@
-// Notifies systemd that the agent is ready (Type=notify), and that the agent or the supervisor of services still works (WatchdogSec=). Node has
-// no Unix datagram sockets, so each message starts `systemd-notify`, which takes 10 to 20 ms.
+// Tells systemd that we're ready (Type=notify) and still making progress (WatchdogSec=). Both the
+// agent and the service supervisor use it. Node has no Unix datagram sockets, so each message
+// spawns `systemd-notify`, which takes 10 to 20 ms.
 
 import { execFile } from 'node:child_process';
 import { escapeText, type Io } from './output.ts';
 
-/** Messages per watchdog interval, so that up to three can fail. */
+/** We ping several times per watchdog interval, so that one lost ping isn't fatal. */
 const PINGS_PER_INTERVAL = 4;
 
 export class SystemdNotifier {
@@ -16,13 +17,16 @@ export class SystemdNotifier {
     this.#socket = env.NOTIFY_SOCKET;
     this.#watchdogMs = Number(env.WATCHDOG_USEC ?? 0) / 1000;
     this.#err = err;
-    // Processes that the agent starts must not send notifications for it.
+    // Our child processes must not send notifications on our behalf.
     for (const name of ['NOTIFY_SOCKET', 'WATCHDOG_USEC', 'WATCHDOG_PID']) delete env[name];
   }
 
   /**
-   * `progress` grows while the agent works. If it stops growing, no more notifications are sent, and systemd restarts the agent. A stop can
-   * take an hour, because commands have the time to end that they asked for. So the agent extends TimeoutStopSec= while it works.
+   * Reports readiness, and then pings the watchdog for as long as `progress` keeps growing. If it
+   * stalls, so do the pings, and systemd restarts the agent.
+   *
+   * Stopping can take up to an hour, because commands get the grace period that they asked for. So
+   * while the agent is stopping, each ping also extends TimeoutStopSec=.
    */
   started(progress: () => number, isStopping: () => boolean): void {
     if (this.#socket === undefined) return;
@@ -31,11 +35,12 @@ export class SystemdNotifier {
     let last = progress();
     const pingWatchdog = (): void => {
       const current = progress();
-      if (current !== last)
+      if (current !== last) {
         this.#notify(
           'WATCHDOG=1',
           ...(isStopping() ? [`EXTEND_TIMEOUT_USEC=${this.#watchdogMs * 1000}`] : []),
         );
+      }
       last = current;
     };
     setInterval(pingWatchdog, this.#watchdogMs / PINGS_PER_INTERVAL).unref();
@@ -45,8 +50,8 @@ export class SystemdNotifier {
     const env = { PATH: process.env.PATH, NOTIFY_SOCKET: this.#socket };
     execFile('systemd-notify', state, { env }, (error, _, reason) => {
       if (error === null) return;
-      this.#err.write(`quorate: systemd cannot be told ${state.join(' ')}: ${escapeText(reason.trim() || error.message)}
-  → see that systemd-notify works, or take Type=notify and WatchdogSec= out of the unit: else systemd ends this agent\n`);
+      this.#err.write(`quorate: cannot notify systemd of ${state.join(' ')}: ${escapeText(reason.trim() || error.message)}
+  → check that systemd-notify works, or remove Type=notify and WatchdogSec= from the unit; otherwise systemd will kill this agent\n`);
     });
   }
 }

@@ -40,18 +40,20 @@ export async function handler(line: Line): Promise<number> {
   const { io, remove } = line;
   const tags = valid(line, readTagAssignments(line.tags ?? []));
   const ttlMs = durationOf(line, 'ttl', 's', TAG_TTL_MS);
-  if (ttlMs !== null && tags.length === 0)
+  if (ttlMs !== null && tags.length === 0) {
     throw new Failure(
       EXIT.usage,
       'tag: --ttl needs a tag to set',
       'quorate tag worker=ready --ttl 10s',
     );
-  if (remove !== undefined && tags.length > 0)
+  }
+  if (remove !== undefined && tags.length > 0) {
     throw new Failure(
       EXIT.usage,
       'tag: --remove takes one name, and sets no tags',
       'use a separate command for each',
     );
+  }
 
   if (remove !== undefined) {
     await withAgent(
@@ -91,9 +93,9 @@ async function list(line: Line): Promise<void> {
     [tag.name, tag.value, tag.source, tag.state, conditionOf(tag)].map((text) => ({ text })),
   );
   if (line.json) io.out.write(jsonLine(answer));
-  else if (rows.length > 0)
+  else if (rows.length > 0) {
     io.out.write(table(io, ['NAME', 'VALUE', 'SOURCE', 'STATE', 'CONDITION'], rows));
-  else io.err.write('this host has no tags\n');
+  } else io.err.write('this host has no tags\n');
 }
 
 function conditionOf({ state, check, expiresInMs }: TagJson): string {

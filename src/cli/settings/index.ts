@@ -1,4 +1,4 @@
-// Turns command line, environment and settings file into the options of an agent.
+// Turns the command line, the environment and the settings file into an agent's options.
 
 import type { Argv } from 'yargs';
 import type { AgentOptions } from '../../settings/agent-options.ts';
@@ -10,7 +10,7 @@ import { type Environment, gatherSettings, type SettingArgs } from './gather-set
 
 export { environmentWarnings, type SettingArgs } from './gather-settings.ts';
 
-/** All settings as options of the command line. */
+/** Declares every setting as a command-line option. */
 export function withSettings(yargs: Argv) {
   for (const { name, kind, describe, choices, isHidden = false } of SETTING_OPTIONS) {
     const text = choices === undefined ? describe : `${describe}: ${choices.join(', ')}`;
@@ -24,7 +24,10 @@ export function withSettings(yargs: Argv) {
   return yargs.option('config', { type: 'string', describe: 'Settings file (TOML)' });
 }
 
-/** Throws a Failure or an OperationalError: exit code 64 for wrong flags, 78 for a wrong environment or settings file. */
+/**
+ * Throws a Failure or an OperationalError. The exit code is 64 for a bad flag, and 78 for a bad
+ * environment variable or settings file.
+ */
 export function readAgentOptions(args: SettingArgs, env: Environment): AgentOptions {
   const { settings, configFile } = gatherSettings(args, env);
   const sources = new Map(
@@ -32,10 +35,13 @@ export function readAgentOptions(args: SettingArgs, env: Environment): AgentOpti
   ) as Map<keyof typeof SETTINGS | 'dev', readonly Source[]>;
   const dev = settings.get('dev')?.filter(({ given }) => given === true) ?? [];
   sources.set('dev', dev);
+
   const join = settings.get('join')?.[0];
-  // An empty list, for example from a template, would let the agent wait forever.
-  if (Array.isArray(join?.given) && join.given.length === 0)
+  // An empty list, perhaps from a template, would leave the agent waiting forever.
+  if (Array.isArray(join?.given) && join.given.length === 0) {
     throw new Failure(EXIT.config, `${join.label}: has no host name`, 'for example: 10.0.0.1');
+  }
+
   const options = readOptions(dev.length > 0, sources, configFile);
   return options.stateDir === null && options.role !== 'gossip'
     ? { ...options, settings: withStateDir(options, env) }

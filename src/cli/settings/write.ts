@@ -1,14 +1,20 @@
-// Changes single settings of a settings file, and keeps everything else, such as comments. `quorate up` uses it.
+// Edits one setting in a settings file for `quorate up`, preserving comments and everything else.
 
-/** A text, or a list of texts over several lines. */
+/** Matches a boolean, a string, or a list of strings that may span several lines. */
 const VALUE = String.raw`(?:true|false|"[^"\n]*"|'[^'\n]*'|\[(?:\s|,|#.*|"[^"\n]*"|'[^'\n]*')*\])`;
 
-/** Replaces the line of this setting, or the commented example of it. Otherwise, the line is added at the top, because tables may follow. */
+/**
+ * Replaces the setting's line, or else its commented-out example. If there is neither, the line
+ * goes at the top, because at the bottom it could end up inside a table.
+ */
 export function withSetting(toml: string, name: string, value: string | readonly string[]): string {
-  const line = `${name} = ${Array.isArray(value) ? `[${value.map((one) => JSON.stringify(one)).join(', ')}]` : JSON.stringify(value)}`;
-  for (const start of ['', '#\\s*']) {
-    const known = new RegExp(`^${start}${name}[ \\t]*=[ \\t]*${VALUE}`, 'm');
-    if (known.test(toml)) return toml.replace(known, () => line);
+  const literal = Array.isArray(value)
+    ? `[${value.map((item) => JSON.stringify(item)).join(', ')}]`
+    : JSON.stringify(value);
+  const line = `${name} = ${literal}`;
+  for (const prefix of ['', '#\\s*']) {
+    const pattern = new RegExp(`^${prefix}${name}[ \\t]*=[ \\t]*${VALUE}`, 'm');
+    if (pattern.test(toml)) return toml.replace(pattern, () => line);
   }
   return `${line}\n${toml}`;
 }

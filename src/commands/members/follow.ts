@@ -61,10 +61,10 @@ export async function writeChanges(
 
 /** Returns a function that takes the current warnings, and prints those that are new. */
 export function warnOnce(io: Io): (warnings: readonly string[]) => void {
-  let known = new Set<string>();
+  let previous = new Set<string>();
   return (warnings) => {
-    for (const warning of warnings) if (!known.has(warning)) printWarning(io, warning);
-    known = new Set(warnings);
+    for (const warning of warnings) if (!previous.has(warning)) printWarning(io, warning);
+    previous = new Set(warnings);
   };
 }
 

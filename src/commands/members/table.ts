@@ -5,7 +5,7 @@ import { shortDuration } from '../../base/time.ts';
 import { aligned, columnsOf, table, wrapped } from '../../cli/layout.ts';
 import { type Cell, type Colour, hasColour, type Io, widthOf } from '../../cli/output.ts';
 
-const HEAD = ['NAME', 'STATE', 'PHI', 'LOAD', 'ADDRESS', 'ZONE', 'SERVICES', 'TAGS'];
+const HEADER = ['NAME', 'STATE', 'PHI', 'LOAD', 'ADDRESS', 'ZONE', 'SERVICES', 'TAGS'];
 /** With less room than this beside the other columns, a host's tags get a line of their own. */
 const TAGS_COLUMNS_MIN = 24;
 
@@ -18,7 +18,7 @@ const COLOURS: Readonly<Record<MemberJson['state'], Colour>> = {
   stopped: 'dim',
 };
 
-const WHY_NOT: Readonly<Record<MemberReasonJson, string>> = {
+const NO_SERVICES_LABELS: Readonly<Record<MemberReasonJson, string>> = {
   'gossip-only': 'no: gossip',
   'no-cluster': 'no: no cluster',
   'other-cluster': 'no: other cluster',
@@ -30,7 +30,7 @@ const WHY_NOT: Readonly<Record<MemberReasonJson, string>> = {
   unknown: 'unknown',
 };
 
-/** From here on, the failure detector probes a member. */
+/** At this level, the failure detector starts probing the member. */
 const PHI_DOUBTFUL = 3;
 /** Phi grows without limit while a host stays silent, and the digits say nothing more. */
 const PHI_SHOWN_MAX = 99;
@@ -62,7 +62,7 @@ function withTags(
 ): string[] {
   const layOut = (texts: readonly string[], hasColours: boolean): string[] => {
     const full = rows.map((row, i) => [...row, { text: texts[i] ?? '' }]);
-    return aligned(HEAD, full, columns, hasColours);
+    return aligned(HEADER, full, columns, hasColours);
   };
   const usedColumns = Math.max(...layOut([], false).map(widthOf)) + 2;
   const neededColumns = Math.min(TAGS_COLUMNS_MIN, Math.max(...tags.map(widthOf)));
@@ -105,7 +105,7 @@ function phiCell({ phi }: MemberJson): Cell {
 function servicesCell({ reason }: MemberJson): Cell {
   if (reason === null) return { text: 'yes' };
   const isExpected = reason === 'ended' || reason === 'gossip-only' || reason === 'witness';
-  return { text: WHY_NOT[reason], colour: isExpected ? 'dim' : 'yellow' };
+  return { text: NO_SERVICES_LABELS[reason], colour: isExpected ? 'dim' : 'yellow' };
 }
 
 /** Each tag as `NAME=VALUE`, or only its name if it has no value. */

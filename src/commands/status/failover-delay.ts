@@ -1,4 +1,5 @@
-// The failover delay of the cluster and what it costs, for `quorate status` and `quorate failover-delay`.
+// Explains the cluster's failover delay and what it costs, for `quorate status` and `quorate
+// failover-delay`.
 
 import type { StatusJson } from '../../api-types.ts';
 import { exactDuration, timeOfDay } from '../../base/time.ts';
@@ -12,13 +13,24 @@ export function failoverDelayText({ failoverDelay, lease, time }: StatusJson): s
     isKnown = true,
     failoverMs = lease.failMs,
   } = failoverDelay ?? {};
-  const leftMs = Math.max(0, Date.parse(until ?? time) - Date.parse(time));
-  const lasts =
-    leftMs === 0
-      ? 'until all hosts answer'
-      : `for another ${exactDuration(leftMs)} (until ${timeOfDay(until ?? time)})`;
-  const end = until === null ? '' : ` ${lasts}, then ${exactDuration(revertToMs)}`;
-  const why = isKnown ? '' : '. That time gets shorter when all hosts know the new failover delay';
-  const stops = `Without a majority, services stop after ${exactDuration(lease.fenceMs + ms)}.`;
-  return `Failover delay ${exactDuration(ms)}${end}. ${stops} If a host fails, they start elsewhere after ${exactDuration(failoverMs)}${why}.`;
+
+  let expiry = '';
+  if (until !== null) {
+    const remainingMs = Math.max(0, Date.parse(until) - Date.parse(time));
+    const duration =
+      remainingMs === 0
+        ? 'until all hosts answer'
+        : `for another ${exactDuration(remainingMs)} (until ${timeOfDay(until)})`;
+    expiry = ` ${duration}, then ${exactDuration(revertToMs)}`;
+  }
+
+  const sentences = [
+    `Failover delay ${exactDuration(ms)}${expiry}.`,
+    `Without a majority, services stop after ${exactDuration(lease.fenceMs + ms)}.`,
+    `If a host fails, they start elsewhere after ${exactDuration(failoverMs)}.`,
+  ];
+  if (!isKnown) {
+    sentences.push('That time gets shorter when all hosts know the new failover delay.');
+  }
+  return sentences.join(' ');
 }

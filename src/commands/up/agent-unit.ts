@@ -14,22 +14,19 @@ export async function systemctl(
     const { reason, hint } = await whyNotRunning();
     throw new Failure(
       EXIT.failure,
-      `up: the agent does not ${verb}: ${reason || String(error)}`,
+      `up: the agent failed to ${verb}: ${reason || String(error)}`,
       hint,
     );
   }
 }
 
-/** The last error in the log of the agent, with its hint. An older one can have another cause. */
+/**
+ * The last error in the agent's log, with its hint. We only look back a minute, because an older
+ * error may have had a different cause.
+ */
 export async function whyNotRunning(): Promise<{ readonly reason: string; readonly hint: string }> {
-  const { stdout } = await promisify(execFile)('journalctl', [
-    '--unit=quorate',
-    '--since=-1min',
-    '--output=cat',
-    '--no-pager',
-  ]).catch(() => ({
-    stdout: '',
-  }));
+  const args = ['--unit=quorate', '--since=-1min', '--output=cat', '--no-pager'];
+  const { stdout } = await promisify(execFile)('journalctl', args).catch(() => ({ stdout: '' }));
   const lines = stdout.split('\n');
   const last = lines.findLastIndex((text) => text.startsWith('quorate: '));
   const [, hint] = /^\s*\u2192 (.*)$/.exec(lines[last + 1] ?? '') ?? [];

@@ -10,40 +10,43 @@ import { withSetting } from '../../cli/settings/write.ts';
 import type { Key } from '../../network/encryption/index.ts';
 import type { Role } from '../../settings/agent-options.ts';
 import { systemctl } from './agent-unit.ts';
-import type { Known } from './existing-state.ts';
+import type { ExistingState } from './existing-state.ts';
 import { ownAddress } from './own-addresses.ts';
 
 export const SETTINGS_FILE = '/etc/quorate/quorate.toml';
 
-interface Wanted {
-  readonly known: Known;
-  /** Null: the one that this host has, or a new one. */
+interface HostPlan {
+  readonly existing: ExistingState;
+  /** Null to keep this host's key, or to generate one if it has none. */
   readonly key: Key | null;
   readonly seed: string | null;
-  /** Null: keep the role in the settings. */
+  /** Null to keep the role that is in the settings. */
   readonly role: Role | null;
 }
 
-export async function setUp({ known, key, seed, role }: Wanted): Promise<void> {
-  // The agent, which is another user, reads the settings.
+export async function configureHost({ existing, key, seed, role }: HostPlan): Promise<void> {
+  // The agent runs as another user, and has to be able to read the settings.
   process.umask(0o022);
-  const isNewKey = known.ring === null || (key !== null && known.ring.get(key.id) === undefined);
+  const isNewKey =
+    existing.ring === null || (key !== null && existing.ring.get(key.id) === undefined);
+
   if (!existsSync(SETTINGS_FILE)) writeSettings('');
   const before = readFileSync(SETTINGS_FILE, 'utf8');
   const { entries } = readConfigFile(SETTINGS_FILE);
   let settings = role === null ? before : withSetting(before, 'role', role);
-  // A member knows the others. A cluster of one host has no list.
-  if (
-    known.clusterId === null &&
-    (seed !== null || !['join', 'max-voters'].some((name) => entries.has(name)))
-  )
+  // A member already knows its peers, and a single-host cluster (`max-voters`) needs no seeds.
+  const isConfigured = entries.has('join') || entries.has('max-voters');
+  if (existing.clusterId === null && (seed !== null || !isConfigured)) {
     settings = withSetting(settings, 'join', [seed ?? (await ownAddress())]);
+  }
+
   if (isNewKey) {
     await systemctl('stop', 'quorate.service');
     for (const path of [ringPath(STATE_DIR), USUAL_KEY_FILE]) rmSync(path, { force: true });
     makeKeyFile(USUAL_KEY_FILE, key ?? undefined);
   }
   if (settings !== before) writeSettings(settings);
+
   await systemctl('enable', 'quorate.service');
   await systemctl(settings === before ? 'start' : 'restart', 'quorate.service');
 }

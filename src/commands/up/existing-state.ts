@@ -1,19 +1,19 @@
-// What this host already has before `quorate up` changes anything: perhaps a key, perhaps a cluster.
+// What this host already has before `quorate up` changes anything: perhaps a key, perhaps a
+// cluster.
 
 import { loadState, readRing, ringPath, STATE_DIR, USUAL_KEY_FILE } from '../../agent/index.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 import { type Key, keyIdText, type Ring } from '../../network/encryption/index.ts';
 
-/** What this host already has. */
-export interface Known {
+export interface ExistingState {
   readonly ring: Ring | null;
-  /** Null: it has only waited for others, so it can join any cluster. */
+  /** Null if this host has only ever waited for others, and so is free to join any cluster. */
   readonly clusterId: string | null;
 }
 
-export const LEAVE_FIRST = `if it should leave that cluster: quorate leave && systemctl stop quorate && rm -r ${STATE_DIR} ${USUAL_KEY_FILE}. Then repeat this command`;
+export const LEAVE_FIRST_HINT = `if it should leave that cluster: quorate leave && systemctl stop quorate && rm -r ${STATE_DIR} ${USUAL_KEY_FILE}. Then repeat this command`;
 
-export function readKnown(): Known {
+export function readExistingState(): ExistingState {
   const loaded = loadState(STATE_DIR);
   const isMember = loaded.kind === 'state' && (loaded.state.clusterState?.sessions.length ?? 0) > 0;
   return {
@@ -22,11 +22,12 @@ export function readKnown(): Known {
   };
 }
 
-export function refuseOtherCluster({ ring, clusterId }: Known, key: Key | null): void {
+/** Joining with a different key would cut this host off from the cluster that it belongs to. */
+export function refuseOtherCluster({ ring, clusterId }: ExistingState, key: Key | null): void {
   if (key === null || clusterId === null || ring === null || ring.get(key.id) !== undefined) return;
   throw new Failure(
     EXIT.failure,
     `up: this host is already in a cluster, which has the key ${keyIdText(ring.first.id)}, and not ${keyIdText(key.id)}`,
-    LEAVE_FIRST,
+    LEAVE_FIRST_HINT,
   );
 }

@@ -5,32 +5,43 @@ import { EXIT, Failure } from '../../cli/failure.ts';
 import { escapeText, type Io } from '../../cli/output.ts';
 import { Key } from '../../network/encryption/index.ts';
 
-export const COPY_LINE =
-  'type `quorate up` on a host of the cluster. It prints the whole line for this one';
+export const COPY_COMMAND_HINT =
+  'run `quorate up` on a host in the cluster. It prints the full command for this one';
 
-/** The key is no argument, because all users of the host can read those. `hasKey`: an empty line keeps the key of this host. */
+/**
+ * The key is read from stdin, because any user on the host can see a process's arguments. If the
+ * host already has a key, an empty line keeps it, and we return null.
+ */
 export async function promptForKey(io: Io, seed: string, hasKey: boolean): Promise<Key | null> {
   const hint = hasKey
-    ? 'Enter: the one that this host has'
+    ? 'press Enter to keep the current one'
     : `\`quorate up\` on ${escapeText(seed)} prints it`;
-  io.err.write(`The key of the cluster (${hint}): `);
+  io.err.write(`Cluster key (${hint}): `);
   const typed = (await io.readLine())?.trim() ?? '';
   if (!io.err.isTerminal) io.err.write('\n');
-  if (typed !== '') return keyOf(typed);
+  if (typed !== '') return parseKey(typed);
   if (hasKey) return null;
-  throw new Failure(EXIT.usage, 'up: the key is missing', COPY_LINE);
+  throw new Failure(EXIT.usage, 'up: the key is missing', COPY_COMMAND_HINT);
 }
 
-function keyOf(text: string): Key {
+function parseKey(text: string): Key {
   const key = Key.parse(text.trim());
-  // Do not quote the text: it may contain most of a key.
-  if (key === null)
-    throw new Failure(EXIT.usage, 'up: this is not a key, which has 44 characters', COPY_LINE);
+  // Don't echo the input: it may be most of a key.
+  if (key === null) {
+    throw new Failure(
+      EXIT.usage,
+      'up: this is not a key: a key has 44 characters',
+      COPY_COMMAND_HINT,
+    );
+  }
   return key;
 }
 
-/** The key is read again, because the cluster may have changed it. */
-export function lineFor(host: string): string {
+/**
+ * The command that joins another host to ours. We reread the key, since the cluster may have
+ * rotated it.
+ */
+export function joinCommand(host: string): string {
   const key = (readRing(ringPath(STATE_DIR)) ?? readRing(USUAL_KEY_FILE))?.first.key.reveal() ?? '';
   return `quorate up ${host} <<<${key}`;
 }

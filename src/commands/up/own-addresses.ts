@@ -4,13 +4,13 @@ import { OperationalError } from '../../base/errors.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 import { isLinkLocalHost, isLoopbackHost, parseEndpoint } from '../../settings/endpoint.ts';
 
+/** The address that the agent would advertise by default. */
 export async function ownAddress(): Promise<string> {
   const bound = { host: null, port: PORTS.agent };
   try {
-    return shortSeed(
-      (await chooseAdvertised({ advertise: null, bound, seeds: [], resolver: new HostResolver() }))
-        .address,
-    );
+    const resolver = new HostResolver();
+    const { address } = await chooseAdvertised({ advertise: null, bound, seeds: [], resolver });
+    return shortSeed(address);
   } catch (error) {
     if (!(error instanceof OperationalError)) throw error;
     throw new Failure(
@@ -21,11 +21,12 @@ export async function ownAddress(): Promise<string> {
   }
 }
 
-export function isOwn(seed: string): boolean {
+export function isOwnAddress(seed: string): boolean {
   const endpoint = parseEndpoint(seed);
   return endpoint.kind === 'address' && listInterfaces().some(({ host }) => host === endpoint.host);
 }
 
+/** The addresses besides `own` that other hosts might be able to reach. */
 export function otherAddresses(own: string): string[] {
   const hosts = listInterfaces().map(({ host }) => host);
   return [...new Set(hosts)].filter(
