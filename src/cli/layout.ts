@@ -1,7 +1,7 @@
 // Lays out text and tables to fit the terminal. Everything is escaped, since it may have come from
 // the network.
 
-import { type Cell, escapeText, hasColour, type Io, paint, widthOf } from './output.ts';
+import { type Cell, escapeText, hasColor, type Io, paint, widthOf } from './output.ts';
 
 const COLUMNS_DEFAULT = 80;
 
@@ -17,7 +17,7 @@ export function columnsOf({ out }: Io): number {
 export function table(io: Io, head: readonly string[], rows: readonly (readonly Cell[])[]): string {
   const filled = rows.map((row) => row.map((cell) => ({ ...cell, text: cell.text || '-' })));
   const lines = io.out.isTerminal
-    ? aligned(head, filled, Number.POSITIVE_INFINITY, hasColour(io))
+    ? aligned(head, filled, Number.POSITIVE_INFINITY, hasColor(io))
     : filled.map((row) => row.map(({ text }) => escapeText(text)).join('\t'));
   return lines.map((line) => `${line}\n`).join('');
 }
@@ -48,7 +48,7 @@ export function aligned(
   head: readonly string[],
   rows: readonly (readonly Cell[])[],
   columns: number,
-  isColoured: boolean,
+  isColored: boolean,
 ): string[] {
   const widths = head.map((title, column) => {
     const texts = rows.flatMap((row) =>
@@ -65,7 +65,7 @@ export function aligned(
     let line = '';
     let indent = 0;
     const continuationLines: string[] = [];
-    for (const [column, { text, colour = null }] of row.entries()) {
+    for (const [column, { text, color = null }] of row.entries()) {
       const width = widths[column] ?? 0;
       const isLast = column === row.length - 1;
       if (width === 0 && !isLast) continue;
@@ -73,10 +73,10 @@ export function aligned(
         ? wrapped(text, Math.max(WRAPPED_COLUMNS_MIN, columns - indent))
         : [escapeText(text)];
       line +=
-        paint(first, colour, isColoured) +
+        paint(first, color, isColored) +
         (isLast ? '' : ' '.repeat(Math.max(0, width - widthOf(first))));
       continuationLines.push(
-        ...more.map((part) => ' '.repeat(indent) + paint(part, colour, isColoured)),
+        ...more.map((part) => ' '.repeat(indent) + paint(part, color, isColored)),
       );
       indent += width;
     }
@@ -84,7 +84,7 @@ export function aligned(
   };
 
   const titles = head.map(
-    (text, column): Cell => ({ text: widths[column] === 0 ? '' : text, colour: 'dim' }),
+    (text, column): Cell => ({ text: widths[column] === 0 ? '' : text, color: 'dim' }),
   );
   return [titles, ...rows].flatMap(linesOf);
 }

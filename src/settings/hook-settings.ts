@@ -68,7 +68,7 @@ function readKeys<K extends string>(
   keys: readonly K[],
 ): Read<Readonly<Partial<Record<K, unknown>>>> {
   for (const key of table.keys()) {
-    if (keys.some((known) => known === key)) continue;
+    if (keys.some((validKey) => validKey === key)) continue;
     const suggestion = nearest(String(key), keys);
     return wrong(
       `has no key '${key}'`,

@@ -3,13 +3,13 @@
 import type { MemberJson, MemberReasonJson, MembersJson } from '../../api-types.ts';
 import { shortDuration } from '../../base/time.ts';
 import { aligned, columnsOf, table, wrapped } from '../../cli/layout.ts';
-import { type Cell, type Colour, hasColour, type Io, widthOf } from '../../cli/output.ts';
+import { type Cell, type Color, hasColor, type Io, widthOf } from '../../cli/output.ts';
 
 const HEADER = ['NAME', 'STATE', 'PHI', 'LOAD', 'ADDRESS', 'ZONE', 'SERVICES', 'TAGS'];
 /** With less room than this beside the other columns, a host's tags get a line of their own. */
 const TAGS_COLUMNS_MIN = 24;
 
-const COLOURS: Readonly<Record<MemberJson['state'], Colour>> = {
+const COLORS: Readonly<Record<MemberJson['state'], Color>> = {
   alive: 'green',
   suspect: 'yellow',
   fenced: 'yellow',
@@ -50,7 +50,7 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
     hasServices && !isGossipOnly ? servicesCell(member) : { text: '' },
   ]);
   const tags = members.map((member) => tagWords(member).join(' '));
-  const lines = withTags(rows, tags, columnsOf(io), hasColour(io));
+  const lines = withTags(rows, tags, columnsOf(io), hasColor(io));
   return lines.map((line) => `${line}\n`).join('');
 }
 
@@ -58,16 +58,16 @@ function withTags(
   rows: readonly Cell[][],
   tags: readonly string[],
   columns: number,
-  isColoured: boolean,
+  isColored: boolean,
 ): string[] {
-  const layOut = (texts: readonly string[], hasColours: boolean): string[] => {
+  const layOut = (texts: readonly string[], hasColors: boolean): string[] => {
     const full = rows.map((row, i) => [...row, { text: texts[i] ?? '' }]);
-    return aligned(HEADER, full, columns, hasColours);
+    return aligned(HEADER, full, columns, hasColors);
   };
   const usedColumns = Math.max(...layOut([], false).map(widthOf)) + 2;
   const neededColumns = Math.min(TAGS_COLUMNS_MIN, Math.max(...tags.map(widthOf)));
-  if (usedColumns + neededColumns <= columns) return layOut(tags, isColoured);
-  const [head = '', ...lines] = layOut([], isColoured);
+  if (usedColumns + neededColumns <= columns) return layOut(tags, isColored);
+  const [head = '', ...lines] = layOut([], isColored);
   return [
     head,
     ...lines.flatMap((line, i) => (tags[i] ? [line, ...wrapped(tags[i], columns, '  ')] : [line])),
@@ -93,19 +93,19 @@ function scriptRow(member: MemberJson): Cell[] {
 }
 
 function stateCell({ state, reachable, ageMs }: MemberJson): Cell {
-  return { text: reachable ? state : `${state} ${shortDuration(ageMs)}`, colour: COLOURS[state] };
+  return { text: reachable ? state : `${state} ${shortDuration(ageMs)}`, color: COLORS[state] };
 }
 
 function phiCell({ phi }: MemberJson): Cell {
   if (phi === null) return { text: '-' };
   const text = phi > PHI_SHOWN_MAX ? `>${PHI_SHOWN_MAX}` : phi.toFixed(1);
-  return phi < PHI_DOUBTFUL ? { text } : { text, colour: 'yellow' };
+  return phi < PHI_DOUBTFUL ? { text } : { text, color: 'yellow' };
 }
 
 function servicesCell({ reason }: MemberJson): Cell {
   if (reason === null) return { text: 'yes' };
   const isExpected = reason === 'ended' || reason === 'gossip-only' || reason === 'witness';
-  return { text: NO_SERVICES_LABELS[reason], colour: isExpected ? 'dim' : 'yellow' };
+  return { text: NO_SERVICES_LABELS[reason], color: isExpected ? 'dim' : 'yellow' };
 }
 
 /** Each tag as `NAME=VALUE`, or only its name if it has no value. */
