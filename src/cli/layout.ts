@@ -33,7 +33,9 @@ export function wrapped(text: string, columns: number, label = ''): string[] {
     if (line !== '' && widthOf(`${label}${line} ${word}`) > columns) {
       lines.push(line);
       line = word;
-    } else line = line === '' ? word : `${line} ${word}`;
+    } else {
+      line = line === '' ? word : `${line} ${word}`;
+    }
   }
   return [...lines, line].map(
     (part, i) => `${i === 0 ? label : ' '.repeat(widthOf(label))}${part}`,

@@ -160,7 +160,9 @@ function splitWords(text: string): Read<readonly string[]> {
     } else if (quote === '' && /\s/.test(char)) {
       if (word !== null) words.push(word);
       word = null;
-    } else word = (word ?? '') + char;
+    } else {
+      word = (word ?? '') + char;
+    }
   }
   if (quote !== '') {
     return wrong(`a quote is not closed in: ${text}`, 'close it, or put a backslash before it');

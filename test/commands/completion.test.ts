@@ -1,4 +1,4 @@
-// Completion by yargs: the script for a shell, and the words that it gets at each TAB.
+// Shell completion: the script that yargs generates, and the words that we offer on each Tab.
 
 import { expect, test, vi } from 'vitest';
 import { fakeApi, memberJson, membersJson, routes, run } from '../support/cli.ts';

@@ -13,7 +13,7 @@ export { environmentWarnings, type SettingArgs } from './gather-settings.ts';
 /** Declares every setting as a command-line option. */
 export function withSettings(yargs: Argv) {
   for (const { name, kind, describe, choices, isHidden = false } of SETTING_OPTIONS) {
-    const text = choices === undefined ? describe : `${describe}: ${choices.join(', ')}`;
+    const text = choices === undefined ? describe : `${describe}. One of: ${choices.join(', ')}`;
     yargs.option(
       name,
       kind === 'flag'
