@@ -1,7 +1,8 @@
 #!/bin/sh
-# Installs quorate from its signed repository, or upgrades it: curl -fsSL URL/install.sh | sudo sh
-# `npm run release` writes the address and the public key into the copy beside the packages. All commands are in functions, so that a download
-# that was interrupted does nothing.
+# Installs or upgrades quorate from its signed repository: curl -fsSL URL/install.sh | sudo sh
+#
+# `npm run release` fills in the URL and the public key. Everything happens inside functions, so a
+# truncated download does nothing.
 set -eu
 # Other users must be able to read the key, whatever root's umask is.
 umask 022
@@ -27,7 +28,7 @@ install_with_apt() {
   print_key >/etc/apt/keyrings/quorate.asc
   echo "deb [signed-by=/etc/apt/keyrings/quorate.asc] $url ./" >/etc/apt/sources.list.d/quorate.list
   if ! apt-get update; then
-    # A broken repository would make all other updates fail, too.
+    # Left in place, a broken repository would make every later update fail too.
     rm /etc/apt/sources.list.d/quorate.list
     fail 'apt cannot update its package lists, for the reason above'
   fi
@@ -49,7 +50,7 @@ END
     rm /etc/yum.repos.d/quorate.repo
     fail 'dnf cannot install it, for the reason above'
   fi
-  # Otherwise, dnf could install nothing while the web server is off.
+  # Without this, dnf would refuse to install anything at all while our web server is down.
   echo skip_if_unavailable=1 >>/etc/yum.repos.d/quorate.repo
 }
 

@@ -1,6 +1,8 @@
-// `node scripts/publish.mjs` publishes the folder release/, which `npm run release` has written for the last commit. The workflow `release` calls
-// it for each tag. `--dry-run` only prints the commands. Log in first with `docker login`, `npm login` and `gh auth login`.
-// After an error, run it again: what is already published stays as it is.
+// `node scripts/publish.mjs` publishes release/, which `npm run release` must have built from the
+// latest commit. The `release` workflow runs it for every tag. To run it by hand, log in first with
+// `docker login`, `npm login` and `gh auth login`. `--dry-run` only prints the commands.
+//
+// If it fails halfway, it is safe to run again.
 
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
@@ -30,11 +32,12 @@ const commands = [
     `git archive HEAD | docker build --platform linux/${platform} --tag ${image}:${version}-${platform} -`,
     `docker push ${image}:${version}-${platform}`,
   ]),
-  // One name for all platforms.
-  `docker buildx imagetools create --tag ${image}:${version} --tag ${image}:latest ${platforms.map((one) => `${image}:${version}-${one}`).join(' ')}`,
+  // Combine them into one multi-platform image.
+  `docker buildx imagetools create --tag ${image}:${version} --tag ${image}:latest ${platforms.map((platform) => `${image}:${version}-${platform}`).join(' ')}`,
   `npm view quorate@${version} version 2>/dev/null | grep . || npm publish ./release/quorate-${version}.tgz --access public`,
   `gh release view ${tag} || gh release create ${tag} --title 'quorate ${version}' --notes-file release/notes.md ${assets()}`,
-  // GitHub Pages is the repository for apt and dnf. The branch has only one commit, because old packages would make each clone larger.
+  // GitHub Pages serves the apt and dnf repositories. We keep the branch at a single commit,
+  // because old packages would bloat every clone.
   'touch release/.nojekyll',
   'GIT_INDEX_FILE="$PWD/.cache/pages" git --work-tree=release add --all --force .',
   `git -c user.name=quorate -c user.email= commit-tree -m 'quorate ${version}' "$(GIT_INDEX_FILE="$PWD/.cache/pages" git write-tree)" >.cache/pages-commit`,
@@ -49,12 +52,12 @@ for (const command of commands) {
     stdio: ['ignore', 'inherit', 'inherit'],
   });
   if (status !== 0) {
-    console.error(`publish: this command ended with ${status}`);
+    console.error(`publish: that command exited with ${status}`);
     process.exit(1);
   }
 }
 
-/** The files in SHA256SUMS, and their signature. */
+/** The files listed in SHA256SUMS, the list itself, and its signature. */
 function assets() {
   return 'release/SHA256SUMS* $(sed "s/.*  /release\\//" release/SHA256SUMS)';
 }

@@ -1,4 +1,5 @@
-// `node scripts/run.mjs NAME …` runs test/NAME/main.ts. Node 20 cannot run TypeScript, so this script bundles it first.
+// `node scripts/run.mjs NAME …` runs test/NAME/main.ts. Node 20 can't run TypeScript, so we bundle
+// it first.
 
 import { renameSync } from 'node:fs';
 import { join } from 'node:path';
@@ -8,12 +9,13 @@ import { root, setUp } from './setup.mjs';
 const [name] = process.argv.splice(2, 1);
 setUp();
 const { buildSync } = await import('esbuild');
-// In a folder as deep as the source. Written to another name and renamed, because another run may be starting a worker thread from it.
+// The bundle sits as deep in the tree as its source, so relative paths still work. We replace it
+// atomically, because another run may be starting a worker thread from it.
 const program = join(root, '.cache', name, 'main.mjs');
-const fresh = `${program}.${process.pid}`;
+const temporary = `${program}.${process.pid}`;
 buildSync({
   entryPoints: [join(root, 'test', name, 'main.ts')],
-  outfile: fresh,
+  outfile: temporary,
   bundle: true,
   platform: 'node',
   format: 'esm',
@@ -21,6 +23,6 @@ buildSync({
   packages: 'external',
   sourcemap: 'inline',
 });
-renameSync(fresh, program);
+renameSync(temporary, program);
 process.setSourceMapsEnabled(true);
 await import(pathToFileURL(program).href);

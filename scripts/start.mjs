@@ -1,5 +1,7 @@
-// `npm start` runs a cluster of three agents on this computer, also in a new clone: see playground/.
-// `npm start -- agent --join …` runs a command of quorate in this process, so that it gets all signals, and sets the exit code.
+// `npm start` runs a three-agent cluster on this computer, even in a fresh clone: see playground/.
+//
+// With arguments, as in `npm start -- agent --join …`, it runs that quorate command instead. The
+// command runs in this very process, so it receives every signal and sets the exit code.
 
 import { pathToFileURL } from 'node:url';
 import { executable, setUp } from './setup.mjs';

@@ -11,5 +11,5 @@ jobs:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: 24
-      # As root, the tests create several hosts in network namespaces.
+      # The tests need root to simulate several hosts in network namespaces.
       - run: sudo env "PATH=$PATH" .ci/run

@@ -1,4 +1,5 @@
-// A host of `npm start`: a real agent on loopback, and `quorate run --lock web`, which runs web.mjs while this host holds the lock.
+// One host in the playground: a real agent on loopback, plus `quorate run --lock web`, which runs
+// web.mjs whenever this host holds the lock.
 
 import { spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
@@ -12,7 +13,9 @@ import { executable } from '../setup.mjs';
 const WEB = fileURLToPath(new URL('web.mjs', import.meta.url));
 const RESTART_AFTER_MS = 1000;
 
-/** Emits `started` and `stopped` for the service, `log` for each line of the log of the agent, as an object. */
+/**
+ * Emits `started` and `stopped` for the service, and `log` for each parsed line of the agent's log.
+ */
 export class Host extends EventEmitter {
   socket = '';
   isCutOff = false;
@@ -21,13 +24,13 @@ export class Host extends EventEmitter {
   #run = null;
   #webPid = null;
 
-  /** `hasUsualSocket`: commands in other terminals find this agent without --socket. */
-  constructor(name, { directory, tag, address, seed, webPort, hasUsualSocket }) {
+  /** With `hasDefaultSocket`, commands in other terminals find this agent without --socket. */
+  constructor(name, { directory, tag, address, seed, webPort, hasDefaultSocket }) {
     super();
     this.name = name;
-    const socket = hasUsualSocket ? [] : ['--socket', join(directory, `${name}.sock`)];
+    const socket = hasDefaultSocket ? [] : ['--socket', join(directory, `${name}.sock`)];
     const seeds = address === seed ? [] : ['--join', seed];
-    const own = [
+    const identity = [
       '--name',
       name,
       '--bind',
@@ -37,7 +40,7 @@ export class Host extends EventEmitter {
       '--state-dir',
       join(directory, name),
     ];
-    this.#options = { webPort, flags: [...own, ...socket, ...seeds] };
+    this.#options = { webPort, flags: [...identity, ...socket, ...seeds] };
   }
 
   get isOn() {
@@ -48,7 +51,7 @@ export class Host extends EventEmitter {
     return this.#webPid !== null;
   }
 
-  /** Resolves when the agent answers. */
+  /** Resolves once the agent is listening. */
   async startAgent() {
     const agent = start(['agent', '--dev', '--log-level', 'info', ...this.#options.flags]);
     this.#agent = agent;
@@ -57,12 +60,12 @@ export class Host extends EventEmitter {
     this.socket = await new Promise((resolve, reject) => {
       onLines(agent.stderr, (line) => {
         messages.push(line);
-        // The greeting of --dev names the socket.
+        // The banner that --dev prints names the socket.
         const [, path] = /^ {2}socket +(.*)$/.exec(line) ?? [];
         if (path !== undefined) resolve(path);
       });
       agent.on('error', reject).on('close', () => {
-        reject(new Error(`the agent of ${this.name} has ended:\n${messages.join('\n')}`));
+        reject(new Error(`the agent on ${this.name} exited:\n${messages.join('\n')}`));
         if (this.#agent === agent) this.powerOff();
       });
     });
@@ -85,43 +88,52 @@ export class Host extends EventEmitter {
     onLines(run.stdout, (line) => {
       if (this.#run !== run) return;
       const [event, pid] = line.split(' ');
-      if (event !== 'started') return this.#webHasEnded();
+      if (event !== 'started') return this.#onWebStopped();
       this.#webPid = Number(pid);
       this.emit('started');
     });
-    // Like systemd, restart it after the service has ended by itself.
+    // If the service exits by itself, restart it, as systemd would.
     run.on('close', () => {
       if (this.#run !== run) return;
-      this.#webHasEnded();
+      this.#onWebStopped();
       setTimeout(() => this.#run === run && this.requestWeb(), RESTART_AFTER_MS);
     });
   }
 
-  /** The agent drops all packets from and to these hosts, and no others. */
+  /** Makes the agent drop all packets to and from exactly these hosts. */
   async cutOffFrom(names) {
-    const asked = request({ socketPath: this.socket, method: 'POST', path: '/v1/dev/partition' });
+    const outgoing = request({
+      socketPath: this.socket,
+      method: 'POST',
+      path: '/v1/dev/partition',
+    });
     const [response] = await once(
-      asked.setHeader('Content-Type', 'application/json').end(JSON.stringify({ drop: names })),
+      outgoing.setHeader('Content-Type', 'application/json').end(JSON.stringify({ drop: names })),
       'response',
     );
     response.resume();
     if (response.statusCode !== 200)
-      throw new Error(`the agent of ${this.name} answered ${response.statusCode}: try it again`);
+      throw new Error(`the agent on ${this.name} answered ${response.statusCode}: try again`);
     this.isCutOff = names.length > 0;
   }
 
-  /** Ends the agent and the service without a last packet. Resolves when all processes have ended. */
+  /** Kills the agent without a goodbye, and stops the service. Resolves once both have exited. */
   async powerOff() {
     if (this.#agent === null) return;
-    const [agent, run] = [this.#agent, this.#run];
-    [this.#agent, this.#run, this.isCutOff] = [null, null, false];
+    const agent = this.#agent;
+    const run = this.#run;
+    this.#agent = null;
+    this.#run = null;
+    this.isCutOff = false;
+
     const ended = [agent, run]
       .filter((child) => child?.exitCode === null && child.signalCode === null)
       .map((child) => once(child, 'exit'));
     agent.kill('SIGKILL');
     // `run` cleans up after its command.
     run?.kill('SIGTERM');
-    this.#webHasEnded();
+    this.#onWebStopped();
+
     const stem = this.socket.replace(/\.sock$/, '');
     if (stem !== '')
       for (const path of [this.socket, `${stem}-ro.sock`, `${stem}-locks`])
@@ -129,20 +141,22 @@ export class Host extends EventEmitter {
     await Promise.all(ended);
   }
 
-  /** Runs a command of quorate on this host, and returns its exit code. */
-  async type(words, stdio = ['ignore', 'inherit', 'inherit']) {
-    const [code] = await once(start([...words, '--socket', this.socket], stdio), 'exit');
+  /** Runs a quorate command on this host, and returns its exit code. */
+  async runCommand(args, stdio = ['ignore', 'inherit', 'inherit']) {
+    const [code] = await once(start([...args, '--socket', this.socket], stdio), 'exit');
     return code;
   }
 
-  #webHasEnded() {
+  #onWebStopped() {
     if (this.#webPid === null) return;
     this.#webPid = null;
     this.emit('stopped');
   }
 }
 
-/** The process does not get the Ctrl-C of the terminal, and ends with this one, also if this one is killed. */
+/**
+ * Starts quorate out of reach of the terminal's Ctrl-C. It exits when we do, even if we're killed.
+ */
 function start(args, stdio = ['ignore', 'pipe', 'pipe']) {
   return spawn('setpriv', ['--pdeathsig', 'TERM', process.execPath, executable, ...args], {
     stdio,

@@ -1,5 +1,8 @@
-// `npm start`: three real agents on this computer, a web server that runs on exactly one of them, and a prompt to break them.
-// It needs no root, and only uses loopback. Without a terminal, it cuts off one host by itself, and then runs until it gets a signal.
+// The playground behind `npm start`: three real agents on this computer, a web server that runs on
+// exactly one of them, and a prompt for breaking things.
+//
+// It stays on loopback and doesn't need root. With no input to read, it cuts off one host as a
+// demonstration, then keeps running until it gets a signal.
 
 import { EventEmitter, once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
@@ -10,46 +13,46 @@ import { clearLine, createInterface, cursorTo } from 'node:readline';
 import { Host } from './host.mjs';
 
 const NAMES = ['host-1', 'host-2', 'host-3'];
-const HELP = `  cut HOST        pull its network cable      heal         plug all cables in
+const HELP = `  cut HOST        pull its network cable      heal         plug all cables back in
   kill HOST       switch it off               boot HOST    switch it on
-  members [HOST]  the list that it sees       move HOST    move web there
-  status [HOST]   the cluster that it sees    quit         or Ctrl-C`;
+  members [HOST]  show its member list        move HOST    move web there
+  status [HOST]   show its cluster status     quit         or Ctrl-C`;
 
 const COMMANDS = {
   async cut(name) {
     const host = hostThatIsOn(name);
     await host.cutOffFrom(NAMES.filter((other) => other !== name));
-    begin(`${name} is cut off from the others`);
+    startTimeline(`${name} is cut off from the others`);
   },
   async heal() {
     for (const host of hosts) if (host.isCutOff) await host.cutOffFrom([]);
-    begin('the network works again');
+    startTimeline('the network is back');
   },
   async kill(name) {
     const host = hostThatIsOn(name);
-    begin(`${name} loses power`);
+    startTimeline(`${name} loses power`);
     await host.powerOff();
   },
   async boot(name) {
     const host = hostNamed(name);
     if (host.isOn) throw new Error(`${name} is already on`);
-    begin(`${name} boots`);
+    startTimeline(`${name} boots`);
     await host.startAgent();
     host.requestWeb();
   },
   async move(name) {
     hostThatIsOn(name);
-    begin(`quorate move web ${name}`);
-    await observer().type(['move', 'web', name]);
+    startTimeline(`quorate move web ${name}`);
+    await observer().runCommand(['move', 'web', name]);
   },
-  members: (name) => observer(name).type(['members']),
-  status: (name) => observer(name).type(['status']),
-  help: () => say(HELP),
+  members: (name) => observer(name).runCommand(['members']),
+  status: (name) => observer(name).runCommand(['status']),
+  help: () => print(HELP),
   quit: () => quit(0),
 };
 
 const directory = mkdtempSync(join(tmpdir(), 'quorate-'));
-/** An agent creates one of them for the usual socket. */
+/** The agent creates one of these for the default socket. We remove it again on exit. */
 const newDirectories = [
   '/run/quorate',
   `${process.env.XDG_RUNTIME_DIR}/quorate`,
@@ -65,12 +68,12 @@ const hosts = NAMES.map(
       address: addresses[i],
       seed: addresses[0],
       webPort,
-      hasUsualSocket: name === NAMES.at(-1),
+      hasDefaultSocket: name === NAMES.at(-1),
     }),
 );
 /** Emits `started` when any host has started the service. */
 const web = new EventEmitter();
-/** Hosts that the majority has declared failed. Each agent reports that, but it is printed once. */
+/** Hosts that the majority has declared failed. Every agent logs that, but we print it once. */
 const failed = new Set();
 /** Hosts whose suspicion has been printed, for the same reason. */
 const suspected = new Set();
@@ -81,7 +84,7 @@ let lastFault = 'kill';
 let isQuitting = false;
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => quit(0));
-// The reader of a pipe has ended, or the terminal was closed.
+// These fail when the terminal is closed, or the other end of a pipe exits.
 for (const stream of [process.stdin, process.stdout, process.stderr])
   stream.on('error', () => quit(0));
 process.on('exit', removeFiles);
@@ -95,17 +98,17 @@ try {
 
 async function startCluster() {
   const [first, ...others] = hosts;
-  say('Starting three agents on this computer. They find each other by gossip.\n');
+  print('Starting three agents on this computer. They find each other by gossip.\n');
   await first.startAgent();
   await Promise.all(others.map((host) => host.startAgent()));
-  if ((await first.type(['wait', 'can-lose=1'], ['ignore', 'ignore', 'inherit'])) !== 0)
-    throw new Error('the agents have no cluster');
+  if ((await first.runCommand(['wait', 'can-lose=1'], ['ignore', 'ignore', 'inherit'])) !== 0)
+    throw new Error('the agents did not form a cluster');
   first.requestWeb();
-  await Promise.all([once(first, 'started'), first.type(['members'])]);
+  await Promise.all([once(first, 'started'), first.runCommand(['members'])]);
   for (const host of others) host.requestWeb();
   for (const host of hosts) narrate(host);
-  say(`
-The service web runs on exactly one of them, now on ${first.name}. In another terminal:
+  print(`
+The web service runs on exactly one of them, currently ${first.name}. In another terminal:
 
   curl http://127.0.0.1:${webPort}/
   curl --unix-socket ${hosts.at(-1).socket} http://q/v1/members
@@ -115,40 +118,42 @@ Break something here, and watch:
 ${HELP}`);
 }
 
-/** Prints what the agent and the service of this host report. */
+/** Prints what this host's agent and service report. */
 function narrate(host) {
   host.on('stopped', () => {
     stoppedAtMs = performance.now();
-    tell(`web has ended on ${host.name}`);
+    printEvent(`web stopped on ${host.name}`);
   });
   host.on('started', () => {
-    tell(`${host.name} starts web, after a gap of ${seconds(performance.now() - stoppedAtMs)}`);
+    printEvent(
+      `${host.name} starts web, after a gap of ${seconds(performance.now() - stoppedAtMs)}`,
+    );
     web.emit('started');
   });
   host.on('log', ({ msg, member, reason }) => {
     // A host that is cut off suspects everybody else, which would only confuse the story.
     if (msg === 'member-suspect' && !host.isCutOff && !suspected.has(member)) {
       suspected.add(member);
-      tell(`${host.name} suspects ${member}: ${reason}`);
+      printEvent(`${host.name} suspects ${member}: ${reason}`);
     }
     if (msg === 'member-alive') suspected.delete(member);
     if (msg === 'member-failed' && !failed.has(member)) {
       failed.add(member);
-      tell(`the majority declares ${member} failed`);
+      printEvent(`the majority declares ${member} failed`);
     }
     if (msg === 'quorate') {
       failed.delete(host.name);
       suspected.delete(host.name);
-      tell(`${host.name} is quorate: it belongs to the majority, and may run services`);
+      printEvent(`${host.name} is quorate: it belongs to the majority, and may run services`);
     }
-    if (msg === 'fenced') tell(`${host.name} hears no majority, and fences itself`);
+    if (msg === 'fenced') printEvent(`${host.name} cannot reach a majority, and fences itself`);
   });
 }
 
 async function readCommands() {
   const isTerminal = process.stdin.isTTY === true && process.stdout.isTTY === true;
-  // A job in the background would be stopped when it reads from the terminal.
-  if (process.stdin.isTTY && !isInForeground()) return await playByItself();
+  // A background job would be suspended as soon as it read from the terminal.
+  if (process.stdin.isTTY && !isInForeground()) return await playDemo();
   const lines = createInterface({
     input: process.stdin,
     output: isTerminal ? process.stdout : undefined,
@@ -157,7 +162,7 @@ async function readCommands() {
   let hasInput = false;
   if (isTerminal) {
     lines.on('SIGINT', () => quit(0));
-    say('');
+    print('');
     showPrompt(lines);
   }
   for await (const line of lines) {
@@ -167,37 +172,38 @@ async function readCommands() {
     if (isTerminal) showPrompt(lines);
   }
   if (isTerminal) await quit(0);
-  else if (!hasInput) await playByItself();
+  else if (!hasInput) await playDemo();
 }
 
 async function execute(line) {
   const [command, name] = line.replace(/^quorate /, '').split(/\s+/);
   try {
     if (!Object.hasOwn(COMMANDS, command))
-      throw new Error(`there is no command '${command}' here. These exist:\n${HELP}`);
+      throw new Error(`there is no command '${command}' here. Try one of these:\n${HELP}`);
     await COMMANDS[command](name);
     if (command === 'cut' || command === 'kill') lastFault = command;
   } catch (error) {
-    say(error.message);
+    print(error.message);
   }
 }
 
-async function playByItself() {
-  say('\nNobody can type here, so one host is cut off as an example.');
+async function playDemo() {
+  print('\nThere is no input to read, so one host is cut off as a demonstration.');
   const [first] = hosts;
   await Promise.all([once(web, 'started'), COMMANDS.cut(first.name)]);
   await COMMANDS.heal();
-  await first.type(['wait', 'can-lose=1'], 'ignore');
-  say(`\nThe agents keep running. To end them: kill ${process.pid}`);
+  await first.runCommand(['wait', 'can-lose=1'], 'ignore');
+  print(`\nThe agents keep running. To stop them: kill ${process.pid}`);
 }
 
-/** The command for an empty line: repair what is broken, or else break the host of the service. */
+/** The command for an empty line: repair whatever is broken, or else break the service's host. */
 function suggestion() {
   if (hosts.some((host) => host.isCutOff)) return 'heal';
   const off = hosts.find((host) => !host.isOn);
   if (off !== undefined) return `boot ${off.name}`;
   const holder = hosts.find((host) => host.runsWeb);
-  return holder === undefined ? 'status' : `${lastFault === 'cut' ? 'kill' : 'cut'} ${holder.name}`;
+  if (holder === undefined) return 'status';
+  return `${lastFault === 'cut' ? 'kill' : 'cut'} ${holder.name}`;
 }
 
 function showPrompt(lines) {
@@ -210,11 +216,11 @@ function complete(line) {
   const all = Object.entries(COMMANDS).flatMap(([word, run]) =>
     run.length === 0 ? word : NAMES.map((name) => `${word} ${name}`),
   );
-  return [all.filter((one) => one.startsWith(line)), line];
+  return [all.filter((completion) => completion.startsWith(line)), line];
 }
 
 function hostNamed(name) {
-  const host = hosts.find((one) => one.name === name);
+  const host = hosts.find((candidate) => candidate.name === name);
   if (host === undefined) throw new Error(`name one of these hosts: ${NAMES.join(', ')}`);
   return host;
 }
@@ -225,7 +231,7 @@ function hostThatIsOn(name) {
   return host;
 }
 
-/** The host on which a command is typed. By default, one that works. */
+/** The host to run a command on. By default, we prefer a healthy one. */
 function observer(name) {
   const best =
     hosts.find((host) => host.isOn && !host.isCutOff) ??
@@ -234,19 +240,19 @@ function observer(name) {
   return hostThatIsOn(name ?? best.name);
 }
 
-/** Starts a new time line. */
-function begin(text) {
+/** Prints an event, and counts the times of later events from it. */
+function startTimeline(text) {
   beganAtMs = performance.now();
-  say('');
-  tell(text);
+  print('');
+  printEvent(text);
 }
 
-function tell(text) {
-  say(`${seconds(performance.now() - beganAtMs).padStart(8)}  ${text}`);
+function printEvent(text) {
+  print(`${seconds(performance.now() - beganAtMs).padStart(8)}  ${text}`);
 }
 
 /** Prints above the prompt. */
-function say(text) {
+function print(text) {
   if (isQuitting) return;
   if (prompt !== null) {
     cursorTo(process.stdout, 0);
@@ -260,7 +266,7 @@ function seconds(ms) {
   return `${(ms / 1000).toFixed(1)} s`;
 }
 
-// npm forwards a Ctrl-C that this process has already received.
+// This may be called twice, because npm forwards a Ctrl-C that we have already received.
 async function quit(exitCode) {
   if (isQuitting) return;
   if (prompt !== null) process.stdout.write('\n');
@@ -268,20 +274,17 @@ async function quit(exitCode) {
   await Promise.all(hosts.map((host) => host.powerOff()));
   if (exitCode === 0)
     process.stdout.write(
-      'All agents have ended, and their files are removed. On real hosts: README.md\n',
+      'Stopped all agents and removed their files. For real hosts, see README.md\n',
     );
   process.exit(exitCode);
 }
 
 function removeFiles() {
   rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
-  for (const path of newDirectories)
-    if (
-      hosts.at(-1).socket.startsWith(`${path}/`) &&
-      existsSync(path) &&
-      readdirSync(path).length === 0
-    )
-      rmdirSync(path);
+  for (const path of newDirectories) {
+    const heldOurSocket = hosts.at(-1).socket.startsWith(`${path}/`);
+    if (heldOurSocket && existsSync(path) && readdirSync(path).length === 0) rmdirSync(path);
+  }
 }
 
 function isInForeground() {

@@ -1,4 +1,5 @@
-// The service of `npm start`: a web server that says on which host it runs. All hosts use the same port, so a second copy could not start.
+// The playground's service: a web server that says which host it is running on. All hosts share one
+// port, so a second copy would fail to start.
 
 import { createServer } from 'node:http';
 

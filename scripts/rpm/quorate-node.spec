@@ -1,15 +1,16 @@
-# Built by scripts/package.mjs, which defines `version`, `homepage` and `tree`, the folder with all files in the same places as on the host.
+# Built by scripts/package.mjs, which defines `version`, `homepage` and `tree`. The last is a folder
+# with the files laid out as on a host.
 Name: quorate-node
 Version: %{version}
 Release: 1
-Summary: Node.js for quorate, where that of the distribution is too old
+Summary: Node.js for quorate, where the distribution's version is too old
 License: MIT
 URL: %{homepage}
 AutoReqProv: no
 Requires: glibc >= 2.28, libatomic, libstdc++
 
 %description
-Other programs do not use it.
+A private copy of Node.js that no other program uses.
 
 %install
 cp -a %{tree}/. %{buildroot}

@@ -1,14 +1,18 @@
-// The requests of this program for one lock. Only the first one waits at the agent, so that a program can request a lock a thousand times at
-// once. Requests for other locks never wait here: the program may hold a lock until it gets a second one.
+// Queues this program's requests for the same lock.
+//
+// A program may request one lock a thousand times at once, and each request that waits at the agent
+// costs a connection. So only the oldest goes to the agent, and the rest wait here. Each lock has
+// its own queue. A shared one could deadlock, because a program may hold on to one lock until it
+// gets another.
 
 import type { ObtainOptions } from './lock-requests.ts';
 
 type OnWait = ObtainOptions['onWait'];
 
-export interface Place {
+export interface QueuePlace {
   /** Tells all requests in the queue why they wait. */
   readonly notify: OnWait;
-  /** The request no longer waits. Can be called again. */
+  /** Leaves the queue. It's safe to call this more than once. */
   readonly leave: () => void;
 }
 
@@ -18,7 +22,7 @@ interface Request {
 }
 
 interface Queue {
-  /** The oldest is first. */
+  /** Oldest first. */
   readonly requests: Set<Request>;
   lastNotice: Parameters<OnWait> | null;
 }
@@ -26,12 +30,17 @@ interface Queue {
 const queues = new Map<string, Queue>();
 
 /** Resolves when all earlier requests with the same key have left, or when `giveUp` aborts. */
-export async function lineUp(key: string, onWait: OnWait, giveUp: AbortSignal): Promise<Place> {
+export async function lineUp(
+  key: string,
+  onWait: OnWait,
+  giveUp: AbortSignal,
+): Promise<QueuePlace> {
   const queue: Queue = queues.get(key) ?? { requests: new Set(), lastNotice: null };
   queues.set(key, queue);
   const request: Request = { onWait, begin: () => {} };
   const isFirst = queue.requests.size === 0;
   queue.requests.add(request);
+
   if (!isFirst && !giveUp.aborted) {
     if (queue.lastNotice !== null) onWait(...queue.lastNotice);
     await new Promise<void>((resolve) => {
@@ -42,10 +51,11 @@ export async function lineUp(key: string, onWait: OnWait, giveUp: AbortSignal): 
       giveUp.addEventListener('abort', request.begin);
     });
   }
+
   return {
-    notify: (...wait) => {
-      queue.lastNotice = wait;
-      for (const one of queue.requests) one.onWait(...wait);
+    notify: (...notice) => {
+      queue.lastNotice = notice;
+      for (const queued of queue.requests) queued.onWait(...notice);
     },
     leave: () => {
       const [first] = queue.requests;

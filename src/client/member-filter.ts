@@ -6,7 +6,9 @@ import { MEMBER_STATES_SHOWN, type MemberJson } from '../api-types.ts';
 export const STATE_FILTERS = [...MEMBER_STATES_SHOWN, 'reachable'] as const;
 
 export interface MembersFilter {
-  /** `'web'` for the hosts that have this tag, or `'web=8080'` for those where it has this value. */
+  /**
+   * `'web'` selects the hosts that have this tag, and `'web=8080'` those where it has this value.
+   */
   readonly tag?: string | undefined;
   /** One or more states, as an array or separated by commas. `'reachable'` is allowed too. */
   readonly state?: string | readonly string[] | undefined;

@@ -1,49 +1,56 @@
-// The times of a scheduled job, and until when a run that was missed may still start. The hosts do not agree on them: each one calculates the
-// same times.
+// Works out when a scheduled job is due, runs it, and reports the runs that were missed.
+//
+// There is no central scheduler. Every host computes the same times on its own, and at each of them
+// requests the job's lock with that time as its `tick`. The cluster grants the lock only once per
+// tick, so one host runs the job and the rest are told that it's done.
 
 import timers from 'node:timers';
 import { Cron } from 'croner';
 import { LockError } from './cluster.ts';
 
-/** The agents keep the last time of each job in seconds. */
+/** Agents record a job's last tick in whole seconds. */
 const INTERVAL_STEP_MS = 1000;
 const CATCH_UP_MS_MIN = 1000;
-/** How often to read the wall clock, which can change, while the next run is far away. */
-const CLOCK_MS = 10_000;
-/** The clock of another host may be behind by this much, so that it may still start a job that is too late here. */
-const CLOCK_OFF_MS = 1000;
-/** The limit of timers. */
+/** The wall clock can jump, so we reread it this often while the next run is far off. */
+const CLOCK_POLL_MS = 10_000;
+/** Another host's clock may be this far behind, so it may still start a run we've given up on. */
+const CLOCK_SKEW_MS = 1000;
+/** The longest delay that `setTimeout` accepts. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-/** Imported from node:timers, because tests may fake the global timers, and would then wait for thousands of intervals. */
+/**
+ * We use the real interval timer. A test that fakes the global timers and skips ahead would
+ * otherwise have to sit through thousands of polls.
+ */
 const { setInterval, clearInterval } = timers;
 
 export interface DueRun {
   readonly atMs: number;
-  /** If the run could not start until then, it is missed. */
+  /** The run is missed if it hasn't started by this time. */
   readonly untilMs: number;
 }
 
 export class Timetable {
-  /** The first scheduled time after `ms`. Infinite: there is none. */
+  /** The first scheduled time after `ms`, or infinity if there is none. */
   readonly next: (ms: number) => number;
   /** The last scheduled time before `ms`. */
   readonly previous: (ms: number) => number;
   readonly catchUpMs: number | undefined;
 
-  /** Throws a TypeError or RangeError. */
+  /** Throws a TypeError or RangeError if the schedule is invalid or never comes due. */
   constructor(when: string | number, timeZone: string, catchUpMs: number | undefined) {
     this.catchUpMs = catchUpMs;
     if (catchUpMs !== undefined && !(catchUpMs >= CATCH_UP_MS_MIN))
-      throw new RangeError(`catchUpMs is at least ${CATCH_UP_MS_MIN}`);
+      throw new RangeError(`catchUpMs must be at least ${CATCH_UP_MS_MIN}`);
     if (typeof when === 'number') {
       if (!(when > 0 && when % INTERVAL_STEP_MS === 0))
         throw new RangeError(
-          `the interval of a job is a multiple of ${INTERVAL_STEP_MS} ms, not ${when}`,
+          `a job's interval must be a multiple of ${INTERVAL_STEP_MS} ms, not ${when}`,
         );
       this.next = (ms) => (Math.floor(ms / when) + 1) * when;
       this.previous = (ms) => (Math.ceil(ms / when) - 1) * when;
     } else {
-      // Throws if the time zone does not exist. Without one, Cron would use that of the host, and the hosts would not agree.
+      // This throws if the time zone doesn't exist. Cron must always get one, or it would use local
+      // time, and the hosts would disagree.
       new Intl.DateTimeFormat('en', { timeZone });
       const cron = new Cron(when, { paused: true, timezone: timeZone });
       this.next = (ms) => cron.nextRun(new Date(ms))?.getTime() ?? Number.POSITIVE_INFINITY;
@@ -54,7 +61,10 @@ export class Timetable {
       throw new RangeError(`'${when}' never occurs`);
   }
 
-  /** Returns the runs after that of `lastMs`, each when it is due, without those that are too late. Throws when `stop` aborts. */
+  /**
+   * Yields each run after `lastMs` as it comes due, skipping those that are already too late.
+   * Throws when `stop` aborts.
+   */
   async *runs(lastMs: number, stop: AbortSignal): AsyncGenerator<DueRun, void, undefined> {
     let fromMs = lastMs;
     for (;;) {
@@ -63,12 +73,15 @@ export class Timetable {
       await clockReaches(due.atMs, stop, fromMs);
       const nowMs = Date.now();
       if (nowMs >= due.atMs) yield due;
-      // Otherwise, the clock was wrong and is set back. The agents do not start the same run again.
+      // If the clock was set back, go back with it. The agents won't grant the same tick twice.
       fromMs = Math.min(due.atMs, nowMs);
     }
   }
 
-  /** The last time that is too late to run, if `catchUpMs` limits that. Otherwise, the next run reports it. */
+  /**
+   * The latest scheduled time that is past its `catchUpMs`. Without that option there is none,
+   * because the next run reports whatever was missed.
+   */
   tooLate(nowMs: number): number {
     return this.catchUpMs === undefined
       ? Number.NEGATIVE_INFINITY
@@ -87,7 +100,10 @@ export class Timetable {
   }
 }
 
-/** Resolves at this time of the wall clock, or if it is set back before `fromMs`. Rejects when `stop` aborts. */
+/**
+ * Resolves when the wall clock reaches `atMs`, or is set back to before `fromMs`. Rejects when
+ * `stop` aborts.
+ */
 function clockReaches(
   atMs: number,
   stop: AbortSignal,
@@ -107,7 +123,7 @@ function clockReaches(
       stop.removeEventListener('abort', check);
       settle();
     };
-    const clock = setInterval(check, CLOCK_MS).unref();
+    const clock = setInterval(check, CLOCK_POLL_MS).unref();
     stop.addEventListener('abort', check);
     check();
   });
@@ -119,11 +135,14 @@ interface ScheduledDependencies {
   readonly name: string;
   readonly timetable: Timetable;
   readonly lastTick: (giveUp: AbortSignal) => Promise<Date | null>;
-  /** Resolves when the last run has ended. */
+  /** Waits for the latest run to end, and says whether its program or host failed. */
   readonly wasInterrupted: (giveUp: AbortSignal) => Promise<boolean>;
-  /** Several programs notice the same problem, and one reports it: see `LockSource`. */
+  /** Picks one of the programs that noticed a problem to report it. See `LockSource`. */
   readonly claimReport: (problem: JobProblem, tick: Date, giveUp: AbortSignal) => Promise<number>;
-  /** Returns false if the job has already run at this time. `onStart` is called before it runs, with its last time before. */
+  /**
+   * Runs the job, or returns false if it has already run for this tick. `onStart` is called first,
+   * with the tick of the previous run.
+   */
   readonly run: (
     tick: Date,
     giveUp: AbortSignal,
@@ -134,13 +153,22 @@ interface ScheduledDependencies {
 }
 
 /**
- * Runs a job at each of its times, until `stop` aborts. The host that runs it next reports the times at which no host did. If a run fails with
- * its program or host, the other programs notice that, or the next one that starts.
+ * Runs a job each time it is due, until `stop` aborts.
+ *
+ * Nobody may be around when a run is missed, so problems are reported after the fact. Whichever
+ * host runs the job next reports the ticks that nobody ran. If a run dies with its program or host,
+ * the other programs notice, or else the next one to start does.
  */
 export async function runScheduled(deps: ScheduledDependencies): Promise<void> {
   const { name, timetable, lastTick, wasInterrupted, claimReport, run, onError, stop } = deps;
-  const report = (tick: Date, reporting: Promise<void>): void =>
-    void reporting.catch((error) => !stop.aborted && onError(error, tick));
+
+  /** Lets a report proceed in the background, so that it can't delay the next run. */
+  const report = (tick: Date, reporting: Promise<void>): void => {
+    reporting.catch((error) => {
+      if (!stop.aborted) onError(error, tick);
+    });
+  };
+
   const reportInterrupted = async (tick: Date): Promise<void> => {
     if (!(await wasInterrupted(stop))) return;
     if ((await claimReport('failed', tick, stop)) < tick.getTime())
@@ -149,60 +177,67 @@ export async function runScheduled(deps: ScheduledDependencies): Promise<void> {
         tick,
       );
   };
+
   const reportMissed = async (ranMs: number, untilMs: number): Promise<void> => {
     if (timetable.next(ranMs) > untilMs) return;
     const tick = new Date(untilMs);
-    // Without `catchUpMs`, only the next run notices these times. Its report must not wait for the agent: the program may end before that.
+    // Without `catchUpMs`, only the next run notices the gap, so there is nothing to claim. Waiting
+    // for the agent could even lose the report, if the program exits first.
     const reportedMs =
       timetable.catchUpMs === undefined ? ranMs : await claimReport('missed', tick, stop);
     const firstMs = timetable.next(Math.max(ranMs, reportedMs));
     if (firstMs <= untilMs) onError(missed(name, firstMs, untilMs), tick);
   };
-  let isLooking = false;
-  /** `begunMs`: the last run that this program knows. */
-  const reportTooLate = async (begunMs: number): Promise<void> => {
-    if (isLooking || timetable.tooLate(Date.now()) <= begunMs) return;
-    isLooking = true;
+
+  let isChecking = false;
+  const reportTooLate = async (lastKnownRunMs: number): Promise<void> => {
+    if (isChecking || timetable.tooLate(Date.now()) <= lastKnownRunMs) return;
+    isChecking = true;
     try {
-      await clockReaches(Date.now() + CLOCK_OFF_MS, stop);
+      await clockReaches(Date.now() + CLOCK_SKEW_MS, stop);
       const last = await lastTick(stop);
       if (last !== null)
-        await reportMissed(last.getTime(), timetable.tooLate(Date.now() - CLOCK_OFF_MS));
+        await reportMissed(last.getTime(), timetable.tooLate(Date.now() - CLOCK_SKEW_MS));
     } finally {
-      isLooking = false;
+      isChecking = false;
     }
   };
+
   try {
-    // A job that never ran has missed nothing. If the last run was in the future, a clock was wrong.
+    // A job that has never run has missed nothing. A last run in the future means a clock was
+    // wrong.
     const last = await lastTick(stop);
     const lastMs = last?.getTime() ?? Number.POSITIVE_INFINITY;
     if (last !== null) report(last, reportInterrupted(last));
-    let begunMs = last?.getTime() ?? Date.now();
-    report(new Date(), reportTooLate(begunMs));
+    let lastKnownRunMs = last?.getTime() ?? Date.now();
+    report(new Date(), reportTooLate(lastKnownRunMs));
+
     for await (const { atMs, untilMs } of timetable.runs(Math.min(lastMs, Date.now()), stop)) {
       const tick = new Date(atMs);
-      const [waiting, late] = [new AbortController(), new AbortController()];
+      const waiting = new AbortController();
+      const late = new AbortController();
       const giveUp = AbortSignal.any([stop, late.signal]);
       clockReaches(untilMs, waiting.signal).then(
         () => late.abort(new DOMException('the job is too late', 'TimeoutError')),
         () => {},
       );
+
       let hasStarted = false;
       try {
         const hasRun = await run(tick, giveUp, (last) => {
           hasStarted = true;
-          begunMs = atMs;
+          lastKnownRunMs = atMs;
           waiting.abort();
           if (last !== null) report(tick, reportMissed(last.getTime(), timetable.previous(atMs)));
         });
         if (!hasRun) report(tick, reportInterrupted(tick));
-        begunMs = atMs;
+        lastKnownRunMs = atMs;
       } catch (error) {
         if (hasStarted || !late.signal.aborted) onError(error, tick);
       } finally {
         waiting.abort();
       }
-      report(tick, reportTooLate(begunMs));
+      report(tick, reportTooLate(lastKnownRunMs));
     }
   } catch (error) {
     if (!stop.aborted) throw error;
@@ -210,7 +245,8 @@ export async function runScheduled(deps: ScheduledDependencies): Promise<void> {
 }
 
 function missed(name: string, firstMs: number, lastMs: number): LockError {
-  const [first, last] = [firstMs, lastMs].map((ms) => new Date(ms).toISOString());
+  const first = new Date(firstMs).toISOString();
+  const last = new Date(lastMs).toISOString();
   const when = first === last ? `at ${first}` : `from ${first} until ${last}`;
   const hint = `an earlier run took too long, or no host could start it: quorate status ${name}`;
   return new LockError('missed', `the job ${name} did not run ${when}`, hint);
@@ -221,16 +257,17 @@ export function interrupted(name: string, tick: Date, why: string): LockError {
   return new LockError(
     'missed',
     message,
-    'check how far it got. To run it again: run() of the scheduled job',
+    'check how far it got. To run it again, call run() on the scheduled job',
   );
 }
 
-/** The default of `onError`. */
+/** The default for `onError`. */
 export function warnOfJob(name: string, tick: Date, error: unknown): void {
   const isMissed =
     error instanceof LockError && (error.code === 'missed' || error.code === 'wrong-clock');
   const text = error instanceof Error ? error.message : String(error);
-  const detail = isMissed ? error.hint : error instanceof Error ? error.stack : undefined;
+  const stack = error instanceof Error ? error.stack : undefined;
+  const detail = isMissed ? error.hint : stack;
   const message = isMissed ? text : `the job ${name} of ${tick.toISOString()} failed: ${text}`;
   process.emitWarning(message, {
     code: isMissed ? 'QUORATE_JOB_MISSED' : 'QUORATE_JOB_FAILED',

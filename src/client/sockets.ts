@@ -1,13 +1,16 @@
-// Finds the socket of an agent and connects to it, for the command line, `quorate run` and `connect()`.
+// Finds the agent's socket and connects to it, for the command line, `quorate run` and the library.
+//
+// An agent has up to three sockets: one with full access, one for holding locks, and a read-only
+// one. File permissions decide which of them a user gets.
 
 import { accessSync, closeSync, constants, existsSync, fstatSync, openSync } from 'node:fs';
 import { createConnection, type Socket } from 'node:net';
 import { basename, dirname } from 'node:path';
 
-/** Any user could create this directory first and pretend to be the agent, so its owner is checked. */
+/** Any user could create this directory first and impersonate the agent, so we check its owner. */
 const DIRECTORY_IN_TMP = /^\/tmp\/quorate-(\d+)(?:\/quorate-locks)?$/;
 
-/** The default paths, in the order in which agents and clients use them. */
+/** The default paths, in the order that agents and clients try them. */
 export function usualSockets(
   env: Readonly<Record<string, string | undefined>>,
   uid: number,
@@ -20,7 +23,9 @@ export function usualSockets(
   ];
 }
 
-/** The socket of the agent of this host: `QUORATE_SOCKET`, or the first default path that exists and is safe. */
+/**
+ * The local agent's socket: `QUORATE_SOCKET`, or the first default path that exists and is safe.
+ */
 export function findSocket(env: Readonly<Record<string, string | undefined>>, uid: number): string {
   const usual = usualSockets(env, uid);
   return (
@@ -29,12 +34,13 @@ export function findSocket(env: Readonly<Record<string, string | undefined>>, ui
 }
 
 /**
- * For programs: the first socket of this agent that this user may open, also while the agent does not run. `locks`: without the one that is only
- * for reading. Null: none.
+ * The most privileged of the agent's sockets that is good for `purpose` and isn't forbidden to this
+ * user, or null if there is none. A socket that doesn't exist yet counts as allowed, so this works
+ * while the agent is down.
  */
 export function findOwnSocket(path: string, purpose: 'locks' | 'reads'): string | null {
   const paths = [path, locksPath(path), ...(purpose === 'reads' ? [readOnlyPath(path)] : [])];
-  return paths.find((one) => !isForbidden(one)) ?? null;
+  return paths.find((candidate) => !isForbidden(candidate)) ?? null;
 }
 
 /** The path of the read-only socket: `quorate.sock` → `quorate-ro.sock`. */
@@ -43,8 +49,9 @@ export function readOnlyPath(socketPath: string): string {
 }
 
 /**
- * The path of the socket for programs that only hold locks: `quorate.sock` → `quorate-locks/quorate.sock`. Its own directory can be mounted in a
- * container, and be opened for a group.
+ * The path of the socket for programs that only hold locks: `quorate.sock` →
+ * `quorate-locks/quorate.sock`. It has a directory to itself, which can be mounted into a container
+ * or opened up to a group.
  */
 export function locksPath(socketPath: string): string {
   return `${stem(socketPath)}-locks/quorate.sock`;
@@ -63,17 +70,21 @@ function isForbidden(path: string): boolean {
   }
 }
 
-/** All connections to an agent are opened here. Throws an ErrnoException, or an error with the code `foreign-directory`. */
+/**
+ * Every connection to an agent is opened here. Throws an ErrnoException, or an error with code
+ * `foreign-directory`.
+ */
 export function openSocket(path: string, timeoutMs?: number): Socket {
   const options = timeoutMs === undefined ? {} : { timeout: timeoutMs };
   if (!DIRECTORY_IN_TMP.test(dirname(path))) return createConnection({ path, ...options });
   const directory = openTrusted(dirname(path));
   try {
-    // Connecting through the open directory prevents that another user replaces it after the check. `connect` reads the path before it
-    // returns. Other systems have no /proc. There, the sticky bit of /tmp protects the directory.
-    const place =
+    // Connect through the open descriptor, so that another user can't swap the directory after our
+    // check. The path is resolved before `createConnection` returns, so we can close it right away.
+    // Systems without /proc have to rely on the sticky bit of /tmp.
+    const safePath =
       process.platform === 'linux' ? `/proc/self/fd/${directory}/${basename(path)}` : path;
-    return createConnection({ path: place, ...options });
+    return createConnection({ path: safePath, ...options });
   } finally {
     closeSync(directory);
   }
@@ -89,7 +100,7 @@ function isTrusted(path: string): boolean {
   }
 }
 
-/** The owner must be root, or the user whose id is in the name of the directory. */
+/** Opens a directory, provided that it belongs to root or to the user whose id is in its name. */
 function openTrusted(path: string): number {
   const directory = openSync(
     path,

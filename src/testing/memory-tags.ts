@@ -1,4 +1,5 @@
-// `cluster.tag()` for the simulated cluster. It refuses the same tags as an agent, but nothing expires.
+// `cluster.tag()` for the simulated cluster. It refuses the same tags as a real agent, but its tags
+// never expire.
 
 import type { MemberJson } from '../api-types.ts';
 import type { HeldTag, HeldTagOptions } from '../client/cluster.ts';

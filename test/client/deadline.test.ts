@@ -1,4 +1,5 @@
-// The deadline of a client is never later than the end of the agent's lease. `quorate run` and the locks of the library depend on this.
+// A client's deadline must never fall after the end of the agent's lease. `quorate run` and the
+// library's locks both rely on this.
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -6,7 +7,7 @@ import { Deadline } from '../../src/client/deadline.ts';
 
 const FENCE_MS = 3000;
 
-/** A step of the simulated time: how far each of the two clocks advances. */
+/** One step of simulated time: how far each of the two clocks advances. */
 const anyStep = fc.record({
   ranMs: fc.integer({ min: 0, max: 1500 }),
   sleptMs: fc.constantFrom(0, 0, 0, 700, 5000),
@@ -22,7 +23,7 @@ describe('the deadline', () => {
         let boot = 9000;
         const deadline = new Deadline({ hrMs: () => hr, bootMs: () => boot });
         const choice = (): number => choices.next().value as number;
-        // The agent's data: the time at which the acknowledged counter was sent.
+        // What the agent knows: when it sent the acknowledged heartbeat.
         let ackedAt = { hr, boot };
         const leftMs = (): number => FENCE_MS - Math.max(hr - ackedAt.hr, boot - ackedAt.boot);
         const questions: { sentAt: { hrMs: number; bootMs: number }; answer: number | null }[] = [];
@@ -33,7 +34,7 @@ describe('the deadline', () => {
           if (choice() < 2) questions.push({ sentAt: { hrMs: hr, bootMs: boot }, answer: null });
           for (const question of questions)
             if (question.answer === null && choice() === 0) question.answer = Math.floor(leftMs());
-          // Answers can be late and in any order.
+          // Answers may arrive late and in any order.
           const arrived = questions.findIndex(({ answer }) => answer !== null && choice() === 0);
           const [question] = arrived < 0 ? [] : questions.splice(arrived, 1);
           if (question !== undefined && (question.answer ?? 0) > 0)
