@@ -1,4 +1,5 @@
-// Finds a program like a shell, so that exit codes 126 and 127 can be returned before anything is started.
+// Looks up a program the way a shell does, so that we can exit with 126 or 127 before starting
+// anything.
 
 import { accessSync, constants, statSync } from 'node:fs';
 import { delimiter, dirname, join } from 'node:path';
@@ -13,46 +14,53 @@ export interface NoProgram {
 }
 
 export function findProgram(name: string, searchPath: string | undefined): FoundProgram {
-  if (name === '')
+  if (name === '') {
     return notFound(
       'the command is empty',
       'put it after two hyphens: quorate run --leader -- ./worker',
     );
+  }
+
   if (name.includes('/')) {
-    const found = judge(name);
-    return found.kind === 'closed'
+    const found = inspect(name);
+    return found.kind === 'inaccessible'
       ? notExecutable(
           found.reason,
           `check the permissions of its directories: namei -l ${shellWord(name)}`,
         )
       : found;
   }
-  let last: FoundProgram = notFound(
+
+  let failure: FoundProgram = notFound(
     `there is no directory in PATH with a program '${name}'`,
     'use a path, such as ./worker; or check: echo $PATH',
   );
   for (const directory of (searchPath ?? '/usr/local/bin:/usr/bin:/bin').split(delimiter)) {
-    const found = judge(join(directory === '' ? '.' : directory, name));
+    const found = inspect(join(directory === '' ? '.' : directory, name));
     if (found.kind === 'found') return found;
-    // Skip directories without permission, like a shell.
-    if (found.kind === 'not-executable') last = found;
+    // Like a shell, skip directories that we aren't allowed to search.
+    if (found.kind === 'not-executable') failure = found;
   }
-  return last;
+  return failure;
 }
 
-/** `closed`: no permission to check the file. */
-function judge(path: string): FoundProgram | { readonly kind: 'closed'; readonly reason: string } {
+/** `inaccessible` means that we couldn't even look at the file. */
+function inspect(
+  path: string,
+): FoundProgram | { readonly kind: 'inaccessible'; readonly reason: string } {
   try {
     if (!statSync(path).isFile()) return notExecutable(`${path} is no file`, 'name a program');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
-    if (code === 'ENOENT' || code === 'ENOTDIR')
+    if (code === 'ENOENT' || code === 'ENOTDIR') {
       return notFound(`there is no file ${path}`, `check: ls -l ${shellWord(dirname(path))}`);
+    }
     return {
-      kind: 'closed',
+      kind: 'inaccessible',
       reason: code === 'EACCES' ? `${path} is not executable` : `cannot check ${path}: ${code}`,
     };
   }
+
   try {
     accessSync(path, constants.X_OK);
     return { kind: 'found', path };

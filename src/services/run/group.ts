@@ -1,13 +1,15 @@
-// The command of `run` with all its child processes. None of them may survive `run`, whatever is killed and when:
+// The command of `quorate run`, together with all its descendants. None of them may outlive the
+// lease, no matter what gets killed or when. supervisor.ts decides when they have to end.
 //
-// A guard (client/deadline-guard.ts) kills everything at the end of the lease if `run` does not, for example because it is stopped or dead.
-// The command starts only when its guard is ready. If both are killed at once, the kernel still kills the command itself (with setpriv, if
-// it is installed).
+// If `run` itself is stopped or killed, it can't enforce the deadline. So a separate guard process
+// (client/deadline-guard.ts) does too, and the command only starts once that guard is ready. If
+// both are killed at once, the kernel still kills the command's main process, provided that setpriv
+// is installed.
 //
-// With a cgroup, the kernel also drops all packets of the command from the end of the lease on (kernel-fence.ts).
-//
-// "Everything" is the session of the command, which processes can leave with `setsid`, and its own cgroup if one can be created. Daemons
-// cannot leave a cgroup, but a login (`su -` with systemd) does. supervisor.ts decides when the command ends.
+// We find the descendants through the command's session and, if we can create one, its own cgroup.
+// A daemon leaves the session with `setsid`, but stays in the cgroup. Only a login (`su -` under
+// systemd) leaves both. A cgroup also lets the kernel drop the command's packets once the lease has
+// ended (kernel-fence.ts).
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -24,31 +26,31 @@ export type ChildEnd =
 export interface ChildGroup {
   /** Sends a signal to all processes. */
   signal(name: NodeJS.Signals): void;
-  /** Whether no process of the command can act any more. */
+  /** Whether all of the command's processes are dead. */
   isGone(): boolean;
-  /** Call this often: it tells the guard about a longer lease. */
+  /** Passes the current deadline on to the guard. Call this often. */
   prolong(): void;
-  /** Call this when all processes have ended. It ends the guard. */
+  /** Dismisses the guard. Call this once all processes have ended. */
   release(): void;
 }
 
 export interface ChildHooks {
-  /** The time until all processes have to be dead, even if `run` is stopped or killed. */
+  /** The time left until every process must be dead, even if `run` is stopped or killed. */
   readonly killInMs: () => number;
-  /** The remaining lease. */
+  /** The time left on the lease. */
   readonly leaseMs: () => number;
   /** The time until another host may start the command. */
   readonly takeoverInMs: () => number;
-  /** A service only starts when this has resolved. If it rejects, `onFailure` is called. */
+  /** A service waits for this before it starts. A rejection counts as a failure to start. */
   readonly isReady?: Promise<unknown>;
-  /** The unit of a service reports that it is ready. */
+  /** The service's unit has finished starting. */
   readonly onStarted?: () => void;
   readonly onEnd: (end: ChildEnd) => void;
   /** The command could not be started. */
   readonly onFailure: (reason: string) => void;
-  /** The command has no guard, or the guard killed it because `run` did not. */
+  /** The command has lost its guard, or the guard had to kill it because `run` didn't. */
   readonly onUnguarded: (reason: string) => void;
-  /** A service runs, but its health check failed, or it has lost its address. */
+  /** The service is running, but has failed its health check or lost its address. */
   readonly onUnhealthy: (reason: string) => void;
 }
 
@@ -57,10 +59,10 @@ export type StartChild = (
   hooks: ChildHooks,
 ) => ChildGroup;
 
-/** The features of this host. */
+/** The means of containing a command that this host offers. */
 export interface HostFeatures {
   readonly deathSignalTool: string | null;
-  /** The parent cgroup for commands. */
+  /** The cgroup under which we create one for each command. */
   readonly cgroup: string | null;
   readonly kernelFence: KernelFence;
 }
@@ -73,7 +75,7 @@ export function findHostFeatures(): HostFeatures {
   };
 }
 
-/** Finds `setpriv`, which makes the kernel kill the command when `run` dies. Null if it is missing or too old. */
+/** `setpriv` makes the kernel kill the command when `run` dies. Null if missing or too old. */
 function findDeathSignalTool(): string | null {
   const { status, error } = spawnSync('setpriv', ['--pdeathsig', 'KILL', 'true'], {
     stdio: 'ignore',
@@ -81,7 +83,10 @@ function findDeathSignalTool(): string | null {
   return error === undefined && status === 0 ? 'setpriv' : null;
 }
 
-/** Returns the cgroup of this process if it can create cgroups there. It tries that, because owners, mounts and controllers all matter. */
+/**
+ * Returns our own cgroup if we can create cgroups under it. That depends on owners, mounts and
+ * controllers, so we simply try.
+ */
 function findCgroup(): string | null {
   try {
     const [, root = '', mountedAt = ''] =
@@ -90,7 +95,7 @@ function findCgroup(): string | null {
       ) ?? [];
     const [, path = ''] = /^0::(.*)$/m.exec(readFileSync('/proc/self/cgroup', 'utf8')) ?? [];
     const own = join(mountedAt, relative(root, path));
-    const { status } = spawnSync('/bin/sh', ['-c', TRIAL, own, newCgroup(own)], {
+    const { status } = spawnSync('/bin/sh', ['-c', CGROUP_TRIAL_SCRIPT, own, newCgroup(own)], {
       stdio: 'ignore',
     });
     return status === 0 ? own : null;
@@ -99,7 +104,8 @@ function findCgroup(): string | null {
   }
 }
 
-const TRIAL = `[ -w "$0/cgroup.procs" ] || exit 1
+/** Creates the cgroup `$1`, moves into it, then returns to `$0` and cleans up. */
+const CGROUP_TRIAL_SCRIPT = `[ -w "$0/cgroup.procs" ] || exit 1
 mkdir "$1" && echo $$ >"$1/cgroup.procs" && [ -e "$1/cgroup.kill" ]
 result=$?
 echo $$ >"$0/cgroup.procs"
@@ -110,12 +116,14 @@ function newCgroup(parent: string): string {
   return join(parent, `quorate-run-${randomUUID()}`);
 }
 
-// `$0` is the process id of `run`. If `run` is dead by now, the command is not started.
-const GATE = `read -r _ <&3 && [ "$PPID" = "$0" ] && exec "$@" 3<&-`;
+// Holds the command back until we write to descriptor 3. `$0` is the pid of `run`: if that is no
+// longer our parent, it has died, and the command must not start.
+const GATE_SCRIPT = `read -r _ <&3 && [ "$PPID" = "$0" ] && exec "$@" 3<&-`;
 
-// The fields of a stat are explained in `readProcess` below. Processes can fork while others are killed, so this repeats until none is left. The
-// first round uses only builtins: under a fork bomb, no program can be started.
-const KILL = `[ "$cgroup" ] && echo 1 >"$cgroup/cgroup.kill"
+// What the guard runs to kill everything. Processes can fork while others are being killed, so it
+// goes several rounds. The early ones rely on builtins, because no program can be started during a
+// fork bomb. See `readProcess` for the fields of a stat file.
+const KILL_SCRIPT = `[ "$cgroup" ] && echo 1 >"$cgroup/cgroup.kill"
 kill -s KILL -- "-$session"
 for pause in 0 0 0 0 0 1 1 1 1 1; do
   living=
@@ -135,15 +143,15 @@ export function childStarter(
   features: HostFeatures,
 ): StartChild {
   const { deathSignalTool, cgroup, kernelFence } = features;
-  const tie = deathSignalTool === null ? [] : [deathSignalTool, '--pdeathsig', 'KILL', '--'];
+  const launcher = deathSignalTool === null ? [] : [deathSignalTool, '--pdeathsig', 'KILL', '--'];
   return (env, hooks) => {
     const words = [
-      ...tie,
+      ...launcher,
       '/bin/sh',
       '-c',
-      GATE,
+      GATE_SCRIPT,
       String(process.pid),
-      ...oddlyNamed(env),
+      ...restoreOddVariables(env),
       program,
       ...args,
     ];
@@ -151,15 +159,15 @@ export function childStarter(
   };
 }
 
-/** Some shells drop variables whose names are invalid in a shell, such as `spring.profile`. `env` sets them again. */
-function oddlyNamed(env: Readonly<Record<string, string | undefined>>): string[] {
+/** Some shells drop variables with names like `spring.profile`, so `env` has to restore them. */
+function restoreOddVariables(env: Readonly<Record<string, string | undefined>>): string[] {
   const odd = Object.entries(env).filter(
     ([name, value]) => value !== undefined && !/^[A-Za-z_]\w*$/.test(name),
   );
   return odd.length === 0 ? [] : ['env', ...odd.map(([name, value]) => `${name}=${value}`)];
 }
 
-const STOOD_STILL =
+const PAUSED_REASON =
   'this `quorate run` was paused: it or the machine was stopped, or had no CPU time';
 
 class Group implements ChildGroup {
@@ -181,7 +189,7 @@ class Group implements ChildGroup {
     this.#kernelFence = kernelFence;
     this.#hooks = hooks;
     try {
-      // `detached` calls setsid, so Ctrl-C in a terminal only reaches the supervisor, which forwards it.
+      // `detached` calls setsid, so Ctrl-C only reaches the supervisor, which forwards it.
       this.#child = spawn(file, args, {
         stdio: ['inherit', 'inherit', 'inherit', 'pipe'],
         detached: true,
@@ -189,19 +197,20 @@ class Group implements ChildGroup {
       });
       this.#child.once('error', (error) => hooks.onFailure(error.message));
       this.#child.once('exit', (code, signal) => {
-        // The message of the guard may be read a moment later.
+        // Give the guard's message a chance to be read first.
         setImmediate(() => {
-          if (signal === 'SIGKILL' && this.#isGuardKilling) hooks.onUnguarded(STOOD_STILL);
+          if (signal === 'SIGKILL' && this.#isGuardKilling) hooks.onUnguarded(PAUSED_REASON);
           hooks.onEnd(
             signal === null ? { kind: 'exit', code: code ?? 0 } : { kind: 'signal', signal },
           );
         });
       });
       const { pid } = this.#child;
-      if (pid !== undefined)
+      if (pid !== undefined) {
         void this.#openGate(pid, this.#child.stdio[3] as Writable).catch(({ message }) =>
           hooks.onFailure(message),
         );
+      }
     } catch (error) {
       this.release();
       throw error;
@@ -217,7 +226,7 @@ class Group implements ChildGroup {
         isCovered = this.#kernelFence.cover(this.#cgroup, this.#hooks.leaseMs);
       }
       this.#guard = new Guard({
-        kill: KILL,
+        kill: KILL_SCRIPT,
         env: { session: String(pid), cgroup: this.#cgroup ?? '' },
         killsAtPipeEnd: true,
         killInMs: this.#hooks.killInMs,
@@ -226,12 +235,13 @@ class Group implements ChildGroup {
         },
         onFailure: this.#hooks.onUnguarded,
       });
+
       if (this.#cgroup !== null) writeFileSync(join(this.#cgroup, 'cgroup.procs'), String(pid));
       await this.#guard.ready;
       await isCovered;
       gate.write('\n');
     } finally {
-      // If nothing was written to the gate, the child exits without starting the command.
+      // If we wrote nothing to the gate, the child exits without starting the command.
       gate.end();
     }
   }
@@ -240,13 +250,13 @@ class Group implements ChildGroup {
     const { pid } = this.#child;
     if (pid === undefined) return;
     if (name === 'SIGKILL') this.#killCgroup();
-    const living = this.#seen().filter(({ isDead }) => !isDead);
-    // Signal process groups, because that includes processes that are just being forked.
-    for (const group of new Set([pid, ...living.map((one) => one.group)])) {
+    const living = this.#processes().filter(({ isDead }) => !isDead);
+    // Signal whole process groups, which also catches processes that are being forked right now.
+    for (const group of new Set([pid, ...living.map(({ group }) => group)])) {
       try {
         process.kill(-group, name);
       } catch {
-        // The group is empty, or belongs to another user by now. `isGone` checks that.
+        // The group is empty, or now belongs to another user. `isGone` tells the two apart.
       }
     }
   }
@@ -254,15 +264,16 @@ class Group implements ChildGroup {
   isGone(): boolean {
     const { pid } = this.#child;
     if (pid === undefined) return true;
-    if (this.#ofCgroup('cgroup.events').includes('populated 1')) return false;
-    const seen = this.#seen();
-    // Zombies still exist if PID 1 of a container does not reap them, but they cannot do anything.
-    if (seen.length > 0) return seen.every(({ isDead }) => isDead);
+    if (this.#readCgroupFile('cgroup.events').includes('populated 1')) return false;
+    const processes = this.#processes();
+    // In a container whose PID 1 doesn't reap them, zombies stay forever. They are harmless.
+    if (processes.length > 0) return processes.every(({ isDead }) => isDead);
+
     try {
       process.kill(-pid, 0);
       return false;
     } catch (error) {
-      // EPERM: the process exists and belongs to another user.
+      // EPERM means that a process exists but belongs to another user.
       return (error as NodeJS.ErrnoException).code !== 'EPERM';
     }
   }
@@ -279,7 +290,7 @@ class Group implements ChildGroup {
     try {
       rmdirSync(this.#cgroup);
     } catch {
-      // The command created cgroups inside this one. They are empty, so they can stay.
+      // The command created cgroups inside this one. They're empty, so they can stay.
     }
   }
 
@@ -292,7 +303,7 @@ class Group implements ChildGroup {
     }
   }
 
-  #ofCgroup(file: string): string {
+  #readCgroupFile(file: string): string {
     if (this.#cgroup === null) return '';
     try {
       return readFileSync(join(this.#cgroup, file), 'latin1');
@@ -302,34 +313,35 @@ class Group implements ChildGroup {
     }
   }
 
-  /** Returns nothing without /proc. */
-  #seen(): Seen[] {
+  /** The processes in the command's cgroup or session. Empty on systems without /proc. */
+  #processes(): ProcessInfo[] {
     if (process.platform !== 'linux') return [];
     const session = this.#child.pid;
-    const inCgroup = this.#ofCgroup('cgroup.procs').split('\n').flatMap(readProcess);
+    const inCgroup = this.#readCgroupFile('cgroup.procs').split('\n').flatMap(readProcess);
     const inSession = readdirSync('/proc')
       .flatMap(readProcess)
-      .filter((one) => one.session === session);
+      .filter((info) => info.session === session);
     return [...inCgroup, ...inSession];
   }
 }
 
-/** The guard has removed the cgroup after killing everything in it. */
+/** The guard removes the cgroup after killing everything in it. */
 function isRemoved(error: unknown): boolean {
   return ['ENOENT', 'ENODEV'].includes((error as NodeJS.ErrnoException).code ?? '');
 }
 
-interface Seen {
+interface ProcessInfo {
   readonly group: number;
   readonly session: number;
   readonly isDead: boolean;
 }
 
-function readProcess(pid: string): Seen[] {
+function readProcess(pid: string): ProcessInfo[] {
   if (!/^\d+$/.test(pid)) return [];
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'latin1');
-    // `pid (name) state ppid pgrp session …`: a name can contain any character, so parse only what follows the last parenthesis.
+    // The format is `pid (name) state ppid pgrp session …`. The name can contain anything, so we
+    // start after the last parenthesis.
     const [state, , group, session] = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
     return [
       { group: Number(group), session: Number(session), isDead: state === 'Z' || state === 'X' },

@@ -5,55 +5,58 @@ import { escapeText, type Io } from '../../cli/output.ts';
 import type { CommandLine } from '../../cli/parse.ts';
 import type { RunOptions } from './run-options.ts';
 
-/** Shorter waits are not reported, because cron would send an e-mail each time. */
-const DECIDED_WITHIN_MS = 1000;
+/** We keep quiet about a brief wait, or cron would send an email for every run. */
+const BRIEF_WAIT_MS = 1000;
 
-/** Prints why the command has to wait, once for each reason. */
+/** Prints why the command has to wait, whenever the reason changes. */
 export class Notices {
   readonly #line: CommandLine;
   readonly #io: Io;
+  /** The latest reason, for the error message after a timeout. */
   last = '';
-  /** The next step. Null if the reason came from an agent, because the user can ask that agent for more. */
+  /** What to do about it. Null if an agent gave the reason, since it can be asked for more. */
   lastHint: string | null = null;
-  /** Explains how to start the command on other hosts. Printed once. */
+  /** Where else to start the command. Cleared once it has been printed. */
   #advice: string;
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(line: CommandLine, io: Io, { scope, lock }: RunOptions) {
+  constructor(line: CommandLine, io: Io, options: RunOptions) {
     this.#line = line;
     this.#io = io;
-    this.#advice =
-      lock !== null
-        ? '  → it runs on the host that holds the lock: start the same command on all hosts that may run it\n'
-        : scope === 'leader'
-          ? '  → it runs on the host of the leader: start the same command on all hosts that may run it\n'
-          : '';
+    this.#advice = adviceFor(options);
   }
 
   report(reason: string | Failure, isBrief: boolean): void {
     const isFailure = reason instanceof Failure;
-    const words = isFailure ? reason.message : reason;
-    // The details of the error can change while an agent starts, so only compare its first part.
-    const [short = ''] = isFailure ? words.split(/[;\n]/) : [words];
-    if (short === this.last) return;
-    this.last = short;
+    const message = isFailure ? reason.message : reason;
+    // An error's details can change while an agent starts, so compare only its first part.
+    const [summary = ''] = isFailure ? message.split(/[;\n]/) : [message];
+    if (summary === this.last) return;
+    this.last = summary;
     this.lastHint = isFailure ? reason.hint : null;
     this.discard();
+
     const print = (): void => {
       const hint = isFailure
         ? `  → ${escapeText(suggested(this.#line, reason.hint))}\n`
         : this.#advice;
       if (!isFailure) this.#advice = '';
       this.#io.err.write(
-        `quorate: waiting: ${words.split('\n').map(escapeText).join('\n')}\n${hint}`,
+        `quorate: waiting: ${message.split('\n').map(escapeText).join('\n')}\n${hint}`,
       );
     };
-    if (isBrief) this.#timer = setTimeout(print, DECIDED_WITHIN_MS);
+    if (isBrief) this.#timer = setTimeout(print, BRIEF_WAIT_MS);
     else print();
   }
 
-  /** Drops a reason that was not printed yet. */
+  /** Drops a reason that hasn't been printed yet. */
   discard(): void {
     clearTimeout(this.#timer);
   }
+}
+
+function adviceFor({ scope, lock }: RunOptions): string {
+  if (lock === null && scope !== 'leader') return '';
+  const host = lock === null ? 'the host of the leader' : 'the host that holds the lock';
+  return `  → it runs on ${host}: start the same command on all hosts that may run it\n`;
 }

@@ -11,7 +11,7 @@ export interface RunOptions {
   readonly isOnce: boolean;
   /** `--if-free`: exit immediately if another host has the lock. */
   readonly isIfFree: boolean;
-  /** The name in messages. */
+  /** What messages call the command. */
   readonly title: string;
   readonly command: readonly [program: string, ...args: string[]];
 }

@@ -1,35 +1,38 @@
-// Detects whether a signal was sent to all processes of a service, as systemd (KillMode=control-group) and `pm2 stop` do. Then the command
-// already has it, and `run` must not forward it, because many programs exit immediately at the second signal. A helper process shows this:
-// it dies of the signal.
+// Detects whether a signal was sent to just us or to all of a service's processes.
+//
+// systemd (with KillMode=control-group) and `pm2 stop` signal every process. If `run` forwarded
+// such a signal, the command would get it twice, and many programs take the second as an order to
+// exit at once. So we keep an idle helper process around: if it dies of the same signal, the
+// command has received it too.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 
-/** The time until the helper process has died of the same signal. */
+/** How long we give the helper to die of the same signal. */
 const SIGNALS_APART_MS = 50;
 
 export class SignalProbe {
-  #process = start();
+  #helper = startHelper();
 
-  /** Call this for each signal. `onResult` is called with whether the command has received it, too. */
+  /** Call this for each signal. `onResult` learns whether the command received it too. */
   check(name: NodeJS.Signals, onResult: (isSentToAll: boolean) => void): void {
     setTimeout(() => {
-      // After a pause of this process, its timers run before it hears of the death.
+      // If we were paused, our timers fire before we learn of the helper's death.
       setImmediate(() => {
-        const isSentToAll = this.#process.signalCode === name;
-        if (isSentToAll) this.#process = start();
+        const isSentToAll = this.#helper.signalCode === name;
+        if (isSentToAll) this.#helper = startHelper();
         onResult(isSentToAll);
       });
     }, SIGNALS_APART_MS);
   }
 
   end(): void {
-    this.#process.kill('SIGKILL');
+    this.#helper.kill('SIGKILL');
   }
 }
 
-/** It has its own session, like the command, so that a signal of the terminal does not reach it. */
-function start(): ChildProcess {
+/** Like the command, the helper has its own session, out of reach of the terminal's signals. */
+function startHelper(): ChildProcess {
   const probe = spawn('cat', { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
   probe.on('error', () => {});
   probe.unref();

@@ -1,21 +1,32 @@
-// Supervises the command of `run`: starts it when there is a lease, and stops it when the lease ends. The deadline uses timers of this
-// process, so no agent is needed. It implements R4: TERM at the deadline at the latest, KILL to all processes 100 ms before the end of
-// T_stop. `onResult` is called when all processes are dead.
+// Starts a command when its lease is granted, and makes sure it is dead before another host may
+// start it (R4). Both `quorate run` and services use this class.
+//
+// The obvious design waits for the agent to say that the lease is lost. But suppose the agent on
+// host A crashes or hangs. It never says anything, the voters declare A failed, and B starts the
+// command while it still runs on A. So the supervisor keeps its own deadline, on its own timers.
+// The agent can push that deadline back, and its silence stops the command.
+//
+// The command gets TERM at the deadline at the latest. The next host waits another T_stop, and
+// shortly before that is up, we send KILL to everything that is left. We call `onResult` only when
+// all processes are gone, because the caller then releases the lock.
+//
+// This process can hang too. For that case, the `ChildGroup` passes each deadline on to something
+// that outlives us: a guard process (group.ts) or a lease unit (systemd/lease-unit.ts).
 
 import { constants } from 'node:os';
 import { type Clocks, Deadline, elapsedMs, type Moment, momentOf } from '../../client/deadline.ts';
 import type { ChildEnd, ChildGroup, ChildHooks } from './group.ts';
 
-/** The relevant part of an answer from the agent. */
+/** The part of the agent's answer that the supervisor needs. */
 export interface GrantedLease {
   readonly remainingMs: number;
   readonly stopMs: number;
   readonly node: string;
   readonly sessionNumber: number;
   readonly token: number | null;
-  /** For locks: the number of the slot. */
+  /** Which of the lock's slots we hold. */
   readonly slot?: number;
-  /** Why the command has to end. The lease is still renewed while it does. */
+  /** Why the command has to stop. The agent keeps renewing the lease while it does. */
   readonly mustEnd?: string;
 }
 
@@ -27,27 +38,29 @@ export type RunResult =
       readonly reason: string;
     }
   | { readonly kind: 'not-started'; readonly reason: string }
-  /** Another host has the lock, and `--if-free` does not wait. */
+  /** Another host holds the lock, and the caller doesn't want to wait (`--if-free`). */
   | { readonly kind: 'taken' }
   /** A signal arrived before the command was started. */
   | { readonly kind: 'interrupted'; readonly signal: NodeJS.Signals };
 
+type Stopped = Extract<RunResult, { kind: 'stopped' }>;
+
 export interface SupervisorDependencies {
   readonly clocks: Clocks;
-  /** A timer that never fires early by `hrMs`. Returns a function that cancels it. */
+  /** Sets a timer that never fires early as measured by `hrMs`. Returns a way to cancel it. */
   readonly after: (ms: number, callback: () => void) => () => void;
   readonly start: (held: GrantedLease, hooks: ChildHooks) => ChildGroup;
-  /** The time from TERM to KILL, if the lease allows it. Null: ENDING_MS. */
+  /** The time from TERM to KILL, as far as the lease allows. Null means `ENDING_MS`. */
   readonly graceMs: number | null;
-  /** The part of T_stop that is reserved for killing the processes (R4). */
+  /** How long before the end of T_stop we send KILL, since processes take time to die (R4). */
   readonly killReserveMs?: number;
-  /** This host is reset if a process survives (reset.ts). Then half of T_stop is reserved. */
+  /** Whether a surviving process resets the host (reset.ts). If so, we reserve half of T_stop. */
   readonly orReboot?: boolean;
-  /** How often the clock that includes suspend is checked, because timers stop while the machine is suspended. */
+  /** How often to check the deadline. One timer won't do, since timers stop during a suspend. */
   readonly pollIntervalMs?: number;
-  /** Tells whether the command has received this signal as well. */
+  /** Finds out whether the command received this signal too. */
   readonly probeSignal: (name: NodeJS.Signals, onResult: (isSentToAll: boolean) => void) => void;
-  /** A killed process still exists: it belongs to another user, or waits for a broken disk. */
+  /** A killed process won't die: it belongs to another user, or is blocked on a broken disk. */
   readonly onStuck: () => void;
   readonly onResult: (result: RunResult) => void;
 }
@@ -62,35 +75,40 @@ export const ENDING: ReadonlySet<NodeJS.Signals> = new Set([
 
 type Phase = 'waiting' | 'running' | 'stopping' | 'over';
 
-/** The time from TERM to KILL during a planned stop. The agent renews the lease for this time. */
+/** The default time from TERM to KILL in a planned stop. The lease is renewed meanwhile. */
 export const ENDING_MS = 10_000;
 const KILL_RESERVE_MS = 100;
 const POLL_INTERVAL_MS = 50;
-/** A check that is this late means that the process was stopped or suspended. Then the message does not blame the agent. */
-const STOOD_STILL_MS = 1000;
+/** A poll this late means that we were stopped or suspended, so we don't blame the agent. */
+const PAUSED_MS_MIN = 1000;
+/** How often we check whether the remaining processes have gone. */
 const REAP_EVERY_MS = 5;
-/** After the command has ended, remaining processes such as a logger have this time to end. */
+/** After this many checks, the interval grows by another `REAP_EVERY_MS`. */
+const REAPS_PER_BACKOFF_STEP = 20;
+/** When the command exits, processes it leaves behind, such as a logger, get this long to end. */
 const LINGER_MS = 500;
-/** The number of checks after a KILL until `onStuck` is called. They take more than a second. */
-const STUCK_AFTER = 120;
+/** How many checks we make before calling `onStuck`. Together they take over a second. */
+const STUCK_AFTER_REAPS = 120;
 
 export class Supervisor {
   readonly #deps: SupervisorDependencies;
   readonly #deadline: Deadline;
   #phase: Phase = 'waiting';
-  #held: GrantedLease | null = null;
+  #lease: GrantedLease | null = null;
   #group: ChildGroup | null = null;
+  /** How the command's main process ended. Others may still be running. */
   #end: ChildEnd | null = null;
   #endedAt: Moment | null = null;
-  #stopped: Extract<RunResult, { kind: 'stopped' }> | null = null;
+  #stopped: Stopped | null = null;
   /**
-   * The user has sent TERM or INT, so the command is not restarted after a lost lease. HUP does not count, because it often means "reload".
+   * Whether the user sent TERM or INT, in which case a lost lease must not restart the command. HUP
+   * doesn't count, because it often means "reload".
    */
-  #isToEnd = false;
-  /** Why the last renewal had no answer. */
-  #silence: string | null = null;
+  #wasAskedToExit = false;
+  /** Why the last renewal went unanswered. */
+  #unansweredReason: string | null = null;
   #stoppedAt: Moment | null = null;
-  /** When the lease was lost. T_stop counts from then. */
+  /** When the lease was lost. T_stop counts from this moment. */
   #lostAt: Moment | null = null;
   #polledAt: Moment | null = null;
   #reapCount = 0;
@@ -102,7 +120,7 @@ export class Supervisor {
   }
 
   get #killReserveMs(): number {
-    if (this.#deps.orReboot) return (this.#held?.stopMs ?? 0) / 2;
+    if (this.#deps.orReboot) return (this.#lease?.stopMs ?? 0) / 2;
     return this.#deps.killReserveMs ?? KILL_RESERVE_MS;
   }
 
@@ -110,122 +128,130 @@ export class Supervisor {
     return this.#phase;
   }
 
-  /** `sentAt`: taken before the request was sent. */
-  held(line: GrantedLease, sentAt: Moment): void {
+  /** The agent granted or renewed the lease. `sentAt` is from just before we sent the request. */
+  held(lease: GrantedLease, sentAt: Moment): void {
     if (this.#phase === 'over' || this.#lostAt !== null) return;
-    if (this.#held !== null && !isSameLease(this.#held, line)) {
+    if (this.#lease !== null && !isSameLease(this.#lease, lease)) {
       this.lost('its lease is over, and another one has begun');
       return;
     }
-    this.#silence = null;
-    this.#deadline.extend(sentAt, line.remainingMs);
-    if (this.#phase === 'waiting') this.#start(line);
-    if (line.mustEnd !== undefined)
-      this.#stop({ kind: 'stopped', cause: 'lease', reason: line.mustEnd });
+
+    this.#unansweredReason = null;
+    this.#deadline.extend(sentAt, lease.remainingMs);
+    if (this.#phase === 'waiting') this.#start(lease);
+    if (lease.mustEnd !== undefined) {
+      this.#stop({ kind: 'stopped', cause: 'lease', reason: lease.mustEnd });
+    }
     this.#poll();
   }
 
-  /** The agent did not answer. The command continues until the deadline. */
+  /** The agent didn't answer. The command keeps running until the deadline. */
   unanswered(reason: string): void {
-    this.#silence = reason;
+    this.#unansweredReason = reason;
   }
 
-  /** Also call this while the command is being stopped for another reason, because it has less time then. */
+  /** The lease is gone. This matters even during a planned stop, which now has less time. */
   lost(reason: string): void {
     if (this.#phase !== 'running' && this.#phase !== 'stopping') return;
     this.#lostAt ??= momentOf(this.#deps.clocks);
     this.#stop({ kind: 'stopped', cause: 'lease', reason });
   }
 
-  #stop(why: Extract<RunResult, { kind: 'stopped' }>): void {
+  #stop(result: Stopped): void {
     if (this.#phase !== 'running') return;
     this.#phase = 'stopping';
-    this.#stopped = why;
+    this.#stopped = result;
     this.#stoppedAt = momentOf(this.#deps.clocks);
     this.#group?.signal('SIGTERM');
-    // A stopped process only handles TERM after CONT.
+    // A stopped process can't handle TERM until it gets CONT.
     this.#group?.signal('SIGCONT');
     this.#poll();
   }
 
-  /** Another host has the lock, and `--if-free` does not wait. */
-  leaveIt(): void {
+  /** Stops waiting for the lease. Does nothing once the command has started. */
+  stopWaiting(): void {
     if (this.#phase === 'waiting') this.#finish({ kind: 'taken' });
   }
 
-  /** Stops the command while the lease continues. */
+  /** Begins a planned stop, during which we keep the lease. */
   end(reason: string): void {
-    const why = { kind: 'stopped', cause: 'operator', reason } as const;
-    if (this.#phase === 'waiting') this.#finish(why);
-    else this.#stop(why);
+    const result = { kind: 'stopped', cause: 'operator', reason } as const;
+    if (this.#phase === 'waiting') this.#finish(result);
+    else this.#stop(result);
   }
 
-  /** Handles a signal from outside. It is forwarded to the command. */
+  /** Forwards a signal that we received, unless the command got it too. */
   signalled(name: NodeJS.Signals): void {
-    if (name === 'SIGTERM' || name === 'SIGINT') this.#isToEnd = true;
-    if (this.#phase === 'waiting') this.#finish({ kind: 'interrupted', signal: name });
-    else {
-      this.#deps.probeSignal(name, (isSentToAll) => {
-        if (!isSentToAll) this.#group?.signal(name);
-      });
+    if (name === 'SIGTERM' || name === 'SIGINT') this.#wasAskedToExit = true;
+    if (this.#phase === 'waiting') {
+      this.#finish({ kind: 'interrupted', signal: name });
+      return;
     }
+    this.#deps.probeSignal(name, (isSentToAll) => {
+      if (!isSentToAll) this.#group?.signal(name);
+    });
   }
 
-  #start(line: GrantedLease): void {
+  #start(lease: GrantedLease): void {
+    // The grant may have taken so long to reach us that it has already expired.
     if (this.#deadline.leftMs <= 0) return;
     this.#phase = 'running';
-    this.#held = line;
-    const killInMs = (): number => this.#deadline.leftMs + line.stopMs - this.#killReserveMs;
-    const leaseMs = (): number => this.#deadline.leftMs;
-    const takeoverInMs = (): number => this.#deadline.leftMs + line.stopMs;
-    const onEnd = (end: ChildEnd): void => {
-      this.#end = end;
-      this.#endedAt = momentOf(this.#deps.clocks);
-      this.#poll();
+    this.#lease = lease;
+
+    const hooks: ChildHooks = {
+      killInMs: () => this.#deadline.leftMs + lease.stopMs - this.#killReserveMs,
+      leaseMs: () => this.#deadline.leftMs,
+      takeoverInMs: () => this.#deadline.leftMs + lease.stopMs,
+      onEnd: (end) => {
+        this.#end = end;
+        this.#endedAt = momentOf(this.#deps.clocks);
+        this.#poll();
+      },
+      onFailure: (reason) => this.#finish({ kind: 'not-started', reason }),
+      onUnguarded: (reason) => this.lost(reason),
+      onUnhealthy: (reason) => this.#stop({ kind: 'stopped', cause: 'check', reason }),
     };
-    const onFailure = (reason: string): void => this.#finish({ kind: 'not-started', reason });
-    const onUnguarded = (reason: string): void => this.lost(reason);
-    const onUnhealthy = (reason: string): void =>
-      this.#stop({ kind: 'stopped', cause: 'check', reason });
     try {
-      this.#group = this.#deps.start(line, {
-        killInMs,
-        leaseMs,
-        takeoverInMs,
-        onEnd,
-        onFailure,
-        onUnguarded,
-        onUnhealthy,
-      });
+      this.#group = this.#deps.start(lease, hooks);
     } catch (thrown) {
-      // `spawn` reports some errors by an exception, and others by an event.
-      onFailure(thrown instanceof Error ? thrown.message : String(thrown));
+      // `spawn` throws some errors and emits others.
+      hooks.onFailure(thrown instanceof Error ? thrown.message : String(thrown));
     }
   }
 
+  /** Does whatever is due now, and sets the timer for the next poll. */
   readonly #poll = (): void => {
     this.#cancelTimer();
     if (this.#phase === 'waiting' || this.#phase === 'over') return;
+
     if (this.#end !== null && this.#group?.isGone() === true) {
-      this.#finish(
-        this.#stopped === null || this.#isToEnd ? { kind: 'ended', end: this.#end } : this.#stopped,
-      );
+      const ended: RunResult = { kind: 'ended', end: this.#end };
+      this.#finish(this.#wasAskedToExit ? ended : (this.#stopped ?? ended));
       return;
     }
+
     this.#group?.prolong();
-    if (this.#phase === 'running') {
-      const leftMs = this.#deadline.leftMs;
-      const unseenMs = this.#polledAt === null ? 0 : elapsedMs(this.#polledAt, this.#deps.clocks);
-      this.#polledAt = momentOf(this.#deps.clocks);
-      if (this.#endedAt !== null) {
-        // Kill the processes that the command has left behind.
-        if (leftMs <= 0 || elapsedMs(this.#endedAt, this.#deps.clocks) >= LINGER_MS)
-          this.#group?.signal('SIGKILL');
-        this.#armReaping();
-      } else if (leftMs <= 0) this.lost(this.#silence ?? outdated(unseenMs));
-      else this.#arm(Math.min(leftMs, this.#deps.pollIntervalMs ?? POLL_INTERVAL_MS));
-      return;
+    if (this.#phase === 'running') this.#pollRunning();
+    else this.#pollStopping();
+  };
+
+  #pollRunning(): void {
+    const leftMs = this.#deadline.leftMs;
+    const sinceLastPollMs = this.#sinceMs(this.#polledAt);
+    this.#polledAt = momentOf(this.#deps.clocks);
+
+    if (this.#endedAt !== null) {
+      // The command has exited, but left processes behind.
+      if (leftMs <= 0 || this.#sinceMs(this.#endedAt) >= LINGER_MS) this.#group?.signal('SIGKILL');
+      this.#armReaping();
+    } else if (leftMs <= 0) {
+      this.lost(this.#unansweredReason ?? explainExpiry(sinceLastPollMs));
+    } else {
+      this.#arm(Math.min(leftMs, this.#deps.pollIntervalMs ?? POLL_INTERVAL_MS));
     }
+  }
+
+  #pollStopping(): void {
     const leftMs = this.#untilKillMs();
     if (leftMs > 0) {
       this.#arm(Math.min(leftMs, this.#end === null ? POLL_INTERVAL_MS : REAP_EVERY_MS));
@@ -233,20 +259,27 @@ export class Supervisor {
     }
     this.#group?.signal('SIGKILL');
     this.#armReaping();
-  };
-
-  // Check less and less often for processes that cannot be killed, for example because of a broken disk.
-  #armReaping(): void {
-    this.#reapCount += 1;
-    if (this.#reapCount === STUCK_AFTER) this.#deps.onStuck();
-    this.#arm(Math.min(POLL_INTERVAL_MS, REAP_EVERY_MS * Math.ceil(this.#reapCount / 20)));
   }
 
+  /** Backs off gradually, because a process that is blocked on a broken disk may never die. */
+  #armReaping(): void {
+    this.#reapCount += 1;
+    if (this.#reapCount === STUCK_AFTER_REAPS) this.#deps.onStuck();
+    const backoffMs = REAP_EVERY_MS * Math.ceil(this.#reapCount / REAPS_PER_BACKOFF_STEP);
+    this.#arm(Math.min(POLL_INTERVAL_MS, backoffMs));
+  }
+
+  /**
+   * KILL is due at the earliest of three moments: when the grace period is over, T_stop after the
+   * lease was lost, and T_stop after the deadline. The last two are less the kill reserve.
+   */
   #untilKillMs(): number {
-    const stopMs = (this.#held?.stopMs ?? 0) - this.#killReserveMs;
-    const graceMs = (this.#deps.graceMs ?? ENDING_MS) - this.#sinceMs(this.#stoppedAt);
-    const afterLossMs = this.#lostAt === null ? graceMs : stopMs - this.#sinceMs(this.#lostAt);
-    return Math.min(graceMs, afterLossMs, this.#deadline.leftMs + stopMs);
+    const stopMs = (this.#lease?.stopMs ?? 0) - this.#killReserveMs;
+    const afterGraceMs = (this.#deps.graceMs ?? ENDING_MS) - this.#sinceMs(this.#stoppedAt);
+    const afterLossMs =
+      this.#lostAt === null ? Number.POSITIVE_INFINITY : stopMs - this.#sinceMs(this.#lostAt);
+    const afterDeadlineMs = this.#deadline.leftMs + stopMs;
+    return Math.min(afterGraceMs, afterLossMs, afterDeadlineMs);
   }
 
   #sinceMs(moment: Moment | null): number {
@@ -266,17 +299,17 @@ export class Supervisor {
   }
 }
 
-function outdated(unseenMs: number): string {
-  if (unseenMs < STOOD_STILL_MS) return 'the agent did not renew the lease in time';
-  return `its supervisor process was paused for ${Math.round(unseenMs)} ms: it or the machine was stopped, or had no CPU time`;
+function explainExpiry(sinceLastPollMs: number): string {
+  if (sinceLastPollMs < PAUSED_MS_MIN) return 'the agent did not renew the lease in time';
+  return `its supervisor process was paused for ${Math.round(sinceLastPollMs)} ms: it or the machine was stopped, or had no CPU time`;
 }
 
-/** The command must not continue under a lease of another session, or with another token. */
-function isSameLease(one: GrantedLease, other: GrantedLease): boolean {
-  return one.sessionNumber === other.sessionNumber && one.token === other.token;
+/** A new session or token means that another host may have held the lock in between. */
+function isSameLease(a: GrantedLease, b: GrantedLease): boolean {
+  return a.sessionNumber === b.sessionNumber && a.token === b.token;
 }
 
-/** Returns the exit code that a shell would return. */
+/** The exit code that a shell would report. */
 export function exitCodeOfEnd(end: ChildEnd): number {
   return end.kind === 'exit' ? end.code : 128 + constants.signals[end.signal];
 }

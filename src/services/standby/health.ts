@@ -1,25 +1,34 @@
-// What `quorate status` shows of a service that runs on all hosts. Patroni also tells the state of its PostgreSQL, so this file knows what is
-// wrong with it, and which command helps. That is not in the package patroni-quorate: there, any superuser of a database could write texts into
-// the output of `quorate status` and alerts. It decides nothing.
+// Works out what `quorate status` shows for a standby service. It only reports, and decides
+// nothing.
+//
+// Patroni publishes the state of its PostgreSQL server, from which we derive what is wrong and
+// which command would help. The messages live here rather than in patroni-quorate because otherwise
+// any database superuser could put text into `quorate status` and into alerts.
 
 import type { ServiceJson, StandbyJson } from '../../api-types.ts';
 import { NAME_PATTERN } from '../../quorum/index.ts';
 
 export type HealthStatus = Pick<ServiceJson, 'state' | 'reason' | 'warning' | 'lastFailure'>;
 
-/** Shorter problems are not shown: a failover takes about five seconds, choosing the next copy seven more, and PostgreSQL may restart. */
-const LASTS_MS = 15_000;
-/** After a restart, a copy needs longer to connect to the primary. */
+/**
+ * We don't report problems shorter than this. A failover takes about five seconds, choosing the
+ * next synchronous replica takes seven more, and PostgreSQL may need a restart.
+ */
+const REPORT_AFTER_MS = 15_000;
+/** After a restart, a replica needs longer than that to connect to the primary. */
 const DETACHED_MS = 30_000;
 const DETACHED =
   'its PostgreSQL gets no data from the primary, and can serve old rows. See why: journalctl -u patroni. To copy all data again: patronictl reinit CLUSTER HOST';
-/** A Patroni that has sent nothing for this long is not running. This is the default of its `ttl`. */
+/** Patroni's default `ttl`. If it stays silent for this long, we assume that it isn't running. */
 const SILENT_MS = 30_000;
-/** How long the primary may have no copy before that is shown. A copy that only restarts is back sooner. */
+/** How long the primary may go without a replica. One that merely restarts is back sooner. */
 const ALONE_MS = 5000;
-/** PostgreSQL needs 16 MB at once for its log. */
+/** PostgreSQL allocates its write-ahead log 16 MB at a time. */
 const FREE_MB_MIN = 256;
-/** For example `in archive recovery`. Alerts contain it, so it must not look like a command, or like a text of quorate. */
+/**
+ * For example `in archive recovery`. It ends up in alerts, so it must not be able to pass for a
+ * command or for one of our own messages.
+ */
 const POSTGRES_STATE = /^[a-z ]{1,40}$/;
 const NAMES_MAX = 3;
 const PAUSED = 'Patroni is paused until: patronictl resume';
@@ -27,48 +36,53 @@ const PAUSED = 'Patroni is paused until: patronictl resume';
 export class Health {
   readonly #host: string;
   readonly #nowMs: () => number;
-  /** Since when something has been wrong. */
+  /** When each condition that currently holds began. */
   readonly #since = new Map<string, number>();
   #isPaused = false;
-  /** `synchronous_mode_strict`: without a copy, no commit returns. */
+  /** With `synchronous_mode_strict`, no commit returns unless there is a replica. */
   #isStrict = false;
-  /** These hosts do not run, and can have writes that all others lack. */
+  /** Hosts that are down and may have writes that all the others lack. */
   #missing: readonly string[] = [];
-  /** Null: this is not Patroni, or it has not started yet. */
-  #postgres: ReturnType<typeof postgresIn> | null = null;
+  /** Null if the unit isn't Patroni, or hasn't started yet. */
+  #postgres: ReturnType<typeof parsePostgres> | null = null;
 
   constructor(host: string, nowMs: () => number) {
     this.#host = host;
     this.#nowMs = nowMs;
   }
 
-  /** `value`: what Patroni tells the other members about its PostgreSQL. */
+  /** Takes in what the local Patroni publishes about its server. */
   update(value: unknown): void {
-    this.#postgres = postgresIn(value);
+    this.#postgres = parsePostgres(value);
   }
 
   get isPaused(): boolean {
     return this.#isPaused;
   }
 
-  see({ leader, keys, members }: StandbyJson): void {
-    const sync = objectIn(keys.sync?.value);
+  /** Takes in the service's cluster-wide state. */
+  observe({ leader, keys, members }: StandbyJson): void {
+    const sync = parseObject(keys.sync?.value);
     const isCreated = keys.initialize !== undefined;
     const others = members.filter(({ host }) => host !== this.#host);
-    const { pause, ttl, synchronous_mode, synchronous_mode_strict } = objectIn(keys.config?.value);
+    const { pause, ttl, synchronous_mode, synchronous_mode_strict } = parseObject(
+      keys.config?.value,
+    );
     const silentMs = typeof ttl === 'number' ? 1000 * ttl : SILENT_MS;
     const running = members.filter(
       ({ state, value, ageMs }) =>
         (state === 'alive' || state === 'suspect') &&
         (ageMs ?? 0) <= silentMs &&
-        objectIn(value).state === 'running',
+        parseObject(value).state === 'running',
     );
+
     this.#isPaused = pause === true;
     this.#isStrict = synchronous_mode_strict === true && Boolean(synchronous_mode);
     this.#missing = [sync.leader, sync.sync_standby]
       .flatMap((names) => (typeof names === 'string' ? names.split(',') : []))
       .filter((name) => NAME_PATTERN.test(name) && !running.some(({ host }) => host === name))
       .slice(0, NAMES_MAX);
+
     this.#trackCondition('leaderless', leader === null && isCreated);
     this.#trackCondition(
       'detached',
@@ -79,81 +93,87 @@ export class Health {
       'alone',
       others.length > 0 && !running.some(({ host }) => host !== this.#host),
     );
-    // Without synchronous replication, Patroni does not write the key `sync`.
+    // Without synchronous replication, Patroni doesn't write the `sync` key at all.
     this.#trackCondition('unsynced', sync.leader === this.#host && !sync.sync_standby);
   }
 
-  /** `obstacle`: why this host cannot lead, or an empty text. */
+  /** `obstacle` is why this host can't lead, or an empty string. */
   status(isLeading: boolean, obstacle: string): HealthStatus {
     const postgres = this.#postgres;
-    const calm = {
+    const base = {
       reason: '',
       warning: postgres?.isDiskFull ? 'the disk of its PostgreSQL is full, or almost full' : '',
       lastFailure: null,
     };
     if (isLeading) {
-      if (postgres === null) return { ...calm, state: 'running' };
+      if (postgres === null) return { ...base, state: 'running' };
       const { isRunning, isPrimary, state } = postgres;
-      if (!isRunning || !isPrimary)
-        return { ...calm, state: 'starting', reason: `its PostgreSQL is ${state}` };
-      return { ...calm, state: 'running', warning: calm.warning || this.#whyAlone() };
+      if (!isRunning || !isPrimary) {
+        return { ...base, state: 'starting', reason: `its PostgreSQL is ${state}` };
+      }
+      return { ...base, state: 'running', warning: base.warning || this.#whyAlone() };
     }
+
     this.#trackCondition('obstacle', obstacle !== '');
     this.#trackCondition('down', postgres?.isRunning === false);
-    if (this.#lasts('obstacle')) return { ...calm, state: 'invalid', reason: obstacle };
-    if (postgres === null) return { ...calm, state: 'waiting' };
-    if (this.#lasts('down')) {
+    if (this.#hasLasted('obstacle')) return { ...base, state: 'invalid', reason: obstacle };
+    if (postgres === null) return { ...base, state: 'waiting' };
+    if (this.#hasLasted('down')) {
       const next = this.#isPaused ? PAUSED : 'See why: journalctl -u patroni';
       return {
-        ...calm,
+        ...base,
         state: 'invalid',
         reason: `its PostgreSQL does not follow: it is ${postgres.state}. ${next}`,
       };
     }
-    if (this.#lasts('detached', DETACHED_MS))
-      return { ...calm, state: 'invalid', reason: DETACHED };
-    if (!this.#lasts('leaderless')) return { ...calm, state: 'waiting' };
-    const reason = `no host accepts writes. ${this.#wayOut()}`;
+    if (this.#hasLasted('detached', DETACHED_MS)) {
+      return { ...base, state: 'invalid', reason: DETACHED };
+    }
+
+    if (!this.#hasLasted('leaderless')) return { ...base, state: 'waiting' };
+    const reason = `no host accepts writes. ${this.#remedy()}`;
     const time = new Date(
       Date.now() - this.#nowMs() + this.#since.get('leaderless')!,
     ).toISOString();
-    return { ...calm, state: 'pausing', reason, lastFailure: { time, reason, output: [] } };
+    return { ...base, state: 'pausing', reason, lastFailure: { time, reason, output: [] } };
   }
 
-  /** Why no other host could take over, or an empty text. */
+  /** Why no other host could take over, or an empty string. */
   #whyAlone(): string {
-    if (this.#isPaused)
+    if (this.#isPaused) {
       return 'Patroni is paused, so no other host takes over until: patronictl resume';
-    if (this.#lasts('unset'))
+    }
+    if (this.#hasLasted('unset')) {
       return 'its settings are missing, so no other host takes over. See why: journalctl -u patroni';
+    }
     const result = this.#isStrict
       ? 'all commits wait (synchronous_mode_strict)'
       : 'no other host could take over';
-    if (this.#lasts('alone', ALONE_MS)) return `no copy runs, so ${result}`;
-    return this.#lasts('unsynced')
+    if (this.#hasLasted('alone', ALONE_MS)) return `no copy runs, so ${result}`;
+    return this.#hasLasted('unsynced')
       ? 'no copy is synchronous, so no other host could take over'
       : '';
   }
 
-  #wayOut(): string {
+  #remedy(): string {
     if (this.#isPaused) return PAUSED;
     if (this.#missing.length === 0) return 'See why: patronictl list';
     const names = this.#missing.join(', ');
     return `Start ${names}, which can have the last writes. To continue without them: patronictl failover --candidate ${this.#host}`;
   }
 
-  #trackCondition(what: string, isTrue: boolean): void {
-    if (!isTrue) this.#since.delete(what);
-    else if (!this.#since.has(what)) this.#since.set(what, this.#nowMs());
+  #trackCondition(condition: string, isTrue: boolean): void {
+    if (!isTrue) this.#since.delete(condition);
+    else if (!this.#since.has(condition)) this.#since.set(condition, this.#nowMs());
   }
 
-  #lasts(what: string, ms = LASTS_MS): boolean {
-    return this.#nowMs() - (this.#since.get(what) ?? Number.POSITIVE_INFINITY) >= ms;
+  #hasLasted(condition: string, ms = REPORT_AFTER_MS): boolean {
+    return this.#nowMs() - (this.#since.get(condition) ?? Number.POSITIVE_INFINITY) >= ms;
   }
 }
 
-/** Returns an empty object if the text is no JSON object. */
-function objectIn(text: unknown): Readonly<Record<string, unknown>> {
+/** Parses a JSON object. Returns an empty one if the text is invalid. */
+function parseObject(text: unknown): Readonly<Record<string, unknown>> {
   try {
     return Object(JSON.parse(String(text)));
   } catch {
@@ -161,12 +181,12 @@ function objectIn(text: unknown): Readonly<Record<string, unknown>> {
   }
 }
 
-function postgresIn(value: unknown) {
-  const { state, role, replication_state, tags, free_mb } = objectIn(value);
+function parsePostgres(value: unknown) {
+  const { state, role, replication_state, tags, free_mb } = parseObject(value);
   return {
     isRunning: state === 'running',
     isPrimary: role === 'primary' || role === 'master' || role === 'standby_leader',
-    // Patroni has a tag for copies that only read the archive.
+    // Patroni's `nostream` tag marks replicas that only read the archive.
     isFollowing: replication_state === 'streaming' || Object(tags).nostream === true,
     isDiskFull: typeof free_mb === 'number' && free_mb < FREE_MB_MIN,
     state: typeof state === 'string' && POSTGRES_STATE.test(state) ? state : 'unknown',

@@ -1,6 +1,9 @@
-// One lease of the lock of a service that runs on all hosts, from the request until the next host may have it. While this host holds it, its
-// unit may lead. supervisor.ts and lease-link.ts of `quorate run` do the work, as for other services. The difference: the unit runs before and
-// after, and decides when to ask for the lock and when to give it back.
+// One lease on a standby service's lock, from the request until the next host may have it. The unit
+// may lead for as long as this host holds the lease.
+//
+// As for any service, the work is done by the supervisor and lease link of `quorate run`. The
+// difference is that the unit also runs before and after, and that it decides for itself when to
+// ask for the lock and when to give it back.
 
 import { rmSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -24,19 +27,22 @@ import { RUN_DIR } from '../systemd/paths.ts';
 import { Slice } from '../systemd/slice.ts';
 import { endLeftover } from '../systemd/unit.ts';
 
-/** Why this host did not get the lock. `problem`: as in the answer to the unit. */
+/** Why this host didn't get the lock. `problem` is the error code that the unit receives. */
 export interface NotHeld {
   readonly problem: 'taken' | 'refused' | 'not-quorate' | 'not-confirmed';
   readonly reason: string;
 }
 
-/** A free lock is assigned within 0.1 s, but the voters or systemd can be busy. Patroni waits for 15 s. */
-const DECIDED_MS = 10_000;
-/** For `standby-check`. */
-const CHECK_MS = 1000;
+/**
+ * A free lock is assigned within 0.1 s, unless the voters or systemd are busy. Patroni waits for 15
+ * s.
+ */
+const DECISION_TIMEOUT_MS = 10_000;
+/** How long `standby-check` may take. */
+const CHECK_TIMEOUT_MS = 1000;
 
 export class LeaderLease {
-  /** Resolves with null when this host holds the lock. */
+  /** Resolves with null once this host holds the lock, or with the reason why it didn't get it. */
   readonly decided: Promise<NotHeld | null>;
   readonly result: Promise<RunResult>;
   readonly #file: ServiceFile;
@@ -48,7 +54,10 @@ export class LeaderLease {
   #primary: Primary | null = null;
   #mustEnd: string | null = null;
 
-  /** `resumed`: the lease client of an earlier supervisor. `leadMs`: the unit has to lead within this time. */
+  /**
+   * `resumed` is the client id of an earlier supervisor. The unit must start leading within
+   * `leadMs`.
+   */
   constructor(
     file: ServiceFile,
     {
@@ -72,6 +81,7 @@ export class LeaderLease {
     this.result = new Promise((resolve) => {
       onResult = resolve;
     });
+
     this.#supervisor = new Supervisor({
       clocks: HOST_CLOCKS,
       after,
@@ -79,7 +89,7 @@ export class LeaderLease {
       killReserveMs: KILL_RESERVE_MS,
       orReboot,
       pollIntervalMs: POLL_INTERVAL_MS,
-      probeSignal: (_, tell) => tell(false),
+      probeSignal: (_, onProbed) => onProbed(false),
       onStuck: () =>
         log(
           `${name}: a killed process lives on, so this host cannot continue. It may wait for a disk`,
@@ -88,7 +98,7 @@ export class LeaderLease {
         log(
           `${name}: this host ${resumed === null ? 'leads' : 'still leads'}, with token ${held.token}`,
         );
-        // The database is more important than its address: a failure is reported, but ends nothing.
+        // The database matters more than its address, so a failure to add it is only a warning.
         const start = addressedStarter(
           (_, { isReady }) => {
             isReady?.catch(({ message }: Error) => warn(message));
@@ -97,7 +107,9 @@ export class LeaderLease {
           },
           addresses,
           manager,
-          (problem) => problem !== '' && warn(problem),
+          (problem) => {
+            if (problem !== '') warn(problem);
+          },
         );
         const group = start({}, { ...hooks, onUnhealthy: warn });
         void this.#primary!.isFenced.then((problem) => {
@@ -115,6 +127,7 @@ export class LeaderLease {
         void this.#end(result, resumed !== null).then(() => onResult(result));
       },
     });
+
     const supervisor = this.#supervisor;
     this.#link = new LeaseLink({
       options: { scope: 'lock', lock: { name, slots: 1, priority: 0, endMs: stopMs } },
@@ -133,56 +146,65 @@ export class LeaderLease {
       resumed,
       onTerms: () => {},
       onWaiting: (reason, line) => {
-        // For a new lease, only wait while the voters assign the lock. For a resumed one, only wait while the agent does not answer, as in a
-        // restart. A resumed lease that was lost is not requested again, because the unit has not asked for it.
-        const mayFollow = resumed === null ? line?.cause === 'deciding' : line === null;
-        if (!mayFollow) this.#giveUp(notHeld(reason, line));
+        // For a new lease, wait only while the voters are assigning the lock. For a resumed one,
+        // wait only while the agent is unreachable, as during its restart. If a resumed lease turns
+        // out to be lost, we don't request a new one, because the unit hasn't asked for it.
+        const keepsWaiting = resumed === null ? line?.cause === 'deciding' : line === null;
+        if (!keepsWaiting) this.#giveUp(notHeld(reason, line));
       },
     });
+
     this.#link
       .run()
       .catch((error: Error) => this.#giveUp({ problem: 'refused', reason: error.message }));
-    // A resumed lease needs no timeout: it ends with the deadline of its lease unit.
-    if (resumed === null)
-      after(DECIDED_MS, () =>
+    // A resumed lease needs no timeout, since it ends at its lease unit's deadline.
+    if (resumed === null) {
+      after(DECISION_TIMEOUT_MS, () =>
         this.#giveUp({
           problem: 'not-confirmed',
           reason: `${name} did not get ready to lead here in time`,
         }),
       );
+    }
   }
 
   async #end(result: RunResult, isResumed: boolean): Promise<void> {
     const { name } = this.#file;
     this.#link.close();
-    // The lease of an earlier supervisor was lost, and the unit may still lead.
+    // We failed to resume an earlier supervisor's lease, and the unit may still be leading.
     if (isResumed && this.#primary === null) await endLeftover(name);
     rmSync(clientFile(name), { force: true });
     const dropped = this.#primary === null ? dropLease(name) : this.#primary.dropLease();
-    // A host that did not lead lets the others go first.
+    // A host that failed to lead lets the others go first next time.
     await this.#link.ended(
       !this.#isConfirmed || (result.kind === 'stopped' && result.cause === 'check'),
     );
     await dropped;
   }
 
-  /** Call this before you answer the unit: if it has restarted, it must not hear that it leads until it is fenced again. */
+  /**
+   * Call this before answering the unit. If it has restarted, it must not learn that it leads until
+   * it has been fenced again.
+   */
   async ensureUnitFenced(): Promise<void> {
     const covering = this.#primary?.ensureCgroupFenced();
     if (covering != null) await Promise.race([covering, this.result]);
   }
 
-  /** The unit knows that it leads. */
+  /** Whether the unit has been told that it leads. */
   get isConfirmed(): boolean {
     return this.#isConfirmed;
   }
 
-  /** 0: the unit must not lead. */
+  /** Zero means that the unit must not lead. */
   get remainingMs(): number {
     return this.#isConfirmed ? (this.#primary?.remainingMs ?? 0) : 0;
   }
 
-  /** Call this before the unit hears that it may lead. The next supervisor continues this lease. Returns false if it has ended. */
+  /**
+   * Call this before telling the unit that it leads. It saves the lease, so that the next
+   * supervisor can resume it. Returns false if the lease has already ended.
+   */
   confirm(): boolean {
     if (this.#isConfirmed) return this.remainingMs > 0;
     if (this.#primary === null || this.#primary.remainingMs === 0) return false;
@@ -192,59 +214,60 @@ export class LeaderLease {
     return true;
   }
 
-  /** Why the unit has to hand over now. Null: it does not. */
+  /** Why the unit has to hand over now, or null. */
   get mustEnd(): string | null {
     return this.#mustEnd;
   }
 
-  /** A sign of life of the leading unit. `forMs`: the time until the next one is due. Null: never, for example while Patroni is paused. */
+  /**
+   * Records a keepalive from the leading unit. The next one is due within `forMs`, or never if that
+   * is null, as while Patroni is paused.
+   */
   keepAlive(forMs: number | null): void {
     this.#primary?.keepAlive(forMs);
   }
 
-  /** The unit has said that it leads without further signs of life, for example because Patroni is paused. */
-  get needsNoSign(): boolean {
-    return this.#primary?.needsNoSign === true;
+  /** Whether the unit has said that it will lead without further keepalives. */
+  get needsNoKeepAlive(): boolean {
+    return this.#primary?.needsNoKeepAlive === true;
   }
 
-  /** The unit says that it does not lead any more. */
+  /** The unit says that it no longer leads. */
   giveBack(): void {
     this.#giveUp({ problem: 'refused', reason: 'it was given back' });
     void this.#primary?.giveBack(this.#isConfirmed);
   }
 
-  /** The unit has `stop-time` to hand over. */
+  /** Asks the unit to hand over, for which it gets `stop-time`. */
   stop(reason: string): void {
     this.#mustEnd ??= reason;
     this.#supervisor.end(reason);
   }
 
-  /** Has no effect if this host holds the lock. */
+  /** Has no effect once this host holds the lock. */
   #giveUp(why: NotHeld): void {
     this.#decide(why);
-    this.#supervisor.leaveIt();
+    this.#supervisor.stopWaiting();
   }
 }
 
-/** The lease client of this host, for the next supervisor. */
+/** Where we save our client id for the next supervisor. */
 export function clientFile(name: string): string {
   return join(RUN_DIR, name, 'client');
 }
 
 function notHeld(reason: string | Failure, line: LeaseNotHeldJson | null): NotHeld {
   if (reason instanceof Failure) return { problem: 'not-quorate', reason: reason.message };
-  const { cause } = line ?? {};
-  return {
-    problem: cause === 'taken' ? 'taken' : cause === undefined ? 'not-quorate' : 'refused',
-    reason,
-  };
+  const cause = line?.cause;
+  if (cause === undefined) return { problem: 'not-quorate', reason };
+  return { problem: cause === 'taken' ? 'taken' : 'refused', reason };
 }
 
 function inodeOf(path: string): number | undefined {
   return statSync(path, { throwIfNoEntry: false })?.ino;
 }
 
-/** The cgroup of the unit while this host leads. */
+/** The unit's processes, for as long as this host leads. */
 class Primary implements ChildGroup {
   readonly #hooks: ChildHooks;
   readonly #file: ServiceFile;
@@ -252,15 +275,15 @@ class Primary implements ChildGroup {
   readonly #account: UnitAccount;
   readonly #lease: LeaseUnit;
   readonly #kernelFence: KernelFence;
-  /** Only while it leads: a standby must be able to send packets. After a kill, systemd creates this cgroup again. */
+  /** Fenced only while we lead, as a standby must be able to send. A restart recreates it. */
   readonly #cgroup: string;
   /** Identifies the cgroup that has the kernel fence. */
   #inode: number | undefined;
   /** Null unless the kernel fence is being attached. */
   #covering: Promise<void> | null = null;
-  /** Resolves when nothing can outlive the lease any more, with null, or with the reason why that failed. */
+  /** Resolves with null once nothing can outlive the lease, or with the reason for a failure. */
   readonly isFenced: Promise<string | null>;
-  readonly #signFile: string;
+  readonly #keepAliveFile: string;
   #timer: NodeJS.Timeout | undefined;
   #phase: 'leading' | 'hanging' | 'giving-back' | 'given-back' | 'killed' = 'leading';
 
@@ -275,15 +298,17 @@ class Primary implements ChildGroup {
     this.#lease = new LeaseUnit(name, hooks, orReboot);
     this.#kernelFence = kernelFence;
     this.#cgroup = join(this.#slice.path, unit!);
+
     this.isFenced = this.#cover(inodeOf(this.#cgroup))
-      // No timeout: a lease unit that started after this call gave up would have no deadline, and would kill the standby.
+      // No timeout. A lease unit that started after we had given up would get no deadline, and
+      // would kill the standby.
       .then(() => this.#lease.start(0))
       // For example, /run is full.
       .catch(({ message }: Error) => message);
-    this.#signFile = join(RUN_DIR, name, 'sign');
-    // An earlier supervisor may have known that no sign is needed.
-    const forMs = readText(this.#signFile);
-    this.keepAlive(forMs === 'not needed' ? null : leadMs);
+
+    this.#keepAliveFile = join(RUN_DIR, name, 'sign');
+    // The unit may have told an earlier supervisor that it sends no keepalives.
+    this.keepAlive(this.needsNoKeepAlive ? null : leadMs);
   }
 
   /**
@@ -293,9 +318,10 @@ class Primary implements ChildGroup {
    */
   ensureCgroupFenced(): Promise<void> | null {
     if (this.#covering !== null) return this.#covering;
-    // After the lead, a new cgroup belongs to a standby.
-    if (this.#phase === 'killed' || this.#phase === 'given-back' || this.#hooks.leaseMs() <= 0)
+    // Once we no longer lead, a new cgroup belongs to a standby.
+    if (this.#phase === 'killed' || this.#phase === 'given-back' || this.#hooks.leaseMs() <= 0) {
       return null;
+    }
     const inode = inodeOf(this.#cgroup);
     return inode === undefined || inode === this.#inode ? null : this.#cover(inode);
   }
@@ -312,14 +338,14 @@ class Primary implements ChildGroup {
     return this.#phase === 'leading' ? Math.max(0, Math.floor(this.#hooks.leaseMs())) : 0;
   }
 
-  get needsNoSign(): boolean {
-    return readText(this.#signFile) === 'not needed';
+  get needsNoKeepAlive(): boolean {
+    return readText(this.#keepAliveFile) === 'not needed';
   }
 
   keepAlive(forMs: number | null): void {
     clearTimeout(this.#timer);
-    const sign = forMs === null ? 'not needed' : '';
-    if (sign !== readText(this.#signFile)) writeFileSync(this.#signFile, sign);
+    const marker = forMs === null ? 'not needed' : '';
+    if (marker !== readText(this.#keepAliveFile)) writeFileSync(this.#keepAliveFile, marker);
     if (forMs === null || this.#phase !== 'leading') return;
     this.#timer = setTimeout(() => {
       this.#phase = 'hanging';
@@ -329,38 +355,52 @@ class Primary implements ChildGroup {
     }, forMs);
   }
 
-  /** `mayLead`: the unit has heard that it leads. */
+  /** `mayLead` says whether the unit was ever told that it leads. */
   async giveBack(mayLead: boolean): Promise<void> {
     if (this.#phase !== 'leading') return;
     clearTimeout(this.#timer);
     this.#phase = 'giving-back';
+
     const { standbyCheck } = this.#file;
     const isStandby = standbyCheck === null ? !mayLead : await this.#succeeds(standbyCheck);
     // It may have been killed in the meantime.
     if (this.#phase !== 'giving-back') return;
-    // Kill a unit that may still lead; systemd restarts it as a standby. If the check failed, the unit has a bug, or did not ask for this.
+    // A unit that may still be leading gets killed, and systemd restarts it as a standby. If the
+    // check failed, either the unit has a bug or the request came from someone else.
     if (!isStandby) return this.signal('SIGKILL');
     this.#phase = 'given-back';
     this.#hooks.onEnd({ kind: 'exit', code: 0 });
   }
 
-  /** Runs a shell command. Does not wait for its end after a kill: a process that is blocked on a file system ignores even SIGKILL. */
+  /**
+   * Runs a shell command. We don't wait for it to die after a timeout, because a process that is
+   * blocked on a file system ignores even SIGKILL.
+   */
   async #succeeds(text: string): Promise<boolean> {
     const env = { [SLICE_VARIABLE]: this.#slice.name };
-    const { ended, kill } = this.#account.startCheck({ kind: 'shell', text }, CHECK_MS, env);
+    const { ended, kill } = this.#account.startCheck(
+      { kind: 'shell', text },
+      CHECK_TIMEOUT_MS,
+      env,
+    );
     return Promise.race([
       ended.then((failure) => failure === null),
-      pause(CHECK_MS, false),
+      pause(CHECK_TIMEOUT_MS, false),
     ]).finally(kill);
   }
 
-  /** A request to end is part of the next answer to the unit, which then hands over without losing data. */
+  /**
+   * A polite request to stop isn't sent as a signal. It goes into our next answer to the unit,
+   * which then hands over without losing data. A unit that hangs is killed right away.
+   */
   signal(name: NodeJS.Signals): void {
-    if ((name !== 'SIGKILL' && this.#phase !== 'hanging') || this.#phase === 'given-back') return;
+    const mustKill = name === 'SIGKILL' || this.#phase === 'hanging';
+    if (!mustKill || this.#phase === 'given-back') return;
+
     this.#slice.kill();
     if (this.#phase === 'killed') return;
     this.#phase = 'killed';
-    // Report the end asynchronously, because the supervisor may be calling this while it checks its group.
+    // Report the end asynchronously, because the supervisor may be in the middle of a poll.
     setTimeout(() => this.#hooks.onEnd({ kind: 'signal', signal: 'SIGKILL' }), 0);
   }
 
@@ -382,6 +422,6 @@ class Primary implements ChildGroup {
     clearTimeout(this.#timer);
     if (this.#phase === 'killed') this.#kernelFence.release(this.#cgroup);
     else this.#kernelFence.lift(this.#cgroup);
-    rmSync(this.#signFile, { force: true });
+    rmSync(this.#keepAliveFile, { force: true });
   }
 }

@@ -1,5 +1,8 @@
-// The HTTP server for the unit of one service. Its user, such as `postgres`, must not use the socket of the agent: any superuser of the
-// database could stop other services then. This socket only offers what the unit needs. The answers are those of standby-service.ts.
+// The HTTP server that a standby service's unit talks to.
+//
+// The unit's user, such as `postgres`, must not have the agent's socket, or any database superuser
+// could stop other services. This socket offers only what the unit needs, and limits how much of
+// our time it can take. standby-service.ts supplies the answers.
 
 import { execFile } from 'node:child_process';
 import { chmodSync, mkdirSync } from 'node:fs';
@@ -17,31 +20,31 @@ export interface StandbyAnswer {
   readonly body: string;
 }
 
-/** `body`: a JSON object. Throws an HttpError. */
+/** Answers a request whose body is a JSON object, or throws an HttpError. */
 export type Answerer = (
   method: string,
   path: string,
   body: Readonly<Record<string, unknown>>,
 ) => Promise<StandbyAnswer>;
 
-/** Patroni needs two or three. Each one can keep this process busy for 60 ms with the requests of a single packet. */
+/** Patroni needs two or three. Each can keep us busy for 60 ms with one packet of requests. */
 const CONNECTIONS_MAX = 8;
 const REQUESTS_MAX = 8;
-/** As for the requests to the agent. */
+/** The same limit as the agent's. */
 const BODY_BYTES_MAX = 64 * 1024;
 /**
- * Patroni sends a few requests every two seconds. Many more of them must not keep this host from renewing the leases of other services, nor the
- * voters busy.
+ * Patroni sends a few requests every two seconds. A flood of them must neither keep us from
+ * renewing other services' leases nor tie up the voters.
  */
-const REQUESTS = { everyMs: 5, burst: 20 };
-const CHANGES = { everyMs: 200, burst: 20 };
+const REQUEST_RATE = { everyMs: 5, burst: 20 };
+const CHANGE_RATE = { everyMs: 200, burst: 20 };
 
 export class StandbySocket {
   readonly path: string;
   readonly #answer: Answerer;
   readonly #server: Server;
-  readonly #requests = new Pace(REQUESTS);
-  readonly #changes = new Pace(CHANGES);
+  readonly #requests = new RateLimiter(REQUEST_RATE);
+  readonly #changes = new RateLimiter(CHANGE_RATE);
   #requestCount = 0;
 
   constructor(service: string, answer: Answerer) {
@@ -56,10 +59,10 @@ export class StandbySocket {
     this.#server.maxConnections = CONNECTIONS_MAX;
   }
 
-  /** `user`: the one of the unit. Nobody else but root can open the socket. Returns why that failed, or null. */
+  /** Opens the socket to the unit's `user` and to root only. Returns why that failed, or null. */
   async open(user: string): Promise<string | null> {
     mkdirSync(STANDBY_DIR, { recursive: true });
-    // Every user may reach the socket, but only one may open it.
+    // Anyone may enter the directory. The socket's own mode decides who can connect.
     chmodSync(STANDBY_DIR, 0o711);
     try {
       await listenOnUnixSocket(this.#server, this.path, 0o600);
@@ -82,12 +85,16 @@ export class StandbySocket {
   }
 
   async #onRequest(request: IncomingMessage, response: ServerResponse): Promise<void> {
-    // A client can send requests without waiting for answers, or close its connection and open the next one. Without this limit, all of them
-    // would wait for their turn in the memory of this process.
-    if (this.#requestCount >= REQUESTS_MAX) return void request.socket.destroy();
+    // A client can pipeline requests, or hang up and reconnect. Without this limit, they would all
+    // pile up in our memory while they wait their turn.
+    if (this.#requestCount >= REQUESTS_MAX) {
+      request.socket.destroy();
+      return;
+    }
+
     this.#requestCount += 1;
     const { status, type, body } = await this.#answerTo(request).catch((error) => {
-      const { status, headers, body } = errorReply(expected(error));
+      const { status, headers, body } = errorReply(asReportable(error));
       return { status, type: headers['Content-Type']!, body };
     });
     this.#requestCount -= 1;
@@ -97,14 +104,14 @@ export class StandbySocket {
 
   async #answerTo(request: IncomingMessage): Promise<StandbyAnswer> {
     const { method = '', url = '' } = request;
-    await this.#requests.turn();
-    if (method === 'PUT' || url === '/leader/take') await this.#changes.turn();
+    await this.#requests.wait();
+    if (method === 'PUT' || url === '/leader/take') await this.#changes.wait();
     return this.#answer(method, url, await readBody(request));
   }
 }
 
-/** This process also supervises other services, so a request must not end it. */
-function expected(error: unknown): HttpError | OperationalError {
+/** This process supervises other services too, so no request may crash it. */
+function asReportable(error: unknown): HttpError | OperationalError {
   if (error instanceof HttpError || error instanceof OperationalError) return error;
   return new HttpError(
     500,
@@ -114,8 +121,8 @@ function expected(error: unknown): HttpError | OperationalError {
   );
 }
 
-/** Allows some requests at once, and then one after each interval. */
-class Pace {
+/** Allows an initial burst, and after that one request per interval. */
+class RateLimiter {
   readonly #everyMs: number;
   readonly #burstMs: number;
   #nextAtMs = Number.NEGATIVE_INFINITY;
@@ -125,7 +132,7 @@ class Pace {
     this.#burstMs = burst * everyMs;
   }
 
-  async turn(): Promise<void> {
+  async wait(): Promise<void> {
     const now = performance.now();
     this.#nextAtMs = Math.max(now - this.#burstMs, this.#nextAtMs) + this.#everyMs;
     if (this.#nextAtMs > now) await pause(this.#nextAtMs - now);
@@ -133,11 +140,11 @@ class Pace {
 }
 
 async function readBody(request: IncomingMessage): Promise<Readonly<Record<string, unknown>>> {
-  const pieces: Buffer[] = [];
+  const chunks: Buffer[] = [];
   let bytes = 0;
-  for await (const piece of request) {
-    bytes += piece.length;
-    if (bytes > BODY_BYTES_MAX)
+  for await (const chunk of request) {
+    bytes += chunk.length;
+    if (bytes > BODY_BYTES_MAX) {
       throw new HttpError(
         413,
         'body-too-large',
@@ -145,14 +152,19 @@ async function readBody(request: IncomingMessage): Promise<Readonly<Record<strin
         'send less',
         { Connection: 'close' },
       );
-    pieces.push(piece);
+    }
+    chunks.push(chunk);
   }
-  const text = Buffer.concat(pieces).toString();
+
+  const text = Buffer.concat(chunks).toString();
   try {
     const parsed: unknown = text === '' ? {} : JSON.parse(text);
-    if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed))
+    if (typeof parsed === 'object' && parsed !== null && !Array.isArray(parsed)) {
       return parsed as Readonly<Record<string, unknown>>;
-  } catch {}
+    }
+  } catch {
+    // Reported below.
+  }
   throw new HttpError(
     400,
     'invalid-body',

@@ -1,5 +1,6 @@
-// A service whose unit runs on all hosts that have the file. One of them leads, and holds the lock of the service. The units decide which host
-// that should be, for example Patroni. This file answers their requests, and leader-lease.ts owns the lock.
+// A standby service: its unit runs on every host that has the file, and the one that leads holds
+// the service's lock. The units, such as Patroni, decide among themselves which one that should be.
+// This file answers their requests, and leader-lease.ts manages the lock.
 
 import { rmSync } from 'node:fs';
 import { join } from 'node:path';
@@ -20,14 +21,16 @@ import { clientFile, LeaderLease, type NotHeld } from './leader-lease.ts';
 import { type StandbyAnswer, StandbySocket } from './socket.ts';
 
 /** Longer than Patroni waits for an answer. */
-const ANSWER_MS = 20_000;
+const AGENT_TIMEOUT_MS = 20_000;
 const POLL_INTERVAL_MS = 5000;
-const FOR_MS = { min: 2000, max: 300_000 };
+/** The keepalive intervals that a unit may ask for. */
+const KEEPALIVE_MS = { min: 2000, max: 300_000 };
 /** Patroni sends a request at least every ten seconds. */
 const SILENT_MS = 15_000;
 /**
- * A host that has the lock gives it back if its unit does not lead within this time, for whatever reason. It gets twice as long the next time,
- * because all hosts can be slow: PostgreSQL first applies what it has received.
+ * If the unit doesn't start leading within this time, for whatever reason, we give the lock back.
+ * The next attempt gets twice as long, because every host may be slow: PostgreSQL first has to
+ * replay the log it has received.
  */
 const LEAD_MS = { min: 15_000, max: 300_000 };
 
@@ -38,15 +41,14 @@ export class StandbyService implements SupervisedService {
   readonly #closing = new AbortController();
   readonly #socket: StandbySocket;
   readonly #slice: Slice;
-  #lead: LeaderLease | null = null;
+  #leaderLease: LeaderLease | null = null;
   #leadMs = LEAD_MS.min;
-  /** The last request of the unit. */
   #lastRequestAtMs = performance.now();
   readonly #health: Health;
   #healthStatus: HealthStatus = { state: 'waiting', reason: '', warning: '', lastFailure: null };
-  /** Since when the state is shown. */
+  /** When the reported state last changed. */
   #sinceMs = performance.now();
-  /** Why the address does not work. */
+  /** What is wrong with the address or the socket. */
   #warning = '';
 
   constructor(deps: ServiceDependencies) {
@@ -63,7 +65,7 @@ export class StandbyService implements SupervisedService {
   }
 
   get isRunning(): boolean {
-    return this.#lead?.isConfirmed === true;
+    return this.#leaderLease?.isConfirmed === true;
   }
 
   update(file: ServiceFile): boolean {
@@ -77,26 +79,30 @@ export class StandbyService implements SupervisedService {
       if (signal.aborted) resolve();
       signal.addEventListener('abort', () => resolve());
     });
+
     const resumed = hasLease(name) ? clientOf(name) : null;
-    // Wait for the result of a resumed lease first, so that the unit is not wrongly told that this host does not lead.
-    if (resumed !== null) await Promise.race([this.#begin(resumed.id).decided, closed]);
-    else {
-      // The unit was not told that this host leads.
+    // Settle a resumed lease first, so that we don't wrongly tell the unit that it isn't leading.
+    if (resumed !== null) {
+      await Promise.race([this.#begin(resumed.id).decided, closed]);
+    } else {
+      // The unit was never told that it leads, so it may run without a lease.
       rmSync(clientFile(name), { force: true });
       dropLease(name);
       this.#deps.kernelFence.lift(join(this.#slice.path, unit!));
     }
+
     const user = (await propertiesOf([unit!], ['User']))?.[0]?.User || 'root';
     const problem = signal.aborted ? null : await this.#socket.open(user);
     if (problem !== null) this.#warn(`${unit} cannot use it: ${problem}`);
     const timer = setInterval(() => {
       this.#refresh();
-      void this.#endPause();
+      void this.#restoreDeadlineAfterPause();
     }, POLL_INTERVAL_MS);
     await closed;
+
     // The unit needs the socket to hand over.
-    this.#lead?.stop(signal.reason);
-    await this.#lead?.result;
+    this.#leaderLease?.stop(signal.reason);
+    await this.#leaderLease?.result;
     clearInterval(timer);
     await this.#socket.close();
   }
@@ -124,13 +130,16 @@ export class StandbyService implements SupervisedService {
   }
 
   #refresh(): void {
-    const ofUnit = this.#health.status(this.isRunning, this.#obstacle() ?? '');
-    // Clients may also use the address of the host, so it continues to lead.
-    const unreachable = ofUnit.state === 'running' ? linkProblem(this.file.addresses) : null;
+    const unitStatus = this.#health.status(this.isRunning, this.#obstacle() ?? '');
+    // Clients may be using the host's own address too, so a lost link is only a warning.
+    const unreachable = unitStatus.state === 'running' ? linkProblem(this.file.addresses) : null;
     const shown =
       unreachable === null
-        ? ofUnit
-        : { ...ofUnit, warning: `${unreachable}. To move it: quorate move ${this.file.name} HOST` };
+        ? unitStatus
+        : {
+            ...unitStatus,
+            warning: `${unreachable}. To move it: quorate move ${this.file.name} HOST`,
+          };
     if (JSON.stringify(shown) === JSON.stringify(this.#healthStatus)) return;
     if (shown.state !== this.#healthStatus.state) this.#sinceMs = performance.now();
     this.#healthStatus = shown;
@@ -138,29 +147,33 @@ export class StandbyService implements SupervisedService {
   }
 
   /**
-   * A paused Patroni keeps the lock without signs of life, and may be stopped. If the pause is then ended on another host (`patronictl
-   * resume`), this restores the deadline: Patroni has to lead here again, or another host gets the lock.
+   * A paused Patroni keeps the lock without keepalives, and may even be stopped. If somebody then
+   * runs `patronictl resume` on another host, nobody would ever take over. So we restore the
+   * deadline: Patroni has to lead here again, or another host gets the lock.
    */
-  async #endPause(): Promise<void> {
-    const lead = this.#lead;
-    if (lead?.needsNoSign !== true || performance.now() - this.#lastRequestAtMs <= SILENT_MS)
+  async #restoreDeadlineAfterPause(): Promise<void> {
+    const lead = this.#leaderLease;
+    if (lead?.needsNoKeepAlive !== true || performance.now() - this.#lastRequestAtMs <= SILENT_MS) {
       return;
-    const state = await this.#state().catch(() => null);
-    // Patroni may have returned in the meantime.
+    }
+    const state = await this.#fetchState().catch(() => null);
+    // Patroni may have come back in the meantime.
     const isSilent = performance.now() - this.#lastRequestAtMs > SILENT_MS;
-    if (isSilent && state?.keys.config !== undefined && !this.#health.isPaused)
+    if (isSilent && state?.keys.config !== undefined && !this.#health.isPaused) {
       lead.keepAlive(LEAD_MS.min);
+    }
   }
 
   /** Why this host must not lead, or null. */
   #obstacle(): string | null {
     const { unit } = this.file;
-    // PostgreSQL can survive a restart of Patroni, and then stays where it was started.
+    // PostgreSQL can survive a restart of Patroni, and then stays in its original cgroup.
     const isOutside = readText(join(CGROUPS, 'system.slice', unit!, 'cgroup.events')).includes(
       'populated 1',
     );
-    if (isOutside)
+    if (isOutside) {
       return `${unit} has processes outside of ${this.#slice.name}, where nothing would end them: systemctl restart ${unit}`;
+    }
     if (!this.#slice.hasProcesses) return `${unit} does not run: systemctl status ${unit}`;
     const isSilent = performance.now() - this.#lastRequestAtMs > SILENT_MS;
     return isSilent
@@ -172,11 +185,12 @@ export class StandbyService implements SupervisedService {
     const lead = new LeaderLease(this.file, this.#deps, resumed, this.#leadMs, (reason) =>
       this.#warn(reason),
     );
-    this.#lead = lead;
+    this.#leaderLease = lead;
     void lead.result.then((result) => {
-      if (result.kind === 'stopped' && result.cause === 'check')
+      if (result.kind === 'stopped' && result.cause === 'check') {
         this.#leadMs = Math.min(2 * this.#leadMs, LEAD_MS.max);
-      this.#lead = null;
+      }
+      this.#leaderLease = null;
       this.#warning = '';
       this.#refresh();
     });
@@ -190,30 +204,32 @@ export class StandbyService implements SupervisedService {
     this.#deps.onChange();
   }
 
-  /** Answers a request of the unit. */
+  /** Answers a request from the unit. */
   async #answer(method: string, path: string, body: Body): Promise<StandbyAnswer> {
     this.#lastRequestAtMs = performance.now();
-    await this.#lead?.ensureUnitFenced();
+    await this.#leaderLease?.ensureUnitFenced();
     const { name } = this.file;
     const [, key] = /^\/keys\/([a-z]+)$/.exec(path) ?? [];
-    if (method === 'PUT' && key !== undefined)
+    if (method === 'PUT' && key !== undefined) {
       return this.#requestAgent('POST', '/v1/standby/write', { ...body, name, key });
+    }
+
     switch (`${method} ${path}`) {
       case 'GET /state':
-        return json({ ...(await this.#state()), lease: this.#lease() });
+        return json({ ...(await this.#fetchState()), lease: this.#leaseJson() });
       case 'PUT /member':
         this.#health.update(body.value);
         this.#refresh();
         return this.#requestAgent('POST', '/v1/standby/publish', { name, value: body.value });
       case 'POST /leader/take':
-        return json({ ...(await this.#acquire(body)), lease: this.#lease() });
+        return json({ ...(await this.#acquire(body)), lease: this.#leaseJson() });
       case 'POST /leader/keep':
-        this.#mustLead().keepAlive(signIn(body));
+        this.#requireLeaderLease().keepAlive(keepAliveMsOf(body));
         this.#leadMs = LEAD_MS.min;
-        return json(this.#lease());
+        return json(this.#leaseJson());
       case 'POST /leader/release':
-        this.#lead?.giveBack();
-        await this.#lead?.result;
+        this.#leaderLease?.giveBack();
+        await this.#leaderLease?.result;
         return json({ done: true });
       default:
         throw new HttpError(
@@ -225,15 +241,15 @@ export class StandbyService implements SupervisedService {
     }
   }
 
-  #lease(): { readonly remainingMs: number; readonly mustEnd: string | null } | null {
-    const lead = this.#lead;
+  #leaseJson(): { readonly remainingMs: number; readonly mustEnd: string | null } | null {
+    const lead = this.#leaderLease;
     return lead === null || lead.remainingMs === 0
       ? null
       : { remainingMs: lead.remainingMs, mustEnd: lead.mustEnd };
   }
 
-  #mustLead(): LeaderLease {
-    if (this.#lead !== null && this.#lead.remainingMs > 0) return this.#lead;
+  #requireLeaderLease(): LeaderLease {
+    if (this.#leaderLease !== null && this.#leaderLease.remainingMs > 0) return this.#leaderLease;
     throw new HttpError(
       409,
       'not-leader',
@@ -242,46 +258,53 @@ export class StandbyService implements SupervisedService {
     );
   }
 
-  /** Gets the lock now, or throws an HttpError. */
+  /** Acquires the lock without queuing for it, or throws an HttpError. */
   async #acquire({ if: versions = {} }: Body): Promise<StandbyJson> {
     const expected = Object.entries(Object(versions));
-    if (!expected.every(([, version]) => Number.isSafeInteger(version)))
+    if (!expected.every(([, version]) => Number.isSafeInteger(version))) {
       throw new HttpError(
         400,
         'invalid-body',
         '`if` has an invalid value',
         'for example: {"if":{"sync":812}}, or 0 if there is no such key',
       );
-    if (this.#closing.signal.aborted)
-      throw problemOf({ problem: 'refused', reason: this.#closing.signal.reason });
-    const obstacle = this.#lead === null ? this.#obstacle() : null;
-    if (obstacle !== null) throw problemOf({ problem: 'refused', reason: obstacle });
-    const earlier = this.#lead;
+    }
+
+    if (this.#closing.signal.aborted) {
+      throw httpErrorOf({ problem: 'refused', reason: this.#closing.signal.reason });
+    }
+    const obstacle = this.#leaderLease === null ? this.#obstacle() : null;
+    if (obstacle !== null) throw httpErrorOf({ problem: 'refused', reason: obstacle });
+
+    const earlier = this.#leaderLease;
     const lead = earlier ?? this.#begin(null);
     try {
       const why = await lead.decided;
-      if (why !== null) throw problemOf(why);
-      const state = await this.#state();
-      // The unit has decided with these values. Another host may have led and changed them since.
+      if (why !== null) throw httpErrorOf(why);
+      const state = await this.#fetchState();
+      // The unit based its decision on these values, but another host may have led and changed them
+      // since.
       const changed = expected.find(
         ([key, version]) => (state.keys[key]?.version ?? 0) !== version,
       );
-      if (changed !== undefined && !lead.isConfirmed)
+      if (changed !== undefined && !lead.isConfirmed) {
         throw new HttpError(
           409,
           'changed',
           `another host has changed '${changed[0]}' in the meantime`,
           'read GET /state, and decide again',
         );
-      if (!lead.confirm())
-        throw problemOf({
+      }
+      if (!lead.confirm()) {
+        throw httpErrorOf({
           problem: 'refused',
           reason: 'the last lease of this host ends at this moment',
         });
+      }
       this.#refresh();
       return state;
     } finally {
-      // The request has failed, but this host may have got the lock already, so release it.
+      // The request failed, but we may already hold the lock, so give it back.
       if (earlier === null && !lead.isConfirmed) {
         lead.giveBack();
         await lead.result;
@@ -289,11 +312,11 @@ export class StandbyService implements SupervisedService {
     }
   }
 
-  async #state(): Promise<StandbyJson> {
+  async #fetchState(): Promise<StandbyJson> {
     const { status, type, body } = await this.#requestAgent('GET', `/v1/standby/${this.file.name}`);
     if (status === 200) {
       const state = JSON.parse(body);
-      this.#health.see(state);
+      this.#health.observe(state);
       return state;
     }
     const { code, detail, hint } = type.includes('json')
@@ -302,12 +325,12 @@ export class StandbyService implements SupervisedService {
     throw new HttpError(status, code, detail, hint);
   }
 
-  /** Returns the answer of the agent, also if it is an error. */
+  /** Returns the agent's answer, even if that is an error. */
   async #requestAgent(method: 'GET' | 'POST', target: string, body?: Body): Promise<StandbyAnswer> {
     try {
       let answer: ApiResponse | undefined;
       await this.#deps.withAgent(async ({ socketPath }) => {
-        answer = await connect(socketPath, ANSWER_MS).request(method, target, body);
+        answer = await connect(socketPath, AGENT_TIMEOUT_MS).request(method, target, body);
       });
       const { status, headers, body: text } = answer!;
       return { status, type: headers.get('content-type') ?? 'text/plain', body: text };
@@ -318,14 +341,18 @@ export class StandbyService implements SupervisedService {
   }
 }
 
-/** The time until the next sign of life of the unit is due. Null: never. */
-function signIn({ forMs }: Body): number | null {
-  if (forMs === null || (typeof forMs === 'number' && forMs >= FOR_MS.min && forMs <= FOR_MS.max))
+/** The time until the unit's next keepalive is due. Null means never. */
+function keepAliveMsOf({ forMs }: Body): number | null {
+  if (
+    forMs === null ||
+    (typeof forMs === 'number' && forMs >= KEEPALIVE_MS.min && forMs <= KEEPALIVE_MS.max)
+  ) {
     return forMs;
+  }
   throw new HttpError(
     400,
     'invalid-body',
-    `forMs is not a number from ${FOR_MS.min} to ${FOR_MS.max}`,
+    `forMs is not a number from ${KEEPALIVE_MS.min} to ${KEEPALIVE_MS.max}`,
     'for example: {"forMs":20000}',
   );
 }
@@ -337,7 +364,7 @@ const HINTS: Readonly<Record<NotHeld['problem'], string>> = {
   'not-confirmed': 'try again',
 };
 
-function problemOf({ problem, reason }: NotHeld): HttpError {
+function httpErrorOf({ problem, reason }: NotHeld): HttpError {
   return new HttpError(
     problem === 'taken' || problem === 'refused' ? 409 : 503,
     problem,

@@ -17,7 +17,9 @@ import { EXIT, Failure } from '../../cli/failure.ts';
 /** A shell word without command substitution, so expanding it twice gives the same result. */
 const WORD = String.raw`(?:[\w@%+=:,./~$\{\}-]|'[^']*'|"[^"\x60\\(]*")+`;
 const PROJECT_OPTION = `(?:-f|--file|-p|--project-name|--project-directory|--env-file|--profile)[= ]${WORD}`;
-/** Only options known to be harmless. `--no-recreate`, for one, would start unchecked containers. */
+/**
+ * Only options known to be harmless. `--no-recreate`, for one, would start unchecked containers.
+ */
 const UP_ARGUMENT = [
   '--(?:build|no-build|force-recreate|remove-orphans|no-color|no-log-prefix|quiet-pull)',
   '--abort-on-container-(?:exit|failure)',
@@ -34,8 +36,8 @@ const HINT = 'see the section on containers: quorate help services';
 
 /**
  * The shell command that checks the Compose file of `command`, from the same directory and with
- * the same variables and options. Null unless `command` is a single `docker compose up`: in a longer
- * script, we couldn't tell which file it starts.
+ * the same variables and options. Null unless `command` is a single `docker compose up`: in a
+ * longer script, we couldn't tell which file it starts.
  */
 export function composeCheckOf(command: string): string | null {
   const parts = COMPOSE_UP.exec(command.trim())?.groups;
@@ -87,7 +89,9 @@ export async function checkCompose(compose: readonly string[], slice: string): P
   if (problem !== null) throw new Failure(EXIT.config, problem, HINT);
 }
 
-/** One line per kind of change, because `quorate status` shows only the last few lines of output. */
+/**
+ * One line per kind of change, because `quorate status` shows only the last few lines of output.
+ */
 function changesFor({ services = {} }: Project, slice: string): string[] {
   const change = (text: string, isNeeded: (container: Container) => boolean): string[] => {
     const names = Object.keys(services).filter((name) => isNeeded(services[name]!));
@@ -112,10 +116,12 @@ function daemonProblem({
 }: DockerInfo): string | null {
   if (ServerErrors?.[0] !== undefined) return `Docker doesn't answer: ${ServerErrors[0]}`;
   const risk = 'so its containers would outlive the lease';
-  if (Name !== hostname())
+  if (Name !== hostname()) {
     return `Docker runs on another host (${Name}), ${risk}: unset DOCKER_HOST and use the default context`;
-  if (SecurityOptions?.includes('name=rootless'))
+  }
+  if (SecurityOptions?.includes('name=rootless')) {
     return `Docker is rootless, ${risk}: use the system's daemon`;
+  }
   if (CgroupDriver === 'systemd') return null;
   return `Docker uses the cgroup driver ${CgroupDriver}, ${risk}: set native.cgroupdriver=systemd in /etc/docker/daemon.json`;
 }

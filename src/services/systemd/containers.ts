@@ -1,28 +1,31 @@
-// Refuses containers that quorate could not kill. Docker starts containers in cgroups of its own, so
-// they would survive the end of the lease and run on two hosts at once. With the right options, they
-// are in the service's slice. We only see the command, not what a script does. For a Compose file,
-// the options are in the file, which compose.ts checks before each start.
+// Refuses containers that quorate could not kill. Docker starts containers in cgroups of its own,
+// so they would survive the end of the lease and run on two hosts at once. With the right options,
+// they are in the service's slice. We only see the command, not what a script does. For a Compose
+// file, the options are in the file, which compose.ts checks before each start.
 
 import { basename } from 'node:path';
 import { composeCheckOf } from './compose.ts';
 
-/** In the environment of each service: the slice for its containers, which only exists during its lease (drop-ins.ts). */
+/** The variable that names a service's container slice, which exists only during its lease. */
 export const SLICE_VARIABLE = 'QUORATE_SLICE';
 
 const ENGINE = /^(docker|docker-compose|podman|podman-compose|nerdctl)$/;
+const START_ACTION = /^(run|create|start|restart|compose|up|play|kube)$/;
+const REMOTE_OPTION =
+  /^(-H|-c|-r|--host|--context|--remote|--url|--connection|DOCKER_HOST|CONTAINER_HOST)(=|$)/;
 
-/** Like `containerProblem`, for the key `run`. Unlike an existing unit, it may start a Compose file. */
+/** Like `containerProblem`, for the `run` key, which may also start a Compose file. */
 export function runProblem(command: string, slice: string): string | null {
   return composeCheckOf(command) === null ? containerProblem(command, slice) : null;
 }
 
-/** Returns why quorate could not kill a container that this text for a shell starts, with what to change, or null. */
+/** If this shell text starts a container that we couldn't kill, says why and what to change. */
 export function containerProblem(text: string, slice: string): string | null {
   const joined = text.replaceAll('\\\n', ' ');
-  // A substitution is a command of its own, but must not cut the one around it in two.
+  // A substitution is a command in its own right, but must not split the one around it.
   const outer = joined.replaceAll(/\$\([^()]*\)/g, '_');
   const inner = joined.match(/\$\([^()]*\)/g) ?? [];
-  // Quotes and variables do not matter for this purpose.
+  // Quotes and variables don't matter here.
   const commands = [outer, ...inner]
     .join('\n')
     .split(/[;&|()\n]+/)
@@ -38,42 +41,36 @@ function problemOf(words: readonly string[], slice: string): string | null {
   const engine = basename(words[at]!);
   const rest = words.slice(at + 1).filter((word, i) => i > 0 || word !== 'container');
   if (engine.endsWith('-compose')) return composeProblem(engine, rest);
-  const actionAt = rest.findIndex((word) =>
-    /^(run|create|start|restart|compose|up|play|kube)$/.test(word),
-  );
+
+  const actionAt = rest.findIndex((word) => START_ACTION.test(word));
   if (actionAt < 0) return null;
-  const [before, action, options] = [
-    [...words.slice(0, at), ...rest.slice(0, actionAt)],
-    rest[actionAt]!,
-    rest.slice(actionAt + 1),
-  ];
+  const before = [...words.slice(0, at), ...rest.slice(0, actionAt)];
+  const action = rest[actionAt]!;
+  const options = rest.slice(actionAt + 1);
+
   const title = `'${engine} ${action}'`;
   if (action === 'compose') return composeProblem(`${engine} compose`, options);
-  if (
-    before.some((word) =>
-      /^(-H|-c|-r|--host|--context|--remote|--url|--connection|DOCKER_HOST|CONTAINER_HOST)(=|$)/.test(
-        word,
-      ),
-    )
-  )
+  if (before.some((word) => REMOTE_OPTION.test(word))) {
     return `${title} starts a container through another host, and quorate could not stop it in time`;
-  // In the units of Podman Quadlet, systemd watches conmon, which runs as long as the container.
+  }
+  // In a Quadlet unit, systemd watches conmon, which lives as long as the container.
   const isWatched = engine === 'podman' && optionOf(options, '--sdnotify') === 'conmon';
-  if (!isWatched && options.some((word) => word === '--detach' || /^-[itP]*d[itP]*$/.test(word)))
+  if (!isWatched && options.some((word) => word === '--detach' || /^-[itP]*d[itP]*$/.test(word))) {
     return `${title} must stay in the foreground: remove -d`;
-  if (action === 'play' || action === 'kube')
+  }
+  if (action === 'play' || action === 'kube') {
     return `${title} starts containers outside of the cgroup of the service: use 'podman run --cgroups=split' instead`;
-  if (action === 'start' || action === 'restart')
+  }
+  if (action === 'start' || action === 'restart') {
     return `${title} cannot be stopped in time: use '${engine} run'`;
-  if (/^(?!no$)./.test(optionOf(options, '--restart') ?? 'no'))
+  }
+  if (/^(?!no$)./.test(optionOf(options, '--restart') ?? 'no')) {
     return `${title} must not restart the container by itself: remove --restart`;
+  }
+
   if (engine === 'podman' && optionOf(options, '--cgroups') === 'split') return null;
-  if (
-    [slice, `$${SLICE_VARIABLE}`, `\${${SLICE_VARIABLE}}`].includes(
-      optionOf(options, '--cgroup-parent') ?? '',
-    )
-  )
-    return null;
+  const sliceSpellings = [slice, `$${SLICE_VARIABLE}`, `\${${SLICE_VARIABLE}}`];
+  if (sliceSpellings.includes(optionOf(options, '--cgroup-parent') ?? '')) return null;
   const option = engine === 'podman' ? '--cgroups=split' : `--cgroup-parent=$${SLICE_VARIABLE}`;
   return `${title} starts a container that quorate could not stop in time, so it could run twice. Add this option: ${option}`;
 }

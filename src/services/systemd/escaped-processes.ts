@@ -1,25 +1,32 @@
-// Finds the processes of a service that have left its slice. A process starts in the cgroup of its parent, but root can move it: pam_systemd does
-// that for a login, and podman for a container. They also inherit their limits, which no move changes. So the drop-in of the unit sets a limit
-// that the kernel has ignored since version 2.4.25 (`LimitLOCKS=`). Its value identifies the service.
+// Finds a service's processes that have left its slice, where killing the slice would miss them.
 //
-// Containers of Docker are no such processes, because its daemon starts them (containers.ts).
+// A process starts in its parent's cgroup, but root can move it: pam_systemd does so for a login,
+// and Podman for a container. Resource limits are inherited too, and no move changes them. So the
+// unit's drop-in sets `LimitLOCKS=`, which the kernel has ignored since 2.4.25, to a value that
+// identifies the service. We call that value its mark.
+//
+// Docker's containers don't carry the mark, because its daemon starts them (see containers.ts).
 
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readdirSync, readSync } from 'node:fs';
 import { readText } from '../../base/text-file.ts';
 
-/** Podman starts it for the first container with a network, and all other containers of the host use it, too. */
-const SHARED = 'aardvark-dns';
+/** Podman starts this DNS server for the first container, but all the host's containers use it. */
+const SHARED_DNS_SERVER = 'aardvark-dns';
 
-/** The value of `LimitLOCKS=` for a service. It differs on each host, because this host also sees the processes of its containers. */
+/**
+ * The service's mark. It includes the machine id, because a host also sees the processes of its
+ * containers, which may be quorate hosts themselves.
+ */
 export function markOf(service: string): number {
   const hash = createHash('sha256').update(`${readText('/etc/machine-id')}${service}`);
   return Number.parseInt(hash.digest('hex').slice(0, 12), 16);
 }
 
 /**
- * How often to search for marked processes. There is a limit, because any user can give the mark to new processes, or to one that survives
- * SIGKILL while it waits for FUSE. A killed process executes nothing, and later searches find the children that it has just started.
+ * How many scans we wait for marked processes to disappear. There has to be a limit, because any
+ * user can put the mark on new processes, or on one that survives SIGKILL while it waits for FUSE.
+ * A killed process runs no more code, and the later scans catch children that it had just forked.
  */
 const SCANS_MAX = 5;
 
@@ -31,14 +38,14 @@ export class Strays {
     this.#service = service;
   }
 
-  /** Call this when the slice is empty, or has been killed. Returns true if it has to be called again. */
+  /** Call this once the slice is empty or has been killed. Returns whether to call it again. */
   kill(): boolean {
     const found = markedProcesses(this.#service);
-    for (const id of found) {
+    for (const pid of found) {
       try {
-        process.kill(id, 'SIGKILL');
+        process.kill(pid, 'SIGKILL');
       } catch {
-        // It has just ended.
+        // It has just exited.
       }
     }
     this.#scanCount = found.length > 0 && this.#scanCount < SCANS_MAX ? this.#scanCount + 1 : 0;
@@ -48,10 +55,10 @@ export class Strays {
 
 function markedProcesses(service: string): number[] {
   const mark = String(markOf(service));
-  return processIds().filter((id) => {
+  return processIds().filter((pid) => {
     return (
-      /^Max file locks +(\d+) /m.exec(readProc(id, 'limits'))?.[1] === mark &&
-      readProc(id, 'comm').trim() !== SHARED
+      /^Max file locks +(\d+) /m.exec(readProc(pid, 'limits'))?.[1] === mark &&
+      readProc(pid, 'comm').trim() !== SHARED_DNS_SERVER
     );
   });
 }
@@ -62,10 +69,13 @@ function processIds(): number[] {
 
 const buffer = Buffer.alloc(4096);
 
-/** Faster than `readFileSync`, because a host can have thousands of processes. Other files, such as `stat`, can block as long as a user wants. */
-function readProc(id: number, name: 'limits' | 'comm'): string {
+/**
+ * Faster than `readFileSync`, which matters with thousands of processes. Only these two files are
+ * allowed: others, such as `stat`, can block for as long as a user likes.
+ */
+function readProc(pid: number, name: 'limits' | 'comm'): string {
   try {
-    const file = openSync(`/proc/${id}/${name}`, 'r');
+    const file = openSync(`/proc/${pid}/${name}`, 'r');
     try {
       return buffer.toString('latin1', 0, readSync(file, buffer));
     } finally {

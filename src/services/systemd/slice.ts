@@ -1,4 +1,5 @@
-// The cgroup of a service. All its processes are in `quorate-NAME.slice`, so it can be killed without systemd.
+// A service's cgroup. All its processes live in `quorate-NAME.slice`, so we can kill them without
+// going through systemd.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,14 +10,14 @@ export class Slice {
   readonly name: string;
   readonly path: string;
 
-  /** `containers`: selects the nested slice for containers. */
+  /** Pass `containers` for the nested slice that holds the service's containers. */
   constructor(service: string, part?: 'containers') {
-    const whole = `quorate-${escapeUnitName(service)}`;
-    this.name = part === undefined ? `${whole}.slice` : `${whole}-${part}.slice`;
+    const prefix = `quorate-${escapeUnitName(service)}`;
+    this.name = part === undefined ? `${prefix}.slice` : `${prefix}-${part}.slice`;
     this.path = join(
       CGROUPS,
       'quorate.slice',
-      `${whole}.slice`,
+      `${prefix}.slice`,
       part === undefined ? '' : this.name,
     );
   }
@@ -30,12 +31,15 @@ export class Slice {
     }
   }
 
-  /** Kills all processes. systemd can start a command of the unit afterwards, such as ExecStopPost=, so repeat this until the unit has ended. */
+  /**
+   * Kills all processes. systemd may start another of the unit's commands afterward, such as
+   * ExecStopPost=, so repeat this until the unit has ended.
+   */
   kill(): void {
     try {
       writeFileSync(join(this.path, 'cgroup.kill'), '1', { flag: 'r+' });
     } catch {
-      // The cgroup does not exist: systemd may remove it at any time.
+      // There is no cgroup. systemd may remove it at any time.
     }
   }
 }

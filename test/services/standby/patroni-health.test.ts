@@ -38,14 +38,14 @@ test('a primary without a synchronous copy gets a warning, but not during a fail
     ...STATE,
     keys: { ...STATE.keys, ...(value && { sync: { version: 2, value: JSON.stringify(value) } }) },
   });
-  health.see(sync(null));
+  health.observe(sync(null));
   expect(pass(60_000, true).warning).toBe('');
-  health.see(sync({ leader: 'n1', sync_standby: null }));
+  health.observe(sync({ leader: 'n1', sync_standby: null }));
   expect(pass(10_000, true).warning).toBe('');
   expect(pass(30_000, true).warning).toBe(
     'no copy is synchronous, so no other host could take over',
   );
-  health.see(sync({ leader: 'n1', sync_standby: 'n2' }));
+  health.observe(sync({ leader: 'n1', sync_standby: 'n2' }));
   expect(pass(60_000, true).warning).toBe('');
 });
 
@@ -55,9 +55,9 @@ test('a primary gets a warning while Patroni is paused', () => {
     ...STATE,
     keys: { config: { version: 2, value: JSON.stringify(value) } },
   });
-  health.see(config({ pause: true }));
+  health.observe(config({ pause: true }));
   expect(pass(0, true).warning).toContain('no other host takes over until: patronictl resume');
-  health.see(config({ ttl: 20 }));
+  health.observe(config({ ttl: 20 }));
   expect(pass(0, true).warning).toBe('');
 });
 
@@ -81,7 +81,7 @@ test('a copy that gets no data from the primary is shown, for example after `quo
   const { health, tell, pass } = onHost('n2');
   const copy = (more: object): void => {
     tell('running', 'replica', more);
-    health.see(STATE);
+    health.observe(STATE);
   };
   copy({ replication_state: 'streaming' });
   expect(pass(60_000, false)).toMatchObject({ state: 'waiting' });
@@ -97,10 +97,10 @@ test('a copy that gets no data from the primary is shown, for example after `quo
 
 test('a host that has just handed over is no copy without data', () => {
   const { health, tell, pass } = onHost('n1', 'running', 'primary');
-  health.see(STATE);
+  health.observe(STATE);
   expect(pass(60_000, true)).toMatchObject({ state: 'running' });
   tell('running', 'replica');
-  health.see({ ...STATE, leader: { host: 'n2', address: null, token: 8 } });
+  health.observe({ ...STATE, leader: { host: 'n2', address: null, token: 8 } });
   expect(pass(5000, false)).toMatchObject({ state: 'waiting' });
 });
 
@@ -120,7 +120,7 @@ const member = (host: string, state: string, value = 'running') =>
 test('a primary gets a warning a few seconds after all copies have stopped', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
   const see = (...copies: readonly never[]): void =>
-    health.see({ ...STATE, members: [member('n1', 'alive'), ...copies] });
+    health.observe({ ...STATE, members: [member('n1', 'alive'), ...copies] });
   see(member('n2', 'alive'), member('n3', 'failed'));
   expect(pass(60_000, true).warning).toBe('');
   see(member('n2', 'alive', 'stopped'), member('n3', 'failed'));
@@ -130,7 +130,7 @@ test('a primary gets a warning a few seconds after all copies have stopped', () 
 
 test('a primary gets a warning if the Patroni of its only copy has ended without a word', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
-  health.see({
+  health.observe({
     ...STATE,
     members: [{ host: 'n2', state: 'alive', value: '{"state":"running"}', ageMs: 31_000 }],
   });
@@ -143,7 +143,7 @@ test('a primary without a copy says that commits wait in strict mode', () => {
     version: 1,
     value: '{"synchronous_mode":"quorum","synchronous_mode_strict":true}',
   };
-  health.see({ ...STATE, keys: { config }, members: [member('n2', 'failed')] });
+  health.observe({ ...STATE, keys: { config }, members: [member('n2', 'failed')] });
   expect(pass(5000, true).warning).toBe(
     'no copy runs, so all commits wait (synchronous_mode_strict)',
   );
@@ -151,7 +151,7 @@ test('a primary without a copy says that commits wait in strict mode', () => {
 
 test('a database without settings is shown, because no other host takes over', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
-  health.see({ ...STATE, keys: { initialize: { version: 1, value: '7301' } } });
+  health.observe({ ...STATE, keys: { initialize: { version: 1, value: '7301' } } });
   expect(pass(15_000, true).warning).toContain('its settings are missing');
 });
 
@@ -162,7 +162,7 @@ test('a database without a primary fails with the next command, except before it
       key,
       { version: 2, value: JSON.stringify(value) },
     ]);
-    health.see({
+    health.observe({
       ...STATE,
       leader: null,
       keys: Object.fromEntries(values),
@@ -216,6 +216,6 @@ const ODD_VALUES = [
 test.each(ODD_VALUES)('a value that Patroni never sends is harmless: %j', (value) => {
   const { health, pass } = onHost('n1');
   health.update(value);
-  health.see({ ...STATE, keys: { sync: { version: 1, value: String(value) } } });
+  health.observe({ ...STATE, keys: { sync: { version: 1, value: String(value) } } });
   expect(pass(0, true)).toMatchObject({ state: 'starting', reason: 'its PostgreSQL is unknown' });
 });
