@@ -199,7 +199,7 @@ import json
 folder, keys, is_first, status = sys.argv[2], json.loads(sys.argv[3]), sys.argv[4] == 'first', sys.argv[5]
 more = json.loads(sys.argv[6])
 read_agent = lambda: ('db-1', '10.0.0.1')
-ask = lambda method, path, body=None: {'keys': keys, 'state': 'quorate', **more}
+ask_agent = lambda method, path, body=None: {'keys': keys, 'state': 'quorate', **more}
 clusters = lambda: [('15', 'main', '5432', status, folder)]
 sql = lambda text: json.dumps({
     'data': folder, 'rules': folder + '/pg_hba.conf', 'users': folder + '/pg_ident.conf', 'isCopy': False, 'roles': None,

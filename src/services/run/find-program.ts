@@ -49,7 +49,7 @@ function inspect(
   path: string,
 ): FoundProgram | { readonly kind: 'inaccessible'; readonly reason: string } {
   try {
-    if (!statSync(path).isFile()) return notExecutable(`${path} is no file`, 'name a program');
+    if (!statSync(path).isFile()) return notExecutable(`${path} is not a file`, 'name a program');
   } catch (error) {
     const { code } = error as NodeJS.ErrnoException;
     if (code === 'ENOENT' || code === 'ENOTDIR') {

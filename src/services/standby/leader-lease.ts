@@ -92,7 +92,7 @@ export class LeaderLease {
       probeSignal: (_, onProbed) => onProbed(false),
       onStuck: () =>
         log(
-          `${name}: a killed process lives on, so this host cannot continue. It may wait for a disk`,
+          `${name}: a process survived SIGKILL, so this host cannot continue. It may be blocked on a disk`,
         ),
       start: (held, hooks) => {
         log(
@@ -162,7 +162,7 @@ export class LeaderLease {
       after(DECISION_TIMEOUT_MS, () =>
         this.#giveUp({
           problem: 'not-confirmed',
-          reason: `${name} did not get ready to lead here in time`,
+          reason: `${name} was not ready to lead here in time`,
         }),
       );
     }

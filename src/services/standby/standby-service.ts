@@ -298,7 +298,7 @@ export class StandbyService implements SupervisedService {
       if (!lead.confirm()) {
         throw httpErrorOf({
           problem: 'refused',
-          reason: 'the last lease of this host ends at this moment',
+          reason: "this host's previous lease is still ending",
         });
       }
       this.#refresh();
