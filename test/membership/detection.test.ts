@@ -61,7 +61,7 @@ test('when 30 % loss sets in among 50 hosts, false suspicions are rare, and soon
   expect(cluster.suspicions).toEqual([]);
 });
 
-test('a host that can send but not receive becomes suspect, and stays so', () => {
+test('a host that can send but not receive becomes suspect, and stays that way', () => {
   const cluster = settled(5);
   const deaf = cluster.host(4);
   cluster.network.lossOf = (_from, to) => (to === deaf.number ? 1 : 0);

@@ -103,8 +103,9 @@ test('a copy is always a state that the owner had, in whatever order deltas arri
       expect(merged.entries).toEqual(history.get(merged.version)?.entries);
       copies[copy] = merged;
     }
-    for (const copy of copies)
+    for (const copy of copies) {
       expect(copy.merge(owner.deltaSince(copy.version, now), now)).toEqual(owner);
+    }
   });
   fc.assert(property, { numRuns: 300 });
 });

@@ -5,31 +5,32 @@ import { atRest } from '../support/watch.ts';
 
 describe('clocks', () => {
   for (const pauseMs of [3000, 4600, 65_000]) {
-    test(`a pause of ${pauseMs / 1000} s: the sleeper fails nobody, and all agree afterwards`, () => {
+    test(`a host that pauses for ${pauseMs / 1000} s declares nobody failed, and everyone agrees afterward`, () => {
       const { cluster, all } = atRest(5);
       all[2].pause();
       cluster.pass(pauseMs);
       all[2].resume();
       cluster.pass(30_000);
-      for (const one of all)
-        expect(one.memberSummary()).toBe('n1:alive n2:alive n3:alive n4:alive n5:alive');
+      for (const agent of all) {
+        expect(agent.memberSummary()).toBe('n1:alive n2:alive n3:alive n4:alive n5:alive');
+      }
       expect(all[2].events.filter((event) => event.type === 'member-failed')).toEqual([]);
-      for (const one of all) {
+      for (const agent of all) {
         expect(
-          one.events.filter((event) => event.type === 'member-failed' && event.member !== 'n3'),
+          agent.events.filter((event) => event.type === 'member-failed' && event.member !== 'n3'),
         ).toEqual([]);
       }
     });
   }
 
-  test('a machine that stood still for 3 s with its clock is suspected at most once, and soon cleared', () => {
+  test('a machine frozen for 3 s along with its clock is suspected at most once, and soon cleared', () => {
     const { cluster, all } = atRest(5);
     all[2].pause();
     cluster.pass(3000);
     all[2].host.clock.stoodStill(3000);
     all[2].resume();
     cluster.pass(1000);
-    expect(all.map((one) => one.view('n3')?.state)).toEqual([
+    expect(all.map((agent) => agent.view('n3')?.state)).toEqual([
       'alive',
       'alive',
       'alive',
@@ -37,15 +38,15 @@ describe('clocks', () => {
       'alive',
     ]);
     cluster.pass(60_000);
-    for (const one of all) {
-      const events = one.memberEvents
+    for (const agent of all) {
+      const events = agent.memberEvents
         .filter((event) => event.member === 'n3' && event.type !== 'member-joined')
         .map((event) => event.type);
       expect([[], ['member-suspect', 'member-alive']]).toContainEqual(events);
     }
   });
 
-  test('with a one-way cut between two members do not cause endless new sessions', () => {
+  test('a one-way cut between two members does not cause endless new sessions', () => {
     const { cluster, all } = atRest(2, {}, 10_000);
     const [a, b] = all;
     const before = a.node.sessionNumber + b.node.sessionNumber;
@@ -56,6 +57,6 @@ describe('clocks', () => {
     );
     cluster.heal();
     cluster.pass(30_000);
-    for (const one of [a, b]) expect(one.memberSummary()).toBe('n1:alive n2:alive');
+    for (const agent of [a, b]) expect(agent.memberSummary()).toBe('n1:alive n2:alive');
   });
 });

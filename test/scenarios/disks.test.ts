@@ -4,26 +4,27 @@ import { expect, test } from 'vitest';
 import { holds, request, stopOf, timeUntil } from '../support/holders.ts';
 import { atRest } from '../support/watch.ts';
 
-// The voter continues, but it may stop soon.
-test('a voter with a full disk does not count for `can lose`', () => {
+// The voter still works, but may stop at any moment.
+test('a voter with a full disk does not count toward `can lose`', () => {
   const { cluster, all } = atRest(4, (i) => ({ maxVoters: 3, canVote: i <= 3 }));
-  expect(all.map((one) => one.canLose())).toStrictEqual([1, 1, 1, 1]);
+  expect(all.map((agent) => agent.canLose())).toStrictEqual([1, 1, 1, 1]);
   all[2].command({ kind: 'set-full-disk', isFull: true });
   cluster.pass(5_000);
-  expect(all.map((one) => one.canLose())).toStrictEqual([0, 0, 0, 0]);
+  expect(all.map((agent) => agent.canLose())).toStrictEqual([0, 0, 0, 0]);
   expect(all[3].problemLines()).toStrictEqual([
     'no-fault-tolerance: 3 of 3 voters acknowledge and 2 are needed, but the disk of n3 is full or hangs: if one more fails, all services may stop → repair it: `quorate status` on that host names the directory',
   ]);
   all[2].command({ kind: 'set-full-disk', isFull: false });
   cluster.pass(5_000);
-  expect(all.map((one) => one.canLose())).toStrictEqual([1, 1, 1, 1]);
-  expect(all.flatMap((one) => one.problems())).toStrictEqual([]);
+  expect(all.map((agent) => agent.canLose())).toStrictEqual([1, 1, 1, 1]);
+  expect(all.flatMap((agent) => agent.problems())).toStrictEqual([]);
 });
 
-// A host whose disk hangs keeps its lease and its place among the members, because neither needs a write.
-// A cluster state with another key is only used when it is on disk, and then nothing after it is. So this host never learns that it has the lock.
+// A host with a hung disk keeps its lease and its membership, because neither needs a write. But a
+// cluster state that changes the key only takes effect once it's on disk, and everything after it
+// has to wait. Such a host would never learn that it had been given the lock.
 test.each([{ kind: 'use-key', keyId: 1 }, stopOf('another')] as const)(
-  'a service does not wait for a host whose disk hangs since the change $kind',
+  'a service does not wait for a host whose disk has been hung since a change of kind $kind',
   (change) => {
     const { cluster, all } = atRest(5, { maxVoters: 3 });
     const [n1, n2, n3, n4, n5] = all;
@@ -32,7 +33,7 @@ test.each([{ kind: 'use-key', keyId: 1 }, stopOf('another')] as const)(
       cluster.pass(1000);
     }
     expect(holds('web')(n5)).toBe(true);
-    // It has no vote.
+    // n4 is not a voter.
     n4.isDiskHeld = true;
     n1.command(change);
     cluster.pass(5000);
@@ -42,9 +43,10 @@ test.each([{ kind: 'use-key', keyId: 1 }, stopOf('another')] as const)(
   },
 );
 
-// The vote of the leaving host cannot be removed, because the other two could not decide anything. The same proposal contained all changes of locks.
+// The leaving host's vote can't be removed, because the other two couldn't decide anything without
+// it. Lock changes used to be part of the same proposal, and were stuck with it.
 test.each(['leave', 'remove'])(
-  'locks are assigned while the disk of a voter hangs, and another one should lose its vote: %s',
+  "locks are assigned while one voter's disk hangs and another is about to lose its vote: %s",
   (how) => {
     const { cluster, all } = atRest(5, { maxVoters: 3 });
     const [n1, n2, n3, n4] = all;
@@ -58,8 +60,9 @@ test.each(['leave', 'remove'])(
   },
 );
 
-// The other voters began a higher ballot while they wrote the value of the leader to disk. A change took ten writes instead of three.
-test('a change of the cluster state takes less than five disk writes', () => {
+// The other voters used to start a higher ballot while they were still writing the leader's value
+// to disk, so a change took ten writes instead of three.
+test('a change to the cluster state takes fewer than five disk writes', () => {
   const diskMs = 200;
   const { cluster, all } = atRest(3, { diskMs }, 30_000);
   for (const [i, agent] of all.entries()) {

@@ -1,4 +1,5 @@
-// The last heartbeats of a host are late: they arrive when some voters have already accepted that its session ends for its silence (R2, R3).
+// A host's last heartbeats are delayed, and arrive after some voters have already accepted that its
+// session should end for being silent (R2, R3).
 
 import { expect, test } from 'vitest';
 import { release, request, stopOf, timeUntil, watchHolders } from '../support/holders.ts';
@@ -15,24 +16,28 @@ function isAbout({ messages }: CapturedPacket, ...kinds: readonly string[]): boo
   );
 }
 
-/** Whether this voter has accepted that the session of a host ends in the next version. */
-function hasAccepted(voter: SimulatedAgent, of: SimulatedAgent): boolean {
+/** Whether this voter has accepted that the host's session ends in the next version. */
+function hasAccepted(voter: SimulatedAgent, host: SimulatedAgent): boolean {
   const { acceptor = null, clusterState = null } = voter.saved.at(-1) ?? {};
   const isNext = acceptor?.version === (clusterState?.version ?? 0) + 1;
   return (
     isNext &&
-    acceptor?.accepted?.change.ends.some(({ id, how }) => id === of.node.id && how === 'silent') ===
-      true
+    acceptor?.accepted?.change.ends.some(
+      ({ id, how }) => id === host.node.id && how === 'silent',
+    ) === true
   );
 }
 
-/** A host gets a session, and is cut off before it knows that. Its packets wait in the network. */
+/**
+ * Cuts a host off after it's granted a session but before it finds out, and holds its packets in
+ * the network.
+ */
 class Unaware {
   readonly #cluster: SimulatedCluster;
   readonly #host: SimulatedAgent;
   readonly #late = new Map<SimulatedAgent, Uint8Array>();
   state: 'asks' | 'deaf' | 'away' | 'back' = 'asks';
-  /** Packets that are lost when the network works again. */
+  /** Picks the packets to drop once the network is back. */
   losesLater: (packet: CapturedPacket) => boolean = () => false;
 
   constructor(cluster: SimulatedCluster, host: SimulatedAgent) {
@@ -45,8 +50,9 @@ class Unaware {
     const { from, to, messages, bytes } = packet;
     const beat =
       from === this.#host ? messages.find(({ kind }) => kind === 'heartbeat') : undefined;
-    if (this.state === 'asks' && beat?.kind === 'heartbeat' && beat.wantsSession)
+    if (this.state === 'asks' && beat?.kind === 'heartbeat' && beat.wantsSession) {
       this.state = 'deaf';
+    }
     this.#cluster.hasStreams = this.state === 'asks' || this.state === 'back';
     if (this.state === 'back') return this.losesLater(packet);
     if (this.state === 'away' && beat !== undefined && to !== undefined) this.#late.set(to, bytes);
@@ -55,7 +61,10 @@ class Unaware {
     );
   }
 
-  /** Passes the time until its session is open, and `count` voters have accepted that it ends. Then its packets arrive. */
+  /**
+   * Runs until the host's session is open and `count` voters have accepted that it ends, then
+   * delivers the held packets.
+   */
   returnAfter(count: number, voters: readonly SimulatedAgent[]): void {
     const { name, sessionNumber } = this.#host.node;
     this.#passUntil(
@@ -67,25 +76,26 @@ class Unaware {
     this.#passUntil(() => voters.filter((voter) => hasAccepted(voter, this.#host)).length >= count);
     this.state = 'back';
     this.#cluster.hasStreams = true;
-    for (const [to, bytes] of this.#late)
+    for (const [to, bytes] of this.#late) {
       this.#cluster.network.send(this.#host.address, to.address, bytes);
+    }
   }
 
-  #passUntil(isSo: () => boolean): void {
-    for (let i = 0; i < 60_000 && !isSo(); i++) this.#cluster.pass(1);
-    expect(isSo()).toBe(true);
+  #passUntil(condition: () => boolean): void {
+    for (let i = 0; i < 60_000 && !condition(); i++) this.#cluster.pass(1);
+    expect(condition()).toBe(true);
   }
 }
 
-// The voters acknowledged the late heartbeat, because it named no session. The host then learned of its session, and used these acknowledgements
-// for it: two hosts held the lock for 1.7 s.
-test('a host does not get a lease for a session that it does not know yet and that is ending', () => {
+// The voters used to acknowledge the late heartbeat because it named no session. The host then
+// learned of its session and counted those acks toward it, so two hosts held the lock for 1.7 s.
+test('a host gets no lease for a session that is ending before the host has learned of it', () => {
   const { cluster, all } = atRest(5, { maxVoters: 3, diskMs: 5 });
   const [n1, n2, n3, host, other] = all;
   const seen = watchHolders(cluster);
   request(other, 'web', 1);
   cluster.pass(3000);
-  // One copy of its request for the lock is delayed for seconds.
+  // Hold back one copy of its lock request for several seconds.
   const requests = new Map<SimulatedAgent, Uint8Array>();
   cluster.loses = ({ from, to, messages, bytes }) => {
     if (
@@ -93,8 +103,9 @@ test('a host does not get a lease for a session that it does not know yet and th
       to === undefined ||
       requests.has(to) ||
       !messages.some(({ kind }) => kind === 'lock-requests')
-    )
+    ) {
       return false;
+    }
     requests.set(to, bytes);
     return true;
   };
@@ -105,7 +116,7 @@ test('a host does not get a lease for a session that it does not know yet and th
   cluster.pass(200);
   cluster.heal();
   const unaware = new Unaware(cluster, host);
-  // It does not hear that its session has ended either.
+  // The host doesn't hear that its session has ended, either.
   unaware.losesLater = ({ to, messages }) =>
     to === host &&
     messages.some(
@@ -125,13 +136,14 @@ test('a host does not get a lease for a session that it does not know yet and th
   expect(seen.most).toBe(1);
 });
 
-// Some voters had accepted the end of the session, and could accept nothing else. The others had heard the host, and refused that for as long as it
-// lived: no failover, no lock and no command for 31 s with five voters, and for ever with seven.
+// Some voters had accepted the end of the session and could accept nothing else. The others had
+// heard from the host, and refused to end it as long as it lived. That blocked every failover, lock
+// and command: for 31 s with five voters, and forever with seven.
 test.each([
   [5, 2],
   [7, 3],
 ])(
-  '%i voters decide again soon after %i of them accepted the end of a session that is heard again',
+  '%i voters soon decide again after %i of them accepted the end of a session whose host is back',
   (count, accepting) => {
     const { cluster, all } = atRest(count + 1, { maxVoters: count, diskMs: 2 });
     const voters = all.slice(0, count);
@@ -147,29 +159,32 @@ test.each([
       if (
         unaware.state !== 'away' ||
         !messages.some((message) => message.kind === 'accept' && message.change.ends.length > 0)
-      )
+      ) {
         return false;
+      }
       reached.add(from!);
       if (reached.size < accepting) reached.add(to!);
       return !reached.has(to!);
     };
     unaware.returnAfter(accepting, voters);
-    const asked = voters[0]!.command(stopOf('web'));
+    const stop = voters[0]!.command(stopOf('web'));
     cluster.pass(5000);
-    expect(asked.result).toStrictEqual({ kind: 'done' });
+    expect(stop.result).toStrictEqual({ kind: 'done' });
   },
 );
 
-// The other voters only refused the end of one session at a time, and acknowledged the other one meanwhile.
+// The other voters used to refuse the end of only one session at a time, and kept acknowledging the
+// other in the meantime.
 test.each([
   [5, 2],
   [7, 3],
 ])(
-  '%i voters decide again soon after %i of them accepted the end of two sessions that are heard again',
+  '%i voters soon decide again after %i of them accepted the end of two sessions whose hosts are back',
   (count, accepting) => {
     const { cluster, all } = atRest(count + 2, { maxVoters: count, diskMs: 2 });
-    const [voters, away] = [all.slice(0, count), all.slice(count)];
-    // The hosts are cut off. Packets between the voters are late, so both sessions end in one version.
+    const voters = all.slice(0, count);
+    const away = all.slice(count);
+    // Cut both hosts off, and stall the voters so that both sessions end in the same version.
     cluster.cut(away, voters);
     cluster.loses = (packet) => isAbout(packet, 'prepare');
     cluster.pass(6000);
@@ -184,7 +199,8 @@ test.each([
     };
     for (let i = 0; i < 20_000 && voters.filter(accepts).length < accepting; i++) cluster.pass(1);
     expect(voters.filter(accepts).length).toBe(accepting);
-    // The other voters hear the first host before the request to accept, and the second one three seconds later.
+    // The other voters hear from the first host before they're asked to accept, and from the second
+    // three seconds later.
     cluster.heal();
     cluster.cut([away[1]!], all);
     cluster.loses = (packet) => isAbout(packet, 'prepare', 'accept');
@@ -199,27 +215,31 @@ test.each([
   },
 );
 
-// A voter that has refused the end of a session supports it no more, until the version is decided. Somebody has to decide that version.
-test('a host survives the loss of a voter, long after another one has refused the end of its session', () => {
+// A voter that has refused to end a session stops supporting it until that version is decided, so
+// someone has to decide it.
+test('a host survives the loss of a voter long after another voter refused to end its session', () => {
   const { cluster, all } = atRest(4, { maxVoters: 3 });
   const voters = all.slice(0, 3);
   all[3].driver.halt();
   cluster.pass(10_000);
   const host = cluster.restart(all[3], { seeds: [all[0].address] });
-  // It is cut off when it has asked for a session.
+  // Cut it off as soon as it has asked for a session.
   let hasAsked = false;
   cluster.loses = ({ from, to, messages }) => {
     hasAsked ||=
-      from === host && messages.some((one) => one.kind === 'heartbeat' && one.wantsSession);
+      from === host &&
+      messages.some((message) => message.kind === 'heartbeat' && message.wantsSession);
     return hasAsked && to === host;
   };
   while (!hasAsked) cluster.pass(1);
   cluster.cut([host], voters);
-  // The answers to the first poll are a second late, and the host is back by then.
+  // The promises arrive a second late, by which time the host is back.
   const late: (() => void)[] = [];
   let proposer = voters[0]!;
   cluster.loses = ({ from, to, messages, bytes }) => {
-    if (!messages.some((one) => one.kind === 'promise' && one.leftMs[0] === 0)) return false;
+    if (!messages.some((message) => message.kind === 'promise' && message.leftMs[0] === 0)) {
+      return false;
+    }
     proposer = to!;
     late.push(() => cluster.network.send(from!.address, to!.address, bytes));
     return true;
@@ -234,7 +254,7 @@ test('a host survives the loss of a voter, long after another one has refused th
   cluster.pass(120_000);
   expect(quorate(host)).toBe(true);
   const sinceMs = cluster.scheduler.nowMs;
-  voters.find((one) => one !== proposer)!.driver.halt();
+  voters.find((voter) => voter !== proposer)!.driver.halt();
   cluster.pass(10_000);
   expect(cluster.eventTimes(host, 'fenced', sinceMs)).toStrictEqual([]);
 });

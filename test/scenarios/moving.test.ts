@@ -1,5 +1,5 @@
-// A host whose address changes while its agent runs: the others send their answers to the old address until they know the new one
-// (set-address).
+// A host's address changes while its agent is running. The others keep answering to the old address
+// until they learn the new one (set-address).
 
 import { expect, test } from 'vitest';
 import { ELSEWHERE } from '../support/simulated-cluster.ts';
@@ -14,7 +14,7 @@ test.each([3, 9])('a changed address fences none of %i members', (count) => {
     cluster.pass(1000);
     expect(quorate(leader)).toBe(true);
     cluster.pass(30_000);
-    expect(all.map((one) => one.view(leader.node.name)?.address)).toStrictEqual(
+    expect(all.map((agent) => agent.view(leader.node.name)?.address)).toStrictEqual(
       all.map(() => ELSEWHERE),
     );
     expect(cluster.transcript(t0, (what) => /^(fenced|member-failed)/.test(what))).toStrictEqual(

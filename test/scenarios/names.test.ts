@@ -1,4 +1,4 @@
-// Two hosts with the same name: the one with a session keeps it, and the other one exits (R2).
+// When two hosts have the same name, the one with a session keeps it and the other exits (R2).
 
 import { describe, expect, test } from 'vitest';
 import { ELSEWHERE } from '../support/simulated-cluster.ts';
@@ -34,7 +34,7 @@ describe('a member keeps its name', () => {
     expect([voter, other].map(quorate)).toStrictEqual([true, true]);
   });
 
-  test('as the replacement of a failed host that returns', () => {
+  test('when the failed host that it replaced returns', () => {
     const { cluster, all } = atRest(3);
     const [dead, ...rest] = all;
     dead.driver.halt();
@@ -59,7 +59,7 @@ test('late packets of a crashed process do not hide the one that has replaced it
   const { cluster, all } = atRest(5);
   const [observer, crashed, ...rest] = all;
   // Without a majority, the old process keeps its session, and only gossip can tell the two apart.
-  for (const one of rest) one.driver.halt();
+  for (const agent of rest) agent.driver.halt();
   cluster.delayMs = (from) => (from === crashed.address ? 12_000 : 1);
   cluster.pass(3_000);
   crashed.driver.halt();

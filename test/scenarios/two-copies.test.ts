@@ -1,17 +1,19 @@
-// Two processes with the id of one voter, each of which reaches another one of the other voters first (R6). Both voted, so two hosts held one lock for
-// ever.
+// Two processes share one voter's id, and each reaches a different one of the other voters first
+// (R6). Both used to vote, so two hosts held the same lock forever.
+//
+// In the `stopped` case, the host was stopped cleanly and is started again. In the `paused` case,
+// its virtual machine was paused and now resumes.
 
 import { expect, test } from 'vitest';
 import { request, watchHolders } from '../support/holders.ts';
 import { ELSEWHERE } from '../support/simulated-cluster.ts';
 import { atRest } from '../support/watch.ts';
 
-// `stopped`: the host was stopped cleanly, and is started again. `paused`: its virtual machine was paused, and resumes.
 test.each([
   ['stopped', 300],
   ['paused', 1000],
 ] as const)(
-  'a voter that was %s continues while a copy of its disk starts, and packets are late by %i ms: one of them votes',
+  'only one votes when a voter that was %s returns as a copy of its disk starts, with packets %i ms late',
   (how, lateMs) => {
     const { cluster, all, seeds } = atRest(5, { maxVoters: 3 });
     const [n1, n2, , n4, n5] = all;
@@ -19,7 +21,7 @@ test.each([
     else n1.pause();
     cluster.pass(10_000);
     const seen = watchHolders(cluster);
-    // Packets between the side of the copy and the others are late, also over TCP. Nothing is lost.
+    // Packets between the copy's side and the rest are late, even over TCP. Nothing is lost.
     const side = [ELSEWHERE, n2.address, n4.address];
     cluster.delayMs = (from, to) => (side.includes(from) === side.includes(to) ? 1 : 1 + lateMs);
     if (how === 'stopped') cluster.restart(n1, { seeds });

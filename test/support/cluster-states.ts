@@ -1,4 +1,4 @@
-// Cluster states, changes and ballots for tests, with defaults. Voters are given by ordinal.
+// Builds cluster states, changes and ballots for tests. Voters are identified by ordinal.
 
 import { genesis, NO_CHANGE } from '../../src/quorum/cluster-state/index.ts';
 import {
@@ -47,7 +47,7 @@ export function leadOf(id: NodeId, token: number): Assignment {
   return { lock: LEADER_LOCK, slot: 1, slots: 1, request: LEADER_REQUEST, id, token };
 }
 
-/** `process`: distinguishes several processes with the same id. */
+/** `process` tells apart several processes with the same id. */
 export function ballotOf(round: number, ordinal = 0, sequence = 1, process = 1): Ballot {
   return { round, id: idOf(ordinal), incarnation: plainIncarnation(ordinal, process), sequence };
 }

@@ -1,4 +1,5 @@
-// For tests of the failover delay (R13): a cluster that has one, and for how long two hosts hold the same lock.
+// Helpers for testing the failover delay (R13): set up a cluster that has one, and measure how long
+// two hosts hold the same lock.
 
 import { expect } from 'vitest';
 import type { FailoverDelayView } from '../../src/quorum/index.ts';
@@ -19,11 +20,14 @@ export function failoverDelayOf(agent: SimulatedAgent): FailoverDelayView {
 interface Options extends Partial<SimulatedAgentOptions> {
   readonly count?: number;
   readonly forMs?: number | null;
-  /** A cluster that has other agents already. */
+  /** An existing cluster to add the agents to. */
   readonly beside?: SimulatedCluster;
 }
 
-/** The last host holds the lock `web`, and the others wait for it. By default, there are three voters. */
+/**
+ * Starts a cluster with this failover delay, in which the last host holds the lock `web` and the
+ * others wait for it. There are three voters by default.
+ */
 export function withFailoverDelay(
   ms: number,
   { count = 3, forMs = null, beside, ...options }: Options = {},
@@ -36,27 +40,28 @@ export function withFailoverDelay(
   request(holder, 'web');
   const set = n1.command({ kind: 'failover-delay', ms, forMs });
   cluster.pass(3000);
-  for (const one of all.slice(0, -1)) request(one, 'web');
+  for (const agent of all.slice(0, -1)) request(agent, 'web');
   cluster.pass(1000);
   expect([set.result, holdsWeb(holder)]).toStrictEqual([{ kind: 'done' }, true]);
-  /** These hosts reach no other one. */
+  /** Cuts each of these hosts off from everyone else. */
   const isolate = (...hosts: readonly SimulatedAgent[]): void => {
-    for (const one of hosts)
+    for (const agent of hosts) {
       cluster.cut(
-        [one],
-        cluster.agents.filter(({ address }) => address !== one.address),
+        [agent],
+        cluster.agents.filter(({ address }) => address !== agent.address),
       );
+    }
   };
-  /** Like `systemctl restart`. Returns the next process. */
-  const restart = (one: SimulatedAgent): SimulatedAgent => {
-    one.command({ kind: 'stop' });
+  /** Like `systemctl restart`. Returns the new agent. */
+  const restart = (agent: SimulatedAgent): SimulatedAgent => {
+    agent.command({ kind: 'stop' });
     cluster.pass(2000);
-    return cluster.restart(one);
+    return cluster.restart(agent);
   };
   return { cluster, all, n1, n2, n3, holder, isolate, restart };
 }
 
-/** Time passes as with `playOn`. Returns for how long several of these hosts held the lock `web`. */
+/** Advances time like `playOn`, and returns how long more than one host held the lock `web`. */
 export function heldTwiceMs(
   cluster: SimulatedCluster,
   all: SimulatedAgent[],

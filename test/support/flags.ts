@@ -1,12 +1,13 @@
-// Parses the command lines of programs that `npm run` starts. A wrong option ends the program with exit code 64 and the usage.
+// Parses command lines for the programs behind `npm run`. A bad option prints a pointer to --help
+// and exits with code 64.
 
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 
 export class UsageError extends Error {}
 
-const USAGE = 64;
+const EXIT_USAGE = 64;
 
-/** Ends the process with the exit code that `main` returns. */
+/** Runs `main`, and uses its result as the exit code. */
 export async function program<const C extends ParseArgsConfig>(
   npm: string,
   help: string,
@@ -27,26 +28,29 @@ export async function program<const C extends ParseArgsConfig>(
       String((error as NodeJS.ErrnoException).code).startsWith('ERR_PARSE_ARGS');
     if (!isUsage) throw error;
     process.stderr.write(`${(error as Error).message}\ntry: npm run ${npm} -- --help\n`);
-    process.exitCode = USAGE;
+    process.exitCode = EXIT_USAGE;
   }
 }
 
 export function whole(flag: string, given: string, min: number, max: number): number {
   const value = Number(given);
-  if (!/^\d+$/.test(given) || value < min || value > max)
+  if (!/^\d+$/.test(given) || value < min || value > max) {
     throw new UsageError(`--${flag}=${given}: not a whole number from ${min} to ${max}`);
+  }
   return value;
 }
 
-/** Splits the value at commas. Without a value, returns all of `known`. */
+/** Parses a comma-separated choice from `known`. Without a value, everything is chosen. */
 export function chosen(
   flag: string,
   given: string | undefined,
   known: readonly string[],
 ): readonly string[] {
   const names = given?.split(',') ?? known;
-  for (const name of names)
-    if (!known.includes(name))
+  for (const name of names) {
+    if (!known.includes(name)) {
       throw new UsageError(`--${flag}=${name}: not one of ${known.join(' ')}`);
+    }
+  }
   return names;
 }

@@ -1,5 +1,5 @@
-// Tests with several simulated hosts. They are skipped with a message if such hosts cannot be created here. Everything is closed at the end
-// of the test.
+// Sets up tests that need several hosts. They're skipped with a message if this machine can't
+// create such hosts. Everything is cleaned up when the test ends.
 
 import { describe, onTestFinished } from 'vitest';
 import { Hosts } from './hosts.ts';

@@ -1,4 +1,4 @@
-// Real agents for one test. They are stopped at the end of the test.
+// A fleet of real agents that lasts for one test.
 
 import { onTestFinished } from 'vitest';
 import { Fleet } from './agents.ts';

@@ -1,4 +1,4 @@
-// A program that uses the library, in a process of its own.
+// Runs a program that uses the library in a separate process.
 
 import type { ChildProcess, SpawnOptions } from 'node:child_process';
 import { bundleChild, outputOf, startProgram } from './child.ts';
@@ -13,7 +13,7 @@ interface Program {
 }
 
 interface Options extends SpawnOptions {
-  /** The command that runs the file of the program. */
+  /** The command that runs the program's file. */
   readonly node?: readonly string[];
 }
 

@@ -5,9 +5,9 @@ import { readFileSync } from 'node:fs';
 export interface Page {
   /** Fenced code. */
   readonly blocks: readonly { readonly language: string; readonly text: string }[];
-  /** `…` outside of blocks. */
+  /** Inline code outside of those blocks. */
   readonly spans: readonly string[];
-  /** Targets of links and pictures. */
+  /** The targets of links and images. */
   readonly links: readonly string[];
   /** The rows of all tables whose header starts with this cell, without backticks. */
   rows(firstHeader: string): string[][];
@@ -41,7 +41,7 @@ export function readPage(markdown: string): Page {
   };
 }
 
-/** The code blocks in this language, on a page of the manual or in the README. */
+/** The code blocks in this language from a manual page or the README. */
 export function examplesOf(topic: string, language?: string): string[] {
   const file = new URL(
     topic === 'README' ? '../../README.md' : `../../src/manual/${topic}.md`,
@@ -53,14 +53,14 @@ export function examplesOf(topic: string, language?: string): string[] {
     .map(({ text }) => text);
 }
 
-/** The code block of this page that contains this text. */
+/** The page's first code block that contains `part`. */
 export function exampleOf(topic: string, part: string): string {
   const example = examplesOf(topic).find((text) => text.includes(part));
   if (example === undefined) throw new Error(`${topic}.md has no example with: ${part}`);
   return example;
 }
 
-/** Splits a command line into words like a shell, with quotes. Redirections are no arguments. */
+/** Splits a command line into words as a shell would, honoring quotes. Drops redirections. */
 export function shellWords(line: string): string[] {
   const words = line.match(/(?:'[^']*'|"[^"]*"|[^\s'"])+/g) ?? [];
   return words

@@ -1,8 +1,8 @@
-// What /proc says about a process.
+// Inspects processes through /proc.
 
 import { readText } from '../../src/base/text-file.ts';
 
-/** Zombies count as dead: the first process of a container may never reap them. */
+/** Zombies count as dead, because a container's init process may never reap them. */
 export function isAlive(pid: number | string): boolean {
   return /\) [^ZX] [^)]*$/.test(readText(`/proc/${pid}/stat`));
 }

@@ -1,22 +1,25 @@
-// Other programs that read data from agents, from Debian packages. If one is missing, its tests are skipped with a message.
+// Runs third-party programs from Debian packages that read data from agents. If one isn't
+// installed, its tests are skipped with a message.
 
 import { spawnSync } from 'node:child_process';
 import { describe } from 'vitest';
 import { outputOf, startProgram } from './child.ts';
 
-/** Programs for administrators are not in every user's PATH. */
+/** Administrative tools aren't on every user's PATH. */
 const PATH = `${process.env.PATH}:/usr/sbin:/sbin`;
 
 export function describeWith(program: string, tests: () => void): void {
-  const isThere = spawnSync('sh', ['-c', `command -v ${program}`], { env: { PATH } }).status === 0;
-  if (!isThere)
+  const isInstalled =
+    spawnSync('sh', ['-c', `command -v ${program}`], { env: { PATH } }).status === 0;
+  if (!isInstalled) {
     process.stderr.write(
       `skipped: ${program}: it is not installed; on Debian: apt install ${program}\n`,
     );
-  describe.skipIf(!isThere)(program, tests);
+  }
+  describe.skipIf(!isInstalled)(program, tests);
 }
 
-/** Runs until the test ends. Returns a function that gives its output so far. */
+/** Runs a program until the test ends. Returns a function that yields its output so far. */
 export function begin(program: string, args: readonly string[]): () => string {
   return outputOf(startProgram(program, args, { env: { PATH } }));
 }

@@ -4,7 +4,7 @@ import { connect } from '../../src/client/http-client.ts';
 import type { AgentProcess } from './agents.ts';
 
 export interface Hold {
-  /** The time at which it got the lock. */
+  /** Resolves with the time at which the lock was granted. */
   readonly since: Promise<number>;
   giveBack(): Promise<void>;
   /** Disconnects without releasing the lock. */
@@ -15,8 +15,9 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
   const client = connect(socketPath);
   const closing = new AbortController();
   let id = '';
-  const ended = async (): Promise<void> =>
-    void (await client.request('POST', '/v1/lease/ended', { client: id }));
+  const ended = async (): Promise<void> => {
+    await client.request('POST', '/v1/lease/ended', { client: id });
+  };
   const since = new Promise<number>((resolve, reject) => {
     const readLines = async (): Promise<void> => {
       const lines = client.lease('lock', null, closing.signal, {
@@ -27,13 +28,13 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
         id = line.client;
         if (line.type === 'grant') resolve(performance.now());
         if (line.type === 'revoke') return ended();
-        // As `quorate help api` says: otherwise, the lock is released at the end of the lease.
+        // Without renewals, the lock is released when the lease ends (see `quorate help api`).
         if (line.type !== 'wait') await client.request('POST', '/v1/lease/renew', { client: id });
       }
     };
     readLines().then(() => reject(new Error(`${name} was not granted`)), reject);
   });
-  // A client that has left gets no lock.
+  // A client that disconnects early is never granted the lock, and that's not an error.
   since.catch(() => {});
   const leave = (): void => closing.abort();
   const giveBack = async (): Promise<void> => {

@@ -1,5 +1,5 @@
-// A disk of a few megabytes that a test can fill, or make read-only. It is in memory, in its own mount namespace, so no other process sees
-// it, and it is removed with the process that created it.
+// A disk of a few megabytes that a test can fill up or make read-only. It's a tmpfs in a private
+// mount namespace, so no other process sees it, and it disappears with the process that created it.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -8,7 +8,10 @@ import { join } from 'node:path';
 import { type Argv, command } from './netlab/command.ts';
 
 const MAKE = 'mount -t tmpfs -o size=8m disk /mnt && echo made && exec cat';
-/** A disk with open files cannot be remounted, so this is a second mount. It is busy while a process writes a file. */
+/**
+ * A disk with open files can't be remounted, so we use a bind mount. Even that is busy while a file
+ * is being written, hence the retries.
+ */
 const MAKE_READ_ONLY =
   'mount --bind /mnt /mnt && for try in $(seq 100); do mount -o remount,bind,ro /mnt && exit; sleep 0.1; done; exit 1';
 
@@ -29,7 +32,10 @@ export class SmallDisk {
     return new SmallDisk(holder);
   }
 
-  /** A prefix for a command that can see the disk, with the same pid. It has mounts of its own, for `makeReadOnlyFor`. */
+  /**
+   * A command prefix that makes the disk visible, under the same pid. The command gets its own
+   * mount namespace, for `makeReadOnlyFor`.
+   */
   get inside(): Argv {
     return ['nsenter', '--target', String(this.#holder.pid), '--mount', 'unshare', '--mount'];
   }
@@ -48,7 +54,7 @@ export class SmallDisk {
     rmSync(this.#filler, { force: true });
   }
 
-  /** Makes the disk read-only until this process ends. The process must run `inside`. */
+  /** Makes the disk read-only for the process `pid`, which must be running `inside`. */
   async makeReadOnlyFor(pid: number): Promise<void> {
     await command(['nsenter', '--target', String(pid), '--mount', '/bin/sh', '-c', MAKE_READ_ONLY]);
   }

@@ -1,4 +1,4 @@
-// Real agents with tags, and what their member lists say about them.
+// Helpers for giving real agents tags, and reading them back from member lists.
 
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -14,7 +14,7 @@ import type { TestAgent } from './agent.ts';
 import { parsed } from './cli.ts';
 import { temporaryDir } from './temporary.ts';
 
-/** The tags of an agent that is started with this settings file. */
+/** The tags that an agent would get from this settings file. */
 export function tagSettings(
   toml: string,
   flags: readonly string[] = [],
@@ -27,7 +27,7 @@ export function tagSettings(
   };
 }
 
-/** The tags of `member` in the member list of `agent`. */
+/** The tags that `agent` sees on `member`. */
 export async function tagsSeenBy(
   agent: TestAgent,
   member = agent.name,
@@ -47,7 +47,7 @@ export async function listedTags(agent: TestAgent): Promise<readonly TagJson[]> 
   return ((await agent.api.requestJson('GET', '/v1/tags')) as TagsJson).tags;
 }
 
-/** Sends a request such as `PUT /v1/tags/web`. Returns the status with the fields of the answer. */
+/** Sends a request such as `PUT /v1/tags/web`, and returns the response's status and fields. */
 export async function send(
   socketPath: string,
   request: string,
@@ -63,7 +63,7 @@ export function manyTags(count: number, prefix = 't', value = 'x'): Record<strin
   return Object.fromEntries(Array.from({ length: count }, (_, i) => [`${prefix}${i}`, value]));
 }
 
-/** Returns the port. The server is closed at the end of the test. */
+/** Listens on a free port until the test ends, and returns the port. */
 export async function listening(server: Server): Promise<number> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close().closeAllConnections());

@@ -1,4 +1,4 @@
-// Directories that are removed at the end of the test, or of the test file.
+// Temporary directories that are removed when the test, or the test file, ends.
 
 import { mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -14,17 +14,18 @@ export function temporaryDir(): string {
   return dir;
 }
 
-const ofFile: string[] = [];
+const scratchDirectories: string[] = [];
 
-/** Exists until the end of the test file, so it can be created outside of a test. */
+/** Lasts until the end of the test file, so it can be created outside a test. */
 export function scratchDirectory(parent = tmpdir()): string {
   const dir = mkdtempSync(join(parent, 'quorate-cli-'));
-  ofFile.push(dir);
+  scratchDirectories.push(dir);
   return dir;
 }
 
 /** remove-scratch.ts calls this after each test file. */
 export function removeScratch(): void {
-  for (const dir of ofFile.splice(0))
+  for (const dir of scratchDirectories.splice(0)) {
     rmSync(dir, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });
+  }
 }

@@ -1,8 +1,11 @@
-// Waits for a real event, such as a packet or a closed socket, by checking a condition again and again.
+// Polls a condition, to wait for a real-world event such as a packet or a closed socket.
 
 const PAUSE_MS_MAX = 100;
 
-/** `what` can be a function, to say what was seen last. The pauses grow, so that a long wait leaves the CPU to what it waits for. */
+/**
+ * Pass a function as `what` to report the last thing seen. Polling backs off, so that a long wait
+ * leaves the CPU to whatever we're waiting for.
+ */
 export async function until(
   condition: () => boolean | Promise<boolean>,
   what: string | (() => string) = String(condition),
@@ -11,10 +14,11 @@ export async function until(
   const startMs = performance.now();
   while (!(await condition())) {
     const waitedMs = performance.now() - startMs;
-    if (waitedMs > timeoutMs)
+    if (waitedMs > timeoutMs) {
       throw new Error(
         `timed out after ${timeoutMs} ms waiting until ${typeof what === 'string' ? what : what()}`,
       );
+    }
     await new Promise((resolve) => setTimeout(resolve, Math.min(PAUSE_MS_MAX, 2 + waitedMs / 10)));
   }
 }

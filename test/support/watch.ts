@@ -1,4 +1,5 @@
-// Checks a small simulated cluster after every event: there is at most one leader (I5), and no two agents with the same id are quorate.
+// Checks two invariants of a small simulated cluster after every event: there is at most one leader
+// (I5), and no two agents with the same id are quorate at once.
 
 import { expect } from 'vitest';
 import {
@@ -21,14 +22,16 @@ export function leads(agent: SimulatedAgent): boolean {
 
 export function watched(cluster: SimulatedCluster): SimulatedCluster {
   cluster.onInstant = () => {
-    // Without a step, an agent can only lose its lease.
-    for (const one of cluster.stepped) {
-      const isLeader = leads(one);
-      for (const other of cluster.agents.filter((agent) => agent !== one)) {
-        if (isLeader && leads(other))
-          expect.fail(`at ${cluster.scheduler.nowMs} ${one.address} and ${other.address} lead`);
-        if (other.node.id === one.node.id && quorate(one) && quorate(other))
+    // An agent that hasn't stepped can only have lost its lease, so we needn't check it.
+    for (const member of cluster.stepped) {
+      const isLeader = leads(member);
+      for (const other of cluster.agents.filter((agent) => agent !== member)) {
+        if (isLeader && leads(other)) {
+          expect.fail(`at ${cluster.scheduler.nowMs} ${member.address} and ${other.address} lead`);
+        }
+        if (other.node.id === member.node.id && quorate(member) && quorate(other)) {
           expect.fail(`at ${cluster.scheduler.nowMs} two act under one id`);
+        }
       }
     }
   };
@@ -53,7 +56,7 @@ export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_00
   cluster.pass(ms);
   expect(all.map(quorate)).toStrictEqual(all.map(() => true));
   const leader = all.find(leads)!;
-  const others = all.filter((one) => one !== leader) as Agents;
+  const others = all.filter((member) => member !== leader) as Agents;
   return {
     cluster,
     all,
@@ -64,7 +67,7 @@ export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_00
   };
 }
 
-/** Creates a watched cluster that one agent has begun alone, and that the others join at once. */
+/** Creates a watched cluster that one agent starts alone and the others join right away. */
 export function grown(
   count: number,
   ms: number,
@@ -77,10 +80,14 @@ export function grown(
   return { cluster, all };
 }
 
-/** When the first agent reported this member as failed. Infinity if none did. */
-export function failedAt(cluster: SimulatedCluster, of: SimulatedAgent, sinceMs: number): number {
+/** When any agent first reported this member as failed, or Infinity if none did. */
+export function failedAt(
+  cluster: SimulatedCluster,
+  agent: SimulatedAgent,
+  sinceMs: number,
+): number {
   const lines = cluster.eventLog.filter(
-    ({ atMs, what }) => atMs >= sinceMs && what === `member-failed ${of.node.name}`,
+    ({ atMs, what }) => atMs >= sinceMs && what === `member-failed ${agent.node.name}`,
   );
   return lines[0]?.atMs ?? Number.POSITIVE_INFINITY;
 }

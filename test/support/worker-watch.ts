@@ -1,5 +1,5 @@
-// Watches workers (children/worker.pl): when each one started and ended, on a common clock. A worker has ended when its pid no
-// longer exists.
+// Records when each worker (children/worker.pl) starts and ends, on a shared clock. A worker only
+// counts as ended once its process is gone.
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
@@ -37,13 +37,13 @@ export class WorkerWatch {
     return watch;
   }
 
-  /** Workers that are still running end when their connection closes. */
+  /** Any workers still running exit when their connection closes. */
   async close(): Promise<void> {
     for (const socket of this.#sockets) socket.destroy();
     await new Promise((resolve) => this.#server.close(resolve));
   }
 
-  /** The command line of a worker with this name. A stubborn one ignores TERM. */
+  /** The command line for a worker with this name. A stubborn worker ignores TERM. */
   command(name: string, isStubborn: boolean): string[] {
     return ['perl', worker, this.#socketPath, name, ...(isStubborn ? ['stubborn'] : [])];
   }
@@ -62,16 +62,19 @@ export class WorkerWatch {
       lifetime = { ...(JSON.parse(text) as Omit<Lifetime, 'endedAtMs'>), endedAtMs: null };
       this.lifetimes.push(lifetime);
     });
-    // An error also ends the connection, and `close` follows.
+    // `close` follows every error, so we handle both there.
     socket.on('error', () => {});
     socket.on('close', () => {
       this.#sockets.delete(socket);
-      if (lifetime !== null) void this.#seeEnd(lifetime);
+      if (lifetime !== null) void this.#recordEnd(lifetime);
     });
   }
 
-  /** The kernel closes the sockets of a process when it can run no more code. To be sure, this also waits until the process is gone. */
-  async #seeEnd(lifetime: Lifetime): Promise<void> {
+  /**
+   * The kernel only closes a process's sockets once it can run no more code. To be safe, we also
+   * wait for the process to disappear.
+   */
+  async #recordEnd(lifetime: Lifetime): Promise<void> {
     while (isAlive(lifetime.pid)) await new Promise((resolve) => setImmediate(resolve));
     lifetime.endedAtMs = sharedNowMs();
   }

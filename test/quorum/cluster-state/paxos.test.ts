@@ -1,6 +1,9 @@
-// At most one value is chosen per version (I2), with messages in any order, lost, repeated and late, acceptors that crash and restart with
-// their stored state, and proposers that retry with higher ballots.
-// If a disk forgets, or an acceptor answers before it has written, this test must find two values. Otherwise, it would prove nothing.
+// At most one value is chosen per version (I2), even though messages are reordered, lost,
+// duplicated and delayed, acceptors crash and restart from disk, and proposers retry with higher
+// ballots.
+//
+// To show that the test has teeth, we also inject bugs, such as a disk that forgets or an acceptor
+// that answers before it has written. It must then find two chosen values.
 
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -36,7 +39,7 @@ const CLUSTER_STATE = clusterStateOfVoters([0, 1, 2, 3, 4]);
 /** This proposer owns round 0. */
 const LEADER = 0;
 
-/** Faults that must lead to a violation. */
+/** Bugs to inject, each of which must lead to a violation. */
 type Fault = 'none' | 'amnesia' | 'speaks-before-written' | 'all-skip-phase-1';
 
 class Soup {
@@ -44,7 +47,7 @@ class Soup {
   readonly #voters: readonly LoneVoter[];
   readonly #attempts: Attempt[] = [];
   readonly #soup: PaxosMessage[] = [];
-  /** For each ballot, its value and the voters that have accepted it on disk. */
+  /** For each attempt, its value and the voters that have accepted it on disk. */
   readonly #votes = new Map<number, { readonly change: Change; readonly by: Set<number> }>();
   #round = 0;
   readonly #haveBegun = new Set<number>();
@@ -67,10 +70,10 @@ class Soup {
     if (move.kind === 'begin') return this.#begin(move.proposer);
     if (move.kind === 'crash') return this.#crash(move.acceptor % this.#voters.length);
     const at = move.pick % Math.max(1, this.#soup.length);
-    const said = this.#soup[at];
-    if (said === undefined) return;
+    const message = this.#soup[at];
+    if (message === undefined) return;
     if (move.kind !== 'deliver-and-keep') this.#soup.splice(at, 1);
-    if (move.kind !== 'lose') this.#deliver(said);
+    if (move.kind !== 'lose') this.#deliver(message);
   }
 
   #begin(proposer: number): void {
@@ -79,37 +82,38 @@ class Soup {
     const isFirst =
       !this.#haveBegun.has(proposer) && (proposer === LEADER || this.#fault === 'all-skip-phase-1');
     this.#haveBegun.add(proposer);
-    if (isFirst)
+    if (isFirst) {
       this.#attempts.push(
-        new Attempt(VERSION, ballotOf(0, proposer, ordinal), voters, [], wishOf(ordinal)),
+        new Attempt(VERSION, ballotOf(0, proposer, ordinal), voters, [], proposalOf(ordinal)),
       );
-    else {
+    } else {
       const ballot: Ballot = ballotOf(++this.#round + 1 - (proposer % 2), proposer, ordinal);
       this.#attempts.push(new Attempt(VERSION, ballot, voters, []));
     }
-    this.#sayToAll(isFirst ? 'accept' : 'prepare', ordinal);
+    this.#broadcast(isFirst ? 'accept' : 'prepare', ordinal);
   }
 
-  #sayToAll(kind: 'prepare' | 'accept', attempt: number): void {
+  #broadcast(kind: 'prepare' | 'accept', attempt: number): void {
     for (let to = 0; to < this.#voters.length; to++) this.#soup.push({ kind, to, attempt });
   }
 
-  #deliver(said: PaxosMessage): void {
-    const attempt = this.#attempts[said.attempt] as Attempt;
-    switch (said.kind) {
+  #deliver(message: PaxosMessage): void {
+    const attempt = this.#attempts[message.attempt] as Attempt;
+    switch (message.kind) {
       case 'prepare': {
         const { ballot } = attempt;
-        this.#hear(
-          said.to,
+        this.#receive(
+          message.to,
           { kind: 'prepare', version: VERSION, ballot, suspects: [] },
           (answer) => {
-            if (answer.kind === 'promise')
+            if (answer.kind === 'promise') {
               this.#soup.push({
                 kind: 'promise',
-                from: said.to,
-                attempt: said.attempt,
+                from: message.to,
+                attempt: message.attempt,
                 accepted: answer.accepted,
               });
+            }
           },
         );
         return;
@@ -117,36 +121,42 @@ class Soup {
       case 'accept': {
         const { ballot, change } = attempt;
         if (change === null) return;
-        this.#hear(said.to, { kind: 'accept', version: VERSION, ballot, change }, (answer) => {
-          if (answer.kind !== 'accepted') return;
-          const vote = this.#votes.get(said.attempt) ?? { change, by: new Set() };
-          this.#votes.set(said.attempt, vote);
-          vote.by.add(said.to);
-          this.#soup.push({ kind: 'accepted', from: said.to, attempt: said.attempt });
-        });
+        this.#receive(
+          message.to,
+          { kind: 'accept', version: VERSION, ballot, change },
+          (answer) => {
+            if (answer.kind !== 'accepted') return;
+            const vote = this.#votes.get(message.attempt) ?? { change, by: new Set() };
+            this.#votes.set(message.attempt, vote);
+            vote.by.add(message.to);
+            this.#soup.push({ kind: 'accepted', from: message.to, attempt: message.attempt });
+          },
+        );
         return;
       }
       case 'promise': {
-        const wish = wishOf(said.attempt);
+        const proposal = proposalOf(message.attempt);
         const isFixed = attempt.receivePromise(
-          idOf(said.from),
-          { accepted: said.accepted, reconfigDelayLeftMs: 0, leftMs: [] },
-          () => wish,
+          idOf(message.from),
+          { accepted: message.accepted, reconfigDelayLeftMs: 0, leftMs: [] },
+          () => proposal,
         );
-        if (isFixed) this.#sayToAll('accept', said.attempt);
+        if (isFixed) this.#broadcast('accept', message.attempt);
         return;
       }
       case 'accepted':
-        if (attempt.receiveAccepted(idOf(said.from)))
+        if (attempt.receiveAccepted(idOf(message.from))) {
           expect(this.chosen).toContain(JSON.stringify(attempt.change));
+        }
         return;
     }
   }
 
-  #hear(to: number, message: Prepare | Accept, answer: (answer: Answer) => void): void {
+  #receive(to: number, message: Prepare | Accept, answer: (answer: Answer) => void): void {
     const voter = this.#voters[to]!;
     voter.receive(message, answer);
-    // Promises are lost, but not accepted values: with both, a value would not even be chosen.
+    // This bug loses promises but keeps accepted values. If it lost both, no value would be chosen
+    // in the first place.
     voter.finishWrite(at(0), this.#fault !== 'speaks-before-written' || message.kind === 'accept');
   }
 
@@ -156,8 +166,8 @@ class Soup {
   }
 }
 
-/** Each attempt has another value. */
-function wishOf(attempt: number): Change {
+/** Each attempt proposes a different value. */
+function proposalOf(attempt: number): Change {
   return changeOf({ keyId: attempt + 1 });
 }
 
@@ -198,7 +208,7 @@ describe('Paxos with random messages', () => {
   });
 
   test.each(['amnesia', 'speaks-before-written', 'all-skip-phase-1'] as const)(
-    'with the bug %s decides two values, which this test detects',
+    'decides two values with the bug %s',
     (fault) => {
       expect(
         fc.check(atMostOne(fault), { seed: 1, numRuns: 3000, endOnFailure: true }).failed,

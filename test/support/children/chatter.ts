@@ -1,5 +1,9 @@
-// Writes log lines to standard output. `flood`: logs more than a pipe can hold, counts the turns of its event loop meanwhile, and writes
-// this number and the number of dropped lines to the last file argument. `die`: logs two lines and ends immediately.
+// Writes log lines to standard output, in one of two modes.
+//
+// `flood` logs more than a pipe can hold while counting turns of the event loop, then writes that
+// count and the number of dropped lines to the file in its second argument.
+//
+// `die` logs two lines and kills itself at once.
 
 import { writeFileSync } from 'node:fs';
 import { openLog } from '../../../src/agent/log/log.ts';

@@ -1,21 +1,21 @@
-// A module for `node --require` that changes the wall clock of an agent by the number of hours in the file CLOCK_FILE. The number is an
-// integer, so that tests can still compare its times with another clock.
+// Load this with `node --require` to shift an agent's wall clock by the number of hours in the file
+// CLOCK_FILE. The shift is in whole hours so that tests can undo it when they compare timestamps.
 
 const { readFileSync } = require('node:fs');
 
 const HOUR_MS = 3_600_000;
-const EVERY_MS = 100;
+const POLL_INTERVAL_MS = 100;
 const now = Date.now;
-let offMs = 0;
+let offsetMs = 0;
 
-function look() {
+function readOffset() {
   try {
-    offMs = Number(readFileSync(process.env.CLOCK_FILE, 'utf8')) * HOUR_MS;
+    offsetMs = Number(readFileSync(process.env.CLOCK_FILE, 'utf8')) * HOUR_MS;
   } catch {
-    // Without the file, or without a free file descriptor, the offset does not change.
+    // If the file is missing or we're out of file descriptors, keep the previous offset.
   }
 }
 
-look();
-setInterval(look, EVERY_MS).unref();
-Date.now = () => now() + offMs;
+readOffset();
+setInterval(readOffset, POLL_INTERVAL_MS).unref();
+Date.now = () => now() + offsetMs;

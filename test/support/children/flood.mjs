@@ -1,4 +1,6 @@
-// Sends more invalid datagrams than the buffer of a socket can store, and ends: `node flood.mjs ADDRESS PORT`.
+// Sends more invalid datagrams than a socket buffer can hold, then exits.
+//
+// Usage: node flood.mjs ADDRESS PORT
 
 import { createSocket } from 'node:dgram';
 

@@ -1,4 +1,4 @@
-// Requests a lock when the parent process says so, and reports the result.
+// Tries to lock a state directory whenever the parent process asks, and reports the result.
 
 import { acquireLock, type StateLock } from '../../../src/agent/state/directory-lock.ts';
 import { OperationalError } from '../../../src/base/errors.ts';

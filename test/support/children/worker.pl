@@ -1,7 +1,8 @@
-# The workload of tests with many hosts. It reports its start to worker-watch.ts, which notices its end by the closed connection. It is
-# written in Perl, because many start at the same time, and Node needs 20 times the CPU for that.
+# The workload for multi-host tests. It reports its start to worker-watch.ts, which detects its exit
+# when the connection closes. It's written in Perl because many copies start at once, and Node would
+# need 20 times the CPU for that.
 #
-#   perl worker.pl SOCKET NAME [stubborn]
+# Usage: perl worker.pl SOCKET NAME [stubborn]
 
 use strict;
 use IO::Socket::UNIX;
@@ -13,5 +14,5 @@ $SIG{TERM} = 'IGNORE' if $stubborn;
 my $watcher = IO::Socket::UNIX->new($path) or exit 1;
 my $token = defined $ENV{QUORATE_TOKEN} ? "\"$ENV{QUORATE_TOKEN}\"" : 'null';
 $watcher->syswrite("{\"name\":\"$name\",\"pid\":$$,\"token\":$token,\"startedAtMs\":$started}\n");
-# The connection was closed, so the test is over.
+# Block until the watcher closes the connection at the end of the test.
 $watcher->sysread(my $nothing, 1);

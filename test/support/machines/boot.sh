@@ -1,6 +1,8 @@
 #!/usr/bin/env bash
-# boot.sh DISK NAME IMAGE DEB SHARE: the first process of a machine, in its own namespaces. It mounts what a container manager would mount, and
-# becomes systemd.
+# Usage: boot.sh DISK NAME IMAGE DEB SHARE
+#
+# A machine's first process, in its own namespaces. It mounts what a container manager would, then
+# execs systemd.
 set -euo pipefail
 disk=$1 name=$2 image=$3 deb=$4 share=$5 root=$1/root
 mount --make-rprivate /
@@ -23,7 +25,7 @@ ln -s /proc/self/fd/0 "$root/dev/stdin"
 ln -s /proc/self/fd/1 "$root/dev/stdout"
 ln -s /proc/self/fd/2 "$root/dev/stderr"
 
-# The machine must not change settings of the real kernel, except for its own network.
+# Keep the machine from changing the real kernel's settings, except for its own network.
 mount -t proc none "$root/proc"
 mount --bind "$root/proc/sys" "$root/proc/sys"
 mount --bind "$root/proc/sys/net" "$root/proc/sys/net"

@@ -1,4 +1,4 @@
-// Machines with Docker or Podman, and an image that stands in for Uptime Kuma. They cannot pull images.
+// Machines with Docker or Podman. They can't pull images, so we build a stand-in for Uptime Kuma.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -13,7 +13,10 @@ export const WITH_ENGINES: MachinesOptions = {
 
 export const IMAGE = 'louislam/uptime-kuma:2';
 
-/** `/count` stores a row, and answers with their number, like all other paths. `/greeting` shows a variable, and `/exit` ends it. */
+/**
+ * `/count` inserts a row, `/greeting` returns an environment variable, and `/exit` ends the server.
+ * Every other path, and `/count` too, returns the number of rows.
+ */
 const SERVER = `import http.server, os, signal, sqlite3, time
 # A clean stop takes a moment, so that a kill shows in the exit code.
 signal.signal(signal.SIGTERM, lambda *_: (time.sleep(1), os._exit(0)))
@@ -34,7 +37,10 @@ http.server.HTTPServer.server_bind = http.server.socketserver.TCPServer.server_b
 http.server.HTTPServer(('', 3001), Handler).serve_forever()
 `;
 
-/** The disks of machines are overlays themselves, so the engines need the storage driver vfs. Their cgroups may lack the controller `pids`. */
+/**
+ * A machine's disk is already an overlay, so the engines need the vfs storage driver. Its cgroups
+ * may also lack the `pids` controller.
+ */
 const SET_UP: Readonly<Record<EngineName, string>> = {
   docker: `mkdir -p /etc/docker; echo '{"storage-driver": "vfs"}' >/etc/docker/daemon.json
 systemctl stop docker; rm -rf /var/lib/docker; systemctl reset-failed; systemctl start docker`,
@@ -43,7 +49,7 @@ printf '[containers]\\npids_limit = 0\\n' >/etc/containers/containers.conf
 printf '[storage]\\ndriver = "vfs"\\nrunroot = "/run/containers"\\ngraphroot = "/var/lib/containers/storage"\\n' >/etc/containers/storage.conf`,
 };
 
-/** Leaves only this engine on the machine, and gives it the image. */
+/** Makes this the machine's only engine, and imports the image into it. */
 export async function installEngine(
   machines: Machines,
   machine: Machine,

@@ -1,24 +1,25 @@
-// PostgreSQL with Patroni on machines, and clients that write to it all the time. They note each acknowledged write, so a test can prove that
-// none was lost and that two hosts never accepted writes at once, and measure how long no write was possible.
+// Runs PostgreSQL under Patroni on machines, with clients that write continuously. The clients log
+// every acknowledged write, so a test can check that none was lost and that two hosts never
+// accepted writes at once, and can measure how long writes were unavailable.
 
 import { chmodSync, copyFileSync, mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import { command } from '../netlab/command.ts';
 import type { Machine, Machines } from './index.ts';
 
-/** The options of machines for a database. */
+/** The machine options that a database needs. */
 export const DATABASE_MACHINES = {
   suite: 'trixie',
   packages: ['etcd-server', 'patroni', 'postgresql', 'python3-etcd'],
 } as const;
 
-/** The packages of Debian have started an empty database, and etcd. */
+/** Debian's packages start etcd and an empty database, so we get rid of those first. */
 const INSTALL =
   'pg_dropcluster --stop 17 main; systemctl disable --now etcd; dpkg --install /mnt/share/patroni-quorate.deb';
 
 const SECRET = 'abcdefghijkmnpqrstuvwxyz23';
 
-/** Writes on the host itself, which are acknowledged without a copy: only the end of the lease stops them. */
+/** Writes on the host itself without waiting for a replica, so only fencing can stop it. */
 const LOCAL_WRITER = `[Service]
 User=postgres
 ExecStart=/usr/bin/python3 /mnt/share/writer.py '/mnt/share/writes/%H local' "options='-c synchronous_commit=local'"
@@ -30,7 +31,7 @@ const SCHEMA = `CREATE TABLE writes (writer text, number bigint);
 CREATE ROLE client LOGIN PASSWORD 'client';
 GRANT INSERT ON writes TO client;`;
 
-/** A host that takes over needs at least this time. Two hosts that accept writes at once change more often. */
+/** No takeover is faster than this. A quicker switch means that both hosts accepted writes. */
 const CHANGE_MS_MIN = 200;
 const COMPLETE_MS_MAX = 180_000;
 
@@ -65,7 +66,7 @@ export class Database {
     copyFileSync(join(import.meta.dirname, 'writer.py'), join(machines.share, 'writer.py'));
   }
 
-  /** Resolves when the clients write, and all copies are complete. */
+  /** Resolves once the clients are writing and every replica has caught up. */
   async create(hosts: readonly Machine[]): Promise<void> {
     const [built] = (
       await command(['node', 'scripts/package.mjs', 'patroni', '--output', this.#machines.share])
@@ -91,21 +92,22 @@ export class Database {
   }
 
   async #startWriters(host: Machine): Promise<void> {
-    for (const number of [1, 2])
+    for (const number of [1, 2]) {
       await this.#client.run(`systemctl is-active --quiet ${host.name}-${number} || systemd-run --quiet --unit=${host.name}-${number} \\
         python3 /mnt/share/writer.py '/mnt/share/writes/${host.name} ${number}' 'host=${host.address} user=client password=client'`);
+    }
     await host.run(
       `cat >/etc/systemd/system/writer.service <<'END'\n${LOCAL_WRITER}\nEND\nsystemctl enable --now writer`,
     );
   }
 
-  /** Waits until these hosts have all data, and one of them is the primary. Returns it. */
+  /** Waits until these hosts have all the data and one of them is the primary, and returns it. */
   async complete(hosts = this.#hosts): Promise<Machine> {
     const deadlineMs = performance.now() + COMPLETE_MS_MAX;
     while (true) {
       const members = await this.#members(hosts);
       const leader = hosts.find(({ name }) =>
-        members.some((one) => one.Member === name && one.Role === 'Leader'),
+        members.some((member) => member.Member === name && member.Role === 'Leader'),
       );
       const isComplete = (host: Machine): boolean =>
         members.some(
@@ -119,13 +121,14 @@ export class Database {
             ),
         );
       if (leader !== undefined && hosts.every(isComplete)) return leader;
-      if (performance.now() > deadlineMs)
+      if (performance.now() > deadlineMs) {
         throw new Error(`the database did not become complete: ${JSON.stringify(members)}`);
+      }
       await new Promise((resolve) => setTimeout(resolve, 500));
     }
   }
 
-  /** The host that has accepted the last write of a client. */
+  /** The host that accepted the most recent client write. */
   async primary(): Promise<Machine> {
     const last = this.#writes().findLast(({ isLocal }) => !isLocal)!;
     return this.#hosts.find(({ name }) => name === last.host)!;
@@ -142,7 +145,7 @@ export class Database {
     }
   }
 
-  /** From the first of these hosts that answers. */
+  /** The member list from the first of these hosts that answers. */
   async #members(hosts: readonly Machine[]): Promise<readonly PatroniMember[]> {
     for (const host of hosts) {
       const text = await host.run('timeout 10 patronictl list --format json').catch(() => null);
@@ -151,7 +154,10 @@ export class Database {
     return [];
   }
 
-  /** Returns the longest time without an acknowledged write. It looks at the writes for this long, and until clients write again. */
+  /**
+   * The longest gap between acknowledged writes since `sinceMs`. Watches for at least `watchMs`,
+   * and until the clients are writing again.
+   */
   async pauseMs(sinceMs: number, watchMs = 10_000): Promise<number> {
     const deadlineMs = performance.now() + COMPLETE_MS_MAX;
     while (performance.now() < deadlineMs) {
@@ -163,18 +169,14 @@ export class Database {
         endMs: Number.POSITIVE_INFINITY,
         ms: 0,
       });
-      if (
-        Date.now() - longest.endMs > 2000 &&
-        Date.now() - times.at(-1)! < 1000 &&
-        Date.now() - sinceMs > watchMs
-      )
-        return longest.ms;
+      const isPauseOver = Date.now() - longest.endMs > 2000 && Date.now() - times.at(-1)! < 1000;
+      if (isPauseOver && Date.now() - sinceMs > watchMs) return longest.ms;
       await new Promise((resolve) => setTimeout(resolve, 200));
     }
     throw new Error('no client could write any more');
   }
 
-  /** Acknowledged writes of clients that the database does not have. */
+  /** Acknowledged client writes that are missing from the database. */
   async lost(): Promise<readonly string[]> {
     const acknowledged = this.#writes().filter(({ isLocal }) => !isLocal);
     const primary = await this.complete();
@@ -184,7 +186,7 @@ export class Database {
     return acknowledged.map(({ id }) => id).filter((id) => !stored.has(id));
   }
 
-  /** Changes between two hosts that were too fast, because both accepted writes. */
+  /** Switches between hosts so quick that both must have been accepting writes. */
   overlaps(): readonly string[] {
     const writes = this.#writes();
     return writes.slice(1).flatMap((write, i) => {
@@ -196,13 +198,13 @@ export class Database {
     });
   }
 
-  /** Removes the notes of the writer on this host. */
+  /** Discards the log of this host's local writer. */
   async forgetLocalWrites(host: Machine): Promise<void> {
     rmSync(join(this.#directory, `${host.name} local`));
     await host.run('systemctl restart writer');
   }
 
-  /** In the order in which they were acknowledged. */
+  /** All writes, in the order they were acknowledged. */
   #writes(): readonly Write[] {
     return readdirSync(this.#directory)
       .flatMap((file) => {

@@ -1,7 +1,11 @@
 #!/usr/bin/env bash
-# disks.sh FOLDER CGROUP IMAGE DEB: holds the disks of machines in memory, in a mount namespace of its own. They are in FOLDER/disks, which
-# is empty for all other processes. FOLDER/share is on the real disk.
-# When its input ends, also because the test was killed, this script ends the machines in CGROUP, and removes everything.
+# Usage: disks.sh FOLDER CGROUP IMAGE DEB
+#
+# Holds the machines' disks in memory, in a private mount namespace. They live in FOLDER/disks,
+# which looks empty to every other process. FOLDER/share is on the real disk.
+#
+# When its input closes, even if that's because the test was killed, this script kills the machines
+# in CGROUP and removes everything.
 set -euo pipefail
 folder=$1 cgroup=$2 image=$3 deb=$4
 mkdir "$folder"/{disks,share}

@@ -1,5 +1,5 @@
-// Whole Debian machines with systemd, on which quorate is installed from its .deb. Tests use them for what needs a real system: units,
-// packages, reboots and power failures.
+// Full Debian machines with systemd and quorate's .deb installed, for tests that need a real
+// system: units, packages, reboots and power failures.
 //
 //   describeMachines('a database', () => {
 //     test('moves when its host fails', async () => {
@@ -10,13 +10,13 @@
 //       await m1!.powerOff();
 //       await m2!.waitFor('systemctl is-active redis-server');
 //
-// Machines only reach each other: m1 is 10.77.0.1, m2 is 10.77.0.2, and so on. `machines.net` has more faults of the network than
-// `machine.cut()`. Files are exchanged through `machines.share`, which is /mnt/share on all machines. The package
-// is /mnt/quorate.deb.
-// The disks are in memory. They survive a power failure, but not the end of the test.
+// Machines can only reach each other: m1 is 10.77.0.1, m2 is 10.77.0.2, and so on. For network
+// faults other than `machine.cut()`, see `machines.net`. Exchange files through `machines.share`,
+// which every machine mounts at /mnt/share. The package is at /mnt/quorate.deb. Disks live in
+// memory: they survive a power failure, but not the end of the test.
 //
-// Several sets can run at the same time. The first test creates the image in .cache/machines, which takes about a minute. Each combination
-// of `packages` has an image of its own.
+// Several sets of machines can run at once. The first test builds the image in .cache/machines,
+// which takes about a minute. Each combination of `packages` gets its own image.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -29,26 +29,26 @@ import { afterAll, beforeAll, beforeEach, describe, onTestFailed, onTestFinished
 import { type Argv, command, commandNow } from '../netlab/command.ts';
 import { type Lift, Netlab, netlabObstacle } from '../netlab/index.ts';
 
-/** Disk images and packages for this architecture. */
+/** Where disk images and packages for this architecture are cached. */
 const cacheFor = (architecture = ''): string =>
   join(import.meta.dirname, '..', '..', '..', '.cache', `machines${architecture}`);
 const script = (name: string): string => join(import.meta.dirname, name);
 
 export interface MachinesOptions {
-  /** The release of Debian. */
+  /** The Debian release. */
   readonly suite?: 'bookworm' | 'trixie';
-  /** `arm64`: the machines are emulated, which takes ten times as long. */
+  /** arm64 machines are emulated, which makes them ten times slower. */
   readonly architecture?: 'arm64';
   /** Debian packages that are installed on all machines. */
   readonly packages?: readonly string[];
   /**
-   * The disks begin as a copy of this host, without its services, and quorate uses its Node. This needs no disk image, so it is fast enough
-   * for `npm test`.
+   * Start each disk as a copy of this host, minus its services, and use this host's Node. That
+   * needs no disk image, so it's fast enough for `npm test`.
    */
   readonly areCopies?: boolean;
 }
 
-/** Null if machines can be created here. Otherwise, the reason why not. */
+/** Why machines can't be created here, or null if they can. */
 function machinesObstacle({
   suite = 'bookworm',
   architecture,
@@ -56,8 +56,9 @@ function machinesObstacle({
 }: MachinesOptions = {}): string | null {
   const lab = netlabObstacle();
   if (lab !== null) return lab;
-  if (!existsSync(join(cgroupRoot(), 'cgroup.procs')))
+  if (!existsSync(join(cgroupRoot(), 'cgroup.procs'))) {
     return 'cgroup version 2 is not mounted here';
+  }
   const needed = areCopies
     ? ['dpkg-deb', '/lib/systemd/systemd', 'dbus-daemon']
     : ['dpkg-deb', 'debootstrap'];
@@ -67,10 +68,11 @@ function machinesObstacle({
     architecture === 'arm64' &&
     process.arch !== 'arm64' &&
     !existsSync('/proc/sys/fs/binfmt_misc/qemu-aarch64')
-  )
+  ) {
     return 'programs for arm64 cannot run here; on Debian: apt install qemu-user-static';
+  }
   if (areCopies || existsSync(join(cacheFor(architecture), suite))) return null;
-  const asked = commandNow([
+  const mirrorCheck = commandNow([
     'wget',
     '-q',
     '--spider',
@@ -78,7 +80,9 @@ function machinesObstacle({
     '-T10',
     `http://deb.debian.org/debian/dists/${suite}/Release`,
   ]);
-  return asked.isDone ? null : 'deb.debian.org cannot be reached, and there is no disk image yet';
+  return mirrorCheck.isDone
+    ? null
+    : 'deb.debian.org cannot be reached, and there is no disk image yet';
 }
 
 /** Like `describe`. The tests are skipped with a message if machines cannot be created here. */
@@ -92,10 +96,10 @@ export function describeMachines(
   describe.skipIf(obstacle !== null)(title, tests);
 }
 
-/** Machines for one test. They are removed at its end. */
+/** Boots machines that last for one test. */
 export async function newMachines(count: number, options?: MachinesOptions): Promise<Machines> {
   const machines = await Machines.open(count, options);
-  // onTestFailed would run when the machines are gone.
+  // We can't use onTestFailed: by the time it runs, the machines are gone.
   onTestFinished(async ({ task }) => {
     if (task.result?.state === 'fail') await machines.printLogs();
     await machines.close();
@@ -103,7 +107,7 @@ export async function newMachines(count: number, options?: MachinesOptions): Pro
   return machines;
 }
 
-/** Machines for all tests of a `describeMachines`. They boot before the first one. */
+/** Machines shared by every test in a `describeMachines`. They boot before the first one. */
 export function sharedMachines(count: number, options?: MachinesOptions): Machines {
   const machines = new Machines(count);
   beforeAll(() => machines.boot(options), 900_000);
@@ -152,7 +156,7 @@ export class Machines {
     const [image, deb] = prepared.trim().split('\n') as [string, string];
     const directory = mkdtempSync(join(tmpdir(), 'quorate-machines-'));
     const cgroup = join(cgroupRoot(), `quorate-${process.pid}-${randomBytes(3).toString('hex')}`);
-    // In a session of its own, so that Ctrl-C does not end it before it has cleaned up.
+    // Detached, so that Ctrl-C can't kill it before it has cleaned up.
     const holder = spawn(
       'unshare',
       ['--mount', script('disks.sh'), directory, cgroup, image, deb],
@@ -183,7 +187,10 @@ export class Machines {
     }
   }
 
-  /** Creates a cluster of at least three machines as in `quorate help install`. Resolves when one of them may fail. */
+  /**
+   * Sets up a cluster of three or more machines as `quorate help install` describes. Resolves once
+   * the cluster can tolerate a failure.
+   */
   async createCluster(hosts = this.all): Promise<void> {
     const [first] = hosts as [Machine, ...Machine[]];
     await first.run('quorate key new /mnt/share/key');
@@ -191,8 +198,9 @@ export class Machines {
     const start = `cp /mnt/share/key /etc/quorate/key; echo '${join}' >>/etc/quorate/quorate.toml; systemctl enable --now quorate`;
     await Promise.all(hosts.map((machine) => machine.run(start)));
     await first.run('rm /mnt/share/key');
-    for (const machine of hosts)
+    for (const machine of hosts) {
       await machine.run(`quorate wait members=${hosts.length} && quorate wait can-lose=1`);
+    }
   }
 
   async printLogs(): Promise<void> {
@@ -219,14 +227,14 @@ interface SetUp {
   readonly deb: string;
   readonly share: string;
   readonly disks: string;
-  /** A process that sees the disks. */
+  /** A process in the disks' mount namespace. */
   readonly disksPid: number;
 }
 
 export class Machine {
   readonly name: string;
   readonly #number: number;
-  /** Only known when the machines boot. */
+  /** Not available until the machines boot. */
   readonly #setUp: () => SetUp;
   #system: { readonly pid: number; readonly ended: Promise<unknown> } | null = null;
 
@@ -244,15 +252,15 @@ export class Machine {
     return join(this.#setUp().cgroup, this.name);
   }
 
-  /** The process id of systemd, as the test sees it. */
+  /** systemd's process id, as seen from the test. */
   get pid(): number {
     if (this.#system === null) throw new Error(`${this.name} is off`);
     return this.#system.pid;
   }
 
-  /** Runs a shell command as root, and returns its output. If it fails, the error contains all that it printed. */
+  /** Runs a shell command as root and returns its stdout. On failure, throws with all output. */
   async run(line: string): Promise<string> {
-    // Without this cgroup, the command would continue while the machine is paused.
+    // Outside the machine's cgroup, the command would keep running while the machine is paused.
     const inShell = inCgroup(join(this.#cgroup, 'shell'));
     const [program, ...args] = [
       ...inShell,
@@ -267,8 +275,9 @@ export class Machine {
     const closed = once(child, 'close');
     const [stdout, stderr] = await Promise.all([text(child.stdout), text(child.stderr)]);
     const [code] = await closed;
-    if (code !== 0)
+    if (code !== 0) {
       throw new Error(`on ${this.name}, this ended with ${code}: ${line}\n${stdout}${stderr}`);
+    }
     return stdout;
   }
 
@@ -279,14 +288,15 @@ export class Machine {
       try {
         return await this.run(line);
       } catch (error) {
-        if (performance.now() > deadlineMs)
+        if (performance.now() > deadlineMs) {
           throw new Error(`${this.name}: timed out after ${timeoutMs} ms`, { cause: error });
+        }
       }
       await new Promise((resolve) => setTimeout(resolve, 100));
     }
   }
 
-  /** Resolves when all units have started. The disk is as before the machine went off. */
+  /** Resolves once all units have started. The disk keeps its contents from the last boot. */
   async boot(): Promise<void> {
     const { net, image, deb, share, disks, disksPid } = this.#setUp();
     const seesDisks = ['nsenter', '--target', String(disksPid), '--mount'];
@@ -311,7 +321,7 @@ export class Machine {
     );
   }
 
-  /** Drops all packets between this machine and the others, until the result is called. */
+  /** Drops all packets between this machine and the others. Call the result to reconnect. */
   cut(): Promise<Lift> {
     const { net } = this.#setUp();
     const others = Array.from({ length: net.hostCount }, (_, i) => i + 1).filter(
@@ -320,26 +330,29 @@ export class Machine {
     return net.split([this.#number], others);
   }
 
-  /** Power failure: everything ends at once, without a last packet. */
+  /** Simulates a power failure: everything stops at once, without sending another packet. */
   async powerOff(): Promise<void> {
     await this.pause();
     await this.#setUp().net.replace(this.#number);
     await this.kill();
   }
 
-  /** Kills all processes. Unlike after a power failure, the kernel continues: it closes the connections, and keeps the addresses. */
+  /**
+   * Kills all processes. Unlike in a power failure, the kernel lives on, so it closes their
+   * connections and keeps the addresses.
+   */
   async kill(): Promise<void> {
     if (this.#system === null) return;
     await command(['tee', join(this.#cgroup, 'cgroup.kill')], '1');
     await this.#system.ended;
     this.#system = null;
-    // Killed processes outside of its process namespace, such as a shell, can need a moment.
+    // Killed processes outside the machine's pid namespace, such as a shell, can take a moment.
     const removal =
       'for i in $(seq 100); do find "$0" -depth -type d -delete 2>/dev/null && exit; sleep 0.05; done; exit 1';
     await command(['sh', '-c', removal, this.#cgroup]);
   }
 
-  /** All processes stand still until `resume`. */
+  /** Freezes all processes until `resume`. */
   async pause(): Promise<void> {
     await command(['tee', join(this.#cgroup, 'cgroup.freeze')], '1');
   }
@@ -348,7 +361,7 @@ export class Machine {
     await command(['tee', join(this.#cgroup, 'cgroup.freeze')], '0');
   }
 
-  /** Replaces the disk of a machine that is off by a new one, on which quorate is installed, but not configured. */
+  /** Gives a powered-off machine a fresh disk, with quorate installed but not configured. */
   async wipe(): Promise<void> {
     const { disks, disksPid } = this.#setUp();
     await command([

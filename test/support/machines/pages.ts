@@ -1,4 +1,4 @@
-// Follows a page of the manual on machines.
+// Helpers for following a manual page on machines.
 
 import { exampleOf } from '../markdown.ts';
 import type { Machine } from './index.ts';
@@ -14,7 +14,7 @@ export async function writeFile(
   );
 }
 
-/** Creates the file whose path is in a comment of an example. */
+/** Writes out the manual's example for `path`, which names that path in a comment. */
 export function createExample(
   machine: Machine,
   topic: string,

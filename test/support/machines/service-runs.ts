@@ -1,5 +1,5 @@
-// Services that record when they run. Each run appends the time to a file of its own every 10 ms, so a test can prove that a service never ran
-// on two machines at once, and measure how long nobody ran it.
+// Services that record when they run. Each run appends a timestamp to its own file every 10 ms, so
+// a test can check that a service never ran on two machines at once, and measure its downtime.
 
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -12,7 +12,7 @@ trap '' TERM
 exec 3<> <(:)
 while echo "$EPOCHREALTIME"; do read -rt 0.01 -u 3; done >>"/mnt/share/runs/$1 $HOSTNAME $INVOCATION_ID"
 `;
-/** A run that has recorded nothing for this long is over, even on a busy computer. */
+/** A run that has recorded nothing for this long has ended, even on a busy machine. */
 const SILENT_MS = 1000;
 
 export interface Run {
@@ -39,28 +39,29 @@ export class ServiceRuns {
     return [...new Set(readdirSync(this.#directory).map((file) => file.split(' ')[0]!))].sort();
   }
 
-  /** In the order of their starts. */
+  /** The service's runs, oldest first. */
   of(service: string): readonly Run[] {
     return readdirSync(this.#directory)
       .filter((file) => file.startsWith(`${service} `))
       .flatMap((file) => {
         const times = readFileSync(join(this.#directory, file), 'latin1').split('\n').slice(0, -1);
-        const [first, last] = [Number(times[0]) * 1000, Number(times.at(-1)) * 1000];
-        return times.length === 0
-          ? []
-          : [{ host: file.split(' ')[1]!, startedAtMs: first, lastAtMs: last }];
+        if (times.length === 0) return [];
+
+        const startedAtMs = Number(times[0]) * 1000;
+        const lastAtMs = Number(times.at(-1)) * 1000;
+        return [{ host: file.split(' ')[1]!, startedAtMs, lastAtMs }];
       })
       .sort((a, b) => a.startedAtMs - b.startedAtMs);
   }
 
-  /** The machine that runs the service now. */
+  /** The machine that is running the service now. */
   holderOf(service: string): Machine | null {
     const last = this.of(service).at(-1);
     if (last === undefined || last.lastAtMs < Date.now() - SILENT_MS) return null;
     return this.#machines.all.find(({ name }) => name === last.host)!;
   }
 
-  /** Waits until the service runs, and was started after this time. */
+  /** Waits for a live run of the service that started after `afterMs`. */
   async started(service: string, afterMs = 0): Promise<Machine> {
     const deadlineMs = performance.now() + 90_000;
     while (performance.now() < deadlineMs) {
@@ -73,20 +74,21 @@ export class ServiceRuns {
     );
   }
 
-  /** Removes the cluster states of a service. */
+  /** Discards a service's recorded runs. */
   forget(service: string): void {
-    for (const file of readdirSync(this.#directory))
+    for (const file of readdirSync(this.#directory)) {
       if (file.startsWith(`${service} `)) rmSync(join(this.#directory, file));
+    }
   }
 
-  /** Pairs of runs of the same service at the same time. */
+  /** Describes every case of one service running twice at the same time. */
   overlaps(): readonly string[] {
     return this.names().flatMap((service) => {
       const runs = this.of(service);
       return runs.slice(1).flatMap((run, i) => {
         const before = runs
           .slice(0, i + 1)
-          .reduce((late, one) => (one.lastAtMs > late.lastAtMs ? one : late));
+          .reduce((latest, other) => (other.lastAtMs > latest.lastAtMs ? other : latest));
         const ms = Math.round(before.lastAtMs - run.startedAtMs);
         return ms < 0
           ? []

@@ -1,7 +1,9 @@
-"""writer.py FILE CONNECTION: writes to one PostgreSQL server whenever it is a primary. FILE gets a line for each acknowledged write: its number,
-which is the Unix time when it began in nanoseconds, and the time when it was acknowledged.
+"""Usage: writer.py FILE CONNECTION
 
-The connection to a copy stays open, so the first write begins as soon as this copy has become the primary."""
+Writes to one PostgreSQL server whenever that server is a primary. Each acknowledged write adds a
+line to FILE: when it began, which doubles as its number, and when it was acknowledged, both in Unix
+nanoseconds. The connection to a replica stays open, so writing starts as soon as it's promoted.
+"""
 import sys
 import time
 
@@ -11,7 +13,7 @@ path, connection_string = sys.argv[1:]
 with open(path, 'a', buffering=1) as notes:
     while True:
         try:
-            # If the host does not answer any more, the connection ends after two seconds.
+            # Give up on the connection after two seconds if the host stops responding.
             connection = psycopg2.connect(
                 connection_string, dbname='postgres', connect_timeout=2, keepalives_idle=1, keepalives_interval=1, tcp_user_timeout=2000)
             connection.autocommit = True

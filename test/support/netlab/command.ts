@@ -1,14 +1,15 @@
-// Runs the tools `ip` and `nft` without a shell. An error contains the command.
+// Runs tools such as `ip` and `nft` without a shell. Errors include the command line.
 
 import { spawn, spawnSync } from 'node:child_process';
 
 export type Argv = readonly [program: string, ...args: string[]];
 
-/** Resolves to its standard output. */
+/** Resolves to the command's standard output. */
 export function command([program, ...args]: Argv, stdin = ''): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'pipe'] });
-    let [stdout, stderr] = ['', ''];
+    let stdout = '';
+    let stderr = '';
     child.stdout.setEncoding('utf8').on('data', (text: string) => {
       stdout += text;
     });
@@ -17,21 +18,20 @@ export function command([program, ...args]: Argv, stdin = ''): Promise<string> {
     });
     child.once('error', reject);
     child.once('close', (code) => {
-      if (code === 0) resolve(stdout);
-      else
-        reject(
-          new Error(
-            `${program} ${args.join(' ')} ended with ${code}: ${stderr.trim()}${stdin === '' ? '' : `\nit was given:\n${stdin}`}`,
-          ),
-        );
+      if (code === 0) return resolve(stdout);
+
+      const input = stdin === '' ? '' : `\nit was given:\n${stdin}`;
+      reject(
+        new Error(`${program} ${args.join(' ')} ended with ${code}: ${stderr.trim()}${input}`),
+      );
     });
-    // If a tool fails at once, it closes its input first. The exit code is more useful than EPIPE.
+    // A tool that fails right away closes its input first. Its exit code says more than EPIPE.
     child.stdin.on('error', () => {});
     child.stdin.end(stdin);
   });
 }
 
-/** Synchronous, for the end of the process, and to check whether a tool works. Never throws. */
+/** Runs a command synchronously, for exit handlers and for probing tools. Never throws. */
 export function commandNow(
   [program, ...args]: Argv,
   stdin = '',

@@ -1,4 +1,4 @@
-// Simulated hosts on one machine, and faults of the network between them.
+// Simulates several hosts on one machine, and network faults between them.
 
 export { command } from './command.ts';
 export { type Lift, Netlab, netlabObstacle } from './netlab.ts';

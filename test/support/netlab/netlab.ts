@@ -1,6 +1,8 @@
-// Hosts on one machine: each is a network namespace, connected to a switch, which is a bridge in another namespace.
-// This needs root, and does not change the machine's own network. All names contain the process id, and everything is removed at the end.
-// Tests start processes on a host with `onHost`.
+// Simulates several hosts on one machine. Each host is a network namespace, plugged into a switch,
+// which is a bridge in yet another namespace. Tests start processes on a host with `onHost`.
+//
+// This needs root, but leaves the machine's own network alone. Every name includes our process id,
+// and everything is removed afterward.
 
 import { randomBytes } from 'node:crypto';
 import { type Argv, command, commandNow } from './command.ts';
@@ -23,13 +25,14 @@ export interface Traffic {
   readonly sentByHost: readonly { readonly udp: Counted; readonly tcp: Counted }[];
 }
 
-/** Ends this fault. Other faults continue. */
+/** Lifts one fault, leaving any others in place. */
 export type Lift = () => Promise<void>;
 
-/** Null if hosts can be created here. Otherwise, the reason why not. */
+/** Why hosts can't be created here, or null if they can. */
 export function netlabObstacle(): string | null {
-  if (process.platform !== 'linux')
+  if (process.platform !== 'linux') {
     return `network namespaces are Linux's, and this is ${process.platform}`;
+  }
   if (process.getuid?.() !== 0) return 'hosts of their own need root';
   const trial = namePrefix();
   const name = `${trial}-switch`;
@@ -58,7 +61,7 @@ export class Netlab {
     process.once('exit', this.#abandon);
   }
 
-  /** Hosts 1 to `hostCount`, at most 250, all connected. The caller must close the lab. */
+  /** Creates connected hosts 1 to `hostCount` (at most 250). The caller must close the lab. */
   static async open(hostCount: number): Promise<Netlab> {
     await sweep();
     const lab = new Netlab(namePrefix(), hostCount);
@@ -81,12 +84,15 @@ export class Netlab {
     return `10.77.0.${host}`;
   }
 
-  /** A prefix for a command that runs it on this host, with the same pid. Unlike `ip netns exec`, it keeps the cgroups for `quorate run`. */
+  /**
+   * A command prefix that runs the command on this host, under the same pid. Unlike `ip netns
+   * exec`, it keeps the cgroups that `quorate run` needs.
+   */
   onHost(host: number): Argv {
     return ['nsenter', `--net=/run/netns/${this.#nameOf(host)}`];
   }
 
-  /** Disconnects the groups from each other. Connections within a group stay. */
+  /** Partitions the groups from each other. Links within a group stay up. */
   async split(...groups: readonly (readonly number[])[]): Promise<Lift> {
     const pairs = groups.flatMap((group, i) =>
       group.flatMap((from) =>
@@ -96,7 +102,7 @@ export class Netlab {
     return await this.#drop(pairs, 'frames');
   }
 
-  /** Disconnects both hosts of each pair. */
+  /** Cuts the link between each pair of hosts, in both directions. */
   async separate(pairs: readonly (readonly [number, number])[]): Promise<Lift> {
     const bothWays = pairs.flatMap(([one, other]) => [
       [one, other] as const,
@@ -125,7 +131,7 @@ export class Netlab {
     return await this.loseOneWay([host], this.#others(host));
   }
 
-  /** Loses, damages or duplicates packets to this host at random. */
+  /** Randomly drops, corrupts or duplicates packets to a host. */
   async disturb(noise: Noise): Promise<Lift> {
     this.#noises.push(noise);
     await this.#applyNoises();
@@ -135,7 +141,10 @@ export class Netlab {
     };
   }
 
-  /** Limits the rate of packets to this host. Up to a megabyte waits in a queue, and arrives at once when the fault ends. */
+  /**
+   * Throttles traffic to this host. Up to a megabyte queues up, and arrives in a burst when the
+   * fault is lifted.
+   */
   async hold(host: number, bytesPerSecond: number): Promise<Lift> {
     const queue = (rate: number, burst: number): string[] => [
       'tbf',
@@ -146,25 +155,20 @@ export class Netlab {
       'limit',
       '1000000',
     ];
-    const of = ['dev', portOf(host), 'root'];
-    await this.#onSwitch('tc', 'qdisc', 'replace', ...of, ...queue(bytesPerSecond, 1600));
-    return async () =>
-      void (await this.#onSwitch(
-        'tc',
-        'qdisc',
-        'replace',
-        ...of,
-        ...queue(1_000_000_000, 1_000_000),
-      ));
+    const device = ['dev', portOf(host), 'root'];
+    await this.#onSwitch('tc', 'qdisc', 'replace', ...device, ...queue(bytesPerSecond, 1600));
+    return async () => {
+      await this.#onSwitch('tc', 'qdisc', 'replace', ...device, ...queue(1_000_000_000, 1_000_000));
+    };
   }
 
-  /** Ends all faults that disconnect hosts. */
+  /** Lifts all partitions. */
   async heal(): Promise<void> {
     this.#drops = [];
     await this.#applyDrops();
   }
 
-  /** Like DHCP: the host gets another address, and loses the old one. */
+  /** Replaces the host's address, as DHCP might. */
   async readdress(host: number, address: string): Promise<void> {
     const lines = [
       `addr del ${this.addressOf(host)}/24 dev eth0`,
@@ -179,23 +183,28 @@ export class Netlab {
   /** Disconnects this host from the switch. */
   async unplug(host: number): Promise<Lift> {
     await this.#onSwitch('ip', 'link', 'set', portOf(host), 'down');
-    return async () => void (await this.#onSwitch('ip', 'link', 'set', portOf(host), 'up'));
+    return async () => {
+      await this.#onSwitch('ip', 'link', 'set', portOf(host), 'up');
+    };
   }
 
   async traffic(): Promise<Traffic> {
     const bySender = readCounters(
       await this.#onSwitch('nft', '-j', 'list', 'set', 'bridge', 'traffic', 'sent'),
     );
-    const of = (host: number, protocol: string): Counted =>
+    const sent = (host: number, protocol: string): Counted =>
       bySender.get(`${portOf(host)} ${protocol}`) ?? { packets: 0, bytes: 0 };
     return {
-      sentByHost: this.#hosts().map((host) => ({ udp: of(host, 'udp'), tcp: of(host, 'tcp') })),
+      sentByHost: this.#hosts().map((host) => ({ udp: sent(host, 'udp'), tcp: sent(host, 'tcp') })),
     };
   }
 
-  /** Like a power failure: kills all processes of this host, and it gets a new network without addresses, rules or connections. */
+  /**
+   * Simulates a power failure. Kills the host's processes and gives it a fresh network stack,
+   * without any of its added addresses, rules or connections.
+   */
   async replace(host: number): Promise<void> {
-    // No packet of the old connections must leave.
+    // Unplug first, so that the dying connections can't send anything.
     await this.#onSwitch('ip', 'link', 'del', portOf(host));
     removeNow([this.#nameOf(host)]);
     await this.#connect([host]);
@@ -204,7 +213,8 @@ export class Netlab {
   async #build(): Promise<void> {
     const sw = this.#switchName();
     await command(['ip', 'netns', 'add', sw]);
-    // Without the spanning tree protocol, a port forwards packets immediately. IPv6 is off, because its own packets would be counted, too.
+    // Spanning tree is off so that ports forward immediately. IPv6 is off so that its own traffic
+    // isn't counted.
     const bridge = [
       'link set lo up',
       'link add br0 type bridge stp_state 0 forward_delay 0',
@@ -298,7 +308,7 @@ function namePrefix(): string {
   return `quorate-${process.pid}-${randomBytes(3).toString('hex')}`;
 }
 
-/** A run that was killed could not clean up. Its labs contain the id of a process that no longer exists. */
+/** Removes labs left behind by killed runs. Their names contain the pid of a dead process. */
 async function sweep(): Promise<void> {
   const names = (await command(['ip', 'netns', 'list']))
     .split('\n')

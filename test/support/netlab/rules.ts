@@ -1,7 +1,10 @@
-// The rules for the switch of a lab: dropped frames and counters.
-// Each change of the faults is one nft transaction, so a cut is never half active.
+// The nftables rules for a lab's switch, which drop frames and count traffic. Each change is a
+// single nft transaction, so a cut is never half applied.
 
-/** `frames`: like a cut cable. `packets`: only IP packets are lost. ARP still works, so the other direction stays open. */
+/**
+ * Dropping `frames` is like cutting the cable. Dropping only IP `packets` leaves ARP working, so
+ * the opposite direction stays open.
+ */
 export type Lost = 'frames' | 'packets';
 
 /** Packets from host `from` to host `to` are dropped. */
@@ -11,7 +14,7 @@ export interface Drop {
   readonly lost: Lost;
 }
 
-/** The port of the switch for this host. */
+/** The switch port that this host is plugged into. */
 export const portOf = (host: number): string => `p${host}`;
 
 export function dropRules(drops: readonly Drop[]): string {
@@ -39,14 +42,14 @@ export function dropRules(drops: readonly Drop[]): string {
   ].join('\n');
 }
 
-/** Random faults for a share of the packets to a host. */
+/** A random fault that affects a percentage of the packets to a host. */
 export interface Noise {
   readonly to: number;
   readonly kind: 'loss' | 'damage' | 'duplicates';
   readonly percent: number;
 }
 
-/** Applied after the switch, so that duplicates do not pass a disconnected link. */
+/** These apply as packets leave the switch, so that duplicates can't cross a cut link. */
 export function noiseRules(noises: readonly Noise[]): string {
   const chains = [...new Set(noises.map(({ to }) => to))].map((to) => [
     `  chain to_${to} {`,
@@ -64,7 +67,10 @@ export function noiseRules(noises: readonly Noise[]): string {
   ].join('\n');
 }
 
-/** Bits after the start of the UDP or TCP header: in the envelope, and in the encrypted part. Nothing in a lab checks the checksums. */
+/**
+ * Bit offsets from the start of the UDP or TCP header, covering both the envelope and the encrypted
+ * payload. Nothing in a lab verifies checksums.
+ */
 const DAMAGED_BITS = [96, 400, 640];
 
 function noiseRulesOf({ to, kind, percent }: Noise): string[] {
@@ -75,7 +81,7 @@ function noiseRulesOf({ to, kind, percent }: Noise): string[] {
   return DAMAGED_BITS.map((bit) => `${some(percent / DAMAGED_BITS.length)} @th,${bit},8 set 0x5a`);
 }
 
-/** Counts IPv4 packets by sender and protocol when they enter the switch, so lost packets are included. */
+/** Counts IPv4 packets by sender and protocol as they enter the switch, before any are lost. */
 export function trafficRules(hostCount: number): string {
   const ports = Array.from({ length: hostCount }, (_, i) => portOf(i + 1));
   const elements = ports.flatMap((port) => [`"${port}" . udp`, `"${port}" . tcp`]).join(', ');
@@ -106,7 +112,7 @@ interface ElementJson {
   };
 }
 
-/** The counters in the output of `nft -j list set`, by the text of the element: `p1 udp`, or `7`. */
+/** Parses the counters from `nft -j list set`, keyed by element, such as `p1 udp` or `7`. */
 export function readCounters(json: string): ReadonlyMap<string, Counted> {
   const { nftables } = JSON.parse(json) as {
     readonly nftables: readonly { readonly set?: { readonly elem?: readonly ElementJson[] } }[];
