@@ -15,8 +15,8 @@ import { OWN_DIRECTORY } from './state/identity.ts';
 const STOP_TIMEOUT_MS = 5000;
 const STOP_OVERDUE = {
   reason:
-    'the agent could not stop in time: a command that ran under its lease may still run, or the disk does not respond',
-  hint: 'find and end this command, and its `quorate run` if that hangs as well: other hosts take over soon',
+    'the agent could not stop in time: a command that ran under its lease may still be running, or the disk is not responding',
+  hint: 'kill that command now, along with its `quorate run` if that is hung too: other hosts are about to take over',
 };
 const DONE: Finished = { code: 0, message: '', hint: '' };
 

@@ -94,10 +94,11 @@ function waitForEnd(
       const drainTimer = setTimeout(finish, OUTPUT_DRAIN_MS);
       child.once('close', finish);
     });
-    for (const stream of [child.stdout, child.stderr])
+    for (const stream of [child.stdout, child.stderr]) {
       stream?.on('data', (bytes: Buffer) => {
         if (output.length <= OUTPUT_BYTES_MAX) output = Buffer.concat([output, bytes]);
       });
+    }
     // Ignore EPIPE from commands that do not read their input.
     child.stdin?.on('error', () => {});
     child.stdin?.end(options.stdin);

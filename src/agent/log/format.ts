@@ -24,8 +24,9 @@ export function readableLine(json: string, isColored: boolean): string {
     isColored && style !== undefined ? styleText(style, word) : word,
     valueText(msg),
   ];
-  for (const [key, value] of Object.entries(fields))
+  for (const [key, value] of Object.entries(fields)) {
     if (value !== '') parts.push(`${escapeText(key)}=${quoted(value)}`);
+  }
   return `${parts.join(' ')}\n`;
 }
 

@@ -39,11 +39,12 @@ export class SocketWatch {
       logger.warn({ socket: path, reason: 'its file had been removed' }, 'listening-again');
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown;
-      if (!this.#lost.has(path))
+      if (!this.#lost.has(path)) {
         logger.warn(
           { socket: path, reason: thrown.message, hint: thrown.hint },
           'socket-file-lost',
         );
+      }
       this.#lost.add(path);
     }
   }

@@ -47,8 +47,9 @@ export async function acquireLock(dir: string): Promise<StateLock> {
       return { warning: null, release };
     }
     const missing = 'the program flock is not installed';
-    if (process.platform === 'linux')
+    if (process.platform === 'linux') {
       throw unusable(dir, missing, 'Install the package util-linux (busybox contains it, too).');
+    }
     return {
       warning: `${missing}, so a second agent could use the state directory ${dir}`,
       release,

@@ -23,8 +23,9 @@ export class SeenNumbers {
     if (number <= newest[this.#smallestAt]! || newest.includes(number)) return false;
 
     newest[this.#smallestAt] = number;
-    for (let i = 0; i < REMEMBERED_COUNT; i++)
+    for (let i = 0; i < REMEMBERED_COUNT; i++) {
       if (newest[i]! < newest[this.#smallestAt]!) this.#smallestAt = i;
+    }
     return true;
   }
 }

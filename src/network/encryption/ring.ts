@@ -59,21 +59,25 @@ export class Ring {
       if (word === '' || word.startsWith('#')) continue;
       const key = Key.parse(word);
       // Don't quote the line in the message, since it may contain most of a key.
-      if (key === null)
+      if (key === null) {
         return unreadable(`line ${i + 1} is not a key, which has 44 characters of base64`);
+      }
       const { id } = key;
-      if (all.some((other) => other.id === id))
+      if (all.some((other) => other.id === id)) {
         return unreadable(`line ${i + 1} repeats the key ${keyIdText(id)}`);
+      }
       const since = instantIn(notes, 'since=');
       const drop = instantIn(notes, 'drop=');
-      if (Number.isNaN(since) || Number.isNaN(drop))
+      if (Number.isNaN(since) || Number.isNaN(drop)) {
         return unreadable(`line ${i + 1} has an invalid time`);
+      }
       const isShared = notes.includes('shared');
       all.push({ id, key, sinceMs: since, dropAtMs: drop, isShared });
     }
     if (all.length === 0) return unreadable('it contains no key');
-    if (all.length > KEYS_MAX)
+    if (all.length > KEYS_MAX) {
       return unreadable(`it has ${all.length} keys, and ${KEYS_MAX} is the maximum`);
+    }
     return { kind: 'ring', ring: new Ring(all) };
   }
 
