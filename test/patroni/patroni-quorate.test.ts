@@ -1,4 +1,5 @@
-// The command `patroni-quorate` runs as root, in directories that can belong to the user postgres. test/soak/patroni.test.ts tests the rest.
+// `patroni-quorate` runs as root, in directories that may belong to the postgres user.
+// test/soak/patroni.test.ts covers the rest.
 
 import { spawnSync } from 'node:child_process';
 import {
@@ -19,7 +20,7 @@ import { expect, test } from 'vitest';
 import { temporaryDir } from '../support/temporary.ts';
 
 const SCRIPT = join(import.meta.dirname, '../../src/patroni/usr/bin/patroni-quorate');
-/** Defines the functions of the script. It needs neither Patroni nor YAML for this test. */
+/** Defines the script's functions, with stand-ins for Patroni and YAML. */
 const DEFINE = `
 import sys, types
 sys.modules.update({name: types.ModuleType(name) for name in ('yaml', 'patroni', 'patroni.dcs', 'patroni.dcs.quorate', 'patroni.version')})
@@ -58,7 +59,10 @@ test.skipIf(!hasPython || process.getuid?.() !== 0)(
   },
 );
 
-/** Sets up a host a second time, with the secret of another one. Prints the new settings and the commands for systemd. */
+/**
+ * Sets up a host again, with another host's secret. Prints the new settings and the systemd
+ * commands.
+ */
 const JOIN = `
 import json
 CONFIG = sys.argv[2] + '/config.yml'
@@ -93,7 +97,8 @@ test.skipIf(!hasPython)(
     );
     const joined = runPython(JOIN, directory);
     expect(joined.stderr).toBe('');
-    // All users can read the arguments of a command. Without the address, nobody would have it after a switchover to a replaced host.
+    // Any user can read a command's arguments. And without the address, nobody would have it after
+    // a switchover to a replaced host.
     expect(joined.stdout).toContain(
       `patroni-quorate join --address 10.0.0.100/24@eth0 <<<${'b'.repeat(26)}\n`,
     );
@@ -193,7 +198,7 @@ test.skipIf(!hasPython)('a host without Patroni is not converted', () => {
   );
 });
 
-/** A host with a database of Debian's packages. `folder` stands for all of its files. */
+/** A host with a database from Debian's packages. `folder` stands in for all its files. */
 const ADOPT = `
 import json
 folder, keys, is_first, status = sys.argv[2], json.loads(sys.argv[3]), sys.argv[4] == 'first', sys.argv[5]
@@ -210,7 +215,7 @@ glob.glob = lambda path: ['/usr/lib/postgresql/15/bin', '/usr/lib/postgresql/17/
 print(new_config('main', 'b' * 26, is_first))
 `;
 
-// The only hint was to delete it.
+// Our only advice used to be to delete it.
 test.skipIf(!hasPython)(
   'an existing database is used with its settings, rules and slots, and never deleted',
   () => {
@@ -307,7 +312,7 @@ test.skipIf(!hasPython)(
   },
 );
 
-/** Gives a stopped database to Patroni. The user nobody stands for postgres, which is not on all hosts. */
+/** Hands a stopped database to Patroni. `nobody` stands in for postgres, which may not exist. */
 const TAKE_OVER = `
 read_config = lambda: ('', {'postgresql': {'data_dir': sys.argv[2] + '/data'}})
 clusters = lambda: [('15', 'main', '5432', 'down', sys.argv[2] + '/data')]
@@ -517,7 +522,7 @@ keep('starting', 'primary', 'stopped')
 keep('stopped', 'primary', 'running', True)
 `;
 
-// With a full disk for its log, PostgreSQL could not become the primary, and Patroni kept the lock.
+// With a full log disk, PostgreSQL couldn't be promoted, yet Patroni used to keep the lock.
 test.skipIf(!hasPython)(
   'a host keeps the lock while its PostgreSQL accepts writes, or if no other host could',
   () => {
@@ -541,7 +546,7 @@ for leader in ({'host': 'db-1'}, {'host': 'db-3'}, None):
            for one in module['_members']({'leader': leader, 'members': members}, 20)])
 `;
 
-// The primary kept its log for a host that was gone, until its disk was full.
+// The primary used to keep its log for a host that was gone, until its disk filled up.
 test.skipIf(!hasPython)(
   'a failed host is no member while another one leads, and delays no election',
   () => {
@@ -557,7 +562,7 @@ for leader in ({'host': 'db-1'}, None):
     print(*(one.name for one in module['_members']({'leader': leader, 'members': members}, 20)))
 `;
 
-// The primary kept its log for ever, and `patronictl list` showed the copy as streaming.
+// The primary used to keep its log forever, while `patronictl list` showed the replica streaming.
 test.skipIf(!hasPython)(
   'a host whose Patroni has been silent for `ttl` is no member while another one leads',
   () => {
@@ -575,7 +580,7 @@ forged = (text.replace('cp', 'rm'), signed('', 'config', settings), signed('secr
 print([verified('secret', 'config', one) for one in forged] == [None] * len(forged))
 `;
 
-// The settings can contain commands, which PostgreSQL runs as the user postgres.
+// The settings can contain commands, which PostgreSQL runs as the postgres user.
 test.skipIf(!hasPython)(
   'settings and members are ignored if a host without the password of the database has written them',
   () => {
@@ -636,7 +641,7 @@ test.skipIf(!hasPython)(
       same,
       { ...same, '00000004': '0/7000000' },
       {},
-      // Patroni notices that this host has a higher number.
+      // Patroni notices by itself that this host has a higher number.
       { '00000002': '0/2000000' },
       { ...same, '00000003': '0/545C3D0', '00000004': '0/7000000' },
     ];

@@ -1,4 +1,4 @@
-// What `quorate status` shows of a Patroni cluster.
+// What `quorate status` shows for a Patroni cluster.
 
 import { expect, test } from 'vitest';
 import type { StandbyJson } from '../../../src/api-types.ts';

@@ -1,4 +1,5 @@
-// A service that runs on all hosts, such as Patroni: its socket, and the fence of the host that leads. The agent and the cgroup are fakes.
+// A standby service such as Patroni: its socket, and how the leading host is fenced. The agent and
+// the cgroup are fakes.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -66,7 +67,7 @@ function populate(isPopulated: boolean): void {
   writeFileSync(join(SLICE, 'cgroup.events'), `populated ${Number(isPopulated)}\n`);
 }
 
-/** A process of the slice that works in a data directory with this state. */
+/** A process in the slice whose working directory is a data directory in this state. */
 function runPostgres(state: number): void {
   const data = join(root, `data-${state}`);
   mkdirSync(join(data, 'global'), { recursive: true });
@@ -102,14 +103,14 @@ const FILE = {
   },
 };
 
-/** `earlier`: the lease of a supervisor that was killed. */
+/** `earlier` is the lease of a supervisor that was killed. */
 async function start({
   isHeld = true,
   file = FILE as ServiceFile,
   earlier = null as 'held' | 'lost' | null,
 } = {}) {
   const lease = heldLease({ remainingMs: 60_000 });
-  // The requests of the supervisor have the numbers 1, 2, and so on.
+  // The supervisor's requests are numbered from 1.
   const held: HeldView[] = Array.from({ length: 99 }, (_, i) => ({
     request: i + 1,
     lock: 'main',
@@ -329,7 +330,8 @@ test('a Patroni that hangs loses the lock, but not one that is paused', async ()
   );
 });
 
-// Patroni was stopped during a pause. After `patronictl resume` on another host, this one kept the lock for ever.
+// If Patroni was stopped during a pause and resumed from another host, this one used to keep the
+// lock forever.
 test('a Patroni that was stopped while it was paused loses the lock after the pause', async () => {
   const { ask, state } = await start();
   state.keys = { ...state.keys, config: { version: 6, value: JSON.stringify({ pause: false }) } };
@@ -338,7 +340,7 @@ test('a Patroni that was stopped while it was paused loses the lock after the pa
   await vi.waitFor(() => expect(isKilled()).toBe(true), { timeout: 60_000, interval: 100 });
 }, 70_000);
 
-/** Timers with these times only fire when the result is called, which fires the last one. */
+/** Holds back timers with these delays. The returned function fires the latest one. */
 function holdTimers(...times: readonly number[]): () => void {
   const { setTimeout: start } = globalThis;
   let last = (): void => {};
@@ -350,7 +352,8 @@ function holdTimers(...times: readonly number[]): () => void {
   return () => last();
 }
 
-// A host kept the lock for 30 s, did not lead, and then killed its healthy copy. The next host did the same.
+// A host used to hold the lock for 30 s without leading, and then kill its healthy replica. The
+// next host did the same.
 test('a busy host leads although its lease unit starts late', async () => {
   const { ask } = await start();
   writeFileSync(join(root, 'busy'), '');
@@ -372,7 +375,8 @@ test('a host that is too busy to lead gives the lock back, and its copy continue
   expect(isKilled()).toBe(false);
 });
 
-// PostgreSQL cannot become the primary if the disk for its log is full. Patroni tried again for ever, and kept the lock.
+// PostgreSQL can't be promoted if its log disk is full. Patroni used to retry forever, and keep the
+// lock.
 test('a host that has the lock gives it back if it does not lead, and gets more time at its next attempt', async () => {
   const { ask, service, log } = await start();
   const pass = holdTimers(15_000, 30_000);
