@@ -4,12 +4,12 @@
 Each line is an operation in the format of Jepsen (EDN). A process acquires a lock
 and gets a token (:value), and releases it later. The history is accepted if
 
-- nobody acquires a lock between the end of an acquire and the begin of its release,
-- tokens never go back, and a new holder gets a higher one. A process that keeps the
+- nobody acquires a lock between the end of an acquire and the start of its release,
+- tokens never decrease, and a new holder gets a higher one. A process that keeps the
   lock can run several commands with the same token.
 
 This is what a linearizable lock with fencing tokens guarantees. The program only uses
-the standard library, and no code of quorate.
+the standard library, and shares no code with quorate.
 """
 
 import re
@@ -46,7 +46,7 @@ def main(path):
                     problems.append(f"{where} gets {lock} with token {token}, after {last[0]}")
                 holders[lock] = op
                 tokens[lock].append((max(int(token), last[0]), process))
-            # The lock can be free from the begin of the release on.
+            # The lock may be free as soon as the release is invoked.
             if f == ":release" and kind == ":invoke":
                 if holders.pop(lock, op)["process"] != process:
                     problems.append(f"{where} releases {lock}, which another process holds")

@@ -1,4 +1,4 @@
-// `npm run nemesis`: runs real agents on separate hosts with random faults, for a given time.
+// `npm run nemesis` subjects real agents on separate hosts to random faults for a given time.
 
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
@@ -13,17 +13,19 @@ const SEED_MAX = 2 ** 31 - 1;
 const HELP = `
 npm run nemesis -- [--minutes=N] [--seed=S] [--only=FAULT,…] [--history=FILE]
 
-Starts five to seven agents on hosts of their own (network namespaces), with workers under \`quorate run\`, and lets faults come upon them by
-chance. It prints each as it comes. At no instant may two leaders' workers run, or a host be called failed while something runs there; after
-each round of faults all must be whole again. It needs root and nftables.
+Starts five to seven agents, each in its own network namespace, with workers under \`quorate run\`.
+It then injects random faults, printing each one as it begins. Two workers must never hold the same
+lock, no host may be declared failed while a worker still runs there, and the cluster must recover
+fully after every round. Requires root and nftables.
 
---minutes  how long; 5 if you do not say
---seed     the same faults as last time
---only     these faults: ${known.join(', ')}
---history  writes which process got and released which lock, in the format of Jepsen. To check it without code of quorate:
+--minutes  how long to run (default: 5)
+--seed     repeat the faults of an earlier run
+--only     use only some of these faults: ${known.join(', ')}
+--history  record every acquire and release in Jepsen's format. To check it independently:
            python3 test/nemesis/check-history.py FILE
 
-Exit 0 when all held, 1 at a violation, with the seed, or when nothing could be tried here; 64 for usage.
+Exits with 0 if the guarantees held, 1 on a violation (printing the seed) or if it can't run here,
+and 64 on a usage error.
 `;
 
 const options = {
@@ -38,7 +40,7 @@ await program('nemesis', HELP, { options }, async ({ values }) => {
   const only = chosen('only', values.only, known);
   const obstacle = netlabObstacle();
   if (obstacle !== null) {
-    process.stderr.write(`nemesis: nothing can be tried here: ${obstacle}\n`);
+    process.stderr.write(`nemesis: cannot run here: ${obstacle}\n`);
     return 1;
   }
   const reportFile = join('.cache', 'nemesis', `${seed}.log`);
@@ -51,12 +53,12 @@ await program('nemesis', HELP, { options }, async ({ values }) => {
     reportFile,
     ...(values.history !== undefined && { historyFile: values.history }),
   }).catch((error: Error) => {
-    process.stderr.write(`nemesis: it could not go on: ${error.stack}\n`);
+    process.stderr.write(`nemesis: aborted: ${error.stack}\n`);
     return null;
   });
   if (violations === null) return 1;
   if (violations.length === 0) return 0;
-  print(`\nviolated with seed ${seed}; what happened, and all logs: ${reportFile}`);
+  print(`\nviolation with seed ${seed}; the timeline and all logs are in ${reportFile}`);
   print(
     `again: npm run nemesis -- --minutes=${minutes} --seed=${seed}${values.only === undefined ? '' : ` --only='${values.only}'`}`,
   );

@@ -1,16 +1,18 @@
-// The picture that chats and social networks show for a link to the repository, in the size that GitHub asks for.
+// The preview image that chat apps and social networks show for a link to the repository, at the
+// size GitHub recommends.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Browser } from '../support/browser.ts';
 
-const LOOK = { width: 1280, height: 640 };
+const APPEARANCE = { width: 1280, height: 640 };
 
 const PAGE = `<!doctype html>
 <body style="margin: 0; background: #0d1117">
 <svg viewBox="0 0 1280 640" style="display: block" font-family="sans-serif" font-size="30" fill="#e6edf3">
   <text x="80" y="160" font-size="96" font-weight="bold">quorate</text>
-  <text x="80" y="240" font-size="48">Your service runs on exactly one host.</text>
-  <text x="80" y="295" fill="#9198a1">Gossip membership, heartbeats, quorum and failover, without a server</text>
+  <text x="80" y="240" font-size="48">Gossip membership that knows</text>
+  <text x="80" y="295" font-size="48">when it is in the minority.</text>
+  <text x="80" y="345" fill="#9198a1">With locks and service failover built on that</text>
   <text x="80" y="440">host-1</text>
   <rect x="210" y="400" width="450" height="60" rx="8" fill="#1a7f37"/>
   <text x="640" y="440" text-anchor="end">cut off: it stops first</text>
@@ -23,7 +25,7 @@ const PAGE = `<!doctype html>
 export async function linkPicture(chromium: string): Promise<Buffer> {
   const browser = new Browser(chromium);
   try {
-    const page = await browser.open(`data:text/html,${encodeURIComponent(PAGE)}`, LOOK);
+    const page = await browser.open(`data:text/html,${encodeURIComponent(PAGE)}`, APPEARANCE);
     while ((await page.find('document.querySelector("path") !== null')) !== true) await sleep(100);
     return await page.picture();
   } finally {

@@ -1,4 +1,4 @@
-// The web page of a cluster that has just lost a host: another one has taken over its lock.
+// Screenshots of a cluster that has just lost a host, whose lock another host has taken over.
 
 import { type AgentProcess, Fleet, freePort } from '../support/agents.ts';
 import { Browser } from '../support/browser.ts';
@@ -18,7 +18,7 @@ const SERVICES = {
   invoices: ['shop-1', 'shop-2'],
   newsletter: ['shop-2', 'shop-1'],
 };
-const LOOK = { width: 1040, height: 740, scale: 1.15 };
+const APPEARANCE = { width: 1040, height: 740, scale: 1.15 };
 const WAIT_MS_MAX = 60_000;
 
 export async function pagePictures(
@@ -30,14 +30,14 @@ export async function pagePictures(
     const agents = await startHosts(fleet);
     await startServices(fleet, agents);
     await agents.get('db-1')!.kill();
-    const door = fleet.begin(['ui', '--socket', agents.get('shop-1')!.socketPath]);
-    await fleet.waitFor('the page has an address', () => door.stdout.includes('http://'));
+    const ui = fleet.begin(['ui', '--socket', agents.get('shop-1')!.socketPath]);
+    await fleet.waitFor('the page is being served', () => ui.stdout.includes('http://'));
 
-    const page = await browser.open(door.stdout.trim(), LOOK);
+    const page = await browser.open(ui.stdout.trim(), APPEARANCE);
     await page.waitForText('db-2 took over postgres from db-1');
     await page.waitForText('postgres\tdb-2');
     const light = await page.picture();
-    await page.wear({ ...LOOK, isDark: true });
+    await page.wear({ ...APPEARANCE, isDark: true });
     return { light, dark: await page.picture() };
   } finally {
     await browser.close();
@@ -45,7 +45,9 @@ export async function pagePictures(
   }
 }
 
-/** All agents run on this machine, so without a staged load they would all show that of the build. */
+/**
+ * Fakes a load average. The agents share one machine, so they would otherwise all show the same.
+ */
 function withLoad(perCore: number): string[] {
   const script = `import os from 'node:os'; os.loadavg = () => [${perCore} * os.cpus().length];`;
   return ['env', `NODE_OPTIONS=--import=data:text/javascript,${encodeURIComponent(script)}`];

@@ -1,4 +1,5 @@
-// The web page of the simulator, after a partition: the minority has stopped its service, and the majority has started it.
+// Screenshots of the simulator after a partition: the minority has stopped its service, and the
+// majority has started it.
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -7,7 +8,7 @@ import { buildPage, buildSimulation } from '../simulator/page/build.ts';
 import { Fleet } from '../support/agents.ts';
 import { Browser } from '../support/browser.ts';
 
-const LOOK = { width: 1240, height: 945 };
+const APPEARANCE = { width: 1240, height: 945 };
 const STEPS = ['leases are running out', 'It is still waiting', 'there is a gap'];
 
 export async function simulatorPictures(
@@ -18,7 +19,7 @@ export async function simulatorPictures(
   try {
     const file = join(fleet.directory, 'simulator.html');
     writeFileSync(file, await buildPage(await buildSimulation()));
-    const page = await browser.open(pathToFileURL(file).href, LOOK);
+    const page = await browser.open(pathToFileURL(file).href, APPEARANCE);
     await page.waitForText('web runs on n1');
     await page.find('document.querySelector("[data-name=minority]").click()');
     for (const words of STEPS) {
@@ -26,7 +27,7 @@ export async function simulatorPictures(
       await page.waitForText(words);
     }
     const light = await page.picture();
-    await page.wear({ ...LOOK, isDark: true });
+    await page.wear({ ...APPEARANCE, isDark: true });
     return { light, dark: await page.picture() };
   } finally {
     await browser.close();

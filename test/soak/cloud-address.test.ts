@@ -1,10 +1,14 @@
-// `quorate help recipes` on two hosts. A third machine votes, and is a stand-in for the providers.
+// The cloud address recipes from `quorate help recipes`, on two hosts. A third machine votes, and
+// stands in for the cloud providers.
 
 import { expect, test } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
 import { createExample, writeFile } from '../support/machines/pages.ts';
 
-/** The requests of `hcloud floating-ip assign`. It writes the name of the server that has the address to a file. */
+/**
+ * Just enough of Hetzner's API for `hcloud floating-ip assign`. It records the assigned server in a
+ * file.
+ */
 const HETZNER_API = `
 import http.server, json, urllib.parse
 class Api(http.server.BaseHTTPRequestHandler):
@@ -31,7 +35,7 @@ const AWS = `#!/bin/sh
 while [ "$1" != --instance-id ]; do shift; done
 echo "$2" >/mnt/share/elastic-ip`;
 
-describeMachines('an address of a provider', () => {
+describeMachines('a floating cloud address', () => {
   test('is requested by one host, and by the other one after a power failure', async () => {
     const machines = await newMachines(3, { packages: ['hcloud-cli', 'python3'] });
     const [m1, m2, provider] = machines.all as [Machine, Machine, Machine];
@@ -52,7 +56,7 @@ describeMachines('an address of a provider', () => {
       await host.waitFor('curl --fail http://127.0.0.1/');
       for (const name of ['floating-ip', 'elastic-ip'])
         await createExample(host, 'recipes', `/etc/quorate/services/${name}.toml`);
-      // Both begin on m1.
+      // Wait here, so that both services start out on m1.
       await provider.waitFor('grep m1 /mnt/share/floating-ip && grep m1 /mnt/share/elastic-ip');
     }
     expect(await m1.run('ip address')).toContain('203.0.113.10/32');

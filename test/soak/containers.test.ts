@@ -5,7 +5,10 @@ import { IMAGE, installEngine, WITH_ENGINES } from '../support/machines/containe
 import { describeMachines, type Machine, sharedMachines } from '../support/machines/index.ts';
 import { writeFile } from '../support/machines/pages.ts';
 
-/** The hyphen in the service's name becomes a backslash sequence, which has to survive YAML and Docker. */
+/**
+ * The hyphen in the service's name becomes a backslash sequence, which has to survive YAML and
+ * Docker.
+ */
 const SLICE = 'quorate-my\\x2dshop-containers.slice';
 const LEASE = 'quorate-lease@my\\x2dshop';
 const FILE = '/srv/shop/compose.yaml';

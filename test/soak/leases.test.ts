@@ -1,4 +1,5 @@
-// No process of a service outlives its lease, whatever has started it, and whatever else fails on the host.
+// No process of a service outlives its lease, however it was started and whatever else fails on the
+// host.
 
 import { beforeAll, describe, expect, test } from 'vitest';
 import {
@@ -9,7 +10,7 @@ import {
 import { ServiceRuns } from '../support/machines/service-runs.ts';
 import { until } from '../support/until.ts';
 
-/** Commands that leave the cgroup or the session of the service. */
+/** Ways in which a command might try to escape the service's cgroup or session. */
 const ESCAPES: Readonly<Record<string, (program: string) => string>> = {
   su: (program) => `exec su - app -c '${program}'`,
   sudo: (program) => `exec sudo -i -u app ${program}`,
@@ -37,7 +38,7 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
           echo 'max-voters = 1' >>/etc/quorate/quorate.toml; systemctl enable --now quorate; quorate wait quorate`);
       }, 600_000);
 
-      test('a service ends with its lease, whatever has started its processes', async () => {
+      test('a service ends with its lease, however its processes were started', async () => {
         const names: string[] = [];
         const program = (name: string): string => {
           names.push(name);
@@ -66,7 +67,8 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
           'all have ended',
           60_000,
         );
-        // T_fence and T_stop of the profile lan, and half a second for a busy computer.
+        // T_fence plus T_stop under the lan profile, with half a second of slack for a busy
+        // machine.
         const late = names.filter((name) => runs.of(name).at(-1)!.lastAtMs > stoppedAtMs + 4500);
         expect(late).toEqual([]);
         await host.run(
@@ -80,8 +82,8 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
         for (const name of names) runs.forget(name);
       }, 300_000);
 
-      // The unit once had CAP_SYS_ADMIN for a helper that created a PID namespace. An ExecStartPre=
-      // script inherited it, and mounted a file of its user over one of the host.
+      // The unit once had CAP_SYS_ADMIN, for a helper that created a PID namespace. An
+      // ExecStartPre= script inherited it, and could mount its user's file over one of the host's.
       test.each([
         ['user', 'User=app'],
         ['dynamic', 'DynamicUser=yes\nReadWritePaths=/mnt/share'],
@@ -102,8 +104,8 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
           ];
           const unit = `quorate-service@${name}.service`;
           const results = `/mnt/share/capabilities-${name}`;
-          // Not CapInh: systemd 257 leaves bits there in any unit with DynamicUser=. They grant nothing,
-          // because that option implies NoNewPrivileges=.
+          // Not CapInh: systemd 257 leaves bits there in any unit with DynamicUser=. They grant
+          // nothing, because that option implies NoNewPrivileges=.
           const report = `#!/bin/sh\ngrep -E '^Cap(Prm|Eff|Amb)' /proc/self/status | cut -f2 | sort -u >${results}/$1`;
           const dropIn = [
             '[Service]',
@@ -170,7 +172,8 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
         },
       );
 
-      // systemd 257 started commands of the unit in the frozen cgroup of the service, and waited for them: PID 1 did not answer any more.
+      // systemd 257 used to start the unit's commands in the service's frozen cgroup and wait for
+      // them, which left PID 1 unresponsive.
       test('systemd answers while a unit with ExecStopPost= is killed', async () => {
         const unit = '[Service]\nExecStart=/mnt/share/record db\nExecStopPost=/bin/true';
         await host.run(

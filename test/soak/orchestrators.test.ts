@@ -1,4 +1,5 @@
-// Nomad and Swarm in `quorate help recipes`: the worker never runs twice when its host is cut off. m3 is the server or manager.
+// The Nomad and Swarm recipes from `quorate help recipes`: the worker never runs twice when its
+// host is cut off. m3 is the Nomad server or the Swarm manager.
 
 import { copyFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -32,7 +33,7 @@ plugin "raw_exec" {
   config { enabled = true }
 }`;
 
-/** Machines have fewer privileges than a host, and their disk is an overlay. */
+/** Test machines have fewer privileges than a real host, and their disk is an overlay. */
 const DOCKER_SETTINGS =
   '{"storage-driver": "vfs", "iptables": false, "bridge": "none", "ip-forward": false}';
 
@@ -55,7 +56,7 @@ async function cutOffHolder(runs: ServiceRuns): Promise<void> {
 describeMachines('exactly one instance', () => {
   const nomad = commandNow(['which', 'nomad']).stdout.trim();
 
-  // Debian has no package of Nomad, so it has to be in PATH.
+  // Debian doesn't package Nomad, so it has to be on the PATH.
   test.skipIf(nomad === '')('in Nomad', async () => {
     const machines = await newMachines(3);
     const runs = new ServiceRuns(machines);
@@ -72,9 +73,9 @@ describeMachines('exactly one instance', () => {
     const atServer = `export NOMAD_ADDR=http://${server.address}:4646; cd /root`;
     await server.waitFor(`${atServer}; [ $(nomad node status | grep --count ready) = 2 ]`, 120_000);
     await writeFile(server, '/root/worker.nomad', exampleOf('recipes', 'job "worker"'));
-    const [submit, look] = exampleOf('recipes', 'nomad job run').split('\n');
+    const [submit, check] = exampleOf('recipes', 'nomad job run').split('\n');
     await server.run(`${atServer}; ${submit}`);
-    await server.waitFor(look!);
+    await server.waitFor(check!);
     await cutOffHolder(runs);
   });
 
@@ -104,9 +105,9 @@ describeMachines('exactly one instance', () => {
     // There is no registry and no bridge, and the worker records its runs in the shared directory.
     const here =
       '--no-resolve-image --detach --network host --mount type=bind,src=/mnt/share,dst=/mnt/share';
-    const [create, look] = exampleOf('recipes', 'docker service create').split(/(?<!\\)\n/);
+    const [create, check] = exampleOf('recipes', 'docker service create').split(/(?<!\\)\n/);
     await manager.run(create!.replace('--init', `--init ${here}`));
-    await manager.waitFor(look!);
+    await manager.waitFor(check!);
     await cutOffHolder(runs);
   });
 });

@@ -1,4 +1,5 @@
-// `quorate help migrate`: a web server with its address moves from a real Pacemaker cluster to quorate.
+// `quorate help migrate`: a web server with its address moves from a real Pacemaker cluster to
+// quorate.
 
 import { expect, test } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
@@ -21,7 +22,7 @@ ${[1, 2, 3].map((n) => `node {\nname: m${n}\nnodeid: ${n}\nring0_addr: 10.77.0.$
 }
 `;
 
-/** It answers with the name of its host. */
+/** A web server that responds with its host's name. */
 const WEB_SERVER = `[Service]
 ExecStartPre=sh -c 'hostname >/srv/index.html'
 ExecStart=python3 -m http.server --directory /srv 80
@@ -37,7 +38,7 @@ END`;
 const ASK = 'curl --silent --fail --max-time 2 http://10.77.0.100/';
 const step = (part: string): string => exampleOf('migrate', part).replaceAll('10.0.0.', '10.77.0.');
 
-describeMachines('a group of Pacemaker', () => {
+describeMachines('a Pacemaker resource group', () => {
   test('becomes a service, which moves when its host loses power', async () => {
     const machines = await newMachines(3, {
       packages: ['pacemaker', 'pacemaker-cli-utils', 'corosync', 'crmsh', 'resource-agents'],

@@ -1,5 +1,6 @@
-// PostgreSQL with Patroni and quorate (`quorate help postgresql`): whatever fails, no acknowledged write is lost, and never do two hosts accept
-// writes. It prints how long no write was possible.
+// PostgreSQL under Patroni and quorate (`quorate help postgresql`). Whatever fails, no acknowledged
+// write is lost, and two hosts never accept writes at once. The tests also print how long writes
+// were unavailable.
 
 import { readFileSync } from 'node:fs';
 import { loadavg } from 'node:os';
@@ -12,9 +13,9 @@ import { readPage } from '../support/markdown.ts';
 
 interface Fault {
   readonly title: string;
-  /** How long the test looks at the writes. */
+  /** How long to watch the writes after the fault. */
   readonly watchMs?: number;
-  /** Returns how to end the fault. */
+  /** Injects the fault, and returns a function that repairs it. */
   readonly fail: (primary: Machine) => Promise<() => unknown>;
 }
 
@@ -24,13 +25,13 @@ const FAULTS: readonly Fault[] = [
     fail: async (primary) => primary.powerOff().then(() => () => primary.boot()),
   },
   {
-    title: 'the host of the primary shuts down',
+    title: 'the primary shuts down',
     fail: async (primary) => {
       await primary.run('systemctl poweroff');
       return () => primary.kill().then(() => primary.boot());
     },
   },
-  { title: 'the network of the primary is cut', fail: (primary) => primary.cut() },
+  { title: 'the primary is cut off', fail: (primary) => primary.cut() },
   {
     title: 'PostgreSQL is killed',
     fail: (primary) => once(primary, 'pkill --signal KILL --oldest postgres'),
@@ -46,7 +47,7 @@ const FAULTS: readonly Fault[] = [
     fail: (primary) => once(primary, 'systemctl kill --signal=STOP --kill-whom=main patroni'),
   },
   {
-    title: 'the network is cut while a superuser of the database prolongs the lease',
+    title: 'the network is cut while a database superuser keeps extending the lease',
     fail: async (primary) => {
       const keep = `curl --silent --unix-socket /run/quorate-standby/postgresql.sock http://q/leader/keep --json '{"forMs":null}'`;
       await primary.run(
@@ -67,7 +68,7 @@ const FAULTS: readonly Fault[] = [
     },
   },
   {
-    title: 'the supervisor of services hangs',
+    title: 'the service supervisor hangs',
     fail: async (primary) => {
       await primary.run('systemctl kill --signal=STOP --kill-whom=main quorate-services');
       return () => primary.run('systemctl kill --signal=CONT --kill-whom=main quorate-services');
@@ -75,7 +76,7 @@ const FAULTS: readonly Fault[] = [
   },
   { title: 'the agent restarts', fail: (primary) => once(primary, 'systemctl restart quorate') },
   {
-    title: 'the primary moves by patronictl',
+    title: 'patronictl moves the primary',
     fail: (primary) => once(primary, 'patronictl switchover --force'),
   },
 ];
@@ -146,19 +147,20 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     await repair();
   });
 
-  test('continues when the primary stands still, which then accepts no write of a client', async () => {
+  test('continues when the primary is paused, which accepts no client writes afterwards', async () => {
     const { database } = get();
     const primary = await database.complete();
     const pausedAtMs = Date.now();
     await primary.pause();
-    await measure('the primary stands still', database, pausedAtMs);
+    await measure('the primary is paused', database, pausedAtMs);
     await primary.resume();
     await database.complete();
-    // Before the guard can kill PostgreSQL, a program on the same host can still write for a moment: help partitions.
+    // A local client can still write in the moment before the guard kills PostgreSQL. See `quorate
+    // help partitions`.
     await database.forgetLocalWrites(primary);
   });
 
-  test('a client with the settings of the manual gets an error when the primary loses power, and can connect again', async () => {
+  test('a client configured as in the manual gets an error when the primary loses power, and can connect again', async () => {
     const { machines, database } = get();
     const client = machines.all[3]!;
     const hosts = machines.all.slice(0, 3).map(({ address }) => address);
@@ -176,13 +178,13 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     await primary.powerOff();
     await failed;
     await client.waitFor(`${run} "SELECT 1"`);
-    // Otherwise, this takes two hours.
+    // With default TCP settings, this would take two hours.
     expect(Date.now() - failedAtMs).toBeLessThan(60_000);
     await primary.boot();
   });
 
   test.each([20, 0])(
-    'with a failover delay of %i s, the switch is off for 15 s',
+    'with a failover delay of %i s, the network switch is off for 15 s',
     async (failoverDelayS) => {
       const { machines, database } = get();
       const primary = await database.complete();
@@ -198,7 +200,7 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
       await sleep(offAtMs + 15_000 - Date.now());
       await heal();
       await measure(
-        `the switch is off for 15 s, with a failover delay of ${failoverDelayS} s`,
+        `the network switch is off for 15 s, with a failover delay of ${failoverDelayS} s`,
         database,
         offAtMs,
         25_000,
@@ -231,7 +233,8 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
       mount --types tmpfs --options size=300m,mode=700,uid=postgres,gid=postgres tmpfs ${log}
       cp --archive ${log}.disk/. ${log}; systemctl start patroni`);
     await database.complete();
-    // PostgreSQL can follow until the next file of its log, and needs a new one to become the primary.
+    // PostgreSQL can keep replicating into its current WAL segment, but needs a new one to be
+    // promoted.
     await next.run(`dd if=/dev/zero of=${log}/filler bs=4k status=none || true`);
     const failedAtMs = Date.now();
     await next.run(`patronictl switchover --force --candidate ${next.name}`);
@@ -279,7 +282,7 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     expect((await database.complete()).name).toBe(replaced.name);
   });
 
-  test('continues after a power failure of all hosts, also without the last primary', async () => {
+  test('continues after a power failure of all hosts, even without the last primary', async () => {
     const { machines, database } = get();
     const primary = await database.complete();
     const hosts = machines.all.slice(0, 3);
@@ -299,7 +302,7 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
       );
       await database.complete();
     }
-    await measure('quorate is upgraded on one host after the other', database, startedAtMs);
+    await measure('quorate is upgraded on one host at a time', database, startedAtMs);
   });
 
   test('PostgreSQL runs without Patroni while the cluster is paused', async () => {
@@ -308,7 +311,7 @@ describeDatabase('PostgreSQL on three hosts', 3, (get) => {
     const startedAt = `su postgres -c "psql --tuples-only --command 'SELECT pg_postmaster_start_time()'"`;
     const before = await primary.run(startedAt);
     await primary.run('patronictl pause --wait; systemctl stop patroni');
-    // Longer than Patroni may be silent otherwise.
+    // Wait longer than Patroni would normally be allowed to stay silent.
     await sleep(30_000);
     await primary.run('systemctl start patroni; patronictl resume --wait');
     expect(await database.complete()).toBe(primary);
@@ -333,7 +336,8 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     const primary = await database.complete();
     const restart =
       '/usr/lib/postgresql/17/bin/pg_ctl restart --pgdata=/var/lib/postgresql/17/postgresql --log=/tmp/by-hand.log';
-    // Patroni may restart the server again while pg_ctl still waits for it, which pg_ctl reports as an error.
+    // Patroni may restart the server again while pg_ctl still waits for it, which pg_ctl reports as
+    // an error.
     await primary.run(`patronictl pause --wait; su postgres -c '${restart}' || true`);
     await primary.waitFor(
       'journalctl --unit=patroni | grep "PostgreSQL was started outside of this unit"',
@@ -361,7 +365,7 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     expect(await primary.run(patroni)).toBe(before);
   });
 
-  test('a host that copies the database gives up a source that has stopped answering', async () => {
+  test('a host that copies the database gives up on a source that has stopped answering', async () => {
     const { machines, database } = get();
     const primary = await database.complete();
     const copy = machines.all.find((machine) => machine !== primary)!;
@@ -448,7 +452,7 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     const onAll = (line: string): Promise<unknown> =>
       Promise.all(hosts.map((host) => host.run(line)));
 
-    // Before: Patroni uses etcd on another machine.
+    // Start from a cluster in which Patroni uses etcd on another machine.
     const old = await database.complete();
     await client.run(`systemctl disable --now etcd; systemd-run --quiet --unit=store etcd --data-dir=/var/lib/store \\
       --listen-client-urls=http://0.0.0.0:2379 --advertise-client-urls=http://${client.address}:2379`);
@@ -461,7 +465,7 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     await onAll('systemctl start patroni');
     const primary = await database.complete();
 
-    // Many rules are longer than a value in the cluster state of quorate.
+    // This many rules won't fit into a single value of the cluster state.
     const addresses = Array.from(
       { length: 200 },
       (_, i) => `host all app_${i} 10.1.${i}.${(i * 37) % 256}/32 scram-sha-256`,
@@ -478,7 +482,7 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
 
     const startedAtMs = Date.now();
     await primary.run('patronictl -c /etc/patroni/config.yml pause --wait');
-    for (const host of [primary, ...hosts.filter((one) => one !== primary)])
+    for (const host of [primary, ...hosts.filter((other) => other !== primary)])
       await host.run('patroni-quorate convert');
     await client.run('systemctl stop store');
     await primary.waitFor('patronictl list | grep streaming');
@@ -514,7 +518,7 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
       'mv /mnt/share/join/* /etc/quorate/; systemctl enable --now quorate; quorate wait quorate',
     );
     await second.run('dpkg --install /mnt/share/patroni-quorate.deb');
-    // It has a database of its own, which is stopped as the message says.
+    // This host already runs a database, so stop it the way the error message suggests.
     const [, stop] = /to stop it, and keep its data: (.*)/.exec(
       await second.run(`! ${line} 2>&1`),
     )!;
@@ -527,7 +531,7 @@ describeDatabase('PostgreSQL on two hosts and a witness', 2, (get) => {
     ).toBe('1000\n150\none\n');
     expect(await second.run('ls /var/lib/postgresql/17')).toBe('main\nshop\n');
 
-    // The way back, as in the manual.
+    // Go back to plain PostgreSQL, following the manual.
     const { blocks } = readPage(
       readFileSync(join(import.meta.dirname, '../../src/manual/postgresql.md'), 'utf8'),
     );

@@ -1,11 +1,15 @@
-// `quorate help recipes`: unattended-upgrades installs an update on three machines, and they reboot one at a time.
+// `quorate help recipes`: unattended-upgrades installs an update on three machines, and they reboot
+// one at a time.
 
 import { expect, test, vi } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
 import { createExample, writeFile } from '../support/machines/pages.ts';
 import { exampleOf } from '../support/markdown.ts';
 
-/** Version 1 is installed, and a repository has version 2. Like a kernel, it calls the hook of unattended-upgrades that asks for a reboot. */
+/**
+ * Installs version 1 of a package and offers version 2, which requests a reboot the way a kernel
+ * does.
+ */
 const OFFER_UPDATE = `set -e
 mkdir -p /srv/updates/kernel/DEBIAN; cd /srv/updates
 build() {
@@ -44,7 +48,7 @@ describeMachines('hosts with unattended-upgrades', () => {
       all.map((host) => host.run(exampleOf('recipes', 'systemctl enable --now reboot-in-turn'))),
     );
 
-    // A machine that reboots is off until the test boots it.
+    // A rebooting machine stays off until the test boots it.
     const isOn = async (host: Machine): Promise<boolean> =>
       (await host.run('echo on').catch(() => null)) !== null;
     const hostsThatAreOff = async (): Promise<Machine[]> => {
@@ -57,7 +61,7 @@ describeMachines('hosts with unattended-upgrades', () => {
     while (rebooted.length < all.length) {
       await vi.waitUntil(async () => (await hostsThatAreOff()).length > 0, LONG_WAIT);
       const [host] = (await hostsThatAreOff()) as [Machine];
-      for (const other of all.filter((one) => one !== host)) {
+      for (const other of all.filter((machine) => machine !== host)) {
         const before = await attemptsOf(other);
         await vi.waitUntil(async () => (await attemptsOf(other)) >= before + 2, LONG_WAIT);
         expect(await other.run('quorate status reboot')).toContain(

@@ -1,4 +1,5 @@
-// Services on three real machines: whatever fails, a service never runs on two of them, and soon runs again.
+// Services on three real machines. Whatever fails, a service never runs on two of them at once, and
+// is soon running again.
 
 import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
 import { describeMachines, type Machine, sharedMachines } from '../support/machines/index.ts';
@@ -10,7 +11,7 @@ type Repair = () => unknown;
 
 interface Fault {
   readonly title: string;
-  /** What has failed before. */
+  /** Injects an earlier fault, which is still in effect when the main one strikes. */
   readonly prepare?: (holder: Machine) => Promise<Repair>;
   readonly fail: (holder: Machine) => Promise<Repair>;
 }
@@ -97,7 +98,7 @@ describeMachines('services on three machines', () => {
     await Promise.all(machines.all.map((machine) => machine.run(line)));
   }
 
-  /** `run = …` by default. */
+  /** Writes the service files. Without `lines`, each service runs the recorder. */
   async function addServices(
     names: readonly string[],
     on: readonly Machine[],
@@ -110,11 +111,11 @@ describeMachines('services on three machines', () => {
     await Promise.all(on.map((machine) => machine.run(files.join('\n'))));
   }
 
-  /** How many of the services each machine runs, the largest number first. */
+  /** How many of the services each machine runs, in descending order. */
   const distribution = (names: readonly string[]): string => {
     const holders = names.map((name) => runs.holderOf(name)?.name ?? 'nobody');
     const counts = [...new Set(holders)].map(
-      (holder) => holders.filter((one) => one === holder).length,
+      (holder) => holders.filter((other) => other === holder).length,
     );
     return holders.includes('nobody') ? `${holders}` : counts.sort((a, b) => b - a).join(' ');
   };
@@ -150,7 +151,7 @@ describeMachines('services on three machines', () => {
     }
   });
 
-  test('a service is killed when its machine continues after it stood still', async () => {
+  test('a service is killed when its machine resumes from a pause', async () => {
     await addServices(['paused'], machines.all);
     const holder = await runs.started('paused');
     const pausedAtMs = Date.now();
@@ -161,7 +162,8 @@ describeMachines('services on three machines', () => {
     const lastAtMs = (): number =>
       runs.of('paused').find(({ host }) => host === holder.name)!.lastAtMs;
     await until(() => lastAtMs() < Date.now() - 2000, 'it is dead', 90_000);
-    // No program can prevent this: help partitions explains why no packet leaves the host in this time.
+    // No program can prevent this. `quorate help partitions` explains why no packet leaves the host
+    // meanwhile.
     process.stderr.write(
       `After a pause of the machine, the service ran for another ${Math.max(0, lastAtMs() - resumedAtMs).toFixed()} ms\n`,
     );
@@ -179,7 +181,7 @@ describeMachines('services on three machines', () => {
     const m1 = machines.all[0]!;
     for (const name of names) {
       await runs.started(name);
-      // It may not have read the file yet.
+      // m1 may not have read the file yet, so retry.
       await m1.waitFor(`quorate move ${name} m1`);
     }
     const cutAtMs = Date.now();
@@ -195,7 +197,7 @@ describeMachines('services on three machines', () => {
     const holder = await runs.started('board');
     const other = machines.all.find((machine) => machine !== holder)!;
     await other.waitFor('systemctl show --property=BindsTo board | grep lease');
-    // An upgrade of its package does the same, and an error would stop it.
+    // Upgrading the unit's package does the same, and an error would abort the upgrade.
     await other.run('systemctl enable --now board');
     expect(await other.run('systemctl is-active board || true')).toBe('inactive\n');
     expect(await other.run('systemctl status board || true')).toContain('quorate status board');
@@ -211,19 +213,19 @@ describeMachines('services on three machines', () => {
       await machine.waitFor('[ "$(systemctl is-enabled board)" = disabled ]');
   });
 
-  test('the command of a service can be secret, also if it runs as another user', async () => {
+  test('the command of a service can be secret, even if it runs as another user', async () => {
     await onAll(`mkdir -p /etc/systemd/system/quorate-service@secret.service.d
       printf '%s\\n' [Service] User=daemon >/etc/systemd/system/quorate-service@secret.service.d/user.conf`);
     await addServices(
       ['secret'],
       machines.all,
-      'run = "API_TOKEN=geheim; exec /mnt/share/record secret"',
+      'run = "API_TOKEN=hunter2; exec /mnt/share/record secret"',
     );
     const holder = await runs.started('secret');
     expect(await holder.run('ps -o user= -C record')).toBe('daemon\n');
     const places = '/run/quorate-services /etc/systemd/system';
     expect(
-      await holder.run(`setpriv --reuid=nobody --clear-groups grep -rs geheim ${places} || true`),
+      await holder.run(`setpriv --reuid=nobody --clear-groups grep -rs hunter2 ${places} || true`),
     ).toBe('');
     await onAll('rm -r /etc/systemd/system/quorate-service@secret.service.d/user.conf');
   });
@@ -250,7 +252,7 @@ describeMachines('services on three machines', () => {
     };
     const holder = await holderOf(machines.all);
     const others = machines.all.filter((machine) => machine !== holder);
-    // No process of the host can remove the address.
+    // Freeze quorate, so that none of its processes can remove the address.
     const heal = await holder.cut();
     await holder.run('systemctl kill --signal=STOP quorate quorate-services');
     const next = await holderOf(others);
@@ -267,7 +269,7 @@ describeMachines('services on three machines', () => {
     );
     await client.run('ip address delete 10.77.0.200/32 dev eth0');
 
-    // After a restart of the network, the address of the service is there first.
+    // After a network restart, the service's address may come back before the host's own.
     const own = `ip address add ${next.address}/24 dev eth0`;
     await next.run(
       `ip address flush dev eth0; until ip -o address show to 10.77.0.200 | grep eth0; do sleep 0.1; done; ${own}`,
@@ -279,7 +281,7 @@ describeMachines('services on three machines', () => {
   test('twenty services cost little', async () => {
     const names = Array.from({ length: 20 }, (_, i) => `idle${i}`);
     const [m1, ...others] = machines.all as [Machine, ...Machine[]];
-    // The first machine that has the files runs all of them.
+    // The first machine to get the files ends up running all the services.
     await addServices(names, [m1], 'run = "exec sleep infinity"');
     await m1.waitFor(
       '[ "$(quorate status --json | grep -o \'"isService":true,"state":"running"\' | wc -l)" = 20 ]',
@@ -295,7 +297,7 @@ describeMachines('services on three machines', () => {
         await machine.run('sleep 30');
         const usedUs = sumOf(await machine.run(cpuUs)) - before;
         const memoryKb = `find ${cgroups} -name cgroup.procs -exec cat {} + | xargs -I{} cat /proc/{}/smaps_rollup`;
-        // The agent has the same program in memory, so half of the shared memory counts.
+        // The agent maps the same program, so count only half of the shared memory.
         const memoryMb =
           sumOf(await machine.run(`${memoryKb} | grep -E "^(Rss|Anonymous):"`)) / 2 / 1024;
         return `${machine.name} ${memoryMb.toFixed()} MB, ${((usedUs / 30e6) * 100).toFixed(1)} % of a core`;
@@ -322,7 +324,7 @@ describeMachines('services on three machines', () => {
     );
     await addServices(['site'], machines.all, 'unit = "site.service"');
     await runs.started('site');
-    // First on another host than the one that runs the unit.
+    // Add the second file to the other hosts before the one that runs the unit.
     for (const machine of machines.all.toReversed())
       await addServices(['again'], [machine], 'unit = "site.service"');
     await machines.all[0]!.waitFor(
@@ -333,7 +335,7 @@ describeMachines('services on three machines', () => {
     await runs.started('site', Date.now());
   });
 
-  test('a service that is renamed on one host after the other starts when it has ended everywhere', async () => {
+  test('a service that is renamed on one host at a time starts when it has ended everywhere', async () => {
     await addServices(['old'], machines.all, 'run = "exec /mnt/share/record renamed"');
     const holder = await runs.started('renamed');
     // A supervisor that has not read the old name yet cannot know that the file was renamed.
@@ -341,20 +343,20 @@ describeMachines('services on three machines', () => {
       '[ "$(quorate status old | grep -cE "^m[0-9].* (running|waiting) ")" = 3 ]',
     );
     const renamedAtMs = Date.now();
-    for (const machine of [...machines.all.filter((one) => one !== holder), holder]) {
+    for (const machine of [...machines.all.filter((other) => other !== holder), holder]) {
       expect(runs.holderOf('renamed')).toBe(holder);
       await machine.run('cd /etc/quorate/services; mv old.toml new.toml; sleep 3');
     }
     await runs.started('renamed', renamedAtMs);
   });
 
-  test('a service is started again when its main process has ended, also if another process ignores TERM', async () => {
+  test('a service is started again when its main process has ended, even if another process ignores TERM', async () => {
     await addServices(['stubborn'], machines.all, 'run = "/mnt/share/record stubborn & sleep 3"');
     await runs.started('stubborn');
     await runs.started('stubborn', Date.now());
   });
 
-  test('a service continues when one with the same beginning of its name is killed', async () => {
+  test('a service survives when another, whose name is a prefix of its own, is killed', async () => {
     await addServices(
       ['web', 'web-1'],
       machines.all,
@@ -385,14 +387,14 @@ describeMachines('services on three machines', () => {
     await m2.powerOff();
     await distributed().toBe('5 5');
     await m2.boot();
-    // Its supervisor starts after its agent.
+    // Wait for m2's supervisor, which starts after its agent.
     await m1.run(`until quorate status | grep -q '^s0 .*m2'; do sleep 0.2; done`);
     await m1.run('quorate services spread --yes');
     await distributed().toBe('4 3 3');
   });
 });
 
-/** The sum of the numbers after the first word of each line. */
+/** Adds up the first number on each line. */
 const sumOf = (lines: string): number =>
   lines.split('\n').reduce((sum, line) => sum + Number(/\d+/.exec(line) ?? 0), 0);
 

@@ -1,4 +1,4 @@
-// The socket for programs that hold locks, on a machine where the agent has its own user.
+// Who can use the lock socket, on a machine where the agent runs as its own user.
 
 import { expect, test } from 'vitest';
 import { describeMachines, newMachines } from '../support/machines/index.ts';
@@ -7,7 +7,7 @@ import { exampleOf } from '../support/markdown.ts';
 describeMachines(
   'the socket for locks',
   () => {
-    test('is open for root, and for a user after the line of the manual', async () => {
+    test('is open to a user who was granted access as the manual describes, and not to others', async () => {
       const line = exampleOf('security', 'quorate-locks');
       const machines = await newMachines(3, { areCopies: true });
       await machines.createCluster();
@@ -19,7 +19,7 @@ describeMachines(
       expect(await runAs('app')).toMatch(/app\n$/);
       expect(await runAs('other')).toContain('permission denied');
 
-      // Root would have followed this link.
+      // If root set up this directory, it would follow the link and give away the target.
       const before = await machine!.run('stat -c %U:%G /etc/systemd/system');
       await machine!.run(`setpriv --reuid=quorate --regid=quorate --init-groups sh -c \\
           'rm -r /run/quorate/quorate-locks; ln -s /etc/systemd/system /run/quorate/quorate-locks'
