@@ -1,3 +1,5 @@
+// Problems that an agent detects on its own host.
+
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';

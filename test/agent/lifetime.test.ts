@@ -1,9 +1,13 @@
+// Timers that are tied to the agent's lifetime.
+
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Lifetime } from '../../src/agent/lifetime.ts';
 
-test('repeated checks end with the agent, also those that are planned later', async () => {
+test('periodic checks stop with the agent, including those scheduled afterwards', async () => {
   vi.useFakeTimers();
-  onTestFinished(() => void vi.useRealTimers());
+  onTestFinished(() => {
+    vi.useRealTimers();
+  });
   const lifetime = new Lifetime({ info: () => {} } as never);
   const check = vi.fn();
   for (const ms of [100, 200]) lifetime.after(ms, check);

@@ -50,8 +50,8 @@ describe('the log on standard output', () => {
     },
   );
 
-  // Node creates a socket when a child process should have a pipe, and so does systemd. A named pipe is a real pipe. Ctrl-S pauses a
-  // terminal.
+  // Both Node and systemd give a child a socket where you would expect a pipe, so a real pipe takes
+  // a FIFO. A terminal stops reading when someone presses Ctrl-S.
   test.each(['socket', 'pipe', 'terminal'])(
     'never blocks the event loop or the exit if nobody reads it: %s',
     { timeout: 30_000 },
@@ -94,7 +94,7 @@ describe('the log on standard output', () => {
   );
 });
 
-/** Opened for reading and writing, so that the pipe has a reader, which never reads. */
+/** Opens a FIFO for both reading and writing, so that it has a reader that never reads. */
 function unreadPipe(): number {
   const path = join(temporaryDir(), 'pipe');
   execFileSync('mkfifo', [path]);
@@ -116,13 +116,13 @@ describe('a line on a terminal', () => {
     );
   });
 
-  test('is only coloured if requested', () => {
+  test('is only colored on request', () => {
     const json = '{"level":"error","time":"2026-11-20T12:03:04.567Z","msg":"x"}\n';
     expect(readableLine(json, false)).not.toContain('\u001b');
   });
 
   test('never contains control characters', () => {
-    const isSteering = (code: number): boolean =>
+    const isControl = (code: number): boolean =>
       code < 0x20 ||
       (code >= 0x7f && code <= 0x9f) ||
       (code >= 0x202a && code <= 0x202e) ||
@@ -135,7 +135,7 @@ describe('a line on a terminal', () => {
           const line = readableLine(JSON.stringify({ ...fields, msg }), false);
           expect(line.at(-1)).toBe('\n');
           expect(
-            [...line.slice(0, -1)].filter((character) => isSteering(character.charCodeAt(0))),
+            [...line.slice(0, -1)].filter((character) => isControl(character.charCodeAt(0))),
           ).toEqual([]);
         },
       ),

@@ -4,9 +4,11 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { hasBegun } from '../../src/agent/leases/period.ts';
 import { leaseQuery } from '../../src/api/validate.ts';
 
-afterEach(() => void vi.unstubAllEnvs());
+afterEach(() => {
+  vi.unstubAllEnvs();
+});
 
-/** Sets the time zone. Returns the days of 2026 that are near a change of its clocks, and the first week. */
+/** Sets the time zone, and returns the first week of 2026 plus the days around its DST changes. */
 function daysIn(zone: string): number[] {
   vi.stubEnv('TZ', zone);
   const offsetOn = (day: number): number => new Date(2026, 0, day).getTimezoneOffset();
@@ -15,7 +17,7 @@ function daysIn(zone: string): number[] {
   );
 }
 
-/** The times at which the job runs, of those at which cron starts it. */
+/** Given the times at which cron starts the job, returns those at which it actually runs. */
 function runsOf(every: number, times: readonly Date[]): Date[] {
   let lastS = -1;
   return times.filter((time) => {
@@ -28,7 +30,7 @@ function runsOf(every: number, times: readonly Date[]): Date[] {
       lastEventId: undefined,
       isEventSource: false,
     }).lock!.period!;
-    // Otherwise, the clock of this host seems to be wrong.
+    // Any further off, and this host's clock would appear to be wrong.
     expect(Math.abs(startS - Math.floor(at / every) * every)).toBeLessThanOrEqual(every);
     if (hasBegun(lastS, startS)) return false;
     lastS = startS;
@@ -37,12 +39,12 @@ function runsOf(every: number, times: readonly Date[]): Date[] {
 }
 
 test.each(['Europe/Berlin', 'America/New_York', 'Australia/Sydney', 'Pacific/Kiritimati', 'UTC'])(
-  'a daily job runs once for each date in %s, also when the clocks change',
+  'a daily job runs once per date in %s, even when the clocks change',
   (zone) => {
     const days = daysIn(zone);
     for (const minutes of [0, 90, 150, 12 * 60, 24 * 60 - 15]) {
       const times = days.map((day) => new Date(2026, 0, day, 0, minutes));
-      // The clock of another host is late.
+      // The second host's clock is 20 seconds behind.
       const onBothHosts = times.flatMap((time) => [time, new Date(time.getTime() + 20_000)]);
       expect(runsOf(86_400, onBothHosts)).toEqual(times);
     }

@@ -23,11 +23,11 @@ describe('a seed', () => {
     ['[0:0::1]:5', '[::1]:5'],
     ['[FD00::1]', '[fd00::1]:7946'],
     ['[::ffff:10.0.0.1]:5', '10.0.0.1:5'],
-  ])('%s is %s without a name server, and not within the call', async (seed, address) => {
+  ])('%s resolves to %s asynchronously, without a name server', async (seed, address) => {
     const resolver = new HostResolver(noLookup);
-    let isWithin = true;
-    resolver.resolve(seed, () => expect(isWithin).toBe(false));
-    isWithin = false;
+    let isDuringCall = true;
+    resolver.resolve(seed, () => expect(isDuringCall).toBe(false));
+    isDuringCall = false;
     expect(await resolved(resolver, seed)).toEqual({ addresses: [address], problem: null });
   });
 
@@ -43,7 +43,7 @@ describe('a seed', () => {
     ['fe80::1%eth0', 'zone'],
     ['1:2:3', 'too many colons'],
     ['[::1', 'brackets'],
-  ])('%j is answered by what is wrong with it', async (seed, problem) => {
+  ])('%j is rejected with the reason', async (seed, problem) => {
     expect(await resolved(new HostResolver(noLookup), seed)).toEqual({
       addresses: [],
       problem: expect.stringContaining(problem),

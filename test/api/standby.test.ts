@@ -12,12 +12,12 @@ const SHARED = {
 };
 const MEMBERS = [{ host: 'n2', state: 'failed', value: 'b', ageMs: 5 }] as const;
 
-/** `shared`: null while a write is undecided. */
-async function served(shared: typeof SHARED | null = SHARED) {
-  const told: unknown[] = [];
+/** `shared` is null while a write is undecided. `calls` records what reaches the agent. */
+async function serveStandby(shared: typeof SHARED | null = SHARED) {
+  const calls: unknown[] = [];
   const lease = heldLease();
   const write: AgentHandle['standby']['keys']['write'] = async (write) => {
-    told.push(write);
+    calls.push(write);
     return write.ifVersion === 4
       ? { kind: 'refused', code: 'conflict', message: 'sync has version 5 now' }
       : { kind: 'done', version: 10 };
@@ -27,48 +27,48 @@ async function served(shared: typeof SHARED | null = SHARED) {
     values: {
       read: () => MEMBERS,
       publish: async (...all: unknown[]) => {
-        told.push(all);
+        calls.push(all);
         return { kind: 'done' } as const;
       },
     },
   };
   const { requestJson } = await serve(fakeAgent({ view: leasedView(lease), handle: { standby } }));
-  return { told, lease, ask: requestJson };
+  return { calls, lease, send: requestJson };
 }
 
 test('a read has the leader and the keys of one version', async () => {
-  const { ask, lease } = await served();
-  expect(await ask('GET /v1/standby/main')).toEqual({
+  const { send, lease } = await serveStandby();
+  expect(await send('GET /v1/standby/main')).toEqual({
     status: 200,
     host: 'n1',
     ...SHARED,
     members: MEMBERS,
   });
   lease.remainingMs = 0;
-  expect(await ask('GET /v1/standby/main')).toMatchObject({ status: 503, code: 'not-quorate' });
+  expect(await send('GET /v1/standby/main')).toMatchObject({ status: 503, code: 'not-quorate' });
 });
 
 test('a read waits for the end of an undecided write', async () => {
-  const { ask } = await served(null);
-  expect(await ask('GET /v1/standby/main')).toMatchObject({ status: 503, code: 'not-confirmed' });
+  const { send } = await serveStandby(null);
+  expect(await send('GET /v1/standby/main')).toMatchObject({ status: 503, code: 'not-confirmed' });
 });
 
 test('a write is passed on, and answered with the new version or the reason', async () => {
-  const { ask, told } = await served();
+  const { send, calls } = await serveStandby();
   const write = { name: 'main', key: 'sync', value: 'x' };
-  expect(await ask('POST /v1/standby/write', { ...write, if: 5 })).toEqual({
+  expect(await send('POST /v1/standby/write', { ...write, if: 5 })).toEqual({
     status: 200,
     version: 10,
   });
-  expect(await ask('POST /v1/standby/write', { ...write, value: null })).toEqual({
+  expect(await send('POST /v1/standby/write', { ...write, value: null })).toEqual({
     status: 200,
     version: 10,
   });
-  expect(await ask('POST /v1/standby/write', { ...write, if: 4 })).toMatchObject({
+  expect(await send('POST /v1/standby/write', { ...write, if: 4 })).toMatchObject({
     status: 409,
     code: 'conflict',
   });
-  expect(told).toMatchObject([
+  expect(calls).toMatchObject([
     { ifVersion: 5 },
     { value: null, ifVersion: null },
     { ifVersion: 4 },
@@ -76,12 +76,12 @@ test('a write is passed on, and answered with the new version or the reason', as
 });
 
 test('a value for the other hosts is passed on', async () => {
-  const { ask, told } = await served();
-  expect(await ask('POST /v1/standby/publish', { name: 'main', value: 'x' })).toEqual({
+  const { send, calls } = await serveStandby();
+  expect(await send('POST /v1/standby/publish', { name: 'main', value: 'x' })).toEqual({
     status: 200,
     done: true,
   });
-  expect(told).toEqual([['main', 'x']]);
+  expect(calls).toEqual([['main', 'x']]);
 });
 
 test.each([
@@ -93,8 +93,8 @@ test.each([
   ['publish', { value: 'x'.repeat(8193) }, 'value has an invalid value'],
   ['publish', {}, 'value is missing'],
 ])('%s with %j is refused', async (what, body, reason) => {
-  const { ask, told } = await served();
-  const answer = await ask(`POST /v1/standby/${what}`, { name: 'main', ...body });
+  const { send, calls } = await serveStandby();
+  const answer = await send(`POST /v1/standby/${what}`, { name: 'main', ...body });
   expect(answer).toMatchObject({ status: 400, detail: expect.stringContaining(reason) });
-  expect(told).toEqual([]);
+  expect(calls).toEqual([]);
 });

@@ -14,8 +14,8 @@ const anyStep = fc.record({
 });
 
 describe('the deadline', () => {
-  test('is never later than the end of the lease, however long a question and its answer are under way', () => {
-    const law = fc.property(
+  test('is never later than the end of the lease, however long requests and answers are delayed', () => {
+    const property = fc.property(
       fc.array(anyStep, { minLength: 4, maxLength: 40 }),
       fc.infiniteStream(fc.nat(3)),
       (steps, choices) => {
@@ -26,31 +26,31 @@ describe('the deadline', () => {
         // What the agent knows: when it sent the acknowledged heartbeat.
         let ackedAt = { hr, boot };
         const leftMs = (): number => FENCE_MS - Math.max(hr - ackedAt.hr, boot - ackedAt.boot);
-        const questions: { sentAt: { hrMs: number; bootMs: number }; answer: number | null }[] = [];
+        const requests: { sentAt: { hrMs: number; bootMs: number }; answer: number | null }[] = [];
         for (const { ranMs, sleptMs } of steps) {
           hr += ranMs;
           boot += ranMs + sleptMs;
           if (leftMs() > 0 && choice() === 0) ackedAt = { hr, boot };
-          if (choice() < 2) questions.push({ sentAt: { hrMs: hr, bootMs: boot }, answer: null });
-          for (const question of questions)
-            if (question.answer === null && choice() === 0) question.answer = Math.floor(leftMs());
+          if (choice() < 2) requests.push({ sentAt: { hrMs: hr, bootMs: boot }, answer: null });
+          for (const request of requests)
+            if (request.answer === null && choice() === 0) request.answer = Math.floor(leftMs());
           // Answers may arrive late and in any order.
-          const arrived = questions.findIndex(({ answer }) => answer !== null && choice() === 0);
-          const [question] = arrived < 0 ? [] : questions.splice(arrived, 1);
-          if (question !== undefined && (question.answer ?? 0) > 0)
-            deadline.extend(question.sentAt, question.answer ?? 0);
+          const arrived = requests.findIndex(({ answer }) => answer !== null && choice() === 0);
+          const [request] = arrived < 0 ? [] : requests.splice(arrived, 1);
+          if (request !== undefined && (request.answer ?? 0) > 0)
+            deadline.extend(request.sentAt, request.answer ?? 0);
           expect(deadline.leftMs).toBeLessThanOrEqual(Math.max(0, leftMs()));
         }
       },
     );
-    fc.assert(law, { numRuns: 2000 });
+    fc.assert(property, { numRuns: 2000 });
   });
 
   test('has passed before anything was granted', () => {
     expect(new Deadline({ hrMs: () => 5, bootMs: () => 5 }).leftMs).toBe(Number.NEGATIVE_INFINITY);
   });
 
-  test('goes by the clock that ran further', () => {
+  test('follows whichever clock has advanced further', () => {
     let boot = 0;
     const deadline = new Deadline({ hrMs: () => 0, bootMs: () => boot });
     deadline.extend({ hrMs: 0, bootMs: 0 }, 3000);
@@ -58,7 +58,7 @@ describe('the deadline', () => {
     expect(deadline.leftMs).toBe(1000);
   });
 
-  test('is not shortened by an older answer that comes late', () => {
+  test('is not shortened by an older answer that arrives late', () => {
     const deadline = new Deadline({ hrMs: () => 1000, bootMs: () => 1000 });
     deadline.extend({ hrMs: 900, bootMs: 900 }, 3000);
     deadline.extend({ hrMs: 0, bootMs: 0 }, 3000);

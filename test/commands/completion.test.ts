@@ -38,7 +38,7 @@ test.each([
   expect(out.split('\n').filter((word) => /^(web|n\d|leader)$/.test(word))).toEqual(names);
 });
 
-test('a wrong line prints nothing at TAB', async () => {
+test('an invalid command line prints no error on Tab', async () => {
   expect(await run(['--get-yargs-completions', 'quorate', '--constructor', ''])).toMatchObject({
     err: '',
   });

@@ -41,10 +41,11 @@ function runPython(
 }
 
 test.skipIf(!hasPython || process.getuid?.() !== 0)(
-  'a link that postgres has put in the place of the new settings file is not followed',
+  'a symlink that postgres planted at the new settings file is not followed',
   () => {
     const directory = temporaryDir();
-    const [settings, shadow] = [join(directory, 'config.yml'), join(directory, 'shadow')];
+    const settings = join(directory, 'config.yml');
+    const shadow = join(directory, 'shadow');
     writeFileSync(shadow, 'secret', { mode: 0o600 });
     symlinkSync(shadow, `${settings}.new`);
     expect(runPython(`write(sys.argv[2], 'text', 0o640, 'root')`, settings).stderr).toBe('');
@@ -112,7 +113,7 @@ test.skipIf(!hasPython)(
   },
 );
 
-/** Moves a host from etcd, with an agent that refuses its settings. */
+/** Converts a host from etcd, against an agent that refuses its settings. */
 const CONVERT = `
 import json
 CONFIG = sys.argv[2] + '/config.yml'
@@ -228,13 +229,13 @@ test.skipIf(!hasPython)(
       join(directory, 'pg_ident.conf'),
       '# include FILE\nmail anna@example.org "anna @home" # by @bob\n',
     );
-    const set_up = (
+    const setUp = (
       keys: object,
       position: string,
       status = 'online',
     ): ReturnType<typeof runPython> =>
       runPython(ADOPT, directory, JSON.stringify(keys), position, status, '{}');
-    const { stdout, stderr } = set_up({}, 'first');
+    const { stdout, stderr } = setUp({}, 'first');
     expect(stderr).toBe('');
     const lines = stdout.split('\n');
     expect(lines).toEqual(
@@ -251,15 +252,15 @@ test.skipIf(!hasPython)(
       ]),
     );
     expect(stdout).not.toMatch(/1min|host all all all/);
-    expect(set_up({ initialize: { value: '73' } }, 'first').stderr).toContain(
+    expect(setUp({ initialize: { value: '73' } }, 'first').stderr).toContain(
       'another host has the database main',
     );
     const stop =
       'pg_ctlcluster 15 main stop; su postgres -c "echo disabled >/etc/postgresql/15/main/start.conf"';
-    expect(set_up({}, 'next').stderr).toContain(
+    expect(setUp({}, 'next').stderr).toContain(
       `would copy the one of the other hosts\n  → to stop it, and keep its data: ${stop}`,
     );
-    expect(set_up({}, 'first', 'down').stderr).toContain(
+    expect(setUp({}, 'first', 'down').stderr).toContain(
       'which does not run\n  → to use it: pg_ctlcluster 15 main start.',
     );
   },
@@ -300,9 +301,9 @@ test.skipIf(!hasPython).each([
   },
 );
 
-// Such a host would create an empty database.
+// A host that joined now would create an empty database.
 test.skipIf(!hasPython)(
-  'there is no line for other hosts while the existing database does not run under Patroni',
+  'no join command is printed until the existing database runs under Patroni',
   () => {
     const directory = temporaryDir();
     const failing = `adopt = lambda secret: True\nwait_for_patroni = lambda name: False\nsys.argv = ['patroni-quorate', 'setup']\nmain()`;
@@ -322,7 +323,7 @@ adopt('secret')
 `;
 
 test.skipIf(!hasPython || process.getuid?.() !== 0)(
-  'a link of postgres in /etc/postgresql does not make root move or copy other files',
+  'a symlink that postgres planted in /etc/postgresql cannot make root move or copy other files',
   () => {
     const directory = temporaryDir();
     chmodSync(directory, 0o755);
@@ -339,7 +340,7 @@ test.skipIf(!hasPython || process.getuid?.() !== 0)(
         writeFileSync(join(directory, path, 'main', name), path);
 
     expect(runPython(TAKE_OVER, directory).stderr).toBe('');
-    // The settings can name the other files of this directory, such as certificates.
+    // The directory's other files stay, because the settings may refer to them (certificates, say).
     expect(readdirSync(join(directory, 'clusters/15/main')).sort()).toEqual([
       'pg_ident.conf',
       'postgresql.conf.old',
@@ -353,10 +354,11 @@ test.skipIf(!hasPython || process.getuid?.() !== 0)(
 );
 
 test.skipIf(spawnSync('dpkg-deb', ['--version']).status !== 0 || process.getuid?.() !== 0)(
-  'the package postgresql creates no empty database while both are installed at once',
+  'the postgresql package creates no empty database when both are installed together',
   () => {
     const directory = temporaryDir();
-    const [folders, host] = [join(directory, 'folders'), join(directory, 'host')];
+    const folders = join(directory, 'folders');
+    const host = join(directory, 'host');
     cpSync(join(import.meta.dirname, '../../src/patroni'), folders, { recursive: true });
     const control = join(folders, 'DEBIAN/control');
     writeFileSync(
@@ -366,7 +368,7 @@ test.skipIf(spawnSync('dpkg-deb', ['--version']).status !== 0 || process.getuid?
     const deb = join(directory, 'patroni.deb');
     expect(spawnSync('dpkg-deb', ['--build', folders, deb], { encoding: 'utf8' }).stderr).toBe('');
 
-    // apt unpacks all packages, and then sets up postgresql before this one.
+    // apt unpacks every package first, and then configures postgresql before ours.
     for (const name of ['info', 'updates'])
       mkdirSync(join(host, 'var/lib/dpkg', name), { recursive: true });
     writeFileSync(join(host, 'var/lib/dpkg/status'), '');
@@ -380,7 +382,7 @@ test.skipIf(spawnSync('dpkg-deb', ['--version']).status !== 0 || process.getuid?
   },
 );
 
-/** Loads the module as `module`, without Patroni. `store` is an instance that was not initialized. */
+/** Loads the plugin as `module`, without Patroni. `store` is an uninitialized instance. */
 const PLUGIN = `
 import json, sys, types
 from collections import namedtuple
@@ -460,7 +462,7 @@ print(json.dumps(module['_member']({'host': 'db-2', 'state': 'alive', 'value': j
 `;
 
 test.skipIf(!hasPython)(
-  'what postgres of another host tells about itself cannot control the terminal of root, at any depth',
+  "member data from another host cannot inject escapes into root's terminal, at any depth",
   () => {
     const about = (text: string): object => ({
       tags: { [text]: [text] },
@@ -494,16 +496,19 @@ store._is_done = lambda method, path, body: print(body['value'])
 store.touch_member({'state': 'running'})
 `;
 
-test.skipIf(!hasPython)('the other hosts hear how much space the disk of the database has', () => {
-  const told = JSON.parse(runPlugin(TOUCH, join(temporaryDir(), 'data')).split('\n')[0]!);
-  expect(told).toEqual({
-    state: 'running',
-    free_mb: expect.any(Number),
-    timelines: {},
-    status: [7, 1, 'x'],
-    signature: expect.any(String),
-  });
-});
+test.skipIf(!hasPython)(
+  "the other hosts learn how much space is free on the database's disk",
+  () => {
+    const published = JSON.parse(runPlugin(TOUCH, join(temporaryDir(), 'data')).split('\n')[0]!);
+    expect(published).toEqual({
+      state: 'running',
+      free_mb: expect.any(Number),
+      timelines: {},
+      status: [7, 1, 'x'],
+      signature: expect.any(String),
+    });
+  },
+);
 
 const KEEP = `
 host = lambda name, **data: types.SimpleNamespace(name=name, data=data, nofailover=False)
@@ -529,11 +534,14 @@ test.skipIf(!hasPython)(
     const kept = (forMs: string): string => `/leader/keep {'forMs': ${forMs}}`;
     const printed = runPlugin(KEEP).trimEnd().split('\n');
     expect(printed).toEqual([
-      ...[kept('20000'), 'running primary running'],
+      kept('20000'),
+      'running primary running',
       'starting primary running',
       'running replica running',
-      ...[kept('20000'), 'starting primary stopped'],
-      ...[kept('None'), 'stopped primary running'],
+      kept('20000'),
+      'starting primary stopped',
+      kept('None'),
+      'stopped primary running',
     ]);
   },
 );
@@ -548,7 +556,7 @@ for leader in ({'host': 'db-1'}, {'host': 'db-3'}, None):
 
 // The primary used to keep its log for a host that was gone, until its disk filled up.
 test.skipIf(!hasPython)(
-  'a failed host is no member while another one leads, and delays no election',
+  'a failed host is not a member while another one leads, and does not delay an election',
   () => {
     const alive = "('db-1', 'running', True, True), ('db-2', 'running', True, True)";
     const withFailed = `[${alive}, ('db-3', 'failed', False, False)]`;
@@ -564,7 +572,7 @@ for leader in ({'host': 'db-1'}, None):
 
 // The primary used to keep its log forever, while `patronictl list` showed the replica streaming.
 test.skipIf(!hasPython)(
-  'a host whose Patroni has been silent for `ttl` is no member while another one leads',
+  'a host whose Patroni has been silent for `ttl` is not a member while another one leads',
   () => {
     expect(runPlugin(SILENT)).toBe('db-1 db-2\ndb-1 db-2 db-3\n');
   },
@@ -582,7 +590,7 @@ print([verified('secret', 'config', one) for one in forged] == [None] * len(forg
 
 // The settings can contain commands, which PostgreSQL runs as the postgres user.
 test.skipIf(!hasPython)(
-  'settings and members are ignored if a host without the password of the database has written them',
+  'settings and members are ignored if written by a host without the database password',
   () => {
     expect(runPlugin(SIGN)).toBe('True\nTrue\n');
   },
@@ -600,7 +608,7 @@ for token in (7, 8):
 `;
 
 test.skipIf(!hasPython)(
-  'the status of the leader is newer than all earlier ones, and a forged one does not replace all later ones',
+  "the leader's status supersedes earlier ones, and a forged one cannot block later ones",
   () => {
     const none = "(0, 0, '')";
     expect(runPlugin(STATUS)).toBe(
@@ -625,7 +633,7 @@ for candidate in ('db-3', 'db-2'):
 `;
 
 test.skipIf(!hasPython)(
-  'a host that returns after `quorate voters recover` with a timeline of the same number discards its rows, and does not lead',
+  'after `voters recover`, a returning host with a forked timeline is rebuilt and does not lead',
   () => {
     const data = temporaryDir();
     mkdirSync(join(data, 'pg_wal'));

@@ -9,25 +9,27 @@ import type { CheckTest } from '../../../src/settings/check-settings.ts';
 
 const WAIT_MS_MAX = 10_000;
 
-const outcome = async (tried: CheckTest, timeoutMs = WAIT_MS_MAX): Promise<string | null> =>
-  (await startProbe(tried, timeoutMs).ended)?.reason ?? null;
+const outcome = async (check: CheckTest, timeoutMs = WAIT_MS_MAX): Promise<string | null> =>
+  (await startProbe(check, timeoutMs).ended)?.reason ?? null;
 
-async function portOf(server: Server): Promise<number> {
+async function listenOnFreePort(server: Server): Promise<number> {
   server.listen(0, '127.0.0.1');
   await once(server, 'listening');
-  onTestFinished(() => void server.close());
+  onTestFinished(() => {
+    server.close();
+  });
   return (server.address() as AddressInfo).port;
 }
 
 test('an HTTP check succeeds with a status of 2xx or 3xx', async () => {
-  const port = await portOf(
+  const port = await listenOnFreePort(
     createHttpServer((request, response) =>
       response.writeHead(Number(request.url!.slice(1))).end('x'.repeat(1e6)),
     ),
   );
-  const ask = (status: number): Promise<string | null> =>
+  const probeStatus = (status: number): Promise<string | null> =>
     outcome({ kind: 'http', url: `http://127.0.0.1:${port}/${status}` });
-  expect(await Promise.all([200, 302, 404, 503].map(ask))).toEqual([
+  expect(await Promise.all([200, 302, 404, 503].map(probeStatus))).toEqual([
     null,
     null,
     'it answered 404 Not Found',
@@ -37,7 +39,7 @@ test('an HTTP check succeeds with a status of 2xx or 3xx', async () => {
 
 test('a TCP check succeeds if the port accepts a connection', { timeout: 5000 }, async () => {
   const server = createServer((socket) => socket.resume());
-  const port = await portOf(server);
+  const port = await listenOnFreePort(server);
   expect(await outcome({ kind: 'tcp', host: '127.0.0.1', port })).toBeNull();
   server.close();
   await once(server, 'close');
@@ -47,7 +49,7 @@ test('a TCP check succeeds if the port accepts a connection', { timeout: 5000 },
 });
 
 test('a check fails if the server accepts the connection but does not answer', async () => {
-  const port = await portOf(createServer((socket) => socket.resume()));
+  const port = await listenOnFreePort(createServer((socket) => socket.resume()));
   expect(await outcome({ kind: 'http', url: `http://127.0.0.1:${port}/` }, 50)).toBe(
     'no answer within 0.05 s',
   );
@@ -59,15 +61,19 @@ test.each([
   ['chunks', 'HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n', '1\r\nx\r\n', null],
 ])('an HTTP check hangs up on endless %s', async (_, head, piece, reason) => {
   const server = createServer((socket) => {
-    const flood = (): void =>
-      void socket.write(piece.repeat(10_000), (error) => error || setImmediate(flood));
+    const flood = (): void => {
+      socket.write(piece.repeat(10_000), (error) => error || setImmediate(flood));
+    };
     socket.on('error', () => {}).write(head, flood);
   });
   const closed = once(server, 'connection').then(
     ([socket]) => new Promise((resolve) => socket.once('close', resolve)),
   );
   expect(
-    await outcome({ kind: 'http', url: `http://127.0.0.1:${await portOf(server)}/` }, 600_000),
+    await outcome(
+      { kind: 'http', url: `http://127.0.0.1:${await listenOnFreePort(server)}/` },
+      600_000,
+    ),
   ).toBe(reason);
   await closed;
 });

@@ -5,34 +5,37 @@ import type { StandbyJson } from '../../../src/api-types.ts';
 import { Health } from '../../../src/services/standby/health.ts';
 
 const STATE: StandbyJson = {
-  ...{ version: 9, host: 'n1', leader: { host: 'n1', address: null, token: 7 }, members: [] },
+  version: 9,
+  host: 'n1',
+  leader: { host: 'n1', address: null, token: 7 },
+  members: [],
   keys: { initialize: { version: 1, value: '7301' }, config: { version: 1, value: '{}' } },
 };
 
 function onHost(host: string, state = 'running', role = 'replica') {
   const clock = { ms: 1000 };
   const health = new Health(host, () => clock.ms);
-  const tell = (now: string, as: string, more = {}): void =>
-    health.update(JSON.stringify({ state: now, role: as, ...more }));
-  tell(state, role);
+  const publish = (newState: string, newRole: string, extra = {}): void =>
+    health.update(JSON.stringify({ state: newState, role: newRole, ...extra }));
+  publish(state, role);
   const pass = (ms: number, isLeading: boolean, obstacle = '') => {
     health.status(isLeading, obstacle);
     clock.ms += ms;
     return health.status(isLeading, obstacle);
   };
-  return { health, tell, pass };
+  return { health, publish, pass };
 }
 
-test('the host of the lock is shown as running when its PostgreSQL accepts writes', () => {
-  const { tell, pass } = onHost('n1');
+test('the lock holder is shown as running once its PostgreSQL accepts writes', () => {
+  const { publish, pass } = onHost('n1');
   expect(pass(0, true)).toMatchObject({ state: 'starting' });
-  tell('running', 'master');
+  publish('running', 'master');
   expect(pass(0, true)).toMatchObject({ state: 'running', warning: '' });
-  tell('starting', 'primary');
+  publish('starting', 'primary');
   expect(pass(0, true)).toMatchObject({ state: 'starting', reason: 'its PostgreSQL is starting' });
 });
 
-test('a primary without a synchronous copy gets a warning, but not during a failover, and not without synchronous replication', () => {
+test('with synchronous replication, a primary without a synchronous replica gets a delayed warning', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
   const sync = (value: object | null): StandbyJson => ({
     ...STATE,
@@ -61,26 +64,26 @@ test('a primary gets a warning while Patroni is paused', () => {
   expect(pass(0, true).warning).toBe('');
 });
 
-test('a copy that does not follow is no host that can take over', () => {
-  const { tell, pass } = onHost('n2');
+test('a replica that is not following cannot take over', () => {
+  const { publish, pass } = onHost('n2');
   expect(pass(60_000, false)).toMatchObject({ state: 'waiting' });
-  tell('start failed', 'replica');
+  publish('start failed', 'replica');
   expect(pass(5000, false)).toMatchObject({ state: 'waiting' });
   expect(pass(15_000, false)).toMatchObject({
     state: 'invalid',
     reason: expect.stringContaining('does not follow: it is start failed'),
   });
-  tell('running', 'replica');
+  publish('running', 'replica');
   expect(pass(15_000, false, 'its guard does not run')).toMatchObject({
     state: 'invalid',
     reason: 'its guard does not run',
   });
 });
 
-test('a copy that gets no data from the primary is shown, for example after `quorate voters recover`', () => {
-  const { health, tell, pass } = onHost('n2');
+test('a replica that gets no data from the primary is reported, as after `quorate voters recover`', () => {
+  const { health, publish, pass } = onHost('n2');
   const copy = (more: object): void => {
-    tell('running', 'replica', more);
+    publish('running', 'replica', more);
     health.observe(STATE);
   };
   copy({ replication_state: 'streaming' });
@@ -95,20 +98,20 @@ test('a copy that gets no data from the primary is shown, for example after `quo
   expect(pass(60_000, false)).toMatchObject({ state: 'waiting' });
 });
 
-test('a host that has just handed over is no copy without data', () => {
-  const { health, tell, pass } = onHost('n1', 'running', 'primary');
+test('a host that has just handed over is not mistaken for a replica without data', () => {
+  const { health, publish, pass } = onHost('n1', 'running', 'primary');
   health.observe(STATE);
   expect(pass(60_000, true)).toMatchObject({ state: 'running' });
-  tell('running', 'replica');
+  publish('running', 'replica');
   health.observe({ ...STATE, leader: { host: 'n2', address: null, token: 8 } });
   expect(pass(5000, false)).toMatchObject({ state: 'waiting' });
 });
 
-test('a full disk of the database is shown on each host', () => {
-  const { tell, pass } = onHost('n1');
-  tell('running', 'primary', { free_mb: 10_000 });
+test('a full database disk is reported on both primary and replica', () => {
+  const { publish, pass } = onHost('n1');
+  publish('running', 'primary', { free_mb: 10_000 });
   expect(pass(0, true).warning).toBe('');
-  tell('running', 'primary', { free_mb: 12 });
+  publish('running', 'primary', { free_mb: 12 });
   expect([pass(0, true).warning, pass(0, false).warning]).toEqual(
     Array(2).fill('the disk of its PostgreSQL is full, or almost full'),
   );
@@ -117,18 +120,18 @@ test('a full disk of the database is shown on each host', () => {
 const member = (host: string, state: string, value = 'running') =>
   ({ host, state, value: JSON.stringify({ state: value }) }) as never;
 
-test('a primary gets a warning a few seconds after all copies have stopped', () => {
+test('a primary gets a warning a few seconds after all replicas have stopped', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
-  const see = (...copies: readonly never[]): void =>
+  const observe = (...copies: readonly never[]): void =>
     health.observe({ ...STATE, members: [member('n1', 'alive'), ...copies] });
-  see(member('n2', 'alive'), member('n3', 'failed'));
+  observe(member('n2', 'alive'), member('n3', 'failed'));
   expect(pass(60_000, true).warning).toBe('');
-  see(member('n2', 'alive', 'stopped'), member('n3', 'failed'));
+  observe(member('n2', 'alive', 'stopped'), member('n3', 'failed'));
   expect(pass(1000, true).warning).toBe('');
   expect(pass(5000, true).warning).toBe('no copy runs, so no other host could take over');
 });
 
-test('a primary gets a warning if the Patroni of its only copy has ended without a word', () => {
+test('a primary gets a warning if the Patroni on its only replica has gone silent', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
   health.observe({
     ...STATE,
@@ -137,7 +140,7 @@ test('a primary gets a warning if the Patroni of its only copy has ended without
   expect(pass(5000, true).warning).toBe('no copy runs, so no other host could take over');
 });
 
-test('a primary without a copy says that commits wait in strict mode', () => {
+test('a primary without a replica says that commits wait in strict mode', () => {
   const { health, pass } = onHost('n1', 'running', 'primary');
   const config = {
     version: 1,
@@ -155,9 +158,9 @@ test('a database without settings is shown, because no other host takes over', (
   expect(pass(15_000, true).warning).toContain('its settings are missing');
 });
 
-test('a database without a primary fails with the next command, except before it was created', () => {
-  const { health, tell, pass } = onHost('n2');
-  const see = (keys: object): void => {
+test('a database without a primary is reported with the command to run, once it has been created', () => {
+  const { health, publish, pass } = onHost('n2');
+  const observe = (keys: object): void => {
     const values = Object.entries(keys).map(([key, value]) => [
       key,
       { version: 2, value: JSON.stringify(value) },
@@ -169,10 +172,10 @@ test('a database without a primary fails with the next command, except before it
       members: [member('n1', 'failed'), member('n2', 'alive')],
     });
   };
-  see({});
+  observe({});
   expect(pass(60_000, false)).toMatchObject({ state: 'waiting' });
   const sync = { leader: 'n1', sync_standby: 'n2' };
-  see({ initialize: '7301', sync });
+  observe({ initialize: '7301', sync });
   expect(pass(5000, false)).toMatchObject({ state: 'waiting' });
   const command =
     'Start n1, which can have the last writes. To continue without them: patronictl failover --candidate n2';
@@ -180,21 +183,21 @@ test('a database without a primary fails with the next command, except before it
     state: 'pausing',
     reason: `no host accepts writes. ${command}`,
   });
-  see({ initialize: '7301', sync, config: { pause: true } });
+  observe({ initialize: '7301', sync, config: { pause: true } });
   expect(pass(0, false).reason).toBe(
     'no host accepts writes. Patroni is paused until: patronictl resume',
   );
-  tell('stopped', 'replica');
+  publish('stopped', 'replica');
   pass(15_000, false);
   expect(pass(0, false).reason).toBe(
     'its PostgreSQL does not follow: it is stopped. Patroni is paused until: patronictl resume',
   );
-  tell('running', 'replica');
-  see({ initialize: '7301', sync: { leader: 'n2; reboot', sync_standby: null } });
+  publish('running', 'replica');
+  observe({ initialize: '7301', sync: { leader: 'n2; reboot', sync_standby: null } });
   expect(pass(0, false).reason).toBe('no host accepts writes. See why: patronictl list');
 });
 
-test('another service than Patroni runs where it leads, and is ready elsewhere, unless something prevents that', () => {
+test('a service other than Patroni is running where it leads, and waiting elsewhere', () => {
   const health = new Health('n1', () => 60_000);
   expect([health.status(true, ''), health.status(false, '')]).toMatchObject([
     { state: 'running' },

@@ -29,14 +29,14 @@ import { until } from '../../support/until.ts';
 const { root, paths } = await vi.hoisted(async () => {
   const { mkdtempSync } = await import('node:fs');
   const root = mkdtempSync('/tmp/quorate-patroni-');
-  const in_ = (name: string): string => `${root}/${name}`;
+  const inRoot = (name: string): string => `${root}/${name}`;
   return {
     root,
     paths: {
-      RUN_DIR: in_('run'),
-      STANDBY_DIR: in_('sockets'),
-      CGROUPS: in_('cgroups'),
-      LINKS: in_('links'),
+      RUN_DIR: inRoot('run'),
+      STANDBY_DIR: inRoot('sockets'),
+      CGROUPS: inRoot('cgroups'),
+      LINKS: inRoot('links'),
     },
   };
 });
@@ -45,7 +45,8 @@ const { StandbyService } = await import('../../../src/services/standby/standby-s
 const { hasLease, LeaseUnit } = await import('../../../src/services/systemd/lease-unit.ts');
 
 const SLICE = join(root, 'cgroups/quorate.slice/quorate-main.slice');
-const [IN_RECOVERY, IN_PRODUCTION] = [5, 6];
+const IN_RECOVERY = 5;
+const IN_PRODUCTION = 6;
 
 const SYSTEMCTL = `#!/bin/sh
 case $1 in
@@ -76,7 +77,9 @@ function runPostgres(state: number): void {
     Buffer.from(new Uint32Array([1, 2, 3, 4, state]).buffer),
   );
   const { pid } = spawn('sleep', ['60'], { cwd: data });
-  onTestFinished(() => void process.kill(pid!, 'SIGKILL'));
+  onTestFinished(() => {
+    process.kill(pid!, 'SIGKILL');
+  });
   writeFileSync(join(SLICE, 'cgroup.procs'), `${pid}\n`);
 }
 
@@ -85,22 +88,18 @@ const IS_STANDBY = join(
   '../../../src/patroni/usr/lib/patroni-quorate/is-standby',
 );
 const FILE = {
-  ...{
-    name: 'main',
-    unit: 'patroni.service',
-    command: null,
-    isStandby: true,
-    addresses: [],
-    check: null,
-    prefer: [],
-  },
-  ...{
-    stopMs: 3000,
-    orReboot: false,
-    standbyCheck: `perl ${IS_STANDBY} ${SLICE}`,
-    hash: 'a',
-    startHash: 'a',
-  },
+  name: 'main',
+  unit: 'patroni.service',
+  command: null,
+  isStandby: true,
+  addresses: [],
+  check: null,
+  prefer: [],
+  stopMs: 3000,
+  orReboot: false,
+  standbyCheck: `perl ${IS_STANDBY} ${SLICE}`,
+  hash: 'a',
+  startHash: 'a',
 };
 
 /** `earlier` is the lease of a supervisor that was killed. */
@@ -120,7 +119,13 @@ async function start({
   }));
   const keys: StandbyJson['keys'] = { sync: { version: 5, value: 'a' } };
   const holder = {
-    ...{ id: '', name: 'n2', address: null, slot: 1, token: 6, since: null, isSelf: false },
+    id: '',
+    name: 'n2',
+    address: null,
+    slot: 1,
+    token: 6,
+    since: null,
+    isSelf: false,
   } as never;
   let writeCount = 0;
   const state = { held: isHeld ? held : [], keys };
@@ -178,12 +183,14 @@ async function start({
     if (earlier === 'lost') state.held = [];
   }
   const fenced: string[] = [];
-  const note = (what: string) => (): void => void fenced.push(what);
+  const record = (what: string) => (): void => {
+    fenced.push(what);
+  };
   const kernelFence = {
-    cover: async () => note('on')(),
+    cover: async () => record('on')(),
     extend: () => {},
-    release: note('ended'),
-    lift: note('off'),
+    release: record('ended'),
+    lift: record('off'),
   } as never;
   const service = new StandbyService({
     file,
@@ -208,11 +215,11 @@ async function start({
   });
   const socket = join(root, 'sockets/main.sock');
   await until(() => existsSync(socket), 'the socket is there');
-  const ask = async (method: string, target: string, body?: object) => {
+  const send = async (method: string, target: string, body?: object) => {
     const answer = await connect(socket, 9000).request(method, target, body);
     return [answer.status, JSON.parse(answer.body)];
   };
-  return { service, state, lease, log, socket, ask, fenced, writes: () => writeCount };
+  return { service, state, lease, log, socket, send, fenced, writes: () => writeCount };
 }
 
 const NO_LOCK = { name: 'main', slots: 1, holders: [], begunS: null, stop: null, waiting: [] };
@@ -221,52 +228,52 @@ const isKilled = (): boolean => readFileSync(join(SLICE, 'cgroup.kill'), 'utf8')
 
 const conflict = (code: string): unknown => [409, expect.objectContaining({ code })];
 
-test('a host that leads is fenced before Patroni hears of it, and not any more when it has given the lock back', async () => {
-  const { ask, fenced, service, socket } = await start();
+test('the fence is armed before Patroni learns that it leads, and lifted once it releases the lock', async () => {
+  const { send, fenced, service, socket } = await start();
   expect([dirname(socket), socket].map((path) => statSync(path).mode & 0o777)).toEqual([
     0o711, 0o600,
   ]);
   expect([hasLease('main'), fenced.splice(0)]).toEqual([false, ['off']]);
-  expect(await ask('GET', '/state')).toMatchObject([
+  expect(await send('GET', '/state')).toMatchObject([
     200,
     { version: 9, lease: null, keys: { sync: { version: 5 } } },
   ]);
-  expect(await ask('POST', '/leader/keep', { forMs: 5000 })).toEqual(conflict('not-leader'));
+  expect(await send('POST', '/leader/keep', { forMs: 5000 })).toEqual(conflict('not-leader'));
 
-  await ask('PUT', '/member', { value: JSON.stringify({ state: 'running', role: 'replica' }) });
-  expect(await ask('POST', '/leader/take', { if: { sync: 5 } })).toMatchObject([
+  await send('PUT', '/member', { value: JSON.stringify({ state: 'running', role: 'replica' }) });
+  expect(await send('POST', '/leader/take', { if: { sync: 5 } })).toMatchObject([
     200,
     { lease: { mustEnd: null }, leader: { token: 7 } },
   ]);
   expect([hasLease('main'), fenced]).toEqual([true, ['on']]);
   expect(service.report()).toMatchObject({ state: 'starting', unit: 'patroni.service' });
-  await ask('PUT', '/member', { value: JSON.stringify({ state: 'running', role: 'primary' }) });
+  await send('PUT', '/member', { value: JSON.stringify({ state: 'running', role: 'primary' }) });
   expect(service.report()).toMatchObject({ state: 'running', reason: '' });
-  expect(await ask('POST', '/leader/keep', { forMs: 5000 })).toMatchObject([
+  expect(await send('POST', '/leader/keep', { forMs: 5000 })).toMatchObject([
     200,
     { mustEnd: null },
   ]);
 
   runPostgres(IN_RECOVERY);
-  expect(await ask('POST', '/leader/release')).toEqual([200, { done: true }]);
+  expect(await send('POST', '/leader/release')).toEqual([200, { done: true }]);
   expect([isKilled(), service.report().state, fenced]).toEqual([false, 'waiting', ['on', 'off']]);
   await until(() => !hasLease('main'), 'its lease unit has ended');
 });
 
 test('a host does not lead if `sync` has changed since Patroni has chosen it', async () => {
-  const { ask, state, service } = await start();
+  const { send, state, service } = await start();
   state.keys = { sync: { version: 8, value: 'b' } };
-  expect(await ask('POST', '/leader/take', { if: { sync: 5 } })).toEqual(conflict('changed'));
+  expect(await send('POST', '/leader/take', { if: { sync: 5 } })).toEqual(conflict('changed'));
   expect(service.isRunning).toBe(false);
-  expect(await ask('POST', '/leader/take', { if: { sync: 8 } })).toMatchObject([200, {}]);
+  expect(await send('POST', '/leader/take', { if: { sync: 8 } })).toMatchObject([200, {}]);
 });
 
-test('a host that leads says that the network card of the address has no link', async () => {
+test("a leading host warns when the address's network interface has no link", async () => {
   mkdirSync(join(root, 'links/eth1'), { recursive: true });
   writeFileSync(join(root, 'links/eth1/operstate'), 'down\n');
   const addresses = [{ ip: '192.0.2.1', cidr: '192.0.2.1/24', device: 'eth1' }];
-  const { ask, service } = await start({ file: { ...FILE, addresses } as ServiceFile });
-  await ask('POST', '/leader/take');
+  const { send, service } = await start({ file: { ...FILE, addresses } as ServiceFile });
+  await send('POST', '/leader/take');
   expect(service.report()).toMatchObject({
     state: 'running',
     warning:
@@ -275,19 +282,19 @@ test('a host that leads says that the network card of the address has no link', 
 });
 
 test('a lock that another host holds is refused at once', async () => {
-  const { ask } = await start({ isHeld: false });
-  expect(await ask('POST', '/leader/take')).toEqual([
+  const { send } = await start({ isHeld: false });
+  expect(await send('POST', '/leader/take')).toEqual([
     409,
     expect.objectContaining({ code: 'taken', detail: 'n2 holds the lock main' }),
   ]);
-  expect(await ask('POST', '/leader/release')).toEqual([200, { done: true }]);
+  expect(await send('POST', '/leader/release')).toEqual([200, { done: true }]);
 });
 
 test('a server that still accepts writes is killed before its host gives the lock back', async () => {
-  const { ask, service } = await start();
-  await ask('POST', '/leader/take');
+  const { send, service } = await start();
+  await send('POST', '/leader/take');
   runPostgres(IN_PRODUCTION);
-  const released = ask('POST', '/leader/release');
+  const released = send('POST', '/leader/release');
   await until(isKilled, 'it is killed');
   expect(service.isRunning).toBe(true);
   populate(false);
@@ -295,33 +302,33 @@ test('a server that still accepts writes is killed before its host gives the loc
 });
 
 test('a unit without a check is killed when it gives the lock back, and returns as a standby', async () => {
-  const { ask } = await start({ file: { ...FILE, standbyCheck: null } });
-  await ask('POST', '/leader/take');
-  const released = ask('POST', '/leader/release');
+  const { send } = await start({ file: { ...FILE, standbyCheck: null } });
+  await send('POST', '/leader/take');
+  const released = send('POST', '/leader/release');
   await until(isKilled, 'it is killed');
   populate(false);
   expect(await released).toEqual([200, { done: true }]);
 });
 
 test('a server is killed if its data directory does not respond', async () => {
-  const { ask } = await start({ file: { ...FILE, standbyCheck: 'exec sleep 3' } });
-  await ask('POST', '/leader/take');
+  const { send } = await start({ file: { ...FILE, standbyCheck: 'exec sleep 3' } });
+  await send('POST', '/leader/take');
   runPostgres(IN_RECOVERY);
-  const released = ask('POST', '/leader/release');
-  expect(await ask('GET', '/state')).toMatchObject([200, { lease: null }]);
+  const released = send('POST', '/leader/release');
+  expect(await send('GET', '/state')).toMatchObject([200, { lease: null }]);
   await until(isKilled, 'it is killed');
   populate(false);
   expect(await released).toEqual([200, { done: true }]);
 });
 
 test('a Patroni that hangs loses the lock, but not one that is paused', async () => {
-  const { ask, log, service } = await start();
-  await ask('POST', '/leader/take');
-  await ask('POST', '/leader/keep', { forMs: 2000 });
-  await ask('POST', '/leader/keep', { forMs: null });
+  const { send, log, service } = await start();
+  await send('POST', '/leader/take');
+  await send('POST', '/leader/keep', { forMs: 2000 });
+  await send('POST', '/leader/keep', { forMs: null });
   await new Promise((resolve) => setTimeout(resolve, 2200));
   expect(isKilled()).toBe(false);
-  await ask('POST', '/leader/keep', { forMs: 2000 });
+  await send('POST', '/leader/keep', { forMs: 2000 });
   await until(isKilled, 'it is killed');
   populate(false);
   await until(() => !service.isRunning, 'the lock is free');
@@ -333,10 +340,10 @@ test('a Patroni that hangs loses the lock, but not one that is paused', async ()
 // If Patroni was stopped during a pause and resumed from another host, this one used to keep the
 // lock forever.
 test('a Patroni that was stopped while it was paused loses the lock after the pause', async () => {
-  const { ask, state } = await start();
+  const { send, state } = await start();
   state.keys = { ...state.keys, config: { version: 6, value: JSON.stringify({ pause: false }) } };
-  await ask('POST', '/leader/take');
-  await ask('POST', '/leader/keep', { forMs: null });
+  await send('POST', '/leader/take');
+  await send('POST', '/leader/keep', { forMs: null });
   await vi.waitFor(() => expect(isKilled()).toBe(true), { timeout: 60_000, interval: 100 });
 }, 70_000);
 
@@ -348,42 +355,44 @@ function holdTimers(...times: readonly number[]): () => void {
     if (times.includes(ms)) last = callback;
     return times.includes(ms) ? null : start(callback, ms);
   });
-  onTestFinished(() => void vi.unstubAllGlobals());
+  onTestFinished(() => {
+    vi.unstubAllGlobals();
+  });
   return () => last();
 }
 
-// A host used to hold the lock for 30 s without leading, and then kill its healthy replica. The
-// next host did the same.
-test('a busy host leads although its lease unit starts late', async () => {
-  const { ask } = await start();
+// A host used to keep the lock for 30 s without leading, and then kill its healthy replica. The
+// next host would do the same.
+test('a busy host leads even if its lease unit starts late', async () => {
+  const { send } = await start();
   writeFileSync(join(root, 'busy'), '');
-  expect(await ask('POST', '/leader/take')).toMatchObject([200, { lease: { mustEnd: null } }]);
-  expect(await ask('POST', '/leader/keep', { forMs: 5000 })).toMatchObject([200, {}]);
+  expect(await send('POST', '/leader/take')).toMatchObject([200, { lease: { mustEnd: null } }]);
+  expect(await send('POST', '/leader/keep', { forMs: 5000 })).toMatchObject([200, {}]);
 });
 
-test('a host that is too busy to lead gives the lock back, and its copy continues', async () => {
-  const { ask, service, fenced } = await start();
+test('a host that is too busy to lead gives the lock back, and its replica keeps running', async () => {
+  const { send, service, fenced } = await start();
   const giveUp = holdTimers(10_000);
   writeFileSync(join(root, 'busy'), '');
-  const taken = ask('POST', '/leader/take');
+  const taken = send('POST', '/leader/take');
   await until(() => fenced.includes('on'), 'it has the lock');
   giveUp();
   expect(await taken).toEqual([503, expect.objectContaining({ code: 'not-confirmed' })]);
   expect([service.isRunning, hasLease('main')]).toEqual([false, false]);
   rmSync(join(root, 'busy'));
-  expect(await ask('POST', '/leader/take')).toMatchObject([200, {}]);
+  expect(await send('POST', '/leader/take')).toMatchObject([200, {}]);
   expect(isKilled()).toBe(false);
 });
 
 // PostgreSQL can't be promoted if its log disk is full. Patroni used to retry forever, and keep the
 // lock.
 test('a host that has the lock gives it back if it does not lead, and gets more time at its next attempt', async () => {
-  const { ask, service, log } = await start();
+  const { send, service, log } = await start();
   const pass = holdTimers(15_000, 30_000);
   for (const seconds of [15, 30]) {
     writeFileSync(join(SLICE, 'cgroup.kill'), '');
     populate(true);
-    expect(await ask('POST', '/leader/take')).toMatchObject([200, {}]);
+    expect(await send('POST', '/leader/take')).toMatchObject([200, {}]);
     pass();
     await until(isKilled, 'it is killed');
     populate(false);
@@ -395,18 +404,18 @@ test('a host that has the lock gives it back if it does not lead, and gets more 
 });
 
 test('the end of the lease kills the server', async () => {
-  const { ask, lease } = await start();
-  await ask('POST', '/leader/take');
+  const { send, lease } = await start();
+  await send('POST', '/leader/take');
   lease.remainingMs = 0;
   await until(isKilled, 'it is killed', 70_000);
 });
 
 test.each(['held', 'lost'] as const)(
-  'a new supervisor continues a lease that is still held, and otherwise ends what runs: it is %s',
+  'a new supervisor adopts a lease that is still held, and otherwise kills the unit: %s',
   async (earlier) => {
-    const { ask } = await start({ earlier });
+    const { send } = await start({ earlier });
     if (earlier === 'held') {
-      expect(await ask('GET', '/state')).toMatchObject([200, { lease: { mustEnd: null } }]);
+      expect(await send('GET', '/state')).toMatchObject([200, { lease: { mustEnd: null } }]);
       expect(isKilled()).toBe(false);
     } else {
       await until(isKilled, 'it is killed');
@@ -417,12 +426,12 @@ test.each(['held', 'lost'] as const)(
 );
 
 test('a request to move the lock is part of the next answer, and Patroni has its `stop-time` to hand over', async () => {
-  const { ask, state, service } = await start();
-  await ask('POST', '/leader/take');
-  state.held = state.held.map((one) => ({ ...one, mustEnd: true }));
+  const { send, state, service } = await start();
+  await send('POST', '/leader/take');
+  state.held = state.held.map((request) => ({ ...request, mustEnd: true }));
   await vi.waitFor(
     async () =>
-      expect(await ask('GET', '/state')).toMatchObject([
+      expect(await send('GET', '/state')).toMatchObject([
         200,
         { lease: { mustEnd: 'another host is next' } },
       ]),
@@ -447,9 +456,9 @@ test.each([
     'has processes outside of quorate-main.slice',
   ],
 ])('a host cannot lead if %s', async (_title, prepare, reason) => {
-  const { ask } = await start();
+  const { send } = await start();
   prepare();
-  expect(await ask('POST', '/leader/take')).toEqual([
+  expect(await send('POST', '/leader/take')).toEqual([
     409,
     expect.objectContaining({ code: 'refused', detail: expect.stringContaining(reason) }),
   ]);
@@ -457,11 +466,11 @@ test.each([
 
 // POST /adopt let the unit's user take a process out of its sandbox, or have a root daemon killed.
 test('the unit cannot have root move a process into its cgroup', async () => {
-  const { ask } = await start();
+  const { send } = await start();
   const list = join(SLICE, 'patroni.service/cgroup.procs');
   mkdirSync(dirname(list));
   writeFileSync(list, '');
-  expect(await ask('POST', '/adopt', { pid: process.pid })).toMatchObject([
+  expect(await send('POST', '/adopt', { pid: process.pid })).toMatchObject([
     404,
     { code: 'no-such-route' },
   ]);
@@ -469,10 +478,10 @@ test('the unit cannot have root move a process into its cgroup', async () => {
 });
 
 test("a standby-check doesn't run if the unit's user is unknown, so the unit is killed", async () => {
-  const { ask } = await start({ file: { ...FILE, standbyCheck: `touch ${root}/checked` } });
+  const { send } = await start({ file: { ...FILE, standbyCheck: `touch ${root}/checked` } });
   writeFileSync(join(root, 'bin/systemctl'), SYSTEMCTL.replace(/User=\S+/, 'User=no-such-user'));
-  await ask('POST', '/leader/take');
-  const released = ask('POST', '/leader/release');
+  await send('POST', '/leader/take');
+  const released = send('POST', '/leader/release');
   await until(isKilled, 'it is killed');
   populate(false);
   await released;
@@ -490,35 +499,35 @@ test.skipIf(process.getuid?.() !== 0)(
   },
 );
 
-test('a superuser of the database cannot keep the voters busy', async () => {
-  const { ask, writes } = await start();
+test('a database superuser cannot keep the voters busy', async () => {
+  const { send, writes } = await start();
   const endsAtMs = performance.now() + 1000;
   const flood = async (): Promise<void> => {
-    while (performance.now() < endsAtMs) await ask('PUT', '/keys/sync', { value: 'x' });
+    while (performance.now() < endsAtMs) await send('PUT', '/keys/sync', { value: 'x' });
   };
   await Promise.all([flood(), flood(), flood()]);
   expect(writes()).toBeLessThan(35);
 });
 
-test('a superuser of the database cannot fill the memory of this process with requests that wait', async () => {
-  const { ask, socket } = await start();
+test('a database superuser cannot exhaust our memory with queued requests', async () => {
+  const { send, socket } = await start();
   const flood = createConnection(socket);
   flood.on('error', () => {});
   flood.write('GET /state HTTP/1.1\r\n\r\n'.repeat(1000));
   await once(flood, 'close');
-  expect(await ask('GET', '/state')).toMatchObject([200, {}]);
+  expect(await send('GET', '/state')).toMatchObject([200, {}]);
 });
 
 test('a request that fails unexpectedly gets an answer, and does not end this process', async () => {
-  const { ask } = await start();
-  await ask('POST', '/leader/take');
+  const { send } = await start();
+  await send('POST', '/leader/take');
   mkdirSync(join(root, 'run/main/sign'));
-  expect(await ask('POST', '/leader/keep', { forMs: null })).toEqual([
+  expect(await send('POST', '/leader/keep', { forMs: null })).toEqual([
     500,
     expect.objectContaining({ code: 'internal-error' }),
   ]);
   rmSync(join(root, 'run/main/sign'), { recursive: true });
-  expect(await ask('GET', '/state')).toMatchObject([200, {}]);
+  expect(await send('GET', '/state')).toMatchObject([200, {}]);
 });
 
 test.each([
@@ -529,6 +538,6 @@ test.each([
   ['POST', '/leader/take', { if: { sync: 'x' } }, 400],
   ['PUT', '/member', { value: 'x'.repeat(70_000) }, 413],
 ])('%s %s is refused', async (method, target, body, status) => {
-  const { ask } = await start();
-  expect((await ask(method, target, body))[0]).toBe(status);
+  const { send } = await start();
+  expect((await send(method, target, body))[0]).toBe(status);
 });
