@@ -1,5 +1,5 @@
-// `npm run sim`: plays scenes, tests mutants, or runs the whole simulation suite. The work is done by worker threads, which run this
-// file, too.
+// The entry point of `npm run sim`: plays scenes, hunts mutants, explores schedules, or runs the
+// whole suite. Long jobs are handed to worker threads (workers.ts).
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -13,6 +13,12 @@ import { FAILOVER_DELAY_SCENES, SCENES } from './scenes/index.ts';
 import { PARTS, runSuite } from './suite.ts';
 import { serve, Workers } from './workers.ts';
 
+/** Lists scenes or stories in two columns. */
+function listing(items: readonly { readonly name: string; readonly story: string }[]): string {
+  const width = Math.max(...items.map(({ name }) => name.length)) + 2;
+  return items.map(({ name, story }) => `  ${name.padEnd(width)}${story}`).join('\n');
+}
+
 const HELP = `
 npm run sim -- [--scene=NAME] [--seed=N] [--nodes=N] [--until=120s] [--narrate | --runs=K]
 npm run sim -- --mutate=NAME|list
@@ -20,41 +26,48 @@ npm run sim -- --explore=STORY,… [--seed=N] [--schedules=1000 | --mutate=NAME 
 npm run sim -- --suite[=${PARTS.join(',')}] [--seed=N] [--seconds=60]
 npm run sim -- --page[=FILE]
 
-Plays a scene with many agents over a simulated network. The same flags give the same history, and the same trace. --runs=K plays the seeds
-N to N+K-1. --mutate takes a rule out of the core: some checker must notice. --explore plays the schedules of a story, which differ in what is
-received first, what is lost, and which host crashes; with --schedule it plays one of them and prints what happens. --suite is what CI plays:
-every mutant is caught, in all 4,096 graphs of four voters a connected majority is quorate, and no schedule of a story and no seed breaks a
-rule.
+Plays a scene with many agents on a simulated network. The same flags always produce the same
+history and the same trace.
+
+--runs=K      play seeds N to N+K-1
+--mutate      remove one rule from the protocol, and expect a checker to notice
+--explore     play many schedules of a story, varying what arrives first, what is lost, and which
+              host crashes; with --schedule, play just that one and print what happens
+--suite       run what CI runs: every mutant must be caught, a connected majority must be quorate
+              in all 4,096 graphs of four voters, and no schedule or seed may break an invariant
+--page        write the simulator as a single web page that works offline, in which you can break
+              a cluster and switch rules off
+--workers=2   how many threads share the work
 
 --scene=NAME+failover-delay plays a scene while operators change the failover delay at random.
 
---page writes the simulation as a web page: break a cluster in the browser, and switch rules off. It is a single file that works offline.
-
---workers=2   how many threads share the work
-Exit 0 when every invariant held, 1 when not, 64 for usage.
+Exits with 0 if every invariant held, 1 if not, and 64 for a usage error.
 
 scenes
-${SCENES.map(({ name, story }) => `  ${name.padEnd(24)}${story}`).join('\n')}
+${listing(SCENES)}
 
 stories
-${STORIES.map(({ name, story }) => `  ${name.padEnd(24)}${story}`).join('\n')}
+${listing(STORIES)}
 `;
 
 const text = { type: 'string' } as const;
 const flag = { type: 'boolean' } as const;
 const OPTIONS = {
-  ...{
-    scene: text,
-    seed: text,
-    nodes: text,
-    until: text,
-    runs: text,
-    workers: text,
-    mutate: text,
-    seconds: text,
-  },
-  ...{ narrate: flag, suite: flag, parts: text, page: text },
-  ...{ explore: text, schedules: text, schedule: text },
+  scene: text,
+  seed: text,
+  nodes: text,
+  until: text,
+  runs: text,
+  workers: text,
+  mutate: text,
+  seconds: text,
+  narrate: flag,
+  suite: flag,
+  parts: text,
+  page: text,
+  explore: text,
+  schedules: text,
+  schedule: text,
 };
 
 const PAGE = join('dist', 'simulator.html');
@@ -64,16 +77,11 @@ const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h
 
 if (!isMainThread) serve();
 else {
-  // `--suite=PART` and `--page=FILE` are options with an optional value, which parseArgs does not support.
-  const args = process.argv
-    .slice(2)
-    .flatMap((one) =>
-      one.startsWith('--suite=')
-        ? ['--suite', `--parts=${one.slice(8)}`]
-        : one === '--page'
-          ? [`--page=${PAGE}`]
-          : [one],
-    );
+  // `--suite` and `--page` take an optional value, which parseArgs doesn't support.
+  const args = process.argv.slice(2).flatMap((arg) => {
+    if (arg.startsWith('--suite=')) return ['--suite', `--parts=${arg.slice('--suite='.length)}`];
+    return arg === '--page' ? [`--page=${PAGE}`] : [arg];
+  });
   await program('sim', HELP, { args, options: OPTIONS }, async ({ values }) => {
     const workers = new Workers(whole('workers', values.workers ?? '2', 1, 64));
     try {
@@ -84,13 +92,13 @@ else {
   });
 }
 
-type Given = {
+type Flags = {
   readonly [name in keyof typeof OPTIONS]?: (typeof OPTIONS)[name]['type'] extends 'boolean'
     ? boolean
     : string;
 };
 
-async function play(given: Given, workers: Workers): Promise<boolean> {
+async function play(given: Flags, workers: Workers): Promise<boolean> {
   const seed = whole('seed', given.seed ?? '1', 0, 4_294_967_295);
   const nodes = given.nodes === undefined ? null : whole('nodes', given.nodes, 1, NODES_MAX);
   const runs = given.runs === undefined ? null : whole('runs', given.runs, 1, RUNS_MAX);
@@ -107,7 +115,7 @@ async function play(given: Given, workers: Workers): Promise<boolean> {
   }
   if (given.explore !== undefined) return exploreStories(given.explore, seed, given, workers);
   if (given.mutate === 'list') {
-    // Only the names, for shell loops, without mutants that remove no rule.
+    // Print bare names, for use in shell loops, and skip the mutants that no checker should catch.
     for (const { name, by } of MUTANTS) if (by !== null) print(name);
     return true;
   }
@@ -116,12 +124,15 @@ async function play(given: Given, workers: Workers): Promise<boolean> {
     for (const line of words) print(line);
     return isCaught;
   }
-  const [scene] = named('scene', given.scene ?? 'chaos', [...SCENES, ...FAILOVER_DELAY_SCENES]);
+  const [scene] = chooseNames('scene', given.scene ?? 'chaos', [
+    ...SCENES,
+    ...FAILOVER_DELAY_SCENES,
+  ]);
   const settings = {
     seed,
     scene: scene!,
     nodes,
-    untilMs: given.until === undefined ? null : duration(given.until),
+    untilMs: given.until === undefined ? null : parseDurationMs(given.until),
   };
   print(
     `sim ${settingsText(settings)}${runs === null ? '' : ` --runs=${runs}`} (Node ${process.versions.node})`,
@@ -134,13 +145,13 @@ async function play(given: Given, workers: Workers): Promise<boolean> {
 async function exploreStories(
   stories: string,
   seed: number,
-  given: Given,
+  given: Flags,
   workers: Workers,
 ): Promise<boolean> {
-  const names = named('explore', stories, STORIES);
+  const names = chooseNames('explore', stories, STORIES);
   if (given.schedule !== undefined) return playStory(names[0]!, seed, given.schedule);
   const schedulesMax = whole('schedules', given.schedules ?? '1000', 1, RUNS_MAX);
-  const oks = await Promise.all(
+  const results = await Promise.all(
     names.map(async (name) => {
       if (given.mutate !== undefined) {
         const { isCaught, words } = await workers.do(
@@ -158,7 +169,7 @@ async function exploreStories(
       return explored.broken === null;
     }),
   );
-  return oks.every((isOk) => isOk);
+  return results.every((isOk) => isOk);
 }
 
 function playStory(name: string, seed: number, text: string): boolean {
@@ -168,24 +179,24 @@ function playStory(name: string, seed: number, text: string): boolean {
   const violation = playSchedule(name, seed, schedule, {
     narrate: (atMs, who, what) => print(narration(atMs, who, what)),
   });
-  return conclude(
+  return printVerdict(
     violation === null
       ? []
       : [`VIOLATION of ${violation.rule} on ${violation.host}: ${violation.message}`],
   );
 }
 
-function named(
+function chooseNames(
   flag: string,
   given: string,
-  known: readonly { readonly name: string }[],
+  choices: readonly { readonly name: string }[],
 ): readonly string[] {
-  const names = known.map(({ name }) => name);
+  const names = choices.map(({ name }) => name);
   return chosen(flag, given, names);
 }
 
 function mutantOf(given: string): string {
-  return named('mutate', given, MUTANTS)[0]!;
+  return chooseNames('mutate', given, MUTANTS)[0]!;
 }
 
 function playOne(settings: Settings, isNarrated: boolean): boolean {
@@ -198,22 +209,22 @@ function playOne(settings: Settings, isNarrated: boolean): boolean {
     `${report.nodes} nodes, ${report.untilMs / 1000} virtual seconds, ${report.traceCount} things happened`,
   );
   print(`trace ${report.traceHash}`);
-  return conclude(describeViolation(report));
+  return printVerdict(describeViolation(report));
 }
 
 async function playMany(settings: Settings, runs: number, workers: Workers): Promise<boolean> {
   const sum = await workers.playSeeds(settings, runs);
   print(`${sum.runs} seeds, ${(sum.virtualMs / 3_600_000).toFixed(1)} virtual hours`);
-  return conclude(sum.problem);
+  return printVerdict(sum.problem);
 }
 
-function conclude(problem: readonly string[]): boolean {
+function printVerdict(problem: readonly string[]): boolean {
   for (const line of problem) print(line);
   if (problem.length === 0) print('every invariant held');
   return problem.length === 0;
 }
 
-function duration(given: string): number {
+function parseDurationMs(given: string): number {
   const [, count, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(given) ?? [];
   if (unit === undefined)
     throw new UsageError(`--until=${given}: not a duration; write it as 500ms, 120s, 5m or 1h`);

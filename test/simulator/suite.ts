@@ -1,5 +1,6 @@
-// The simulation suite of CI: scenes that simulate days end as expected, each mutant is found by its checker, every connection graph of four voters has
-// the right result, and no schedule of a story and no random seed violates a rule.
+// The simulation suite that CI runs. It checks that the long scenes end as expected, that every
+// mutant is caught by its checker, that every connectivity graph of four voters has the right
+// outcome, and that no explored schedule or random seed violates an invariant.
 
 import { coverage, PLANTED, STORIES } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
@@ -9,19 +10,19 @@ import type { Workers } from './workers.ts';
 
 type Print = (line: string) => void;
 
-interface Extent {
+interface SeedBudget {
   readonly seed: number;
   readonly seconds: number;
 }
 
 const GRAPHS = 4096;
-const FAILOVER_DELAY_MS_MAX = 600_000;
+const SHORT_SCENE_MS_MAX = 600_000;
 const SEEDS_MAX = 10_000;
 
-/** For each story. This is enough for every schedule with one deviation, and some with two. */
+/** Schedules per story: enough for all those with one deviation, and some with two. */
 const SCHEDULES = 400;
 
-/** Scenes that simulate a day or more, which takes about ten seconds. Two of them are shortened. */
+/** Scenes that simulate a day or more, at about ten seconds each. Two are scaled down here. */
 export const LONG_SCENES: ReadonlyMap<string, Pick<Settings, 'nodes' | 'untilMs'>> = new Map([
   ['worst-clocks', { nodes: null, untilMs: 10_000_000 }],
   ['long-partition', { nodes: 3, untilMs: null }],
@@ -31,32 +32,37 @@ export const LONG_SCENES: ReadonlyMap<string, Pick<Settings, 'nodes' | 'untilMs'
 
 export const PARTS = ['scenes', 'failover-delay', 'mutants', 'graphs', 'stories', 'seeds'] as const;
 
-/** Returns whether everything was correct. The last line shows the numbers. */
+/** Runs the given parts, prints a line for each result, and returns whether all passed. */
 export async function runSuite(
   parts: readonly string[],
-  extent: Extent,
+  budget: SeedBudget,
   workers: Workers,
   print: Print,
 ): Promise<boolean> {
-  const oks: boolean[] = [];
+  const results: boolean[] = [];
   const recordResult = (isOk: boolean, words: readonly string[]): void => {
-    oks.push(isOk);
+    results.push(isOk);
     print(`${isOk ? 'ok' : 'FAILED'}: ${words.join('\n  ')}`);
   };
-  if (parts.includes('scenes')) await scenes(extent.seed, workers, recordResult);
-  if (parts.includes('failover-delay')) await failoverDelay(extent.seed, workers, recordResult);
-  if (parts.includes('mutants')) await mutants(workers, recordResult);
-  if (parts.includes('graphs')) await graphs(workers, recordResult);
-  if (parts.includes('stories')) await stories(extent.seed, workers, recordResult);
-  if (parts.includes('seeds')) await seeds(extent, workers, recordResult);
-  const failed = oks.filter((isOk) => !isOk).length;
-  print(`simulation: ${oks.length - failed} passed, ${failed} failed`);
+  if (parts.includes('scenes')) await playLongScenes(budget.seed, workers, recordResult);
+  if (parts.includes('failover-delay'))
+    await playFailoverDelayScenes(budget.seed, workers, recordResult);
+  if (parts.includes('mutants')) await huntMutants(workers, recordResult);
+  if (parts.includes('graphs')) await playGraphs(workers, recordResult);
+  if (parts.includes('stories')) await exploreStories(budget.seed, workers, recordResult);
+  if (parts.includes('seeds')) await playRandomSeeds(budget, workers, recordResult);
+  const failed = results.filter((isOk) => !isOk).length;
+  print(`simulation: ${results.length - failed} passed, ${failed} failed`);
   return failed === 0;
 }
 
-type ClusterEntry = (isOk: boolean, words: readonly string[]) => void;
+type RecordResult = (isOk: boolean, words: readonly string[]) => void;
 
-async function scenes(seed: number, workers: Workers, recordResult: ClusterEntry): Promise<void> {
+async function playLongScenes(
+  seed: number,
+  workers: Workers,
+  recordResult: RecordResult,
+): Promise<void> {
   await Promise.all(
     [...LONG_SCENES].map(async ([scene, size]) => {
       const { problem } = await workers.do('playSeeds', { seed, scene, ...size });
@@ -65,15 +71,15 @@ async function scenes(seed: number, workers: Workers, recordResult: ClusterEntry
   );
 }
 
-/** Each scene that does not take long, while the failover delay changes at random. */
-async function failoverDelay(
+/** Plays every short scene while the failover delay changes at random. */
+async function playFailoverDelayScenes(
   seed: number,
   workers: Workers,
-  recordResult: ClusterEntry,
+  recordResult: RecordResult,
 ): Promise<void> {
   const short = SCENES.filter(
     ({ name, untilMs }) =>
-      untilMs <= FAILOVER_DELAY_MS_MAX && findScene(`${name}+failover-delay`) !== null,
+      untilMs <= SHORT_SCENE_MS_MAX && findScene(`${name}+failover-delay`) !== null,
   );
   const sums = await Promise.all(
     short.map(({ name }) =>
@@ -92,20 +98,20 @@ async function failoverDelay(
   ]);
 }
 
-async function mutants(workers: Workers, recordResult: ClusterEntry): Promise<void> {
-  // The longest ones first, so that both threads end at about the same time.
-  const inOrder = [...MUTANTS].sort(
+async function huntMutants(workers: Workers, recordResult: RecordResult): Promise<void> {
+  // Start the slow ones first, so that the threads finish at about the same time.
+  const slowestFirst = [...MUTANTS].sort(
     (a, b) => Number(b.isLong ?? false) - Number(a.isLong ?? false),
   );
   await Promise.all(
-    inOrder.map(async ({ name }) => {
+    slowestFirst.map(async ({ name }) => {
       const { isCaught, words } = await workers.do('hunt', name);
       recordResult(isCaught, words);
     }),
   );
 }
 
-async function graphs(workers: Workers, recordResult: ClusterEntry): Promise<void> {
+async function playGraphs(workers: Workers, recordResult: RecordResult): Promise<void> {
   const settings = { seed: 0, scene: 'graph', nodes: null, untilMs: null };
   const { runs, problem } = await workers.playSeeds(settings, GRAPHS);
   recordResult(problem.length === 0, [
@@ -114,7 +120,11 @@ async function graphs(workers: Workers, recordResult: ClusterEntry): Promise<voi
   ]);
 }
 
-async function stories(seed: number, workers: Workers, recordResult: ClusterEntry): Promise<void> {
+async function exploreStories(
+  seed: number,
+  workers: Workers,
+  recordResult: RecordResult,
+): Promise<void> {
   const planted = PLANTED.map(async ({ story, mutant }) => {
     const { isCaught, words } = await workers.do('plant', mutant, story, 1, SCHEDULES);
     recordResult(isCaught, words);
@@ -126,10 +136,10 @@ async function stories(seed: number, workers: Workers, recordResult: ClusterEntr
   await Promise.all([...planted, ...explored]);
 }
 
-async function seeds(
-  { seed, seconds }: Extent,
+async function playRandomSeeds(
+  { seed, seconds }: SeedBudget,
   workers: Workers,
-  recordResult: ClusterEntry,
+  recordResult: RecordResult,
 ): Promise<void> {
   const scenes = [
     'random-faults',
@@ -144,14 +154,14 @@ async function seeds(
     'ordinary+failover-delay',
   ];
   for (const scene of scenes)
-    await seedsOf(scene, { seed, seconds: seconds / scenes.length }, workers, recordResult);
+    await playSeedsOf(scene, { seed, seconds: seconds / scenes.length }, workers, recordResult);
 }
 
-async function seedsOf(
+async function playSeedsOf(
   scene: string,
-  { seed, seconds }: Extent,
+  { seed, seconds }: SeedBudget,
   workers: Workers,
-  recordResult: ClusterEntry,
+  recordResult: RecordResult,
 ): Promise<void> {
   const settings = { seed, scene, nodes: null, untilMs: null };
   const { runs, virtualMs, faultCount, problem } = await workers.playSeeds(
@@ -159,9 +169,9 @@ async function seedsOf(
     SEEDS_MAX,
     Date.now() + seconds * 1000,
   );
-  const each = `${(virtualMs / 3_600_000).toFixed(1)} virtual hours, ${(faultCount / Math.max(1, runs)).toFixed(1)} faults a seed`;
+  const statistics = `${(virtualMs / 3_600_000).toFixed(1)} virtual hours, ${(faultCount / Math.max(1, runs)).toFixed(1)} faults a seed`;
   recordResult(problem.length === 0 && runs > 0, [
-    `${runs} seeds of ${scene} from --seed=${seed} on in ${seconds} s, ${each}`,
+    `${runs} seeds of ${scene} from --seed=${seed} on in ${seconds} s, ${statistics}`,
     ...problem,
   ]);
 }

@@ -1,4 +1,4 @@
-// Runs simulations on several cores. Each free worker takes the next task.
+// A pool of worker threads that spreads simulations over several cores.
 
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -7,7 +7,7 @@ import { explore } from './explore/index.ts';
 import { hunt, plant } from './hunt.ts';
 import { describeViolation, run, type Settings } from './run.ts';
 
-/** The functions that a worker can call. Their arguments and results are plain data. */
+/** The functions that a worker can run. Their arguments and results must be plain data. */
 const TASKS = { playSeeds, hunt, explore, plant };
 type Tasks = typeof TASKS;
 
@@ -15,12 +15,12 @@ export interface Sum {
   readonly runs: number;
   readonly virtualMs: number;
   readonly faultCount: number;
-  /** The violation and the command that repeats it. Empty if there is none. */
+  /** The first violation and how to replay it. Empty if there was none. */
   readonly problem: readonly string[];
 }
 
-/** The number of seeds per task. It is small, so that all threads end at about the same time. */
-const BATCH = 8;
+/** Seeds per task. Small batches let all the threads finish at about the same time. */
+const SEEDS_PER_TASK = 8;
 
 export class Workers {
   readonly #threads: Worker[];
@@ -49,7 +49,7 @@ export class Workers {
     }
   }
 
-  /** Plays seeds from `settings.seed` on, until the time is over or one violates a rule. */
+  /** Plays `runs` seeds from `settings.seed`, stopping early at a violation or at `untilMs`. */
   async playSeeds(
     settings: Settings,
     runs: number,
@@ -60,15 +60,15 @@ export class Workers {
     const runBatches = async (): Promise<void> => {
       while (next < runs && Date.now() < untilMs && sum.problem.length === 0) {
         const from = next;
-        next += BATCH;
-        const count = Math.min(BATCH, runs - from);
+        next += SEEDS_PER_TASK;
+        const count = Math.min(SEEDS_PER_TASK, runs - from);
         const part = await this.do(
           'playSeeds',
           { ...settings, seed: settings.seed + from },
           count,
           untilMs,
         );
-        sum = added(sum, part);
+        sum = addSums(sum, part);
       }
     };
     await Promise.all(this.#threads.map(runBatches));
@@ -80,19 +80,19 @@ export class Workers {
   }
 }
 
-/** Handles tasks in a worker thread, one after the other. */
+/** The worker's side: runs each task that it's sent, and posts the result. */
 export function serve(): void {
   parentPort?.on('message', async ({ name, args }: { name: keyof Tasks; args: unknown[] }) => {
     parentPort?.postMessage(await Reflect.apply(TASKS[name], null, args));
   });
 }
 
-/** Consecutive seeds, until one violates a rule or the time is over. All threads use the same clock. */
+/** Plays one batch of seeds. `untilMs` is wall-clock time, which all threads share. */
 function playSeeds(settings: Settings, count = 1, untilMs = Number.POSITIVE_INFINITY): Sum {
   let sum: Sum = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
   for (let i = 0; i < count && Date.now() < untilMs && sum.problem.length === 0; i++) {
     const report = run({ ...settings, seed: settings.seed + i });
-    sum = added(sum, {
+    sum = addSums(sum, {
       runs: 1,
       virtualMs: report.untilMs,
       faultCount: report.faults.length,
@@ -102,7 +102,7 @@ function playSeeds(settings: Settings, count = 1, untilMs = Number.POSITIVE_INFI
   return sum;
 }
 
-function added(a: Sum, b: Sum): Sum {
+function addSums(a: Sum, b: Sum): Sum {
   return {
     runs: a.runs + b.runs,
     virtualMs: a.virtualMs + b.virtualMs,

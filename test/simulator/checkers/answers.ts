@@ -1,9 +1,12 @@
-// I12: the answer to a command agrees with the cluster state.
+// Invariant I12: the answer to a command agrees with the cluster state.
 //
 // An operator who is told that a service is stopped starts working on its data, and one who is told
 // that a change was refused assumes that nothing changed. Either answer can be false while all the
 // other invariants hold. So `done` needs a decided cluster state that shows the change, and after a
 // definite refusal no cluster state may make that change, unless something else asked for it too.
+//
+// We watch the commands that go into each node and the results that come out, and compare them with
+// the cluster states that the nodes write to disk.
 
 import type {
   ClusterState,
@@ -21,12 +24,12 @@ import { type Wish, wishOf } from './wishes.ts';
 export class Answers implements Checker {
   readonly rule = 'I12-true-answers';
   readonly #world: World;
-  /** By cluster. */
+  /** Keyed by cluster id. */
   readonly #histories = new Map<string, History>();
   /** The unanswered commands of each host's process, by ticket. */
   readonly #waiting = new Map<
     Host,
-    Map<number, { readonly issued: Issued; readonly history: History }>
+    Map<number, { readonly issued: IssuedCommand; readonly history: History }>
   >();
 
   constructor(world: World) {
@@ -93,7 +96,7 @@ export class Answers implements Checker {
 }
 
 /** A command that asks for a change of the cluster state. */
-interface Issued {
+interface IssuedCommand {
   readonly host: Host;
   readonly command: Command;
   readonly wish: Wish;
@@ -107,13 +110,13 @@ interface Issued {
 
 /** The commands and the decided cluster states of one cluster. cluster-states.ts checks that all disks agree. */
 class History {
-  readonly commands: Issued[] = [];
+  readonly commands: IssuedCommand[] = [];
   readonly #clusterStates = new Map<number, ClusterState>();
   #newestVersion = 0;
-  /** An agent uses a cluster state before it writes it (R5), so we may see an answer before its cluster state. */
-  #claims: { readonly issued: Issued; readonly version: number }[] = [];
+  /** An agent uses a cluster state before writing it (R5), so we may see an answer first. */
+  #claims: { readonly issued: IssuedCommand; readonly version: number }[] = [];
 
-  /** The member that had this name in this version, or in the newest one that is on a disk. */
+  /** The member with this name as of `version`, or as of the newest version written so far. */
   idOf(name: string, version: number): NodeId | undefined {
     const clusterState = this.#clusterStates.get(Math.min(version, this.#newestVersion));
     return (
@@ -129,8 +132,8 @@ class History {
     return this.#falseClaim() ?? this.#refusedChange(clusterState.version);
   }
 
-  /** `version`: that of the agent's cluster state when it answers. */
-  addAnswer(issued: Issued, result: CommandResult, version: number): string | null {
+  /** `version` is the version of the cluster state that the agent held when it answered. */
+  addAnswer(issued: IssuedCommand, result: CommandResult, version: number): string | null {
     if (result.kind === 'done') {
       if (issued.wish.isCompareAndSet) issued.lastVersion = version;
       this.#claims.push({ issued, version });
@@ -152,7 +155,7 @@ class History {
     return null;
   }
 
-  /** Describes an answer `done` that no cluster state had justified when it was given. */
+  /** Describes a `done` that no cluster state justified at the time, if there is one. */
   #falseClaim(): string | null {
     const due = this.#claims.filter(({ version }) => version <= this.#newestVersion);
     this.#claims = this.#claims.filter((claim) => !due.includes(claim));

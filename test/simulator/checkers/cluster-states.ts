@@ -1,6 +1,12 @@
-// I2 and I3: there is at most one cluster state for each version of a cluster. Versions increase by one. A session never opens again, and there is at
-// most one for each id and each name. Locks belong to open sessions, and tokens only grow. Majorities of consecutive epochs share a voter. Changes of the voters are at least T_reconfig/(1+ρ) apart. Cluster states are checked
-// when a node writes them to disk, before they have an effect.
+// Invariants I2 and I3: the cluster states of one cluster form a single, legal chain.
+// - Each version has one value, and no version is skipped.
+// - A session never reopens, and each id and each name has at most one open session.
+// - Every lock belongs to an open session, and fencing tokens never decrease.
+// - Majorities of consecutive epochs share a voter, and the voters change at most once per
+//   T_reconfig / (1 + ρ). A lone voter is exempt from both (R7).
+//
+// We intercept every cluster state that any node asks to have written to disk. A version that we
+// have seen before must have the same value, and a new one is checked against its predecessor.
 
 import {
   CLOCK_RATE_ERROR,
@@ -14,7 +20,10 @@ import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 import { sameValue } from './same-value.ts';
 
-interface Known {
+/** How many ended sessions a cluster state retains. */
+const ENDED_SESSIONS_MAX = 64;
+
+interface ChainLink {
   readonly clusterState: ClusterState;
   readonly firstMs: number;
 }
@@ -24,8 +33,8 @@ export class ClusterStates implements Checker {
   readonly #world: World;
   readonly #reconfigDelayMs: number;
   readonly #seen = new WeakSet<ClusterState>();
-  readonly #chains = new Map<string, Map<number, Known>>();
-  /** The ids of the voters, by cluster and epoch. */
+  readonly #chains = new Map<string, Map<number, ChainLink>>();
+  /** The voters' ids, by cluster and epoch. */
   readonly #voters = new Map<string, (readonly string[] | undefined)[]>();
 
   constructor(world: World, timings: Timings) {
@@ -33,12 +42,12 @@ export class ClusterStates implements Checker {
     this.#reconfigDelayMs = timings.reconfigDelayMs / (1 + CLOCK_RATE_ERROR);
   }
 
-  /** The voters of an epoch. Undefined if no node has had this epoch yet. */
+  /** The voters of an epoch, or undefined if no node has reached it yet. */
   votersOf(cluster: string, epoch: number): readonly string[] | undefined {
     return this.#voters.get(cluster)?.[epoch];
   }
 
-  /** Whether each majority of this epoch shares a voter with each majority of the next one. The voters of both must be known. */
+  /** Whether `mayFollow` holds for this epoch and the next. Both must have been seen. */
   doMajoritiesMeet(cluster: string, epoch: number): boolean {
     return mayFollow(this.votersOf(cluster, epoch)!, this.votersOf(cluster, epoch + 1)!);
   }
@@ -61,10 +70,10 @@ export class ClusterStates implements Checker {
       this.#voters.set(cluster, []);
     }
     const chain = this.#chains.get(cluster)!;
-    const known = chain.get(clusterState.version);
-    if (known !== undefined) {
-      if (sameValue(known.clusterState, clusterState)) return null;
-      return `version ${clusterState.version} is ${JSON.stringify(clusterState)} here and ${JSON.stringify(known.clusterState)} elsewhere`;
+    const link = chain.get(clusterState.version);
+    if (link !== undefined) {
+      if (sameValue(link.clusterState, clusterState)) return null;
+      return `version ${clusterState.version} is ${JSON.stringify(clusterState)} here and ${JSON.stringify(link.clusterState)} elsewhere`;
     }
     const added = { clusterState, firstMs: this.#world.nowMs };
     chain.set(clusterState.version, added);
@@ -73,84 +82,101 @@ export class ClusterStates implements Checker {
     if (before === undefined)
       return clusterState.version === 1 || chain.size === 1
         ? null
-        : `version ${clusterState.version} has no version before it`;
-    return this.#step(chain, before, added);
+        : `version ${clusterState.version} has no predecessor`;
+    return this.#checkTransition(chain, before, added);
   }
 
-  #step(
-    chain: ReadonlyMap<number, Known>,
-    { clusterState: a }: Known,
-    { clusterState: b, firstMs }: Known,
+  #checkTransition(
+    chain: ReadonlyMap<number, ChainLink>,
+    { clusterState: previous }: ChainLink,
+    { clusterState: next, firstMs }: ChainLink,
   ): string | null {
-    const step = `from version ${a.version} to ${b.version}`;
-    const open = b.sessions.filter(({ end }) => end === null);
+    const step = `from version ${previous.version} to ${next.version}`;
+    const open = next.sessions.filter(({ end }) => end === null);
     if (new Set(open.map(({ id }) => id)).size < open.length)
       return `${step} an id has two sessions`;
     if (new Set(open.map(({ name }) => name)).size < open.length)
       return `${step} a name has two sessions`;
     for (const session of open) {
-      const last = a.sessions.find(({ id }) => id === session.id);
+      const last = previous.sessions.find(({ id }) => id === session.id);
       const isSame =
         last?.number === session.number &&
         last.end === null &&
         last.incarnation.lo === session.incarnation.lo;
-      if (!isSame && session.number !== b.version)
+      if (!isSame && session.number !== next.version)
         return `${step} the session ${session.number} of ${session.name} opens again`;
     }
-    const lost = a.sessions.find(
+
+    const lost = previous.sessions.find(
       (session) =>
         session.end === null &&
-        !b.sessions.some(({ id, name }) => id === session.id || name === session.name),
+        !next.sessions.some(({ id, name }) => id === session.id || name === session.name),
     );
-    // If many sessions end at once, the list keeps only the latest ones.
-    const isLong = b.sessions.length - open.length >= 64;
-    if (lost !== undefined && !isLong) return `${step} the open session of ${lost.name} disappears`;
-    const stray = b.assignments.find(
+    // The cluster state keeps a limited number of ended sessions, so if many end at once, some
+    // vanish straight away.
+    const mayHaveBeenPruned = next.sessions.length - open.length >= ENDED_SESSIONS_MAX;
+    if (lost !== undefined && !mayHaveBeenPruned)
+      return `${step} the open session of ${lost.name} disappears`;
+
+    const stray = next.assignments.find(
       ({ id, token }) => !open.some((session) => session.id === id && session.number <= token),
     );
     if (stray !== undefined) return `${step} the lock ${stray.lock} belongs to no open session`;
-    for (const { lock, slot, token } of a.assignments)
-      if (b.assignments.some((one) => one.lock === lock && one.slot === slot && one.token < token))
-        return `${step} the token of ${lock} falls`;
-    if (b.profile !== a.profile || b.maxVoters !== a.maxVoters)
-      return `${step} timings or the maximum of voters change`;
-    if (b.failoverDelay.longestMs < a.failoverDelay.ms && b.failoverDelay.ms !== a.failoverDelay.ms)
-      return `${step} the voters wait shorter at once`;
-    const votersA = a.voters.map(({ id }) => id);
-    const votersB = b.voters.map(({ id }) => id);
-    if (votersA.join() === votersB.join())
-      return b.epoch === a.epoch ? null : `${step} the epoch changes and the voters do not`;
-    if (b.epoch !== a.epoch + 1)
-      return `${step} the voters change and the epoch goes from ${a.epoch} to ${b.epoch}`;
-    if (!mayFollow(votersA, votersB))
-      return `${step} a majority of ${votersA.length} voters misses one of ${votersB.length}`;
-    if (votersA.length === 1) return null;
-    const sinceMs = this.#firstOfEpoch(chain, a.epoch);
+    for (const { lock, slot, token } of previous.assignments)
+      if (
+        next.assignments.some(
+          (other) => other.lock === lock && other.slot === slot && other.token < token,
+        )
+      )
+        return `${step} the token of ${lock} decreases`;
+
+    if (next.profile !== previous.profile || next.maxVoters !== previous.maxVoters)
+      return `${step} the profile or the voter limit changes`;
     if (
-      sinceMs === null ||
-      firstMs - sinceMs >=
-        this.#reconfigDelayMs + a.failoverDelay.longestMs / (1 - CLOCK_RATE_ERROR)
+      next.failoverDelay.longestMs < previous.failoverDelay.ms &&
+      next.failoverDelay.ms !== previous.failoverDelay.ms
     )
-      return null;
-    return `${step} the voters change ${(firstMs - sinceMs).toFixed(0)} ms after epoch ${a.epoch} began`;
+      return `${step} the voters shorten their wait immediately`;
+
+    const previousVoters = previous.voters.map(({ id }) => id);
+    const nextVoters = next.voters.map(({ id }) => id);
+    if (previousVoters.join() === nextVoters.join())
+      return next.epoch === previous.epoch
+        ? null
+        : `${step} the epoch changes but the voters do not`;
+    if (next.epoch !== previous.epoch + 1)
+      return `${step} the voters change and the epoch goes from ${previous.epoch} to ${next.epoch}`;
+    if (!mayFollow(previousVoters, nextVoters))
+      return `${step} a majority of ${previousVoters.length} voters misses one of ${nextVoters.length}`;
+    if (previousVoters.length === 1) return null;
+
+    const sinceMs = this.#epochStartMs(chain, previous.epoch);
+    const requiredMs =
+      this.#reconfigDelayMs + previous.failoverDelay.longestMs / (1 - CLOCK_RATE_ERROR);
+    if (sinceMs === null || firstMs - sinceMs >= requiredMs) return null;
+    return `${step} the voters change ${(firstMs - sinceMs).toFixed(0)} ms after epoch ${previous.epoch} began`;
   }
 
-  // Null if the epoch started before the simulation.
-  #firstOfEpoch(chain: ReadonlyMap<number, Known>, epoch: number): number | null {
+  // When the epoch's first version appeared. Null for epoch 1, which may predate the simulation.
+  #epochStartMs(chain: ReadonlyMap<number, ChainLink>, epoch: number): number | null {
     if (epoch === 1) return null;
     let firstMs = Number.POSITIVE_INFINITY;
-    for (const known of chain.values())
-      if (known.clusterState.epoch === epoch) firstMs = Math.min(firstMs, known.firstMs);
+    for (const link of chain.values())
+      if (link.clusterState.epoch === epoch) firstMs = Math.min(firstMs, link.firstMs);
     return firstMs;
   }
 }
 
-/** The only voter has decided the next epoch itself, so it acknowledges nothing under its own any more. Otherwise majorities have to meet. */
-function mayFollow(a: readonly string[], b: readonly string[]): boolean {
-  if (a.length === 1 && b.includes(a[0]!)) return true;
-  const sharedCount = a.filter((voter) => b.includes(voter)).length;
-  // A majority first takes the voters that only its own epoch has, and needs so many of the shared ones.
+/**
+ * Whether the `next` voters can succeed the `previous` ones. In general, every majority of one must overlap
+ * every majority of the other. A lone voter is the exception: it decided the next epoch itself, so
+ * it has stopped acknowledging under the old one.
+ */
+function mayFollow(previous: readonly string[], next: readonly string[]): boolean {
+  if (previous.length === 1 && next.includes(previous[0]!)) return true;
+  const sharedCount = previous.filter((voter) => next.includes(voter)).length;
+  // The fewest shared voters that a majority can get by with, once it has used all the others.
   const needed = ({ length }: readonly string[]): number =>
     Math.max(0, Math.floor(length / 2) + 1 - (length - sharedCount));
-  return needed(a) + needed(b) > sharedCount;
+  return needed(previous) + needed(next) > sharedCount;
 }

@@ -1,13 +1,18 @@
-// Checks that all members agree when there are no faults. Within a time limit after the last fault, each member list shows exactly the
-// running processes as alive, with the right session and address. This must stay so until the next fault, except for short suspicions.
-// Each check compares the counts first, and complete lists only if the counts are equal.
+// Invariant: once the faults stop, the member lists converge on the truth.
+//
+// A scene announces a calm spell with a deadline. By then, every agent must show exactly the
+// running processes as alive, with the right session and address. From then until the spell ends,
+// the number of members must stay right, although brief suspicions are tolerated.
+//
+// We poll each agent's list and compare it with the processes that are really running. Counting is
+// cheap, so we only compare rows once the counts match.
 
 import type { MemberView } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
-/** No fault is active from `fromMs` on; all lists agree from `fromMs + withinMs` to `untilMs`. */
+/** A period without faults. The cluster has `withinMs`, counted from `fromMs`, to settle. */
 export interface CalmSpell {
   readonly fromMs: number;
   readonly withinMs: number;
@@ -48,21 +53,21 @@ export class Convergence implements Checker {
     return null;
   }
 
-  #difference(isWhole: boolean): string | null {
-    const living = this.#world.hosts.filter(({ process }) => process !== null);
-    for (const { name, process, clock } of living) {
+  #difference(shouldCompareRows: boolean): string | null {
+    const running = this.#world.hosts.filter(({ process }) => process !== null);
+    for (const { name, process, clock } of running) {
       const { alive, suspect } = process!.node.counts(clock.nowMs());
       const deadCount =
         suspect === 0
           ? 0
-          : process!.node.members(clock.nowMs()).filter((one) => this.#diedWithoutSession(one))
-              .length;
-      if (alive + suspect - deadCount !== living.length)
-        return `${name} counts ${alive} alive and ${suspect} suspect of ${living.length}`;
+          : process!.node
+              .members(clock.nowMs())
+              .filter((member) => this.#diedWithoutSession(member)).length;
+      if (alive + suspect - deadCount !== running.length)
+        return `${name} counts ${alive} alive and ${suspect} suspect of ${running.length}`;
     }
-    return isWhole
-      ? (living.map((host) => this.#wrongRow(host)).find((problem) => problem !== null) ?? null)
-      : null;
+    if (!shouldCompareRows) return null;
+    return running.map((host) => this.#wrongRow(host)).find((problem) => problem !== null) ?? null;
   }
 
   /** No majority will ever declare such a host failed, so it stays suspect until it's forgotten. */
@@ -74,7 +79,7 @@ export class Convergence implements Checker {
     );
   }
 
-  // The counts are equal, so a list without a wrong member is complete.
+  // The counts already match, so a list with no wrong row is also complete.
   #wrongRow(host: Host): string | null {
     const members = host.process!.node.members(host.clock.nowMs());
     for (const member of members) {
@@ -86,9 +91,9 @@ export class Convergence implements Checker {
       if (subject === undefined || node === undefined)
         return `${host.name} shows ${member.name} alive, which is not running`;
       if (member.sessionNumber !== node.sessionNumber)
-        return `${host.name} shows ${member.name} as ${member.sessionNumber}, it lives as ${node.sessionNumber}`;
+        return `${host.name} shows ${member.name} as ${member.sessionNumber}, but its session is ${node.sessionNumber}`;
       if (member.address !== subject.host.address)
-        return `${host.name} shows ${member.name} at ${member.address}, it is at ${subject.host.address}`;
+        return `${host.name} shows ${member.name} at ${member.address}, but it is at ${subject.host.address}`;
     }
     return null;
   }

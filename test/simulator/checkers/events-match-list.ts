@@ -1,5 +1,5 @@
-// A program that only follows an agent's member events must end up with that agent's list. We
-// replay the events from the start of each process, and compare whenever the list is read.
+// Invariant: a program that only follows an agent's member events ends up with that agent's list.
+// We replay the events from the start of each process, and compare whenever the list is read.
 //
 // Two things are exempt. The agent's own state has events of its own (`quorate` and `fenced`). And
 // a host that had already ended when the agent first heard of it is history, not an event.
@@ -44,9 +44,9 @@ export class EventsMatchList implements Checker {
     if (host.process?.node.state === 'left') return null;
     const replayed = this.#replayed[host.index]!;
     for (const { name, state, isSelf } of members) {
-      const told = replayed.get(name);
-      if (isSelf || told === state || (told === undefined && hasEnded(state))) continue;
-      return `${name} is listed as ${state}, but the events say ${told ?? 'nothing'}`;
+      const reported = replayed.get(name);
+      if (isSelf || reported === state || (reported === undefined && hasEnded(state))) continue;
+      return `${name} is listed as ${state}, but the events say ${reported ?? 'nothing'}`;
     }
     // An ended host expires with time alone, so its `member-removed` may be a round late.
     for (const [name, state] of replayed)

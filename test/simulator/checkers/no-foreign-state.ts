@@ -1,5 +1,11 @@
-// I10: an id belongs to one cluster forever. Only a recovery takes it to another one, once, and a copy of a disk can be in both. A host only gives way if there is another cluster, or if its own
-// has not formed. Only some hosts may create one alone.
+// Invariant I10: no cluster state comes out of nowhere.
+// - An id belongs to one cluster forever. Only a recovery may move it, once, and only a copied disk
+//   may be in two.
+// - A host rejoins only if another cluster exists, or if its own never formed.
+// - A host creates a cluster on its own only if it's a founder or is recovering.
+//
+// We watch the cluster id in everything that the nodes write to disk, and compare it with what the
+// scene has allowed each host to do.
 
 import type { Effect, Input, NodeId } from '../../../src/quorum/index.ts';
 import type { End, Host } from '../world/host.ts';
@@ -11,7 +17,7 @@ export class NoForeignClusterState implements Checker {
   readonly #world: World;
   readonly #clusterOf = new Map<NodeId, string>();
   readonly #recovered = new Set<NodeId>();
-  /** Whether each cluster has decided anything. */
+  /** Every cluster seen so far, and whether it has ever had a session. */
   readonly #clusters = new Map<string, boolean>();
 
   constructor(world: World) {
@@ -22,10 +28,10 @@ export class NoForeignClusterState implements Checker {
     for (const effect of effects) {
       if (effect.kind !== 'persist' || effect.state.clusterId === null) continue;
       const { id, clusterId, clusterState } = effect.state;
-      const known = this.#clusterOf.get(id);
-      if (known !== undefined && known !== clusterId && !host.isCopy) {
+      const previous = this.#clusterOf.get(id);
+      if (previous !== undefined && previous !== clusterId && !host.isCopy) {
         if (!host.mayRecover || this.#recovered.has(id))
-          return `goes from cluster ${known} to ${clusterId}`;
+          return `goes from cluster ${previous} to ${clusterId}`;
         this.#recovered.add(id);
       }
       this.#clusterOf.set(id, clusterId);
@@ -35,7 +41,7 @@ export class NoForeignClusterState implements Checker {
       const mayFormAlone =
         host.launch.isFounder || host.mayRecover || this.#world.bootstrappedTogether === clusterId;
       if (isNew && clusterState.voters.length === 1 && !mayFormAlone)
-        return `holds a cluster state of cluster ${clusterId}, which nobody may have bootstrapped`;
+        return `holds a cluster state of cluster ${clusterId}, which nobody was allowed to bootstrap`;
     }
     return null;
   }
@@ -45,6 +51,6 @@ export class NoForeignClusterState implements Checker {
     const own = this.#clusterOf.get(host.identity.id) ?? '';
     return this.#clusters.size > 1 || this.#clusters.get(own) === false
       ? null
-      : `gives way, and there is no other cluster: ${end.message}`;
+      : `rejoins, but there is no other cluster: ${end.message}`;
   }
 }

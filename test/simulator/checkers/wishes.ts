@@ -1,12 +1,12 @@
-// What each command asks of the cluster state, for answers.ts. This deliberately doesn't use the agent's
-// own idea of when a request is settled, because that is what we are checking.
+// What each command asks of the cluster state, for answers.ts. This deliberately doesn't use the
+// agent's own idea of when a request is settled, because that is what we are checking.
 
 import type { ClusterState, Command, NodeId } from '../../../src/quorum/index.ts';
 
 export interface Wish {
   /** Whether this cluster state justifies the answer `done`. */
   readonly isConfirmedBy: (clusterState: ClusterState) => boolean;
-  /** Whether this step makes the change, and is not one that the voters take by themselves. */
+  /** Whether this transition makes the change, in a way that the voters wouldn't unprompted. */
   readonly explains: (before: ClusterState, after: ClusterState) => boolean;
   /** The request names the version that it replaces, so it takes effect at most once. */
   readonly isCompareAndSet?: boolean;
@@ -14,7 +14,7 @@ export interface Wish {
   readonly needsCurrentClusterState?: boolean;
 }
 
-/** The agent that gets the command, at that moment. */
+/** The agent that receives the command, as it is at that moment. */
 interface Agent {
   readonly id: NodeId;
   readonly idOf: (name: string) => NodeId | undefined;
@@ -60,7 +60,8 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
 }
 
 function entryWish({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>): Wish {
-  // An order to stop or drain has succeeded whoever gave it. Other entries must have our author.
+  // An order to stop or drain has succeeded no matter who gave it. Any other entry must carry this
+  // command's author.
   const isOrder = entry.namespace === 'stopped' || entry.namespace === 'drained';
   const isConfirmedBy = ({ entries }: ClusterState): boolean => {
     const found = entries.find(
@@ -92,17 +93,17 @@ function forgetWish(id: NodeId): Wish {
   const isConfirmedBy = (clusterState: ClusterState): boolean =>
     !isVoter(clusterState, id) && !clusterState.sessions.some((session) => session.id === id);
   const explains = (before: ClusterState, after: ClusterState): boolean => {
-    const session = before.sessions.find((one) => one.id === id);
+    const session = before.sessions.find((other) => other.id === id);
     // A host that returns with a new id pushes its old session out of the cluster state.
     return (
       session !== undefined &&
-      !after.sessions.some((one) => one.id === id || one.name === session.name)
+      !after.sessions.some((other) => other.id === id || other.name === session.name)
     );
   };
   return { isConfirmedBy, explains };
 }
 
-/** The voters only replace members without a session by themselves. */
+/** Unprompted, the voters only replace a member that has no session. */
 function losesVote(id: NodeId): Wish['explains'] {
   return (before, after) =>
     isVoter(before, id) &&

@@ -1,4 +1,5 @@
-// Plays short stories in every order of packets, commands and disk writes, up to a limit.
+// Systematic exploration. Where scenes rely on random faults, this plays a short story under many
+// orderings of its packets, commands and disk writes, up to a limit.
 
 export { coverage, type Explored, explore } from './explore.ts';
 export { type PlayHooks, playSchedule } from './play.ts';

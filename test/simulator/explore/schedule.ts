@@ -1,21 +1,28 @@
-// A schedule of a story: the decisions that deviate from the normal order. It is short enough to type, and always gives the same run.
+// A schedule lists the points at which a run deviates from the normal order of events. It's short
+// enough to type on a command line, and always reproduces the same run.
 
 /**
- * What happens instead of the next event. `overtaken`: another event reaches the same host first. `later`: it arrives a second later, when
- * a retry has begun. `crash-before`, `crash-after`: the host loses power just before or after its state is written, and restarts.
+ * The ways to deviate at an event.
+ * - `lost`: the packet never arrives.
+ * - `later`: the event happens a second late, by which time a retry is under way.
+ * - `overtaken`: another event reaches the same host first.
+ * - `crash-before`, `crash-after`: the host loses power just before or after its write becomes
+ *   durable, and restarts.
+ *
+ * Not every deviation applies to every event.
  */
 export const TURNS = ['lost', 'later', 'overtaken', 'crash-before', 'crash-after'] as const;
 export type Turn = (typeof TURNS)[number];
 
 export interface Deviation {
-  /** Decisions are counted from 0. */
+  /** The number of the decision, counting from 0. */
   readonly at: number;
   readonly turn: Turn;
 }
 
 export type Schedule = readonly Deviation[];
 
-/** For example `7:lost,12:overtaken`, or `first-come` without deviations. */
+/** For example `7:lost,12:overtaken`, or `first-come` if there are no deviations. */
 export function scheduleText(schedule: Schedule): string {
   return schedule.length === 0
     ? FIRST_COME
@@ -27,7 +34,7 @@ export function readSchedule(text: string): Schedule | null {
   const schedule: Deviation[] = [];
   for (const part of text === FIRST_COME ? [] : text.split(',')) {
     const [, at, name] = /^(\d{1,6}):([a-z-]+)$/.exec(part) ?? [];
-    const turn = TURNS.find((one) => one === name);
+    const turn = TURNS.find((candidate) => candidate === name);
     if (at === undefined || turn === undefined) return null;
     schedule.push({ at: Number(at), turn });
   }

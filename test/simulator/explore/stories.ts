@@ -1,4 +1,5 @@
-// Short stories: a few things happen at the same time in a stable cluster. Every schedule of them must end well.
+// The registry of stories. In each, a few things happen at once in an otherwise stable cluster, and
+// every ordering of them must end well.
 
 import * as lockStories from './lock-stories.ts';
 import * as memberStories from './member-stories.ts';
@@ -9,7 +10,7 @@ export const STORIES: readonly Story[] = [
   ...Object.values(lockStories),
 ];
 
-/** For each story, a rule that it tests: without this rule, some of its schedules find a violation. */
+/** Shows that the exploration has teeth: each story here must find a violation in its mutant. */
 export const PLANTED: readonly { readonly story: string; readonly mutant: string }[] = [
   { story: 'resignation', mutant: 'forgetful-promise' },
   { story: 'leave-and-crash', mutant: 'no-epoch-tags' },

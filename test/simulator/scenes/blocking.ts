@@ -1,4 +1,4 @@
-// Scenes with firewalls that only block UDP or TCP.
+// Scenes in which a firewall blocks only UDP or only TCP.
 
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
@@ -7,18 +7,17 @@ const OPENED_MS = 60_000;
 
 export const udpBlocked: Scene = {
   name: 'udp-blocked',
-  story:
-    'a firewall blocks UDP between one host and the others, but not TCP: the host does not become a member until the firewall is open',
+  story: 'a firewall blocks UDP between one host and the rest; the host joins once it is opened',
   nodes: 3,
   nodesMin: 2,
   untilMs: 120_000,
   play(sim) {
-    const behind = sim.nodes - 1;
+    const blocked = sim.nodes - 1;
     sim.usual();
     sim.injectFault(0, OPENED_MS, {
       kind: 'udp-blocked',
-      side: [behind],
-      otherSide: range(0, behind),
+      side: [blocked],
+      otherSide: range(0, blocked),
     });
     sim.calm(OPENED_MS);
   },
@@ -26,7 +25,7 @@ export const udpBlocked: Scene = {
 
 export const tcpBlocked: Scene = {
   name: 'tcp-blocked',
-  story: 'a firewall blocks TCP between two halves, but not UDP: no member is declared failed',
+  story: 'a firewall blocks TCP between two halves of the cluster; nobody is declared failed',
   nodes: 4,
   nodesMin: 2,
   untilMs: 160_000,

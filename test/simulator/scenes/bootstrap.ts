@@ -1,4 +1,5 @@
-// Scenes about the creation, the loss and the recovery of clusters (R11): in the end, there is one.
+// Scenes in which clusters are created, lost and recovered (R11). Whatever happens, the hosts must
+// not stay split between two clusters.
 
 import type { Host } from '../world/host.ts';
 import { seedOf } from '../world/world.ts';
@@ -8,7 +9,8 @@ import { nameOf, range, type Simulation } from './simulation.ts';
 export const bootstrap: Scene = {
   name: 'bootstrap',
   story:
-    'all hosts have the same settings, and some get new disks, before or after there is a cluster, or while they are cut off: there is one cluster in the end',
+    'identically configured hosts start up, and some are wiped before, after or while cut off ' +
+    'from the cluster; they end up in one cluster',
   nodes: null,
   nodesMin: 3,
   untilMs: 300_000,
@@ -19,27 +21,27 @@ export const bootstrap: Scene = {
     const overMs = [0, 500, 2000, 20_000][random.below(4)]!;
     for (const host of world.hosts) {
       host.requestLock({ lock: 'web' });
-      sim.at(random.between(0, overMs), () => host.process ?? host.start());
+      sim.at(random.between(0, overMs), () => startIfDown(host));
     }
-    if (random.chance(0.5)) getNewDisks(sim, random.between(1000, 20_000), [random.below(3)]);
-    oneCluster(sim, 90_000);
+    if (random.chance(0.5)) replaceDisks(sim, random.between(1000, 20_000), [random.below(3)]);
+    expectOneCluster(sim, 90_000);
 
-    // Fewer than half of the voters, so that the others continue without them.
+    // Lose fewer than half of the voters, so that the rest can carry on.
     const lost = range(0, 1 + random.below(Math.ceil(Math.min(7, sim.nodes) / 2) - 1));
-    const how = (['crash', 'leave', 'cut'] as const)[random.below(3)]!;
-    if (how === 'leave')
+    const outage = (['crash', 'leave', 'cut'] as const)[random.below(3)]!;
+    if (outage === 'leave')
       for (const index of lost) sim.command(100_000 + index * 8000, index, { kind: 'leave' });
-    if (how === 'cut')
+    if (outage === 'cut')
       sim.injectFault(130_000, 200_000, {
         kind: 'partition',
         side: lost,
         otherSide: range(lost.length, sim.nodes),
       });
-    // Three empty hosts that are all the seeds create a cluster if they can't reach the old one.
-    if (how === 'cut' && lost.length === seeds.length)
+    // If all the seeds are wiped and can't reach the old cluster, they bootstrap a new one.
+    if (outage === 'cut' && lost.length === seeds.length)
       world.brokenAssumption = 'one-key-one-cluster';
-    getNewDisks(sim, 140_000, lost);
-    oneCluster(sim, sim.untilMs - 1);
+    replaceDisks(sim, 140_000, lost);
+    expectOneCluster(sim, sim.untilMs - 1);
   },
 };
 
@@ -49,7 +51,8 @@ const HEAL_MS = 130_000;
 export const recovering: Scene = {
   name: 'recovering',
   story:
-    'operators recover on one or both sides of a partition, or without hosts that are only switched off: soon after they meet, all are in one cluster',
+    'operators run recover on one or both sides of a partition, or while the other hosts are ' +
+    'merely off; the clusters merge soon after they meet',
   nodes: null,
   nodesMin: 3,
   untilMs: 200_000,
@@ -75,14 +78,15 @@ export const recovering: Scene = {
     const isHalf = site.length * 2 === sim.nodes;
     if (isHalf && !isOff)
       recover(sim, CUT_MS + random.between(20_000, 30_000), sim.host(site.length));
-    oneCluster(sim, HEAL_MS + 40_000);
+    expectOneCluster(sim, HEAL_MS + 40_000);
   },
 };
 
 export const lostHostsReturn: Scene = {
   name: 'lost-hosts-return',
   story:
-    'two of three hosts are switched off, and the third one recovers; they return while it is off, and continue as before; then it is back: they join it, and it runs nothing before that',
+    'one host recovers without the other two, which return and carry on while it is off; when ' +
+    'it comes back they join it, and it runs nothing until then',
   nodes: 3,
   untilMs: 150_000,
   play(sim) {
@@ -97,14 +101,15 @@ export const lostHostsReturn: Scene = {
     for (const index of [1, 2]) switchOff(sim, 20_000, 70_000, sim.host(index));
     recover(sim, 40_000, first);
     switchOff(sim, 60_000, 80_000 + random.between(0, 10_000), first);
-    oneCluster(sim, 130_000);
+    expectOneCluster(sim, 130_000);
   },
 };
 
 export const twoFounders: Scene = {
   name: 'two-founders',
   story:
-    'two of four new hosts do not hear each other, and create a cluster at once; then each of them only reaches one other host: at most one of the two pairs begins',
+    'two of four new hosts bootstrap at once without hearing each other, and each then reaches ' +
+    'only one other host; at most one pair becomes quorate',
   nodes: 4,
   untilMs: 60_000,
   play(sim) {
@@ -119,28 +124,31 @@ export const twoFounders: Scene = {
     });
     for (const atMs of [2000, 5000, 10_000, 19_000])
       sim.expect(atMs, 'at most one cluster has begun', () => {
-        const begun = new Set(
+        const quorateClusters = new Set(
           world.hosts
             .filter((host) => host.isQuorate)
             .map(({ process }) => process?.node.clusterId),
         );
-        return begun.size <= 1 ? null : `${begun.size} have`;
+        return quorateClusters.size <= 1 ? null : `${quorateClusters.size} have`;
       });
-    oneCluster(sim, 50_000);
+    expectOneCluster(sim, 50_000);
   },
 };
 
 export const drill: Scene = {
   name: 'drill',
   story:
-    'a copy of a member recovers in a test network, and a new host joins it; then both reach the cluster: it continues, and no member of it is fenced',
+    'a copy of a member is recovered on a test network and gains a new host, and then both ' +
+    'reach the real cluster; none of its members is fenced',
   nodes: 5,
   untilMs: 150_000,
   play(sim) {
     const { world } = sim;
     world.brokenAssumption = 'recover-is-told-the-truth';
     sim.bootstrapped(3, (index) => (index < 3 ? {} : { seeds: [] }));
-    const [original, copy, fresh] = [sim.host(1), sim.host(3), sim.host(4)];
+    const original = sim.host(1);
+    const copy = sim.host(3);
+    const fresh = sim.host(4);
     const members = range(0, 3);
     sim.injectFault(0, 90_000, {
       kind: 'partition',
@@ -190,11 +198,14 @@ export const drill: Scene = {
 export const failoverDelayClusters: Scene = {
   name: 'failover-delay-clusters',
   story:
-    'a host that has recovered returns to its old cluster, in which a member only has its failover delay left: they never run at the same time',
+    'a recovered host meets its old cluster, where a member is living off its failover delay; ' +
+    'the two never run at the same time',
   nodes: 4,
   untilMs: 150_000,
   play(sim) {
-    const [recovered, member, backMs] = [0, 3, 80_000];
+    const recovered = 0;
+    const member = 3;
+    const backMs = 80_000;
     sim.world.brokenAssumption = 'recover-is-told-the-truth';
     sim.bootstrapped(3, (index) => ({ canVote: index !== member }));
     for (const host of sim.world.hosts) host.isWantedUp = true;
@@ -202,14 +213,15 @@ export const failoverDelayClusters: Scene = {
     recover(sim, 30_000, sim.host(recovered));
     switchOff(sim, 45_000, backMs, sim.host(recovered));
     sim.injectFault(70_000, 70_000, { kind: 'failover-delay', host: 1, ms: 40_000, forMs: null });
-    // The recovered host has a majority T_fail after its start.
+    // The recovered host has a majority T_fail after it starts.
     const isolate = (host: number): void =>
       sim.injectFault(backMs + 4000, sim.untilMs, {
         kind: 'partition',
         side: [host],
-        otherSide: range(0, 4).filter((one) => one !== host),
+        otherSide: range(0, 4).filter((other) => other !== host),
       });
-    // The member is cut off, or it hears the recovered host and no voter. One voter may be left, which has no majority.
+    // Either the member is cut off, or it hears the recovered host but no voter. At most one voter
+    // stays connected, which is not a majority.
     const away = [[member], [member, 2], [1, 2]][sim.seed % 3]!;
     for (const host of away) isolate(host);
     sim.expect(
@@ -234,7 +246,8 @@ export const failoverDelayClusters: Scene = {
 export const backdatedCluster: Scene = {
   name: 'backdated-cluster',
   story:
-    'a host whose wall clock is a day behind creates a second cluster, and meets one that has run for ten minutes: that one continues',
+    'a host whose clock is a day behind bootstraps a second cluster, and meets one that is ten ' +
+    'minutes old; the established cluster wins',
   nodes: 2,
   untilMs: 680_000,
   play(sim) {
@@ -247,30 +260,34 @@ export const backdatedCluster: Scene = {
     sim.at(0, () => established.start());
     sim.isolate(createMs - 1, meetMs, newcomer.index);
     sim.at(createMs, () => {
-      // A cluster id begins with the time of its creation, so the new cluster looks older by its id.
+      // A cluster id begins with its creation time, so the new cluster's id looks older.
       newcomer.clock.jumpWallClock(
         established.clock.wallNowMs() - newcomer.clock.wallNowMs() - 86_400_000,
       );
       newcomer.start();
     });
     sim.expectQuorate(meetMs - 1, [0, 1]);
-    oneCluster(sim, sim.untilMs - 1);
-    sim.expectTrue(sim.untilMs - 1, 'n1 never had to give way', () => established.startCount === 1);
+    expectOneCluster(sim, sim.untilMs - 1);
+    sim.expectTrue(sim.untilMs - 1, 'n1 never had to rejoin', () => established.startCount === 1);
   },
 };
 
-function getNewDisks(sim: Simulation, atMs: number, indices: readonly number[]): void {
+function startIfDown(host: Host): void {
+  if (host.process === null) host.start();
+}
+
+function replaceDisks(sim: Simulation, atMs: number, indices: readonly number[]): void {
   for (const index of indices) {
     const host = sim.host(index);
     sim.at(atMs, () => {
       host.crash();
       host.wipe();
     });
-    sim.at(atMs + sim.random.between(100, 1000), () => host.process ?? host.start());
+    sim.at(atMs + sim.random.between(100, 1000), () => startIfDown(host));
   }
 }
 
-/** A clean stop, as with `poweroff`. */
+/** A clean shutdown, as with `poweroff`. */
 function switchOff(sim: Simulation, fromMs: number, untilMs: number, host: Host): void {
   sim.at(fromMs, () => {
     host.heldDownCount += 1;
@@ -278,13 +295,13 @@ function switchOff(sim: Simulation, fromMs: number, untilMs: number, host: Host)
   });
   sim.at(untilMs, () => {
     host.heldDownCount -= 1;
-    host.process ?? host.start();
+    startIfDown(host);
   });
 }
 
 function recover(sim: Simulation, atMs: number, host: Host): void {
   sim.at(atMs, () => {
-    // This side has kept the majority.
+    // This side kept its majority, so there is nothing to recover.
     if (host.isQuorate) return;
     host.mayRecover = true;
     const { process } = host;
@@ -300,12 +317,12 @@ function recover(sim: Simulation, atMs: number, host: Host): void {
   });
 }
 
-function oneCluster(sim: Simulation, atMs: number): void {
+function expectOneCluster(sim: Simulation, atMs: number): void {
   sim.expect(atMs, 'there is one cluster, and all hosts are quorate', () => {
     const clusters = new Set(sim.world.hosts.map(({ process }) => process?.node.clusterId));
-    const out = sim.world.hosts.filter((host) => !host.isQuorate).map(({ name }) => name);
-    return clusters.size === 1 && out.length === 0
+    const notQuorate = sim.world.hosts.filter((host) => !host.isQuorate).map(({ name }) => name);
+    return clusters.size === 1 && notQuorate.length === 0
       ? null
-      : `${clusters.size} clusters, not quorate: ${out.join()}`;
+      : `${clusters.size} clusters, not quorate: ${notQuorate.join()}`;
   });
 }

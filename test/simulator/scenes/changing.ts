@@ -1,4 +1,4 @@
-// Scenes in which the cluster changes: several changes of voters in a short time, members that leave, and a slow disk.
+// Scenes in which the set of voters changes, often at a bad time.
 
 import type { Scene } from './scene.ts';
 import { nameOf } from './simulation.ts';
@@ -6,7 +6,8 @@ import { nameOf } from './simulation.ts';
 export const votersInAHurry: Scene = {
   name: 'voters-in-a-hurry',
   story:
-    'an operator changes the number of voters from 3 to 5 and back as fast as possible, during a partition and restarts with old cluster states: never are two sides quorate',
+    'an operator goes from 3 voters to 5 and back as fast as possible, amid partitions and ' +
+    'restarts; the two sides are never both quorate',
   nodes: 5,
   untilMs: 120_000,
   play(sim) {
@@ -14,7 +15,7 @@ export const votersInAHurry: Scene = {
     for (const atMs of [5000, 5001])
       for (const name of [nameOf(3), nameOf(4)])
         sim.command(atMs, 0, { kind: 'voters', add: name });
-    // The partition starts during the changes: the old side still has the first epoch.
+    // The partition begins midway through the changes, leaving one side in the first epoch.
     sim.injectFault(9800, 24_000, { kind: 'partition', side: [0, 1], otherSide: [2, 3, 4] });
     sim.injectFault(16_000, 18_000, { kind: 'power-loss', host: 1 });
     sim.recovered(24_000, 30_000, 55_000);
@@ -30,7 +31,8 @@ export const votersInAHurry: Scene = {
 export const leaveWhileDown: Scene = {
   name: 'leave-while-down',
   story:
-    'one of five voters is down while another one leaves: the leave succeeds, and the others stay quorate; with two voters down, a leave is refused',
+    'a voter can leave while one of five is down, and the rest stay quorate; with two down, ' +
+    'leaving is refused',
   nodes: 5,
   untilMs: 90_000,
   play(sim) {
@@ -43,11 +45,7 @@ export const leaveWhileDown: Scene = {
     sim.at(60_000, () =>
       sim.host(1).command({ kind: 'leave' }, (result) => {
         if (result.kind === 'done')
-          sim.world.fail(
-            'expectation',
-            'n2',
-            'left, although the others lose their quorum by that',
-          );
+          sim.world.fail('expectation', 'n2', 'left, although that costs the others their quorum');
       }),
     );
   },
@@ -55,8 +53,7 @@ export const leaveWhileDown: Scene = {
 
 export const slowDisk: Scene = {
   name: 'slow-disk',
-  story:
-    'the voters change while each write on a host without a vote takes 3.5 seconds: it keeps its lease',
+  story: "the voters change while a non-voter's disk takes 3.5 s per write; it keeps its lease",
   nodes: 6,
   untilMs: 60_000,
   play(sim) {

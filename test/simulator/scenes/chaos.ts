@@ -1,20 +1,21 @@
-// Random faults in a small cluster, which all end at the same time, and then no faults.
+// Random faults in a small cluster, followed by a calm spell in which it has to settle.
 
 import type { Scene } from './scene.ts';
 
 const JOINED_MS = 12_000;
-/** The time that the member lists need to agree, and some more to check that they stay so. */
+/** Long enough for the member lists to converge, and to check that they stay that way. */
 const CALM_MS = 30_000;
 
 export const chaos: Scene = {
   name: 'chaos',
   story:
-    'three to twelve hosts with random faults, which all end at the same time: the safety rules hold throughout, and all members agree afterwards',
+    'a small cluster suffers random faults; the safety invariants hold throughout, and all ' +
+    'members agree afterward',
   nodes: null,
   nodesMin: 2,
   untilMs: 70_000,
   play(sim) {
-    // All hosts are seeds of all others, so a host that lost its disk finds the cluster on any other host.
+    // Every host is a seed, so one that loses its disk can find the cluster through any other.
     sim.addHosts((index) => ({ isFounder: index === 0 }));
     sim.startHosts(1000 * sim.random.unit());
     sim.joined(JOINED_MS - 1);

@@ -1,4 +1,4 @@
-// Scenes with partitions and packet loss: both sides find each other again, after any time.
+// Scenes in which the network stays bad for a whole day: a partition, and steady packet loss.
 
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
@@ -9,7 +9,8 @@ const CUT_MS = 20_000;
 export const longPartition: Scene = {
   name: 'long-partition',
   story:
-    'a partition for 25 hours, longer than failed members are listed: afterwards, all members are alive again in all lists',
+    'a partition lasts 25 hours, longer than failed members stay listed; afterward, everyone ' +
+    'shows everyone as alive again',
   nodes: 3,
   untilMs: CUT_MS + 25 * HOUR_MS + 120_000,
   profile: 'wan',
@@ -22,7 +23,7 @@ export const longPartition: Scene = {
     sim.joined(CUT_MS - 1);
     sim.injectFault(CUT_MS, healMs, { kind: 'partition', side, otherSide });
     sim.expectMemberState(CUT_MS + sim.verdictMs, side, otherSide, 'failed');
-    // The minority first loses its lease.
+    // The minority has to lose its lease first.
     sim.expectMemberState(CUT_MS + 2 * sim.verdictMs, otherSide, side, 'suspect');
     sim.calm(healMs);
   },
@@ -35,7 +36,8 @@ const BOOTSTRAPPED_MS = 10_000;
 export const calmLoss: Scene = {
   name: 'calm-loss',
   story:
-    'for a day, every fifth packet is lost: no member is fenced (L4) or declared failed, and no voter is replaced; the seed determines the number of hosts, from 3 to 15',
+    '3 to 15 hosts, depending on the seed, lose 20% of their packets for a day; nobody is ' +
+    'fenced (L4) or declared failed, and no voter is replaced',
   nodes: (seed) => NODES_MIN + ((seed + NODES_MAX - NODES_MIN) % (NODES_MAX - NODES_MIN + 1)),
   nodesMin: NODES_MIN,
   untilMs: 24 * HOUR_MS,

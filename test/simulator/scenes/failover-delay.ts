@@ -1,4 +1,5 @@
-// Scenes with a failover delay (R13): random changes of it in any other scene, and the worst cases of its rules.
+// Tests the failover delay (R13) in two ways: by changing it at random during any other scene, and
+// by playing the worst case for each of its rules.
 
 import type { Scene } from './scene.ts';
 import { range, type Simulation } from './simulation.ts';
@@ -6,7 +7,10 @@ import { range, type Simulation } from './simulation.ts';
 const FAILOVER_DELAYS_MS = [0, 0, 1500, 6000, 20_000];
 const EVERY_MS = 8000;
 
-/** All invariants hold. What the scene itself expects is not checked, except that all members recover in the end. */
+/**
+ * The same scene with random failover delays. Every invariant still applies, but of the scene's own
+ * expectations, only the final recovery does.
+ */
 export function withRandomFailoverDelay(scene: Scene): Scene {
   return {
     ...scene,
@@ -47,7 +51,8 @@ const SLOW = 3;
 export const failoverDelayWorstCase: Scene = {
   name: 'failover-delay-worst-case',
   story:
-    'the host with the slowest clock is cut off during a long failover delay, which is then withdrawn, and its commands end as late as allowed: always before it is declared failed',
+    'the host with the slowest clock is cut off during a long failover delay, which is then ' +
+    'withdrawn; its commands are always dead before it is declared failed',
   nodes: 4,
   untilMs: 160_000,
   play(sim) {
@@ -55,21 +60,22 @@ export const failoverDelayWorstCase: Scene = {
     world.isWorst = true;
     world.rateOf = (index) => (index === SLOW ? 0.99 : 1.01);
     sim.bootstrapped(3, (index) => ({ canVote: index !== SLOW }));
-    set(sim, SET_MS, 120_000);
+    setFailoverDelay(sim, SET_MS, 120_000);
     const cutOff = (): void =>
       sim.injectFault(CUT_MS, sim.untilMs, { kind: 'partition', side: [SLOW], otherSide: VOTERS });
-    const knows = (): boolean => {
+    const knowsOfWithdrawal = (): boolean => {
       const { process, clock } = sim.host(SLOW);
       return process?.node.failoverDelay(clock.nowMs(), clock.bootMs())?.ms === 0;
     };
-    const stories = [
+    const variants = [
       cutOff,
-      // It never hears that the failover delay is over.
+      // The slow host never hears that the delay was withdrawn.
       () => {
         cutOff();
-        set(sim, 20_000, 0);
+        setFailoverDelay(sim, 20_000, 0);
       },
-      // It hears that, and stops its commands. The voters learn that it knows, and have not supported it for a long time.
+      // It does hear, and stops its commands. The voters learn that it knows, after a long time in
+      // which they haven't acknowledged it.
       () => {
         for (
           let atMs = CUT_MS;
@@ -78,22 +84,26 @@ export const failoverDelayWorstCase: Scene = {
         ) {
           const shortMs = atMs + 6000;
           sim.at(atMs, () =>
-            sim.when(shortMs, knows, sim.begin({ kind: 'one-way', from: [SLOW], to: VOTERS })),
+            sim.when(
+              shortMs,
+              knowsOfWithdrawal,
+              sim.begin({ kind: 'one-way', from: [SLOW], to: VOTERS }),
+            ),
           );
-          set(sim, shortMs, 0);
-          set(sim, atMs + 12_000, 120_000);
+          setFailoverDelay(sim, shortMs, 0);
+          setFailoverDelay(sim, atMs + 12_000, 120_000);
         }
       },
-      // It says that it knows, and then its agent hangs. Its commands only have their own deadlines.
+      // It confirms that it knows, and then its agent hangs, leaving only the commands' deadlines.
       () => {
-        set(sim, 20_000, 0);
-        sim.when(20_000, knows, () =>
+        setFailoverDelay(sim, 20_000, 0);
+        sim.when(20_000, knowsOfWithdrawal, () =>
           sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW).pause()),
         );
       },
-      // It hears of the failover delay, and the voters never learn that.
+      // It hears about the delay, but the voters never find out that it did.
       () => sim.injectFault(SET_MS, sim.untilMs, { kind: 'one-way', from: [SLOW], to: VOTERS }),
-      // A voter is paused, and must vote again afterwards.
+      // A voter is paused, and has to vote again afterward.
       () => {
         sim.injectFault(CUT_MS, 20_000, { kind: 'pause', host: 1 });
         sim.injectFault(30_000, sim.untilMs, {
@@ -109,11 +119,11 @@ export const failoverDelayWorstCase: Scene = {
         });
       },
     ];
-    stories[sim.seed % stories.length]!();
+    variants[sim.seed % variants.length]!();
     sim.expectQuorate(sim.untilMs - 1, range(0, SLOW));
   },
 };
 
-function set(sim: Simulation, atMs: number, ms: number): void {
+function setFailoverDelay(sim: Simulation, atMs: number, ms: number): void {
   sim.injectFault(atMs, atMs, { kind: 'failover-delay', host: 0, ms, forMs: null });
 }

@@ -8,7 +8,7 @@ const VOTERS = 3;
 const NODES = 7;
 const OTHERS = range(VOTERS, NODES);
 
-/** The news of a change is sent once and lost here, so only a later push can reveal it. */
+/** The change is announced only once, and that packet is lost, so only a later push reveals it. */
 function setValueWhileCutOff(sim: Simulation): void {
   const owner = NODES - 1;
   sim.isolate(40_000, 40_300, owner);

@@ -1,20 +1,24 @@
-// All connection graphs of a few voters: each bit of the seed says whether one voter receives packets of another one. L1: a majority whose
-// members reach each other, directly or through one other, becomes quorate, whatever the other connections are.
+// Enumerates every way in which a few voters can be connected: each bit of the seed says whether
+// one voter hears another.
+//
+// This checks L1. If the members of some majority can reach each other, directly or through one
+// relay, they become quorate no matter what the other links do.
 
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
 
 const CUT_MS = 2000;
-/** The time for the end of a lease, a fence, a clone hold, and some forwarded heartbeats. */
+/** Time for a lease to end, a fence, a hold against clones, and a few relayed heartbeats. */
 const SETTLED_MS = 11_000;
 const HELD_MS = 2000;
-/** A direct packet, or one that another member forwards. */
-const EDGES_MAX = 2;
+/** A packet travels directly or through one relay. */
+const HOPS_MAX = 2;
 
 export const graphs: Scene = {
   name: 'graph',
   story:
-    'the bits of the seed say which voters receive packets of which others (4,096 graphs of four voters): each connected majority is quorate (L1)',
+    "the seed's bits say which voters hear which (4,096 graphs for four voters); every " +
+    'connected majority is quorate (L1)',
   nodes: 4,
   nodesMin: 3,
   untilMs: CUT_MS + SETTLED_MS + HELD_MS,
@@ -27,10 +31,10 @@ export const graphs: Scene = {
       if (to.length > 0)
         sim.injectFault(CUT_MS, sim.untilMs + 1, { kind: 'one-way', from: [from], to });
     }
-    const together = mutuallyReachable(nodes, hears).find((members) => members.length > nodes / 2);
-    if (together === undefined) return;
+    const majority = mutuallyReachable(nodes, hears).find((members) => members.length > nodes / 2);
+    if (majority === undefined) return;
     for (let ms = SETTLED_MS; ms < SETTLED_MS + HELD_MS; ms += 250)
-      sim.expectQuorate(CUT_MS + ms, together);
+      sim.expectQuorate(CUT_MS + ms, majority);
   },
 };
 
@@ -38,7 +42,7 @@ function edgesOf(graph: number, nodes: number): (from: number, to: number) => bo
   return (from, to) => ((graph >>> (from * (nodes - 1) + (to > from ? to - 1 : to))) & 1) === 1;
 }
 
-/** Returns the sets in which each member reaches all others within EDGES_MAX hops, using only members of the set. */
+/** Every set whose members all reach each other in HOPS_MAX hops within the set, largest first. */
 function mutuallyReachable(
   nodes: number,
   hears: (from: number, to: number) => boolean,
@@ -46,19 +50,21 @@ function mutuallyReachable(
   const found: number[][] = [];
   for (let mask = (1 << nodes) - 1; mask > 0; mask--) {
     const members = range(0, nodes).filter((index) => ((mask >>> index) & 1) === 1);
-    if (members.every((from) => reached(from, members, hears).length === members.length))
+    if (members.every((from) => reachableFrom(from, members, hears).length === members.length))
       found.push(members);
   }
   return found.sort((a, b) => b.length - a.length);
 }
 
-function reached(
+function reachableFrom(
   from: number,
   members: readonly number[],
   hears: (from: number, to: number) => boolean,
 ): number[] {
-  let known = [from];
-  for (let edge = 0; edge < EDGES_MAX; edge++)
-    known = members.filter((to) => known.includes(to) || known.some((via) => hears(via, to)));
-  return known;
+  let reachable = [from];
+  for (let hop = 0; hop < HOPS_MAX; hop++)
+    reachable = members.filter(
+      (to) => reachable.includes(to) || reachable.some((via) => hears(via, to)),
+    );
+  return reachable;
 }

@@ -1,4 +1,4 @@
-// Scenes with a single event: hosts join, one is killed, restarts with another address, or leaves.
+// The basic scenes, with one event each: hosts join, or one of them crashes, moves or leaves.
 
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
@@ -6,7 +6,8 @@ import { range } from './simulation.ts';
 export const steady: Scene = {
   name: 'steady',
   story:
-    'all hosts join through the first one within a second: all members show each other, and no member is ever shown as failed, left or stopped',
+    'all hosts join through the first within a second; everyone lists everyone, and nobody is ' +
+    'ever shown as failed, left or stopped',
   nodes: 5,
   nodesMin: 1,
   untilMs: 60_000,
@@ -19,8 +20,7 @@ export const steady: Scene = {
 
 export const crashOne: Scene = {
   name: 'crash-one',
-  story:
-    'one process is killed: all members show it as failed soon after T_fail, and no other member',
+  story: 'one agent is killed; soon after T_fail, everyone shows it, and only it, as failed',
   nodes: 5,
   nodesMin: 2,
   untilMs: 45_000,
@@ -41,7 +41,8 @@ export const crashOne: Scene = {
 export const restartNewAddress: Scene = {
   name: 'restart-new-address',
   story:
-    'one host loses power and starts a second later with its disk and another address: it is the same member, and no member is declared failed',
+    'a host loses power and returns a second later at a new address; it is the same member, and ' +
+    'nobody is declared failed',
   nodes: 5,
   nodesMin: 2,
   untilMs: 45_000,
@@ -62,7 +63,8 @@ export const restartNewAddress: Scene = {
 export const leave: Scene = {
   name: 'leave',
   story:
-    'a member leaves: it stops its commands, gives up its vote, and tells the others; within ten seconds, all members show that it has left, and its process has ended',
+    'a member leaves; within ten seconds it has stopped its commands, given up its vote and ' +
+    'exited, and everyone shows it as left',
   nodes: 5,
   nodesMin: 2,
   untilMs: 60_000,

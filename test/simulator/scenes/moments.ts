@@ -1,4 +1,5 @@
-// Random faults that begin and end at the moments that matter. At random times, they reach such a history once in thousands of seeds, or never.
+// Random faults that are triggered by the protocol's own progress. With purely random timing, such
+// a history would turn up once in thousands of seeds, if ever.
 
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
@@ -9,7 +10,8 @@ const HEALED_MS = 22_000;
 export const unknownSession: Scene = {
   name: 'unknown-session',
   story:
-    'a host gets a session, and is cut off before it learns that; when some voters have accepted that it failed, its packets arrive late: they acknowledge none, and the decision completes',
+    'a host is cut off before it learns of its new session, and its packets arrive after some ' +
+    'voters have accepted its failure; they acknowledge none, and the decision completes',
   nodes: (seed) => 4 + 2 * (seed % 3),
   nodesMin: 4,
   untilMs: 46_000,
@@ -17,11 +19,12 @@ export const unknownSession: Scene = {
     const { random, world } = sim;
     const host = sim.nodes - 1;
     const voters = range(0, host);
-    const once = (isSo: () => boolean, then: () => void): void => sim.when(world.nowMs, isSo, then);
+    const once = (condition: () => boolean, action: () => void): void =>
+      sim.when(world.nowMs, condition, action);
 
     const cutOff = (): void => {
       const heal = sim.begin({ kind: 'one-way', from: voters, to: [host] });
-      // By then, it has asked for a session.
+      // By then, the host has asked for a session.
       sim.at(world.nowMs + 200, () => mute(heal));
     };
 
@@ -43,7 +46,7 @@ export const unknownSession: Scene = {
       sim.at(failedMs - 1000, () => once(isDeciding, () => interrupt(heal, arrive)));
     };
 
-    /** The proposal reaches only some voters. When they have accepted it, the host is back. */
+    /** Lets the proposal reach only some voters, and reconnects the host once they've accepted. */
     const interrupt = (heal: () => void, arrive: () => void): void => {
       const { nowMs } = world;
       const proposer =
@@ -77,7 +80,7 @@ export const unknownSession: Scene = {
     sim.at(BEGIN_MS, () =>
       once(
         () => sim.host(host).startCount === 2,
-        // It asks for a session some milliseconds after its start.
+        // The host asks for a session a few milliseconds after it starts.
         () => sim.at(world.nowMs + random.between(0, 30), cutOff),
       ),
     );

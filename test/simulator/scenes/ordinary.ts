@@ -1,8 +1,8 @@
 // Everything that happens to a cluster in ordinary operation, in random order and much too often.
 //
-// `random-faults` picks a few unrelated faults, so it rarely restarts a majority at once. Here most events
-// hit several hosts together, as a power failure or a careless rollout does, and the next one often
-// starts before the cluster has recovered.
+// `random-faults` picks a few unrelated faults, so it rarely restarts a majority at once. Here most
+// events hit several hosts together, as a power failure or a careless rollout does, and the next
+// one often starts before the cluster has recovered.
 //
 // The scene stays inside the assumptions of RULES.md: no disk is copied or restored, nobody runs
 // `recover`, and too few hosts lose their disks to create a second cluster.
@@ -23,7 +23,8 @@ const NEW_DISKS_MAX = 2;
 export const ordinary: Scene = {
   name: 'ordinary',
   story:
-    'restarts, power failures, partitions, voter changes, new disks, addresses and names, slow disks and late packets: no lock has two holders, and the cluster heals',
+    'restarts, power failures, partitions, voter changes, new disks, addresses and names, slow ' +
+    'disks and late packets; no lock has two holders, and the cluster heals',
   nodes: (seed) => [3, 3, 4, 3, 5][seed % 5]!,
   nodesMin: 3,
   untilMs: 56_000,
@@ -103,11 +104,11 @@ class Script {
   /** The hosts go down together and return one by one, some with a new address or name. */
   #restart(atMs: number, hosts: readonly number[]): void {
     const { random } = this.#sim;
-    const how = (['stop', 'crash', 'power-loss'] as const)[random.below(3)]!;
-    const downMs = how === 'stop' ? atMs + SHUTDOWN_MS : atMs;
+    const outage = (['stop', 'crash', 'power-loss'] as const)[random.below(3)]!;
+    const downMs = outage === 'stop' ? atMs + SHUTDOWN_MS : atMs;
     for (const host of hosts) {
       const backMs = this.#drawEnd(downMs);
-      if (how !== 'crash') this.#sim.injectFault(atMs, backMs, { kind: how, host });
+      if (outage !== 'crash') this.#sim.injectFault(atMs, backMs, { kind: outage, host });
       this.#sim.injectFault(downMs, backMs, {
         kind: 'crash',
         host,

@@ -1,19 +1,21 @@
-// The scene for thousands of seeds: a cluster of three to nine voters and some other members, and at least three random faults. All faults
-// end at the same time. Then all members must become quorate again, with one leader.
+// The workhorse scene, which we play with thousands of seeds. Three to nine voters and a few other
+// members suffer at least three random faults. Once those are over, every member must become
+// quorate again, under one leader.
 
 import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, range } from './simulation.ts';
 
 const QUIET_MS = 2000;
-/** The time that the members need to agree after the faults. */
+/** The fault-free time at the end, in which the members have to converge. */
 const CALM_MS = 16_000;
 const RECOVERED_MS = 14_000;
 
 export const randomFaults: Scene = {
   name: 'random-faults',
   story:
-    'three to nine voters and some other members, with random faults, which all end at the same time: I1 to I10 hold throughout, and L1 and L5 afterwards',
+    'three to nine voters and a few other members suffer random faults; I1 to I10 hold ' +
+    'throughout, and L1 and L5 afterward',
   nodes: null,
   nodesMin: 3,
   untilMs: 32_000,
@@ -29,7 +31,7 @@ export const randomFaults: Scene = {
     );
     world.links.capture(256, 7);
     const healedMs = Math.max(QUIET_MS + 1000, sim.untilMs - CALM_MS);
-    // The last host joins when a fault says so, or never.
+    // The last host only starts if a `join` fault happens to be drawn.
     for (const index of range(0, voters + others))
       sim.at(random.unit() * 500, () => sim.host(index).start());
     sim.injectRandomFaults(QUIET_MS, healedMs);

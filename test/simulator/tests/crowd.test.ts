@@ -1,4 +1,4 @@
-// Many members that are late at the same time must not be declared failed.
+// Members that are merely slow must not be declared failed, even if all are slow at once.
 
 import { expect, test } from 'vitest';
 import { seedOf, type World } from '../world/world.ts';
@@ -22,7 +22,7 @@ test.each([3, 5, 8])('a pause of the whole machine causes no failure: seed %i', 
   let sent = 0;
   world.links.onSent = () => (sent += 1);
   world.run(37_000);
-  // An idle cluster sends about 400 per second.
+  // An idle cluster of this size sends about 400 packets per second.
   expect(sent).toBeLessThan(1600);
 });
 

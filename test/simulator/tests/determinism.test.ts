@@ -1,4 +1,4 @@
-// The same seed gives the same run: in one process, in several processes, and with or without observers.
+// A seed always produces the same run, whether or not anyone is watching.
 
 import { describe, expect, test } from 'vitest';
 import { run } from '../run.ts';

@@ -1,4 +1,5 @@
-// Checks that each mutant still finds the code that it removes. To check that each one is detected: npm run sim -- --suite=mutants
+// Checks that every mutant still matches the code that it edits. To check that every mutant is
+// caught, run `npm run sim -- --suite=mutants`.
 
 import { expect, test } from 'vitest';
 import { editedTexts, sourcesWithRules } from '../hunt.ts';

@@ -1,5 +1,5 @@
-// Plays each scene once, with few hosts. `npm run sim -- --scene=NAME` plays it at full size. Scenes that simulate a day or more are
-// part of the simulation suite: npm run sim -- --suite=scenes
+// Plays each scene once, scaled down where necessary; `npm run sim -- --scene=NAME` plays it at
+// full size. The longest scenes are left to `npm run sim -- --suite=scenes`.
 
 import { expect, test } from 'vitest';
 import { run } from '../run.ts';
@@ -11,7 +11,7 @@ const NODES: Readonly<Record<string, number>> = {
   'calm-loss': 5,
 };
 
-/** This scene takes a day. Ten minutes are enough here. */
+/** This scene normally simulates a day, but ten minutes is enough here. */
 const UNTIL_MS: Readonly<Record<string, number>> = { 'calm-loss': 600_000 };
 
 const short = SCENES.filter(({ name }) => !LONG_SCENES.has(name));

@@ -1,5 +1,5 @@
-// The events of a scene, line by line: time, host, event. A change of behaviour appears as a readable difference of these files.
-// `npx vitest run test/simulator/tests/transcripts.test.ts -u` updates them.
+// Compares a few scenes with their recorded transcripts, so that a change in behavior shows up as a
+// readable diff. Update them with `npx vitest run test/simulator/tests/transcripts.test.ts -u`.
 
 import { describe, expect, test } from 'vitest';
 import { narration, run } from '../run.ts';
@@ -9,7 +9,7 @@ describe('transcripts', () => {
     ['crash-one', 3],
     ['leave', 3],
     ['restart-new-address', 3],
-  ])('%s reads as written down', async (scene, nodes) => {
+  ])('%s matches its transcript', async (scene, nodes) => {
     const lines: string[] = [];
     const report = run(
       { seed: 1, scene, nodes, untilMs: null },
