@@ -38,7 +38,9 @@ export function joinMs(cluster: GossipCluster): number {
   const joiner = cluster.start();
   return cluster.timeUntil((host) => {
     if (host !== joiner) return host.view(joiner) !== undefined;
-    return host.list.size >= others.length && others.every((one) => host.view(one) !== undefined);
+    return (
+      host.list.size >= others.length && others.every((other) => host.view(other) !== undefined)
+    );
   });
 }
 

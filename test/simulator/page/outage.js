@@ -1,7 +1,10 @@
-// Turns the output of `quorate events --json` into a history for the page. An agent reports what it knows about all hosts, so one file shows
-// the outage as this host saw it.
+// Turns the output of `quorate events --json` into a history that the page can show. An agent
+// reports what it knows about every host, so one file shows an outage as that agent saw it.
 
-/** For each type: the tone, the text after the name of the host, and what changes there. Infinity: its lease is not known to end. */
+/**
+ * For each event type: its tone, the words that follow the host's name, and how the host changes. A
+ * lease until Infinity is one whose end we don't know.
+ */
 const KINDS = {
   quorate: ['healthy', 'has a lease.', { leaseUntilMs: Number.POSITIVE_INFINITY }],
   fenced: ['warning', 'has lost its lease, and stops its services.', { leaseUntilMs: null }],
@@ -17,10 +20,10 @@ const KINDS = {
   'lock-released': ['', 'has released'],
   'lock-lost': ['warning', 'has lost'],
 };
-/** The agents of several hosts report the same event within this time. */
-const SAME_MS = 5000;
+/** Identical events within this time are one event, reported by several agents. */
+const DUPLICATE_WINDOW_MS = 5000;
 
-/** `files`: their texts. Returns null if they contain no events of hosts. */
+/** Takes the contents of the files. Returns null if they have no events about hosts. */
 export function outageOf(files) {
   const events = files
     .flatMap((text) => text.split('\n').map(eventOf))
@@ -32,8 +35,10 @@ export function outageOf(files) {
   if (events.length === 0) return null;
   const names = [...new Set(events.map(({ member }) => member))].sort();
   const beginMs = events[0].atMs - 1000;
-  const nowMs = events.at(-1).atMs + SAME_MS;
-  const [lines, spans, failures] = [[], [], []];
+  const nowMs = events.at(-1).atMs + DUPLICATE_WINDOW_MS;
+  const lines = [];
+  const spans = [];
+  const failures = [];
   let hosts = names.map(() => ({
     power: 'on',
     runs: [],
@@ -45,18 +50,19 @@ export function outageOf(files) {
   for (const { type, member, lock, atMs } of events) {
     const [tone, words, change] = KINDS[type];
     const text = `${member} ${words}${change === undefined ? ` ${lock}.` : ''}`;
-    if (lines.some((line) => line.text === text && atMs - line.atMs < SAME_MS)) continue;
+    if (lines.some((line) => line.text === text && atMs - line.atMs < DUPLICATE_WINDOW_MS))
+      continue;
     lines.push({ atMs, tone, text });
     const host = names.indexOf(member);
     if (type === 'member-failed') failures.push({ atMs, host });
-    const others = hosts[host].runs.filter((one) => one !== lock);
+    const others = hosts[host].runs.filter((held) => held !== lock);
     hosts = hosts.with(host, {
       ...hosts[host],
       ...(change ?? { runs: type === 'lock-acquired' ? [...others, lock] : others }),
     });
     frames.push({ atMs, hosts, cut: [] });
   }
-  // A bar for each time in which a host had a lease or a service.
+  // One bar for each period in which a host had a lease or ran a service.
   for (const [host, name] of names.entries())
     for (const service of [
       null,

@@ -1,14 +1,14 @@
-// The script of the page. It shows a history: of the simulation (game.ts), or of files with events (outage.js).
-// The build adds the constants PATCHES, QUESTIONS and RULES.
+// The page's script. It displays a history, which comes either from the simulation (game.ts) or
+// from files of real events (outage.js). The build defines PATCHES, QUESTIONS and RULES.
 
 import { outageOf } from './outage.js';
 import { patched } from './patch.ts';
 
-/** The bars show this time. */
+/** How much time the timeline spans. */
 const WINDOW_MS = 30_000;
-/** The page looks for the next step of a story this often, and then shows the moment after it. */
-const LOOK_MS = 60;
-/** How long a packet is shown. In truth, it arrives within a millisecond. */
+/** How often we check whether a story's next step is due. */
+const STEP_CHECK_MS = 60;
+/** How long a packet is shown in flight. It really arrives within about a millisecond. */
 const FLIGHT_MS = 450;
 const AFTER = {
   free: 'Try it yourself',
@@ -17,8 +17,8 @@ const AFTER = {
 };
 
 const byId = (id) => document.getElementById(id);
-const isCalm = matchMedia('(prefers-reduced-motion: reduce)');
-/** The width of the network is 100. */
+const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
+/** The height of the network drawing, on a scale where its width is 100. */
 const netHeight = () => (innerWidth < 640 ? 95 : 72);
 const speed = () => Number(byId('speed').value);
 const seconds = (ms) => `${(Math.max(0, ms) / 1000).toFixed(1)} s`;
@@ -27,12 +27,12 @@ const simulations = new Map();
 let story = null;
 let nextStep = 0;
 let lastStepMs = 0;
-/** A Game or an outage. */
+/** The history on display: a Game or an outage. */
 let shown = null;
 let viewMs = 0;
 let isRunning = true;
 let selected = 0;
-/** The hosts on the page, and their places. */
+/** The hosts' elements, and their positions. */
 let hosts = [];
 let places = [];
 
@@ -57,14 +57,14 @@ function button(text, action, name = '') {
   return element;
 }
 
-/** Screen readers repeat a text that is set again. */
+/** Screen readers announce a text again whenever it's set, even if it hasn't changed. */
 function setText(element, text) {
   if (element.textContent !== text) element.textContent = text;
 }
 
 // ── stories ──
 
-/** The module game.ts without a rule. Null: with all rules. */
+/** The module game.ts with one rule removed, or intact if `removal` is null. */
 function simulation(removal) {
   if (!simulations.has(removal))
     simulations.set(removal, new Function(patched(byId('sim').text, PATCHES[removal] ?? []))());
@@ -79,7 +79,7 @@ function begin(question) {
   start({ ...question, removal: null });
 }
 
-/** A failure without this rule, or the same failure with it. */
+/** Starts a rule's story, with the rule on or off. */
 function beginRule(rule, isOn) {
   const twice = [
     { text: rule.before },
@@ -99,14 +99,16 @@ function beginRule(rule, isOn) {
 
 function start(next) {
   story = next;
-  [nextStep, lastStepMs, isRunning] = [0, 0, true];
-  for (const one of byId('lessons').children) one.ariaCurrent = one.dataset.name === story.name;
-  for (const one of byId('rules').children) one.ariaChecked = one.dataset.name !== story.removal;
+  nextStep = 0;
+  lastStepMs = 0;
+  isRunning = true;
+  for (const item of byId('lessons').children) item.ariaCurrent = item.dataset.name === story.name;
+  for (const item of byId('rules').children) item.ariaChecked = item.dataset.name !== story.removal;
   show(newGame(story.acts));
   step();
 }
 
-/** Shows the next step, if what it waits for has happened. */
+/** Shows the story's next step, if the line that it's waiting for has appeared. */
 function step() {
   const next = story?.steps[nextStep];
   const line =
@@ -116,20 +118,22 @@ function step() {
   nextStep += 1;
   lastStepMs = line?.atMs ?? viewMs;
   if (line) {
-    // The next frame shows what the text says.
-    viewMs = line.atMs + (next.laterMs ?? LOOK_MS);
+    // Move to a frame that shows what the text describes.
+    viewMs = line.atMs + (next.laterMs ?? STEP_CHECK_MS);
     shown.run(viewMs);
   }
   const isLast = nextStep === story.steps.length;
-  const after = story.after.map((name) => button(AFTER[name] ?? 'Next question', () => goOn(name)));
+  const after = story.after.map((name) =>
+    button(AFTER[name] ?? 'Next question', () => continueWith(name)),
+  );
   isRunning = isLast && nextStep === 1;
   say(next.text, isLast ? after : [button('Continue', resume)], next.quote);
 }
 
-function goOn(name) {
+function continueWith(name) {
   if (name === 'safe') beginRule(story, true);
   else if (name === 'free') begin({ ...QUESTIONS[0], hosts: story.hosts });
-  else begin(QUESTIONS.find((one) => one.name === name));
+  else begin(QUESTIONS.find((item) => item.name === name));
 }
 
 function resume() {
@@ -148,7 +152,7 @@ function say(text, buttons = [], quote = '') {
 
 // ── what the reader does ──
 
-/** An act in the past begins another history from there. */
+/** Acting in the past discards the future, and branches off a new history. */
 function act(what) {
   if (story === null) return;
   if (shown.acts.some(({ atMs }) => atMs > viewMs) || viewMs < shown.nowMs) {
@@ -168,9 +172,9 @@ function cables() {
 
 function toggle(which) {
   const { cut } = frameAt(viewMs);
-  const whole = which.filter((cable) => !cut.includes(String(cable)));
-  // If all are cut, they are repaired.
-  if (which.length > 0) act({ kind: 'cut', cables: whole.length > 0 ? whole : which });
+  const intact = which.filter((cable) => !cut.includes(String(cable)));
+  // Cut the ones that are still intact. If there are none, repair them all.
+  if (which.length > 0) act({ kind: 'cut', cables: intact.length > 0 ? intact : which });
 }
 
 function pointAt({ clientX, clientY }) {
@@ -178,8 +182,8 @@ function pointAt({ clientX, clientY }) {
   return { x: ((clientX - left) / width) * 100, y: ((clientY - top) / width) * 100 };
 }
 
-/** The reader draws a line, which cuts all cables that it crosses. */
-function takeKnife(down) {
+/** Lets the reader drag a line, which cuts every cable that it crosses. */
+function startCut(down) {
   const from = pointAt(down);
   const knife = byId('net').appendChild(
     draw('line', { class: 'knife', x1: from.x, y1: from.y, x2: from.x, y2: from.y }),
@@ -212,7 +216,7 @@ function show(history) {
   selected = 0;
   const { names } = shown;
   const height = netHeight();
-  // On a circle, from the top. Two hosts stand side by side.
+  // Arrange the hosts in a circle, starting at the top. Two hosts go side by side.
   const angles = names.map(
     (_, i) => 2 * Math.PI * (i / names.length - (names.length === 2 ? 0.5 : 0.25)),
   );
@@ -255,7 +259,7 @@ function show(history) {
   byId('acts').hidden = shown.act === undefined;
 }
 
-/** The last frame at this time. */
+/** The latest frame at or before this time. */
 function frameAt(time) {
   return shown.frames.findLast(({ atMs }) => atMs <= time) ?? shown.frames[0];
 }
@@ -294,13 +298,14 @@ function showNet({ cut }) {
   for (const cable of cables())
     byId(`cable-${cable}`).setAttribute('class', cut.includes(String(cable)) ? 'cut' : '');
   const inFlight = new Map();
-  for (const packet of isCalm.matches ? [] : shown.packets) {
-    const way = (viewMs - packet.atMs) / (FLIGHT_MS * speed());
-    if (way >= 0 && way <= 1) inFlight.set(`${packet.from} ${packet.to}`, { ...packet, way });
+  for (const packet of reducedMotion.matches ? [] : shown.packets) {
+    const progress = (viewMs - packet.atMs) / (FLIGHT_MS * speed());
+    if (progress >= 0 && progress <= 1)
+      inFlight.set(`${packet.from} ${packet.to}`, { ...packet, progress });
   }
-  const dots = [...inFlight.values()].map(({ from, to, isLost, way }) => {
+  const dots = [...inFlight.values()].map(({ from, to, isLost, progress }) => {
     const [a, b] = [places[from], places[to]];
-    const part = 0.15 + way * (isLost ? 0.3 : 0.7);
+    const part = 0.15 + progress * (isLost ? 0.3 : 0.7);
     return draw('circle', {
       cx: a.x + (b.x - a.x) * part,
       cy: a.y + (b.y - a.y) * part,
@@ -311,7 +316,7 @@ function showNet({ cut }) {
   byId('packets').replaceChildren(...dots);
 }
 
-/** The sentence at the top. For an outage, it is the last event. */
+/** The headline. For an outage, it's the most recent event. */
 function showHead(frame) {
   if (story === null) {
     const { tone, text, atMs } =
@@ -324,25 +329,23 @@ function showHead(frame) {
   const on = namesOf((host) => host.runs.includes('web'));
   const silent = namesOf(({ seen }) => seen === 'suspect');
   const alone = namesOf(({ power, leaseUntilMs }) => power === 'on' && leaseUntilMs === null);
+  if (runs > 1) {
+    const warning = 'Both write to the same data. This is what quorate’s rules prevent.';
+    return setHead('alarm', `web runs on ${on} at the same time`, warning);
+  }
   const majority = `${Math.floor(names.length / 2) + 1} of ${names.length} hosts`;
-  const why =
-    runs > 1
-      ? 'Both write to the same data. The rules of quorate prevent this.'
-      : runs === 0 && silent
-        ? `The majority waits until the lease of ${silent} must have ended.`
-        : alone
-          ? `${alone} cannot reach ${majority}, and may not run services.`
-          : silent
-            ? `The others do not hear ${silent}.`
-            : runs === 0
-              ? 'Another host starts it when it has surely ended.'
-              : `A host may run services while ${majority} answer it.`;
-  const tone = runs > 1 ? 'alarm' : runs === 0 || alone || silent ? 'warning' : 'healthy';
-  setHead(
-    tone,
-    runs > 1 ? `web runs on ${on} at the same time` : `web runs ${on ? `on ${on}` : 'nowhere'}`,
-    why,
-  );
+  const tone = runs === 0 || alone || silent ? 'warning' : 'healthy';
+  const title = on ? `web runs on ${on}` : 'web runs nowhere';
+  setHead(tone, title, explain(runs > 0, silent, alone, majority));
+}
+
+/** The line below the headline. `silent` and `alone` name hosts, or are empty. */
+function explain(isWebRunning, silent, alone, majority) {
+  if (!isWebRunning && silent) return `The majority waits until ${silent} can't have a lease left.`;
+  if (alone) return `${alone} cannot reach ${majority}, and may not run services.`;
+  if (silent) return `The others can't hear ${silent}.`;
+  if (!isWebRunning) return 'Another host will start it once it has certainly stopped.';
+  return `A host may run services while ${majority} answer it.`;
 }
 
 function setHead(tone, title, text) {
@@ -356,7 +359,8 @@ function setHead(tone, title, text) {
 function showLanes() {
   const [drawing, slider] = byId('lanes').children;
   const { names, spans, failures, nowMs, beginMs, clock } = shown;
-  const [left, height] = [42, 26];
+  const left = 42;
+  const height = 26;
   const width = drawing.clientWidth - left;
   const fromMs = Math.max(beginMs, Math.min(viewMs - WINDOW_MS / 2, nowMs - WINDOW_MS));
   const x = (ms) => left + Math.max(0, Math.min(1, (ms - fromMs) / WINDOW_MS)) * width;
@@ -397,12 +401,10 @@ function showLanes() {
     ),
     draw('path', { d: `M${x(viewMs)} 0h2v${names.length * height}h-2` }),
   );
-  [slider.min, slider.max, slider.value, slider.ariaValueText] = [
-    fromMs,
-    fromMs + WINDOW_MS,
-    viewMs,
-    clock(viewMs),
-  ];
+  slider.min = fromMs;
+  slider.max = fromMs + WINDOW_MS;
+  slider.value = viewMs;
+  slider.ariaValueText = clock(viewMs);
   setText(document.querySelector('output'), clock(viewMs));
   setText(byId('run'), isRunning ? 'Pause' : 'Play');
 }
@@ -412,7 +414,8 @@ function showStory() {
   const lines = shown.lines.filter(({ atMs }) => atMs >= shown.beginMs);
   const key = `${lines.length} ${lines.filter(({ atMs }) => atMs <= viewMs).length}`;
   if (list.shown === shown && list.key === key) return;
-  [list.shown, list.key] = [shown, key];
+  list.shown = shown;
+  list.key = key;
   const items = lines.map(({ atMs, tone, text }) => {
     const item = make(
       'li',
@@ -420,7 +423,7 @@ function showStory() {
       make('time', '', shown.clock(atMs)),
       text,
     );
-    item.addEventListener('click', () => seek(atMs + LOOK_MS));
+    item.addEventListener('click', () => seek(atMs + STEP_CHECK_MS));
     return item;
   });
   list.replaceChildren(...items.reverse());
@@ -435,11 +438,11 @@ let drawnMs = 0;
 
 function tick(nowMs) {
   requestAnimationFrame(tick);
-  // A browser does not draw hidden pages. Time stands still there.
+  // Browsers don't draw hidden pages, so cap the step to keep time from leaping ahead.
   const untilMs = viewMs + Math.min(100, nowMs - drawnMs) * speed();
   drawnMs = nowMs;
   while (isRunning && viewMs < untilMs) {
-    viewMs = Math.min(untilMs, viewMs + LOOK_MS);
+    viewMs = Math.min(untilMs, viewMs + STEP_CHECK_MS);
     if (viewMs > shown.nowMs) shown.run(viewMs);
     step();
   }
@@ -458,14 +461,14 @@ function tick(nowMs) {
   });
 }
 
-// ── the start ──
+// ── startup ──
 
 async function open(files) {
   const outage = outageOf(await Promise.all([...files].map((file) => file.text())));
   if (outage === null)
     return say('These files contain no events. Write them with: quorate events --json --since 2h');
   story = null;
-  for (const one of byId('lessons').children) one.ariaCurrent = false;
+  for (const item of byId('lessons').children) item.ariaCurrent = false;
   show(outage);
   seek(
     (outage.lines.find(({ tone }) => tone === 'alarm' || tone === 'warning') ?? outage.lines[0])
@@ -477,14 +480,14 @@ async function open(files) {
 }
 
 byId('lessons').append(
-  ...QUESTIONS.filter(({ title }) => title).map((one) =>
-    button(one.title, () => begin(one), one.name),
+  ...QUESTIONS.filter(({ title }) => title).map((item) =>
+    button(item.title, () => begin(item), item.name),
   ),
 );
-for (const one of RULES) {
-  const element = button('', () => beginRule(one, element.ariaChecked === 'false'), one.name);
+for (const item of RULES) {
+  const element = button('', () => beginRule(item, element.ariaChecked === 'false'), item.name);
   element.role = 'switch';
-  element.append(make('span', '', one.rule), one.title, make('i'));
+  element.append(make('span', '', item.rule), item.title, make('i'));
   byId('rules').append(element);
 }
 const ACTS = {
@@ -507,7 +510,7 @@ byId('run').addEventListener('click', () => {
 byId('lanes').lastElementChild.addEventListener('input', ({ target }) =>
   seek(Number(target.value)),
 );
-byId('stage').addEventListener('pointerdown', takeKnife);
+byId('stage').addEventListener('pointerdown', startCut);
 document
   .querySelector('[type=file]')
   .addEventListener('change', ({ target }) => open(target.files));

@@ -1,13 +1,14 @@
-// The simulation without a rule is the same text with a few changes, so the page does not contain it many times.
+// Removing a rule changes only a few characters of the bundle, so the page carries one copy of the
+// simulation and a patch for each rule.
 
-/** Replaces `length` characters of the simulation at `at` by `text`. */
+/** Replaces the `length` characters at offset `at` with `text`. */
 export interface Patch {
   readonly at: number;
   readonly length: number;
   readonly text: string;
 }
 
-/** `after` must differ from `before` in a single place. */
+/** The patch that turns `before` into `after`, assuming that they differ in one place. */
 export function difference(before: string, after: string): Patch {
   let at = 0;
   while (before[at] === after[at] && at < before.length) at += 1;

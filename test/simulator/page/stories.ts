@@ -1,47 +1,48 @@
-// What the page plays: a network to play with, three questions, and for each rule a failure that only this rule prevents. The page stops at
-// each step, so that the reader has time. ../tests/page.test.ts plays all of them.
+// What the page plays: a sandbox, three questions, and for each rule a failure that only that rule
+// prevents. The page pauses at every step to give the reader time. ../tests/page.test.ts plays the
+// rules' stories.
 
 import type { Cable, TimedAct } from './game.ts';
 
 export interface Step {
-  /** The step comes after a line of the simulation with these words. The first one comes at once. */
+  /** The step appears once the narration contains these words. The first step appears at once. */
   readonly when?: string;
-  /** Shows the time so long after the line, when the bars are easier to read. */
+  /** Shows the moment this long after that line, when the bars are easier to read. */
   readonly laterMs?: number;
   readonly text: string;
 }
 
 interface Story {
   readonly name: string;
-  /** Null: it only follows another story. */
+  /** Null if the story can only be reached from another one. */
   readonly title: string | null;
   readonly hosts: number;
   readonly acts: readonly TimedAct[];
 }
 
-/** It explains a question. */
+/** A story that answers a question. */
 export interface Question extends Story {
   readonly steps: readonly Step[];
-  /** What the last step offers: other questions, or `free` to play with the same hosts. */
+  /** Where the last step leads: other questions, or `free` to experiment with the same hosts. */
   readonly after: readonly string[];
 }
 
-/** Without this rule, a service runs twice. */
+/** A story in which a service runs twice unless the rule is in place. */
 export interface Rule extends Story {
   /** Its number in RULES.md. */
   readonly rule: string;
   readonly mutants: readonly string[];
   readonly before: string;
   readonly twice: string;
-  /** From RULES.md. */
+  /** A verbatim quote from RULES.md, which the build checks. */
   readonly quote: string;
-  /** How the same failure ends with the rule. It comes after a line with the words `safeWhen`, by default `starts web`. */
+  /** How the failure ends with the rule. Shown after `safeWhen`, which defaults to `starts web`. */
   readonly safe: string;
   readonly safeWhen?: string;
 }
 
 /** All cables between these hosts and the others. */
-function around(side: readonly number[], hosts: number): Cable[] {
+function cablesAround(side: readonly number[], hosts: number): Cable[] {
   const all = Array.from({ length: hosts }, (_, a) =>
     Array.from({ length: hosts - 1 - a }, (_, i): Cable => [a, a + 1 + i]),
   ).flat();
@@ -56,7 +57,7 @@ export const QUESTIONS: readonly Question[] = [
     acts: [],
     steps: [
       {
-        text: 'This is the real protocol of quorate, on five simulated hosts. The service web must never run on two of them. Try to make it happen: click a cable to cut it, or draw a line through the network. Click a host to switch it off, or to freeze it.',
+        text: 'This is quorate’s real protocol, running on five simulated hosts. The service web must never run on two of them. Try to make it happen: click a cable to cut it, or draw a line through the network. Click a host to switch it off, or to freeze it.',
       },
     ],
     after: [],
@@ -65,23 +66,23 @@ export const QUESTIONS: readonly Question[] = [
     name: 'minority',
     title: 'Why does the smaller side stop first?',
     hosts: 5,
-    acts: [{ atMs: 7000, kind: 'cut', cables: around([0, 1], 5) }],
+    acts: [{ atMs: 7000, kind: 'cut', cables: cablesAround([0, 1], 5) }],
     steps: [
       {
         text: 'web runs on n1. Every second, n1 asks all five hosts: do you hear me? Each time a majority answers, its lease is renewed: the green ring. A majority is three of five, so there can only be one.',
       },
       {
         when: 'cables are cut',
-        text: 'The network breaks. n1 and n2 reach each other, but they are only two of five. Now their leases are running out. The other three still answer each other.',
+        text: 'The network breaks. n1 and n2 can still reach each other, but they are only two of five, so their leases are running out. The other three still answer each other.',
       },
       {
         when: 'n1 has stopped web',
-        text: 'The lease of n1 has ended, and n1 has stopped web. Nobody had to tell it: its own clock was enough. The other side has not started web yet. It is still waiting.',
+        text: 'n1’s lease has run out, and it has stopped web. Nobody had to tell it: its own clock was enough. The other side has not started web yet. It is still waiting.',
       },
       {
         when: 'starts web',
         laterMs: 1500,
-        text: 'n1 was silent for 4.5 s. A lease lasts 3 s, and a service has 1 s to stop. So web has ended on n1, and the majority starts it again. In the bars below, there is a gap between the two: the smaller side stops first, because its time is shorter.',
+        text: 'n1 was silent for 4.5 s. A lease lasts 3 s, and a service has 1 s to stop. So web must have stopped on n1, and the majority can start it again. Notice the gap between the two bars below: the smaller side stops first because its timeout is shorter.',
       },
     ],
     after: ['wait', 'free'],
@@ -93,13 +94,13 @@ export const QUESTIONS: readonly Question[] = [
     acts: [
       { atMs: 7000, kind: 'off', host: 0 },
       { atMs: 14_000, kind: 'off', host: 0 },
-      { atMs: 17_000, kind: 'cut', cables: around([1], 5) },
+      { atMs: 17_000, kind: 'cut', cables: cablesAround([1], 5) },
     ],
     steps: [
-      { text: 'web runs on n1. In two seconds, n1 will lose its power.' },
+      { text: 'web runs on n1. In two seconds, n1 will lose power.' },
       {
-        when: 'n1 loses its power',
-        text: 'n1 is off, and web with it. The others could start web at once. But what do they know? n1 does not answer. That is all.',
+        when: 'n1 loses power',
+        text: 'n1 is off, and web with it. The others could start web at once. But all they know is that n1 doesn’t answer.',
       },
       {
         when: 'n2 starts web',
@@ -108,16 +109,16 @@ export const QUESTIONS: readonly Question[] = [
       },
       {
         when: 'cables are cut',
-        text: 'For the others, this looks exactly like the first failure: n2 does not answer. But this time, n2 is alive, and still runs web. If they started web now, it would run twice.',
+        text: 'To the others, this looks exactly like the first failure: n2 does not answer. But this time, n2 is alive, and still runs web. If they started web now, it would run twice.',
       },
       {
         when: 'n2 has stopped web',
-        text: 'The lease of n2 has ended, so it has stopped web. The others cannot see that. But they know how long a lease can last, and wait that long.',
+        text: 'n2’s lease has run out, so it has stopped web. The others cannot see that. But they know how long a lease can last, and wait that long.',
       },
       {
         when: 'starts web',
         laterMs: 1500,
-        text: 'Now it is safe. Nobody can tell a dead host from one that is only cut off. The wait is the price for never running twice.',
+        text: 'Now it is safe. Nobody can tell a dead host from one that is only cut off. The wait is the price of never running twice.',
       },
     ],
     after: ['two', 'free'],
@@ -133,7 +134,7 @@ export const QUESTIONS: readonly Question[] = [
       },
       {
         when: 'n1 has stopped web',
-        text: 'The cable is cut. Is n2 dead, or does it think the same about n1? Neither of them can know. If both continued alone, web would run twice. So both stop, and web runs nowhere.',
+        text: 'The cable is cut. Is n2 dead, or is it wondering the same about n1? Neither can know. If each carried on alone, web would run twice. So both stop, and web runs nowhere.',
       },
     ],
     after: ['three'],
@@ -157,7 +158,7 @@ export const QUESTIONS: readonly Question[] = [
       {
         when: 'n2 starts web',
         laterMs: 1500,
-        text: 'n1 was alone, and stopped. n2 had a majority together with n3, and took over. The third host decides which side continues. It can be a very small one, and does not have to run any service.',
+        text: 'n1 was alone, and stopped. n2 had a majority together with n3, and took over. The third host decides which side continues. It can be tiny, and doesn’t have to run any services.',
       },
     ],
     after: ['free'],
@@ -173,7 +174,7 @@ export const RULES: readonly Rule[] = [
     hosts: 5,
     acts: [
       { atMs: 7500, kind: 'slow', host: 0 },
-      { atMs: 8500, kind: 'cut', cables: around([0], 5) },
+      { atMs: 8500, kind: 'cut', cables: cablesAround([0], 5) },
     ],
     before:
       'Without this rule, a lease begins when the answers arrive. Packets to n1 will be delayed by up to 4 s, and then it will be cut off.',
@@ -181,7 +182,7 @@ export const RULES: readonly Rule[] = [
       'Old answers were still on their way to n1, and renewed its lease after the others had stopped answering.',
     quote:
       'If the time of arrival counted: a process resumes, and old packets in its socket buffer look new',
-    safe: 'The lease of n1 ended 3 s after its last question that was answered, however late the answers came.',
+    safe: 'n1’s lease ended 3 s after it asked the last question that got an answer, however late that answer came.',
   },
   {
     name: 'majority',
@@ -189,7 +190,7 @@ export const RULES: readonly Rule[] = [
     title: 'A majority is more than half',
     mutants: ['half-is-enough', 'voter-jump'],
     hosts: 4,
-    acts: [{ atMs: 7000, kind: 'cut', cables: around([0, 1], 4) }],
+    acts: [{ atMs: 7000, kind: 'cut', cables: cablesAround([0, 1], 4) }],
     before:
       'Without this rule, half of the hosts is enough: two of four. The network will split into two halves.',
     twice:
@@ -197,7 +198,7 @@ export const RULES: readonly Rule[] = [
     quote:
       'A lease needs a majority of acknowledgements, so it needs a voter that accepted the end.',
     safeWhen: 'n1 has stopped web',
-    safe: 'Two of four are no majority, so both halves stop. web runs nowhere, but never twice. With five hosts, one side would continue.',
+    safe: 'Two of four are not a majority, so both halves stop. web runs nowhere, but never twice. With five hosts, one side would continue.',
   },
   {
     name: 'stop-first',
@@ -207,11 +208,11 @@ export const RULES: readonly Rule[] = [
     hosts: 3,
     acts: [{ atMs: 7500, kind: 'deaf', host: 0 }],
     before:
-      'Without this rule, a host that has lost its lease begins a new session at once. The network card of n1 will break: it sends, but receives nothing.',
+      'Without this rule, a host that has lost its lease begins a new session at once. n1’s network card is about to break, so that it can send but not receive.',
     twice:
       'The others hear from n1 that its last session is over, and with it web. But web needs a second to stop.',
     quote: 'Its session is over for ever, and it asks for the next one when all commands are dead',
-    safe: 'n1 stopped web first. Only then, its next session began, and the others could start web.',
+    safe: 'n1 stopped web first. Only then did its next session begin, and the others could start web.',
   },
   {
     name: 'wait-first',
@@ -219,12 +220,12 @@ export const RULES: readonly Rule[] = [
     title: 'Wait before a host counts as failed',
     mutants: ['no-wait'],
     hosts: 5,
-    acts: [{ atMs: 7000, kind: 'cut', cables: around([0, 1], 5) }],
+    acts: [{ atMs: 7000, kind: 'cut', cables: cablesAround([0, 1], 5) }],
     before:
       'Without this rule, a host counts as failed when it is silent for a moment. n1 and n2 will be cut off.',
-    twice: 'n1 is alive, and web still runs there.',
+    twice: 'n1 is alive, and web is still running there.',
     quote: 'each acknowledgement promises that the voter does not accept this end for T_fail.',
-    safe: 'The majority waited for 4.5 s. By then, web had ended on n1: the two green bars below do not overlap.',
+    safe: 'The majority waited for 4.5 s. By then, web had stopped on n1: the two green bars below do not overlap.',
   },
   {
     name: 'long-wait',
@@ -232,14 +233,14 @@ export const RULES: readonly Rule[] = [
     title: 'The wait is long enough',
     mutants: ['shorter-wait'],
     hosts: 3,
-    acts: [{ atMs: 7200, kind: 'cut', cables: around([0], 3) }],
+    acts: [{ atMs: 7200, kind: 'cut', cables: cablesAround([0], 3) }],
     before:
       'This rule rejects a wait that is too short. Here, the wait is 3.5 s instead of 4.5 s. n1 will be cut off.',
     twice:
       'The lease lasted 3 s. Then n1 needed a quarter of a second to notice its end, and web a second to stop.',
     quote:
       'By the slowest clock, the lease of a member has ended and its commands are dead, before the fastest clock ends its session.',
-    safe: 'With 4.5 s, web has ended on n1 before it starts again.',
+    safe: 'With 4.5 s, web has stopped on n1 before it starts elsewhere.',
   },
   {
     name: 'free-lock',
@@ -247,12 +248,13 @@ export const RULES: readonly Rule[] = [
     title: 'Keep a lock until its holder has failed',
     mutants: ['hasty-assignment'],
     hosts: 3,
-    acts: [{ atMs: 7000, kind: 'cut', cables: around([0], 3) }],
+    acts: [{ atMs: 7000, kind: 'cut', cables: cablesAround([0], 3) }],
     before:
       'web runs where its lock is. Without this rule, another host gets the lock as soon as the holder is suspected. n1 will be cut off.',
-    twice: 'The others still wait for the end of n1, but the next host already has the lock.',
+    twice:
+      'The others are still waiting for n1’s lease to run out, but the next host already has the lock.',
     quote: 'a lock is free when its holder has released it, or when its session has ended.',
-    safe: 'The lock moved when n1 counted as failed. By then, web had ended there.',
+    safe: 'The lock moved when n1 counted as failed. By then, web had stopped there.',
   },
   {
     name: 'release-last',
