@@ -181,7 +181,7 @@ export const RULES: readonly Rule[] = [
     twice:
       'Old answers were still on their way to n1, and renewed its lease after the others had stopped answering.',
     quote:
-      'If the time of arrival counted: a process resumes, and old packets in its socket buffer look new',
+      'If time counted from the arrival of an acknowledgement, a paused process would wake up, and the old packets in its socket buffer would look new',
     safe: 'n1’s lease ended 3 s after it asked the last question that got an answer, however late that answer came.',
   },
   {
@@ -195,8 +195,7 @@ export const RULES: readonly Rule[] = [
       'Without this rule, half of the hosts is enough: two of four. The network will split into two halves.',
     twice:
       'Each half declares the other one failed, and starts its services. Two majorities would have a host in common, and that host would prevent this.',
-    quote:
-      'A lease needs a majority of acknowledgements, so it needs a voter that accepted the end.',
+    quote: 'A lease needs a majority, and so does the end of a session, so some voter is in both.',
     safeWhen: 'n1 has stopped web',
     safe: 'Two of four are not a majority, so both halves stop. web runs nowhere, but never twice. With five hosts, one side would continue.',
   },
@@ -211,7 +210,7 @@ export const RULES: readonly Rule[] = [
       'Without this rule, a host that has lost its lease begins a new session at once. n1’s network card is about to break, so that it can send but not receive.',
     twice:
       'The others hear from n1 that its last session is over, and with it web. But web needs a second to stop.',
-    quote: 'Its session is over for ever, and it asks for the next one when all commands are dead',
+    quote: 'It asks for a new session only when every command is dead.',
     safe: 'n1 stopped web first. Only then did its next session begin, and the others could start web.',
   },
   {
@@ -224,7 +223,7 @@ export const RULES: readonly Rule[] = [
     before:
       'Without this rule, a host counts as failed when it is silent for a moment. n1 and n2 will be cut off.',
     twice: 'n1 is alive, and web is still running there.',
-    quote: 'each acknowledgement promises that the voter does not accept this end for T_fail.',
+    quote: 'With each acknowledgement, a voter promises not to accept this kind of end for T_fail.',
     safe: 'The majority waited for 4.5 s. By then, web had stopped on n1: the two green bars below do not overlap.',
   },
   {
@@ -239,7 +238,7 @@ export const RULES: readonly Rule[] = [
     twice:
       'The lease lasted 3 s. Then n1 needed a quarter of a second to notice its end, and web a second to stop.',
     quote:
-      'By the slowest clock, the lease of a member has ended and its commands are dead, before the fastest clock ends its session.',
+      'even if a member has the slowest clock and the voters the fastest, its commands are dead before they end its session.',
     safe: 'With 4.5 s, web has stopped on n1 before it starts elsewhere.',
   },
   {
@@ -253,7 +252,7 @@ export const RULES: readonly Rule[] = [
       'web runs where its lock is. Without this rule, another host gets the lock as soon as the holder is suspected. n1 will be cut off.',
     twice:
       'The others are still waiting for n1’s lease to run out, but the next host already has the lock.',
-    quote: 'a lock is free when its holder has released it, or when its session has ended.',
+    quote: "A lock becomes free only when its holder releases it or the holder's session ends.",
     safe: 'The lock moved when n1 counted as failed. By then, web had stopped there.',
   },
   {
@@ -266,7 +265,7 @@ export const RULES: readonly Rule[] = [
     before:
       'Without this rule, a host releases a lock as soon as it is asked to. An operator will move web to n4.',
     twice: 'web needs a second to stop on n1, but the next host already has the lock.',
-    quote: 'The command is dead first',
+    quote: 'The holder releases it after its command is dead',
     safe: 'n1 stopped web, released the lock, and the next host got it.',
   },
 ];
