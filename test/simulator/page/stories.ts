@@ -34,7 +34,7 @@ export interface Rule extends Story {
   readonly mutants: readonly string[];
   readonly before: string;
   readonly twice: string;
-  /** A verbatim quote from RULES.md, which the build checks. */
+  /** A verbatim quote from RULES.md, which rules.test.ts checks. */
   readonly quote: string;
   /** How the failure ends with the rule. Shown after `safeWhen`, which defaults to `starts web`. */
   readonly safe: string;
@@ -210,7 +210,7 @@ export const RULES: readonly Rule[] = [
       'Without this rule, a host that has lost its lease begins a new session at once. n1’s network card is about to break, so that it can send but not receive.',
     twice:
       'The others hear from n1 that its last session is over, and with it web. But web needs a second to stop.',
-    quote: 'It asks for a new session only when every command is dead.',
+    quote: 'It asks for a new session only when every workload is dead.',
     safe: 'n1 stopped web first. Only then did its next session begin, and the others could start web.',
   },
   {
@@ -238,7 +238,7 @@ export const RULES: readonly Rule[] = [
     twice:
       'The lease lasted 3 s. Then n1 needed a quarter of a second to notice its end, and web a second to stop.',
     quote:
-      'even if a member has the slowest clock and the voters the fastest, its commands are dead before they end its session.',
+      'even if a member has the slowest clock and the voters the fastest, its workloads are dead before they end its session.',
     safe: 'With 4.5 s, web has stopped on n1 before it starts elsewhere.',
   },
   {
@@ -265,7 +265,7 @@ export const RULES: readonly Rule[] = [
     before:
       'Without this rule, a host releases a lock as soon as it is asked to. An operator will move web to n4.',
     twice: 'web needs a second to stop on n1, but the next host already has the lock.',
-    quote: 'The holder releases it after its command is dead',
+    quote: 'The holder releases it after its workload is dead',
     safe: 'n1 stopped web, released the lock, and the next host got it.',
   },
 ];
