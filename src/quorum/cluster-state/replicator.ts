@@ -9,7 +9,7 @@ import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Random } from '../../base/pure/random.ts';
 import type { Timings } from '../../base/pure/timings.ts';
-import type { ClusterMember, ClusterMembers } from '../cluster/index.ts';
+import type { ClusterMember, ClusterMembers, RoundTrip } from '../cluster/index.ts';
 import { majorityOf } from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
@@ -17,7 +17,7 @@ import type { Adoption, Replica } from './replica.ts';
 
 /** A change is pushed to the voters and this many members. The rest get it after a heartbeat. */
 const RECEIVERS_MAX = 256;
-/** How long we wait, in gossip intervals, before we resend changes or fetch a snapshot. */
+/** The least wait, in gossip intervals, before we resend changes or fetch a snapshot. */
 const RESEND_AFTER_INTERVALS = 1 / 2;
 const SYNC_AFTER_INTERVALS = 1 / 2;
 
@@ -25,6 +25,7 @@ export class ClusterStateReplicator {
   readonly #self: LocalNode;
   readonly #members: ClusterMembers;
   readonly #replica: Replica;
+  readonly #roundTrip: RoundTrip;
   readonly #gossipMs: number;
   readonly #random: Random;
   /** Since when we have known that a peer has a newer version. */
@@ -34,12 +35,14 @@ export class ClusterStateReplicator {
     self: LocalNode,
     members: ClusterMembers,
     replica: Replica,
+    roundTrip: RoundTrip,
     { gossipMs }: Timings,
     random: Random,
   ) {
     this.#self = self;
     this.#members = members;
     this.#replica = replica;
+    this.#roundTrip = roundTrip;
     this.#gossipMs = gossipMs;
     this.#random = random;
   }
@@ -105,7 +108,8 @@ export class ClusterStateReplicator {
       // A version that was decided in this step is pushed at the end of the step anyway.
       const wasJustSent =
         this.#replica.adoptions.length > 0 ||
-        now - member.changesSentAt < RESEND_AFTER_INTERVALS * this.#gossipMs;
+        now - member.changesSentAt <
+          this.#roundTrip.timeoutMs(RESEND_AFTER_INTERVALS * this.#gossipMs);
       if (!this.#replica.isVoter || wasJustSent) return;
       member.changesSentAt = now;
       return step.send([member.info.address], this.#replica.deltasAfter(theirs));
@@ -114,7 +118,8 @@ export class ClusterStateReplicator {
     if (theirs <= (this.#replica.newest?.version ?? 0)) return;
     // Usually the changes are already on their way, so wait a moment before requesting them.
     this.#behindSince ??= now;
-    if (now - this.#behindSince < SYNC_AFTER_INTERVALS * this.#gossipMs) return;
+    const waitMs = this.#roundTrip.timeoutMs(SYNC_AFTER_INTERVALS * this.#gossipMs);
+    if (now - this.#behindSince < waitMs) return;
     this.#behindSince = now;
     this.requestSync(from, step);
   }

@@ -2,3 +2,4 @@
 
 export { ClusterMember } from './cluster-member.ts';
 export { ClusterMembers, hasChanged } from './cluster-members.ts';
+export { RoundTrip } from './round-trip.ts';

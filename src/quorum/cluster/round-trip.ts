@@ -1,0 +1,48 @@
+// Decides how long to wait for the voters before a message is sent again (R3).
+//
+// A fixed timeout mistakes a slow answer for a lost one. If the voters take 600 ms to answer and
+// host A repeats itself every 125 ms, it sends everything five times, and then asks the others to
+// forward it as well. When the answers are slow because the hosts are short of CPU, the extra
+// packets slow them down further, and the cluster never recovers.
+//
+// So no retry comes sooner than a majority has lately taken to answer, plus a margin, as in TCP
+// (RFC 793). Heartbeats provide the measurements. An acknowledgement names the heartbeat that it
+// answers, so packet loss doesn't inflate them, and a lossy LAN keeps its quick retries.
+
+import { heartbeatMs, type Timings } from '../../base/pure/timings.ts';
+import type { ClusterMember } from './cluster-member.ts';
+
+/** Allows for answers that are a little slower than usual. */
+const MARGIN_FACTOR = 1.25;
+/**
+ * The longest timeout, in heartbeat intervals. Beyond that the lease is about to run out, and a
+ * detour through other members may be faster than the direct route.
+ */
+const TIMEOUT_HEARTBEATS_MAX = 1.25;
+
+export class RoundTrip {
+  readonly #timings: Timings;
+  #majorityMs = 0;
+
+  constructor(timings: Timings) {
+    this.#timings = timings;
+  }
+
+  /** How long to wait for an answer. `minMs` is the caller's timeout on a fast network. */
+  timeoutMs(minMs: number): number {
+    const maxMs = TIMEOUT_HEARTBEATS_MAX * heartbeatMs(this.#timings);
+    return Math.max(minMs, Math.min(MARGIN_FACTOR * this.#majorityMs, maxMs));
+  }
+
+  /**
+   * Updates the estimate after the heartbeat from `sentAt` was answered. A majority takes `needed`
+   * answers from `voters`. Those that have fallen silent don't count, however fast they once were.
+   */
+  update(voters: readonly ClusterMember[], needed: number, sentAt: number): void {
+    const fastestFirst = voters
+      .filter(({ answeredSentAt }) => sentAt - answeredSentAt <= this.#timings.fenceMs)
+      .flatMap(({ roundTripMs }) => roundTripMs ?? [])
+      .sort((a, b) => a - b);
+    this.#majorityMs = fastestFirst.slice(0, needed).at(-1) ?? 0;
+  }
+}

@@ -1,0 +1,52 @@
+// Slow answers must not be mistaken for lost ones (R3): every needless retry adds load, and load is
+// a common reason for slow answers.
+
+import { expect, test } from 'vitest';
+import { range } from '../scenes/simulation.ts';
+import { bareCluster } from './bare-cluster.ts';
+
+const HOSTS = 5;
+const SLOW_FROM_MS = 5000;
+/** By then, the agents have measured the new round trip. */
+const COUNT_FROM_MS = 15_000;
+const END_MS = 35_000;
+
+/** Counts the datagrams of five voters whose packets all take `delayMs` longer. */
+function countDatagrams(delayMs: number, locks: number): number {
+  const { sim, world, eventsOfType } = bareCluster(1, HOSTS, HOSTS);
+  world.links.extraMs = () => (world.nowMs < SLOW_FROM_MS ? 0 : delayMs);
+  let count = 0;
+  world.links.onSent = () => {
+    if (world.nowMs >= COUNT_FROM_MS) count += 1;
+  };
+  for (const i of range(0, locks)) {
+    const request = { number: 1, lock: `lock-${i}`, slots: 1, priority: 0 };
+    sim.command(COUNT_FROM_MS + 2000 * i, i, { kind: 'request-lock', ...request });
+  }
+  world.run(END_MS);
+
+  expect(world.violation).toBeNull();
+  expect(eventsOfType('fenced')).toEqual([]);
+  const assigned = sim.host(0).disk.durable?.clusterState?.assignments ?? [];
+  expect(assigned.filter(({ lock }) => lock.startsWith('lock-'))).toHaveLength(locks);
+  return count;
+}
+
+test.each([300, 600])('a delay of %i ms at most doubles the idle traffic', (delayMs) => {
+  expect(countDatagrams(delayMs, 0)).toBeLessThanOrEqual(2 * countDatagrams(0, 0));
+});
+
+test.each([300, 600])('a delay of %i ms at most doubles the traffic with locks', (delayMs) => {
+  expect(countDatagrams(delayMs, HOSTS)).toBeLessThanOrEqual(2 * countDatagrams(0, HOSTS));
+});
+
+test('leases survive a delay of 600 ms with 10 % packet loss', () => {
+  const { sim, world, eventsOfType } = bareCluster(1, HOSTS, HOSTS);
+  world.links.extraMs = () => {
+    if (world.nowMs < SLOW_FROM_MS) return 0;
+    return sim.random.chance(0.1) ? null : 600;
+  };
+  world.run(60_000);
+  expect(world.violation).toBeNull();
+  expect(eventsOfType('fenced')).toEqual([]);
+});
