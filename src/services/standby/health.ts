@@ -6,7 +6,7 @@
 // any database superuser could put text into `quorate status` and into alerts.
 
 import type { ServiceJson, StandbyJson } from '../../api-types.ts';
-import { NAME_PATTERN } from '../../quorum/index.ts';
+import { NAME_PATTERN } from '../../quorum/message.ts';
 
 export type HealthStatus = Pick<ServiceJson, 'state' | 'reason' | 'warning' | 'lastFailure'>;
 
