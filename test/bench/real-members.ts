@@ -1,8 +1,8 @@
-// Five quorate agents and five serf agents, each on a host of its own in a network lab. Both use
-// their default timings and encrypt their traffic. They run at the same time, so that a busy machine
-// affects them equally.
+// How soon real agents notice a crash, and what they send: five of quorate and five of serf, each
+// on its own host in a network lab. Both use their default timings and encrypt their traffic. They
+// run at the same time, so that a busy machine affects them equally.
 
-import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
+import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
@@ -13,6 +13,7 @@ import { type AgentProcess, Fleet } from '../support/agents.ts';
 import { type ReportedEvent, watchEvents } from '../support/event-watch.ts';
 import { Netlab, netlabObstacle } from '../support/netlab/index.ts';
 import { until } from '../support/until.ts';
+import { isInstalled } from './peer-processes.ts';
 import { say } from './say.ts';
 
 const HOSTS = 5;
@@ -34,12 +35,12 @@ interface Agents {
 
 export async function realMembers(): Promise<void> {
   const obstacle = netlabObstacle();
-  if (obstacle !== null)
-    return void process.stdout.write(`members: real agents can't be measured here: ${obstacle}\n`);
+  if (obstacle !== null) {
+    process.stderr.write(`real agents can't be measured here: ${obstacle}\n`);
+    return;
+  }
   const runs = [measure('quorate, gossip only', 'suspect', quorateAgents)];
-  if (spawnSync('serf', ['version']).status === 0)
-    runs.push(measure('serf', 'give up on', serfAgents));
-  else process.stdout.write('members: install serf to compare with it\n');
+  if (isInstalled('serf')) runs.push(measure('serf', 'give up on', serfAgents));
   await Promise.all(runs);
 }
 
@@ -94,7 +95,7 @@ async function calmBytes(net: Netlab): Promise<number> {
   return (after - before) / HOSTS / ((performance.now() - fromMs) / 1000);
 }
 
-/** They only gossip, so no majority can help them. */
+/** These agents only gossip, as serf's do, so they get no help from a majority's verdict. */
 function quorateAgents(net: Netlab): Agents {
   const fleet = new Fleet({ keepsOutput: false });
   const keyFile = fleet.path('key');
@@ -108,7 +109,7 @@ function quorateAgents(net: Netlab): Agents {
     keyFile,
   ];
   const agents = new Map<number, AgentProcess>();
-  const told: ReportedEvent[] = [];
+  const events: ReportedEvent[] = [];
   return {
     async start(host) {
       const agent = await fleet.start({
@@ -118,14 +119,14 @@ function quorateAgents(net: Netlab): Agents {
         via: net.onHost(host),
       });
       agents.set(host, agent);
-      if (host !== HOSTS) await watchEvents(agent, told);
+      if (host !== HOSTS) await watchEvents(agent, events);
     },
     async kill(host) {
       await agents.get(host)!.kill();
     },
     believerCount() {
       const believers = new Set<string>();
-      for (const { host, event } of told) {
+      for (const { host, event } of events) {
         if (event.member !== `n${HOSTS}`) continue;
         if (event.type === 'member-joined' || event.type === 'member-alive') believers.add(host);
         if (event.type === 'member-suspect') believers.delete(host);
@@ -154,8 +155,8 @@ function serfAgents(net: Netlab): Agents {
     async start(host) {
       const flags = [`-node=n${host}`, `-bind=${net.addressOf(host)}:${PORT}`, `-encrypt=${key}`];
       const join = [`-retry-join=${net.addressOf(1)}:${PORT}`, '-retry-interval=1s'];
-      const [program, ...words] = [...net.onHost(host), 'serf', 'agent', ...flags, ...join];
-      const agent = spawn(program!, words, { stdio: ['ignore', 'pipe', 'ignore'] });
+      const [program, ...args] = [...net.onHost(host), 'serf', 'agent', ...flags, ...join];
+      const agent = spawn(program!, args, { stdio: ['ignore', 'pipe', 'ignore'] });
       agents.set(host, agent);
       createInterface(agent.stdout).on('line', (line) => {
         if (host === HOSTS) return;

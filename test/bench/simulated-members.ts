@@ -1,5 +1,5 @@
-// The figures of the member list at sizes that don't fit on one machine as real agents. They come
-// from the simulator, so they are the same on every machine, and only the waiting differs.
+// Measures the member list in clusters that are too large to run on one machine. The figures come
+// from the simulator, so they are the same on every machine.
 
 import { GossipCluster } from '../simulator/membership/cluster.ts';
 import {

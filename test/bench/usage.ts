@@ -1,14 +1,27 @@
-// The CPU time that a process has used so far.
+// What a set of processes costs, according to /proc.
 
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 
-/** USER_HZ. It is 100 on every Linux that supports Node. */
-const TICKS_PER_SECOND = 100;
+/**
+ * The CPU time that these processes have used so far. We ask the scheduler, which counts
+ * nanoseconds, because /proc/PID/stat counts in steps of 10 ms and an idle agent uses few of them.
+ */
+export function cpuMs(pids: readonly number[]): number {
+  let totalNs = 0;
+  for (const pid of pids) {
+    for (const thread of readdirSync(`/proc/${pid}/task`)) {
+      totalNs += Number.parseInt(readFileSync(`/proc/${pid}/task/${thread}/schedstat`, 'utf8'), 10);
+    }
+  }
+  return totalNs / 1e6;
+}
 
-/** User and system time. */
-export function cpuSeconds(pid: number): number {
-  const stat = readFileSync(`/proc/${pid}/stat`, 'utf8');
-  // The command name may contain spaces. The counters follow its closing bracket.
-  const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ');
-  return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
+/** The mean per process. `VmRSS` is resident memory, and `RssAnon` the part that isn't shared. */
+export function memoryMb(pids: readonly number[], field: 'VmRSS' | 'RssAnon'): number {
+  let totalKb = 0;
+  for (const pid of pids) {
+    const status = readFileSync(`/proc/${pid}/status`, 'utf8');
+    totalKb += Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(status)![1]);
+  }
+  return totalKb / 1024 / pids.length;
 }
