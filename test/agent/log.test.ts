@@ -54,7 +54,6 @@ describe('the log on standard output', () => {
   // a FIFO. A terminal stops reading when someone presses Ctrl-S.
   test.each(['socket', 'pipe', 'terminal'])(
     'never blocks the event loop or the exit if nobody reads it: %s',
-    { timeout: 30_000 },
     async (kind) => {
       const reportPath = join(temporaryDir(), 'report');
       const words = [chatter, 'flood', reportPath];
@@ -70,6 +69,7 @@ describe('the log on standard output', () => {
         await until(
           () => existsSync(reportPath) && readFileSync(reportPath, 'utf8') !== '',
           'it has ended its work',
+          50_000,
         );
       else expect(await ended(child)).toBe(0);
       const { turns, dropped, logged } = JSON.parse(readFileSync(reportPath, 'utf8'));

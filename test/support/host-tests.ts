@@ -14,7 +14,7 @@ export function describeHosts(title: string, tests: () => void): void {
 
 /** Starts `count` hosts with an agent on each, and waits until all are quorate. */
 export async function newHosts(count: number): Promise<Hosts> {
-  const hosts = await Hosts.open(count);
+  const hosts = await Hosts.open(count, { hasStateInMemory: true });
   onTestFinished(() => hosts.close());
   return hosts;
 }

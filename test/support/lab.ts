@@ -1,10 +1,10 @@
 // A fleet of real agents that lasts for one test.
 
 import { onTestFinished } from 'vitest';
-import { Fleet } from './agents.ts';
+import { Fleet, type FleetOptions } from './agents.ts';
 
-export function newLab(): Fleet {
-  const fleet = new Fleet();
+export function newLab(options: FleetOptions = {}): Fleet {
+  const fleet = new Fleet(options);
   onTestFinished(() => fleet.close());
   return fleet;
 }

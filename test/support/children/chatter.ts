@@ -15,8 +15,9 @@ if (mode === 'die') {
   log.logger.error({ reason: 'what ran here does not end' }, 'fence-failed');
   process.kill(process.pid, 'SIGKILL');
 }
-const logged = 20_000;
-for (let i = 0; i < logged; i++) log.logger.info({ i }, 'x'.repeat(100));
+// Four times the log's buffer. Long lines get there with little CPU time.
+const logged = 2000;
+for (let i = 0; i < logged; i++) log.logger.info({ i }, 'x'.repeat(2000));
 let turns = 0;
 const timer = setInterval(() => {
   turns += 1;
