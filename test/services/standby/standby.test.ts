@@ -340,12 +340,27 @@ test('a Patroni that hangs loses the lock, but not one that is paused', async ()
 // If Patroni was stopped during a pause and resumed from another host, this one used to keep the
 // lock forever.
 test('a Patroni that was stopped while it was paused loses the lock after the pause', async () => {
-  const { send, state } = await start();
+  const { send, state, service, log } = await start();
   state.keys = { ...state.keys, config: { version: 6, value: JSON.stringify({ pause: false }) } };
   await send('POST', '/leader/take');
   await send('POST', '/leader/keep', { forMs: null });
-  await vi.waitFor(() => expect(isKilled()).toBe(true), { timeout: 60_000, interval: 100 });
-}, 70_000);
+
+  // Skip the 15 s of silence that restore the deadline, and then the deadline itself.
+  const passDeadline = holdTimers(15_000);
+  const now = performance.now.bind(performance);
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => now() + 16_000);
+  onTestFinished(() => clock.mockRestore());
+  await vi.waitFor(
+    () => {
+      passDeadline();
+      expect(isKilled()).toBe(true);
+    },
+    { timeout: 30_000 },
+  );
+  populate(false);
+  await until(() => !service.isRunning, 'the lock is free');
+  expect(log).toContainEqual(expect.stringContaining('has not said for 15 s that it leads'));
+});
 
 /** Holds back timers with these delays. The returned function fires the latest one. */
 function holdTimers(...times: readonly number[]): () => void {
