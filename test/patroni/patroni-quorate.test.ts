@@ -1,5 +1,7 @@
 // `patroni-quorate` runs as root, in directories that may belong to the postgres user.
 // test/soak/patroni.test.ts covers the rest.
+//
+// @module-tag slow
 
 import { spawnSync } from 'node:child_process';
 import {

@@ -1,4 +1,6 @@
 // The command line of `npm run sim`.
+//
+// @module-tag slow
 
 import { spawnSync } from 'node:child_process';
 import { join } from 'node:path';

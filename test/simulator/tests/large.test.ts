@@ -1,4 +1,6 @@
 // Effects that only appear in clusters with more than a few dozen members.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { run } from '../run.ts';

@@ -1,5 +1,7 @@
 // As long as a majority can be reached somehow, whether slowly, through a relay or by retrying, no
 // lease may be lost.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import type { Simulation } from '../scenes/index.ts';

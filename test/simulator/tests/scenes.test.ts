@@ -1,5 +1,7 @@
 // Plays each scene once, scaled down where necessary; `npm run sim -- --scene=NAME` plays it at
 // full size. The longest scenes are left to `npm run sim -- --suite=scenes`.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { run } from '../run.ts';
