@@ -44,7 +44,7 @@ export class TagFile {
     const json = `${JSON.stringify(tags.map(({ name, value }) => ({ name, value })))}\n`;
     try {
       // The state directory's reserved space is for votes, so we don't free it for tags.
-      await replaceDurably(SYSTEM_FILES, this.#path, json, async () => false);
+      await replaceDurably(SYSTEM_FILES, this.#path, json);
     } catch (thrown) {
       const message = `the tags cannot be saved in ${this.#path}: ${describeErrno(thrown)}`;
       throw new OperationalError(

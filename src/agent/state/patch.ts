@@ -1,0 +1,89 @@
+// Describes one state in terms of the previous one, for the state log (state-log.ts).
+//
+// States are immutable and share the parts that haven't changed, so we compare by identity and
+// never look inside those parts. Granting a lock serializes one assignment, however many others
+// there are. A patch knows nothing about the meaning of a field, so an older agent can replay a log
+// with fields that it has never heard of.
+
+export type Patch =
+  | Replacement
+  /** The same object, apart from these fields. */
+  | { readonly fields: Readonly<Record<string, Patch>> }
+  /** An array, pieced together from new items and slices of the old one. */
+  | { readonly items: readonly (Replacement | Slice)[] };
+
+interface Replacement {
+  readonly value: unknown;
+}
+type Slice = [start: number, end: number];
+
+/**
+ * How far ahead we look for an item in the old array. A new item isn't there, so without a limit
+ * each one would cost a search of the whole array. Missing an item only makes the patch longer.
+ */
+const LOOKAHEAD_ITEMS = 256;
+
+export function createPatch(old: unknown, next: unknown): Patch {
+  if (Array.isArray(old) && Array.isArray(next)) return { items: itemsOf(old, next) };
+  if (!isObject(old) || !isObject(next) || !haveSameKeys(old, next)) return { value: next };
+
+  const changed = Object.keys(next).filter((key) => old[key] !== next[key]);
+  return {
+    fields: Object.fromEntries(changed.map((key) => [key, createPatch(old[key], next[key])])),
+  };
+}
+
+/** Throws if the patch doesn't fit `old`. */
+export function applyPatch(old: unknown, patch: Patch): unknown {
+  if ('value' in patch) return patch.value;
+  if ('items' in patch && Array.isArray(old)) {
+    return patch.items.flatMap((item) => (Array.isArray(item) ? old.slice(...item) : [item.value]));
+  }
+  if ('fields' in patch && isObject(old)) {
+    const changed = Object.entries(patch.fields).map(([key, inner]) => [
+      key,
+      applyPatch(old[key], inner),
+    ]);
+    return { ...old, ...Object.fromEntries(changed) };
+  }
+  throw new Error('the patch does not fit the state');
+}
+
+/** Our arrays are sorted, so the items that remain are in the same order as before. */
+function itemsOf(old: readonly unknown[], next: readonly unknown[]): (Replacement | Slice)[] {
+  const items: (Replacement | Slice)[] = [];
+  let oldIndex = 0;
+  let nextIndex = 0;
+  while (nextIndex < next.length) {
+    const skipped = old.slice(oldIndex, oldIndex + LOOKAHEAD_ITEMS).indexOf(next[nextIndex]);
+    if (skipped === -1) {
+      items.push({ value: next[nextIndex] });
+      nextIndex += 1;
+      continue;
+    }
+
+    oldIndex += skipped;
+    const start = oldIndex;
+    while (nextIndex < next.length && old[oldIndex] === next[nextIndex]) {
+      oldIndex += 1;
+      nextIndex += 1;
+    }
+    items.push([start, oldIndex]);
+  }
+  return items;
+}
+
+function haveSameKeys(a: Record<string, unknown>, b: Record<string, unknown>): boolean {
+  const aKeys = storedKeys(a);
+  const bKeys = storedKeys(b);
+  return aKeys.length === bKeys.length && aKeys.every((key, i) => key === bKeys[i]);
+}
+
+/** JSON leaves out fields that are undefined. */
+function storedKeys(object: Record<string, unknown>): string[] {
+  return Object.keys(object).filter((key) => object[key] !== undefined);
+}
+
+function isObject(value: unknown): value is Record<string, unknown> {
+  return typeof value === 'object' && value !== null && !Array.isArray(value);
+}

@@ -1,0 +1,142 @@
+// The format of the log that follows the snapshot in the state file: one record for each write.
+//
+// Most logs drop a last record that fails its checksum, on the theory that a crash interrupted the
+// write. We can't. Suppose voter A writes a promise, sends it, and a bit of that record flips
+// later. If A dropped the record at its next start, it would break the promise (R5). So we have to
+// tell an interrupted write from damage ("Protocol-Aware Recovery for Consensus-Based Storage",
+// Alagappan et al., 2018).
+//
+// To that end the log is written out in advance, filled with tabs, and records overwrite them.
+// Disks write whole sectors, in any order, so an interrupted write leaves a record in which some
+// sector is still all tabs, with no other record after it. Damage produces zeros, ones or noise,
+// but not a sector of tabs. We drop a record in the first case, and reject the file in all others.
+//
+// Each record starts on a block of its own, so a write never touches a block that holds an earlier
+// promise. And because the file's size never changes, truncation is always detected, and the file
+// system has no metadata to commit before a write is durable.
+
+import { createHash } from 'node:crypto';
+import { applyPatch, createPatch, type Patch } from './patch.ts';
+
+/** The unit in which file systems write. */
+export const BLOCK_BYTES = 4096;
+/** The smallest unit that a disk writes either completely or not at all. */
+export const SECTOR_BYTES = 512;
+
+/** JSON.stringify never emits a raw tab, and tools such as jq skip it as white space. */
+const UNUSED = '\t';
+const UNUSED_SECTOR = UNUSED.repeat(SECTOR_BYTES);
+
+/** JSON.stringify emits no raw line breaks either, so these can't occur inside a record. */
+const RECORD_START = '\n{';
+const RECORD_END = '}\n';
+const RECORD_HEADER = /^\n\{"bytes":(\d+),"sha256":"([0-9a-f]{64})","record":/;
+
+/** Later versions may add fields. */
+interface RecordBody {
+  readonly patch: Patch;
+}
+
+/** The end of a log, which is all that we need to know in order to add a record. */
+export interface LogHead<State> {
+  readonly state: State;
+  /**
+   * The checksum of the last record, or of the snapshot. The next record's checksum covers it, so a
+   * record is only valid in its own place in its own file.
+   */
+  readonly sha256: string;
+  /** Where in the file the next record goes. */
+  readonly offset: number;
+}
+
+export function emptyLog(bytes: number): string {
+  return UNUSED.repeat(bytes);
+}
+
+/** Returns the text to write at `head.offset`, and the head of the log after that. */
+export function encodeRecord<State>(
+  head: LogHead<State>,
+  state: State,
+): { readonly text: string; readonly head: LogHead<State> } {
+  const record: RecordBody = { patch: createPatch(head.state, state) };
+  const body = toAscii(JSON.stringify(record));
+  const sha256 = checksumOf(head.sha256, body);
+  const text = padToBlock(`\n{"bytes":${body.length},"sha256":"${sha256}","record":${body}}\n`);
+  return { text, head: { state, sha256, offset: head.offset + text.length } };
+}
+
+export type Replayed<State> =
+  | { readonly kind: 'state'; readonly state: State }
+  | { readonly kind: 'damaged'; readonly offset: number };
+
+/** Applies the records that follow `snapshot` in the text of a state file. */
+export function replayLog<State>(file: string, snapshot: LogHead<State>): Replayed<State> {
+  let { state, sha256, offset } = snapshot;
+  while (offset < file.length) {
+    const rest = file.slice(offset);
+    const record = parseRecord(rest);
+    if (record === null || record.sha256 !== checksumOf(sha256, record.body)) {
+      return isEndOfLog(rest, record) ? { kind: 'state', state } : { kind: 'damaged', offset };
+    }
+
+    try {
+      const { patch } = JSON.parse(record.body) as RecordBody;
+      state = applyPatch(state, patch) as State;
+    } catch {
+      return { kind: 'damaged', offset };
+    }
+    sha256 = record.sha256;
+    offset += roundUpToBlock(record.bytes);
+  }
+  return { kind: 'state', state };
+}
+
+interface UncheckedRecord {
+  readonly sha256: string;
+  readonly body: string;
+  /** The length of the whole record according to its header, without padding. */
+  readonly bytes: number;
+}
+
+function parseRecord(text: string): UncheckedRecord | null {
+  const match = RECORD_HEADER.exec(text);
+  if (match === null) return null;
+  const [header, bodyBytes, sha256 = ''] = match;
+  const bodyEnd = header.length + Number(bodyBytes);
+  return { sha256, body: text.slice(header.length, bodyEnd), bytes: bodyEnd + RECORD_END.length };
+}
+
+/** Whether `rest`, which starts with no valid record, is unused or holds an interrupted write. */
+function isEndOfLog(rest: string, record: UncheckedRecord | null): boolean {
+  // A write only starts once the previous one is durable.
+  const hasLaterRecord = rest.includes(RECORD_START, 1);
+  if (hasLaterRecord) return false;
+  if (record === null) return rest.startsWith(UNUSED_SECTOR);
+
+  for (let offset = 0; offset < Math.min(record.bytes, rest.length); offset += SECTOR_BYTES) {
+    // If the record ends before the gap, it was written in full and its length is what's damaged.
+    if (rest.startsWith(UNUSED_SECTOR, offset)) return !rest.slice(0, offset).includes(RECORD_END);
+  }
+  return false;
+}
+
+/** The prefix ties the checksum to the file format, or to the previous record. */
+export function checksumOf(prefix: string | number, body: string): string {
+  return createHash('sha256').update(`${prefix} ${body}`).digest('hex');
+}
+
+/** Escapes all other characters, so that an index into the text is also an offset into the file. */
+export function toAscii(json: string): string {
+  return json.replace(
+    /[^ -~]/g,
+    (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`,
+  );
+}
+
+export function padToBlock(text: string): string {
+  return text.padEnd(roundUpToBlock(text.length), ' ');
+}
+
+export function roundUpToBlock(bytes: number): number {
+  return Math.ceil(bytes / BLOCK_BYTES) * BLOCK_BYTES;
+}
