@@ -63,7 +63,7 @@ export function createProblems(
 
   reports.onChange = () => problems.update();
   reports.onForgotten = (name) => cluster.forget(name);
-  reports.failing = () => cluster.failing();
+  reports.failing = () => cluster.failingServices();
   return { problems, connections };
 }
 

@@ -25,7 +25,7 @@ export function shortDuration(ms: number): string {
 }
 
 /** Calls back once after `ms`. Returns a function that cancels the timer. */
-export function after(ms: number, callback: () => void): () => void {
+export function startTimer(ms: number, callback: () => void): () => void {
   const timeout = setTimeout(callback, ms);
   return () => clearTimeout(timeout);
 }

@@ -10,7 +10,7 @@ export function internalError(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
   const lines = [
     `quorate: internal error: ${message}`,
-    ...placesOf(error),
+    ...topFramesOf(error),
     '  → this is a bug in quorate; please report it with the command that you ran',
   ];
   return `${lines.map(escapeText).join('\n')}\n`;
@@ -20,7 +20,7 @@ export function internalError(error: unknown): string {
  * The top stack frames. The executable is a single bundle, so we translate them back to the
  * original files if its source map is available.
  */
-export function placesOf(error: unknown): string[] {
+export function topFramesOf(error: unknown): string[] {
   const stack = error instanceof Error ? (error.stack ?? '') : '';
   const maps = new Map<string, SourceMap | null>();
   const frames = stack.split('\n').filter((line) => /^ +at /.test(line) && !line.includes('node:'));

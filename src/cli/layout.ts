@@ -17,7 +17,7 @@ export function columnsOf({ out }: Io): number {
 export function table(io: Io, head: readonly string[], rows: readonly (readonly Cell[])[]): string {
   const filled = rows.map((row) => row.map((cell) => ({ ...cell, text: cell.text || '-' })));
   const lines = io.out.isTerminal
-    ? aligned(head, filled, Number.POSITIVE_INFINITY, hasColor(io))
+    ? alignRows(head, filled, Number.POSITIVE_INFINITY, hasColor(io))
     : filled.map((row) => row.map(({ text }) => escapeText(text)).join('\t'));
   return lines.map((line) => `${line}\n`).join('');
 }
@@ -26,7 +26,7 @@ export function table(io: Io, head: readonly string[], rows: readonly (readonly 
 const WRAPPED_COLUMNS_MIN = 20;
 
 /** Wraps at spaces. The first line starts with `label`, and the rest are indented to match. */
-export function wrapped(text: string, columns: number, label = ''): string[] {
+export function wrapText(text: string, columns: number, label = ''): string[] {
   const lines: string[] = [];
   let line = '';
   for (const word of escapeText(text).split(' ')) {
@@ -46,7 +46,7 @@ export function wrapped(text: string, columns: number, label = ''): string[] {
  * Aligns rows under a header, and drops empty columns. If a row is shorter than the header, its
  * last cell takes up the remaining width.
  */
-export function aligned(
+export function alignRows(
   head: readonly string[],
   rows: readonly (readonly Cell[])[],
   columns: number,
@@ -72,7 +72,7 @@ export function aligned(
       const isLast = column === row.length - 1;
       if (width === 0 && !isLast) continue;
       const [first = '', ...more] = isLast
-        ? wrapped(text, Math.max(WRAPPED_COLUMNS_MIN, columns - indent))
+        ? wrapText(text, Math.max(WRAPPED_COLUMNS_MIN, columns - indent))
         : [escapeText(text)];
       line +=
         paint(first, color, isColored) +

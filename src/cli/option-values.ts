@@ -14,7 +14,7 @@ export function optionOf<Line extends CommandLine, T>(
   readValue: (text: string) => Read<T>,
 ): T | null {
   const text = Object(line)[flag];
-  return typeof text === 'string' ? valid(line, readValue(text), `--${flag}: `) : null;
+  return typeof text === 'string' ? unwrapOption(line, readValue(text), `--${flag}: `) : null;
 }
 
 /** Returns null if the option is not set. A bare number is taken to be in `unit`. */
@@ -37,7 +37,7 @@ export function durationOf<Line extends CommandLine>(
 }
 
 /** Unwraps `result`, or throws a usage error. `prefix` says which option was wrong. */
-export function valid<T>(line: CommandLine, result: Read<T>, prefix = ''): T {
+export function unwrapOption<T>(line: CommandLine, result: Read<T>, prefix = ''): T {
   if (result.kind === 'read') return result.value;
   throw new Failure(EXIT.usage, `${line._[0]}: ${prefix}${result.reason}`, result.hint);
 }

@@ -18,7 +18,7 @@ export function printNotice({ err }: Io, sentence: string): void {
 }
 
 /** Runs `work` behind a progress line. `activity` supplies its text, and is called every second. */
-export async function waiting<T>(
+export async function withProgress<T>(
   { err }: Io,
   activity: () => string,
   timeoutMs: number,
@@ -58,5 +58,5 @@ export function waitFor(
       if (missing === null || performance.now() + POLL_INTERVAL_MS >= deadlineMs) return missing;
     }
   };
-  return waiting(io, () => missing?.split('\n')[0] ?? '', timeoutMs, poll);
+  return withProgress(io, () => missing?.split('\n')[0] ?? '', timeoutMs, poll);
 }

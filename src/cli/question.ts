@@ -4,7 +4,7 @@ import { EXIT, Failure } from './failure.ts';
 import { escapeText, type Io } from './output.ts';
 
 /** Throws a Failure if there is nobody to answer, suggesting `command` with `--yes`. */
-export async function isAgreed(io: Io, question: string, command: string): Promise<boolean> {
+export async function askToConfirm(io: Io, question: string, command: string): Promise<boolean> {
   io.err.write(`${escapeText(question)} [y/N] `);
   const answer = await io.readLine();
   if (answer === null) {

@@ -28,7 +28,7 @@ export class SystemdNotifier {
    * Stopping can take up to an hour, because commands get the grace period that they asked for. So
    * while the agent is stopping, each ping also extends TimeoutStopSec=.
    */
-  started(progress: () => number, isStopping: () => boolean): void {
+  notifyReady(progress: () => number, isStopping: () => boolean): void {
     if (this.#socket === undefined) return;
     this.#notify('READY=1');
     if (this.#watchdogMs === 0) return;

@@ -30,7 +30,7 @@ interface Queue {
 const queues = new Map<string, Queue>();
 
 /** Resolves when all earlier requests with the same key have left, or when `giveUp` aborts. */
-export async function lineUp(
+export async function waitInQueue(
   key: string,
   onWait: OnWait,
   giveUp: AbortSignal,

@@ -70,7 +70,7 @@ export class Timetable {
     for (;;) {
       const due = this.#after(fromMs, Date.now());
       if (due === null) return;
-      await clockReaches(due.atMs, stop, fromMs);
+      await sleepUntil(due.atMs, stop, fromMs);
       const nowMs = Date.now();
       if (nowMs >= due.atMs) yield due;
       // If the clock was set back, go back with it. The agents won't grant the same tick twice.
@@ -82,7 +82,7 @@ export class Timetable {
    * The latest scheduled time that is past its `catchUpMs`. Without that option there is none,
    * because the next run reports whatever was missed.
    */
-  tooLate(nowMs: number): number {
+  latestExpiredMs(nowMs: number): number {
     return this.catchUpMs === undefined
       ? Number.NEGATIVE_INFINITY
       : this.previous(nowMs - this.catchUpMs + 1);
@@ -104,7 +104,7 @@ export class Timetable {
  * Resolves when the wall clock reaches `atMs`, or is set back to before `fromMs`. Rejects when
  * `stop` aborts.
  */
-function clockReaches(
+function sleepUntil(
   atMs: number,
   stop: AbortSignal,
   fromMs = Number.NEGATIVE_INFINITY,
@@ -173,7 +173,7 @@ export async function runScheduled(deps: ScheduledDependencies): Promise<void> {
     if (!(await wasInterrupted(stop))) return;
     if ((await claimReport('failed', tick, stop)) < tick.getTime())
       onError(
-        interrupted(name, tick, 'or did not start, because its program or host failed'),
+        interruptedError(name, tick, 'or did not start, because its program or host failed'),
         tick,
       );
   };
@@ -186,18 +186,18 @@ export async function runScheduled(deps: ScheduledDependencies): Promise<void> {
     const reportedMs =
       timetable.catchUpMs === undefined ? ranMs : await claimReport('missed', tick, stop);
     const firstMs = timetable.next(Math.max(ranMs, reportedMs));
-    if (firstMs <= untilMs) onError(missed(name, firstMs, untilMs), tick);
+    if (firstMs <= untilMs) onError(missedError(name, firstMs, untilMs), tick);
   };
 
   let isChecking = false;
   const reportTooLate = async (lastKnownRunMs: number): Promise<void> => {
-    if (isChecking || timetable.tooLate(Date.now()) <= lastKnownRunMs) return;
+    if (isChecking || timetable.latestExpiredMs(Date.now()) <= lastKnownRunMs) return;
     isChecking = true;
     try {
-      await clockReaches(Date.now() + CLOCK_SKEW_MS, stop);
+      await sleepUntil(Date.now() + CLOCK_SKEW_MS, stop);
       const last = await lastTick(stop);
       if (last !== null)
-        await reportMissed(last.getTime(), timetable.tooLate(Date.now() - CLOCK_SKEW_MS));
+        await reportMissed(last.getTime(), timetable.latestExpiredMs(Date.now() - CLOCK_SKEW_MS));
     } finally {
       isChecking = false;
     }
@@ -217,7 +217,7 @@ export async function runScheduled(deps: ScheduledDependencies): Promise<void> {
       const waiting = new AbortController();
       const late = new AbortController();
       const giveUp = AbortSignal.any([stop, late.signal]);
-      clockReaches(untilMs, waiting.signal).then(
+      sleepUntil(untilMs, waiting.signal).then(
         () => late.abort(new DOMException('the job is too late', 'TimeoutError')),
         () => {},
       );
@@ -244,7 +244,7 @@ export async function runScheduled(deps: ScheduledDependencies): Promise<void> {
   }
 }
 
-function missed(name: string, firstMs: number, lastMs: number): LockError {
+function missedError(name: string, firstMs: number, lastMs: number): LockError {
   const first = new Date(firstMs).toISOString();
   const last = new Date(lastMs).toISOString();
   const when = first === last ? `at ${first}` : `from ${first} until ${last}`;
@@ -252,7 +252,7 @@ function missed(name: string, firstMs: number, lastMs: number): LockError {
   return new LockError('missed', `the job ${name} did not run ${when}`, hint);
 }
 
-export function interrupted(name: string, tick: Date, why: string): LockError {
+export function interruptedError(name: string, tick: Date, why: string): LockError {
   const message = `the job ${name} of ${tick.toISOString()} was interrupted, ${why}`;
   return new LockError(
     'missed',

@@ -6,7 +6,7 @@ import { shortDuration } from '../base/time.ts';
 import { EXIT, Failure } from '../cli/failure.ts';
 import { withAgent } from '../cli/find-agent.ts';
 import { table } from '../cli/layout.ts';
-import { durationOf, valid } from '../cli/option-values.ts';
+import { durationOf, unwrapOption } from '../cli/option-values.ts';
 import { jsonLine } from '../cli/output.ts';
 import type { Args } from '../cli/parse.ts';
 import { findOwnSocket, findSocket } from '../client/sockets.ts';
@@ -38,7 +38,7 @@ type Line = Args<typeof builder>;
 
 export async function handler(line: Line): Promise<number> {
   const { io, remove } = line;
-  const tags = valid(line, readTagAssignments(line.tags ?? []));
+  const tags = unwrapOption(line, readTagAssignments(line.tags ?? []));
   const ttlMs = durationOf(line, 'ttl', 's', TAG_TTL_MS);
   if (ttlMs !== null && tags.length === 0) {
     throw new Failure(

@@ -21,7 +21,7 @@ export class LocalMember {
   #info: MemberInfo;
   #clusterHash = 0;
   // Version 0 means "nothing received yet", so our own values start at 1.
-  #values = Values.NONE.touched();
+  #values = Values.NONE.withNextVersion();
   #counter = 0;
 
   constructor(id: NodeId, nonce: RunNonce, info: MemberInfo, now: MonotonicMs) {
@@ -71,11 +71,11 @@ export class LocalMember {
 
   protected setInfo(info: MemberInfo): void {
     this.#info = info;
-    this.#values = this.#values.touched();
+    this.#values = this.#values.withNextVersion();
   }
 
   protected setClusterHash(clusterHash: number): void {
     this.#clusterHash = clusterHash;
-    this.#values = this.#values.touched();
+    this.#values = this.#values.withNextVersion();
   }
 }

@@ -1,7 +1,7 @@
 // Every agent stores every member's values, so they have to be bounded. The owner and the receivers
 // run the same check: an agent can never publish something that its peers would drop.
 
-import { travelProblem, utf8Bytes } from '../base/pure/text.ts';
+import { encodingProblem, utf8Bytes } from '../base/pure/text.ts';
 import { tagListProblem, tagsOf } from './tags.ts';
 import type { Values } from './values.ts';
 
@@ -28,7 +28,7 @@ export function valuesProblem(values: Values): string | null {
       return `${JSON.stringify(key)} is not a valid key`;
     const bytes = utf8Bytes(value);
     if (bytes > valueBytesMax) return `${key} has ${bytes} bytes; the limit is ${valueBytesMax}`;
-    const problem = travelProblem(value);
+    const problem = encodingProblem(value);
     if (problem !== null) return `${key} ${problem}`;
     totalBytes += key.length + bytes;
   }

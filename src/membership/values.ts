@@ -65,7 +65,7 @@ export class Values {
   }
 
   /** The same entries under a new version. */
-  touched(): Values {
+  withNextVersion(): Values {
     return new Values(this.version + 1, this.entries);
   }
 

@@ -2,7 +2,7 @@
 //
 //   seeking ──has a cluster──▶ entering ──on disk──▶ joining ──session and lease──▶ quorate
 //                                                       ▲                             │
-//                                                 commands dead                   lease lost
+//                                                 workloads dead                  lease lost
 //                                                       └────────── fencing ◀─────────┘
 //
 // Any state can change to `exiting` or `exited`. No arrow leads from `fencing` back to `quorate`:
@@ -21,7 +21,7 @@ export type State =
   /** It's waiting for a session or a lease. */
   | { readonly kind: 'joining' }
   | { readonly kind: 'quorate'; readonly since: MonotonicMs }
-  /** Its commands are being stopped. `hasFailed` means that one didn't die in time. */
+  /** Its workloads are being stopped. `hasFailed` means that one didn't die in time. */
   | { readonly kind: 'fencing'; readonly hasFailed: boolean }
   /** It's sending its last messages and making its last write, and ignores packets. */
   | { readonly kind: 'exiting' }
@@ -38,15 +38,15 @@ const TRANSITIONS: Readonly<Record<State['kind'], readonly State['kind'][]>> = {
 };
 
 /**
- * A leave or a stop in progress (R7). It runs alongside the states above until the agent's commands
- * are dead and, for a leave, its vote has been removed.
+ * A leave or a stop in progress (R7). It runs alongside the states above until the agent's
+ * workloads are dead and, for a leave, its vote has been removed.
  */
 export interface Departure {
   readonly kind: 'left' | 'stopped';
   readonly ticket: number | null;
   readonly exit: ExitReason;
   readonly message: string;
-  phase: 'commands' | 'vote' | 'final-messages';
+  phase: 'workloads' | 'vote' | 'final-messages';
   readonly since: MonotonicMs;
   /** Whether this agent was a voter. */
   hadVote: boolean;

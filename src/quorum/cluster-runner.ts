@@ -51,7 +51,7 @@ export class ClusterRunner {
     const pausedMs = step.now - pausedAt;
     members.listenFrom(step.now);
     vote.resume(pausedMs);
-    this.#lifecycle.afterPause(pausedMs, timings, step);
+    this.#lifecycle.endSessionAfterPause(pausedMs, timings, step);
     voteCheck.resume(pausedMs);
     paxos.resume(step.now);
     heartbeats.resume(pausedAt, step.now);

@@ -41,7 +41,7 @@ export class DiskWrites {
   }
 
   /** Makes the next write mark the state directory, so that no agent starts from it again. */
-  giveUp(): void {
+  markAbandoned(): void {
     this.writeCount = 0;
     this.stopCounting();
   }
@@ -73,7 +73,7 @@ export class DiskWrites {
     return { ticket, writeCount };
   }
 
-  persisted(ticket: number, step: Step): void {
+  onPersisted(ticket: number, step: Step): void {
     if (this.#inFlight?.ticket !== ticket) return;
     const { writeCount, after } = this.#inFlight;
     // Don't bring the count back if the state directory was given up during the write.

@@ -1,7 +1,7 @@
 // Validates this member's name and zone. Peers drop any packet in which these are invalid, so we
 // catch the mistake here, where we can still tell the user. wire/ validates what others send us.
 
-import { travelProblem, utf8Bytes } from '../base/pure/text.ts';
+import { encodingProblem, utf8Bytes } from '../base/pure/text.ts';
 import { LIMITS, type MemberInfo, NAME_PATTERN } from './message.ts';
 
 /** Returns what is wrong, or null if nothing is. */
@@ -11,7 +11,7 @@ export function infoProblem(info: MemberInfo): string | null {
 }
 
 function textProblem(what: string, text: string, bytesMax: number): string | null {
-  const problem = travelProblem(text);
+  const problem = encodingProblem(text);
   if (problem !== null) return `${what} ${problem}`;
   const bytes = utf8Bytes(text);
   return bytes > bytesMax ? `${what} has ${bytes} bytes, ${bytesMax} is the maximum` : null;

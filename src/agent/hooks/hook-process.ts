@@ -45,7 +45,7 @@ export function startHook(command: HookCommand, options: HookRunOptions): HookRu
       detached: true,
     });
   } catch (thrown) {
-    return { ended: Promise.resolve(notStarted(thrown)), kill: () => {} };
+    return { ended: Promise.resolve(startFailure(thrown)), kill: () => {} };
   }
   const kill = (): void => killGroup(child, 'SIGKILL');
   return { ended: waitForEnd(child, options, kill), kill };
@@ -79,7 +79,7 @@ function waitForEnd(
         isOutputCut: output.length > OUTPUT_BYTES_MAX,
       });
     };
-    child.once('error', (error) => settle('not-started', notStarted(error).reason));
+    child.once('error', (error) => settle('not-started', startFailure(error).reason));
     child.once('exit', (code, signal) => {
       if (isTimedOut) return settle('timed-out', `it took longer than ${options.timeoutMs} ms`);
       const finish = (): void => {
@@ -114,7 +114,7 @@ function killGroup(child: ChildProcess, signal: NodeJS.Signals): void {
   }
 }
 
-function notStarted(thrown: unknown): HookEnd {
+function startFailure(thrown: unknown): HookEnd {
   return {
     kind: 'not-started',
     reason: `it cannot be started: ${describeErrno(thrown)}`,

@@ -41,15 +41,17 @@ export class KeyManager {
 
   /** Removes expired keys. If the write fails, the next call tries again. */
   async expire(): Promise<void> {
-    if (this.#ring.at(Date.now()) !== this.#ring)
-      await this.#update((ring) => ring.at(Date.now()), 'an old key has expired').catch(() => {});
+    if (this.#ring.withoutExpired(Date.now()) !== this.#ring)
+      await this.#update((ring) => ring.withoutExpired(Date.now()), 'an old key has expired').catch(
+        () => {},
+      );
   }
 
   async add(held: RingKey): Promise<void> {
     await this.#update((ring) => {
       const next = ring.add(held);
       if (next !== null) return next;
-      throw refusal(
+      throw keyRefusedError(
         `this agent already accepts ${ring.all.length} keys, and ${KEYS_MAX} is the maximum`,
         'remove a key that you no longer need: quorate key drop ID',
       );
@@ -76,7 +78,7 @@ export class KeyManager {
   async drop(id: number): Promise<void> {
     await this.#update((ring) => {
       if (requireKey(ring, id) !== ring.first) return ring.drop(id);
-      throw refusal(
+      throw keyRefusedError(
         `this agent encrypts with the key ${keyIdText(id)}`,
         'switch to another key first: quorate key use ID',
       );
@@ -119,20 +121,20 @@ export class KeyManager {
 export function keyIdIn(text: string): number {
   const id = parseKeyId(text);
   if (id !== null) return id;
-  throw refusal(
+  throw keyRefusedError(
     'this is not the id of a key, which has six hexadecimal digits',
     'list the ids: quorate key',
   );
 }
 
-export function refusal(message: string, hint: string): OperationalError {
+export function keyRefusedError(message: string, hint: string): OperationalError {
   return new OperationalError('key-refused', message, hint);
 }
 
 function requireKey(ring: Ring, id: number): RingKey {
   const held = ring.get(id);
   if (held !== undefined) return held;
-  throw refusal(
+  throw keyRefusedError(
     `this agent does not have the key ${keyIdText(id)}`,
     'list its keys: quorate key; add one: quorate key add FILE',
   );

@@ -25,7 +25,7 @@ export function readableLine(json: string, isColored: boolean): string {
     valueText(msg),
   ];
   for (const [key, value] of Object.entries(fields)) {
-    if (value !== '') parts.push(`${escapeText(key)}=${quoted(value)}`);
+    if (value !== '') parts.push(`${escapeText(key)}=${quoteIfNeeded(value)}`);
   }
   return `${parts.join(' ')}\n`;
 }
@@ -35,7 +35,7 @@ export function harmlessLine(json: string): string {
   return `${escapeText(json.trimEnd())}\n`;
 }
 
-function quoted(value: unknown): string {
+function quoteIfNeeded(value: unknown): string {
   const text = valueText(value);
   return typeof value === 'string' && /[\s"=]/.test(text)
     ? `"${text.replaceAll('"', '\\"')}"`

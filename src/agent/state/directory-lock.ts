@@ -31,7 +31,7 @@ export async function acquireLock(dir: string): Promise<StateLock> {
     // NFS only locks files that are open for writing.
     file = openSync(path, 'a+', 0o600);
   } catch (thrown) {
-    throw unusable(dir, describeErrno(thrown), WRITABLE_HINT, thrown);
+    throw lockFailedError(dir, describeErrno(thrown), WRITABLE_HINT, thrown);
   }
   let isOpen = true;
   const release = (): void => {
@@ -40,15 +40,19 @@ export async function acquireLock(dir: string): Promise<StateLock> {
   };
   try {
     const answer = await lockFile(file);
-    if (answer.kind === 'held') throw locked(dir, path);
-    if (answer.kind === 'failed') throw unusable(dir, answer.reason, WRITABLE_HINT);
+    if (answer.kind === 'held') throw alreadyLockedError(dir, path);
+    if (answer.kind === 'failed') throw lockFailedError(dir, answer.reason, WRITABLE_HINT);
     if (answer.kind === 'locked') {
       writeOwner(file);
       return { warning: null, release };
     }
     const missing = 'the program flock is not installed';
     if (process.platform === 'linux') {
-      throw unusable(dir, missing, 'Install the package util-linux (busybox contains it, too).');
+      throw lockFailedError(
+        dir,
+        missing,
+        'Install the package util-linux (busybox contains it, too).',
+      );
     }
     return {
       warning: `${missing}, so a second agent could use the state directory ${dir}`,
@@ -96,7 +100,7 @@ function writeOwner(file: number): void {
   } catch {}
 }
 
-function locked(dir: string, path: string): OperationalError {
+function alreadyLockedError(dir: string, path: string): OperationalError {
   const owner = /^[0-9]{1,10}\n$/.exec(readFileSync(path, 'latin1'))?.[0].trim();
   const user = owner === undefined ? 'another process' : `the agent with process id ${owner}`;
   const command = owner === undefined ? `fuser -v ${path}` : `ps -fp ${owner}`;
@@ -110,7 +114,12 @@ function locked(dir: string, path: string): OperationalError {
 const WRITABLE_HINT =
   'Make it writable for this user on a file system that supports locks, or choose another one with --state-dir.';
 
-function unusable(dir: string, reason: string, hint: string, cause?: unknown): OperationalError {
+function lockFailedError(
+  dir: string,
+  reason: string,
+  hint: string,
+  cause?: unknown,
+): OperationalError {
   return new OperationalError(
     'state-unwritable',
     `cannot lock the state directory ${dir}: ${reason}`,

@@ -10,7 +10,7 @@ import { createServer, type Server, type Socket } from 'node:net';
 import { type AgentHandle, listenOnTcp } from '../../agent/index.ts';
 import { type Address, LEADER_LOCK } from '../../quorum/index.ts';
 import type { Bind } from '../../settings/agent-options.ts';
-import { surviveRead } from '../http-error.ts';
+import { logOrRethrow } from '../http-error.ts';
 import { isQuorate } from '../responses/views.ts';
 
 /** HAProxy sends its line right after connecting, so we needn't wait long. */
@@ -60,7 +60,7 @@ export class AgentCheck {
       try {
         if (socket.writable) socket.end(`${this.#lineFor(request)}\n`);
       } catch (error) {
-        surviveRead(this.#agent, error);
+        logOrRethrow(this.#agent, error);
         socket.destroy();
       }
     };

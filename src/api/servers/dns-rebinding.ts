@@ -7,7 +7,7 @@
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { hostname } from 'node:os';
-import { HttpError, quoted } from '../http-error.ts';
+import { HttpError, quoteUntrusted } from '../http-error.ts';
 
 /** Domains of local networks, which cannot be registered publicly. */
 const LOCAL_DOMAIN = /\.(localhost|local|internal|lan|home\.arpa)$/;
@@ -26,13 +26,18 @@ export function refuseOtherOrigins(
     [hostname(), ...names].some((allowed) => allowed.toLowerCase() === name);
   if (!isOurs) {
     const hint = `use an address or a short name, or start the agent with --http-name ${name}`;
-    throw new HttpError(403, 'strange-host', `this agent is not called ${quoted(name)}`, hint);
+    throw new HttpError(
+      403,
+      'strange-host',
+      `this agent is not called ${quoteUntrusted(name)}`,
+      hint,
+    );
   }
   if (origin === undefined || origin.toLowerCase() === `http://${host.toLowerCase()}`) return;
   throw new HttpError(
     403,
     'strange-origin',
-    `this request comes from a web page at ${quoted(origin)}`,
+    `this request comes from a web page at ${quoteUntrusted(origin)}`,
     'this API is only for programs, and for the web page that it serves',
   );
 }

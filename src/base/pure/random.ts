@@ -67,7 +67,7 @@ export class Random {
   }
 
   /** Returns up to `count` different items, in random order. */
-  some<Item>(items: readonly Item[], count: number): Item[] {
+  sample<Item>(items: readonly Item[], count: number): Item[] {
     const remaining = [...items];
     const picked: Item[] = [];
     while (picked.length < count && remaining.length > 0) {

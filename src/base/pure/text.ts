@@ -1,11 +1,11 @@
 // Checks on text that is about to be sent to other hosts.
 
 // UTF-8 cannot encode an unpaired surrogate, and decoders remove a byte order mark at the start.
-const LOST_ON_THE_WAY = /^\ufeff|\p{Surrogate}/u;
+const LOST_IN_ENCODING = /^\ufeff|\p{Surrogate}/u;
 
 /** Says why a string wouldn't arrive unchanged, or returns null if it would. */
-export function travelProblem(text: string): string | null {
-  return LOST_ON_THE_WAY.test(text)
+export function encodingProblem(text: string): string | null {
+  return LOST_IN_ENCODING.test(text)
     ? 'contains half of a character, or begins with a byte order mark'
     : null;
 }

@@ -2,7 +2,7 @@
 
 import type { MemberJson, MemberReasonJson, MembersJson } from '../../api-types.ts';
 import { shortDuration } from '../../base/time.ts';
-import { aligned, columnsOf, table, wrapped } from '../../cli/layout.ts';
+import { alignRows, columnsOf, table, wrapText } from '../../cli/layout.ts';
 import { type Cell, type Color, hasColor, type Io, widthOf } from '../../cli/output.ts';
 
 const HEADER = ['NAME', 'STATE', 'PHI', 'LOAD', 'ADDRESS', 'ZONE', 'SERVICES', 'TAGS'];
@@ -62,7 +62,7 @@ function withTags(
 ): string[] {
   const layOut = (texts: readonly string[], hasColors: boolean): string[] => {
     const full = rows.map((row, i) => [...row, { text: texts[i] ?? '' }]);
-    return aligned(HEADER, full, columns, hasColors);
+    return alignRows(HEADER, full, columns, hasColors);
   };
   const usedColumns = Math.max(...layOut([], false).map(widthOf)) + 2;
   const neededColumns = Math.min(TAGS_COLUMNS_MIN, Math.max(...tags.map(widthOf)));
@@ -70,7 +70,7 @@ function withTags(
   const [head = '', ...lines] = layOut([], isColored);
   return [
     head,
-    ...lines.flatMap((line, i) => (tags[i] ? [line, ...wrapped(tags[i], columns, '  ')] : [line])),
+    ...lines.flatMap((line, i) => (tags[i] ? [line, ...wrapText(tags[i], columns, '  ')] : [line])),
   ];
 }
 

@@ -153,7 +153,7 @@ export class Ring {
   }
 
   /** The key ring without expired keys. */
-  at(nowMs: number): Ring {
+  withoutExpired(nowMs: number): Ring {
     const left = this.all.filter(
       (held) => held === this.first || held.dropAtMs === null || held.dropAtMs > nowMs,
     );

@@ -23,7 +23,7 @@ export class KeyDerivation {
 
   constructor(key: Uint8Array) {
     this.#aes = createCipheriv('aes-256-ecb', key, null).setAutoPadding(false);
-    this.#subkey = doubled(this.#aes.update(new Uint8Array(BLOCK_BYTES)));
+    this.#subkey = doubleBlock(this.#aes.update(new Uint8Array(BLOCK_BYTES)));
   }
 
   /** Derives the GCM key for the first half of a nonce. */
@@ -40,7 +40,7 @@ export class KeyDerivation {
 }
 
 /** Doubles the block in GF(2^128). */
-function doubled(block: Uint8Array): Uint8Array {
+function doubleBlock(block: Uint8Array): Uint8Array {
   const result = new Uint8Array(BLOCK_BYTES);
   for (let i = 0; i < BLOCK_BYTES; i++) result[i] = (block[i]! << 1) | ((block[i + 1] ?? 0) >> 7);
   if (block[0]! >= 0x80) result[BLOCK_BYTES - 1]! ^= 0x87;

@@ -58,7 +58,7 @@ export class ClusterStateReplicator {
       ({ id }) => this.#members.get(id) ?? [],
     );
     const to = new Set(
-      isOwn ? [...voters, ...this.#members.some(RECEIVERS_MAX, this.#random)] : voters,
+      isOwn ? [...voters, ...this.#members.sample(RECEIVERS_MAX, this.#random)] : voters,
     );
     if (this.#members.own !== null) to.delete(this.#members.own);
     for (const member of to) member.changesSentAt = step.now;

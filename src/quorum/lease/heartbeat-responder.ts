@@ -50,7 +50,7 @@ export class HeartbeatResponder {
     step: Step,
   ): boolean {
     const { members, voteCheck, routes, renewRequests } = this.#deps;
-    if (members.holds(member)) voteCheck.remember(member, heartbeat.writeCount);
+    if (members.holdsId(member)) voteCheck.remember(member, heartbeat.writeCount);
     const hasNews = this.recordHeartbeat(member, heartbeat, stamp, step.now);
     const knowsRequests = renewRequests(member, heartbeat.requestsHash, step.now);
     const ack = this.ack(
@@ -100,7 +100,7 @@ export class HeartbeatResponder {
     const { id, incarnation, info } = member;
     // Another process has taken over this member's id (R6). If we stay silent, the old process
     // stops supporting leases and loses its own.
-    if (member.hasSession && !members.holds(member)) return null;
+    if (member.hasSession && !members.holdsId(member)) return null;
     const acknowledged = vote.acknowledge(
       { id, incarnation, featureLevel: info.meta.featureLevel },
       session,

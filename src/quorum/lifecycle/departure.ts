@@ -1,6 +1,6 @@
-// Decides when a departing agent may move on to its next step (R7). It stops its commands, releases
-// its locks, gives up its vote if it's leaving for good, and finally tells the others. lifecycle.ts
-// carries these steps out.
+// Decides when a departing agent may move on to its next step (R7). It stops its workloads,
+// releases its locks, gives up its vote if it's leaving for good, and finally tells the others.
+// lifecycle.ts carries these steps out.
 //
 // The vote is the delicate part. Suppose A, B and C are the voters, and A and B leave without
 // giving up their votes. C is healthy, but it will never have a majority again. So a voter that
@@ -31,7 +31,7 @@ export function newDeparture(
     ticket,
     exit: kind,
     message,
-    phase: 'commands',
+    phase: 'workloads',
     since: now,
     hadVote: false,
     until: at(now + timings.stopMs + LEAVE_TIMEOUT_FACTOR * timings.failMs),

@@ -5,12 +5,12 @@
 // time, two databases write to the same data.
 //
 // The order matters. First the agent stops being quorate, so that no client is told that it still
-// holds a lock. Then it stops its heartbeats, and has all commands killed within T_stop. Neither of
-// these waits for the disk, which may be the very thing that hangs. Only the `fenced` event, which
-// starts the user's hooks, waits until the reason is on disk.
+// holds a lock. Then it stops its heartbeats, and has all workloads killed within T_stop. Neither
+// of these waits for the disk, which may be the very thing that hangs. Only the `fenced` event,
+// which starts the user's hooks, waits until the reason is on disk.
 //
 // A fence is never called off, even if the network heals a moment later. lifecycle.ts asks for a
-// new session once the commands are dead.
+// new session once the workloads are dead.
 
 import { assert } from '../../base/pure/assert.ts';
 import type { Timings } from '../../base/pure/timings.ts';
@@ -22,7 +22,7 @@ import type { FenceReason } from '../view.ts';
 import type { CurrentCluster } from './components.ts';
 
 export class Fence {
-  /** The session whose commands we have ordered to stop, until they're confirmed dead. */
+  /** The session whose workloads we have ordered to stop, until they're confirmed dead. */
   dyingSession: number | null = null;
   readonly #self: LocalNode;
   readonly #cluster: Readonly<CurrentCluster>;
@@ -58,7 +58,7 @@ export class Fence {
     state.beginFence(reason, message, evidence, step.now);
     heartbeats.stopSending();
     members.listenFrom(step.now);
-    this.stopCommands(timings, step);
+    this.stopWorkloads(timings, step);
 
     this.#pendingMessage = message;
     // If the disk has failed, there is no point in waiting, and lifecycle.ts emits the event
@@ -66,7 +66,7 @@ export class Fence {
     if (reason !== 'storage') step.persist((later) => this.emitEvent(later));
   }
 
-  stopCommands({ stopMs }: Timings, step: Step): void {
+  stopWorkloads({ stopMs }: Timings, step: Step): void {
     this.dyingSession = this.#self.sessionNumber;
     step.do({ kind: 'stop-workloads', sessionNumber: this.dyingSession, deadMs: stopMs });
   }

@@ -1,6 +1,6 @@
 // Tells the user of `quorate run` why the command hasn't started yet.
 
-import { Failure, suggested } from '../../cli/failure.ts';
+import { adaptHint, Failure } from '../../cli/failure.ts';
 import { escapeText, type Io } from '../../cli/output.ts';
 import type { CommandLine } from '../../cli/parse.ts';
 import type { RunOptions } from './run-options.ts';
@@ -38,7 +38,7 @@ export class Notices {
 
     const print = (): void => {
       const hint = isFailure
-        ? `  → ${escapeText(suggested(this.#line, reason.hint))}\n`
+        ? `  → ${escapeText(adaptHint(this.#line, reason.hint))}\n`
         : this.#advice;
       if (!isFailure) this.#advice = '';
       this.#io.err.write(

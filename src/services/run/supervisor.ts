@@ -129,10 +129,10 @@ export class Supervisor {
   }
 
   /** The agent granted or renewed the lease. `sentAt` is from just before we sent the request. */
-  held(lease: GrantedLease, sentAt: Moment): void {
+  onLeaseHeld(lease: GrantedLease, sentAt: Moment): void {
     if (this.#phase === 'over' || this.#lostAt !== null) return;
     if (this.#lease !== null && !isSameLease(this.#lease, lease)) {
-      this.lost('its lease is over, and another one has begun');
+      this.onLeaseLost('its lease is over, and another one has begun');
       return;
     }
 
@@ -146,12 +146,12 @@ export class Supervisor {
   }
 
   /** The agent didn't answer. The command keeps running until the deadline. */
-  unanswered(reason: string): void {
+  onAgentSilent(reason: string): void {
     this.#unansweredReason = reason;
   }
 
   /** The lease is gone. This matters even during a planned stop, which now has less time. */
-  lost(reason: string): void {
+  onLeaseLost(reason: string): void {
     if (this.#phase !== 'running' && this.#phase !== 'stopping') return;
     this.#lostAt ??= momentOf(this.#deps.clocks);
     this.#stop({ kind: 'stopped', cause: 'lease', reason });
@@ -181,7 +181,7 @@ export class Supervisor {
   }
 
   /** Forwards a signal that we received, unless the command got it too. */
-  signalled(name: NodeJS.Signals): void {
+  forwardSignal(name: NodeJS.Signals): void {
     if (name === 'SIGTERM' || name === 'SIGINT') this.#wasAskedToExit = true;
     if (this.#phase === 'waiting') {
       this.#finish({ kind: 'interrupted', signal: name });
@@ -208,7 +208,7 @@ export class Supervisor {
         this.#poll();
       },
       onFailure: (reason) => this.#finish({ kind: 'not-started', reason }),
-      onUnguarded: (reason) => this.lost(reason),
+      onUnguarded: (reason) => this.onLeaseLost(reason),
       onUnhealthy: (reason) => this.#stop({ kind: 'stopped', cause: 'check', reason }),
     };
     try {
@@ -245,7 +245,7 @@ export class Supervisor {
       if (leftMs <= 0 || this.#sinceMs(this.#endedAt) >= LINGER_MS) this.#group?.signal('SIGKILL');
       this.#armReaping();
     } else if (leftMs <= 0) {
-      this.lost(this.#unansweredReason ?? explainExpiry(sinceLastPollMs));
+      this.onLeaseLost(this.#unansweredReason ?? explainExpiry(sinceLastPollMs));
     } else {
       this.#arm(Math.min(leftMs, this.#deps.pollIntervalMs ?? POLL_INTERVAL_MS));
     }

@@ -10,10 +10,10 @@ import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
 import type { LeaseNotHeldJson } from '../../api-types.ts';
 import { readText } from '../../base/text-file.ts';
-import { after } from '../../base/time.ts';
+import { startTimer } from '../../base/time.ts';
 import { Failure } from '../../cli/failure.ts';
 import { HOST_CLOCKS } from '../../client/deadline.ts';
-import { addressedStarter } from '../address/floating-ip.ts';
+import { withAddresses } from '../address/floating-ip.ts';
 import { UnitAccount } from '../health/unit-account.ts';
 import type { ChildGroup, ChildHooks } from '../run/group.ts';
 import type { KernelFence } from '../run/kernel-fence.ts';
@@ -84,7 +84,7 @@ export class LeaderLease {
 
     this.#supervisor = new Supervisor({
       clocks: HOST_CLOCKS,
-      after,
+      after: startTimer,
       graceMs: stopMs,
       killReserveMs: KILL_RESERVE_MS,
       orReboot,
@@ -99,7 +99,7 @@ export class LeaderLease {
           `${name}: this host ${resumed === null ? 'leads' : 'still leads'}, with token ${held.token}`,
         );
         // The database matters more than its address, so a failure to add it is only a warning.
-        const start = addressedStarter(
+        const start = withAddresses(
           (_, { isReady }) => {
             isReady?.catch(({ message }: Error) => warn(message));
             this.#primary = new Primary(file, hooks, kernelFence, leadMs);
@@ -132,12 +132,12 @@ export class LeaderLease {
     this.#link = new LeaseLink({
       options: { scope: 'lock', lock: { name, slots: 1, priority: 0, endMs: stopMs } },
       supervisor: {
-        held: (line, sentAt) => {
+        onLeaseHeld: (line, sentAt) => {
           this.#mustEnd ??= line.mustEnd ?? null;
-          supervisor.held(line, sentAt);
+          supervisor.onLeaseHeld(line, sentAt);
         },
-        lost: (reason) => supervisor.lost(reason),
-        unanswered: (reason) => supervisor.unanswered(reason),
+        onLeaseLost: (reason) => supervisor.onLeaseLost(reason),
+        onAgentSilent: (reason) => supervisor.onAgentSilent(reason),
         get phase() {
           return supervisor.phase;
         },
@@ -159,7 +159,7 @@ export class LeaderLease {
       .catch((error: Error) => this.#giveUp({ problem: 'refused', reason: error.message }));
     // A resumed lease needs no timeout, since it ends at its lease unit's deadline.
     if (resumed === null) {
-      after(DECISION_TIMEOUT_MS, () =>
+      startTimer(DECISION_TIMEOUT_MS, () =>
         this.#giveUp({
           problem: 'not-confirmed',
           reason: `${name} was not ready to lead here in time`,
@@ -176,7 +176,7 @@ export class LeaderLease {
     rmSync(clientFile(name), { force: true });
     const dropped = this.#primary === null ? dropLease(name) : this.#primary.dropLease();
     // A host that failed to lead lets the others go first next time.
-    await this.#link.ended(
+    await this.#link.reportEnd(
       !this.#isConfirmed || (result.kind === 'stopped' && result.cause === 'check'),
     );
     await dropped;
@@ -362,7 +362,7 @@ class Primary implements ChildGroup {
     this.#phase = 'giving-back';
 
     const { standbyCheck } = this.#file;
-    const isStandby = standbyCheck === null ? !mayLead : await this.#succeeds(standbyCheck);
+    const isStandby = standbyCheck === null ? !mayLead : await this.#runShell(standbyCheck);
     // It may have been killed in the meantime.
     if (this.#phase !== 'giving-back') return;
     // A unit that may still be leading gets killed, and systemd restarts it as a standby. If the
@@ -376,7 +376,7 @@ class Primary implements ChildGroup {
    * Runs a shell command. We don't wait for it to die after a timeout, because a process that is
    * blocked on a file system ignores even SIGKILL.
    */
-  async #succeeds(text: string): Promise<boolean> {
+  async #runShell(text: string): Promise<boolean> {
     const env = { [SLICE_VARIABLE]: this.#slice.name };
     const { ended, kill } = this.#account.startCheck(
       { kind: 'shell', text },

@@ -81,5 +81,5 @@ export function partition(cluster: GossipCluster, count: number): PartitionFigur
 /** Waits for a random part of a round first, so that trials don't all start in the same phase. */
 function pickHost(cluster: GossipCluster): GossipHost {
   cluster.run(cluster.random.between(2000, 3000));
-  return cluster.random.some(cluster.running, 1)[0]!;
+  return cluster.random.sample(cluster.running, 1)[0]!;
 }
