@@ -7,7 +7,6 @@
 import {
   type HeldView,
   LEADER_REQUEST,
-  type LockView,
   type MonotonicMs,
   type NodeView,
 } from '../../quorum/index.ts';
@@ -18,14 +17,14 @@ interface Reading {
   readonly nowMs: MonotonicMs;
   readonly bootMs: number;
   readonly leaseMs: number;
-  readonly held: readonly HeldView[];
 }
 
 export class NodeSnapshot {
   readonly #view: () => NodeView;
   readonly #clock: Clock;
   #frozen: Reading | null = null;
-  #frozenLocks: readonly LockView[] | null = null;
+  /** Keyed by request number. */
+  #frozenSlots: ReadonlyMap<number, HeldView> | null = null;
 
   constructor(view: () => NodeView, clock: Clock) {
     this.#view = view;
@@ -36,11 +35,13 @@ export class NodeSnapshot {
   freeze(): void {
     this.thaw();
     this.#frozen = this.current();
+    const held = this.#view().held(this.#frozen.nowMs, this.#frozen.bootMs);
+    this.#frozenSlots = new Map(held.map((slot) => [slot.request, slot]));
   }
 
   thaw(): void {
     this.#frozen = null;
-    this.#frozenLocks = null;
+    this.#frozenSlots = null;
   }
 
   current(): Reading {
@@ -48,25 +49,17 @@ export class NodeSnapshot {
     const view = this.#view();
     const nowMs = this.#clock.nowMs();
     const bootMs = this.#clock.bootMs();
-    return {
-      nowMs,
-      bootMs,
-      leaseMs: view.leaseRemainingMs(nowMs, bootMs),
-      held: view.held(nowMs, bootMs),
-    };
-  }
-
-  /** All the locks in the cluster. Most passes don't need them, so they are read on demand. */
-  locks(): readonly LockView[] {
-    const locks = this.#frozenLocks ?? this.#view().locks(this.current().nowMs);
-    if (this.#frozen !== null) this.#frozenLocks = locks;
-    return locks;
+    return { nowMs, bootMs, leaseMs: view.leaseRemainingMs(nowMs, bootMs) };
   }
 
   /** The lock slot that this host holds for a client. `--leader` work shares the agent's own. */
   slotOf(client: RegisteredClient): HeldView | null {
     const request = client.scope === 'leader' ? LEADER_REQUEST : client.request;
-    if (request === null) return null;
-    return this.current().held.find((slot) => slot.request === request) ?? null;
+    return request === null ? null : this.slotFor(request);
+  }
+
+  slotFor(request: number): HeldView | null {
+    if (this.#frozenSlots !== null) return this.#frozenSlots.get(request) ?? null;
+    return this.#view().heldFor(request, this.#clock.nowMs(), this.#clock.bootMs());
   }
 }

@@ -4,6 +4,7 @@ import type { NodeId } from '../../base/pure/ids.ts';
 import type { Adoption } from '../cluster-state/index.ts';
 import {
   type Assignment,
+  assignmentsOnlyIn,
   type ClusterEntry,
   type ClusterState,
   entryOf,
@@ -14,7 +15,6 @@ import {
   sessionOf,
 } from '../cluster-state-types.ts';
 import type { ClusterComponents } from '../lifecycle/index.ts';
-import { byLock } from '../locks/index.ts';
 import type { Step } from '../step.ts';
 import type { LeaderView } from '../view.ts';
 
@@ -57,16 +57,14 @@ export function emitLockEvents(
     step.emit({ type: 'lock-started', lock, reason: 'an operator started it again' });
   }
 
-  const heldNow = byLock(clusterState.assignments);
-  const heldBefore = byLock(before.assignments);
-  for (const assignment of before.assignments) {
-    if (assignment.lock === LEADER_LOCK || isHeldIn(heldNow, assignment)) continue;
+  for (const assignment of assignmentsOnlyIn(before, clusterState)) {
+    if (assignment.lock === LEADER_LOCK) continue;
     const hasEnded =
       sessionOf(clusterState, assignment.id)?.number !== sessionOf(before, assignment.id)?.number;
     step.emit({ type: hasEnded ? 'lock-lost' : 'lock-released', ...describe(assignment) });
   }
-  for (const assignment of clusterState.assignments) {
-    if (assignment.lock === LEADER_LOCK || isHeldIn(heldBefore, assignment)) continue;
+  for (const assignment of assignmentsOnlyIn(clusterState, before)) {
+    if (assignment.lock === LEADER_LOCK) continue;
     step.emit({ type: 'lock-acquired', ...describe(assignment) });
   }
 }
@@ -80,13 +78,6 @@ function newEntries(
   return clusterState.entries.filter(
     ({ namespace, name }) => namespace === wanted && entryOf(other, namespace, name) === null,
   );
-}
-
-function isHeldIn(
-  held: ReadonlyMap<string, readonly Assignment[]>,
-  { lock, slot, token }: Assignment,
-): boolean {
-  return held.get(lock)?.some((other) => other.slot === slot && other.token === token) === true;
 }
 
 /** The reason for a `cluster-state-changed` event. Empty if other events say it all. */
