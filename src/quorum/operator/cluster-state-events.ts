@@ -91,7 +91,9 @@ export function describeChange({ clusterState, before }: Adoption): string {
     if (members.length > NAMED_MAX) shown.push('…');
     return shown.join(', ');
   };
-  const failed = clusterState.sessions.filter(
+  // Most versions only move locks, and every member would search all sessions for each of them.
+  const sessions = clusterState.sessions === before.sessions ? [] : clusterState.sessions;
+  const failed = sessions.filter(
     ({ id, end }) => end === 'silent' && sessionOf(before, id) !== null,
   );
 
