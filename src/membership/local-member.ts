@@ -53,7 +53,7 @@ export class LocalMember {
    * The heartbeat counter for a packet sent now. It counts ticks since the start rather than
    * packets, so a receiver can also read it as our clock and recognize a delayed packet.
    */
-  stamp(now: MonotonicMs): number {
+  counterAt(now: MonotonicMs): number {
     const ticks = Math.floor((now - this.beganAt) / TICK_MS) + 1;
     this.#counter = Math.max(this.#counter, ticks);
     return this.#counter;

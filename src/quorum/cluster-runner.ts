@@ -50,16 +50,16 @@ export class ClusterRunner {
     const { members, vote, voteCheck, paxos, heartbeats, timings } = this.#components;
     const pausedMs = step.now - pausedAt;
     members.listenFrom(step.now);
-    vote.resume(pausedMs);
+    vote.discountPause(pausedMs);
     this.#lifecycle.endSessionAfterPause(pausedMs, timings, step);
-    voteCheck.resume(pausedMs);
-    paxos.resume(step.now);
-    heartbeats.resume(pausedAt, step.now);
+    voteCheck.onPause(pausedMs);
+    paxos.onPause(step.now);
+    heartbeats.onPause(pausedAt, step.now);
   }
 
   finishStep(step: Step): void {
     const { self, replica, locks, paxos } = this.#components;
-    for (const adoption of replica.adoptions.splice(0)) this.#adopted(adoption, step);
+    for (const adoption of replica.adoptions.splice(0)) this.#onAdopted(adoption, step);
     if (!self.isMember || self.state.isShuttingDown) return;
 
     // Proposing in the same step saves a timer, and lets the next change share packets and disk
@@ -68,7 +68,7 @@ export class ClusterRunner {
     paxos.tick(step);
   }
 
-  #adopted(adoption: Adoption, step: Step): void {
+  #onAdopted(adoption: Adoption, step: Step): void {
     const { members, voteCheck, replicator, heartbeats, locks, paxos } = this.#components;
     const { clusterState, before } = adoption;
     const { version, epoch, voters } = clusterState;
@@ -83,13 +83,13 @@ export class ClusterRunner {
     }
 
     members.applySessions(clusterState, before, step);
-    this.#memberEvents.adopted(adoption, members, step);
-    voteCheck.adopted(clusterState, before, step.now);
-    replicator.adopted(adoption, step);
-    heartbeats.adopted(newVoters, isNewEpoch, step.now);
-    paxos.adopted(step.now);
-    this.#lifecycle.adopted(adoption, step);
-    locks.adopted(adoption, step.now);
+    this.#memberEvents.onAdopted(adoption, members, step);
+    voteCheck.onAdopted(clusterState, before, step.now);
+    replicator.onAdopted(adoption, step);
+    heartbeats.onAdopted(newVoters, isNewEpoch, step.now);
+    paxos.onAdopted(step.now);
+    this.#lifecycle.onAdopted(adoption, step);
+    locks.onAdopted(adoption, step.now);
     emitLockEvents(adoption, this.#components, step);
   }
 }

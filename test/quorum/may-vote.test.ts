@@ -1,7 +1,7 @@
 // May a process without a session cast its voter's vote (R6)?
 
 import { expect, test } from 'vitest';
-import { mayVote, type VoteFacts, type VoteVerdict } from '../../src/quorum/vote/may-vote.ts';
+import { type VoteFacts, type VoteVerdict, voteVerdict } from '../../src/quorum/vote/may-vote.ts';
 
 const ONE_OF_THREE: VoteFacts = {
   otherVoterCount: 2,
@@ -59,5 +59,5 @@ test.each<[string, Partial<VoteFacts>, VoteVerdict]>([
   ],
   ['a twin matters more than an old disk', { isIdInUse: true, writesRemembered: 11 }, 'id-in-use'],
 ])('%s', (_story, facts, verdict) => {
-  expect(mayVote({ ...ONE_OF_THREE, ...facts })).toBe(verdict);
+  expect(voteVerdict({ ...ONE_OF_THREE, ...facts })).toBe(verdict);
 });

@@ -24,15 +24,16 @@ export interface PromiseFrom {
 
 /** The results of phase 1. */
 export interface Poll {
-  readonly suspects: readonly NodeId[];
+  /** The members whose sessions the proposer would like to end as silent. */
+  readonly silentIds: readonly NodeId[];
   /** T_reconfig is over for a majority, so the voters can be changed. */
   readonly isReconfigDelayOver: boolean;
-  /** For each suspect, how long until a majority would end its session as silent. 0 means now. */
+  /** For each of `silentIds`, how long until a majority would end its session. 0 means now. */
   readonly leftMs: readonly number[];
 }
 
 /** For changes that do not depend on a poll. */
-export const NO_POLL: Poll = { suspects: [], isReconfigDelayOver: false, leftMs: [] };
+export const NO_POLL: Poll = { silentIds: [], isReconfigDelayOver: false, leftMs: [] };
 
 /**
  * `idle` means that the promises so far allow no change. A later promise still may: a voter that
@@ -43,7 +44,7 @@ export type Phase = 'preparing' | 'accepting' | 'chosen' | 'idle';
 export class Attempt {
   readonly version: number;
   readonly ballot: Ballot;
-  readonly suspects: readonly NodeId[];
+  readonly silentIds: readonly NodeId[];
   readonly #voters: readonly NodeId[];
   readonly #promises = new Map<NodeId, PromiseFrom>();
   readonly #acceptances = new Set<NodeId>();
@@ -55,14 +56,14 @@ export class Attempt {
     version: number,
     ballot: Ballot,
     voters: readonly NodeId[],
-    suspects: readonly NodeId[],
+    silentIds: readonly NodeId[],
     change: Change | null = null,
   ) {
     assert(change === null || ballot.round === 0, 'only round 0 may skip phase 1');
     this.version = version;
     this.ballot = ballot;
     this.#voters = voters;
-    this.suspects = suspects;
+    this.silentIds = silentIds;
     this.#phase = change === null ? 'preparing' : 'accepting';
     this.#change = change;
   }
@@ -111,7 +112,7 @@ export class Attempt {
   /**
    * Stops waiting for the remaining voters if there is something else to decide in the meantime.
    */
-  settle(choose: (poll: Poll) => Change | null): void {
+  stopWaiting(choose: (poll: Poll) => Change | null): void {
     if (!this.isPromised) return;
     const change = this.#boundValue() ?? choose({ ...this.#poll(), isReconfigDelayOver: false });
     if (change === null) return;
@@ -153,12 +154,12 @@ export class Attempt {
     const reconfigDelaysOver = promises.filter(
       (promise) => promise.reconfigDelayLeftMs <= 0,
     ).length;
-    const leftMs = this.suspects.map((_, i) => {
+    const leftMs = this.silentIds.map((_, i) => {
       const sorted = promises
         .map((promise) => promise.leftMs[i] ?? Number.POSITIVE_INFINITY)
         .sort((a, b) => a - b);
       return sorted[needed - 1] ?? Number.POSITIVE_INFINITY;
     });
-    return { suspects: this.suspects, isReconfigDelayOver: reconfigDelaysOver >= needed, leftMs };
+    return { silentIds: this.silentIds, isReconfigDelayOver: reconfigDelaysOver >= needed, leftMs };
   }
 }

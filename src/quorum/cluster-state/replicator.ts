@@ -47,7 +47,7 @@ export class ClusterStateReplicator {
     this.#random = random;
   }
 
-  adopted({ clusterState, before, isOwn }: Adoption, step: Step): void {
+  onAdopted({ clusterState, before, isOwn }: Adoption, step: Step): void {
     this.#behindSince = null;
     const isNewEpoch = clusterState.epoch !== before?.epoch;
     if (!isOwn && !(isNewEpoch && this.#replica.isVoter)) return;
@@ -83,7 +83,7 @@ export class ClusterStateReplicator {
    * can only differ after a bug or a tampered disk. If a majority of the voters agrees on another
    * hash, we fetch their copy.
    */
-  verify(voter: ClusterMember, version: number, hash: number, step: Step): void {
+  compareHash(voter: ClusterMember, version: number, hash: number, step: Step): void {
     voter.verified = { version, hash };
     const { version: own, hash: ownHash, voterIds } = this.#replica;
     if (version !== own || hash === ownHash) return;
@@ -97,7 +97,7 @@ export class ClusterStateReplicator {
   }
 
   /** Compares our version with the one in a member's packet, and helps whoever is behind. */
-  compare(member: ClusterMember, theirs: number, from: Address, step: Step): void {
+  compareVersion(member: ClusterMember, theirs: number, from: Address, step: Step): void {
     const { now } = step;
     if (theirs >= this.#replica.version) member.behindSince = null;
     else if (member.behindSince === null || theirs > member.stateVersion) member.behindSince = now;

@@ -5,4 +5,4 @@ export { ChangeRequests, isSettled } from './change-requests.ts';
 export { Housekeeping } from './housekeeping.ts';
 export { NextChange } from './next-change.ts';
 export { Paxos, type PaxosMessage } from './paxos.ts';
-export { bootstrapVoters, Voters } from './voters.ts';
+export { chooseFounders, Voters } from './voters.ts';

@@ -14,7 +14,7 @@ import type { Step } from '../step.ts';
 import type { Vote, VoteCheck } from '../vote/index.ts';
 
 /** From a heartbeat's header: the sender's clock in ticks, and its cluster state version. */
-export type Stamp = Pick<Envelope, 'counter' | 'stateVersion'>;
+export type HeartbeatHeader = Pick<Envelope, 'counter' | 'stateVersion'>;
 
 interface Dependencies {
   readonly members: ClusterMembers;
@@ -38,29 +38,30 @@ export class HeartbeatResponder {
    * Handles a heartbeat, and returns whether it calls for a session to be opened or ended.
    *
    * `from` is the packet's source address, or null if it was forwarded. We reply there, because the
-   * member may have moved without the cluster knowing yet. `againMs` is the time until our own next
-   * heartbeat.
+   * member may have moved without the cluster knowing yet. `nextHeartbeatInMs` is the time until
+   * our own next heartbeat.
    */
   receiveHeartbeat(
     member: ClusterMember,
     heartbeat: Heartbeat,
-    stamp: Stamp,
+    header: HeartbeatHeader,
     from: Address | null,
-    againMs: number,
+    nextHeartbeatInMs: number,
     step: Step,
   ): boolean {
     const { members, voteCheck, routes, renewRequests } = this.#deps;
-    if (members.holdsId(member)) voteCheck.remember(member, heartbeat.writeCount);
-    const hasNews = this.recordHeartbeat(member, heartbeat, stamp, step.now);
+    if (members.holdsId(member)) voteCheck.recordWriteCount(member, heartbeat.writeCount);
+    const hasNews = this.recordHeartbeat(member, heartbeat, header, step.now);
     const knowsRequests = renewRequests(member, heartbeat.requestsHash, step.now);
-    const ack = this.ack(
+    const buildAck = this.buildAck(
       member,
       heartbeat,
-      stamp,
-      { isDirect: from !== null, againMs, knowsRequests },
+      header,
+      { isDirect: from !== null, nextHeartbeatInMs, knowsRequests },
       step.now,
     );
-    if (ack !== null) routes.toMember(member.id, ack, step, from ?? member.info.address);
+    if (buildAck !== null)
+      routes.sendToMember(member.id, buildAck, step, from ?? member.info.address);
     return hasNews;
   }
 
@@ -71,7 +72,7 @@ export class HeartbeatResponder {
   recordHeartbeat(
     member: ClusterMember,
     { mayGetVote, isStable, wantsSession, session }: Heartbeat,
-    { counter, stateVersion }: Stamp,
+    { counter, stateVersion }: HeartbeatHeader,
     now: MonotonicMs,
   ): boolean {
     if (counter < member.heartbeat.counter) return false;
@@ -89,11 +90,11 @@ export class HeartbeatResponder {
   }
 
   /** Makes the promise and builds the acknowledgement. Returns null if we may not answer. */
-  ack(
+  buildAck(
     member: ClusterMember,
     { session }: Heartbeat,
-    { counter }: Stamp,
-    details: Pick<Ack, 'isDirect' | 'againMs' | 'knowsRequests'>,
+    { counter }: HeartbeatHeader,
+    details: Pick<Ack, 'isDirect' | 'nextHeartbeatInMs' | 'knowsRequests'>,
     now: MonotonicMs,
   ): Ack | null {
     const { members, vote, replica } = this.#deps;
@@ -112,19 +113,25 @@ export class HeartbeatResponder {
     // A process that is waiting for its predecessor's session to end can't know how long that will
     // take, so we tell it (R13).
     const predecessor = member.hasSession ? null : sessionOf(replica.clusterState, id);
-    const waitsMs = predecessor === null ? vote.waitsMs(now) : vote.promisedForMs(predecessor, now);
-    return { kind: 'ack', ...acknowledged, ...details, waitsMs, stateHash: replica.hash };
+    const waitLeftMs =
+      predecessor === null ? vote.blanketWaitLeftMs(now) : vote.promiseLeftMs(predecessor, now);
+    return { kind: 'ack', ...acknowledged, ...details, waitLeftMs, stateHash: replica.hash };
   }
 
   /** Acknowledges by way of other members, in case our direct packets don't get through. */
-  throughOthers(member: ClusterMember, heartbeat: Heartbeat, stamp: Stamp, step: Step): void {
-    const ack = this.ack(
+  ackViaRelays(
+    member: ClusterMember,
+    heartbeat: Heartbeat,
+    header: HeartbeatHeader,
+    step: Step,
+  ): void {
+    const buildAck = this.buildAck(
       member,
       heartbeat,
-      stamp,
-      { isDirect: false, againMs: 0, knowsRequests: true },
+      header,
+      { isDirect: false, nextHeartbeatInMs: 0, knowsRequests: true },
       step.now,
     );
-    if (ack !== null) this.#deps.routes.aroundTo(member.id, ack, step);
+    if (buildAck !== null) this.#deps.routes.sendViaRelays(member.id, buildAck, step);
   }
 }

@@ -44,7 +44,7 @@ function majorityWaitMs(
   now: MonotonicMs,
 ): number {
   const waits = clusterState.voters.flatMap(({ id }) => {
-    if (id === self.id) return vote.waitsMs(now);
+    if (id === self.id) return vote.blanketWaitLeftMs(now);
     const voter = members.get(id);
     return voter === undefined || members.isOverdue(voter, now) ? [] : voter.waitsUntil - now;
   });

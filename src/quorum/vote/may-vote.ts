@@ -32,7 +32,7 @@ export type VoteVerdict =
   | 'disk-is-old'
   | 'too-few-answers';
 
-export function mayVote({
+export function voteVerdict({
   otherVoterCount,
   answers,
   isIdInUse,

@@ -104,7 +104,7 @@ class Soup {
         const { ballot } = attempt;
         this.#receive(
           message.to,
-          { kind: 'prepare', version: VERSION, ballot, suspects: [] },
+          { kind: 'prepare', version: VERSION, ballot, silentIds: [] },
           (answer) => {
             if (answer.kind === 'promise') {
               this.#soup.push({
