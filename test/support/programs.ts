@@ -8,12 +8,12 @@ import { outputOf, startProgram } from './child.ts';
 /** Administrative tools aren't on every user's PATH. */
 const PATH = `${process.env.PATH}:/usr/sbin:/sbin`;
 
-export function describeWith(program: string, tests: () => void): void {
+export function describeWith(program: string, tests: () => void, debianPackage = program): void {
   const isInstalled =
     spawnSync('sh', ['-c', `command -v ${program}`], { env: { PATH } }).status === 0;
   if (!isInstalled) {
     process.stderr.write(
-      `skipped: ${program}: it is not installed; on Debian: apt install ${program}\n`,
+      `skipped: ${program}: it is not installed; on Debian: apt install ${debianPackage}\n`,
     );
   }
   describe.skipIf(!isInstalled)(program, tests);

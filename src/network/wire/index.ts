@@ -3,4 +3,5 @@
 export { type Decoded, decode, encode, encodeFrame } from './codec.ts';
 export { commandProblem } from './commands.ts';
 export { PACKET_BYTES_MAX, sendMessages } from './datagrams.ts';
+export { UNREADABLE_REASONS } from './fields.ts';
 export { isMemberAddress } from './member-address.ts';

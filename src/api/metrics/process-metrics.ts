@@ -1,0 +1,55 @@
+// The metrics that every Prometheus client library exports, under their usual names, so that
+// existing dashboards work.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { counter, type Family, gauge } from './text-format.ts';
+
+export function processFamilies(): Family[] {
+  const { user, system } = process.cpuUsage();
+  const { rss, heapUsed, heapTotal } = process.memoryUsage();
+  const virtualKiB = numberInProc('status', /^VmSize:\s+(\d+) kB/m);
+  return [
+    counter(
+      'process_cpu_seconds_total',
+      'Total user and system CPU time spent in seconds.',
+      (user + system) / 1e6,
+    ),
+    gauge(
+      'process_start_time_seconds',
+      'Start time of the process since the Unix epoch in seconds.',
+      performance.timeOrigin / 1000,
+    ),
+    gauge('process_resident_memory_bytes', 'Resident memory size in bytes.', rss),
+    gauge(
+      'process_virtual_memory_bytes',
+      'Virtual memory size in bytes.',
+      virtualKiB === undefined ? undefined : virtualKiB * 1024,
+    ),
+    gauge(
+      'process_open_fds',
+      'Number of open file descriptors.',
+      ifAvailable(() => readdirSync('/proc/self/fd').length),
+    ),
+    gauge(
+      'process_max_fds',
+      'Maximum number of open file descriptors.',
+      numberInProc('limits', /^Max open files\s+(\d+)/m),
+    ),
+    gauge('nodejs_heap_size_used_bytes', 'JavaScript heap in use, in bytes.', heapUsed),
+    gauge('nodejs_heap_size_total_bytes', 'JavaScript heap allocated, in bytes.', heapTotal),
+  ];
+}
+
+function numberInProc(file: string, pattern: RegExp): number | undefined {
+  const match = ifAvailable(() => pattern.exec(readFileSync(`/proc/self/${file}`, 'utf8')));
+  return match ? Number(match[1]) : undefined;
+}
+
+/** Only Linux has /proc, and reading it takes a file descriptor, which we may have run out of. */
+function ifAvailable<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}

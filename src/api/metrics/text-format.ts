@@ -1,0 +1,69 @@
+// Prometheus's text format.
+
+import type { Histogram } from '../../base/histogram.ts';
+
+export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
+
+export type Sample = readonly [
+  labels: Readonly<Record<string, string>>,
+  value: number,
+  nameSuffix?: string,
+];
+
+/** A family without samples is omitted. */
+export interface Family {
+  readonly name: string;
+  readonly type: 'gauge' | 'counter' | 'histogram';
+  readonly help: string;
+  readonly samples: readonly Sample[];
+}
+
+/** Samples with labels, a single value without any, or nothing if the metric doesn't apply. */
+type Reading = readonly Sample[] | number | boolean | undefined;
+
+export function gauge(name: string, help: string, reading: Reading): Family {
+  return { name, type: 'gauge', help, samples: samplesIn(reading) };
+}
+
+export function counter(name: `${string}_total`, help: string, reading: Reading): Family {
+  return { name, type: 'counter', help, samples: samplesIn(reading) };
+}
+
+export function histogram(
+  name: string,
+  help: string,
+  { buckets, count, sum }: Omit<Histogram, 'observe'>,
+): Family {
+  const samples: Sample[] = [
+    ...buckets.map((bucket): Sample => [{ le: `${bucket.upperBound}` }, bucket.count, '_bucket']),
+    [{ le: '+Inf' }, count, '_bucket'],
+    [{}, sum, '_sum'],
+    [{}, count, '_count'],
+  ];
+  return { name, type: 'histogram', help, samples };
+}
+
+export function formatFamily({ name, type, help, samples }: Family): string {
+  if (samples.length === 0) return '';
+  const lines = samples.map(([labels, value, suffix = '']) => {
+    const pairs = Object.entries(labels).map(([key, label]) => `${key}="${escapeLabel(label)}"`);
+    const labelText = pairs.length === 0 ? '' : `{${pairs.join(',')}}`;
+    return `${name}${suffix}${labelText} ${formatNumber(value)}\n`;
+  });
+  return `# HELP ${name} ${help}\n# TYPE ${name} ${type}\n${lines.join('')}`;
+}
+
+function samplesIn(reading: Reading): readonly Sample[] {
+  if (reading === undefined) return [];
+  return typeof reading === 'object' ? reading : [[{}, Number(reading)]];
+}
+
+function escapeLabel(label: string): string {
+  return label.replace(/[\\"\n]/g, (character) => (character === '\n' ? '\\n' : `\\${character}`));
+}
+
+function formatNumber(value: number): string {
+  if (Number.isFinite(value)) return String(value);
+  if (Number.isNaN(value)) return 'NaN';
+  return value > 0 ? '+Inf' : '-Inf';
+}
