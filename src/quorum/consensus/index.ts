@@ -4,6 +4,6 @@
 export { ChangeRequests, isSettled } from './change-requests.ts';
 export { Housekeeping } from './housekeeping.ts';
 export { NextChange } from './next-change.ts';
-export { Paxos, type PaxosMessage } from './paxos.ts';
+export { Paxos } from './paxos.ts';
 export { ProposerSchedule } from './proposer-schedule.ts';
 export { chooseFounders, Voters } from './voters.ts';

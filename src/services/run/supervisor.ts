@@ -76,7 +76,7 @@ export const ENDING: ReadonlySet<NodeJS.Signals> = new Set([
 type Phase = 'waiting' | 'running' | 'stopping' | 'over';
 
 /** The default time from TERM to KILL in a planned stop. The lease is renewed meanwhile. */
-export const ENDING_MS = 10_000;
+const ENDING_MS = 10_000;
 const KILL_RESERVE_MS = 100;
 const POLL_INTERVAL_MS = 50;
 /** A poll this late means that we were stopped or suspended, so we don't blame the agent. */
