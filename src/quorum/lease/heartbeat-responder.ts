@@ -53,15 +53,14 @@ export class HeartbeatResponder {
     if (members.holdsId(member)) voteCheck.recordWriteCount(member, heartbeat.writeCount);
     const hasNews = this.recordHeartbeat(member, heartbeat, header, step.now);
     const knowsRequests = renewRequests(member, heartbeat.requestsHash, step.now);
-    const buildAck = this.buildAck(
+    const ack = this.buildAck(
       member,
       heartbeat,
       header,
       { isDirect: from !== null, nextHeartbeatInMs, knowsRequests },
       step.now,
     );
-    if (buildAck !== null)
-      routes.sendToMember(member.id, buildAck, step, from ?? member.info.address);
+    if (ack !== null) routes.sendToMember(member.id, ack, step, from ?? member.info.address);
     return hasNews;
   }
 
@@ -125,13 +124,13 @@ export class HeartbeatResponder {
     header: HeartbeatHeader,
     step: Step,
   ): void {
-    const buildAck = this.buildAck(
+    const ack = this.buildAck(
       member,
       heartbeat,
       header,
       { isDirect: false, nextHeartbeatInMs: 0, knowsRequests: true },
       step.now,
     );
-    if (buildAck !== null) this.#deps.routes.sendViaRelays(member.id, buildAck, step);
+    if (ack !== null) this.#deps.routes.sendViaRelays(member.id, ack, step);
   }
 }
