@@ -1,11 +1,10 @@
-// Lets `services add` report a bad Compose file before it writes anything.
+// Lets `services add` and `services fetch` report a bad Compose file before they write anything.
 //
-// `add` runs as root, but the file may belong to the service's user, and a Compose file can make
+// They run as root, but the file may belong to the service's user, and a Compose file can make
 // its reader open other files and fetch remote ones. So the check runs in a transient unit with the
 // service's user and environment. The check that counts is the one before each start.
 
-import { spawnSync } from 'node:child_process';
-import { EXIT, Failure } from '../../cli/failure.ts';
+import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
 import { composeCheckOf } from '../systemd/compose.ts';
 
 const SETTINGS = [
@@ -18,25 +17,27 @@ const SETTINGS = [
   'EnvironmentFiles',
 ];
 
-/** Throws a Failure if `command` is a `docker compose up` that `unit` would refuse to start. */
+/** If `command` is a `docker compose up` that `unit` would refuse to start, returns why. */
 export function tryCompose(
   command: string,
   unit: string,
   env: Readonly<Record<string, string>>,
-): void {
+): string | null {
   const check = composeCheckOf(command);
-  if (check === null) return;
-  const shown = outputOf('systemctl', ['show', unit, `--property=${SETTINGS.join(',')}`]);
-  const settings = shown.split('\n').filter((line) => /=./.test(line));
+  if (check === null) return null;
+  const shown = run('systemctl', ['show', unit, `--property=${SETTINGS.join(',')}`]);
+  if (shown.status !== 0) return reasonOf(shown);
+  const settings = shown.stdout.split('\n').filter((line) => /=./.test(line));
   const options = [
     ...settings.map((line) => `--property=${asSetting(line)}`),
     ...Object.entries(env).map(([name, value]) => `--setenv=${name}=${value}`),
   ];
-  outputOf(
+  const checked = run(
     'systemd-run',
     ['--quiet', '--pipe', '--wait', '--collect', ...options, '/bin/sh'],
     check,
   );
+  return checked.status === 0 ? null : reasonOf(checked);
 }
 
 /** `systemctl show` prints these two differently from how a unit file spells them. */
@@ -49,14 +50,11 @@ function asSetting(line: string): string {
     );
 }
 
-function outputOf(program: string, args: readonly string[], input = ''): string {
-  const { status, stdout, stderr, error } = spawnSync(program, args, { input, encoding: 'utf8' });
-  if (status === 0) return stdout;
+function run(program: string, args: readonly string[], input = ''): SpawnSyncReturns<string> {
+  return spawnSync(program, args, { input, encoding: 'utf8' });
+}
+
+function reasonOf({ error, stderr }: SpawnSyncReturns<string>): string {
   // The check is a quorate command too, so its message already has a prefix and a hint.
-  const reason = error?.message ?? stderr.replace(/^quorate: |^ {2}\u2192 .*/gm, '').trim();
-  throw new Failure(
-    EXIT.failure,
-    `services add: ${reason}`,
-    'see the section on containers: quorate help services',
-  );
+  return error?.message ?? stderr.replace(/^quorate: |^ {2}\u2192 .*/gm, '').trim();
 }

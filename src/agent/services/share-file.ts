@@ -1,0 +1,63 @@
+// Reads a service file for `quorate services fetch` on another host.
+//
+// Whoever has the cluster key can ask for a file, and a `run` command may contain a password. So we
+// only hand out what every user of this host could read anyway. That the agent can open the file
+// isn't enough, because it may run as root, or be in the file's group.
+
+import { constants } from 'node:fs';
+import { open, realpath, stat } from 'node:fs/promises';
+import { dirname, join } from 'node:path';
+import { SERVICE_LIMITS } from '../../api-types.ts';
+import { type Read, read, wrong } from '../../base/read.ts';
+import { NAME_PATTERN } from '../../quorum/index.ts';
+
+const PRIVATE = wrong(
+  'its file is private, because not every user of that host may read it',
+  'copy it yourself. Or, if it contains no secrets, run chmod 644 on it there',
+);
+
+/** Never quotes the file in an error. */
+export async function shareFile(directory: string, name: string): Promise<Read<string>> {
+  // A supervisor also reports files with invalid names, and this one must not contain a slash.
+  if (!NAME_PATTERN.test(name)) return wrong('that is not a valid name', 'rename the file');
+  try {
+    const path = await realpath(join(directory, `${name}.toml`));
+    // The file may be a link into another directory.
+    const directories = [await realpath(directory), dirname(path)];
+    for (const one of directories) if (!(await isOpenToAll(one))) return PRIVATE;
+    return await readPublicFile(path);
+  } catch (error) {
+    const { code } = error as NodeJS.ErrnoException;
+    if (code === undefined) throw error;
+    if (code === 'EACCES') return PRIVATE;
+    return wrong(`its file cannot be read (${code})`, `check it there: ls -l ${directory}`);
+  }
+}
+
+/** Whether every user may enter this directory and all those above it. */
+async function isOpenToAll(directory: string): Promise<boolean> {
+  if (((await stat(directory)).mode & constants.S_IXOTH) === 0) return false;
+  return directory === '/' || isOpenToAll(dirname(directory));
+}
+
+/** The checks and the read share one descriptor, so nobody can swap the file in between. */
+async function readPublicFile(path: string): Promise<Read<string>> {
+  // Without O_NONBLOCK, opening a named pipe would hang.
+  const file = await open(path, constants.O_RDONLY | constants.O_NONBLOCK);
+  try {
+    const stats = await file.stat();
+    if (!stats.isFile() || (stats.mode & constants.S_IROTH) === 0) return PRIVATE;
+
+    // The supervisor refuses such a file, and other hosts shouldn't be offered it either.
+    const hasOtherOwner = stats.uid !== 0 && stats.uid !== process.geteuid?.();
+    if (hasOtherOwner || (stats.mode & (constants.S_IWGRP | constants.S_IWOTH)) !== 0) {
+      return wrong('users other than root can change its file', 'fix its owner and mode there');
+    }
+    if (stats.size > SERVICE_LIMITS.fileBytes) {
+      return wrong(`its file has more than ${SERVICE_LIMITS.fileBytes} bytes`, 'shorten it there');
+    }
+    return read(await file.readFile('utf8'));
+  } finally {
+    await file.close();
+  }
+}

@@ -1,0 +1,44 @@
+// A service's definition in the one spelling that `services add` and `services fetch` write.
+//
+// Root decides whether to accept another host's definition by reading it, and TOML offers many ways
+// to mislead a reader: a command that looks like a comment because it's inside a multi-line string,
+// a key spelled with escapes, a right-to-left override, or a thousand blank lines. Rather than
+// looking for each trick, we throw the other host's text away. We keep only the values, and write
+// them out again in printable ASCII, one line per setting.
+
+import { createHash } from 'node:crypto';
+import { KEYS, readService, type ServiceFile } from '../service-file.ts';
+
+export interface Definition {
+  /** The keys and values, as in the file. */
+  readonly settings: Readonly<Record<string, unknown>>;
+  readonly file: ServiceFile;
+  /** What we show and write. */
+  readonly text: string;
+  /** What `sha256sum` prints for the written file. */
+  readonly sha256: string;
+}
+
+/** Calls `fail`, which must throw, if these aren't the settings of a valid service. */
+export function definitionOf(
+  name: string,
+  settings: Readonly<Record<string, unknown>>,
+  fail: (reason: string, hint: string) => never,
+): Definition {
+  const entries = new Map(
+    Object.entries(settings).map(([key, value]) => [key, { value, line: 1 }]),
+  );
+  const file = readService(name, entries, (_, { reason, hint }) => fail(reason, hint));
+  const text = KEYS.filter((key) => entries.has(key))
+    .map((key) => `${key} = ${tomlValue(settings[key])}\n`)
+    .join('');
+  return { settings, file, text, sha256: createHash('sha256').update(text).digest('hex') };
+}
+
+/** For the values that a service can have, JSON is valid TOML. */
+function tomlValue(value: unknown): string {
+  return JSON.stringify(value).replace(/[^ -~]/gu, (character) => {
+    const hex = character.codePointAt(0)!.toString(16);
+    return hex.length <= 4 ? `\\u${hex.padStart(4, '0')}` : `\\U${hex.padStart(8, '0')}`;
+  });
+}
