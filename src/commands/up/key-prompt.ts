@@ -16,9 +16,9 @@ export async function promptForKey(io: Io, seed: string, hasKey: boolean): Promi
   const hint = hasKey
     ? 'press Enter to keep the current one'
     : `\`quorate up\` on ${escapeText(seed)} prints it`;
-  io.err.write(`Cluster key (${hint}): `);
+  if (io.isInteractive) io.err.write(`Cluster key (${hint}): `);
   const typed = (await io.readLine())?.trim() ?? '';
-  if (!io.err.isTerminal) io.err.write('\n');
+  if (io.isInteractive && !io.err.isTerminal) io.err.write('\n');
   if (typed !== '') return parseKey(typed);
   if (hasKey) return null;
   throw new Failure(EXIT.usage, 'up: the key is missing', COPY_COMMAND_HINT);
