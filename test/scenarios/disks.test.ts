@@ -72,3 +72,15 @@ test('a change to the cluster state takes fewer than five disk writes', () => {
     cluster.pass(3000);
   }
 });
+
+test('`fence-done` follows `fenced`, even if the commands end before the disk has written', () => {
+  const { cluster, all } = atRest(3);
+  const [n1] = all;
+  n1.isDiskHeld = true;
+  cluster.isolate(n1);
+  cluster.pass(5000);
+  n1.releaseDisk();
+  cluster.pass(1000);
+  const types = n1.events.map(({ type }) => type).filter((type) => type.startsWith('fence'));
+  expect(types).toStrictEqual(['fenced', 'fence-done']);
+});

@@ -28,6 +28,8 @@ export class Fence {
   readonly #cluster: Readonly<CurrentCluster>;
   /** The reason for a fence whose event we still have to emit. */
   #pendingMessage: string | null = null;
+  /** Whether `fence-done` is waiting for that event. */
+  #isDonePending = false;
 
   constructor(self: LocalNode, cluster: Readonly<CurrentCluster>) {
     this.#self = self;
@@ -77,5 +79,15 @@ export class Fence {
     if (this.#pendingMessage === null) return;
     step.emit({ type: 'fenced', member: info.name, sessionNumber, reason: this.#pendingMessage });
     this.#pendingMessage = null;
+    if (this.#isDonePending) this.emitDone(step);
+  }
+
+  /** Emits `fence-done`, but never ahead of `fenced`: the commands may be faster than the disk. */
+  emitDone(step: Step): void {
+    this.#isDonePending = this.#pendingMessage !== null;
+    if (this.#isDonePending) return;
+    const { info, sessionNumber } = this.#self;
+    const reason = 'everything that ran under the lease has ended';
+    step.emit({ type: 'fence-done', member: info.name, sessionNumber, reason });
   }
 }
