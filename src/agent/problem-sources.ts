@@ -43,6 +43,7 @@ export function createProblems(
     clocks,
     // Headers only have room for the first problem, so likely causes come before their symptoms.
     problems: () => [
+      ...core.incompatible.problems(),
       ...cluster.problems(),
       ...networkProblems(components, connections),
       ...diskAndSettingsProblems(startup, components),
@@ -76,10 +77,13 @@ function networkProblems(
   const bootMs = clock.bootMs();
 
   const blocked = connections.problems();
-  const isCauseUnknown = blocked.length === 0 && !core.keys.isRefused;
+  const isCauseUnknown = blocked.length === 0 && !core.keys.isRefused && !core.incompatible.hasAny;
   const symptoms = [...blocked, ...ownProblems(view(), now, bootMs, isCauseUnknown)];
   const withKeyProblems = core.keys.problems(symptoms, view().isQuorate(now, bootMs));
-  return network.link.problems(hostOf(view().address), withKeyProblems);
+  return network.link.problems(
+    hostOf(view().address),
+    core.incompatible.withoutSymptoms(withKeyProblems),
+  );
 }
 
 function diskAndSettingsProblems(
