@@ -9,7 +9,7 @@ import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Random } from '../../base/pure/random.ts';
 import type { Timings } from '../../base/pure/timings.ts';
-import type { ClusterMember, ClusterMembers, RoundTrip } from '../cluster/index.ts';
+import type { ClusterMember, ClusterMembers, RoundTrip } from '../members/index.ts';
 import { majorityOf } from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';

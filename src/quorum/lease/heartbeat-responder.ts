@@ -5,7 +5,7 @@
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import { heartbeatMs, type Timings } from '../../base/pure/timings.ts';
-import type { ClusterMember, ClusterMembers } from '../cluster/index.ts';
+import type { ClusterMember, ClusterMembers } from '../members/index.ts';
 import type { Replica } from '../cluster-state/index.ts';
 import { sessionOf } from '../cluster-state-types.ts';
 import type { Ack, Envelope, Heartbeat } from '../message.ts';

@@ -1,5 +1,5 @@
 // The command of `quorate run`, together with all its descendants. None of them may outlive the
-// lease, no matter what gets killed or when. supervisor.ts decides when they have to end.
+// lease, no matter what gets killed or when. workload-supervisor.ts decides when they have to end.
 //
 // If `run` itself is stopped or killed, it can't enforce the deadline. So a separate guard process
 // (client/deadline-guard.ts) does too, and the command only starts once that guard is ready. If

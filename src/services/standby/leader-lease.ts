@@ -18,7 +18,7 @@ import { UnitAccount } from '../health/unit-account.ts';
 import type { ChildGroup, ChildHooks } from '../run/group.ts';
 import type { KernelFence } from '../run/kernel-fence.ts';
 import { LeaseLink } from '../run/lease-link.ts';
-import { type RunResult, Supervisor } from '../run/supervisor.ts';
+import { type RunResult, WorkloadSupervisor } from '../run/workload-supervisor.ts';
 import { KILL_RESERVE_MS, POLL_INTERVAL_MS, type ServiceDependencies } from '../service.ts';
 import type { ServiceFile } from '../service-file.ts';
 import { SLICE_VARIABLE } from '../systemd/containers.ts';
@@ -46,7 +46,7 @@ export class LeaderLease {
   readonly decided: Promise<NotHeld | null>;
   readonly result: Promise<RunResult>;
   readonly #file: ServiceFile;
-  readonly #supervisor: Supervisor;
+  readonly #supervisor: WorkloadSupervisor;
   readonly #link: LeaseLink;
   readonly #leadMs: number;
   #isConfirmed: boolean;
@@ -82,7 +82,7 @@ export class LeaderLease {
       onResult = resolve;
     });
 
-    this.#supervisor = new Supervisor({
+    this.#supervisor = new WorkloadSupervisor({
       clocks: HOST_CLOCKS,
       after: startTimer,
       graceMs: stopMs,

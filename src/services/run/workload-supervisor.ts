@@ -90,7 +90,7 @@ const LINGER_MS = 500;
 /** How many checks we make before calling `onStuck`. Together they take over a second. */
 const STUCK_AFTER_REAPS = 120;
 
-export class Supervisor {
+export class WorkloadSupervisor {
   readonly #deps: SupervisorDependencies;
   readonly #deadline: Deadline;
   #phase: Phase = 'waiting';
