@@ -30,7 +30,7 @@ export function collectMetrics({ host, log }: Startup, { core, shared }: Compone
       ...withZeros(keys.messages.dropped, ['peer-message-invalid', 'peer-message-failed']),
       ...withZeros(shared.reports.dropped, ['value-invalid']),
     ]),
-    refused: withZeros(driver.node.refusals, DROP_REASONS),
+    refused: withZeros(driver.node.dropCounts, DROP_REASONS),
     unsent: new Map([
       ['rate-limit', driver.withheldCount],
       ['too-many-connections', driver.droppedCount],

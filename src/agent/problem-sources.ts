@@ -120,6 +120,6 @@ function droppedPackets(
     ...core.keys.messages.dropped,
     ...shared.reports.dropped,
     ...core.driver.unreadable,
-    ...core.driver.node.refusals,
+    ...core.driver.node.dropCounts,
   ]);
 }

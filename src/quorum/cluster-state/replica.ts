@@ -131,7 +131,7 @@ export class Replica {
   /** Handles a whole cluster state from a peer. */
   receiveSnapshot(clusterState: ClusterState | null, step: Step): void {
     if (clusterState === null || !this.#replaces(clusterState, this.newest)) return;
-    if (!this.understands(clusterState.entries)) return step.refuse('newer-state');
+    if (!this.understands(clusterState.entries)) return step.drop('newer-state');
     this.#adopt(clusterState, false, step);
   }
 

@@ -9,15 +9,15 @@ import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Random } from '../../base/pure/random.ts';
 import type { Timings } from '../../base/pure/timings.ts';
-import type { ClusterMember, ClusterMembers, RoundTrip } from '../members/index.ts';
 import { majorityOf } from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
+import type { ClusterMember, ClusterMembers, RoundTrip } from '../members/index.ts';
 import type { Step } from '../step.ts';
 import type { Adoption, Replica } from './replica.ts';
 
 /** A change is pushed to the voters and this many members. The rest get it after a heartbeat. */
 const RECEIVERS_MAX = 256;
-/** The least wait, in gossip intervals, before we resend changes or fetch a snapshot. */
+/** The least wait, in base intervals, before we resend changes or fetch a snapshot. */
 const RESEND_AFTER_INTERVALS = 1 / 2;
 const SYNC_AFTER_INTERVALS = 1 / 2;
 
@@ -26,7 +26,7 @@ export class ClusterStateReplicator {
   readonly #members: ClusterMembers;
   readonly #replica: Replica;
   readonly #roundTrip: RoundTrip;
-  readonly #gossipMs: number;
+  readonly #baseIntervalMs: number;
   readonly #random: Random;
   /** Since when we have known that a peer has a newer version. */
   #behindSince: MonotonicMs | null = null;
@@ -36,14 +36,14 @@ export class ClusterStateReplicator {
     members: ClusterMembers,
     replica: Replica,
     roundTrip: RoundTrip,
-    { gossipMs }: Timings,
+    { baseIntervalMs }: Timings,
     random: Random,
   ) {
     this.#self = self;
     this.#members = members;
     this.#replica = replica;
     this.#roundTrip = roundTrip;
-    this.#gossipMs = gossipMs;
+    this.#baseIntervalMs = baseIntervalMs;
     this.#random = random;
   }
 
@@ -109,7 +109,7 @@ export class ClusterStateReplicator {
       const wasJustSent =
         this.#replica.adoptions.length > 0 ||
         now - member.changesSentAt <
-          this.#roundTrip.timeoutMs(RESEND_AFTER_INTERVALS * this.#gossipMs);
+          this.#roundTrip.timeoutMs(RESEND_AFTER_INTERVALS * this.#baseIntervalMs);
       if (!this.#replica.isVoter || wasJustSent) return;
       member.changesSentAt = now;
       return step.send([member.info.address], this.#replica.deltasAfter(theirs));
@@ -118,7 +118,7 @@ export class ClusterStateReplicator {
     if (theirs <= (this.#replica.newest?.version ?? 0)) return;
     // Usually the changes are already on their way, so wait a moment before requesting them.
     this.#behindSince ??= now;
-    const waitMs = this.#roundTrip.timeoutMs(SYNC_AFTER_INTERVALS * this.#gossipMs);
+    const waitMs = this.#roundTrip.timeoutMs(SYNC_AFTER_INTERVALS * this.#baseIntervalMs);
     if (now - this.#behindSince < waitMs) return;
     this.#behindSince = now;
     this.requestSync(from, step);

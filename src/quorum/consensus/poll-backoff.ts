@@ -7,18 +7,18 @@ import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Session } from '../cluster-state-types.ts';
 
 const POLLS_BEFORE_BACKOFF = 3;
-/** The longest pause between two polls, in gossip intervals. */
+/** The longest pause between two polls, in base intervals. */
 const BACKOFF_INTERVALS_MAX = 16;
 
 export class PollBackoff {
-  readonly #gossipMs: number;
+  readonly #baseIntervalMs: number;
   /** Identifies the set of sessions that we have been polling about. */
   #subject = '';
   #fruitlessPolls = 0;
   #nextPollAt = 0;
 
-  constructor(gossipMs: number) {
-    this.#gossipMs = gossipMs;
+  constructor(baseIntervalMs: number) {
+    this.#baseIntervalMs = baseIntervalMs;
   }
 
   allowsPoll(now: MonotonicMs): boolean {
@@ -38,6 +38,6 @@ export class PollBackoff {
     this.#fruitlessPolls += 1;
     const excess = this.#fruitlessPolls - POLLS_BEFORE_BACKOFF;
     if (excess <= 0) return;
-    this.#nextPollAt = now + this.#gossipMs * Math.min(BACKOFF_INTERVALS_MAX, 2 ** excess);
+    this.#nextPollAt = now + this.#baseIntervalMs * Math.min(BACKOFF_INTERVALS_MAX, 2 ** excess);
   }
 }

@@ -5,9 +5,9 @@
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import { heartbeatMs, type Timings } from '../../base/pure/timings.ts';
-import type { ClusterMember, ClusterMembers } from '../members/index.ts';
 import type { Replica } from '../cluster-state/index.ts';
-import { sessionOf } from '../cluster-state-types.ts';
+import { openSessionOf } from '../cluster-state-types.ts';
+import type { ClusterMember, ClusterMembers } from '../members/index.ts';
 import type { Ack, Envelope, Heartbeat } from '../message.ts';
 import type { Routes } from '../routing/index.ts';
 import type { Step } from '../step.ts';
@@ -111,7 +111,7 @@ export class HeartbeatResponder {
 
     // A process that is waiting for its predecessor's session to end can't know how long that will
     // take, so we tell it (R13).
-    const predecessor = member.hasSession ? null : sessionOf(replica.clusterState, id);
+    const predecessor = member.hasSession ? null : openSessionOf(replica.clusterState, id);
     const waitLeftMs =
       predecessor === null ? vote.blanketWaitLeftMs(now) : vote.promiseLeftMs(predecessor, now);
     return { kind: 'ack', ...acknowledged, ...details, waitLeftMs, stateHash: replica.hash };

@@ -208,7 +208,7 @@ export class ClusterMembers {
     let member = this.ofIncarnation(incarnation);
     if (member === undefined) {
       const isFull = this.#byId.size + this.#duplicates.size >= LIMITS.membersMax;
-      if (isFull) return step.refuse('list-full');
+      if (isFull) return step.drop('list-full');
       member = new ClusterMember(id, incarnation, info, this.#list, LONG_AGO);
       member.answeredSentAt = step.now;
       const session = this.#sessionOf(member);
@@ -216,7 +216,7 @@ export class ClusterMembers {
 
       // This packet is stale: a live process would know by now that its session has ended.
       const isStale = session !== null && session.end !== null && endedSession < session.number;
-      if (isStale) return step.refuse('past');
+      if (isStale) return step.drop('stale-hello');
 
       for (const other of this.#duplicates) {
         if (other.id === id && !other.hasSession) this.#remove(other);

@@ -12,7 +12,7 @@ import {
   LEADER_LOCK,
   type Namespace,
   nameOf,
-  sessionOf,
+  openSessionOf,
 } from '../cluster-state-types.ts';
 import type { ClusterComponents } from '../lifecycle/index.ts';
 import type { Step } from '../step.ts';
@@ -60,7 +60,8 @@ export function emitLockEvents(
   for (const assignment of assignmentsOnlyIn(before, clusterState)) {
     if (assignment.lock === LEADER_LOCK) continue;
     const hasEnded =
-      sessionOf(clusterState, assignment.id)?.number !== sessionOf(before, assignment.id)?.number;
+      openSessionOf(clusterState, assignment.id)?.number !==
+      openSessionOf(before, assignment.id)?.number;
     step.emit({ type: hasEnded ? 'lock-lost' : 'lock-released', ...describe(assignment) });
   }
   for (const assignment of assignmentsOnlyIn(clusterState, before)) {
@@ -94,7 +95,7 @@ export function describeChange({ clusterState, before }: Adoption): string {
   // Most versions only move locks, and every member would search all sessions for each of them.
   const sessions = clusterState.sessions === before.sessions ? [] : clusterState.sessions;
   const failed = sessions.filter(
-    ({ id, end }) => end === 'silent' && sessionOf(before, id) !== null,
+    ({ id, end }) => end === 'silent' && openSessionOf(before, id) !== null,
   );
 
   const changes: string[] = [];
