@@ -1,7 +1,7 @@
 // `quorate tag`: lists, sets or removes this host's tags.
 
 import type { Argv } from 'yargs';
-import { TAG_TTL_MS, type TagJson, type TagsJson } from '../api-types.ts';
+import { TAG_TTL_MS, type TagJson } from '../api-types.ts';
 import { shortDuration } from '../base/time.ts';
 import { EXIT, Failure } from '../cli/failure.ts';
 import { withAgent } from '../cli/find-agent.ts';
@@ -86,9 +86,7 @@ function applicationSocket({ socket, io }: Line): { readonly only: string | null
 
 async function list(line: Line): Promise<void> {
   const { io } = line;
-  const answer = (await withAgent(line, io, (agent) =>
-    agent.requestJson('GET', '/v1/tags'),
-  )) as TagsJson;
+  const answer = await withAgent(line, io, (agent) => agent.requestJson('GET', '/v1/tags'));
   const rows = answer.tags.map((tag) =>
     [tag.name, tag.value, tag.source, tag.state, conditionOf(tag)].map((text) => ({ text })),
   );
