@@ -6,7 +6,7 @@ import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import { heartbeatMs, type Timings } from '../../base/pure/timings.ts';
 import type { Replica } from '../cluster-state/index.ts';
-import { openSessionOf } from '../cluster-state-types.ts';
+import { NO_SESSION, openSessionOf } from '../cluster-state-types.ts';
 import type { ClusterMember, ClusterMembers } from '../members/index.ts';
 import type { Ack, Envelope, Heartbeat } from '../message.ts';
 import type { Routes } from '../routing/index.ts';
@@ -79,8 +79,8 @@ export class HeartbeatResponder {
     if (counter > member.heartbeat.counter) member.heartbeat = { counter, at: now };
 
     // A process that has seen its session in the cluster state, yet names none, has given it up.
-    const { number = 0 } = member.session ?? {};
-    const isOver = session === 0 && number <= stateVersion && number > member.endedSession;
+    const { number = NO_SESSION } = member.session ?? {};
+    const isOver = session === NO_SESSION && number <= stateVersion && number > member.endedSession;
     if (isOver) member.endedSession = number;
     const hasNews = isOver || (wantsSession && !member.wantsSession);
     member.candidacy = { mayGetVote, isStable };

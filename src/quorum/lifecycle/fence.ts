@@ -54,7 +54,7 @@ export class Fence {
     const now = instant(step.now, step.bootMs);
     const evidence = replica.voterIds.map((id) => ({
       voter: nameOf(replica.clusterState, id),
-      ackAgeMs: heartbeats.lease.ackAgeMs(id, now),
+      ackAgeMs: heartbeats.ackAgeMs(id, now),
     }));
 
     state.beginFence(reason, message, evidence, step.now);
