@@ -43,6 +43,7 @@ const TRANSITIONS: Readonly<Record<State['kind'], readonly State['kind'][]>> = {
  */
 export interface Departure {
   readonly kind: 'left' | 'stopped';
+  /** Identifies the command to answer when we are done. Null if no command is waiting. */
   readonly ticket: number | null;
   readonly exit: ExitReason;
   readonly message: string;
@@ -55,6 +56,7 @@ export interface Departure {
 }
 
 export class AgentStateMachine {
+  /** Null unless the agent is stopping or leaving. */
   departure: Departure | null = null;
   #state: State = { kind: 'seeking' };
   #lastFence: FenceView | null;
@@ -106,6 +108,7 @@ export class AgentStateMachine {
     return this.#state.kind === 'quorate' ? this.#state.since : null;
   }
 
+  /** The most recent fence, even if it is over or happened to an earlier process. */
   get fence(): FenceView | null {
     return this.#lastFence;
   }
@@ -130,6 +133,7 @@ export class AgentStateMachine {
     return this.isShuttingDown ? (this.departure?.kind ?? null) : null;
   }
 
+  /** The state as users see it, which is coarser than `State`. */
   get reported(): AgentState {
     const state = this.#state;
     if (state.kind === 'exited') return 'left';

@@ -16,12 +16,15 @@ export class DiskWrites {
    */
   writeCount: number;
   #isCounting = false;
+  /** Each write gets a ticket, by which the driver reports that it has finished. */
   #nextTicket = 1;
+  /** The write in progress, and the continuations that run when it has finished. */
   #inFlight: {
     readonly ticket: number;
     readonly writeCount: number;
     readonly after: readonly Continuation[];
   } | null = null;
+  /** The continuations that need the next write. */
   #waiting: Continuation[] = [];
 
   constructor(writeCount: number) {

@@ -34,6 +34,7 @@ export interface Epoch {
 /** A new cluster state that is in use now. It may not be on this disk yet. */
 export interface Adoption {
   readonly clusterState: ClusterState;
+  /** Null if this is our first cluster state. */
   readonly before: ClusterState | null;
   /** This agent proposed the change. */
   readonly isOwn: boolean;
@@ -56,6 +57,7 @@ export class Replica {
   #adopting: ClusterState | null = null;
   /** Sessions or locks have changed since the last call of `writeLate`. */
   #isUnwritten = false;
+  /** The current epoch, followed by the previous one if its acks still count. */
   #epochs: readonly Epoch[];
   /** The most recent changes by version, for members that have missed them. */
   readonly #deltas = new Map<number, Change>();
@@ -81,6 +83,7 @@ export class Replica {
     return this.#adopting ?? this.#self.clusterState;
   }
 
+  /** The version of the cluster state that we act on, or 0 if we have none. */
   get version(): number {
     return this.#self.stateVersion;
   }

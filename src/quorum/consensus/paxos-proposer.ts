@@ -17,8 +17,11 @@ import type { NodeId } from '../../base/pure/ids.ts';
 import { type Ballot, type Change, compareBallots, majorityOf } from '../cluster-state-types.ts';
 
 export interface PromiseFrom {
+  /** The last value that the voter accepted for this version, if any. */
   readonly accepted: { readonly ballot: Ballot; readonly change: Change } | null;
+  /** How much longer it refuses to change the voters (R7). */
   readonly reconfigDelayLeftMs: number;
+  /** For each session in the poll, how much longer it refuses to end it (R2). */
   readonly leftMs: readonly number[];
 }
 
@@ -46,9 +49,14 @@ export class Attempt {
   readonly ballot: Ballot;
   readonly silentIds: readonly NodeId[];
   readonly #voters: readonly NodeId[];
+  /** The answers to phase 1, by voter. */
   readonly #promises = new Map<NodeId, PromiseFrom>();
+  /** The voters that have accepted `#change` in phase 2. */
   readonly #acceptances = new Set<NodeId>();
   #phase: Phase;
+  /**
+   * The value of this ballot. Null until we have picked one, and never replaced afterwards (R5).
+   */
   #change: Change | null;
 
   /** With a `change`, the attempt skips phase 1. */

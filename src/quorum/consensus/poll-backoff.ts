@@ -14,7 +14,9 @@ export class PollBackoff {
   readonly #baseIntervalMs: number;
   /** Identifies the set of sessions that we have been polling about. */
   #subject = '';
+  /** How many polls about `#subject` have come to nothing. */
   #fruitlessPolls = 0;
+  /** The earliest time for the next poll. */
   #nextPollAt = 0;
 
   constructor(baseIntervalMs: number) {

@@ -53,7 +53,9 @@ export class ClusterMembers {
   readonly #startedAt: MonotonicMs;
   /** A member's silence is counted from this time at the earliest. */
   #listeningSince: MonotonicMs;
+  /** The process that holds each id, including our own. */
   readonly #byId = new Map<NodeId, ClusterMember>();
+  /** The holders and the duplicates, by `keyOf` their incarnation. */
   readonly #byIncarnation = new Map<string, ClusterMember>();
   /**
    * Processes whose id is held by another. They have no vote while they wait for a session. A
@@ -62,6 +64,7 @@ export class ClusterMembers {
   readonly #duplicates = new Set<ClusterMember>();
   /** When we learned that each host's last session had ended. */
   readonly #endedAt = new Map<NodeId, MonotonicMs>();
+  /** Hosts that were already talking to us again when we learned that they had failed. */
   readonly #backAtVerdict = new Set<NodeId>();
   #own: ClusterMember | null = null;
   /** Cached until a member is added or removed. */
@@ -81,6 +84,7 @@ export class ClusterMembers {
     return this.#own;
   }
 
+  /** The holders of all ids but ours. Duplicates are left out, here and in `all` and `size`. */
   get others(): readonly ClusterMember[] {
     this.#others ??= [...this.#byId.values()].filter((member) => member !== this.#own);
     return this.#others;

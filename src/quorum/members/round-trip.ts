@@ -22,6 +22,7 @@ const TIMEOUT_HEARTBEATS_MAX = 1.25;
 
 export class RoundTrip {
   readonly #timings: Timings;
+  /** The round trip to the slowest voter of the fastest majority. 0 until it is measured. */
   #majorityMs = 0;
 
   constructor(timings: Timings) {

@@ -23,6 +23,7 @@ const NAMED_MAX = 8;
 
 /** Emits `leader-changed`. That includes losing sight of the leader when we lose our lease. */
 export class LeaderEvents {
+  /** Identifies the leader of our last event. Null if there was none. */
   #reported: string | null = null;
 
   update(leader: LeaderView | null, step: Step): void {
