@@ -1,7 +1,12 @@
 // Hashes for process incarnations, cluster ids and the cluster state. They needn't be
 // cryptographic, because every packet is already authenticated.
 
-/** 64 bits as two unsigned halves, because a number holds only 53 and bigints are slow. */
+/**
+ * Identifies one run of an agent. It is a hash of the member's id and a random nonce, so a restart
+ * keeps the id but changes the incarnation. Incarnations don't say which run is newer.
+ *
+ * It has 64 bits in two unsigned halves, because a number holds only 53 and bigints are slow.
+ */
 export interface Incarnation {
   readonly lo: number;
   readonly hi: number;

@@ -1,9 +1,10 @@
 // Starts a command when its lease is granted, and makes sure it is dead before another host may
-// start it (R4). Both `quorate run` and services use this class.
+// start it (R4). `quorate run` has one of these, and the host's supervisor process
+// (services/supervise.ts) has one for each running service.
 //
 // The obvious design waits for the agent to say that the lease is lost. But suppose the agent on
 // host A crashes or hangs. It never says anything, the voters declare A failed, and B starts the
-// command while it still runs on A. So the supervisor keeps its own deadline, on its own timers.
+// command while it still runs on A. So we keep our own deadline, on our own timers.
 // The agent can push that deadline back, and its silence stops the command.
 //
 // The command gets TERM at the deadline at the latest. The next host waits another T_stop, and
