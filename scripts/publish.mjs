@@ -25,11 +25,17 @@ const tag = `v${version}`;
 const { IMAGE_REGISTRY: registry = 'ghcr.io' } = process.env;
 const image = `${registry}/${repository.replace('github:', '').toLowerCase()}`;
 const platforms = ['amd64', 'arm64'];
+// The Dockerfile has the labels that never change. GitHub links an image to its `source`.
+const labels = [
+  `source=${repository.replace('github:', 'https://github.com/')}`,
+  `version=${version}`,
+  'revision="$(git rev-parse HEAD)"',
+].map((label) => `--label org.opencontainers.image.${label}`);
 
 const commands = [
   `git describe --tags --exact-match --match ${tag}`,
   ...platforms.flatMap((platform) => [
-    `git archive HEAD | docker build --platform linux/${platform} --tag ${image}:${version}-${platform} -`,
+    `git archive HEAD | docker build --platform linux/${platform} ${labels.join(' ')} --tag ${image}:${version}-${platform} -`,
     `docker push ${image}:${version}-${platform}`,
   ]),
   // Combine them into one multi-platform image.
