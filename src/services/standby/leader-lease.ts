@@ -13,6 +13,7 @@ import { readText } from '../../base/text-file.ts';
 import { startTimer } from '../../base/time.ts';
 import { Failure } from '../../cli/failure.ts';
 import { HOST_CLOCKS } from '../../client/deadline.ts';
+import { ownerProblem, requireNone } from '../address/address-conflicts.ts';
 import { withAddresses } from '../address/floating-ip.ts';
 import { UnitAccount } from '../health/unit-account.ts';
 import type { ChildGroup, ChildHooks } from '../run/group.ts';
@@ -110,6 +111,7 @@ export class LeaderLease {
           (problem) => {
             if (problem !== '') warn(problem);
           },
+          requireNone(ownerProblem(file, withAgent)),
         );
         const group = start({}, { ...hooks, onUnhealthy: warn });
         void this.#primary!.isFenced.then((problem) => {
