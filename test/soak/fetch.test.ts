@@ -44,7 +44,8 @@ describeMachines('quorate services fetch', () => {
     const read = 'curl --silent --unix-socket /run/quorate/quorate-ro.sock';
     expect(await m2.run(`${read} http://q/at/m1/v1/service-files/web`)).toContain('"read-only"');
 
-    await m1.run(`umask 077; quorate services add job --run 'sleep 999 # SECRET'`);
+    await m1.run(`quorate services add job --run 'sleep 999 # SECRET'`);
+    await m1.run('chmod 600 /etc/quorate/services/job.toml');
     await m2.waitFor('quorate status job');
     expect(await m2.run('! echo y | quorate services fetch job 2>&1')).toContain(
       'm1: its file is private',
