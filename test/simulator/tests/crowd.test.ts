@@ -1,4 +1,6 @@
 // Members that are merely slow must not be declared failed, even if all are slow at once.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { seedOf, type World } from '../world/world.ts';
