@@ -19,5 +19,6 @@ jobs:
       - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
         with:
           node-version: ${{ matrix.node }}
-      # The tests need root to simulate several hosts in network namespaces.
+      # Some tests need root, to simulate several hosts in network namespaces. .ci/run also runs
+      # `npm test` as the user who called sudo, so that it keeps working without root.
       - run: sudo env "PATH=$PATH" .ci/run

@@ -79,19 +79,16 @@ describe('the log on standard output', () => {
     },
   );
 
-  test.runIf(existsSync('/dev/full'))(
-    'counts lines that a full disk rejects, and continues',
-    async () => {
-      const reportPath = join(temporaryDir(), 'report');
-      const child = startChild(chatter, ['flood', reportPath], {
-        stdio: ['ignore', openFor('/dev/full', 'w'), 'inherit'],
-      });
-      expect(await ended(child)).toBe(0);
-      const { turns, dropped, logged } = JSON.parse(readFileSync(reportPath, 'utf8'));
-      expect(turns).toBe(20);
-      expect(dropped).toBeGreaterThan(logged / 2);
-    },
-  );
+  test('counts lines that a full disk rejects, and continues', async () => {
+    const reportPath = join(temporaryDir(), 'report');
+    const child = startChild(chatter, ['flood', reportPath], {
+      stdio: ['ignore', openFor('/dev/full', 'w'), 'inherit'],
+    });
+    expect(await ended(child)).toBe(0);
+    const { turns, dropped, logged } = JSON.parse(readFileSync(reportPath, 'utf8'));
+    expect(turns).toBe(20);
+    expect(dropped).toBeGreaterThan(logged / 2);
+  });
 });
 
 /** Opens a FIFO for both reading and writing, so that it has a reader that never reads. */

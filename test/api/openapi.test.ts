@@ -1,4 +1,6 @@
 // test/e2e/api-fuzz.test.ts checks that real agents behave as this document says.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { generateOpenApi } from '../support/openapi.ts';

@@ -2,6 +2,8 @@
 // a crash, or leave a cluster that can't fail over, and every response must match the document.
 //
 // For a longer search: FUZZ_ROUNDS=500 FUZZ_SEED=7 npm test -- test/e2e/api-fuzz.test.ts
+//
+// @module-tag slow
 
 import { setTimeout } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';

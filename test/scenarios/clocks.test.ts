@@ -1,4 +1,4 @@
-// Clocks at their allowed limits, pauses of any length, and one-way network failures.
+// Clocks at their allowed limits, pauses of any length, and one-way network failures (R1).
 
 import { describe, expect, test } from 'vitest';
 import { atRest } from '../support/watch.ts';

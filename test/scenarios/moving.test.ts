@@ -1,5 +1,7 @@
 // A host's address changes while its agent is running. The others keep answering to the old address
 // until they learn the new one (set-address).
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { ELSEWHERE } from '../support/simulated-cluster.ts';

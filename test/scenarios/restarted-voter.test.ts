@@ -1,4 +1,6 @@
 // A voter that has missed part of the cluster's history must not act on what it wrongly believes.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { DATED } from '../support/holders.ts';

@@ -3,6 +3,8 @@
 //
 // In the `stopped` case, the host was stopped cleanly and is started again. In the `paused` case,
 // its virtual machine was paused and now resumes.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { request, watchHolders } from '../support/holders.ts';

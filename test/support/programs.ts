@@ -1,23 +1,8 @@
-// Runs third-party programs from Debian packages that read data from agents. If one isn't
-// installed, its tests are skipped with a message.
+// Runs third-party programs that read data from agents. Each has a tag in requirements.ts.
 
 import { spawnSync } from 'node:child_process';
-import { describe } from 'vitest';
 import { outputOf, startProgram } from './child.ts';
-
-/** Administrative tools aren't on every user's PATH. */
-const PATH = `${process.env.PATH}:/usr/sbin:/sbin`;
-
-export function describeWith(program: string, tests: () => void, debianPackage = program): void {
-  const isInstalled =
-    spawnSync('sh', ['-c', `command -v ${program}`], { env: { PATH } }).status === 0;
-  if (!isInstalled) {
-    process.stderr.write(
-      `skipped: ${program}: it is not installed; on Debian: apt install ${debianPackage}\n`,
-    );
-  }
-  describe.skipIf(!isInstalled)(program, tests);
-}
+import { PATH_WITH_SBIN as PATH } from './requirements.ts';
 
 /** Runs a program until the test ends. Returns a function that yields its output so far. */
 export function begin(program: string, args: readonly string[]): () => string {

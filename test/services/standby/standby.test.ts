@@ -1,5 +1,7 @@
 // A standby service such as Patroni: its socket, and how the leading host is fenced. The agent and
 // the cgroup are fakes.
+//
+// @module-tag slow
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -503,16 +505,15 @@ test("a standby-check doesn't run if the unit's user is unknown, so the unit is 
   expect(existsSync(join(root, 'checked'))).toBe(false);
 });
 
-test.skipIf(process.getuid?.() !== 0)(
-  'is-standby fails if the service has a process that it may not inspect',
-  () => {
-    runPostgres(IN_RECOVERY);
-    chmodSync(root, 0o755);
-    const statusAs = (uid: number): number | null =>
-      spawnSync('perl', ['-', SLICE], { uid, input: readFileSync(IS_STANDBY) }).status;
-    expect([statusAs(0), statusAs(65534)]).toEqual([0, 1]);
-  },
-);
+test('is-standby fails if the service has a process that it may not inspect', {
+  tags: 'root',
+}, () => {
+  runPostgres(IN_RECOVERY);
+  chmodSync(root, 0o755);
+  const statusAs = (uid: number): number | null =>
+    spawnSync('perl', ['-', SLICE], { uid, input: readFileSync(IS_STANDBY) }).status;
+  expect([statusAs(0), statusAs(65534)]).toEqual([0, 1]);
+});
 
 test('a database superuser cannot keep the voters busy', async () => {
   const { send, writes } = await start();

@@ -4,7 +4,7 @@ import { describe, expect, test } from 'vitest';
 import { run } from '../run.ts';
 
 describe('one seed', () => {
-  test('gives the same history twice', () => {
+  test('gives the same history twice', { tags: 'slow' }, () => {
     const settings = { seed: 11, scene: 'chaos', nodes: null, untilMs: null };
     const first = run(settings);
     const lines: string[] = [];

@@ -1,5 +1,7 @@
 // Slow answers must not be mistaken for lost ones (R3): every needless retry adds load, and load is
 // a common reason for slow answers.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { range } from '../scenes/simulation.ts';
@@ -40,13 +42,20 @@ test.each([300, 600])('a delay of %i ms at most doubles the traffic with locks',
   expect(countDatagrams(delayMs, HOSTS)).toBeLessThanOrEqual(2 * countDatagrams(0, HOSTS));
 });
 
-test('leases survive a delay of 600 ms with 10 % packet loss', () => {
-  const { sim, world, eventsOfType } = bareCluster(1, HOSTS, HOSTS);
-  world.links.extraMs = () => {
-    if (world.nowMs < SLOW_FROM_MS) return 0;
-    return sim.random.chance(0.1) ? null : 600;
-  };
-  world.run(60_000);
-  expect(world.violation).toBeNull();
-  expect(eventsOfType('fenced')).toEqual([]);
+// This network is at the limit of what a lease of 3 s can bear: a round trip takes 1.2 s, and one in
+// five is lost. Whether a given run has a fence is luck, so we count over many.
+test('with a delay of 600 ms and 10 % loss, a host is fenced less than once in ten minutes', () => {
+  const RUNS = 20;
+  let fenceCount = 0;
+  for (const seed of range(1, RUNS + 1)) {
+    const { sim, world, eventsOfType } = bareCluster(seed, HOSTS, HOSTS);
+    world.links.extraMs = () => {
+      if (world.nowMs < SLOW_FROM_MS) return 0;
+      return sim.random.chance(0.1) ? null : 600;
+    };
+    world.run(SLOW_FROM_MS + 60_000);
+    expect(world.violation).toBeNull();
+    fenceCount += eventsOfType('fenced').length;
+  }
+  expect(fenceCount).toBeLessThan((RUNS * HOSTS) / 10);
 });

@@ -1,0 +1,55 @@
+// What some tests need from the machine. A test names its needs as tags, as in `{ tags: 'root' }`.
+// If one isn't met, Vitest skips the test, and the summary of `npm test` says why.
+
+import { spawnSync } from 'node:child_process';
+import { existsSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
+import type { TestTagDefinition } from 'vitest/config';
+import { withoutSessions } from '../../src/services/systemd/login-sessions.ts';
+import { findChromium } from './browser.ts';
+import { netlabObstacle } from './netlab/index.ts';
+
+/** Administrative tools aren't on every user's PATH. */
+export const PATH_WITH_SBIN = `${process.env.PATH}:/usr/sbin:/sbin`;
+
+export function requirementTags(): TestTagDefinition[] {
+  const isRoot = process.getuid?.() === 0;
+  const addresses = Object.values(networkInterfaces()).flat();
+  return [
+    tag('root', 'root', isRoot),
+    tag('mounts', 'root, to mount file systems', isRoot && succeeds('unshare --mount true')),
+    tag('cgroups', 'root, to create cgroups', isRoot && succeeds(TRY_CGROUP)),
+    tag('hosts', 'root and nftables, to create network namespaces', netlabObstacle() === null),
+    tag('user-namespaces', 'user namespaces', succeeds('unshare -rpf --mount-proc true')),
+    tag(
+      'ipv6',
+      'the address ::1',
+      addresses.some((entry) => entry?.address === '::1'),
+    ),
+    tag('no-agent', 'a machine without a running agent', !existsSync('/run/quorate/quorate.sock')),
+    tag('pam-systemd', 'pam_systemd', withoutSessions() !== ''),
+    tag('chromium', 'Chromium', findChromium() !== null),
+    ...PROGRAMS.map((name) => tag(name, `the program ${name}`, succeeds(`command -v ${name}`))),
+  ];
+}
+
+const PROGRAMS = [
+  'haproxy',
+  'nginx',
+  'perl',
+  'prometheus',
+  'promtool',
+  'python3',
+  'systemd-notify',
+];
+
+const TRY_CGROUP =
+  'trial=$(findmnt -nfo TARGET -t cgroup2) && trial=$trial/quorate-trial-$$ && mkdir "$trial" && rmdir "$trial"';
+
+function tag(name: string, needs: string, isMet: boolean): TestTagDefinition {
+  return { name, description: needs, ...(!isMet && { skip: true }) };
+}
+
+function succeeds(script: string): boolean {
+  return spawnSync('/bin/sh', ['-c', script], { env: { PATH: PATH_WITH_SBIN } }).status === 0;
+}
