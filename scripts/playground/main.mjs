@@ -4,6 +4,7 @@
 // It stays on loopback and doesn't need root. With no input to read, it cuts off one host as a
 // demonstration, then keeps running until it gets a signal.
 
+import { randomInt } from 'node:crypto';
 import { EventEmitter, once } from 'node:events';
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync } from 'node:fs';
 import { createServer } from 'node:net';
@@ -13,6 +14,7 @@ import { clearLine, createInterface, cursorTo } from 'node:readline';
 import { Host } from './host.mjs';
 
 const NAMES = ['host-1', 'host-2', 'host-3'];
+const PORTS = { from: 20_000, to: 30_000 };
 const HELP = `  cut HOST        pull its network cable      heal         plug all cables back in
   kill HOST       switch it off               boot HOST    switch it on
   members [HOST]  show its member list        move HOST    move web there
@@ -189,10 +191,12 @@ async function execute(line) {
 
 async function playDemo() {
   print('\nThere is no input to read, so one host is cut off as a demonstration.');
-  const [first] = hosts;
-  await Promise.all([once(web, 'started'), COMMANDS.cut(first.name)]);
+  // On a busy machine, web may have moved since the start, or be moving right now.
+  while (!hosts.some((host) => host.runsWeb)) await once(web, 'started');
+  const holder = hosts.find((host) => host.runsWeb);
+  await Promise.all([once(web, 'started'), COMMANDS.cut(holder.name)]);
   await COMMANDS.heal();
-  await first.runCommand(['wait', 'can-lose=1'], 'ignore');
+  await holder.runCommand(['wait', 'can-lose=1'], 'ignore');
   print(`\nThe agents keep running. To stop them: kill ${process.pid}`);
 }
 
@@ -295,10 +299,22 @@ function isInForeground() {
   return group === foregroundGroup;
 }
 
+/**
+ * Our ports are unbound for a moment at the start, and whenever a host is off. They lie below the
+ * kernel's ephemeral range, so that it doesn't hand one to another program meanwhile.
+ */
 async function freePorts(count) {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, '127.0.0.1'));
-  await Promise.all(servers.map((server) => once(server, 'listening')));
-  const found = servers.map((server) => String(server.address().port));
-  await Promise.all(servers.map((server) => once(server.close(), 'close')));
-  return found;
+  const found = new Set();
+  while (found.size < count) {
+    const port = randomInt(PORTS.from, PORTS.to);
+    const server = createServer().listen(port, '127.0.0.1');
+    try {
+      await once(server, 'listening');
+      await once(server.close(), 'close');
+      found.add(String(port));
+    } catch (error) {
+      if (error.code !== 'EADDRINUSE') throw error;
+    }
+  }
+  return [...found];
 }

@@ -2,6 +2,7 @@
 // the cgroup are fakes.
 //
 // @module-tag slow
+// @module-tag perl
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
