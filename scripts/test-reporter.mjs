@@ -2,28 +2,51 @@
 // progress and adds up the summary.
 
 export default class TestReporter {
+  /** What each test has printed, by its id. We only show that if it fails. */
+  #output = new Map();
+  #unfinished = new Set();
+
+  onUserConsoleLog({ taskId, content }) {
+    this.#output.set(taskId, (this.#output.get(taskId) ?? '') + content);
+  }
+
   onTestRunStart(files) {
+    this.#unfinished = new Set(files.map(({ moduleId }) => moduleId));
     process.send({ kind: 'start', fileCount: files.length });
   }
 
   onTestModuleEnd(file) {
+    this.#unfinished.delete(file.moduleId);
     const suites = [file, ...file.children.allSuites()];
     const tests = [...file.children.allTests()];
     // A suite has errors of its own if the file could not be loaded, or one of its hooks threw.
     const failures = [
-      ...suites.map((suite) => ({ name: suite.fullName, errors: suite.errors() })),
-      ...tests.map((test) => ({ name: test.fullName, errors: test.result().errors ?? [] })),
+      ...suites.map((suite) => ({ id: suite.id, name: suite.fullName, errors: suite.errors() })),
+      ...tests.map((test) => ({
+        id: test.id,
+        name: test.fullName,
+        errors: test.result().errors ?? [],
+      })),
     ].filter(({ errors }) => errors.length > 0);
 
     process.send({
       kind: 'file',
       passed: tests.filter((test) => test.result().state === 'passed').length,
       skipped: tests.filter((test) => test.result().state === 'skipped').map(whySkipped),
-      failures: failures.map(({ name, errors }) => ({
+      failures: failures.map(({ id, name, errors }) => ({
         title: [file.relativeModuleId, ...(name ? [name] : [])].join(' > '),
-        error: errors.map(describeError).join('\n'),
+        error: [...errors.map(describeError), this.#output.get(id) ?? ''].join('\n').trimEnd(),
       })),
     });
+  }
+
+  /** An unhandled rejection or a crashed worker fails the run without failing any test. */
+  onTestRunEnd(_files, errors) {
+    if (errors.length === 0) return;
+    const unfinished = [...this.#unfinished].map((path) => `did not finish: ${path}`);
+    const error = [...unfinished, ...errors.map(describeError)].join('\n');
+    const failures = [{ title: 'an error outside of any test', error }];
+    process.send({ kind: 'end', failures });
   }
 }
 
@@ -34,6 +57,9 @@ function whySkipped(test) {
   return { isSlow: tags.includes('slow'), needs: unmet?.description ?? test.result().note ?? null };
 }
 
-function describeError({ stack, message, diff }) {
-  return [stack ?? message, diff].filter(Boolean).join('\n');
+function describeError({ stack, message, diff, cause }) {
+  // The stack of a timeout has a placeholder where the message would be.
+  const lines = [stack?.includes(message) ? null : message, stack, diff];
+  if (cause?.message && !message?.includes(cause.message)) lines.push(`Cause: ${cause.message}`);
+  return lines.filter(Boolean).join('\n');
 }

@@ -20,5 +20,5 @@ jobs:
         with:
           node-version: ${{ matrix.node }}
       # Some tests need root, to simulate several hosts in network namespaces. .ci/run also runs
-      # `npm test` as the user who called sudo, so that it keeps working without root.
+      # `npm test` as an ordinary user, so that it keeps working without root.
       - run: sudo env "PATH=$PATH" .ci/run

@@ -15,11 +15,12 @@ export const PATH_WITH_SBIN = `${process.env.PATH}:/usr/sbin:/sbin`;
 export function requirementTags(): TestTagDefinition[] {
   const isRoot = process.getuid?.() === 0;
   const addresses = Object.values(networkInterfaces()).flat();
+  const hostsObstacle = netlabObstacle();
   return [
     tag('root', 'root', isRoot),
-    tag('mounts', 'root, to mount file systems', isRoot && succeeds('unshare --mount true')),
-    tag('cgroups', 'root, to create cgroups', isRoot && succeeds(TRY_CGROUP)),
-    tag('hosts', 'root and nftables, to create network namespaces', netlabObstacle() === null),
+    tag('mounts', 'root and mount namespaces', isRoot && succeeds('unshare --mount true')),
+    tag('cgroups', 'root and writable cgroups', isRoot && succeeds(TRY_CGROUP)),
+    tag('hosts', `network namespaces (${hostsObstacle})`, hostsObstacle === null),
     tag('user-namespaces', 'user namespaces', succeeds('unshare -rpf --mount-proc true')),
     tag(
       'ipv6',

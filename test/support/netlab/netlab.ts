@@ -33,7 +33,7 @@ export function netlabObstacle(): string | null {
   if (process.platform !== 'linux') {
     return `network namespaces are Linux's, and this is ${process.platform}`;
   }
-  if (process.getuid?.() !== 0) return 'hosts of their own need root';
+  if (process.getuid?.() !== 0) return 'only root can create them';
   const trial = namePrefix();
   const name = `${trial}-switch`;
   const added = commandNow(['ip', 'netns', 'add', name]);
