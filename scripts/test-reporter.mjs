@@ -59,7 +59,8 @@ function whySkipped(test) {
 
 function describeError({ stack, message, diff, cause }) {
   // The stack of a timeout has a placeholder where the message would be.
-  const lines = [stack?.includes(message) ? null : message, stack, diff];
+  const lines = [stack?.replace('STACK_TRACE_ERROR', () => message) ?? message, diff];
+  if (stack && !lines[0].includes(message)) lines.unshift(message);
   if (cause?.message && !message?.includes(cause.message)) lines.push(`Cause: ${cause.message}`);
   return lines.filter(Boolean).join('\n');
 }
