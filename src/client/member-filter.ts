@@ -4,14 +4,15 @@ import { MEMBER_STATES_SHOWN, type MemberJson } from '../api-types.ts';
 
 /** `reachable` is not a state: it selects the hosts that answer, with or without a lease. */
 export const STATE_FILTERS = [...MEMBER_STATES_SHOWN, 'reachable'] as const;
+export type StateFilter = (typeof STATE_FILTERS)[number];
 
 export interface MembersFilter {
   /**
    * `'web'` selects the hosts that have this tag, and `'web=8080'` those where it has this value.
    */
   readonly tag?: string | undefined;
-  /** One or more states, as an array or separated by commas. `'reachable'` is allowed too. */
-  readonly state?: string | readonly string[] | undefined;
+  /** A state, or an array of states. `'reachable'` is allowed too. */
+  readonly state?: StateFilter | readonly StateFilter[] | undefined;
 }
 
 export function memberMatcher({ tag, state }: MembersFilter): (member: MemberJson) => boolean {
