@@ -84,3 +84,14 @@ test('`fence-done` follows `fenced`, even if the commands end before the disk ha
   const types = n1.events.map(({ type }) => type).filter((type) => type.startsWith('fence'));
   expect(types).toStrictEqual(['fenced', 'fence-done']);
 });
+
+// Its last process may have died before a flush, so what it has read may only be in the page cache.
+test('a restarted agent sends nothing until it has written its state again', () => {
+  const { cluster, all } = atRest(3);
+  all[2].driver.halt();
+  const restarted = cluster.restart(all[2], { diskMs: 2000 });
+  cluster.pass(1900);
+  expect(restarted.sentBytes).toBe(0);
+  cluster.pass(200);
+  expect(restarted.sentBytes).toBeGreaterThan(0);
+});

@@ -57,6 +57,7 @@ export class ClusterStates implements Checker {
       if (effect.kind !== 'persist') continue;
       const { clusterState, clusterId } = effect.state;
       if (clusterState === null || clusterId === null || this.#seen.has(clusterState)) continue;
+      if (clusterState === this.#world.tamperedState) continue;
       this.#seen.add(clusterState);
       const problem = this.#add(clusterId, clusterState);
       if (problem !== null) return problem;

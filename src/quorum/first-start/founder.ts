@@ -1,0 +1,95 @@
+// What a founder knows about its cluster until that has formed (R11). verdicts.ts draws the
+// conclusions. The only voter of a recovered cluster is a founder too.
+
+import type { ClusterId, NodeId } from '../../base/pure/ids.ts';
+import type { MonotonicMs } from '../../base/pure/monotonic.ts';
+import type { MemberList } from '../../membership/index.ts';
+import { isVoter, type Voter } from '../cluster-state-types.ts';
+import type { Heartbeats } from '../lease/index.ts';
+import type { LocalNode } from '../local-node.ts';
+import type { Step } from '../step.ts';
+import type { FirstStartWait } from '../view.ts';
+import type { Vote } from '../vote/index.ts';
+import { type FounderFacts, type FounderVerdict, founderVerdict, mayDisown } from './verdicts.ts';
+
+export class Founder {
+  readonly #self: LocalNode;
+  readonly #list: MemberList;
+  readonly #vote: Vote;
+  readonly #heartbeats: Heartbeats;
+  /** The founders that have made us a promise, and so can no longer walk away. */
+  readonly #promisedBy = new Set<NodeId>();
+  /** Since when some founder has been missing. */
+  #incompleteSince: MonotonicMs | null = null;
+  #isDisowned = false;
+
+  constructor(self: LocalNode, list: MemberList, vote: Vote, heartbeats: Heartbeats) {
+    this.#self = self;
+    this.#list = list;
+    this.#vote = vote;
+    this.#heartbeats = heartbeats;
+  }
+
+  tick(now: MonotonicMs): void {
+    const isComplete = this.missing(now).length === 0;
+    this.#incompleteSince = isComplete ? null : (this.#incompleteSince ?? now);
+  }
+
+  /** Any ballot will do, so a founder with a slow disk counts even if that attempt is long over. */
+  recordPromise(from: NodeId): void {
+    if (this.#isActive) this.#promisedBy.add(from);
+  }
+
+  /** Takes note of the clusters that a new host has disowned. */
+  recordDisowned(clusters: readonly ClusterId[]): void {
+    if (clusters.some((cluster) => cluster === this.#self.clusterId)) this.#isDisowned = true;
+  }
+
+  /** Null unless we are a founder of a cluster that hasn't formed. */
+  verdict(step: Step): FounderVerdict | null {
+    return this.#isActive ? founderVerdict(this.#facts(step)) : null;
+  }
+
+  /** Whether we know that our cluster can never form if we leave it now. */
+  mayDisown(step: Step): boolean {
+    return this.#isActive && mayDisown(this.#facts(step));
+  }
+
+  /** The other founders that we haven't heard from in this cluster within T_fail. */
+  missing(now: MonotonicMs): readonly Voter[] {
+    if (!this.#isActive) return [];
+    const { id, clusterHash } = this.#self;
+    const present = this.#list.all
+      .filter((member) => member.clusterHash === clusterHash && this.#list.isFresh(member, now))
+      .map((member) => member.id);
+    return this.#founders.filter((founder) => founder.id !== id && !present.includes(founder.id));
+  }
+
+  /** Null unless our promise keeps us from starting over. */
+  waitsFor(now: MonotonicMs): FirstStartWait | null {
+    const missing = this.missing(now).map(({ name }) => name);
+    const isBound = missing.length > 0 && this.#vote.hasPromised;
+    return isBound ? { kind: 'founders-missing', missing } : null;
+  }
+
+  get #isActive(): boolean {
+    const { id, clusterState, isForming, isDissolved } = this.#self;
+    return (isForming || isDissolved) && isVoter(clusterState, id);
+  }
+
+  get #founders(): readonly Voter[] {
+    return this.#self.clusterState?.voters ?? [];
+  }
+
+  #facts({ now, bootMs }: Step): FounderFacts {
+    const incompleteMs = now - (this.#incompleteSince ?? now);
+    return {
+      hasPromised: this.#vote.hasPromised,
+      haveAllPromised: this.#founders.every(({ id }) => this.#promisedBy.has(id)),
+      haveAllJoined: this.#heartbeats.countAcks(now, bootMs)?.acking === this.#founders.length,
+      isFounderOverdue: incompleteMs >= this.#list.timings.failMs,
+      isDissolved: this.#self.isDissolved,
+      isDisowned: this.#isDisowned,
+    };
+  }
+}

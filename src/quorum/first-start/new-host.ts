@@ -1,0 +1,139 @@
+// What a host without a cluster knows about its seeds and the other new hosts, and when it is its
+// turn to create one (R11). verdicts.ts draws the conclusions.
+
+import { hash32, type Incarnation } from '../../base/pure/hash.ts';
+import type { Address } from '../../base/pure/ids.ts';
+import { at, type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
+import type { Member, MemberList } from '../../membership/index.ts';
+import type { Voter } from '../cluster-state-types.ts';
+import type { LocalNode } from '../local-node.ts';
+import type { NodeOptions } from '../options.ts';
+import type { FirstStartWait } from '../view.ts';
+import { type NewHostVerdict, newHostVerdict, type Seed } from './verdicts.ts';
+
+/** How long the candidates listen to each other before the first of them creates the cluster. */
+const LISTEN_INTERVALS = 1;
+/** Candidates take turns in the order of their ids. Each gives the one before it this long. */
+const TURN_INTERVALS = 4;
+
+export class NewHost {
+  readonly #options: NodeOptions;
+  readonly #self: LocalNode;
+  readonly #list: MemberList;
+  /** The hosts behind each entry of `join` that has been looked up, each with its addresses. */
+  readonly #hostsByEntry = new Map<string, readonly (readonly Address[])[]>();
+  /** The process that last answered a request to join at each of those addresses. */
+  readonly #answeredBy = new Map<Address, Incarnation>();
+  /** Since when we have been allowed to create a cluster. */
+  #allowedSince: MonotonicMs | null = null;
+  #createAt: MonotonicMs = NEVER;
+
+  constructor(options: NodeOptions, self: LocalNode, list: MemberList) {
+    this.#options = options;
+    this.#self = self;
+    this.#list = list;
+  }
+
+  /** When it's our turn to create the cluster. */
+  get createAt(): MonotonicMs {
+    return this.#createAt;
+  }
+
+  /** A failed lookup has no addresses. */
+  recordLookup(entry: string, addresses: readonly Address[]): void {
+    const hosts = hostsAmong(addresses, this.#self.info.address);
+    // A name that lists only healthy hosts shrinks during a partition, just when its size matters.
+    if (hosts.length < (this.#hostsByEntry.get(entry)?.length ?? 0)) return;
+    this.#hostsByEntry.set(entry, hosts);
+    for (const address of this.#answeredBy.keys()) {
+      if (!this.#isBehindJoin(address)) this.#answeredBy.delete(address);
+    }
+  }
+
+  /** The answer may be our own, if this address leads back to us. */
+  recordAnswer(address: Address, sender: Incarnation): void {
+    if (this.#isBehindJoin(address)) this.#answeredBy.set(address, sender);
+  }
+
+  /** Updates `createAt`. Returns the founders if it is our turn to create a cluster now. */
+  poll(now: MonotonicMs): readonly Voter[] | null {
+    const verdict = this.#verdict(now);
+    if (verdict.kind !== 'create') {
+      this.#allowedSince = null;
+      this.#createAt = NEVER;
+      return null;
+    }
+    this.#allowedSince ??= now;
+    const intervals = LISTEN_INTERVALS + verdict.turn * TURN_INTERVALS;
+    this.#createAt = at(this.#allowedSince + intervals * this.#list.timings.baseIntervalMs);
+    if (now < this.#createAt) return null;
+    return verdict.founders.map(({ id, info }) => ({ id, name: info.name }));
+  }
+
+  /** Null if we are only waiting for our turn. */
+  waitsFor(now: MonotonicMs): FirstStartWait | null {
+    const verdict = this.#verdict(now);
+    return verdict.kind === 'create' ? null : verdict;
+  }
+
+  /** The other hosts without a cluster that we hear directly. */
+  others(now: MonotonicMs): readonly Member[] {
+    const list = this.#list;
+    return list.all.filter(
+      (member) =>
+        member.clusterHash === 0 && list.isFresh(member, now) && list.isHeardDirectly(member, now),
+    );
+  }
+
+  #verdict(now: MonotonicMs): NewHostVerdict {
+    const list = this.#list;
+    return newHostVerdict({
+      self: this.#self,
+      maxVoters: this.#options.maxVoters,
+      mayShareHost: this.#options.mayShareHost,
+      behindJoin: this.#behindJoin(),
+      listed: list.all,
+      withCluster: list.all.filter(
+        (member) => member.clusterHash !== 0 && list.isFresh(member, now),
+      ),
+      newHosts: this.others(now),
+    });
+  }
+
+  #behindJoin(): readonly Seed[] | null {
+    const entries = inHashOrder([...new Set(this.#options.seeds)]);
+    if (entries.some((entry) => !this.#hostsByEntry.has(entry))) return null;
+    return entries.flatMap((entry) => {
+      const hosts = this.#hostsByEntry.get(entry) ?? [];
+      // Some platforms publish a host's name only while it's up, so a failed lookup counts as one.
+      if (hosts.length === 0) return [{ name: entry, addresses: [], answeredBy: [] }];
+      return hosts.map((addresses) => ({
+        name: hosts.length === 1 ? entry : addresses.join(),
+        addresses,
+        answeredBy: addresses.flatMap((address) => this.#answeredBy.get(address) ?? []),
+      }));
+    });
+  }
+
+  #isBehindJoin(address: Address): boolean {
+    return [...this.#hostsByEntry.values()].flat(2).includes(address);
+  }
+}
+
+/**
+ * Splits the answer for one name into hosts. A dual-stack host has an address in each family and
+ * must not count twice, so we go by the larger family, and by our own if they are the same size.
+ */
+function hostsAmong(addresses: readonly Address[], own: Address): readonly (readonly Address[])[] {
+  const isInOwnFamily = (address: Address): boolean =>
+    address.startsWith('[') === own.startsWith('[');
+  const ours = addresses.filter(isInOwnFamily);
+  const others = addresses.filter((address) => !isInOwnFamily(address));
+  const family = others.length > ours.length ? others : ours;
+  return family.length === 1 ? [addresses] : inHashOrder(family).map((address) => [address]);
+}
+
+/** In alphabetical order, the first few would often all be in one zone. */
+function inHashOrder<Text extends string>(texts: readonly Text[]): Text[] {
+  return texts.toSorted().sort((a, b) => hash32(a, 0) - hash32(b, 0));
+}

@@ -1,0 +1,208 @@
+// How new hosts become exactly one cluster (R11). The numbers in the comments are the sentences of
+// that rule. Everything here is a function of its facts, which new-host.ts and founder.ts gather.
+//
+// Six new hosts start with the seeds A, B and C, while a firewall separates A, B and D from C, E
+// and F. If each side created a cluster, both would run every service. So the first voters, or
+// *founders*, must include most of the seeds, and any two attempts share a founder.
+//
+// Sharing isn't enough, though. If A, B and D try, and a moment later B, C and E do, then A and D
+// are a majority of the first attempt, and C and E of the second. So a cluster forms only when
+// *all* its founders have committed to it, and B can only commit to one.
+//
+// There has to be a way out, or a founder that never comes would block the others forever. But B
+// can't always just walk away: A and D might form the cluster without its knowing, and B would be
+// free to found a second one. So this works like a two-phase commit, in which a founder commits by
+// making its first Paxos promise. Until then it may give up, because the cluster can't form without
+// it. From then on it stays until it knows how the attempt has ended.
+
+import { type Incarnation, sameIncarnation } from '../../base/pure/hash.ts';
+import type { Address, NodeId } from '../../base/pure/ids.ts';
+import { FOUNDERS_MIN } from '../cluster-state-types.ts';
+import type { MemberInfo } from '../message.ts';
+import type { FirstStartWait } from '../view.ts';
+import { fromEmptiestZone, isSeparate } from '../voter-placement.ts';
+
+// ── Before there is a cluster ──
+
+export interface Host {
+  readonly id: NodeId;
+  readonly incarnation: Incarnation;
+  readonly info: MemberInfo;
+}
+
+/** One host behind `join`. */
+export interface Seed {
+  /** What an operator knows it by: its entry in `join`, or its address if that entry lists several. */
+  readonly name: string;
+  /** Empty if its name has never resolved. */
+  readonly addresses: readonly Address[];
+  /** The processes that last answered our requests to join at these addresses. */
+  readonly answeredBy: readonly Incarnation[];
+}
+
+export interface NewHostFacts {
+  readonly self: Host;
+  readonly maxVoters: number;
+  readonly mayShareHost: boolean;
+  /** In hash order, which is the same on every host. Null until each entry has been looked up. */
+  readonly behindJoin: readonly Seed[] | null;
+  /** Everybody on the member list, alive or not. */
+  readonly listed: readonly Host[];
+  /** The live hosts that have a cluster, however we have heard of them. */
+  readonly withCluster: readonly Host[];
+  /** The other hosts without a cluster that we hear directly. */
+  readonly newHosts: readonly Host[];
+}
+
+export type NewHostVerdict =
+  /** `turn` is the number of hosts that get to try before us. */
+  | { readonly kind: 'create'; readonly founders: readonly Host[]; readonly turn: number }
+  | FirstStartWait;
+
+/** Whether a host without a cluster may create one, or else what it is waiting for. */
+export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
+  const { self, maxVoters, behindJoin, withCluster } = facts;
+  // 3. We should join that cluster instead.
+  if (withCluster.length > 0) return { kind: 'cluster-heard', hosts: withCluster.map(nameOf) };
+  if (maxVoters < FOUNDERS_MIN) return { kind: 'too-few-voters', maxVoters };
+  if (behindJoin === null) return { kind: 'looking-up' };
+
+  // 1. A host that never votes can't be a founder, so it can't be the one that two attempts share.
+  const seeds = behindJoin.filter((seed) => !isKnownNeverToVote(seed, [self, ...facts.listed]));
+  if (seeds.length === 0) return { kind: 'no-voting-seed' };
+
+  // 3. If most seeds aren't here as new hosts, they may be running a cluster out of our reach.
+  const candidates = [self, ...facts.newHosts].filter(({ info }) => info.meta.canVote);
+  const anchors = anchorsOf(seeds, maxVoters);
+  const shortfall = shortfallOf(seeds, candidates) ?? shortfallOf(anchors, candidates);
+  if (shortfall !== null) return shortfall;
+
+  // 4. Only founders commit. Any other candidate remains free to found a second cluster.
+  const founders = self.info.meta.canVote ? chooseFounders(facts, candidates, anchors) : [];
+  if (founders.length < FOUNDERS_MIN) return { kind: 'hosts-missing', needed: FOUNDERS_MIN };
+  if (shortfallOf(anchors, founders) !== null) {
+    return { kind: 'hosts-missing', needed: founders.length + 2 };
+  }
+
+  // Each candidate may have other founders in mind, so we count our turn among all of them.
+  const turn = Math.min(candidates.filter(({ id }) => id < self.id).length, founders.length);
+  return { kind: 'create', founders, turn };
+}
+
+/** 2. A host with several addresses, or behind NAT, may advertise another one than its seed has. */
+function isAt({ info, incarnation }: Host, { addresses, answeredBy }: Seed): boolean {
+  return (
+    addresses.includes(info.address) ||
+    answeredBy.some((answerer) => sameIncarnation(answerer, incarnation))
+  );
+}
+
+/** An address may have passed from one host to another. If in doubt, the seed counts. */
+function isKnownNeverToVote(seed: Seed, hosts: readonly Host[]): boolean {
+  const there = hosts.filter((host) => isAt(host, seed));
+  return there.length > 0 && there.every(({ info }) => !info.meta.canVote);
+}
+
+/**
+ * The seeds of which the founders must include most. There are few enough of them that a majority
+ * fits among the founders, along with a creator that isn't one of them.
+ */
+function anchorsOf(seeds: readonly Seed[], maxVoters: number): readonly Seed[] {
+  const foundersMax = maxVoters % 2 === 1 ? maxVoters : maxVoters - 1;
+  return seeds.slice(0, 2 * foundersMax - 3);
+}
+
+/**
+ * Null if `hosts` include more than half of `seeds`. A host counts once, however many entries lead
+ * to it, but each entry that leads to none of them may be another host.
+ */
+function shortfallOf(seeds: readonly Seed[], hosts: readonly Host[]): FirstStartWait | null {
+  const found = seeds.map((seed) => hosts.find((host) => isAt(host, seed)));
+  const presentCount = new Set(found.filter((host) => host !== undefined)).size;
+  const missing = seeds.filter((_, i) => found[i] === undefined).map(({ name }) => name);
+  if (presentCount > missing.length) return null;
+  const needed = Math.floor((missing.length - presentCount) / 2) + 1;
+  return { kind: 'seeds-missing', missing: missing.toSorted(), needed };
+}
+
+/**
+ * An odd number of candidates, beginning with ourselves. Anchors come next until we have most of
+ * them, and the remaining seats go to the emptiest zones.
+ */
+function chooseFounders(
+  { self, maxVoters, mayShareHost }: NewHostFacts,
+  candidates: readonly Host[],
+  anchors: readonly Seed[],
+): readonly Host[] {
+  const byId = candidates.toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  const chosen = [self];
+  const countInZoneOf = (host: Host): number =>
+    chosen.filter(({ info }) => info.meta.zone === host.info.meta.zone).length;
+
+  while (chosen.length < maxVoters) {
+    const seats = chosen.map(({ info }) => info.address);
+    const needsAnchor = shortfallOf(anchors, chosen) !== null;
+    const eligible = byId
+      .filter(({ info }) => chosen.every((founder) => founder.info.name !== info.name))
+      .filter(({ info }) => isSeparate(info.address, seats, mayShareHost))
+      .filter((host) => !needsAnchor || anchors.some((anchor) => isAt(host, anchor)));
+    const next = fromEmptiestZone(eligible, countInZoneOf);
+    if (next === undefined) break;
+    chosen.push(next);
+  }
+  return chosen.length % 2 === 1 ? chosen : chosen.slice(0, -1);
+}
+
+function nameOf({ info }: Host): string {
+  return info.name;
+}
+
+// ── In a cluster that hasn't formed ──
+
+export interface FounderFacts {
+  /** We have made a Paxos promise in this cluster. */
+  readonly hasPromised: boolean;
+  /** Every founder has made a promise to one of our own ballots. */
+  readonly haveAllPromised: boolean;
+  /** Every founder acknowledges our heartbeats, so each has this cluster on its disk. */
+  readonly haveAllJoined: boolean;
+  /** Some founder has been missing for T_fail. */
+  readonly isFounderOverdue: boolean;
+  /** The founders have decided to dissolve the cluster. */
+  readonly isDissolved: boolean;
+  /** A former founder has told us that the cluster can never form. */
+  readonly isDisowned: boolean;
+}
+
+export type FounderVerdict =
+  | 'wait'
+  /** Run phase 1 of Paxos, only to collect every founder's promise. */
+  | 'canvass'
+  /** Propose the first sessions. */
+  | 'form'
+  /** Propose an empty change. If sessions may have been decided, Paxos finishes those instead. */
+  | 'dissolve'
+  /** Forget the cluster, and start over as a new host. */
+  | 'give-up';
+
+export function founderVerdict(facts: FounderFacts): FounderVerdict {
+  const { hasPromised, isFounderOverdue } = facts;
+  // 6 and 8.
+  if (facts.isDissolved || facts.isDisowned) return 'give-up';
+  if (isFounderOverdue && !hasPromised) return 'give-up';
+  // 5.
+  if (facts.haveAllPromised) return 'form';
+  // Asking for promises commits us, so we wait until everyone seems to be here.
+  if (facts.haveAllJoined) return 'canvass';
+  return isFounderOverdue ? 'dissolve' : 'wait';
+}
+
+/**
+ * 7. Whether a founder that leaves now knows that the cluster can never form. It then says so from
+ * now on, because a founder that has promised might otherwise wait forever for a majority that has
+ * moved on. One that has promised, and leaves for a working cluster, doesn't know: its own may have
+ * formed as well.
+ */
+export function mayDisown({ hasPromised, isDissolved, isDisowned }: FounderFacts): boolean {
+  return !hasPromised || isDissolved || isDisowned;
+}
