@@ -144,6 +144,7 @@ async function playRandomSeeds(
   const scenes = [
     'random-faults',
     'locks',
+    'first-start',
     'bootstrap',
     'recovering',
     'unknown-session',

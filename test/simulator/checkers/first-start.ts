@@ -1,0 +1,61 @@
+// Rule R11: new hosts form at most one cluster, and nobody walks away from it.
+//
+// Two clusters only show up as two holders if both run a service at the same moment, and a founder
+// that wrongly gives up only does harm if it goes on to found another. Such histories are rare, so
+// we look for their first step instead, in what the hosts write to disk.
+
+import { type ClusterId, type Effect, formationOf, type Input } from '../../../src/quorum/index.ts';
+import type { End, Host } from '../world/host.ts';
+import type { World } from '../world/world.ts';
+import type { Checker } from './checker.ts';
+
+export class FirstStart implements Checker {
+  readonly rule = 'R11-first-start';
+  readonly #world: World;
+  /** The clusters that several new hosts have created together. */
+  readonly #attempts = new Set<ClusterId>();
+  /** Every cluster that has formed, however it began. */
+  readonly #formed = new Set<ClusterId>();
+  readonly #disowned = new Set<ClusterId>();
+  /** The last cluster that each host has written down. */
+  readonly #clusterOf = new Map<Host, ClusterId>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  stepped(host: Host, _input: Input, effects: readonly Effect[]): string | null {
+    for (const effect of effects) {
+      if (effect.kind !== 'persist') continue;
+      const { clusterId, clusterState, disowned } = effect.state;
+      for (const cluster of disowned) this.#disowned.add(cluster);
+      if (clusterId !== null && clusterState !== null) {
+        this.#clusterOf.set(host, clusterId);
+        const formation = formationOf(clusterId, clusterState);
+        if (formation === 'forming' && clusterState.voters.length > 1)
+          this.#attempts.add(clusterId);
+        if (formation === 'formed') this.#formed.add(clusterId);
+      }
+      const problem = this.#findProblem();
+      if (problem !== null) return problem;
+    }
+    return null;
+  }
+
+  ended(host: Host, end: End): string | null {
+    if (end.kind === 'killed' || end.reason !== 'rejoin') return null;
+    const isTheOnlyOne = this.#formed.size === 1 && this.#formed.has(this.#clusterOf.get(host)!);
+    return isTheOnlyOne && this.#world.brokenAssumption === null
+      ? `abandons the only cluster that has formed: ${end.message}`
+      : null;
+  }
+
+  #findProblem(): string | null {
+    const formed = [...this.#attempts].filter((cluster) => this.#formed.has(cluster));
+    const disowned = formed.find((cluster) => this.#disowned.has(cluster));
+    if (disowned !== undefined) return `${disowned} has formed, but a host says that it never can`;
+    return formed.length > 1 && this.#world.brokenAssumption === null
+      ? `two clusters have formed: ${formed.join(' and ')}`
+      : null;
+  }
+}

@@ -1,0 +1,239 @@
+// Faults during a first start, all within assumption 3 (R11).
+//
+// A cluster forms within a few milliseconds, so a fault at a random time would almost never hit the
+// moments that matter. Most faults here are therefore triggered by a founder's disk write: when it
+// enters a new cluster, makes its promise, accepts a value, or learns the first decision.
+
+import { type DurableState, formatAddress, formationOf } from '../../../src/quorum/index.ts';
+import type { FaultAction } from '../world/faults.ts';
+import type { Host } from '../world/host.ts';
+import { seedOf } from '../world/world.ts';
+import type { Scene } from './scene.ts';
+import { nameOf, range, type Simulation } from './simulation.ts';
+
+const HEALED_MS = 45_000;
+/** A fault that begins later than this would hardly outlast a founder's patience. */
+const LAST_FAULT_MS = 30_000;
+const FAULTS_MAX = 6;
+const ALL_SEEDS = 'seeds.sim:7946';
+
+export const firstStart: Scene = {
+  name: 'first-start',
+  story:
+    'new hosts with the same seeds start up amid partitions, slow disks, lost packets and dying ' +
+    'founders; exactly one cluster forms, and once the faults end, every live host is in it',
+  nodes: (seed) => [3, 4, 5, 6, 6, 6, 6, 7, 7, 8, 9][seed % 11]!,
+  nodesMin: 3,
+  untilMs: HEALED_MS + 40_000,
+  play(sim) {
+    // Hosts only meet through a seed, so it's most dangerous if each site has some of the seeds.
+    const all = range(0, sim.nodes);
+    const site = sim.random.chance(0.7)
+      ? all.filter((index) => index % 2 === 1)
+      : sim.random.sample(all, Math.floor(sim.nodes / 2));
+    const faults = new Faults(sim, addNewHosts(sim, site));
+    if (sim.random.chance(0.6)) faults.split(site);
+    for (const host of sim.world.hosts) {
+      host.requestLock({ lock: 'web' });
+      if (sim.random.chance(0.1)) faults.slowDown(host.index);
+      onProgress(host, () => faults.strike(host));
+    }
+
+    sim.expect(sim.untilMs - 1, 'every live host is quorate, in one cluster', () => {
+      const live = sim.world.hosts.filter(({ index }) => index !== faults.dead);
+      const clusters = new Set(live.map(({ process }) => process?.node.clusterId));
+      const waiting = live.filter((host) => !host.isQuorate).map(({ name }) => name);
+      return clusters.size === 1 && waiting.length === 0
+        ? null
+        : `${clusters.size} clusters, not quorate: ${waiting.join()}`;
+    });
+  },
+};
+
+export const wipedSeeds: Scene = {
+  name: 'wiped-seeds',
+  story:
+    'two of five seeds and two other hosts are wiped while they are cut off from their cluster; ' +
+    'they wait for it, and create no other',
+  nodes: 7,
+  untilMs: 70_000,
+  play(sim) {
+    const { random, world } = sim;
+    world.maxVoters = 3;
+    const seeds = range(0, 5);
+    sim.addHosts(() => ({ seeds: seeds.map(nameOf).map(seedOf) }));
+    sim.startHosts(200);
+    sim.at(10_000, () => {
+      const voters = sim.host(0).process!.node.clusterState!.voters.map(({ name }) => name);
+      const isVoter = (index: number): boolean => voters.includes(nameOf(index));
+      const others = (indices: number[]): number[] => indices.filter((index) => !isVoter(index));
+      // Only one of them is a voter, so the cluster keeps its majority.
+      const wiped = [
+        ...random.sample(seeds.filter(isVoter), 1),
+        ...random.sample(others(seeds), 1),
+        ...others([5, 6]),
+      ];
+      const otherSide = range(0, sim.nodes).filter((index) => !wiped.includes(index));
+      sim.injectFault(world.nowMs, 40_000, { kind: 'partition', side: wiped, otherSide });
+      for (const host of wiped)
+        sim.injectFault(11_000, 12_000, { kind: 'crash', host, isWiped: true });
+    });
+    sim.expectQuorate(sim.untilMs - 1, range(0, sim.nodes));
+  },
+};
+
+/**
+ * Adds and starts the hosts, with seeds in one of the forms that operators use. Those in `site` may
+ * start before the rest. Returns the hosts that the others can form a cluster without.
+ */
+function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[] {
+  const { random, world, nodes } = sim;
+  const pick = <Item>(...items: Item[]): Item => items[random.below(items.length)]!;
+  world.maxVoters = pick(3, 3, 5, 7);
+  const seeds = range(0, Math.min(nodes, pick(1, 2, 3, 3, 3, 5, 5, nodes)));
+  const form = pick('names', 'one name', 'names of running hosts', 'second addresses');
+  const nonVoter = nodes > 3 && seeds.length > 1 && random.chance(0.2) ? seeds.at(-1) : undefined;
+  const names = seeds.map((index) => `seed-${index + 1}.sim:7946`);
+  sim.addHosts((index) => ({
+    seeds: form === 'one name' ? [ALL_SEEDS] : names,
+    canVote: index !== nonVoter,
+  }));
+  sim.faults.push(
+    `${seeds.length} seeds as ${form}, max-voters ${world.maxVoters}` +
+      (nonVoter === undefined ? '' : `, ${nameOf(nonVoter)} never votes`),
+  );
+
+  const addresses = seeds.map((index) => {
+    const { address } = sim.host(index);
+    if (form !== 'second addresses') return address;
+    const second = formatAddress(`10.200.0.${index}`, 7946);
+    world.secondAddresses.set(second, address);
+    return second;
+  });
+  world.names.set(ALL_SEEDS, addresses);
+  const overMs = pick(0, 300, 300, 10_000);
+  const headStartMs = form === 'names of running hosts' ? 12_000 : pick(0, 0, 5000);
+  for (const host of world.hosts) {
+    const startMs = random.between(0, overMs) + (site.includes(host.index) ? 0 : headStartMs);
+    const publish = (): void => world.names.set(names[host.index]!, [addresses[host.index]!]);
+    if (seeds.includes(host.index))
+      sim.at(form === 'names of running hosts' ? startMs : 0, publish);
+    sim.at(startMs + 1, () => host.start());
+  }
+
+  const voters = range(0, nodes).filter((index) => index !== nonVoter);
+  const votingSeeds = seeds.filter((index) => index !== nonVoter);
+  if (voters.length === 3) return [];
+  return voters.filter((index) => votingSeeds.length >= 3 || !seeds.includes(index));
+}
+
+/** Calls back whenever this host has written down a further step toward a new cluster. */
+function onProgress(host: Host, callback: () => void): void {
+  let last = '';
+  host.disk.onWrite = (phase) => {
+    const progress = phase === 'after' ? progressOf(host.disk.durable!) : null;
+    if (progress === null || progress === last) return;
+    last = progress;
+    callback();
+  };
+}
+
+function progressOf({ id, clusterId, clusterState, acceptor }: DurableState): string | null {
+  if (clusterId === null || clusterState === null) return null;
+  if (!clusterState.voters.some((voter) => voter.id === id)) return null;
+  const formation = formationOf(clusterId, clusterState);
+  if (formation !== 'forming') return `${clusterId} ${formation}`;
+  return `${clusterId} ${acceptor?.promised != null} ${acceptor?.accepted != null}`;
+}
+
+class Faults {
+  /** The founder that has died for good, if any. */
+  dead: number | null = null;
+  readonly #sim: Simulation;
+  readonly #expendable: readonly number[];
+  readonly #all: readonly number[];
+  #strikes = 0;
+  /** Heals the current split. A new one replaces it, so that hosts change sides. */
+  #healSplit = (): void => {};
+
+  constructor(sim: Simulation, expendable: readonly number[]) {
+    this.#sim = sim;
+    this.#expendable = expendable;
+    this.#all = range(0, sim.nodes);
+    sim.at(HEALED_MS, () => this.#healSplit());
+  }
+
+  /** May answer this founder's progress with a fault, at once or a few packets later. */
+  strike(host: Host): void {
+    const { random, world } = this.#sim;
+    if (world.nowMs > LAST_FAULT_MS || this.#strikes >= FAULTS_MAX) return;
+    // Once a value is accepted, the cluster is about to form behind some founder's back.
+    const isDeciding = host.disk.durable!.acceptor?.accepted != null;
+    if (!random.chance(isDeciding ? 0.4 : 0.15)) return;
+    this.#strikes += 1;
+    const names = host.disk.durable!.clusterState!.voters.map(({ name }) => name);
+    const founders = this.#all.filter((index) => names.includes(nameOf(index)));
+    const victim = random.chance(0.5) ? host.index : founders[random.below(founders.length)]!;
+    const choices = [
+      () => this.split(random.sample(this.#all, Math.floor(this.#all.length / 2))),
+      () => this.split(founders),
+      () => this.split(founders),
+      () => this.split(founders.filter((index) => index !== victim)),
+      () => this.#isolate(victim),
+      () => this.#isolate(victim),
+      () => this.#kill(victim),
+      () => this.#kill(victim),
+      () => this.slowDown(victim),
+      () => this.#losePackets(),
+    ];
+    this.#sim.at(world.nowMs + random.between(0, 2), choices[random.below(choices.length)]!);
+  }
+
+  slowDown(host: number): void {
+    this.#inject({ kind: 'disk', host, health: 'slow' }, this.#drawEndMs());
+  }
+
+  split(side: readonly number[]): void {
+    this.#healSplit();
+    const otherSide = this.#all.filter((index) => !side.includes(index));
+    this.#healSplit = this.#sim.begin({ kind: 'partition', side, otherSide });
+  }
+
+  /**
+   * For long enough that the host misses its fellow founders. Some of them may then become reachable
+   * by TCP only, so that it catches up through a snapshot, on a slow disk.
+   */
+  #isolate(host: number): void {
+    const sim = this.#sim;
+    const others = sim.others(host);
+    const endMs = Math.min(HEALED_MS, sim.world.nowMs + sim.random.between(8000, 16_000));
+    this.#inject({ kind: 'partition', side: [host], otherSide: others }, endMs);
+    if (sim.random.chance(0.3)) return;
+    const stillCut = sim.random.sample(others, Math.floor(others.length / 2));
+    sim.injectFault(endMs, HEALED_MS, { kind: 'partition', side: [host], otherSide: stillCut });
+    sim.injectFault(endMs, HEALED_MS, { kind: 'udp-blocked', side: [host], otherSide: others });
+    sim.injectFault(endMs, HEALED_MS, { kind: 'disk', host, health: 'slow' });
+  }
+
+  #kill(host: number): void {
+    const sim = this.#sim;
+    const mayDie = this.dead === null && this.#expendable.includes(host);
+    if (mayDie && sim.random.chance(0.5)) this.dead = host;
+    const endMs = this.dead === host ? 2 * sim.untilMs : this.#drawEndMs();
+    this.#inject({ kind: 'power-loss', host }, endMs);
+  }
+
+  #losePackets(): void {
+    const probability = this.#sim.random.between(0.2, 0.8);
+    this.#inject({ kind: 'loss', from: this.#all, to: this.#all, probability }, this.#drawEndMs());
+  }
+
+  #inject(action: FaultAction, endMs: number): void {
+    this.#sim.injectFault(this.#sim.world.nowMs, endMs, action);
+  }
+
+  #drawEndMs(): number {
+    const { random, world } = this.#sim;
+    return Math.min(HEALED_MS, world.nowMs + random.between(100, 25_000));
+  }
+}
