@@ -6,6 +6,7 @@
 
 import timers from 'node:timers';
 import { Cron } from 'croner';
+import { anySignal } from './any-signal.ts';
 import { LockError } from './cluster.ts';
 
 /** Agents record a job's last tick in whole seconds. */
@@ -216,7 +217,7 @@ export async function runScheduled(deps: ScheduledDependencies): Promise<void> {
       const tick = new Date(atMs);
       const waiting = new AbortController();
       const late = new AbortController();
-      const giveUp = AbortSignal.any([stop, late.signal]);
+      const giveUp = anySignal(stop, late.signal);
       sleepUntil(untilMs, waiting.signal).then(
         () => late.abort(new DOMException('the job is too late', 'TimeoutError')),
         () => {},
