@@ -21,7 +21,7 @@ describe('the deadline', () => {
       (steps, choices) => {
         let hr = 100;
         let boot = 9000;
-        const deadline = new Deadline({ hrMs: () => hr, bootMs: () => boot });
+        const deadline = new Deadline();
         const choice = (): number => choices.next().value as number;
         // What the agent knows: when it sent the acknowledged heartbeat.
         let ackedAt = { hr, boot };
@@ -38,8 +38,10 @@ describe('the deadline', () => {
           const arrived = requests.findIndex(({ answer }) => answer !== null && choice() === 0);
           const [request] = arrived < 0 ? [] : requests.splice(arrived, 1);
           if (request !== undefined && (request.answer ?? 0) > 0)
-            deadline.extend(request.sentAt, request.answer ?? 0);
-          expect(deadline.leftMs).toBeLessThanOrEqual(Math.max(0, leftMs()));
+            deadline.extend(request.sentAt, request.answer ?? 0, { hrMs: hr, bootMs: boot });
+          expect(deadline.leftMs({ hrMs: hr, bootMs: boot })).toBeLessThanOrEqual(
+            Math.max(0, leftMs()),
+          );
         }
       },
     );
@@ -47,21 +49,20 @@ describe('the deadline', () => {
   });
 
   test('has passed before anything was granted', () => {
-    expect(new Deadline({ hrMs: () => 5, bootMs: () => 5 }).leftMs).toBe(Number.NEGATIVE_INFINITY);
+    expect(new Deadline().leftMs({ hrMs: 5, bootMs: 5 })).toBe(Number.NEGATIVE_INFINITY);
   });
 
   test('follows whichever clock has advanced further', () => {
-    let boot = 0;
-    const deadline = new Deadline({ hrMs: () => 0, bootMs: () => boot });
-    deadline.extend({ hrMs: 0, bootMs: 0 }, 3000);
-    boot = 2000;
-    expect(deadline.leftMs).toBe(1000);
+    const deadline = new Deadline();
+    deadline.extend({ hrMs: 0, bootMs: 0 }, 3000, { hrMs: 0, bootMs: 0 });
+    expect(deadline.leftMs({ hrMs: 0, bootMs: 2000 })).toBe(1000);
   });
 
   test('is not shortened by an older answer that arrives late', () => {
-    const deadline = new Deadline({ hrMs: () => 1000, bootMs: () => 1000 });
-    deadline.extend({ hrMs: 900, bootMs: 900 }, 3000);
-    deadline.extend({ hrMs: 0, bootMs: 0 }, 3000);
-    expect(deadline.leftMs).toBe(2900);
+    const deadline = new Deadline();
+    const now = { hrMs: 1000, bootMs: 1000 };
+    deadline.extend({ hrMs: 900, bootMs: 900 }, 3000, now);
+    deadline.extend({ hrMs: 0, bootMs: 0 }, 3000, now);
+    expect(deadline.leftMs(now)).toBe(2900);
   });
 });

@@ -2,10 +2,8 @@
 // start it (R4). `quorate run` has one of these, and the host's supervisor process
 // (services/supervise.ts) has one for each running service.
 //
-// The obvious design waits for the agent to say that the lease is lost. But suppose the agent on
-// host A crashes or hangs. It never says anything, the voters declare A failed, and B starts the
-// command while it still runs on A. So we keep our own deadline, on our own timers.
-// The agent can push that deadline back, and its silence stops the command.
+// client/lease-holder.ts decides when the lease begins and ends. It runs on our own timers, so an
+// agent that has crashed or hung can't keep the command running.
 //
 // The command gets TERM at the deadline at the latest. The next host waits another T_stop, and
 // shortly before that is up, we send KILL to everything that is left. We call `onResult` only when
@@ -15,7 +13,14 @@
 // that outlives us: a guard process (group.ts) or a lease unit (systemd/lease-unit.ts).
 
 import { constants } from 'node:os';
-import { type Clocks, Deadline, elapsedMs, type Moment, momentOf } from '../../client/deadline.ts';
+import { type Clocks, elapsedMs, type Moment, momentOf } from '../../client/deadline.ts';
+import {
+  type HolderEffect,
+  type HolderInput,
+  LeaseHolder,
+  type LinkEffect,
+  TICK_MS,
+} from '../../client/lease-holder.ts';
 import type { ChildEnd, ChildGroup, ChildHooks } from './group.ts';
 
 /** The part of the agent's answer that the supervisor needs. */
@@ -27,8 +32,6 @@ export interface GrantedLease {
   readonly token: number | null;
   /** Which of the lock's slots we hold. */
   readonly slot?: number;
-  /** Why the command has to stop. The agent keeps renewing the lease while it does. */
-  readonly mustEnd?: string;
 }
 
 export type RunResult =
@@ -57,7 +60,7 @@ export interface SupervisorDependencies {
   readonly killReserveMs?: number;
   /** Whether a surviving process resets the host (reset.ts). If so, we reserve half of T_stop. */
   readonly orReboot?: boolean;
-  /** How often to check the deadline. One timer won't do, since timers stop during a suspend. */
+  /** How often to check the deadline. Default: `TICK_MS`. */
   readonly pollIntervalMs?: number;
   /** Finds out whether the command received this signal too. */
   readonly probeSignal: (name: NodeJS.Signals, onResult: (isSentToAll: boolean) => void) => void;
@@ -79,9 +82,6 @@ type Phase = 'waiting' | 'running' | 'stopping' | 'over';
 /** The default time from TERM to KILL in a planned stop. The lease is renewed meanwhile. */
 const ENDING_MS = 10_000;
 const KILL_RESERVE_MS = 100;
-const POLL_INTERVAL_MS = 50;
-/** A poll this late means that we were stopped or suspended, so we don't blame the agent. */
-const PAUSED_MS_MIN = 1000;
 /** How often we check whether the remaining processes have gone. */
 const REAP_EVERY_MS = 5;
 /** After this many checks, the interval grows by another `REAP_EVERY_MS`. */
@@ -93,7 +93,8 @@ const STUCK_AFTER_REAPS = 120;
 
 export class WorkloadSupervisor {
   readonly #deps: SupervisorDependencies;
-  readonly #deadline: Deadline;
+  readonly #holder = new LeaseHolder('command');
+  #link: (effect: LinkEffect) => void = () => {};
   #phase: Phase = 'waiting';
   #lease: GrantedLease | null = null;
   #group: ChildGroup | null = null;
@@ -106,18 +107,12 @@ export class WorkloadSupervisor {
    * doesn't count, because it often means "reload".
    */
   #wasAskedToExit = false;
-  /** Why the last renewal went unanswered. */
-  #unansweredReason: string | null = null;
   #stoppedAt: Moment | null = null;
-  /** When the lease was lost. T_stop counts from this moment. */
-  #lostAt: Moment | null = null;
-  #polledAt: Moment | null = null;
   #reapCount = 0;
   #cancelTimer: () => void = () => {};
 
   constructor(deps: SupervisorDependencies) {
     this.#deps = deps;
-    this.#deadline = new Deadline(deps.clocks);
   }
 
   get #killReserveMs(): number {
@@ -129,44 +124,55 @@ export class WorkloadSupervisor {
     return this.#phase;
   }
 
-  /** The agent granted or renewed the lease. `sentAt` is from just before we sent the request. */
-  onLeaseHeld(lease: GrantedLease, sentAt: Moment): void {
-    if (this.#phase === 'over' || this.#lostAt !== null) return;
-    if (this.#lease !== null && !isSameLease(this.#lease, lease)) {
-      this.onLeaseLost('its lease is over, and another one has begun');
-      return;
-    }
+  /** Why the agent has asked the command to wind down, if it has. */
+  get mustEnd(): string | null {
+    return this.#holder.mustEnd;
+  }
 
-    this.#unansweredReason = null;
-    this.#deadline.extend(sentAt, lease.remainingMs);
-    if (this.#phase === 'waiting') this.#start(lease);
-    if (lease.mustEnd !== undefined) {
-      this.#stop({ kind: 'stopped', cause: 'lease', reason: lease.mustEnd });
-    }
+  /** Names the function that carries out the holder's requests to the agent. */
+  attach(link: (effect: LinkEffect) => void): void {
+    this.#link = link;
+  }
+
+  /** Passes news from the agent to the holder. */
+  step(input: HolderInput): void {
+    this.#stepHolder(input);
     this.#poll();
   }
 
-  /** The agent didn't answer. The command keeps running until the deadline. */
-  onAgentSilent(reason: string): void {
-    this.#unansweredReason = reason;
+  #stepHolder(input: HolderInput): void {
+    if (this.#phase === 'over') return;
+    for (const effect of this.#holder.step(input, this.#now)) this.#carryOut(effect);
   }
 
-  /** The lease is gone. This matters even during a planned stop, which now has less time. */
-  onLeaseLost(reason: string): void {
-    if (this.#phase !== 'running' && this.#phase !== 'stopping') return;
-    this.#lostAt ??= momentOf(this.#deps.clocks);
-    this.#stop({ kind: 'stopped', cause: 'lease', reason });
+  #carryOut(effect: HolderEffect): void {
+    if (effect.kind === 'start') {
+      this.#start(effect.lease);
+    } else if (effect.kind === 'wind-down' || effect.kind === 'lose') {
+      // If the command exited by itself before the deadline, that remains the result.
+      const hasEndedInTime = this.#end !== null && this.#leftMs <= 0;
+      if (!hasEndedInTime) this.#stop({ kind: 'stopped', cause: 'lease', reason: effect.reason });
+    } else {
+      this.#link(effect);
+    }
+  }
+
+  get #now(): Moment {
+    return momentOf(this.#deps.clocks);
+  }
+
+  get #leftMs(): number {
+    return this.#holder.leftMs(this.#now);
   }
 
   #stop(result: Stopped): void {
     if (this.#phase !== 'running') return;
     this.#phase = 'stopping';
     this.#stopped = result;
-    this.#stoppedAt = momentOf(this.#deps.clocks);
+    this.#stoppedAt = this.#now;
     this.#group?.signal('SIGTERM');
     // A stopped process can't handle TERM until it gets CONT.
     this.#group?.signal('SIGCONT');
-    this.#poll();
   }
 
   /** Stops waiting for the lease. Does nothing once the command has started. */
@@ -179,6 +185,7 @@ export class WorkloadSupervisor {
     const result = { kind: 'stopped', cause: 'operator', reason } as const;
     if (this.#phase === 'waiting') this.#finish(result);
     else this.#stop(result);
+    this.#poll();
   }
 
   /** Forwards a signal that we received, unless the command got it too. */
@@ -194,23 +201,24 @@ export class WorkloadSupervisor {
   }
 
   #start(lease: GrantedLease): void {
-    // The grant may have taken so long to reach us that it has already expired.
-    if (this.#deadline.leftMs <= 0) return;
     this.#phase = 'running';
     this.#lease = lease;
 
     const hooks: ChildHooks = {
-      killInMs: () => this.#deadline.leftMs + lease.stopMs - this.#killReserveMs,
-      leaseMs: () => this.#deadline.leftMs,
-      takeoverInMs: () => this.#deadline.leftMs + lease.stopMs,
+      killInMs: () => this.#leftMs + lease.stopMs - this.#killReserveMs,
+      leaseMs: () => this.#leftMs,
+      takeoverInMs: () => this.#leftMs + lease.stopMs,
       onEnd: (end) => {
         this.#end = end;
-        this.#endedAt = momentOf(this.#deps.clocks);
+        this.#endedAt = this.#now;
         this.#poll();
       },
       onFailure: (reason) => this.#finish({ kind: 'not-started', reason }),
-      onUnguarded: (reason) => this.onLeaseLost(reason),
-      onUnhealthy: (reason) => this.#stop({ kind: 'stopped', cause: 'check', reason }),
+      onUnguarded: (reason) => this.step({ kind: 'give-up', reason }),
+      onUnhealthy: (reason) => {
+        this.#stop({ kind: 'stopped', cause: 'check', reason });
+        this.#poll();
+      },
     };
     try {
       this.#group = this.#deps.start(lease, hooks);
@@ -232,30 +240,26 @@ export class WorkloadSupervisor {
     }
 
     this.#group?.prolong();
+    this.#stepHolder({ kind: 'tick' });
     if (this.#phase === 'running') this.#pollRunning();
-    else this.#pollStopping();
+    else if (this.#phase === 'stopping') this.#pollStopping();
   };
 
   #pollRunning(): void {
-    const leftMs = this.#deadline.leftMs;
-    const sinceLastPollMs = this.#sinceMs(this.#polledAt);
-    this.#polledAt = momentOf(this.#deps.clocks);
-
+    const leftMs = this.#leftMs;
     if (this.#endedAt !== null) {
       // The command has exited, but left processes behind.
       if (leftMs <= 0 || this.#sinceMs(this.#endedAt) >= LINGER_MS) this.#group?.signal('SIGKILL');
       this.#armReaping();
-    } else if (leftMs <= 0) {
-      this.onLeaseLost(this.#unansweredReason ?? explainExpiry(sinceLastPollMs));
     } else {
-      this.#arm(Math.min(leftMs, this.#deps.pollIntervalMs ?? POLL_INTERVAL_MS));
+      this.#arm(Math.min(leftMs, this.#deps.pollIntervalMs ?? TICK_MS));
     }
   }
 
   #pollStopping(): void {
     const leftMs = this.#untilKillMs();
     if (leftMs > 0) {
-      this.#arm(Math.min(leftMs, this.#end === null ? POLL_INTERVAL_MS : REAP_EVERY_MS));
+      this.#arm(Math.min(leftMs, this.#end === null ? TICK_MS : REAP_EVERY_MS));
       return;
     }
     this.#group?.signal('SIGKILL');
@@ -267,20 +271,13 @@ export class WorkloadSupervisor {
     this.#reapCount += 1;
     if (this.#reapCount === STUCK_AFTER_REAPS) this.#deps.onStuck();
     const backoffMs = REAP_EVERY_MS * Math.ceil(this.#reapCount / REAPS_PER_BACKOFF_STEP);
-    this.#arm(Math.min(POLL_INTERVAL_MS, backoffMs));
+    this.#arm(Math.min(TICK_MS, backoffMs));
   }
 
-  /**
-   * KILL is due at the earliest of three moments: when the grace period is over, T_stop after the
-   * lease was lost, and T_stop after the deadline. The last two are less the kill reserve.
-   */
+  /** KILL is due when the grace period is over, or the kill reserve before the holder's limit. */
   #untilKillMs(): number {
-    const stopMs = (this.#lease?.stopMs ?? 0) - this.#killReserveMs;
     const afterGraceMs = (this.#deps.graceMs ?? ENDING_MS) - this.#sinceMs(this.#stoppedAt);
-    const afterLossMs =
-      this.#lostAt === null ? Number.POSITIVE_INFINITY : stopMs - this.#sinceMs(this.#lostAt);
-    const afterDeadlineMs = this.#deadline.leftMs + stopMs;
-    return Math.min(afterGraceMs, afterLossMs, afterDeadlineMs);
+    return Math.min(afterGraceMs, this.#holder.stopInMs(this.#now) - this.#killReserveMs);
   }
 
   #sinceMs(moment: Moment | null): number {
@@ -288,6 +285,7 @@ export class WorkloadSupervisor {
   }
 
   #arm(ms: number): void {
+    this.#cancelTimer();
     this.#cancelTimer = this.#deps.after(Math.max(1, ms), this.#poll);
   }
 
@@ -298,16 +296,6 @@ export class WorkloadSupervisor {
     this.#group?.release();
     this.#deps.onResult(result);
   }
-}
-
-function explainExpiry(sinceLastPollMs: number): string {
-  if (sinceLastPollMs < PAUSED_MS_MIN) return 'the agent did not renew the lease in time';
-  return `its supervisor process was paused for ${Math.round(sinceLastPollMs)} ms: it or the machine was stopped, or had no CPU time`;
-}
-
-/** A new session or token means that another host may have held the lock in between. */
-function isSameLease(a: GrantedLease, b: GrantedLease): boolean {
-  return a.sessionNumber === b.sessionNumber && a.token === b.token;
 }
 
 /** The exit code that a shell would report. */

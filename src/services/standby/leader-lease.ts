@@ -130,20 +130,9 @@ export class LeaderLease {
       },
     });
 
-    const supervisor = this.#supervisor;
     this.#link = new LeaseLink({
       options: { scope: 'lock', lock: { name, slots: 1, priority: 0, endMs: stopMs } },
-      supervisor: {
-        onLeaseHeld: (line, sentAt) => {
-          this.#mustEnd ??= line.mustEnd ?? null;
-          supervisor.onLeaseHeld(line, sentAt);
-        },
-        onLeaseLost: (reason) => supervisor.onLeaseLost(reason),
-        onAgentSilent: (reason) => supervisor.onAgentSilent(reason),
-        get phase() {
-          return supervisor.phase;
-        },
-      },
+      supervisor: this.#supervisor,
       withAgent,
       resumed,
       onTerms: () => {},
@@ -218,7 +207,7 @@ export class LeaderLease {
 
   /** Why the unit has to hand over now, or null. */
   get mustEnd(): string | null {
-    return this.#mustEnd;
+    return this.#mustEnd ?? this.#supervisor.mustEnd;
   }
 
   /**
@@ -242,7 +231,7 @@ export class LeaderLease {
 
   /** Asks the unit to hand over, for which it gets `stop-time`. */
   stop(reason: string): void {
-    this.#mustEnd ??= reason;
+    this.#mustEnd = this.mustEnd ?? reason;
     this.#supervisor.end(reason);
   }
 

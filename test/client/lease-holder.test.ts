@@ -1,0 +1,75 @@
+// What a program's lease holder decides, without an agent or a clock. The supervisor's tests cover
+// the holder of a command.
+
+import { expect, test } from 'vitest';
+import type { LeaseHeldJson } from '../../src/api-types.ts';
+import { type HolderInput, LeaseHolder } from '../../src/client/lease-holder.ts';
+
+const TERMS = { client: 'c1', fenceMs: 3000, stopMs: 1000, node: 'n1' };
+const HELD: LeaseHeldJson = {
+  ...TERMS,
+  type: 'renew',
+  remainingMs: 2000,
+  sessionNumber: 7,
+  token: 12,
+};
+const GRANT = { kind: 'line', line: { ...HELD, type: 'grant' } } as const;
+const TICK = { kind: 'tick' } as const;
+const UNCONFIRMED = {
+  kind: 'confirmed',
+  client: 'c1',
+  result: { kind: 'silence', reason: 'no answer' },
+} as const;
+
+const at = (ms: number) => ({ hrMs: ms, bootMs: ms });
+
+function answer(kind: 'renewed' | 'confirmed', sentAtMs: number): HolderInput {
+  return { kind, client: 'c1', result: { kind: 'answer', line: HELD, sentAt: at(sentAtMs) } };
+}
+
+function granted() {
+  const holder = new LeaseHolder('program');
+  const step = (ms: number, input: HolderInput): string[] =>
+    holder.step(input, at(ms)).map(({ kind }) => kind);
+  return { holder, step, onGrant: step(0, GRANT) };
+}
+
+/** Its deadline is at 2000 ms. */
+function holding() {
+  const fixture = granted();
+  fixture.step(0, answer('renewed', 0));
+  return fixture;
+}
+
+test('work starts with the answer to the first renewal, and not with the grant', () => {
+  const { step, onGrant } = granted();
+  expect([onGrant, step(1, answer('renewed', 0))]).toEqual([['renew'], ['start']]);
+});
+
+test('a guard has a deadline as soon as the first renewal is on its way', () => {
+  expect(granted().holder.stopInMs(at(0))).toBe(4000);
+});
+
+test('a program that is never blocked loses its lease at the deadline, without confirming', () => {
+  const { step } = holding();
+  const effects = Array.from({ length: 40 }, (_, i) => step(50 * (i + 1), TICK));
+  expect([effects.flat(), effects.at(-1)]).toEqual([['renew', 'lose'], ['lose']]);
+});
+
+test('a program that was blocked past its deadline keeps a lease that the agent confirms', () => {
+  const { holder, step } = holding();
+  expect([step(9000, TICK), step(9001, answer('confirmed', 9000))]).toEqual([['confirm'], []]);
+  expect(holder.leftMs(at(9001))).toBe(1999);
+});
+
+test('a program that was blocked past its deadline loses a lease that is not confirmed', () => {
+  const { step } = holding();
+  expect([step(9000, TICK), step(9250, UNCONFIRMED)]).toEqual([['confirm'], ['lose']]);
+});
+
+test('an agent that has failed to confirm the lease is not asked again after the deadline', () => {
+  const { step } = holding();
+  step(600, TICK);
+  step(1100, UNCONFIRMED);
+  expect(step(2000, TICK)).toContain('lose');
+});
