@@ -6,6 +6,7 @@ import type { Components } from './components.ts';
 import type { Problem } from './context.ts';
 import { ClusterProblems } from './problems/cluster-problems.ts';
 import { ConnectionProblems } from './problems/connection-problems.ts';
+import { holderProblems } from './problems/holder-problems.ts';
 import { hostProblems, hostResetProblems } from './problems/host-problems.ts';
 import { ownProblems } from './problems/lease-problems.ts';
 import { Problems } from './problems/problems.ts';
@@ -48,6 +49,7 @@ export function createProblems(
       ...networkProblems(components, connections),
       ...diskAndSettingsProblems(startup, components),
       ...supervisorProblems(services, startup.socketPath()),
+      ...holderProblems(core.leases.programHolders(), core.context.view().timings.fenceMs),
       ...alerts.hooks.problems(),
       ...tags.problems(),
       ...resetProblems,

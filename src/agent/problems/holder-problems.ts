@@ -1,0 +1,30 @@
+// Reports programs that hold a lock but have stopped renewing it.
+//
+// Suppose a worker on host A is stuck in an endless loop. Its agent keeps the lock for it, because
+// the worker could resume at any moment (R4). So nothing gets done, B never takes over, and only a
+// person can tell whether the worker should be killed.
+
+import { pidOf } from '../../base/process-id.ts';
+import type { Problem } from '../context.ts';
+import type { ProgramHolder } from '../leases/registry.ts';
+
+/** How many leases a program may be silent for before we report it. */
+const SILENT_LEASES_MAX = 3;
+
+export function holderProblems(holders: readonly ProgramHolder[], fenceMs: number): Problem[] {
+  return holders
+    .filter(({ silentMs }) => silentMs >= SILENT_LEASES_MAX * fenceMs)
+    .map(({ lock, process, silentMs }) => {
+      const pid = pidOf(process);
+      const who = pid === null ? 'a program in a container' : `process ${pid}`;
+      const remedy = pid === null ? 'restart its container' : `kill -9 ${pid}`;
+      return {
+        code: 'holder-unresponsive',
+        subject: lock,
+        message:
+          `${who} holds the lock ${lock}, but has not renewed it for ` +
+          `${Math.floor(silentMs / 1000)} s: it is blocked or paused, and keeps the lock meanwhile`,
+        hint: `if it is hung, free the lock on that host: ${remedy}`,
+      };
+    });
+}
