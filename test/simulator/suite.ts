@@ -144,6 +144,7 @@ async function playRandomSeeds(
   const scenes = [
     'random-faults',
     'locks',
+    'programs',
     'bootstrap',
     'recovering',
     'unknown-session',
