@@ -145,6 +145,7 @@ async function playRandomSeeds(
     'random-faults',
     'locks',
     'first-start',
+    'programs',
     'bootstrap',
     'recovering',
     'unknown-session',
