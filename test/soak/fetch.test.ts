@@ -16,7 +16,7 @@ describeMachines('quorate services fetch', () => {
     await m2.run(join);
     // The key comes from the command line, so there is nothing to prompt for.
     expect(await m3.run(`${join.trim()} 2>&1`)).not.toContain('Cluster key');
-    expect(await m3.run('quorate status')).not.toContain('no seed has a cluster');
+    expect(await m3.run('quorate status')).not.toContain('has found no cluster');
 
     const add = exampleOf('README', 'quorate services add').replaceAll('10.0.0.', '10.77.0.');
     const added = await m1.run(`${add.trim()} --yes 2>&1`);

@@ -41,7 +41,7 @@ export class NewHost {
 
   /** A failed lookup has no addresses. */
   recordLookup(entry: string, addresses: readonly Address[]): void {
-    const hosts = hostsAmong(addresses, this.#self.info.address);
+    const hosts = hostsAmong(addresses);
     // A name that lists only healthy hosts shrinks during a partition, just when its size matters.
     if (hosts.length < (this.#hostsByEntry.get(entry)?.length ?? 0)) return;
     this.#hostsByEntry.set(entry, hosts);
@@ -106,9 +106,10 @@ export class NewHost {
     return entries.flatMap((entry) => {
       const hosts = this.#hostsByEntry.get(entry) ?? [];
       // Some platforms publish a host's name only while it's up, so a failed lookup counts as one.
-      if (hosts.length === 0) return [{ name: entry, addresses: [], answeredBy: [] }];
+      if (hosts.length === 0)
+        return [{ name: { entry, address: null }, addresses: [], answeredBy: [] }];
       return hosts.map((addresses) => ({
-        name: hosts.length === 1 ? entry : addresses.join(),
+        name: { entry, address: hosts.length === 1 ? null : addresses[0]! },
         addresses,
         answeredBy: addresses.flatMap((address) => this.#answeredBy.get(address) ?? []),
       }));
@@ -122,14 +123,12 @@ export class NewHost {
 
 /**
  * Splits the answer for one name into hosts. A dual-stack host has an address in each family and
- * must not count twice, so we go by the larger family, and by our own if they are the same size.
+ * must not count twice, so we go by the larger family. Every host has to choose the same one.
  */
-function hostsAmong(addresses: readonly Address[], own: Address): readonly (readonly Address[])[] {
-  const isInOwnFamily = (address: Address): boolean =>
-    address.startsWith('[') === own.startsWith('[');
-  const ours = addresses.filter(isInOwnFamily);
-  const others = addresses.filter((address) => !isInOwnFamily(address));
-  const family = others.length > ours.length ? others : ours;
+function hostsAmong(addresses: readonly Address[]): readonly (readonly Address[])[] {
+  const ipv6 = addresses.filter((address) => address.startsWith('['));
+  const ipv4 = addresses.filter((address) => !address.startsWith('['));
+  const family = ipv6.length > ipv4.length ? ipv6 : ipv4;
   return family.length === 1 ? [addresses] : inHashOrder(family).map((address) => [address]);
 }
 

@@ -19,7 +19,7 @@ import { type Incarnation, sameIncarnation } from '../../base/pure/hash.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
 import { FOUNDERS_MIN } from '../cluster-state-types.ts';
 import type { MemberInfo } from '../message.ts';
-import type { FirstStartWait } from '../view.ts';
+import type { FirstStartWait, SeedName } from '../view.ts';
 import { fromEmptiestZone, isSeparate } from '../voter-placement.ts';
 
 // ── Before there is a cluster ──
@@ -32,8 +32,7 @@ export interface Host {
 
 /** One host behind `join`. */
 export interface Seed {
-  /** What an operator knows it by: its entry in `join`, or its address if that entry lists several. */
-  readonly name: string;
+  readonly name: SeedName;
   /** Empty if its name has never resolved. */
   readonly addresses: readonly Address[];
   /** The processes that last answered our requests to join at these addresses. */
@@ -79,9 +78,9 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
 
   // 4. Only founders commit. Any other candidate remains free to found a second cluster.
   const founders = self.info.meta.canVote ? chooseFounders(facts, candidates, anchors) : [];
-  if (founders.length < FOUNDERS_MIN) return { kind: 'hosts-missing', needed: FOUNDERS_MIN };
-  if (shortfallOf(anchors, founders) !== null) {
-    return { kind: 'hosts-missing', needed: founders.length + 2 };
+  if (founders.length < FOUNDERS_MIN || shortfallOf(anchors, founders) !== null) {
+    const needed = Math.max(FOUNDERS_MIN, founders.length + 2);
+    return { kind: 'hosts-missing', present: candidates.map(nameOf), needed };
   }
 
   // Each candidate may have other founders in mind, so we count our turn among all of them.
@@ -122,7 +121,7 @@ function shortfallOf(seeds: readonly Seed[], hosts: readonly Host[]): FirstStart
   const missing = seeds.filter((_, i) => found[i] === undefined).map(({ name }) => name);
   if (presentCount > missing.length) return null;
   const needed = Math.floor((missing.length - presentCount) / 2) + 1;
-  return { kind: 'seeds-missing', missing: missing.toSorted(), needed };
+  return { kind: 'seeds-missing', missing, needed };
 }
 
 /**
