@@ -189,6 +189,20 @@ describe('no cluster forms, and status says why', () => {
       'it is waiting for 1 of n4.sim:7946, n5.sim:7946 and n6.sim:7946',
     ],
     [
+      'each site has one name, which only resolves there',
+      {
+        hosts: 6,
+        join: (index) =>
+          index < 3 ? ['east.sim:7946', 'west.gone:7946'] : ['east.gone:7946', 'west.sim:7946'],
+        site: [3, 4, 5],
+        prepare(sim) {
+          publish(sim, 'east.sim:7946', range(0, 3));
+          publish(sim, 'west.sim:7946', range(3, 6));
+        },
+      },
+      'it is waiting for west.gone:7946',
+    ],
+    [
       'four of seven seeds are up, but the founders are an odd number',
       { hosts: 7, join: first(7), down: [4, 5, 6] },
       'a new cluster needs 5 hosts that may vote',
@@ -241,20 +255,6 @@ describe('outside assumption 3, a split gives two clusters, which merge when the
             publish(sim, POOL, range(0, 8));
             for (const index of range(3, 8)) sim.host(index).start();
           });
-        },
-      },
-    ],
-    [
-      'one name per site, which only resolves there',
-      {
-        hosts: 6,
-        join: (index) =>
-          index < 3 ? ['east.sim:7946', 'west.gone:7946'] : ['east.gone:7946', 'west.sim:7946'],
-        site: startedFirst,
-        prepare(sim) {
-          publish(sim, 'east.sim:7946', startedFirst);
-          publish(sim, 'west.sim:7946', range(3, 6));
-          sim.at(HEAL_MS, () => publish(sim, 'east.gone:7946', startedFirst));
         },
       },
     ],

@@ -12,6 +12,9 @@ import type { FirstStartWait } from '../view.ts';
 import type { Vote } from '../vote/index.ts';
 import { type FounderFacts, type FounderVerdict, founderVerdict, mayDisown } from './verdicts.ts';
 
+/** A cluster forms in milliseconds. After this many times T_fail, we say that it hasn't. */
+const STALLED_FACTOR = 3;
+
 export class Founder {
   readonly #self: LocalNode;
   readonly #list: MemberList;
@@ -19,6 +22,8 @@ export class Founder {
   readonly #heartbeats: Heartbeats;
   /** The founders that have made us a promise, and so can no longer walk away. */
   readonly #promisedBy = new Set<NodeId>();
+  /** Since when this process has been in the cluster. */
+  #since: MonotonicMs | null = null;
   /** Since when some founder has been missing. */
   #incompleteSince: MonotonicMs | null = null;
   #isDisowned = false;
@@ -31,6 +36,7 @@ export class Founder {
   }
 
   tick(now: MonotonicMs): void {
+    this.#since ??= now;
     const isComplete = this.missing(now).length === 0;
     this.#incompleteSince = isComplete ? null : (this.#incompleteSince ?? now);
   }
@@ -65,11 +71,17 @@ export class Founder {
     return this.#founders.filter((founder) => founder.id !== id && !present.includes(founder.id));
   }
 
-  /** Null unless our promise keeps us from starting over. */
+  /** Null unless we are waiting for something that may need an operator. */
   waitsFor(now: MonotonicMs): FirstStartWait | null {
+    if (!this.#isActive || this.#founders.length === 1) return null;
     const missing = this.missing(now).map(({ name }) => name);
-    const isBound = missing.length > 0 && this.#vote.hasPromised;
-    return isBound ? { kind: 'founders-missing', missing } : null;
+    if (missing.length > 0) {
+      return this.#vote.hasPromised ? { kind: 'founders-missing', missing } : null;
+    }
+    // A founder with a hung disk still gossips, but never promises.
+    const isStalled = now - (this.#since ?? now) >= STALLED_FACTOR * this.#list.timings.failMs;
+    const founders = this.#founders.map(({ name }) => name).sort();
+    return isStalled ? { kind: 'founders-stalled', founders } : null;
   }
 
   get #isActive(): boolean {

@@ -89,6 +89,7 @@ export class NewHost {
     const list = this.#list;
     return newHostVerdict({
       self: this.#self,
+      isRejoining: this.#options.isRejoining,
       maxVoters: this.#options.maxVoters,
       mayShareHost: this.#options.mayShareHost,
       behindJoin: this.#behindJoin(),

@@ -41,6 +41,8 @@ export interface Seed {
 
 export interface NewHostFacts {
   readonly self: Host;
+  /** We have left a cluster for another that was established. */
+  readonly isRejoining: boolean;
   readonly maxVoters: number;
   readonly mayShareHost: boolean;
   /** In hash order, which is the same on every host. Null until each entry has been looked up. */
@@ -61,7 +63,9 @@ export type NewHostVerdict =
 /** Whether a host without a cluster may create one, or else what it is waiting for. */
 export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   const { self, maxVoters, behindJoin, withCluster } = facts;
-  // 3. We should join that cluster instead.
+  // 3. We should join that cluster instead. After a recovery, most seeds may be on their way to it
+  // at once, and a partition at that moment would otherwise let them found a second one.
+  if (facts.isRejoining) return { kind: 'rejoining' };
   if (withCluster.length > 0) return { kind: 'cluster-heard', hosts: withCluster.map(nameOf) };
   if (maxVoters < FOUNDERS_MIN) return { kind: 'too-few-voters', maxVoters };
   if (behindJoin === null) return { kind: 'looking-up' };
@@ -72,7 +76,7 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
 
   // 3. If most seeds aren't here as new hosts, they may be running a cluster out of our reach.
   const candidates = [self, ...facts.newHosts].filter(({ info }) => info.meta.canVote);
-  const anchors = anchorsOf(seeds, maxVoters);
+  const anchors = anchorsOf(hasSeveralEntries(behindJoin) ? onePerEntry(seeds) : seeds, maxVoters);
   const shortfall = shortfallOf(seeds, candidates) ?? shortfallOf(anchors, candidates);
   if (shortfall !== null) return shortfall;
 
@@ -109,6 +113,25 @@ function isKnownNeverToVote(seed: Seed, hosts: readonly Host[]): boolean {
 function anchorsOf(seeds: readonly Seed[], maxVoters: number): readonly Seed[] {
   const foundersMax = maxVoters % 2 === 1 ? maxVoters : maxVoters - 1;
   return seeds.slice(0, 2 * foundersMax - 3);
+}
+
+function hasSeveralEntries(seeds: readonly Seed[]): boolean {
+  return new Set(seeds.map(({ name }) => name.entry)).size > 1;
+}
+
+/**
+ * Every host has to arrive at the same anchors. If a name took one place for each of its addresses,
+ * a host that can't resolve it would count on to other seeds.
+ */
+function onePerEntry(seeds: readonly Seed[]): readonly Seed[] {
+  return [...new Set(seeds.map(({ name }) => name.entry))].map((entry) => {
+    const parts = seeds.filter(({ name }) => name.entry === entry);
+    return {
+      name: { entry, address: null },
+      addresses: parts.flatMap(({ addresses }) => addresses),
+      answeredBy: parts.flatMap(({ answeredBy }) => answeredBy),
+    };
+  });
 }
 
 /**
