@@ -1,5 +1,5 @@
 // Turns new hosts into exactly one cluster (R11). Start at verdicts.ts.
 
 export { Founder } from './founder.ts';
-export { NewHost } from './new-host.ts';
+export { NewHost, REJOINING } from './new-host.ts';
 export type { FounderVerdict } from './verdicts.ts';

@@ -11,6 +11,9 @@ import type { NodeOptions } from '../options.ts';
 import type { FirstStartWait } from '../view.ts';
 import { type NewHostVerdict, newHostVerdict, type Seed } from './verdicts.ts';
 
+/** The key of the value that a host gossips while it is on its way to an established cluster. */
+export const REJOINING = 'rejoining';
+
 /** How long the candidates listen to each other before the first of them creates the cluster. */
 const LISTEN_INTERVALS = 1;
 /** Candidates take turns in the order of their ids. Each gives the one before it this long. */
@@ -80,8 +83,7 @@ export class NewHost {
   others(now: MonotonicMs): readonly Member[] {
     const list = this.#list;
     return list.all.filter(
-      (member) =>
-        member.clusterHash === 0 && list.isFresh(member, now) && list.isHeardDirectly(member, now),
+      (member) => isNew(member) && list.isFresh(member, now) && list.isHeardDirectly(member, now),
     );
   }
 
@@ -94,9 +96,7 @@ export class NewHost {
       mayShareHost: this.#options.mayShareHost,
       behindJoin: this.#behindJoin(),
       listed: list.all,
-      withCluster: list.all.filter(
-        (member) => member.clusterHash !== 0 && list.isFresh(member, now),
-      ),
+      withCluster: list.all.filter((member) => !isNew(member) && list.isFresh(member, now)),
       newHosts: this.others(now),
     });
   }
@@ -120,6 +120,10 @@ export class NewHost {
   #isBehindJoin(address: Address): boolean {
     return [...this.#hostsByEntry.values()].flat(2).includes(address);
   }
+}
+
+function isNew({ clusterHash, values }: Member): boolean {
+  return clusterHash === 0 && values.get(REJOINING) === undefined;
 }
 
 /**

@@ -49,7 +49,7 @@ export interface NewHostFacts {
   readonly behindJoin: readonly Seed[] | null;
   /** Everybody on the member list, alive or not. */
   readonly listed: readonly Host[];
-  /** The live hosts that have a cluster, however we have heard of them. */
+  /** The live hosts that have a cluster or are rejoining one, however we have heard of them. */
   readonly withCluster: readonly Host[];
   /** The other hosts without a cluster that we hear directly. */
   readonly newHosts: readonly Host[];
