@@ -32,8 +32,8 @@ export type RenewalResult =
   | { readonly kind: 'silence'; readonly reason: string };
 
 export type HolderInput =
-  /** A line has arrived on the stream. */
-  | { readonly kind: 'line'; readonly line: LeaseLineJson }
+  /** A line has arrived on the stream. `wasBlocked` says that a program was slow to read it. */
+  | { readonly kind: 'line'; readonly line: LeaseLineJson; readonly wasBlocked?: boolean }
   | {
       readonly kind: 'renewed' | 'confirmed';
       readonly client: string;
@@ -132,7 +132,7 @@ export class LeaseHolder {
   step(input: HolderInput, now: Moment): readonly HolderEffect[] {
     switch (input.kind) {
       case 'line':
-        return this.#onLine(input.line, now);
+        return this.#onLine(input.line, input.wasBlocked ?? false, now);
       case 'renewed':
         // After a revocation the agent assumes that nothing is running, so a late answer from
         // before it must not start the work.
@@ -157,7 +157,7 @@ export class LeaseHolder {
   }
 
   /** A line has no known age, so it can end the lease but not extend it. It prompts a renewal. */
-  #onLine(line: LeaseLineJson, now: Moment): HolderEffect[] {
+  #onLine(line: LeaseLineJson, wasBlocked: boolean, now: Moment): HolderEffect[] {
     this.#setClient(line.client);
     this.#fenceMs = line.fenceMs;
     this.#stopMs = line.stopMs;
@@ -165,6 +165,8 @@ export class LeaseHolder {
     if (this.#phase === 'waiting') {
       this.#phase = 'granted';
       this.#tickedAt = now;
+      // The grant may not outlast another turn of the event loop.
+      if (wasBlocked) return this.#confirm(line.client, now);
     }
     return this.#renew(now);
   }
@@ -173,12 +175,8 @@ export class LeaseHolder {
     if (this.#phase === 'waiting') return [];
     const gapMs = msSince(this.#tickedAt, now);
     this.#tickedAt = now;
-    if (this.#client !== null && this.#isInDoubt(gapMs, now)) {
-      const untilDeadlineMs = Math.min(this.leftMs(now), this.#renewEveryMs);
-      const timeoutMs = Math.max(untilDeadlineMs, this.#stopMs * CONFIRM_SHARE);
-      this.#askedAt = now;
-      return [{ kind: 'confirm', client: this.#client, timeoutMs }];
-    }
+    if (this.#client !== null && this.#isInDoubt(gapMs, now))
+      return this.#confirm(this.#client, now);
     // Renewals go on after a loss. They tell the agent that we aren't hung, so that it waits for
     // our word that the work is dead.
     const isRenewalDue = msSince(this.#askedAt, now) >= this.#renewEveryMs;
@@ -192,6 +190,13 @@ export class LeaseHolder {
     // An agent that has already had its chance doesn't get to delay the loss.
     if (this.#hasExpired(now)) return !this.#hasFailedToConfirm;
     return msSince(this.#renewal?.sentAt ?? null, now) >= this.#renewEveryMs;
+  }
+
+  #confirm(client: string, now: Moment): HolderEffect[] {
+    const untilDeadlineMs = Math.min(this.leftMs(now), this.#renewEveryMs);
+    const timeoutMs = Math.max(untilDeadlineMs, this.#stopMs * CONFIRM_SHARE);
+    this.#askedAt = now;
+    return [{ kind: 'confirm', client, timeoutMs }];
   }
 
   #onConfirmed(result: RenewalResult, now: Moment): HolderEffect[] {

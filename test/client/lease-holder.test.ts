@@ -73,3 +73,12 @@ test('an agent that has failed to confirm the lease is not asked again after the
   step(1100, UNCONFIRMED);
   expect(step(2000, TICK)).toContain('lose');
 });
+
+test('a program that was blocked takes up a grant in the turn in which it reads it', () => {
+  const holder = new LeaseHolder('program');
+  expect(holder.step({ ...GRANT, wasBlocked: true }, at(0))).toEqual([
+    { kind: 'confirm', client: 'c1', timeoutMs: 250 },
+  ]);
+  expect(holder.stopInMs(at(0))).toBe(4000);
+  expect(holder.step(answer('confirmed', 0), at(1))).toMatchObject([{ kind: 'start' }]);
+});
