@@ -129,6 +129,12 @@ export class LeaseHolder {
     return this.#phase === 'held' ? Math.max(1, Math.min(TICK_MS, this.leftMs(now))) : TICK_MS;
   }
 
+  /** A confirmation waits as long as a renewal, unless the deadline is near or has passed. */
+  confirmWithinMs(now: Moment): number {
+    const untilDeadlineMs = Math.min(this.leftMs(now), this.#renewTimeoutMs);
+    return Math.max(untilDeadlineMs, this.#stopMs * CONFIRM_SHARE);
+  }
+
   step(input: HolderInput, now: Moment): readonly HolderEffect[] {
     switch (input.kind) {
       case 'line':
@@ -150,6 +156,10 @@ export class LeaseHolder {
 
   get #renewEveryMs(): number {
     return this.#fenceMs / RENEWALS_PER_LEASE;
+  }
+
+  get #renewTimeoutMs(): number {
+    return 2 * this.#renewEveryMs;
   }
 
   get #hasStarted(): boolean {
@@ -193,10 +203,8 @@ export class LeaseHolder {
   }
 
   #confirm(client: string, now: Moment): HolderEffect[] {
-    const untilDeadlineMs = Math.min(this.leftMs(now), this.#renewEveryMs);
-    const timeoutMs = Math.max(untilDeadlineMs, this.#stopMs * CONFIRM_SHARE);
     this.#askedAt = now;
-    return [{ kind: 'confirm', client, timeoutMs }];
+    return [{ kind: 'confirm', client, timeoutMs: this.confirmWithinMs(now) }];
   }
 
   #onConfirmed(result: RenewalResult, now: Moment): HolderEffect[] {
@@ -255,7 +263,7 @@ export class LeaseHolder {
     if (this.#isRenewing || this.#client === null) return [];
     this.#isRenewing = true;
     this.#askedAt = now;
-    return [{ kind: 'renew', client: this.#client, timeoutMs: 2 * this.#renewEveryMs }];
+    return [{ kind: 'renew', client: this.#client, timeoutMs: this.#renewTimeoutMs }];
   }
 
   #hasExpired(now: Moment): boolean {

@@ -82,3 +82,13 @@ test('a program that was blocked takes up a grant in the turn in which it reads 
   expect(holder.stopInMs(at(0))).toBe(4000);
   expect(holder.step(answer('confirmed', 0), at(1))).toMatchObject([{ kind: 'start' }]);
 });
+
+test.each([
+  [550, 1000],
+  [1400, 600],
+  [9000, 250],
+])('after a block of %i ms, a confirmation waits for %i ms', (blockMs, timeoutMs) => {
+  expect(holding().holder.step(TICK, at(blockMs))).toEqual([
+    { kind: 'confirm', client: 'c1', timeoutMs },
+  ]);
+});
