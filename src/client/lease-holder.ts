@@ -32,8 +32,8 @@ export type RenewalResult =
   | { readonly kind: 'silence'; readonly reason: string };
 
 export type HolderInput =
-  /** A line has arrived on the stream. */
-  | { readonly kind: 'line'; readonly line: LeaseLineJson }
+  /** A line has arrived on the stream. `wasBlocked` says that a program was slow to read it. */
+  | { readonly kind: 'line'; readonly line: LeaseLineJson; readonly wasBlocked?: boolean }
   | {
       readonly kind: 'renewed' | 'confirmed';
       readonly client: string;
@@ -129,10 +129,16 @@ export class LeaseHolder {
     return this.#phase === 'held' ? Math.max(1, Math.min(TICK_MS, this.leftMs(now))) : TICK_MS;
   }
 
+  /** A confirmation waits as long as a renewal, unless the deadline is near or has passed. */
+  confirmWithinMs(now: Moment): number {
+    const untilDeadlineMs = Math.min(this.leftMs(now), this.#renewTimeoutMs);
+    return Math.max(untilDeadlineMs, this.#stopMs * CONFIRM_SHARE);
+  }
+
   step(input: HolderInput, now: Moment): readonly HolderEffect[] {
     switch (input.kind) {
       case 'line':
-        return this.#onLine(input.line, now);
+        return this.#onLine(input.line, input.wasBlocked ?? false, now);
       case 'renewed':
         // After a revocation the agent assumes that nothing is running, so a late answer from
         // before it must not start the work.
@@ -152,12 +158,16 @@ export class LeaseHolder {
     return this.#fenceMs / RENEWALS_PER_LEASE;
   }
 
+  get #renewTimeoutMs(): number {
+    return 2 * this.#renewEveryMs;
+  }
+
   get #hasStarted(): boolean {
     return this.#phase === 'held' || this.#phase === 'lost';
   }
 
   /** A line has no known age, so it can end the lease but not extend it. It prompts a renewal. */
-  #onLine(line: LeaseLineJson, now: Moment): HolderEffect[] {
+  #onLine(line: LeaseLineJson, wasBlocked: boolean, now: Moment): HolderEffect[] {
     this.#setClient(line.client);
     this.#fenceMs = line.fenceMs;
     this.#stopMs = line.stopMs;
@@ -165,6 +175,8 @@ export class LeaseHolder {
     if (this.#phase === 'waiting') {
       this.#phase = 'granted';
       this.#tickedAt = now;
+      // The grant may not outlast another turn of the event loop.
+      if (wasBlocked) return this.#confirm(line.client, now);
     }
     return this.#renew(now);
   }
@@ -173,12 +185,8 @@ export class LeaseHolder {
     if (this.#phase === 'waiting') return [];
     const gapMs = msSince(this.#tickedAt, now);
     this.#tickedAt = now;
-    if (this.#client !== null && this.#isInDoubt(gapMs, now)) {
-      const untilDeadlineMs = Math.min(this.leftMs(now), this.#renewEveryMs);
-      const timeoutMs = Math.max(untilDeadlineMs, this.#stopMs * CONFIRM_SHARE);
-      this.#askedAt = now;
-      return [{ kind: 'confirm', client: this.#client, timeoutMs }];
-    }
+    if (this.#client !== null && this.#isInDoubt(gapMs, now))
+      return this.#confirm(this.#client, now);
     // Renewals go on after a loss. They tell the agent that we aren't hung, so that it waits for
     // our word that the work is dead.
     const isRenewalDue = msSince(this.#askedAt, now) >= this.#renewEveryMs;
@@ -192,6 +200,11 @@ export class LeaseHolder {
     // An agent that has already had its chance doesn't get to delay the loss.
     if (this.#hasExpired(now)) return !this.#hasFailedToConfirm;
     return msSince(this.#renewal?.sentAt ?? null, now) >= this.#renewEveryMs;
+  }
+
+  #confirm(client: string, now: Moment): HolderEffect[] {
+    this.#askedAt = now;
+    return [{ kind: 'confirm', client, timeoutMs: this.confirmWithinMs(now) }];
   }
 
   #onConfirmed(result: RenewalResult, now: Moment): HolderEffect[] {
@@ -250,7 +263,7 @@ export class LeaseHolder {
     if (this.#isRenewing || this.#client === null) return [];
     this.#isRenewing = true;
     this.#askedAt = now;
-    return [{ kind: 'renew', client: this.#client, timeoutMs: 2 * this.#renewEveryMs }];
+    return [{ kind: 'renew', client: this.#client, timeoutMs: this.#renewTimeoutMs }];
   }
 
   #hasExpired(now: Moment): boolean {

@@ -73,3 +73,22 @@ test('an agent that has failed to confirm the lease is not asked again after the
   step(1100, UNCONFIRMED);
   expect(step(2000, TICK)).toContain('lose');
 });
+
+test('a program that was blocked takes up a grant in the turn in which it reads it', () => {
+  const holder = new LeaseHolder('program');
+  expect(holder.step({ ...GRANT, wasBlocked: true }, at(0))).toEqual([
+    { kind: 'confirm', client: 'c1', timeoutMs: 250 },
+  ]);
+  expect(holder.stopInMs(at(0))).toBe(4000);
+  expect(holder.step(answer('confirmed', 0), at(1))).toMatchObject([{ kind: 'start' }]);
+});
+
+test.each([
+  [550, 1000],
+  [1400, 600],
+  [9000, 250],
+])('after a block of %i ms, a confirmation waits for %i ms', (blockMs, timeoutMs) => {
+  expect(holding().holder.step(TICK, at(blockMs))).toEqual([
+    { kind: 'confirm', client: 'c1', timeoutMs },
+  ]);
+});
