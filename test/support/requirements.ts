@@ -2,7 +2,7 @@
 // If one isn't met, Vitest skips the test, and the summary of `npm test` says why.
 
 import { spawnSync } from 'node:child_process';
-import { existsSync } from 'node:fs';
+import { accessSync } from 'node:fs';
 import { networkInterfaces } from 'node:os';
 import type { TestTagDefinition } from 'vitest/config';
 import { withoutSessions } from '../../src/services/systemd/login-sessions.ts';
@@ -27,7 +27,7 @@ export function requirementTags(): TestTagDefinition[] {
       'the address ::1',
       addresses.some((entry) => entry?.address === '::1'),
     ),
-    tag('no-agent', 'a machine without a running agent', !existsSync('/run/quorate/quorate.sock')),
+    tag('no-agent', 'a machine without a running agent', isAbsent('/run/quorate/quorate.sock')),
     tag('pam-systemd', 'pam_systemd', withoutSessions() !== ''),
     tag('chromium', 'Chromium', findChromium() !== null),
     ...PROGRAMS.map((name) => tag(name, `the program ${name}`, succeeds(`command -v ${name}`))),
@@ -49,6 +49,16 @@ const TRY_CGROUP =
 
 function tag(name: string, needs: string, isMet: boolean): TestTagDefinition {
   return { name, description: needs, ...(!isMet && { skip: true }) };
+}
+
+/** False if we may not look, since a command would then report that instead. */
+function isAbsent(path: string): boolean {
+  try {
+    accessSync(path);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ENOENT';
+  }
 }
 
 function succeeds(script: string): boolean {
