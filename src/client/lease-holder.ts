@@ -39,8 +39,11 @@ export type HolderInput =
       readonly client: string;
       readonly result: RenewalResult;
     }
-  /** Due every `TICK_MS`, and at the deadline. One timer won't do: timers stop during a suspend. */
-  | { readonly kind: 'tick' }
+  /**
+   * Due every `TICK_MS`, and at the deadline. One timer won't do: timers stop during a suspend.
+   * `mustNotBlock` rules out a confirmation, because other work in the program can't wait for it.
+   */
+  | { readonly kind: 'tick'; readonly mustNotBlock?: boolean }
   /** The work can't go on for a reason of the caller's own, such as a failed guard. */
   | { readonly kind: 'give-up'; readonly reason: string };
 
@@ -148,7 +151,7 @@ export class LeaseHolder {
       case 'confirmed':
         return input.client === this.#client ? this.#onConfirmed(input.result, now) : [];
       case 'tick':
-        return this.#onTick(now);
+        return this.#onTick(input.mustNotBlock ?? false, now);
       case 'give-up':
         return this.#lose(input.reason, now);
     }
@@ -181,11 +184,11 @@ export class LeaseHolder {
     return this.#renew(now);
   }
 
-  #onTick(now: Moment): HolderEffect[] {
+  #onTick(mustNotBlock: boolean, now: Moment): HolderEffect[] {
     if (this.#phase === 'waiting') return [];
     const gapMs = msSince(this.#tickedAt, now);
     this.#tickedAt = now;
-    if (this.#client !== null && this.#isInDoubt(gapMs, now))
+    if (this.#client !== null && !mustNotBlock && this.#isInDoubt(gapMs, now))
       return this.#confirm(this.#client, now);
     // Renewals go on after a loss. They tell the agent that we aren't hung, so that it waits for
     // our word that the work is dead.

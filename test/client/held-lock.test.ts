@@ -1,8 +1,9 @@
-// Taking up many grants at once must not keep a program from noticing that it has lost a lock (R4).
+// Taking up grants must not keep a program from noticing that it has lost a lock (R4).
 
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { LeaseHeldJson } from '../../src/api-types.ts';
 import { renewBlocking } from '../../src/client/blocking-renewal.ts';
+import { LockError } from '../../src/client/cluster.ts';
 import { HOST_CLOCKS, momentOf } from '../../src/client/deadline.ts';
 import { HeldLock } from '../../src/client/held-lock.ts';
 import type { LeaseClient } from '../../src/client/lease-client.ts';
@@ -11,32 +12,60 @@ vi.mock('../../src/client/blocking-renewal.ts');
 
 const FENCE_MS = 3000;
 const ANSWER_MS = 200;
+const clock = { nowMs: 0 };
+const { signal } = new AbortController();
 
 function grantOf(client: string): LeaseHeldJson {
   const terms = { remainingMs: FENCE_MS, fenceMs: FENCE_MS, stopMs: 1000 };
   return { type: 'grant', client, node: 'n1', sessionNumber: 1, token: 1, ...terms };
 }
 
-test('a slow agent and 40 grants do not block a program past the deadline of its first lock', async () => {
-  let nowMs = 0;
-  vi.spyOn(HOST_CLOCKS, 'hrMs').mockImplementation(() => nowMs);
-  vi.spyOn(HOST_CLOCKS, 'bootMs').mockImplementation(() => nowMs);
+/** Locks on a fake clock. The agent only answers blocking requests, and takes `ANSWER_MS` each. */
+function grantedLocks(count: number): HeldLock[] {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+  clock.nowMs = 0;
+  vi.spyOn(HOST_CLOCKS, 'hrMs').mockImplementation(() => clock.nowMs);
+  vi.spyOn(HOST_CLOCKS, 'bootMs').mockImplementation(() => clock.nowMs);
   vi.mocked(renewBlocking).mockImplementation((_, clients) => {
     const sentAt = momentOf(HOST_CLOCKS);
-    nowMs += ANSWER_MS;
+    clock.nowMs += ANSWER_MS;
     return clients.map((client) => ({ kind: 'answer', line: grantOf(client), sentAt }));
   });
   const never = (): Promise<never> => new Promise(() => {});
   const client = { next: never, renew: never, end: async () => {} } as unknown as LeaseClient;
   const locks = Array.from(
-    { length: 40 },
+    { length: count },
     (_, i) => new HeldLock(`lock-${i}`, grantOf(`client-${i}`), client, false),
   );
   onTestFinished(async () => {
     await Promise.all(locks.map((lock) => lock.giveBack(null)));
+    vi.useRealTimers();
   });
+  return locks;
+}
 
-  const started = locks.map((lock) => lock.begin(new AbortController().signal, true));
+test('a slow agent and 40 grants do not block a program past the deadline of its first lock', async () => {
+  const locks = grantedLocks(40);
+  const started = locks.map((lock) => lock.begin(signal, true));
   expect(locks[0]!.remainingMs()).toBeGreaterThan(FENCE_MS / 3);
   expect(await started[0]).toBe(true);
+});
+
+test('a pending grant does not hold up work that has lost its lock', async () => {
+  const [lost, pending] = grantedLocks(2);
+  await lost!.begin(signal, true);
+  void pending!.begin(signal, false);
+  lost!.lose(new LockError('lock-lost', 'it is lost', 'stop'));
+
+  clock.nowMs += 400;
+  const beforeMs = clock.nowMs;
+  pending!.checkLease();
+  expect(clock.nowMs).toBe(beforeMs);
+});
+
+test('a grant that cannot be taken up is given back', async () => {
+  const [lock] = grantedLocks(1);
+  const started = lock!.begin(signal, false);
+  await vi.advanceTimersByTimeAsync(2 * FENCE_MS);
+  expect(await started).toBe(false);
 });
