@@ -32,8 +32,8 @@ export type RenewalResult =
   | { readonly kind: 'silence'; readonly reason: string };
 
 export type HolderInput =
-  /** A line has arrived on the stream. `wasBlocked` says that a program was slow to read it. */
-  | { readonly kind: 'line'; readonly line: LeaseLineJson; readonly wasBlocked?: boolean }
+  /** A line has arrived on the stream. */
+  | { readonly kind: 'line'; readonly line: LeaseLineJson }
   | {
       readonly kind: 'renewed' | 'confirmed';
       readonly client: string;
@@ -141,7 +141,7 @@ export class LeaseHolder {
   step(input: HolderInput, now: Moment): readonly HolderEffect[] {
     switch (input.kind) {
       case 'line':
-        return this.#onLine(input.line, input.wasBlocked ?? false, now);
+        return this.#onLine(input.line, now);
       case 'renewed':
         // After a revocation the agent assumes that nothing is running, so a late answer from
         // before it must not start the work.
@@ -170,7 +170,7 @@ export class LeaseHolder {
   }
 
   /** A line has no known age, so it can end the lease but not extend it. It prompts a renewal. */
-  #onLine(line: LeaseLineJson, wasBlocked: boolean, now: Moment): HolderEffect[] {
+  #onLine(line: LeaseLineJson, now: Moment): HolderEffect[] {
     this.#setClient(line.client);
     this.#fenceMs = line.fenceMs;
     this.#stopMs = line.stopMs;
@@ -178,8 +178,6 @@ export class LeaseHolder {
     if (this.#phase === 'waiting') {
       this.#phase = 'granted';
       this.#tickedAt = now;
-      // The grant may not outlast another turn of the event loop.
-      if (wasBlocked) return this.#confirm(line.client, now);
     }
     return this.#renew(now);
   }

@@ -1,5 +1,6 @@
 // Taking up grants must not keep a program from noticing that it has lost a lock (R4).
 
+import { setMaxListeners } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { LeaseHeldJson } from '../../src/api-types.ts';
 import { renewBlocking } from '../../src/client/blocking-renewal.ts';
@@ -14,6 +15,7 @@ const FENCE_MS = 3000;
 const ANSWER_MS = 200;
 const clock = { nowMs: 0 };
 const { signal } = new AbortController();
+setMaxListeners(0, signal);
 
 function grantOf(client: string): LeaseHeldJson {
   const terms = { remainingMs: FENCE_MS, fenceMs: FENCE_MS, stopMs: 1000 };
@@ -44,17 +46,36 @@ function grantedLocks(count: number): HeldLock[] {
   return locks;
 }
 
-test('a slow agent and 40 grants do not block a program past the deadline of its first lock', async () => {
+/** Blocks the event loop, and then gives every lock its tick. */
+function blockFor(ms: number, locks: readonly HeldLock[]): void {
+  clock.nowMs += ms;
+  for (const lock of locks) lock.checkLease();
+}
+
+test('a busy program takes up 40 grants with one request', async () => {
   const locks = grantedLocks(40);
-  const started = locks.map((lock) => lock.begin(signal, true));
-  expect(locks[0]!.remainingMs()).toBeGreaterThan(FENCE_MS / 3);
-  expect(await started[0]).toBe(true);
+  const started = locks.map((lock) => lock.begin(signal));
+  blockFor(600, locks);
+  expect(clock.nowMs).toBe(600 + ANSWER_MS);
+  expect(await Promise.all(started)).not.toContain(false);
+});
+
+test('a grant is taken up along with the confirmation of a lock that is held', async () => {
+  const [held, pending] = grantedLocks(2) as [HeldLock, HeldLock];
+  void held.begin(signal);
+  blockFor(600, [held]);
+  const started = pending.begin(signal);
+  blockFor(600, [pending, held]);
+  expect(clock.nowMs).toBe(2 * (600 + ANSWER_MS));
+  expect(await started).toBe(true);
 });
 
 test('a pending grant does not hold up work that has lost its lock', async () => {
   const [lost, pending] = grantedLocks(2);
-  await lost!.begin(signal, true);
-  void pending!.begin(signal, false);
+  const started = lost!.begin(signal);
+  blockFor(600, [lost!]);
+  expect(await started).toBe(true);
+  void pending!.begin(signal);
   lost!.lose(new LockError('lock-lost', 'it is lost', 'stop'));
 
   clock.nowMs += 400;
@@ -65,7 +86,7 @@ test('a pending grant does not hold up work that has lost its lock', async () =>
 
 test('a grant that cannot be taken up is given back', async () => {
   const [lock] = grantedLocks(1);
-  const started = lock!.begin(signal, false);
+  const started = lock!.begin(signal);
   await vi.advanceTimersByTimeAsync(2 * FENCE_MS);
   expect(await started).toBe(false);
 });

@@ -74,13 +74,12 @@ test('an agent that has failed to confirm the lease is not asked again after the
   expect(step(2000, TICK)).toContain('lose');
 });
 
-test('a program that was blocked takes up a grant in the turn in which it reads it', () => {
+test('a program that is blocked after a grant takes it up at its next turn', () => {
   const holder = new LeaseHolder('program');
-  expect(holder.step({ ...GRANT, wasBlocked: true }, at(0))).toEqual([
-    { kind: 'confirm', client: 'c1', timeoutMs: 250 },
-  ]);
-  expect(holder.stopInMs(at(0))).toBe(4000);
-  expect(holder.step(answer('confirmed', 0), at(1))).toMatchObject([{ kind: 'start' }]);
+  holder.step(GRANT, at(0));
+  expect(holder.step(TICK, at(600))).toEqual([{ kind: 'confirm', client: 'c1', timeoutMs: 250 }]);
+  expect(holder.stopInMs(at(600))).toBe(4000);
+  expect(holder.step(answer('confirmed', 600), at(601))).toMatchObject([{ kind: 'start' }]);
 });
 
 test.each([
