@@ -1,6 +1,6 @@
 // Writes the key and the settings file, and starts the agent with them.
 
-import { existsSync, readFileSync, rmSync } from 'node:fs';
+import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import { makeKeyFile, ringPath, STATE_DIR, USUAL_KEY_FILE } from '../../agent/index.ts';
 import { errnoOf } from '../../base/errors.ts';
 import { replaceFile } from '../../base/text-file.ts';
@@ -51,7 +51,8 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
 
 export function writeSettings(text: string): void {
   try {
-    replaceFile(SETTINGS_FILE, text);
+    // If it's a link, the file behind it has the mode that protects its passwords.
+    replaceFile(existsSync(SETTINGS_FILE) ? realpathSync(SETTINGS_FILE) : SETTINGS_FILE, text);
   } catch (error) {
     throw new Failure(
       EXIT.failure,
