@@ -2,7 +2,7 @@
 
 import type { Incarnation } from '../base/pure/hash.ts';
 import { incarnationOf, type NodeId, type RunNonce } from '../base/pure/ids.ts';
-import { type MonotonicMs, TICK_MS } from '../base/pure/monotonic.ts';
+import { at, type MonotonicMs, TICK_MS } from '../base/pure/monotonic.ts';
 import type { MemberInfo } from './messages.ts';
 import { valuesProblem } from './value-limits.ts';
 import { type ValueChanges, Values } from './values.ts';
@@ -59,12 +59,25 @@ export class LocalMember {
     return this.#counter;
   }
 
+  /** When our counter reached this value. */
+  timeOf(counter: number): MonotonicMs {
+    return at(this.beganAt + TICK_MS * (counter - 1));
+  }
+
   /** Applies all of the changes, or none. Returns the reason if other members would refuse them. */
   setValues(changes: ValueChanges, now: MonotonicMs): string | null {
     const next = this.#values.with(changes, now);
     const problem = next === this.#values ? null : valuesProblem(next);
     if (problem === null) this.#values = next;
     return problem;
+  }
+
+  /**
+   * A peer has this version of our values. If we never got that far, an operator has dismissed us,
+   * or our machine was restored from a snapshot. Our peers would then ignore our changes for good.
+   */
+  overrule(version: number): void {
+    if (version > this.#values.version) this.#values = this.#values.rewrittenAfter(version);
   }
 
   // Every delta carries the member's info and cluster, so a new version spreads these too.

@@ -1,5 +1,6 @@
-// The keys and values that one member publishes, such as its tags. Only that member writes them, so
-// a single version number orders all changes, as in Scuttlebutt (van Renesse et al., 2008).
+// The keys and values that one member publishes, such as its tags. Only that member writes them
+// while it runs, so a single version number orders all changes, as in Scuttlebutt (van Renesse et
+// al., 2008).
 //
 // Deletions are the hard part. The usual answer is a tombstone, which has to be kept until every
 // member has seen it, and a member that was away for longer brings the key back. Our deltas instead
@@ -32,6 +33,9 @@ export interface Delta {
 
 /** Null deletes a key. */
 export type ValueChanges = Readonly<Record<string, string | null>>;
+
+/** A peer's claim must not push our versions beyond what a packet can carry. */
+const REWRITE_VERSION_MAX = 2 ** 52;
 
 /** Immutable, so comparing references tells whether anything has changed. */
 export class Values {
@@ -67,6 +71,13 @@ export class Values {
   /** The same entries under a new version. */
   withNextVersion(): Values {
     return new Values(this.version + 1, this.entries);
+  }
+
+  /** The same entries, all newer than `version`, so that they replace any copy up to that. */
+  rewrittenAfter(version: number): Values {
+    const first = Math.min(version, REWRITE_VERSION_MAX) + 1;
+    const entries = this.entries.map((entry, i) => ({ ...entry, version: first + i }));
+    return new Values(first + entries.length, entries);
   }
 
   deltaSince(since: number, now: MonotonicMs): Delta {

@@ -5,7 +5,7 @@ import { shortDuration } from '../../base/time.ts';
 import { alignRows, columnsOf, table, wrapText } from '../../cli/layout.ts';
 import { type Cell, type Color, hasColor, type Io, widthOf } from '../../cli/output.ts';
 
-const HEADER = ['NAME', 'STATE', 'PHI', 'LOAD', 'ADDRESS', 'ZONE', 'SERVICES', 'TAGS'];
+const HEADER = ['NAME', 'STATE', 'PHI', 'RTT', 'LOAD', 'ADDRESS', 'ZONE', 'SERVICES', 'TAGS'];
 /** With less room than this beside the other columns, a host's tags get a line of their own. */
 const TAGS_COLUMNS_MIN = 24;
 
@@ -44,6 +44,7 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
     { text: member.name === self ? `${member.name} (this)` : member.name },
     stateCell(member),
     phiCell(member),
+    roundTripCell(member),
     { text: member.load === null ? '-' : `${member.load}%` },
     { text: member.address },
     { text: member.zone },
@@ -88,6 +89,7 @@ function scriptRow(member: MemberJson): Cell[] {
     phi,
     load,
     tagWords(member).join(' '),
+    member.direct,
   ];
   return values.map((value) => ({ text: String(value ?? '') }));
 }
@@ -100,6 +102,13 @@ function phiCell({ phi }: MemberJson): Cell {
   if (phi === null) return { text: '-' };
   const text = phi > PHI_SHOWN_MAX ? `>${PHI_SHOWN_MAX}` : phi.toFixed(1);
   return phi < PHI_DOUBTFUL ? { text } : { text, color: 'yellow' };
+}
+
+/** A broken link would otherwise go unnoticed, since the host stays alive through its peers. */
+function roundTripCell({ reachable, direct, rttMs }: MemberJson): Cell {
+  if (reachable && direct === false) return { text: 'indirect', color: 'yellow' };
+  if (!reachable || rttMs === null) return { text: '-' };
+  return { text: `${rttMs.toFixed(rttMs < 10 ? 1 : 0)}ms` };
 }
 
 function servicesCell({ reason }: MemberJson): Cell {

@@ -204,7 +204,7 @@ const MEANING: Readonly<Record<MemberJson['state'], string>> = {
 
 function meaningOf(state: MemberJson['state'], isGossipOnly: boolean, isVoter: boolean): string {
   if (state === 'suspect' && isGossipOnly) {
-    return 'it has stopped answering, and leaves the list after an hour of silence';
+    return 'it has stopped answering, and is listed for an hour unless you remove it with quorate leave';
   }
   return state === 'stopped' && isVoter
     ? `${MEANING.stopped}; it is still a voter`

@@ -24,6 +24,28 @@ export function crashMs(cluster: GossipCluster): number {
   return cluster.timeUntil((host) => host.isSuspicious(victim));
 }
 
+/** A crash, one second after another host has woken from a stall of four. */
+export function crashAfterStallMs(cluster: GossipCluster): number {
+  const [stalled, victim] = cluster.random.sample(cluster.running, 2);
+  cluster.stall(stalled!, 4000);
+  cluster.run(5000);
+  cluster.crash(victim!);
+  return cluster.timeUntil((host) => host.isSuspicious(victim!));
+}
+
+/** With one host far away: how soon the others all suspect a crashed host, and how soon it does. */
+export function crashBesideFarHost(
+  cluster: GossipCluster,
+  roundTripMs: number,
+): { readonly nearMs: number; readonly farMs: number } {
+  const [far, victim] = cluster.random.sample(cluster.running, 2);
+  cluster.network.distancesMs.set(far!.number, roundTripMs);
+  cluster.run(120_000);
+  cluster.crash(victim!);
+  const nearMs = cluster.timeUntil((host) => host === far || host.isSuspicious(victim!));
+  return { nearMs, farMs: nearMs + cluster.timeUntil((host) => host.isSuspicious(victim!)) };
+}
+
 export function tagMs(cluster: GossipCluster): number {
   const owner = pickHost(cluster);
   const key = tagKey('version');

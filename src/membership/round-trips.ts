@@ -1,0 +1,46 @@
+// How long a probe waits for its answer.
+//
+// Suppose one estimate served all members. Host A stalls for four seconds, and then answers all of
+// our probes. From then on we would give every member seconds to answer, and take five times as
+// long to notice that B has crashed. A host on another continent would do the same, for good. So
+// each member has its own round trips, and only what most of them share counts for all.
+
+import type { Member } from './member.ts';
+
+/** A late answer still counts, so five probes at the longest timeout allow for a 5 s round trip. */
+const TIMEOUT_MS = { min: 150, max: 1000 };
+/** The timeout, as a multiple of a slow round trip. */
+const MARGIN = 1.5;
+const SAMPLES_PER_MEMBER = 5;
+/** How many different members we take the state of the network from. */
+const WITNESSES = 7;
+
+export class RoundTrips {
+  /** The members that have answered most recently, oldest first. */
+  readonly #recent = new Set<Member>();
+
+  record(member: Member, roundTripMs: number): void {
+    member.roundTripsMs = [roundTripMs, ...member.roundTripsMs].slice(0, SAMPLES_PER_MEMBER);
+    this.#recent.delete(member);
+    this.#recent.add(member);
+    const [oldest] = this.#recent;
+    if (this.#recent.size > WITNESSES) this.#recent.delete(oldest!);
+  }
+
+  timeoutMs(member: Member): number {
+    // One slow answer says nothing about the next, so we go by the second slowest.
+    const [slowestMs = 0, slowMs = slowestMs] = member.roundTripsMs.toSorted((a, b) => b - a);
+    const timeoutMs = MARGIN * Math.max(slowMs, this.#typicalMs);
+    return Math.min(Math.max(timeoutMs, TIMEOUT_MS.min), TIMEOUT_MS.max);
+  }
+
+  /** In a large cluster, a member's own samples are missing or old. This is how things are now. */
+  get #typicalMs(): number {
+    const live = [...this.#recent].filter(({ isLive }) => isLive);
+    return lowerMedian(live.map(({ roundTripsMs }) => roundTripsMs[0]!)) ?? 0;
+  }
+}
+
+export function lowerMedian(values: readonly number[]): number | null {
+  return values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? null;
+}
