@@ -17,9 +17,10 @@ export class IncidentFilter {
 
   judge(event: LoggedEvent, view: NodeView, now: MonotonicMs): Relevance {
     const { type, member } = event;
-    // There may be thousands of gossip-only members, and they don't agree on who runs a hook.
-    if (event.isGossipOnly) return 'none';
-    if (view.state === 'gossip-only') return event.host === view.name ? 'all' : 'none';
+    // A gossip-only agent can't agree with others on who runs a hook, so it leaves their problems
+    // to them.
+    const isProblem = type === 'problem' || type === 'problem-resolved';
+    if (isProblem && view.state === 'gossip-only' && event.host !== view.name) return 'none';
 
     const before = this.#absent.get(member);
     switch (type) {
