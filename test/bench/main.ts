@@ -40,7 +40,7 @@ These run by default, and take about five minutes:
 These only run if you name them. Their real agents need root and nftables:
   traffic  what an idle agent sends
   members  how fast the member list notices crashes, tags and partitions, and what it sends: first
-           with five real agents beside serf, then with 5, 50 and 1000 in the simulator
+           with 5 and 20 real agents beside serf, then with 5, 50 and 1000 in the simulator
 
 --baseline  another checkout, already built, to measure in the same run (locks, agents, traffic)
 --simulate  other sizes for growth and members. 10000 only works for members, and needs 4 GB

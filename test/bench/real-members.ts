@@ -1,37 +1,43 @@
-// How soon real agents notice a crash, and what they send: five of quorate and five of serf, each
-// on its own host in a network lab. Both use their default timings and encrypt their traffic. They
-// run at the same time, so that a busy machine affects them equally.
+// How soon real agents notice a crash, and what they send: quorate and serf, each agent on its own
+// host in a network lab. Both use their default timings and encrypt their traffic. They run at the
+// same time, so that a busy machine affects them equally.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
 import { writeFileSync } from 'node:fs';
+import { availableParallelism } from 'node:os';
 import { createInterface } from 'node:readline';
 import { setTimeout as pause } from 'node:timers/promises';
+import { Worker } from 'node:worker_threads';
 import { median } from '../simulator/membership/figures.ts';
 import { type AgentProcess, Fleet } from '../support/agents.ts';
-import { type ReportedEvent, watchEvents } from '../support/event-watch.ts';
+import { watchEvents } from '../support/event-watch.ts';
 import { Netlab, netlabObstacle } from '../support/netlab/index.ts';
 import { until } from '../support/until.ts';
 import { isInstalled } from './peer-processes.ts';
 import { say } from './say.ts';
 
-const HOSTS = 5;
 const PORT = 7946;
-const TRIALS = 9;
-/** Keeps the cost of the start out of the traffic. */
+/** Keeps the cost of the start out of the figures. */
 const SETTLE_MS = 10_000;
 const CALM_MS = 20_000;
-const WAIT_MS_MAX = 60_000;
+const STALL_MS = 4000;
+/** How long we count false alarms. */
+const WATCH_MS = 60_000;
+const WAIT_MS_MAX = 120_000;
+const BUSY_THREADS_PER_CORE = 32;
 
-/** Agents of one kind. Hosts are numbered from 1, and the last one is the one that crashes. */
+/** Agents of one kind. Hosts are numbered from 1. */
 interface Agents {
   start(host: number): Promise<void>;
   kill(host: number): Promise<void>;
-  /** How many agents list the last host as alive. */
-  believerCount(): number;
+  send(host: number, signal: NodeJS.Signals): void;
   close(): Promise<void>;
 }
+
+/** An agent has begun or ceased to list a host as alive. */
+type Report = (by: number, of: number, isAlive: boolean) => void;
 
 export async function realMembers(): Promise<void> {
   const obstacle = netlabObstacle();
@@ -39,77 +45,148 @@ export async function realMembers(): Promise<void> {
     process.stderr.write(`real agents can't be measured here: ${obstacle}\n`);
     return;
   }
-  const runs = [measure('quorate, gossip only', 'suspect', quorateAgents)];
-  if (isInstalled('serf')) runs.push(measure('serf', 'give up on', serfAgents));
-  await Promise.all(runs);
+  await withClusters(5, (clusters) => forEach(clusters, measureSmall));
+  await withClusters(20, async (clusters) => {
+    const busy = Array.from(
+      { length: BUSY_THREADS_PER_CORE * availableParallelism() },
+      () => new Worker('for (;;);', { eval: true }),
+    );
+    try {
+      await forEach(clusters, async (cluster) => {
+        await cluster.sayFalseAlarms('short of CPU');
+        await cluster.sayCrashes('short of CPU', 3);
+      });
+    } finally {
+      await Promise.all(busy.map((worker) => worker.terminate()));
+    }
+  });
 }
 
-async function measure(
-  name: string,
-  verdict: string,
-  open: (net: Netlab) => Agents,
+async function measureSmall(cluster: Cluster): Promise<void> {
+  await cluster.sayTraffic();
+  await cluster.sayCrashes('calm', 9);
+  await cluster.sayCrashes('after a stall', 5, async () => {
+    cluster.agents.send(2, 'SIGSTOP');
+    await pause(STALL_MS);
+    cluster.agents.send(2, 'SIGCONT');
+    await pause(1000);
+  });
+  for (const to of cluster.hosts) await cluster.net.disturb({ to, kind: 'loss', percent: 30 });
+  await cluster.sayFalseAlarms('30 % loss');
+}
+
+async function forEach(
+  clusters: readonly Cluster[],
+  job: (cluster: Cluster) => Promise<void>,
 ): Promise<void> {
-  const net = await Netlab.open(HOSTS);
-  const agents = open(net);
-  const untilBelievers = (count: number): Promise<void> =>
-    until(
-      () => agents.believerCount() === count,
-      `${count} agents of ${name} list n${HOSTS} as alive`,
-      WAIT_MS_MAX,
-    );
+  await Promise.all(clusters.map(job));
+}
+
+async function withClusters(
+  size: number,
+  job: (clusters: readonly Cluster[]) => Promise<void>,
+): Promise<void> {
+  const clusters = [new Cluster('quorate', size, await Netlab.open(size), quorateAgents)];
   try {
-    for (let host = 1; host <= HOSTS; host++) await agents.start(host);
-    await untilBelievers(HOSTS - 1);
-    say(`${HOSTS} real, ${name}: sent by each agent when calm`, await calmBytes(net), 'B/s');
-    const seconds: number[] = [];
-    for (let trial = 0; trial < TRIALS; trial++) {
-      const killedAtMs = performance.now();
-      await agents.kill(HOSTS);
-      await untilBelievers(0);
-      seconds.push((performance.now() - killedAtMs) / 1000);
-      await agents.start(HOSTS);
-      await untilBelievers(HOSTS - 1);
-      await pause(SETTLE_MS / 2);
-    }
-    say(
-      `${HOSTS} real, ${name}: all ${verdict} a crashed host, median of ${TRIALS}`,
-      median(seconds),
-      's',
-    );
-    say(`${HOSTS} real, ${name}: all ${verdict} a crashed host, worst`, Math.max(...seconds), 's');
+    if (isInstalled('serf'))
+      clusters.push(new Cluster('serf', size, await Netlab.open(size), serfAgents));
+    await forEach(clusters, (cluster) => cluster.start());
+    await job(clusters);
   } finally {
-    await agents.close();
-    await net.close();
+    await forEach(clusters, (cluster) => cluster.close());
   }
 }
 
-/** Per agent and second, with IP headers. */
-async function calmBytes(net: Netlab): Promise<number> {
-  const total = async (): Promise<number> =>
-    (await net.traffic()).sentByHost.reduce((sum, { udp, tcp }) => sum + udp.bytes + tcp.bytes, 0);
-  await pause(SETTLE_MS);
-  const before = await total();
-  const fromMs = performance.now();
-  await pause(CALM_MS);
-  const after = await total();
-  return (after - before) / HOSTS / ((performance.now() - fromMs) / 1000);
+/** The last host is the one that crashes. */
+class Cluster {
+  readonly hosts: readonly number[];
+  readonly net: Netlab;
+  readonly agents: Agents;
+  readonly #label: string;
+  /** The agents that list the last host as alive. */
+  readonly #believers = new Set<number>();
+  #alarmCount = 0;
+
+  constructor(
+    name: string,
+    size: number,
+    net: Netlab,
+    open: (net: Netlab, report: Report) => Agents,
+  ) {
+    this.#label = `${size} real, ${name}`;
+    this.hosts = Array.from({ length: size }, (_, i) => i + 1);
+    this.net = net;
+    this.agents = open(net, (by, of, isAlive) => {
+      if (!isAlive) this.#alarmCount += 1;
+      if (of !== size || by === size) return;
+      if (isAlive) this.#believers.add(by);
+      else this.#believers.delete(by);
+    });
+  }
+
+  async start(): Promise<void> {
+    for (const host of this.hosts) await this.agents.start(host);
+    await this.#untilBelievers(this.hosts.length - 1);
+    await pause(SETTLE_MS);
+  }
+
+  async close(): Promise<void> {
+    await this.agents.close();
+    await this.net.close();
+  }
+
+  /** Per agent and second, with IP headers. */
+  async sayTraffic(): Promise<void> {
+    const total = async (): Promise<number> => {
+      const { sentByHost } = await this.net.traffic();
+      return sentByHost.reduce((sum, { udp, tcp }) => sum + udp.bytes + tcp.bytes, 0);
+    };
+    const before = await total();
+    const fromMs = performance.now();
+    await pause(CALM_MS);
+    const bytes = ((await total()) - before) / this.hosts.length;
+    const seconds = (performance.now() - fromMs) / 1000;
+    say(`${this.#label}, calm: sent by each agent`, bytes / seconds, 'B/s');
+  }
+
+  async sayCrashes(when: string, trials: number, prepare = async () => {}): Promise<void> {
+    const last = this.hosts.length;
+    const seconds: number[] = [];
+    for (let trial = 0; trial < trials; trial++) {
+      await prepare();
+      const killedAtMs = performance.now();
+      await this.agents.kill(last);
+      await this.#untilBelievers(0);
+      seconds.push((performance.now() - killedAtMs) / 1000);
+      await this.agents.start(last);
+      await this.#untilBelievers(last - 1);
+      await pause(SETTLE_MS / 2);
+    }
+    const what = `${this.#label}, ${when}: all know of a crash`;
+    say(`${what}, median of ${trials}`, median(seconds), 's');
+    say(`${what}, worst`, Math.max(...seconds), 's');
+  }
+
+  async sayFalseAlarms(when: string): Promise<void> {
+    const before = this.#alarmCount;
+    await pause(WATCH_MS);
+    say(`${this.#label}, ${when}: false alarms in a minute`, this.#alarmCount - before, '');
+  }
+
+  #untilBelievers(count: number): Promise<void> {
+    const what = `${this.#label}: ${count} agents list the last one as alive`;
+    return until(() => this.#believers.size === count, what, WAIT_MS_MAX);
+  }
 }
 
 /** These agents only gossip, as serf's do, so they get no help from a majority's verdict. */
-function quorateAgents(net: Netlab): Agents {
+function quorateAgents(net: Netlab, report: Report): Agents {
   const fleet = new Fleet({ keepsOutput: false });
   const keyFile = fleet.path('key');
   writeFileSync(keyFile, randomBytes(32).toString('base64'), { mode: 0o600 });
-  const flags = [
-    '--role',
-    'gossip',
-    '--join',
-    `${net.addressOf(1)}:${PORT}`,
-    '--key-file',
-    keyFile,
-  ];
+  const seed = `${net.addressOf(1)}:${PORT}`;
+  const flags = ['--role', 'gossip', '--join', seed, '--key-file', keyFile];
   const agents = new Map<number, AgentProcess>();
-  const events: ReportedEvent[] = [];
   return {
     async start(host) {
       const agent = await fleet.start({
@@ -119,29 +196,26 @@ function quorateAgents(net: Netlab): Agents {
         via: net.onHost(host),
       });
       agents.set(host, agent);
-      if (host !== HOSTS) await watchEvents(agent, events);
+      await watchEvents(agent, {
+        push({ event: { type, member = '' } }) {
+          const of = Number(member.slice(1));
+          if (type === 'member-joined' || type === 'member-alive') report(host, of, true);
+          if (type === 'member-suspect') report(host, of, false);
+        },
+      });
     },
     async kill(host) {
       await agents.get(host)!.kill();
     },
-    believerCount() {
-      const believers = new Set<string>();
-      for (const { host, event } of events) {
-        if (event.member !== `n${HOSTS}`) continue;
-        if (event.type === 'member-joined' || event.type === 'member-alive') believers.add(host);
-        if (event.type === 'member-suspect') believers.delete(host);
-      }
-      return believers.size;
-    },
+    send: (host, signal) => agents.get(host)!.send(signal),
     close: () => fleet.close(),
   };
 }
 
 /** serf doesn't report suspicions, so we time its verdict, which it logs. */
-function serfAgents(net: Netlab): Agents {
+function serfAgents(net: Netlab, report: Report): Agents {
   const key = randomBytes(16).toString('base64');
   const agents = new Map<number, ChildProcess>();
-  const believers = new Set<number>();
   const kill = async (host: number): Promise<void> => {
     const agent = agents.get(host)!;
     agents.delete(host);
@@ -159,14 +233,13 @@ function serfAgents(net: Netlab): Agents {
       const agent = spawn(program!, args, { stdio: ['ignore', 'pipe', 'ignore'] });
       agents.set(host, agent);
       createInterface(agent.stdout).on('line', (line) => {
-        if (host === HOSTS) return;
-        if (line.includes(`EventMemberJoin: n${HOSTS}`)) believers.add(host);
-        if (line.includes(`EventMemberFailed: n${HOSTS}`)) believers.delete(host);
+        const [, event, of] = /EventMember(Join|Failed): n(\d+)/.exec(line) ?? [];
+        if (event !== undefined) report(host, Number(of), event === 'Join');
       });
       await once(agent, 'spawn');
     },
     kill,
-    believerCount: () => believers.size,
+    send: (host, signal) => void agents.get(host)!.kill(signal),
     async close() {
       await Promise.all([...agents.keys()].map(kill));
       process.off('exit', abandon);

@@ -4,6 +4,8 @@
 import { GossipCluster } from '../simulator/membership/cluster.ts';
 import {
   convergenceMs,
+  crashAfterStallMs,
+  crashBesideFarHost,
   crashMs,
   joinMs,
   median,
@@ -15,6 +17,7 @@ import { say } from './say.ts';
 
 /** Beyond this, real lists don't fit in memory. See compact-list.ts. */
 const REAL_LISTS_MAX = 1000;
+const SMALL_MAX = 100;
 const TEN_HOURS_MS = 36_000_000;
 /** How long agents get to learn the network before we measure. */
 const WARM_UP_MS = 15_000;
@@ -22,6 +25,7 @@ const WARM_UP_MS = 15_000;
 export function simulatedMembers(count: number): void {
   calm(count);
   if (count > REAL_LISTS_MAX) return;
+  if (count <= SMALL_MAX) slowHosts(count);
   split(count);
   lossy(count);
   sayTime(
@@ -33,7 +37,7 @@ export function simulatedMembers(count: number): void {
 
 function calm(count: number): void {
   const isHuge = count > REAL_LISTS_MAX;
-  const isSmall = count <= 100;
+  const isSmall = count <= SMALL_MAX;
   const cluster = new GossipCluster(count, { start: isHuge ? 'compact' : 'converged' });
   cluster.run(isHuge ? 3000 : WARM_UP_MS);
   say(
@@ -50,6 +54,18 @@ function calm(count: number): void {
   sayTimes(count, 'all have a changed tag', trials, () => tagMs(cluster));
   sayTime(count, 'a new host and all others list each other', joinMs(cluster));
   say(`${count} simulated: false suspicions meanwhile`, cluster.suspicions.length, '');
+}
+
+function slowHosts(count: number): void {
+  const trials = 41;
+  sayTimes(count, 'all suspect a crashed host, after a stall', trials, (seed) =>
+    crashAfterStallMs(warm(count, seed)),
+  );
+  const runs = Array.from({ length: trials }, (_, seed) =>
+    crashBesideFarHost(warm(count, seed), 600),
+  );
+  sayTimes(count, 'one host is 600 ms away, the rest suspect', trials, (i) => runs[i]!.nearMs);
+  sayTimes(count, 'one host is 600 ms away, and suspects too', trials, (i) => runs[i]!.farMs);
 }
 
 function lossy(count: number): void {
