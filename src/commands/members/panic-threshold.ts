@@ -12,7 +12,7 @@ const SETTLE_MS = 1500;
 /** In a large cluster, some host may be falling silent all the time. */
 const SETTLE_MS_MAX = 6000;
 /** Most hosts may really be gone. This is also how long the agent lists a silent host. */
-const HOLD_MS_MAX = 3_600_000;
+export const HOLD_MS_MAX = 3_600_000;
 
 interface Silence {
   /** The host as we last saw it reachable. An agent that restarts forgets its tags. */
@@ -31,34 +31,42 @@ export class PanicThreshold {
   #reachable = new Map<string, MemberJson>();
   /** The hosts that fell silent in the latest incident, by name. */
   readonly #silent = new Map<string, Silence>();
-  #isCutOff = false;
+  /** When those became the majority. Null once we have decided to believe the list. */
+  #panicSinceMs: number | null = null;
 
   /** Call this with each unfiltered list, and again every so often while it holds any rows. */
-  update({ self, members }: MembersJson, nowMs: number): Held {
-    const listed = new Map(members.map((row) => [row.name, row]));
-    for (const row of this.#reachable.values()) {
-      const current = listed.get(row.name);
-      if (isSilent(current)) this.#recordSilence(row, current?.ageMs, nowMs);
-    }
-    for (const [name, { sinceMs }] of this.#silent) {
-      if (!isSilent(listed.get(name)) || nowMs - sinceMs > HOLD_MS_MAX) this.#silent.delete(name);
-    }
+  update(list: MembersJson, nowMs: number): Held {
+    const listed = new Map(list.members.map((row) => [row.name, row]));
+    const lost = [...this.#reachable.values()].filter(({ name }) => isSilent(listed.get(name)));
+    for (const row of lost) this.#recordSilence(row, listed.get(row.name)?.ageMs, nowMs);
+    for (const name of this.#silent.keys())
+      if (!isSilent(listed.get(name))) this.#silent.delete(name);
     this.#reachable = new Map([...listed].filter(([, { reachable }]) => reachable));
 
-    this.#isCutOff = this.#silent.size > this.#reachable.size && !reachesMajority(self, members);
+    // Only a silence starts a panic. Nothing else may bring back hosts that we have dropped.
+    if (this.#silent.size <= this.#reachable.size) this.#panicSinceMs = null;
+    else if (lost.length > 0) this.#panicSinceMs ??= nowMs;
+    const isCutOff =
+      this.#panicSinceMs !== null &&
+      nowMs - this.#panicSinceMs < HOLD_MS_MAX &&
+      !reachesQuorum(list);
+
     const silences = [...this.#silent.values()];
     // They also come back one after another.
-    if (this.#isCutOff) for (const silence of silences) silence.holdUntilMs = nowMs + SETTLE_MS;
+    if (isCutOff) for (const silence of silences) silence.holdUntilMs = nowMs + SETTLE_MS;
     const rows = silences.filter(({ holdUntilMs }) => nowMs < holdUntilMs).map(({ row }) => row);
-    return { rows, isCutOff: this.#isCutOff };
+    if (rows.length === 0) this.#panicSinceMs = null;
+    return { rows, isCutOff };
   }
 
   #recordSilence(row: MemberJson, ageMs: number | undefined, nowMs: number): void {
     const heardAtMs = nowMs - (ageMs ?? Number.POSITIVE_INFINITY);
     for (const [name, earlier] of this.#silent) {
-      // We still heard this host after we had lost that one, so they didn't go at once.
-      if (heardAtMs > earlier.sinceMs && !this.#isCutOff) this.#silent.delete(name);
-      else if (nowMs < earlier.holdUntilMs)
+      const isHeld = nowMs < earlier.holdUntilMs;
+      // If we still heard this host after we had lost that one, they didn't go at once.
+      const isSameIncident = heardAtMs <= earlier.sinceMs;
+      if (!isSameIncident && this.#panicSinceMs === null) this.#silent.delete(name);
+      else if (isHeld)
         earlier.holdUntilMs = Math.min(nowMs + SETTLE_MS, earlier.sinceMs + SETTLE_MS_MAX);
     }
     this.#silent.set(row.name, { row, sinceMs: nowMs, holdUntilMs: nowMs + SETTLE_MS });
@@ -77,9 +85,13 @@ function isSilent(row: MemberJson | undefined): boolean {
   return !row.reachable && (row.state === 'suspect' || row.state === 'fenced');
 }
 
-/** If we are the only voter, that says nothing about our network. */
-function reachesMajority(self: string, members: readonly MemberJson[]): boolean {
-  const voters = members.filter(({ voter }) => voter);
-  const reached = voters.filter(({ reachable }) => reachable);
-  return 2 * reached.length > voters.length && reached.some(({ name }) => name !== self);
+/**
+ * Whether we reach another host that has a lease, and so a majority behind it. Even a gossip-only
+ * agent can tell that. Our own lease doesn't count, since we may be the only voter.
+ */
+function reachesQuorum({ self, members }: MembersJson): boolean {
+  return members.some(
+    ({ name, state, reachable, gossipOnly, reason }) =>
+      name !== self && reachable && state === 'alive' && !gossipOnly && reason !== 'no-cluster',
+  );
 }
