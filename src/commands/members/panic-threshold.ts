@@ -31,36 +31,40 @@ export class PanicThreshold {
   #reachable = new Map<string, MemberJson>();
   /** The hosts that fell silent in the latest incident, by name. */
   readonly #silent = new Map<string, Silence>();
-  /** When those became the majority. Null once we have decided to believe the list. */
+  /** When we concluded that we are cut off, or null if we believe the list. */
   #panicSinceMs: number | null = null;
 
   /** Call this with each unfiltered list, and again every so often while it holds any rows. */
   update(list: MembersJson, nowMs: number): Held {
     const listed = new Map(list.members.map((row) => [row.name, row]));
     const lost = [...this.#reachable.values()].filter(({ name }) => isSilent(listed.get(name)));
-    for (const row of lost) this.#recordSilence(row, listed.get(row.name)?.ageMs, nowMs);
+    for (const row of lost) this.#recordSilence(row, listed.get(row.name)?.ageMs ?? 0, nowMs);
     for (const name of this.#silent.keys())
       if (!isSilent(listed.get(name))) this.#silent.delete(name);
     this.#reachable = new Map([...listed].filter(([, { reachable }]) => reachable));
+    this.#judge(list, nowMs);
 
-    // Only a silence starts a panic. Nothing else may bring back hosts that we have dropped.
-    if (this.#silent.size <= this.#reachable.size) this.#panicSinceMs = null;
-    else if (lost.length > 0) this.#panicSinceMs ??= nowMs;
-    const isCutOff =
-      this.#panicSinceMs !== null &&
-      nowMs - this.#panicSinceMs < HOLD_MS_MAX &&
-      !reachesQuorum(list);
-
+    const isCutOff = this.#panicSinceMs !== null;
     const silences = [...this.#silent.values()];
     // They also come back one after another.
     if (isCutOff) for (const silence of silences) silence.holdUntilMs = nowMs + SETTLE_MS;
     const rows = silences.filter(({ holdUntilMs }) => nowMs < holdUntilMs).map(({ row }) => row);
-    if (rows.length === 0) this.#panicSinceMs = null;
     return { rows, isCutOff };
   }
 
-  #recordSilence(row: MemberJson, ageMs: number | undefined, nowMs: number): void {
-    const heardAtMs = nowMs - (ageMs ?? Number.POSITIVE_INFINITY);
+  /**
+   * We decide once per incident, while it settles. Otherwise anything that happens to the remaining
+   * hosts later on could empty the file, or bring dead hosts back.
+   */
+  #judge(list: MembersJson, nowMs: number): void {
+    if (nowMs - (this.#panicSinceMs ?? nowMs) > HOLD_MS_MAX) this.#silent.clear();
+    const isSettling = [...this.#silent.values()].some(({ holdUntilMs }) => nowMs < holdUntilMs);
+    if (this.#silent.size <= this.#reachable.size) this.#panicSinceMs = null;
+    else if (isSettling && !reachesQuorum(list)) this.#panicSinceMs ??= nowMs;
+  }
+
+  #recordSilence(row: MemberJson, ageMs: number, nowMs: number): void {
+    const heardAtMs = nowMs - ageMs;
     for (const [name, earlier] of this.#silent) {
       const isHeld = nowMs < earlier.holdUntilMs;
       // If we still heard this host after we had lost that one, they didn't go at once.
