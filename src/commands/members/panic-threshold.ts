@@ -13,6 +13,8 @@ const SETTLE_MS = 1500;
 const SETTLE_MS_MAX = 6000;
 /** Most hosts may really be gone. This is also how long the agent lists a silent host. */
 export const HOLD_MS_MAX = 3_600_000;
+/** An agent that has just started passes for one with a lease, for up to twice T_fail. */
+const QUORUM_MS_MIN = 30_000;
 
 interface Silence {
   /** The host as we last saw it reachable. An agent that restarts forgets its tags. */
@@ -33,6 +35,7 @@ export class PanicThreshold {
   readonly #silent = new Map<string, Silence>();
   /** When we concluded that we are cut off, or null if we believe the list. */
   #panicSinceMs: number | null = null;
+  #quorumSinceMs: number | null = null;
 
   /** Call this with each unfiltered list, and again every so often while it holds any rows. */
   update(list: MembersJson, nowMs: number): Held {
@@ -52,15 +55,18 @@ export class PanicThreshold {
     return { rows, isCutOff };
   }
 
-  /**
-   * We decide once per incident, while it settles. Otherwise anything that happens to the remaining
-   * hosts later on could empty the file, or bring dead hosts back.
-   */
+  /** A panic only starts while an incident settles, or it could bring back hosts that are long dead. */
   #judge(list: MembersJson, nowMs: number): void {
-    if (nowMs - (this.#panicSinceMs ?? nowMs) > HOLD_MS_MAX) this.#silent.clear();
+    this.#quorumSinceMs = reachesQuorum(list) ? (this.#quorumSinceMs ?? nowMs) : null;
+    const hasLasted = (sinceMs: number | null, ms: number) =>
+      sinceMs !== null && nowMs - sinceMs > ms;
+    const isOver =
+      hasLasted(this.#panicSinceMs, HOLD_MS_MAX) || hasLasted(this.#quorumSinceMs, QUORUM_MS_MIN);
+    if (this.#panicSinceMs !== null && isOver) this.#silent.clear();
+
     const isSettling = [...this.#silent.values()].some(({ holdUntilMs }) => nowMs < holdUntilMs);
     if (this.#silent.size <= this.#reachable.size) this.#panicSinceMs = null;
-    else if (isSettling && !reachesQuorum(list)) this.#panicSinceMs ??= nowMs;
+    else if (isSettling && this.#quorumSinceMs === null) this.#panicSinceMs ??= nowMs;
   }
 
   #recordSilence(row: MemberJson, ageMs: number, nowMs: number): void {
@@ -77,10 +83,10 @@ export class PanicThreshold {
   }
 }
 
-/** Whether this host reaches no other, although it knows of several that may be running. */
-export function isIsolated({ self, members }: MembersJson): boolean {
-  const others = members.filter(({ name }) => name !== self);
-  return others.filter(isSilent).length > 1 && !others.some(({ reachable }) => reachable);
+/** The same test for a single list, which can't show whether the hosts fell silent at once. */
+export function seemsCutOff(list: MembersJson): boolean {
+  const reachableCount = list.members.filter(({ reachable }) => reachable).length;
+  return list.members.filter(isSilent).length > reachableCount && !reachesQuorum(list);
 }
 
 /** We don't reach it, and nobody has told us that it's gone. */
