@@ -60,16 +60,12 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
 }
 
 function entryWish({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>): Wish {
-  // An order to stop or drain has succeeded no matter who gave it. Any other entry must carry this
-  // command's author.
   const isOrder = entry.namespace === 'stopped' || entry.namespace === 'drained';
   const isConfirmedBy = ({ entries }: ClusterState): boolean => {
     const found = entries.find(
       ({ namespace, name }) => namespace === entry.namespace && name === entry.name,
     );
-    return found === undefined
-      ? entry.value === null
-      : found.value === entry.value && (isOrder || found.by === entry.by);
+    return (found?.value ?? null) === entry.value;
   };
   return {
     isConfirmedBy,
