@@ -1,8 +1,8 @@
 // The periods of `quorate run --every`, for jobs that cron starts at local times on several hosts.
 
 import { afterEach, expect, test, vi } from 'vitest';
-import { hasBegun } from '../../src/agent/leases/period.ts';
 import { leaseQuery } from '../../src/api/validate.ts';
+import { hasBegun } from '../../src/jobs/period.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();

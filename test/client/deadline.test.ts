@@ -3,7 +3,7 @@
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { Deadline } from '../../src/client/deadline.ts';
+import { Deadline } from '../../src/run/deadline.ts';
 
 const FENCE_MS = 3000;
 

@@ -3,13 +3,13 @@
 import { setMaxListeners } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import type { LeaseHeldJson } from '../../src/api-types.ts';
-import { renewBlocking } from '../../src/client/blocking-renewal.ts';
-import { LockError } from '../../src/client/cluster.ts';
-import { HOST_CLOCKS, momentOf } from '../../src/client/deadline.ts';
-import { HeldLock } from '../../src/client/held-lock.ts';
-import type { LeaseClient } from '../../src/client/lease-client.ts';
+import { renewBlocking } from '../../src/library/blocking-renewal.ts';
+import { LockError } from '../../src/library/cluster.ts';
+import { HeldLock } from '../../src/library/held-lock.ts';
+import { HOST_CLOCKS, momentOf } from '../../src/run/deadline.ts';
+import type { LeaseClient } from '../../src/run/lease-client.ts';
 
-vi.mock('../../src/client/blocking-renewal.ts');
+vi.mock('../../src/library/blocking-renewal.ts');
 
 const FENCE_MS = 3000;
 const ANSWER_MS = 200;

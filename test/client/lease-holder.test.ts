@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest';
 import type { LeaseHeldJson } from '../../src/api-types.ts';
-import { type HolderInput, LeaseHolder } from '../../src/client/lease-holder.ts';
+import { type HolderInput, LeaseHolder } from '../../src/run/lease-holder.ts';
 
 const TERMS = { client: 'c1', fenceMs: 3000, stopMs: 1000, node: 'n1' };
 const HELD: LeaseHeldJson = {

@@ -2,12 +2,12 @@
 // answers, and decides nothing. Requests can overtake each other, and an agent that has exited never
 // answers.
 
-import type { Period } from '../../../src/agent/leases/period.ts';
 import type { LeaseConnection, LeaseRegistry } from '../../../src/agent/leases/registry.ts';
 import type { LeaseLineJson } from '../../../src/api-types.ts';
-import { type Clocks, momentOf } from '../../../src/client/deadline.ts';
-import type { HolderInput, LinkEffect, RenewalResult } from '../../../src/client/lease-holder.ts';
-import type { GrantedLease } from '../../../src/services/run/workload-supervisor.ts';
+import type { Period } from '../../../src/jobs/period.ts';
+import { type Clocks, momentOf } from '../../../src/run/deadline.ts';
+import type { HolderInput, LinkEffect, RenewalResult } from '../../../src/run/lease-holder.ts';
+import type { GrantedLease } from '../../../src/run/workload-supervisor.ts';
 import type { Child, ClientDependencies } from './client.ts';
 import type { Host } from './host.ts';
 import type { AgentProcess } from './process.ts';

@@ -1,18 +1,14 @@
 // Simulates a Node.js program that keeps requesting a lock with the library, and does the work on
 // its own event loop.
 //
-// The lease holder (client/lease-holder.ts) and the agent's registry are production code. We
-// simulate what client/held-lock.ts connects the holder to: the event loop, the callback and, for
+// The lease holder (run/lease-holder.ts) and the agent's registry are production code. We
+// simulate what library/held-lock.ts connects the holder to: the event loop, the callback and, for
 // `overrun: 'kill'`, the guard. While the event loop is blocked, timers and answers wait for its
 // next turn.
 
 import type { LeaseHeldJson } from '../../../src/api-types.ts';
-import { type Moment, momentOf } from '../../../src/client/deadline.ts';
-import {
-  type HolderEffect,
-  type HolderInput,
-  LeaseHolder,
-} from '../../../src/client/lease-holder.ts';
+import { type Moment, momentOf } from '../../../src/run/deadline.ts';
+import { type HolderEffect, type HolderInput, LeaseHolder } from '../../../src/run/lease-holder.ts';
 import type { Child, ClientDependencies } from './client.ts';
 import { clocksOf, LeaseSocket } from './lease-socket.ts';
 

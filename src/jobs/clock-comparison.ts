@@ -1,0 +1,150 @@
+// Compares this host's wall clock with those of three peers a minute, taking them in turn.
+//
+// Gossip can't do this, because a gossiped timestamp doesn't say how long it was on its way. A
+// request and its answer do. They also travel over TCP, which a calm cluster otherwise never uses,
+// so this is how we notice a firewall that only lets UDP through before an alert depends on it.
+
+import type { AgentContext, Problem } from '../agent/context.ts';
+import type { PeerMessages } from '../agent/peers/peer-messages.ts';
+import { peersOf } from '../agent/peers/peers.ts';
+import type { Clock } from '../agent/ports.ts';
+import type { MemberView } from '../quorum/index.ts';
+
+const ROUND_MS = 55_000;
+const ROUND_GAP_MS_MIN = 1000;
+const PEERS_PER_ROUND = 3;
+/** A comparison outlives two more rounds. */
+const VALID_MS = 3 * 60_000;
+const TIMEOUT_MS = 3000;
+const CLOCK_OFF_MS = 2000;
+
+/** How far another host's clock is ahead of ours. */
+export interface ComparedClock {
+  readonly name: string;
+  readonly aheadMs: number;
+}
+
+interface Dependencies extends Pick<AgentContext, 'view'> {
+  readonly messages: Pick<PeerMessages, 'request' | 'respond'>;
+  readonly clock: Pick<Clock, 'nowMs' | 'wallClockMs'>;
+}
+
+export class ClockComparison {
+  /** The names of the peers that didn't answer our last request, longest ago first. */
+  readonly unanswered = new Set<string>();
+  readonly #dependencies: Dependencies;
+  /** Relative to our monotonic clock, so that we notice at once when our wall clock jumps. */
+  readonly #offsets = new Map<string, { readonly aheadMs: number; readonly atMs: number }>();
+  #roundAtMs = Number.NEGATIVE_INFINITY;
+  #lastQueried: string | null = null;
+
+  constructor(dependencies: Dependencies) {
+    this.#dependencies = dependencies;
+    const { messages, view } = dependencies;
+    messages.respond('clock', (_, reply) => reply({ by: view().id, timeMs: this.#wallClockMs() }));
+  }
+
+  /** Call this every few seconds. */
+  poll(): void {
+    const nowMs = this.#dependencies.clock.nowMs();
+    const peers = peersOf(this.#dependencies);
+    const byName = new Map(peers.map((peer) => [peer.name, peer]));
+    for (const name of this.unanswered) if (!byName.has(name)) this.unanswered.delete(name);
+    for (const [name, { atMs }] of this.#offsets)
+      if (nowMs - atMs >= VALID_MS) this.#offsets.delete(name);
+
+    const retried = [...this.unanswered].slice(0, PEERS_PER_ROUND).map((name) => byName.get(name)!);
+    for (const peer of retried) this.#requestTime(peer);
+    if (nowMs - this.#roundAtMs >= ROUND_MS || this.#lacksComparisons(peers, PEERS_PER_ROUND))
+      this.#round(peers);
+  }
+
+  /**
+   * Returns another clock if ours differs from most by more than `offMs`. `unknown` means that we
+   * have too few comparisons, and have asked for more.
+   */
+  compare(offMs: number): ComparedClock | 'unknown' | null {
+    const peers = peersOf(this.#dependencies);
+    if (!this.#lacksComparisons(peers, 2)) return this.#differingClock(offMs);
+    if (this.#dependencies.clock.nowMs() - this.#roundAtMs > ROUND_GAP_MS_MIN) this.#round(peers);
+    return 'unknown';
+  }
+
+  /** Our clock is wrong if it differs from most others. */
+  problems(): readonly Problem[] {
+    // With a single comparison, the other clock may be the wrong one.
+    if (this.#recentComparisons().length < Math.min(2, peersOf(this.#dependencies).length))
+      return [];
+    const other = this.#differingClock(CLOCK_OFF_MS);
+    if (other === null) return [];
+    const { name, aheadMs } = other;
+    const seconds = Math.round(Math.abs(aheadMs) / 1000);
+    return [
+      {
+        code: 'clock-wrong',
+        message:
+          `the clock of this host is ${seconds} s ${aheadMs > 0 ? 'behind' : 'ahead of'} that ` +
+          `of ${name}`,
+        hint:
+          'synchronize it with a time server: timedatectl set-ntp true. Locks are still safe, ' +
+          'but cron jobs and logs need the right time',
+      },
+    ];
+  }
+
+  #lacksComparisons(peers: readonly MemberView[], wanted: number): boolean {
+    const answering = peers.filter(({ name }) => !this.unanswered.has(name));
+    return this.#recentComparisons().length < Math.min(wanted, answering.length);
+  }
+
+  /** Each agent starts after its own name, which spreads the requests evenly. */
+  #round(peers: readonly MemberView[]): void {
+    const { view, clock } = this.#dependencies;
+    this.#roundAtMs = clock.nowMs();
+    const last = this.#lastQueried ?? view().name;
+    const answering = peers.filter(({ name }) => !this.unanswered.has(name));
+    const inTurn = [
+      ...answering.filter(({ name }) => name > last),
+      ...answering.filter(({ name }) => name <= last),
+    ];
+    for (const peer of inTurn.slice(0, PEERS_PER_ROUND)) {
+      this.#lastQueried = peer.name;
+      this.#requestTime(peer);
+    }
+  }
+
+  #requestTime({ id, name, address }: MemberView): void {
+    const { messages, clock, view } = this.#dependencies;
+    const sentMs = clock.nowMs();
+    messages.request('clock', address, { by: view().id }, TIMEOUT_MS, (answer) => {
+      this.unanswered.delete(name);
+      // Another agent may have this address by now.
+      if (typeof answer === 'string' || answer.by !== id) {
+        this.unanswered.add(name);
+        return;
+      }
+      const atMs = clock.nowMs();
+      const tookMs = atMs - sentMs;
+      if (tookMs < CLOCK_OFF_MS)
+        this.#offsets.set(name, { aheadMs: answer.timeMs + tookMs / 2 - atMs, atMs });
+    });
+  }
+
+  #differingClock(offMs: number): ComparedClock | null {
+    const compared = this.#recentComparisons();
+    const differing = compared.filter(({ aheadMs }) => Math.abs(aheadMs) > offMs);
+    return 2 * differing.length > compared.length ? differing[0]! : null;
+  }
+
+  #recentComparisons(): readonly ComparedClock[] {
+    const nowMs = this.#dependencies.clock.nowMs();
+    return [...this.#offsets]
+      .filter(([, { atMs }]) => nowMs - atMs < VALID_MS)
+      .map(([name, { aheadMs }]) => ({ name, aheadMs: nowMs + aheadMs - this.#wallClockMs() }));
+  }
+
+  #wallClockMs(): number {
+    const { clock } = this.#dependencies;
+    return clock.wallClockMs(clock.nowMs());
+  }
+}

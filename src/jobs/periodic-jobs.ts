@@ -1,0 +1,234 @@
+// Runs a job at most once per period across the whole cluster (`quorate run --every`).
+//
+// A lock alone isn't enough. Host A's timer fires at 03:00:00, and A takes the lock, runs a quick
+// backup and releases it. B's timer fires at 03:00:02, finds the lock free, and runs it again.
+//
+// So before starting, the holder writes the period into the cluster state, in an entry that carries
+// its token. The entry is only accepted while the lock is held with that token (R9), and the work
+// only starts once the holder sees the entry and still has the lock. It follows that:
+//
+// - The work never starts twice, because every later holder sees the entry.
+// - A fenced holder doesn't use up the period, because its late entry is void. A holder that gets
+//   no answer simply writes the same entry again.
+// - If the work never starts, because the program exited or was too late, its host restores the
+//   previous period so that another host can run the job. If the program hangs, that takes a few
+//   seconds, during which the others are told that `already-run` is provisional.
+// - If the holder fails after its entry was decided, nobody can tell whether the work started, so
+//   the job is not run again in this period.
+
+import type { AgentContext } from '../agent/context.ts';
+import type { Clock } from '../agent/ports.ts';
+import type { LeaseNotHeldJson } from '../api-types.ts';
+import { type ClusterEntry, type EntryChange, NAMESPACES, withEntry } from '../quorum/index.ts';
+import type { ClockComparison } from './clock-comparison.ts';
+import { beginningOf, hasBegun, type Period } from './period.ts';
+
+export interface PeriodicJobsDependencies extends Pick<AgentContext, 'view' | 'command' | 'after'> {
+  readonly clock: Pick<Clock, 'nowMs' | 'wallClockMs'>;
+  readonly compareClock: ClockComparison['compare'];
+  /**
+   * Whether a job has finished on this host, but the cluster state still lists it as the holder.
+   */
+  readonly isReleasingJob: () => boolean;
+}
+
+/**
+ * Clocks may be off by one period, or by this much if that is more. A period never starts twice,
+ * whatever the clocks say. But if a host whose clock is ahead fails, the job pauses for as long as
+ * that clock was ahead.
+ */
+const CLOCK_TOLERANCE_MS_MIN = 60_000;
+/** If a program exits just as it gets the lock, its host gives the period back within this time. */
+const GIVE_BACK_MS = 1000;
+/** How long a stopping agent waits for the voters to confirm that its jobs' locks are free. */
+const RELEASE_MS_MAX = 2000;
+const RELEASE_POLL_MS = 20;
+const DAY_S = 86_400;
+/** The largest time that a Date can hold. */
+const DATE_MS_MAX = 8.64e15;
+
+export class PeriodicJobs {
+  readonly #deps: PeriodicJobsDependencies;
+  /** The entries still being written, keyed by lock and token, each with its continuation. */
+  readonly #writing = new Map<string, () => void>();
+  /** For each lock, the entry that was there when this host acquired it. */
+  readonly #before = new Map<string, ClusterEntry | undefined>();
+
+  constructor(deps: PeriodicJobsDependencies) {
+    this.#deps = deps;
+  }
+
+  /**
+   * Starts writing the period if necessary, and returns whether the work may begin. The caller
+   * holds the lock with this token, and should try again whenever the cluster state changes.
+   */
+  tryStart(lock: string, period: Period, token: number): boolean {
+    if (this.whyNot(lock, period, token) !== null) return false;
+    const last = this.#lastOf(lock);
+    if (last?.token === token) return true;
+    if (this.#writing.has(`${lock} ${token}`)) return false;
+    this.#before.set(lock, last);
+    this.#write(lock, period, token, () => {});
+    return false;
+  }
+
+  /**
+   * Returns a period whose work will never start with this token. Calls `release` once another host
+   * could start it, or once the write has failed.
+   */
+  giveBack(lock: string, period: Period, token: number, release: () => void): void {
+    const key = `${lock} ${token}`;
+    const startS = this.#before.get(lock)?.sinceS ?? Math.max(0, period.startS - 1);
+    const write = (): void => this.#write(lock, { ...period, startS }, token, release);
+    if (this.#writing.has(key)) this.#writing.set(key, write);
+    else write();
+  }
+
+  /**
+   * Call this before the agent stops. If a finished job's lock ended along with our session, the
+   * other hosts would report that the job had failed with its host.
+   */
+  whenReleased(done: () => void, untilMs = this.#deps.clock.nowMs() + RELEASE_MS_MAX): void {
+    const { clock, isReleasingJob, after } = this.#deps;
+    if (isReleasingJob() && clock.nowMs() < untilMs) {
+      after(RELEASE_POLL_MS, () => this.whenReleased(done, untilMs));
+    } else {
+      done();
+    }
+  }
+
+  /**
+   * The period in which the job last ran before this host got the lock, or null if it never has.
+   */
+  previousRunOf(lock: string, { lengthS }: Period): string | null {
+    const last = this.#before.get(lock);
+    return last === undefined ? null : timeOf(1000 * beginningOf({ startS: last.sinceS, lengthS }));
+  }
+
+  #write(lock: string, period: Period, token: number, then: () => void): void {
+    const key = `${lock} ${token}`;
+    this.#writing.set(key, then);
+    this.#deps.command({ kind: 'entry', entry: periodEntry(lock, period, token) }, () => {
+      const next = this.#writing.get(key);
+      this.#writing.delete(key);
+      next?.();
+    });
+  }
+
+  /**
+   * Whether our entry is, or may soon be, in the cluster state. Simply releasing the lock now would
+   * make the job miss this period.
+   */
+  isStarting(lock: string, token: number): boolean {
+    return this.isLastRun(lock, token) || this.#writing.has(`${lock} ${token}`);
+  }
+
+  /** Whether the job's most recent run had this token. */
+  isLastRun(lock: string, token: number): boolean {
+    return this.#lastOf(lock)?.token === token;
+  }
+
+  /**
+   * Why this host shouldn't request the lock for this period, or should release it. `token` is null
+   * unless it holds the lock.
+   */
+  whyNot(
+    lock: string,
+    period: Period,
+    token: number | null,
+  ): Pick<LeaseNotHeldJson, 'reason' | 'cause' | 'isProvisional'> | null {
+    const { clock, view, compareClock } = this.#deps;
+    const nowMs = clock.wallClockMs(clock.nowMs());
+    const toleranceMs = Math.max(CLOCK_TOLERANCE_MS_MIN, 1000 * period.lengthS);
+    const last = this.#lastOf(lock);
+    if (token !== null && this.isStarting(lock, token)) return null;
+    if (last !== undefined && hasBegun(last.sinceS, period.startS)) {
+      const holder = this.#starterOf(lock, last, GIVE_BACK_MS);
+      if (holder !== null) {
+        return { reason: `${holder} is starting the job with the lock ${lock}`, cause: 'deciding' };
+      }
+      const beganMs = 1000 * beginningOf({ startS: last.sinceS, lengthS: period.lengthS });
+      // Most clocks must have been wrong back then. Without this message, nobody would notice that
+      // the job has stopped running.
+      if (beganMs > nowMs + toleranceMs) {
+        return {
+          reason: `the last run of the job with the lock ${lock} was at ${timeOf(beganMs)}, which is in the future`,
+          cause: 'clock-skew',
+        };
+      }
+      // A grant that nobody takes up is given back after a lease, T_stop and T_lag. The second
+      // lease leaves time to write both entries.
+      const { fenceMs, stopMs, lagMs } = view().timings;
+      const isProvisional = this.#starterOf(lock, last, 2 * fenceMs + stopMs + lagMs) !== null;
+      return {
+        reason: `the job with the lock ${lock} has already run in this period, which began at ${timeOf(beganMs)}`,
+        cause: 'already-run',
+        ...(isProvisional && { isProvisional }),
+      };
+    }
+    // If the cluster state has no room to remember the job, it could run twice (R9).
+    const hasRoom =
+      last !== undefined ||
+      withEntry(view().entries('period'), periodEntry(lock, period, 0), 0) !== null;
+    if (!hasRoom) {
+      return {
+        reason: `the cluster remembers ${NAMESPACES.period.countMax} periodic jobs at most, and none of the others has expired yet`,
+      };
+    }
+
+    const startMs = 1000 * beginningOf(period);
+    // Check the clock, or a host that is a month ahead could block the job for a month.
+    const other =
+      compareClock(toleranceMs) ??
+      (startMs > nowMs + toleranceMs ? { name: view().name, aheadMs: 0 } : null);
+    if (other === null) return null;
+    if (other === 'unknown') {
+      return {
+        reason: `${view().name} is comparing its clock with the other hosts`,
+        cause: 'deciding',
+      };
+    }
+    const reason = `the clock of this host says ${timeOf(startMs)}, and the clock of ${other.name} says ${timeOf(nowMs + other.aheadMs)}`;
+    return { reason, cause: 'clock-skew' };
+  }
+
+  /** The host that holds the lock for this period, if it has had it for less than `withinMs`. */
+  #starterOf(lock: string, last: ClusterEntry, withinMs: number): string | null {
+    const nowMs = this.#deps.clock.nowMs();
+    const locks = this.#deps.view().locks(nowMs);
+    const holders = locks.find(({ name }) => name === lock)?.holders ?? [];
+    const starter = holders.find(
+      ({ token, since }) => token === last.token && since !== null && nowMs - since < withinMs,
+    );
+    return starter?.name ?? null;
+  }
+
+  #lastOf(lock: string): ClusterEntry | undefined {
+    return this.#deps
+      .view()
+      .entries('period')
+      .find(({ name }) => name === lock);
+  }
+}
+
+/**
+ * The entry expires one extra period and one day after its period ends. That covers a clock that is
+ * ahead by a period, and days that begin at different local times.
+ */
+function periodEntry(name: string, { startS, lengthS }: Period, token: number): EntryChange {
+  return {
+    namespace: 'period',
+    name,
+    value: `${lengthS}`,
+    by: '',
+    token,
+    sinceS: startS,
+    untilS: startS + 2 * lengthS + DAY_S,
+  };
+}
+
+function timeOf(unixMs: number): string {
+  return Math.abs(unixMs) <= DATE_MS_MAX
+    ? new Date(unixMs).toISOString().replace('.000', '')
+    : `${unixMs / 1000} s`;
+}

@@ -1,0 +1,62 @@
+// Renews leases without giving the event loop a turn, for a program that has to confirm its locks
+// before its callbacks run again (lease-holder.ts says why).
+//
+// Node has no blocking sockets. But a Unix socket connects at once, so we can write the request to
+// its file descriptor, and poll that for the answer.
+
+import { readSync, writeSync } from 'node:fs';
+import type { Socket } from 'node:net';
+import type { LeasesJson } from '../api-types.ts';
+import { openSocket } from '../client/sockets.ts';
+import { HOST_CLOCKS, momentOf } from '../run/deadline.ts';
+import type { RenewalResult } from '../run/lease-holder.ts';
+
+const POLL_MS = 1;
+
+/** Returns a result for each client, in order. */
+export function renewBlocking(
+  socketPath: string,
+  clients: readonly string[],
+  timeoutMs: number,
+): readonly RenewalResult[] {
+  const sentAt = momentOf(HOST_CLOCKS);
+  try {
+    const body = post(socketPath, '/v1/lease/renew', JSON.stringify({ clients }), timeoutMs);
+    const { leases } = JSON.parse(body) as LeasesJson;
+    return clients.map((_, i) => ({ kind: 'answer', line: leases[i] ?? null, sentAt }));
+  } catch {
+    return clients.map(() => ({ kind: 'silence', reason: `no agent answered at ${socketPath}` }));
+  }
+}
+
+/** Returns the response's body. With HTTP/1.0, that is whatever precedes the end of the stream. */
+function post(socketPath: string, path: string, body: string, timeoutMs: number): string {
+  const giveUpAtMs = performance.now() + timeoutMs;
+  const socket = openSocket(socketPath, timeoutMs).on('error', () => {});
+  try {
+    const { fd } = (socket as Socket & { readonly _handle: { readonly fd: number } })._handle;
+    const headers = `Host: q\r\nContent-Type: application/json\r\nContent-Length: ${Buffer.byteLength(body)}`;
+    writeSync(fd, `POST ${path} HTTP/1.0\r\n${headers}\r\n\r\n${body}`);
+    const response = readToEnd(fd, giveUpAtMs);
+    return response.slice(response.indexOf('\r\n\r\n') + 4);
+  } finally {
+    socket.destroy();
+  }
+}
+
+function readToEnd(fd: number, giveUpAtMs: number): string {
+  const chunks: Buffer[] = [];
+  const buffer = Buffer.allocUnsafe(16_384);
+  const neverNotified = new Int32Array(new SharedArrayBuffer(4));
+  for (;;) {
+    const isLastTry = performance.now() >= giveUpAtMs;
+    try {
+      const length = readSync(fd, buffer);
+      if (length === 0) return Buffer.concat(chunks).toString();
+      chunks.push(Buffer.from(buffer.subarray(0, length)));
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code !== 'EAGAIN' || isLastTry) throw error;
+      Atomics.wait(neverNotified, 0, 0, POLL_MS);
+    }
+  }
+}

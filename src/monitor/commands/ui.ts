@@ -1,0 +1,136 @@
+// `quorate ui`: prints the web page's URL. If the agent isn't serving the page itself (--http), we
+// proxy it on loopback until Ctrl-C. Every user on the host can connect to that port, so the URL
+// carries a secret, which the browser trades for a cookie.
+
+import { spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import {
+  createServer,
+  type IncomingMessage,
+  request,
+  type Server,
+  type ServerResponse,
+} from 'node:http';
+import type { AddressInfo } from 'node:net';
+import type { Argv } from 'yargs';
+import { errorReply, HttpError } from '../../api/http-error.ts';
+import { refuseOtherOrigins } from '../../api/servers/dns-rebinding.ts';
+import { EXIT, Failure } from '../../cli/failure.ts';
+import { type AgentClient, withAgent } from '../../cli/find-agent.ts';
+import type { Io } from '../../cli/output.ts';
+import type { Args } from '../../cli/parse.ts';
+import { openSocket, readOnlyPath } from '../../client/sockets.ts';
+
+export const command = 'ui';
+export const describe = 'Show the cluster in a browser';
+
+export const builder = (yargs: Argv) => yargs.example('quorate ui', '');
+
+export async function handler(line: Args<typeof builder>): Promise<number> {
+  const { io } = line;
+  const { http, socket, address } = await withAgent(line, io, async (agent) => ({
+    ...(await findEndpoints(agent)),
+    address: (await agent.status()).address,
+  }));
+  const hostAndPort = pageAddress(http, address);
+  if (hostAndPort !== null) {
+    const url = `http://${hostAndPort}/`;
+    io.out.write(`${url}\n`);
+    openInBrowser(url, io);
+    return EXIT.done;
+  }
+
+  const secret = randomBytes(16).toString('hex');
+  const server = createServer();
+  server.on('request', (incoming, response) => {
+    if (authorize(incoming, response, secret, portOf(server))) forward(incoming, response, socket);
+  });
+  await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));
+
+  // We don't launch a browser here, because any user could read the secret from its arguments.
+  io.out.write(`http://127.0.0.1:${portOf(server)}/?key=${secret}\n`);
+  io.err.write('open until Ctrl-C. For other hosts, start the agent with --http ADDR:PORT\n');
+  return new Promise<never>(() => {});
+}
+
+/** Returns true if the request may be forwarded. Otherwise, it has already been answered. */
+function authorize(
+  { url, headers }: IncomingMessage,
+  response: ServerResponse,
+  secret: string,
+  port: number,
+): boolean {
+  // Browsers share cookies between all ports of a host, so the name has to include ours.
+  const cookie = `quorate-${port}=${secret}`;
+  try {
+    refuseOtherOrigins(headers, []);
+    if (url === `/?key=${secret}`) {
+      const setCookie = `${cookie}; Path=/; HttpOnly; SameSite=Strict`;
+      response.writeHead(303, { Location: '/', 'Set-Cookie': setCookie }).end();
+      return false;
+    }
+    if (headers.cookie?.split('; ').includes(cookie)) return true;
+    throw new HttpError(
+      403,
+      'no-key',
+      'this address is incomplete',
+      'open the whole address that `quorate ui` has printed',
+    );
+  } catch (error) {
+    const reply = errorReply(error);
+    response.writeHead(reply.status, reply.headers).end(reply.body);
+    return false;
+  }
+}
+
+function forward(incoming: IncomingMessage, response: ServerResponse, socketPath: string): void {
+  const { method, url, headers } = incoming;
+  const upstream = request(
+    { createConnection: () => openSocket(socketPath), method, path: url, headers },
+    (reply) => {
+      response.writeHead(reply.statusCode ?? 502, reply.headers);
+      reply.pipe(response);
+    },
+  );
+  upstream.on('error', () => response.destroy());
+  response.on('close', () => upstream.destroy());
+  incoming.pipe(upstream);
+}
+
+function portOf(server: Server): number {
+  return (server.address() as AddressInfo).port;
+}
+
+/** Returns the agent's `--http` setting and its read-only socket. */
+async function findEndpoints(
+  agent: AgentClient,
+): Promise<{ readonly http: string; readonly socket: string }> {
+  try {
+    const { settings } = await agent.requestJson('GET', '/v1/config');
+    return { http: String(settings.http?.value), socket: readOnlyPath(agent.socketPath) };
+  } catch (error) {
+    // This user may not open the main socket, so `agent` is already using the read-only one.
+    if (error instanceof Failure && error.exitCode === EXIT.permission) {
+      return { http: '', socket: agent.socketPath };
+    }
+    throw error;
+  }
+}
+
+/** Where a browser can reach the agent's page. Null if `--http` is off or uses a random port. */
+function pageAddress(http: string, address: string): string | null {
+  const [, host = '', port = '0'] = /^(.*):(\d+)$/.exec(http) ?? [];
+  if (port === '0') return null;
+  const isWildcard = ['', '0.0.0.0', '[::]'].includes(host);
+  return `${isWildcard ? address.replace(/:\d+$/, '') : host}:${port}`;
+}
+
+/** Does nothing unless we're on a desktop. */
+function openInBrowser(url: string, io: Io): void {
+  const hasDesktop = io.out.isTerminal && Boolean(io.env.DISPLAY || io.env.WAYLAND_DISPLAY);
+  if (hasDesktop) {
+    spawn('xdg-open', [url], { stdio: 'ignore', detached: true })
+      .on('error', () => {})
+      .unref();
+  }
+}
