@@ -17,13 +17,16 @@
 //   the job is not run again in this period.
 
 import type { AgentContext } from '../agent/context.ts';
+import type { StartGate } from '../agent/leases/start-gate.ts';
 import type { Clock } from '../agent/ports.ts';
 import type { LeaseNotHeldJson } from '../api-types.ts';
+import { rfc3339 } from '../base/time.ts';
 import { type ClusterEntry, type EntryChange, NAMESPACES, withEntry } from '../quorum/index.ts';
 import type { ClockComparison } from './clock-comparison.ts';
 import { beginningOf, hasBegun, type Period } from './period.ts';
 
-export interface PeriodicJobsDependencies extends Pick<AgentContext, 'view' | 'command' | 'after'> {
+export interface PeriodicJobsDependencies
+  extends Pick<AgentContext, 'view' | 'command' | 'after' | 'emit'> {
   readonly clock: Pick<Clock, 'nowMs' | 'wallClockMs'>;
   readonly compareClock: ClockComparison['compare'];
   /**
@@ -58,12 +61,50 @@ export class PeriodicJobs {
     this.#deps = deps;
   }
 
+  /** What the lease registry consults for a client that wants to run the job in this period. */
+  gateFor(lock: string, period: Period): StartGate {
+    const { emit, view } = this.#deps;
+    return {
+      whyClosed: (token) => this.#whyNot(lock, period, token),
+      tryPass: (token) => this.#tryStart(lock, period, token),
+      isCommitted: (token) => this.#isStarting(lock, token),
+      undo: (token, release) => this.#giveBack(lock, period, token, release),
+      grantFields: () => ({ lastPeriod: this.#previousRunOf(lock, period) }),
+      onEnded: (turn, exitCode) => {
+        const result =
+          exitCode === null
+            ? { reason: 'its program has ended or hung' }
+            : { exitCode, reason: `it ended with exit code ${exitCode}` };
+        const type = exitCode === 0 ? 'job-done' : 'job-failed';
+        emit({ type, member: view().name, lock, ...turn, ...result });
+      },
+    };
+  }
+
+  /** When the last period of each job began, by the name of its lock. */
+  lastPeriods(): ReadonlyMap<string, string> {
+    const entries = this.#deps.view().entries('period');
+    return new Map(
+      entries.map(({ name, sinceS, value }) => [
+        name,
+        rfc3339(1000 * beginningOf({ startS: sinceS, lengthS: Number(value) })),
+      ]),
+    );
+  }
+
+  /** The host that lost the lock may be down, so it falls to the others to report its job. */
+  onLockLost(member: string, lock: string, slot: number, token: number): void {
+    if (!this.#isLastRun(lock, token)) return;
+    const reason = 'its host failed or was cut off';
+    this.#deps.emit({ type: 'job-failed', member, lock, slot, token, reason });
+  }
+
   /**
    * Starts writing the period if necessary, and returns whether the work may begin. The caller
    * holds the lock with this token, and should try again whenever the cluster state changes.
    */
-  tryStart(lock: string, period: Period, token: number): boolean {
-    if (this.whyNot(lock, period, token) !== null) return false;
+  #tryStart(lock: string, period: Period, token: number): boolean {
+    if (this.#whyNot(lock, period, token) !== null) return false;
     const last = this.#lastOf(lock);
     if (last?.token === token) return true;
     if (this.#writing.has(`${lock} ${token}`)) return false;
@@ -76,7 +117,7 @@ export class PeriodicJobs {
    * Returns a period whose work will never start with this token. Calls `release` once another host
    * could start it, or once the write has failed.
    */
-  giveBack(lock: string, period: Period, token: number, release: () => void): void {
+  #giveBack(lock: string, period: Period, token: number, release: () => void): void {
     const key = `${lock} ${token}`;
     const startS = this.#before.get(lock)?.sinceS ?? Math.max(0, period.startS - 1);
     const write = (): void => this.#write(lock, { ...period, startS }, token, release);
@@ -100,7 +141,7 @@ export class PeriodicJobs {
   /**
    * The period in which the job last ran before this host got the lock, or null if it never has.
    */
-  previousRunOf(lock: string, { lengthS }: Period): string | null {
+  #previousRunOf(lock: string, { lengthS }: Period): string | null {
     const last = this.#before.get(lock);
     return last === undefined ? null : timeOf(1000 * beginningOf({ startS: last.sinceS, lengthS }));
   }
@@ -119,12 +160,12 @@ export class PeriodicJobs {
    * Whether our entry is, or may soon be, in the cluster state. Simply releasing the lock now would
    * make the job miss this period.
    */
-  isStarting(lock: string, token: number): boolean {
-    return this.isLastRun(lock, token) || this.#writing.has(`${lock} ${token}`);
+  #isStarting(lock: string, token: number): boolean {
+    return this.#isLastRun(lock, token) || this.#writing.has(`${lock} ${token}`);
   }
 
   /** Whether the job's most recent run had this token. */
-  isLastRun(lock: string, token: number): boolean {
+  #isLastRun(lock: string, token: number): boolean {
     return this.#lastOf(lock)?.token === token;
   }
 
@@ -132,7 +173,7 @@ export class PeriodicJobs {
    * Why this host shouldn't request the lock for this period, or should release it. `token` is null
    * unless it holds the lock.
    */
-  whyNot(
+  #whyNot(
     lock: string,
     period: Period,
     token: number | null,
@@ -141,7 +182,7 @@ export class PeriodicJobs {
     const nowMs = clock.wallClockMs(clock.nowMs());
     const toleranceMs = Math.max(CLOCK_TOLERANCE_MS_MIN, 1000 * period.lengthS);
     const last = this.#lastOf(lock);
-    if (token !== null && this.isStarting(lock, token)) return null;
+    if (token !== null && this.#isStarting(lock, token)) return null;
     if (last !== undefined && hasBegun(last.sinceS, period.startS)) {
       const holder = this.#starterOf(lock, last, GIVE_BACK_MS);
       if (holder !== null) {

@@ -1,8 +1,7 @@
 // The periods of `quorate run --every`, for jobs that cron starts at local times on several hosts.
 
 import { afterEach, expect, test, vi } from 'vitest';
-import { leaseQuery } from '../../src/api/validate.ts';
-import { hasBegun } from '../../src/jobs/period.ts';
+import { hasBegun, periodAt } from '../../src/jobs/period.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -22,14 +21,7 @@ function runsOf(every: number, times: readonly Date[]): Date[] {
   let lastS = -1;
   return times.filter((time) => {
     const at = Math.floor(time.getTime() / 1000);
-    const query = `for=lock&name=backup&every=${every}&at=${at}`;
-    const { startS } = leaseQuery({
-      name: '',
-      query,
-      body: '',
-      lastEventId: undefined,
-      isEventSource: false,
-    }).lock!.period!;
+    const { startS } = periodAt(at, every);
     // Any further off, and this host's clock would appear to be wrong.
     expect(Math.abs(startS - Math.floor(at / every) * every)).toBeLessThanOrEqual(every);
     if (hasBegun(lastS, startS)) return false;

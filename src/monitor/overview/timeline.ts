@@ -3,8 +3,9 @@
 // supersedes.
 
 import type { LoggedEvent } from '../../agent/index.ts';
-import type { IncidentJson, ToneJson } from '../../api-types.ts';
+import type { ToneJson } from '../../api-types.ts';
 import { eventType, subjectOf } from '../../event-types.ts';
+import type { IncidentJson } from '../monitor-types.ts';
 
 /** Similar events within this time are merged. */
 const GROUP_WINDOW_MS = 10_000;

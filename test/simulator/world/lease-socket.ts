@@ -130,7 +130,7 @@ export class LeaseSocket {
       priority: 0,
       ...request,
       name: request.lock,
-      period,
+      gate: period && (host.process?.jobs.gateFor(request.lock, period) ?? null),
       mayOverrun,
       endMs: 0,
     };

@@ -1,0 +1,26 @@
+// What the agent does for periodic jobs: it compares clocks, and records each period in the cluster
+// state before the job starts.
+
+import type { Components } from '../agent/components.ts';
+import type { AgentHandle } from '../agent/index.ts';
+import { ClockComparison } from './clock-comparison.ts';
+import { PeriodicJobs } from './periodic-jobs.ts';
+
+export interface JobsHandle extends AgentHandle {
+  readonly jobs: Pick<PeriodicJobs, 'gateFor'>;
+}
+
+export function addJobs<Agent extends AgentHandle>(agent: Agent, { core }: Components) {
+  const { context, keys, leases, lockHistory, recorder } = core;
+  const clocks = new ClockComparison({ ...context, messages: keys.messages });
+  const jobs = new PeriodicJobs({
+    ...context,
+    compareClock: (toleranceMs) => clocks.compare(toleranceMs),
+    isReleasingJob: () => lockHistory.isReleasingJob(),
+  });
+  leases.finishWindDown = (onEnded) => jobs.whenReleased(onEnded);
+  recorder.subscribe(({ type, member, lock, slot, token }) => {
+    if (type === 'lock-lost') jobs.onLockLost(member, lock!, slot!, token!);
+  });
+  return Object.assign(agent, { jobs, clocks, lastPeriods: () => jobs.lastPeriods() });
+}
