@@ -1,20 +1,20 @@
-// `node scripts/run.mjs NAME …` runs test/NAME/main.ts. Node 20 can't run TypeScript, so we bundle
+// `node scripts/run.mjs FOLDER …` runs FOLDER/main.ts. Node 20 can't run TypeScript, so we bundle
 // it first.
 
 import { renameSync } from 'node:fs';
-import { join } from 'node:path';
+import { basename, join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { root, setUp } from './setup.mjs';
 
-const [name] = process.argv.splice(2, 1);
+const [folder] = process.argv.splice(2, 1);
 setUp();
 const { buildSync } = await import('esbuild');
 // The bundle sits as deep in the tree as its source, so relative paths still work. We replace it
 // atomically, because another run may be starting a worker thread from it.
-const program = join(root, '.cache', name, 'main.mjs');
+const program = join(root, '.cache', basename(folder), 'main.mjs');
 const temporary = `${program}.${process.pid}`;
 buildSync({
-  entryPoints: [join(root, 'test', name, 'main.ts')],
+  entryPoints: [join(root, folder, 'main.ts')],
   outfile: temporary,
   bundle: true,
   platform: 'node',

@@ -4,10 +4,10 @@
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
+import { buildPage, buildSimulation } from '../../scripts/simulator-page/build.ts';
 import { chosen, program, UsageError, whole } from '../support/flags.ts';
 import { coverage, playSchedule, readSchedule, STORIES } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
-import { buildPage, buildSimulation } from './page/build.ts';
 import { describeViolation, narration, run, type Settings, settingsText } from './run.ts';
 import { FAILOVER_DELAY_SCENES, SCENES } from './scenes/index.ts';
 import { PARTS, runSuite } from './suite.ts';

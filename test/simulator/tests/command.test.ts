@@ -16,7 +16,7 @@ function sim(...args: string[]): {
   readonly stdout: string;
   readonly stderr: string;
 } {
-  return spawnSync(process.execPath, ['scripts/run.mjs', 'simulator', ...args], {
+  return spawnSync(process.execPath, ['scripts/run.mjs', 'test/simulator', ...args], {
     cwd: root,
     encoding: 'utf8',
   });

@@ -4,10 +4,10 @@ import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';
 import { join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import { HOST_CLOCKS } from '../../../src/run/deadline.ts';
-import { LeaseLink } from '../../../src/run/lease-link.ts';
-import { WorkloadSupervisor } from '../../../src/run/workload-supervisor.ts';
-import { temporaryDir } from '../../support/temporary.ts';
+import { HOST_CLOCKS } from '../../src/run/deadline.ts';
+import { LeaseLink } from '../../src/run/lease-link.ts';
+import { WorkloadSupervisor } from '../../src/run/workload-supervisor.ts';
+import { temporaryDir } from '../support/temporary.ts';
 
 const TERMS = { client: 'c1', fenceMs: 3000, stopMs: 1000, node: 'n1' };
 const HELD = { ...TERMS, type: 'renew', remainingMs: 2900, sessionNumber: 7, token: 12 };

@@ -1,6 +1,6 @@
 // Collects samples of quorate, its baseline and a peer, and prints their medians side by side.
 
-import { median } from '../simulator/membership/figures.ts';
+import { median } from '../../test/simulator/membership/figures.ts';
 import { rounded } from './say.ts';
 
 /** `now` is this checkout, and `before` the one given with --baseline. */

@@ -4,10 +4,10 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Plugin } from 'esbuild';
-import { ENVELOPE_BYTES } from '../../../src/network/encryption/index.ts';
-import { editedTexts, root, sourcesWithRules } from '../hunt.ts';
-import { MUTANTS, type Mutant } from '../mutants.ts';
-import { range } from '../scenes/simulation.ts';
+import { ENVELOPE_BYTES } from '../../src/network/encryption/index.ts';
+import { editedTexts, root, sourcesWithRules } from '../../test/simulator/hunt.ts';
+import { MUTANTS, type Mutant } from '../../test/simulator/mutants.ts';
+import { range } from '../../test/simulator/scenes/simulation.ts';
 import type { Game } from './game.ts';
 import { difference, type Patch, patched } from './patch.ts';
 import { QUESTIONS, RULES, type Rule } from './stories.ts';
@@ -24,7 +24,7 @@ export interface Simulation {
 const LATER_MS_MAX = 3000;
 const LATER_STEP_MS = 100;
 
-const folder = join(root, 'test', 'simulator', 'page');
+const folder = join(root, 'scripts', 'simulator-page');
 
 export async function buildSimulation(): Promise<Simulation> {
   const sources = sourcesWithRules();
@@ -143,7 +143,7 @@ export const Buffer = {
 export async function buildPage({ code, patches, rules: played }: Simulation): Promise<string> {
   const { build, transform } = await import('esbuild');
   const read = (path: string): string => readFileSync(join(root, path), 'utf8');
-  const own = (file: string): string => read(`test/simulator/page/${file}`);
+  const own = (file: string): string => read(`scripts/simulator-page/${file}`);
   const { outputFiles } = await build({
     entryPoints: [join(folder, 'page.js')],
     define: {

@@ -6,9 +6,9 @@ import {
   type HookCommand,
   type HookRunOptions,
   startHook,
-} from '../../src/agent/checks/hook-process.ts';
-import { isAlive } from '../support/processes.ts';
-import { until } from '../support/until.ts';
+} from '../../../src/agent/checks/hook-process.ts';
+import { isAlive } from '../../support/processes.ts';
+import { until } from '../../support/until.ts';
 
 const OPTIONS: HookRunOptions = { env: {}, stdin: '', timeoutMs: 10_000, graceMs: 10_000 };
 

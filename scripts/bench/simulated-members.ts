@@ -1,7 +1,7 @@
 // Measures the member list in clusters that are too large to run on one machine. The figures come
 // from the simulator, so they are the same on every machine.
 
-import { GossipCluster } from '../simulator/membership/cluster.ts';
+import { GossipCluster } from '../../test/simulator/membership/cluster.ts';
 import {
   convergenceMs,
   crashAfterStallMs,
@@ -12,7 +12,7 @@ import {
   partition,
   tagMs,
   traffic,
-} from '../simulator/membership/figures.ts';
+} from '../../test/simulator/membership/figures.ts';
 import { say } from './say.ts';
 
 /** Beyond this, real lists don't fit in memory. See compact-list.ts. */

@@ -2,11 +2,11 @@
 // things. It records the frames and narration that the page displays. The same acts at the same
 // times always produce the same history, so the page rewinds by replaying them.
 
-import type { CoreEvent, Node } from '../../../src/quorum/index.ts';
-import { nameOf, range } from '../scenes/simulation.ts';
-import { beginFault, type FaultAction } from '../world/faults.ts';
-import type { Host } from '../world/host.ts';
-import { seedOf, World } from '../world/world.ts';
+import type { CoreEvent, Node } from '../../src/quorum/index.ts';
+import { nameOf, range } from '../../test/simulator/scenes/simulation.ts';
+import { beginFault, type FaultAction } from '../../test/simulator/world/faults.ts';
+import type { Host } from '../../test/simulator/world/host.ts';
+import { seedOf, World } from '../../test/simulator/world/world.ts';
 
 /** A cable between two hosts. The lower index comes first. */
 export type Cable = readonly [a: number, b: number];
