@@ -2,7 +2,7 @@
 
 import type { Incarnation } from '../base/pure/hash.ts';
 import { incarnationOf, type NodeId, type RunNonce } from '../base/pure/ids.ts';
-import { at, type MonotonicMs, TICK_MS } from '../base/pure/monotonic.ts';
+import { asMonotonic, type MonotonicMs, TICK_MS } from '../base/pure/monotonic.ts';
 import type { MemberInfo } from './messages.ts';
 import { valuesProblem } from './value-limits.ts';
 import { type ValueChanges, Values } from './values.ts';
@@ -61,7 +61,7 @@ export class LocalMember {
 
   /** When our counter reached this value. */
   timeOf(counter: number): MonotonicMs {
-    return at(this.beganAt + TICK_MS * (counter - 1));
+    return asMonotonic(this.beganAt + TICK_MS * (counter - 1));
   }
 
   /** Applies all of the changes, or none. Returns the reason if other members would refuse them. */

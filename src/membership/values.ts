@@ -7,7 +7,7 @@
 // name the keys that survive. Any other key was deleted, so there is nothing to collect, and a copy
 // is always a state that the owner really had.
 
-import { at, type MonotonicMs } from '../base/pure/monotonic.ts';
+import { asMonotonic, type MonotonicMs } from '../base/pure/monotonic.ts';
 
 export interface Entry {
   readonly key: string;
@@ -94,7 +94,8 @@ export class Values {
   merge({ since, version, changed, kept }: Delta, now: MonotonicMs): Values {
     if (version <= this.version || since > this.version) return this;
     const entries = this.entries.filter((entry) => kept.includes(entry.version));
-    for (const { ageMs, ...entry } of changed) entries.push({ ...entry, setAt: at(now - ageMs) });
+    for (const { ageMs, ...entry } of changed)
+      entries.push({ ...entry, setAt: asMonotonic(now - ageMs) });
     return new Values(version, entries);
   }
 }

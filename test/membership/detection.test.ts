@@ -1,7 +1,7 @@
 // The failure detector, in a simulation of src/membership alone. There is no majority to help it.
 
 import { describe, expect, test } from 'vitest';
-import { at } from '../../src/base/pure/monotonic.ts';
+import { asMonotonic } from '../../src/base/pure/monotonic.ts';
 import { tagKey } from '../../src/membership/index.ts';
 import { GossipCluster } from '../simulator/membership/cluster.ts';
 import { crashMs, median, partition, traffic } from '../simulator/membership/figures.ts';
@@ -111,8 +111,8 @@ test('changing a tag does not reset the phi of a silent member', () => {
   const silent = observer.view(cluster.host(1))!;
   cluster.crash(cluster.host(1));
   cluster.run(30_000);
-  const before = observer.membership.phiOf(silent, at(cluster.nowMs));
+  const before = observer.membership.phiOf(silent, asMonotonic(cluster.nowMs));
   cluster.setValues(observer, { [tagKey('web')]: '8080' });
   cluster.run(100);
-  expect(observer.membership.phiOf(silent, at(cluster.nowMs))).toBeGreaterThan(before);
+  expect(observer.membership.phiOf(silent, asMonotonic(cluster.nowMs))).toBeGreaterThan(before);
 });

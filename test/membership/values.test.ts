@@ -2,7 +2,7 @@
 
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { at } from '../../src/base/pure/monotonic.ts';
+import { asMonotonic } from '../../src/base/pure/monotonic.ts';
 import { TAG_LIMITS, tagKey, VALUE_LIMITS, Values } from '../../src/membership/index.ts';
 import { GossipCluster } from '../simulator/membership/cluster.ts';
 import { median, tagMs } from '../simulator/membership/figures.ts';
@@ -58,7 +58,7 @@ test.each<[string, [string, string][]]>([
 
   // A modified agent sends them anyway.
   const { id, info, clusterHash, incarnation, counter } = owner.self;
-  const delta = before.with(changes, at(0)).deltaSince(0, at(0));
+  const delta = before.with(changes, asMonotonic(0)).deltaSince(0, asMonotonic(0));
   const entry = {
     incarnation,
     counter,
@@ -87,7 +87,7 @@ test('a copy is always a state that the owner had, in whatever order deltas arri
     delta: fc.nat(),
     copy: fc.nat(2),
   });
-  const now = at(0);
+  const now = asMonotonic(0);
   const property = fc.property(fc.array(move, { maxLength: 40, size: 'max' }), (moves) => {
     let owner = Values.NONE;
     const history = new Map([[owner.version, owner]]);

@@ -1,7 +1,7 @@
 // The supervisor's report about its host's services.
 
 import { expect, test } from 'vitest';
-import { at } from '../../src/quorum/index.ts';
+import { asMonotonic } from '../../src/quorum/index.ts';
 import { serviceProblems } from '../../src/services/agent/service-problems.ts';
 import type { ServiceJson } from '../../src/services/service-types.ts';
 import { SERVICE_LIMITS } from '../../src/services/service-types.ts';
@@ -23,7 +23,7 @@ const failing: Partial<ServiceJson> = {
 };
 
 /** Serves an agent whose clock is frozen, so that durations come back as they were reported. */
-const serveFrozen = () => serve(fakeAgent({ handle: { nowMs: () => at(0) } }));
+const serveFrozen = () => serve(fakeAgent({ handle: { nowMs: () => asMonotonic(0) } }));
 
 test('everybody can read the services of a host, but only admins read their output', async () => {
   const { requestJson } = await serveFrozen();
@@ -51,7 +51,9 @@ test('the report comes back with the state of the kernel fence', async () => {
 
 test('reported durations keep running, and 15 seconds without a report is a problem', async () => {
   let nowMs = 5_000;
-  const { agent, requestJson } = await serve(fakeAgent({ handle: { nowMs: () => at(nowMs) } }));
+  const { agent, requestJson } = await serve(
+    fakeAgent({ handle: { nowMs: () => asMonotonic(nowMs) } }),
+  );
   await requestJson('PUT /v1/services', { services: [serviceJson({ ...failing, forMs: 1_000 })] });
   nowMs += 15_000;
   expect((await requestJson('GET /v1/services')).services).toMatchObject([

@@ -8,7 +8,7 @@ export type MonotonicMs = number & { readonly [brand]: 'MonotonicMs' };
 export const NEVER = Number.POSITIVE_INFINITY as MonotonicMs;
 export const LONG_AGO = Number.NEGATIVE_INFINITY as MonotonicMs;
 
-export function at(ms: number): MonotonicMs {
+export function asMonotonic(ms: number): MonotonicMs {
   return ms as MonotonicMs;
 }
 

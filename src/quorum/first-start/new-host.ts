@@ -3,7 +3,7 @@
 
 import { hash32, type Incarnation } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';
-import { at, type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
+import { asMonotonic, type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
 import type { Member, MemberList } from '../../membership/index.ts';
 import type { Voter } from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
@@ -68,7 +68,9 @@ export class NewHost {
     }
     this.#allowedSince ??= now;
     const intervals = LISTEN_INTERVALS + verdict.turn * TURN_INTERVALS;
-    this.#createAt = at(this.#allowedSince + intervals * this.#list.timings.baseIntervalMs);
+    this.#createAt = asMonotonic(
+      this.#allowedSince + intervals * this.#list.timings.baseIntervalMs,
+    );
     if (now < this.#createAt) return null;
     return verdict.founders.map(({ id, info }) => ({ id, name: info.name }));
   }

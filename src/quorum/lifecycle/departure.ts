@@ -7,7 +7,7 @@
 // leaves stays until a cluster state without its vote is safely in the hands of the others.
 
 import type { NodeId } from '../../base/pure/ids.ts';
-import { at, type MonotonicMs } from '../../base/pure/monotonic.ts';
+import { asMonotonic, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 import type { Departure } from '../agent-state.ts';
 import { type ClusterState, isVoter, majorityOf, type Session } from '../cluster-state-types.ts';
@@ -34,7 +34,7 @@ export function newDeparture(
     phase: 'workloads',
     since: now,
     hadVote: false,
-    until: at(now + timings.stopMs + LEAVE_TIMEOUT_FACTOR * timings.failMs),
+    until: asMonotonic(now + timings.stopMs + LEAVE_TIMEOUT_FACTOR * timings.failMs),
   };
 }
 
