@@ -4,7 +4,7 @@ import type { Incarnation } from '../base/pure/hash.ts';
 import { incarnationOf, type NodeId, type RunNonce } from '../base/pure/ids.ts';
 import { asMonotonic, type MonotonicMs, TICK_MS } from '../base/pure/monotonic.ts';
 import type { MemberInfo } from './messages.ts';
-import { valuesProblem } from './value-limits.ts';
+import { validateValues } from './value-limits.ts';
 import { type ValueChanges, Values } from './values.ts';
 
 export class LocalMember {
@@ -67,7 +67,7 @@ export class LocalMember {
   /** Applies all of the changes, or none. Returns the reason if other members would refuse them. */
   setValues(changes: ValueChanges, now: MonotonicMs): string | null {
     const next = this.#values.with(changes, now);
-    const problem = next === this.#values ? null : valuesProblem(next);
+    const problem = next === this.#values ? null : validateValues(next);
     if (problem === null) this.#values = next;
     return problem;
   }

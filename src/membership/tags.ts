@@ -29,7 +29,7 @@ export function tagsOf(values: Values): [name: string, value: string][] {
 }
 
 /** Returns why this tag is not allowed, or null. */
-export function tagProblem(name: string, value: string): string | null {
+export function validateTag(name: string, value: string): string | null {
   const { nameLengthMax, valueBytesMax } = TAG_LIMITS;
   if (name.length > nameLengthMax) return `a tag name can have at most ${nameLengthMax} characters`;
   if (!NAME_PATTERN.test(name))
@@ -44,12 +44,12 @@ export function tagProblem(name: string, value: string): string | null {
 }
 
 /** Returns why one host can't have all of these tags, or null. */
-export function tagListProblem(tags: readonly [name: string, value: string][]): string | null {
+export function validateTagList(tags: readonly [name: string, value: string][]): string | null {
   const { countMax, totalBytesMax } = TAG_LIMITS;
   if (tags.length > countMax) return `a host can have at most ${countMax} tags`;
   let totalBytes = 0;
   for (const [name, value] of tags) {
-    const problem = tagProblem(name, value);
+    const problem = validateTag(name, value);
     if (problem !== null) return problem;
     totalBytes += name.length + utf8Bytes(value);
   }

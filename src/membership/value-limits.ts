@@ -1,8 +1,8 @@
 // Every agent stores every member's values, so they have to be bounded. The owner and the receivers
 // run the same check: an agent can never publish something that its peers would drop.
 
-import { encodingProblem, utf8Bytes } from '../base/pure/text.ts';
-import { tagListProblem, tagsOf } from './tags.ts';
+import { utf8Bytes, validateEncoding } from '../base/pure/text.ts';
+import { tagsOf, validateTagList } from './tags.ts';
 import type { Values } from './values.ts';
 
 export const VALUE_LIMITS = {
@@ -15,10 +15,10 @@ export const VALUE_LIMITS = {
 const KEY_PATTERN = /^[A-Za-z0-9._/-]+$/;
 
 /** Returns why these values are not allowed, or null. */
-export function valuesProblem(values: Values): string | null {
+export function validateValues(values: Values): string | null {
   const { countMax, keyBytesMax, valueBytesMax, totalBytesMax } = VALUE_LIMITS;
   const { entries } = values;
-  const ofTags = tagListProblem(tagsOf(values));
+  const ofTags = validateTagList(tagsOf(values));
   if (ofTags !== null) return ofTags;
   if (entries.length > countMax) return `a host can publish at most ${countMax} values`;
   if (new Set(entries.map(({ key }) => key)).size < entries.length) return 'a key appears twice';
@@ -28,7 +28,7 @@ export function valuesProblem(values: Values): string | null {
       return `${JSON.stringify(key)} is not a valid key`;
     const bytes = utf8Bytes(value);
     if (bytes > valueBytesMax) return `${key} has ${bytes} bytes; the limit is ${valueBytesMax}`;
-    const problem = encodingProblem(value);
+    const problem = validateEncoding(value);
     if (problem !== null) return `${key} ${problem}`;
     totalBytes += key.length + bytes;
   }

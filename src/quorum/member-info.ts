@@ -1,17 +1,17 @@
 // Validates this member's name and zone. Peers drop any packet in which these are invalid, so we
 // catch the mistake here, where we can still tell the user. wire/ validates what others send us.
 
-import { encodingProblem, utf8Bytes } from '../base/pure/text.ts';
+import { utf8Bytes, validateEncoding } from '../base/pure/text.ts';
 import { LIMITS, type MemberInfo, NAME_PATTERN } from './message.ts';
 
 /** Returns what is wrong, or null if nothing is. */
-export function infoProblem(info: MemberInfo): string | null {
+export function validateInfo(info: MemberInfo): string | null {
   if (!NAME_PATTERN.test(info.name)) return `the name ${JSON.stringify(info.name)} is not valid`;
-  return textProblem('the zone', info.meta.zone, LIMITS.zoneLengthMax);
+  return validateText('the zone', info.meta.zone, LIMITS.zoneLengthMax);
 }
 
-function textProblem(what: string, text: string, bytesMax: number): string | null {
-  const problem = encodingProblem(text);
+function validateText(what: string, text: string, bytesMax: number): string | null {
+  const problem = validateEncoding(text);
   if (problem !== null) return `${what} ${problem}`;
   const bytes = utf8Bytes(text);
   return bytes > bytesMax ? `${what} has ${bytes} bytes, ${bytesMax} is the maximum` : null;

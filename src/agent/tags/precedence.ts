@@ -6,7 +6,7 @@
 // order of rank, and it is the application's tag that goes.
 
 import { utf8Bytes } from '../../base/pure/text.ts';
-import { tagListProblem } from '../../membership/index.ts';
+import { validateTagList } from '../../membership/index.ts';
 
 /**
  * Highest first. `admin` and `application` tags have a TTL, and differ in the socket that set them.
@@ -37,7 +37,7 @@ export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement
     }
     if (needsMoreRoom(reserved, entry)) {
       const next = new Map(reserved).set(entry.name, entry.value);
-      if (tagListProblem([...next]) !== null) {
+      if (validateTagList([...next]) !== null) {
         placements.set(entry, 'no-room');
         continue;
       }
@@ -51,11 +51,11 @@ export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement
 }
 
 /** Returns why these tags don't all fit, or null. */
-export function roomProblem(entries: readonly TagEntry[]): string | null {
+export function validateRoom(entries: readonly TagEntry[]): string | null {
   const reserved = new Map<string, string>();
   for (const entry of entries)
     if (needsMoreRoom(reserved, entry)) reserved.set(entry.name, entry.value);
-  return tagListProblem([...reserved]);
+  return validateTagList([...reserved]);
 }
 
 /** A name reserves room for its longest value, since any of them may be the last to expire. */

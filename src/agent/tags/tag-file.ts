@@ -4,7 +4,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
 import { list, object, text } from '../../base/schema.ts';
-import { TAG_LIMITS, tagListProblem } from '../../membership/index.ts';
+import { TAG_LIMITS, validateTagList } from '../../membership/index.ts';
 import type { Logger } from '../log/log.ts';
 import { replaceDurably, SYSTEM_FILES } from '../state/store.ts';
 import type { TagEntry } from './precedence.ts';
@@ -28,7 +28,7 @@ export class TagFile {
     try {
       const tags = schema(JSON.parse(readFileSync(this.#path, 'utf8')));
       if (tags === undefined) throw new Error('it is not a list of tags');
-      const problem = tagListProblem(tags.map(({ name, value }) => [name, value]));
+      const problem = validateTagList(tags.map(({ name, value }) => [name, value]));
       if (problem !== null) throw new Error(problem);
       return tags.map((tag) => ({ ...tag, rank: 'stored' }));
     } catch (thrown) {

@@ -1,9 +1,9 @@
 // Why a change to the tags is refused. Each check returns null if it has no objection.
 
 import { didYouMean } from '../../base/nearest.ts';
-import { tagProblem } from '../../membership/index.ts';
+import { validateTag } from '../../membership/index.ts';
 import { CHANGES_PER_SECOND } from './change-budget.ts';
-import { roomProblem, type TagEntry } from './precedence.ts';
+import { type TagEntry, validateRoom } from './precedence.ts';
 
 export interface TagRefusal {
   readonly code:
@@ -33,7 +33,7 @@ export const NEEDS_TTL: TagRefusal = {
 };
 
 export function refuseMalformed({ name, value }: TagEntry): TagRefusal | null {
-  const message = tagProblem(name, value);
+  const message = validateTag(name, value);
   return message === null
     ? null
     : { code: 'invalid-tag', message, hint: 'see the rules for tags: quorate help members' };
@@ -57,7 +57,7 @@ export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): 
   const message =
     counted.length > LEASES_MAX
       ? `the processes on a host can hold at most ${LEASES_MAX} tags between them`
-      : roomProblem(counted);
+      : validateRoom(counted);
   return message === null
     ? null
     : { code: 'too-many-tags', message, hint: 'remove or shorten some. To list them: quorate tag' };

@@ -4,7 +4,7 @@
 const LOST_IN_ENCODING = /^\ufeff|\p{Surrogate}/u;
 
 /** Says why a string wouldn't arrive unchanged, or returns null if it would. */
-export function encodingProblem(text: string): string | null {
+export function validateEncoding(text: string): string | null {
   return LOST_IN_ENCODING.test(text)
     ? 'contains half of a character, or begins with a byte order mark'
     : null;
