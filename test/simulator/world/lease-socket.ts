@@ -137,7 +137,7 @@ export class LeaseSocket {
     this.#request((leases) => {
       if (this.#stream !== stream) return;
       const resume = this.#id;
-      stream.connection = leases.open({ scope, lock, process, reports: true, resume, send });
+      stream.connection = leases.open({ scope, lock, process, reportsEnd: true, resume, send });
     });
   };
 
