@@ -9,17 +9,17 @@ import type { CommandLine } from './parse.ts';
 
 /** Returns null if the option is not set. */
 export function optionOf<Line extends CommandLine, T>(
-  line: Line,
+  args: Line,
   flag: keyof Line & string,
   readValue: (text: string) => Read<T>,
 ): T | null {
-  const text = Object(line)[flag];
-  return typeof text === 'string' ? unwrapOption(line, readValue(text), `--${flag}: `) : null;
+  const text = Object(args)[flag];
+  return typeof text === 'string' ? unwrapOption(args, readValue(text), `--${flag}: `) : null;
 }
 
 /** Returns null if the option is not set. A bare number is taken to be in `unit`. */
 export function durationOf<Line extends CommandLine>(
-  line: Line,
+  args: Line,
   flag: keyof Line & string,
   unit: 'ms' | 's',
   {
@@ -27,7 +27,7 @@ export function durationOf<Line extends CommandLine>(
     max = Number.POSITIVE_INFINITY,
   }: { readonly min?: number; readonly max?: number } = {},
 ): number | null {
-  return optionOf(line, flag, (text) => {
+  return optionOf(args, flag, (text) => {
     const ms = readDurationMs(text, unit);
     if (ms === null) return wrong(`'${text}' is not a time`, 'for example 500ms, 10s, 24h');
     return ms >= min && ms <= max
@@ -37,7 +37,7 @@ export function durationOf<Line extends CommandLine>(
 }
 
 /** Unwraps `result`, or throws a usage error. `prefix` says which option was wrong. */
-export function unwrapOption<T>(line: CommandLine, result: Read<T>, prefix = ''): T {
+export function unwrapOption<T>(args: CommandLine, result: Read<T>, prefix = ''): T {
   if (result.kind === 'read') return result.value;
-  throw new Failure(EXIT.usage, `${line._[0]}: ${prefix}${result.reason}`, result.hint);
+  throw new Failure(EXIT.usage, `${args._[0]}: ${prefix}${result.reason}`, result.hint);
 }

@@ -36,10 +36,10 @@ export const builder = (yargs: Argv) =>
 
 type Line = Args<typeof builder>;
 
-export async function handler(line: Line): Promise<number> {
-  const { io, remove } = line;
-  const tags = unwrapOption(line, readTagAssignments(line.tags ?? []));
-  const ttlMs = durationOf(line, 'ttl', 's', TAG_TTL_MS);
+export async function handler(args: Line): Promise<number> {
+  const { io, remove } = args;
+  const tags = unwrapOption(args, readTagAssignments(args.tags ?? []));
+  const ttlMs = durationOf(args, 'ttl', 's', TAG_TTL_MS);
   if (ttlMs !== null && tags.length === 0) {
     throw new Failure(
       EXIT.usage,
@@ -57,22 +57,22 @@ export async function handler(line: Line): Promise<number> {
 
   if (remove !== undefined) {
     await withAgent(
-      line,
+      args,
       io,
       (agent) => agent.requestJson('DELETE', `/v1/tags/${encodeURIComponent(remove)}`),
-      applicationSocket(line),
+      applicationSocket(args),
     );
   } else if (tags.length > 0) {
     const values = Object.fromEntries(tags.map(({ name, value }) => [name, value]));
     const body = { tags: values, ttlMs: ttlMs === null ? undefined : Math.round(ttlMs) };
     await withAgent(
-      line,
+      args,
       io,
       (agent) => agent.requestJson('POST', '/v1/tags', body),
-      applicationSocket(line),
+      applicationSocket(args),
     );
   } else {
-    await list(line);
+    await list(args);
   }
   return EXIT.done;
 }
@@ -84,13 +84,13 @@ function applicationSocket({ socket, io }: Line): { readonly only: string | null
   return { only: own === admin ? null : own };
 }
 
-async function list(line: Line): Promise<void> {
-  const { io } = line;
-  const answer = await withAgent(line, io, (agent) => agent.requestJson('GET', '/v1/tags'));
+async function list(args: Line): Promise<void> {
+  const { io } = args;
+  const answer = await withAgent(args, io, (agent) => agent.requestJson('GET', '/v1/tags'));
   const rows = answer.tags.map((tag) =>
     [tag.name, tag.value, tag.source, tag.state, conditionOf(tag)].map((text) => ({ text })),
   );
-  if (line.json) io.out.write(jsonLine(answer));
+  if (args.json) io.out.write(jsonLine(answer));
   else if (rows.length > 0) {
     io.out.write(table(io, ['NAME', 'VALUE', 'SOURCE', 'STATE', 'CONDITION'], rows));
   } else io.err.write('this host has no tags\n');

@@ -16,7 +16,7 @@ export const builder = (yargs: Argv) =>
     .example('quorate agent --max-voters 1', 'Run a single-host cluster')
     .epilogue('More about the settings: quorate help settings');
 
-export async function handler(line: Args<typeof builder>): Promise<number> {
+export async function handler(args: Args<typeof builder>): Promise<number> {
   const { runAgent } = await import('./agent/run-agent.ts');
-  return await runAgent(line, line.io);
+  return await runAgent(args, args.io);
 }

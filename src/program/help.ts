@@ -22,7 +22,7 @@ export function helpCommand(loadCommands: LoadCommands): CommandModule {
     command: 'help [topic]',
     describe: 'Show a page of the manual',
     builder,
-    handler: (line) => printHelp(line, loadCommands),
+    handler: (args) => printHelp(args, loadCommands),
   });
 }
 

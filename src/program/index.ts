@@ -14,7 +14,7 @@ export { type Io, processIo } from '../cli/output.ts';
 const COMPLETE = '--get-yargs-completions';
 
 export async function main(argv: readonly string[], io: Io): Promise<number> {
-  let line: CommandLine | null = null;
+  let args: CommandLine | null = null;
   try {
     const parsed = parse(argv.length === 0 ? ['--help'] : argv, await commandsFor(argv), io);
     if (argv.length === 0) {
@@ -22,7 +22,7 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
       return EXIT.usage;
     }
 
-    line = parsed.args;
+    args = parsed.args;
     if (parsed.output !== '') io.out.write(`${parsed.output}\n`);
     if (argv[0] === COMPLETE) {
       io.out.write((await namesFor(argv.slice(2), io)).map((name) => `${name}\n`).join(''));
@@ -31,7 +31,7 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
   } catch (error) {
     // An error message would garble the line that the user is typing.
     if (argv[0] === COMPLETE) return EXIT.failure;
-    return report(error, io, line);
+    return report(error, io, args);
   }
 }
 
@@ -52,10 +52,10 @@ async function commandsFor([first = 'help', second = '--help']: readonly string[
 }
 
 /** The only place that turns an error into a message and an exit code. */
-function report(error: unknown, io: Io, line: CommandLine | null): number {
+function report(error: unknown, io: Io, args: CommandLine | null): number {
   const failure = failureOf(error);
   if (failure !== null) {
-    const hintText = line === null ? failure.hint : adaptHint(line, failure.hint);
+    const hintText = args === null ? failure.hint : adaptHint(args, failure.hint);
     const hint = hintText === '' ? '' : `  → ${escapeText(hintText)}\n`;
     // Escape each line separately, to preserve the line breaks.
     io.err.write(`quorate: ${failure.message.split('\n').map(escapeText).join('\n')}\n${hint}`);

@@ -27,7 +27,7 @@ export const commands = [
     command: 'check',
     describe: 'Validate the settings for `quorate agent`',
     builder: withSettings,
-    handler: async (line) => checkSettings(line, line.io),
+    handler: async (args) => checkSettings(args, args.io),
   }),
   defineCommand({
     command: 'show',
@@ -36,12 +36,12 @@ export const commands = [
       withSettings(yargs)
         .option('running', { type: 'boolean', describe: 'Show the settings of the running agent' })
         .option('json', { type: 'boolean', describe: 'Print JSON' }),
-    handler: async (line) => {
-      const { io } = line;
-      const settings = line.running
-        ? await runningSettings(line, io)
-        : readAgentOptions(line, io.env).settings;
-      if (line.json) {
+    handler: async (args) => {
+      const { io } = args;
+      const settings = args.running
+        ? await runningSettings(args, io)
+        : readAgentOptions(args, io.env).settings;
+      if (args.json) {
         io.out.write(jsonLine({ settings }));
         return EXIT.done;
       }
@@ -68,13 +68,13 @@ export const handler = async (): Promise<number> => EXIT.usage;
 
 /** Unless the user names a file, checks the one that the next restart of the agent would read. */
 export function checkSettings(
-  line: SettingArgs,
+  args: SettingArgs,
   io: Io,
   usualFile = SETTINGS_FILE,
   serviceFiles = serviceNames().map(serviceFileOf),
 ): number {
   const QUORATE_CONFIG = io.env.QUORATE_CONFIG || (existsSync(usualFile) ? usualFile : '');
-  const { configFile } = readAgentOptions(line, { ...io.env, QUORATE_CONFIG });
+  const { configFile } = readAgentOptions(args, { ...io.env, QUORATE_CONFIG });
   // A service with a broken file keeps running on its last good definition, but only until the
   // next restart. So a check of this host's own settings includes its services.
   if (configFile === usualFile) {
@@ -99,8 +99,8 @@ function isReadable(file: string): boolean {
   }
 }
 
-async function runningSettings(line: CommandLine, io: Io): Promise<ConfigJson['settings']> {
-  const { settings } = await withAgent(line, io, (agent) => agent.requestJson('GET', '/v1/config'));
+async function runningSettings(args: CommandLine, io: Io): Promise<ConfigJson['settings']> {
+  const { settings } = await withAgent(args, io, (agent) => agent.requestJson('GET', '/v1/config'));
   return settings;
 }
 

@@ -35,9 +35,9 @@ export const builder = (yargs: Argv) =>
     .example('quorate up', 'On the first host')
     .example('quorate up 10.0.0.1 <<<KEY', 'On each of the others');
 
-export async function handler(line: Args<typeof builder>): Promise<number> {
-  const { io } = line;
-  const seed = line.host === undefined ? null : seedOf(line.host);
+export async function handler(args: Args<typeof builder>): Promise<number> {
+  const { io } = args;
+  const seed = args.host === undefined ? null : seedOf(args.host);
   requireSystemd(io, 'up');
 
   // Naming one of our own addresses means "be the first host, and use this address".
@@ -46,7 +46,7 @@ export async function handler(line: Args<typeof builder>): Promise<number> {
   const key = peer === null ? null : await promptForKey(io, peer, existing.ring !== null);
   refuseOtherCluster(existing, key);
   // The cluster would go on counting this host's vote.
-  if (line.role === 'gossip' && existing.clusterId !== null) {
+  if (args.role === 'gossip' && existing.clusterId !== null) {
     throw new Failure(
       EXIT.failure,
       'up: this host is in a cluster, and has to leave it before it can only gossip',
@@ -60,14 +60,14 @@ export async function handler(line: Args<typeof builder>): Promise<number> {
     START_TIMEOUT_MS,
     async () => {
       installThis(io);
-      await configureHost({ existing, key, seed, role: line.role ?? null });
+      await configureHost({ existing, key, seed, role: args.role ?? null });
     },
   );
 
   // A host that has left the cluster, or has a new disk, may still list the others in its settings.
   const joinTarget =
     peer ?? (seed === null && existing.clusterId === null ? peerFromSettings() : null);
-  return await new JoinProgress(line, joinTarget, existing.clusterId !== null).finish();
+  return await new JoinProgress(args, joinTarget, existing.clusterId !== null).finish();
 }
 
 function seedOf(text: string): string {

@@ -26,9 +26,9 @@ export const describe = 'Show the cluster in a browser';
 
 export const builder = (yargs: Argv) => yargs.example('quorate ui', '');
 
-export async function handler(line: Args<typeof builder>): Promise<number> {
-  const { io } = line;
-  const { http, socket, address } = await withAgent(line, io, async (agent) => ({
+export async function handler(args: Args<typeof builder>): Promise<number> {
+  const { io } = args;
+  const { http, socket, address } = await withAgent(args, io, async (agent) => ({
     ...(await findEndpoints(agent)),
     address: (await agent.status()).address,
   }));
