@@ -58,6 +58,11 @@ export class NodeSnapshot {
     return request === null ? null : this.slotFor(request);
   }
 
+  /** Null if this host doesn't hold the client's lock, or if its scope needs none. */
+  tokenOf(client: RegisteredClient): number | null {
+    return this.slotOf(client)?.token ?? null;
+  }
+
   slotFor(request: number): HeldView | null {
     if (this.#frozenSlots !== null) return this.#frozenSlots.get(request) ?? null;
     return this.#view().heldFor(request, this.#clock.nowMs(), this.#clock.bootMs());

@@ -1,0 +1,77 @@
+// Asks the core for the locks of this agent's clients, and gives them back (R8). It's up to the
+// caller to know that a client's work has ended before it releases the lock.
+
+import { PROGRAM_REQUESTS } from '../../quorum/index.ts';
+import type { AgentContext } from '../context.ts';
+import type { NodeSnapshot } from './node-snapshot.ts';
+import type { LeaseEnd, RegisteredClient } from './registered-client.ts';
+import type { Explanation } from './why-waiting.ts';
+
+type ReleaseOptions = Pick<LeaseEnd, 'isLast' | 'isUnused'>;
+
+export class ClientLocks {
+  readonly #deps: Pick<AgentContext, 'command'>;
+  readonly #snapshot: NodeSnapshot;
+  #requestCount = 0;
+
+  constructor(deps: Pick<AgentContext, 'command'>, snapshot: NodeSnapshot) {
+    this.#deps = deps;
+    this.#snapshot = snapshot;
+  }
+
+  /** Asks the core for the client's lock. Returns the message if the slot counts clash, or null. */
+  request(client: RegisteredClient): string | null {
+    if (client.lock === null || client.request !== null) return null;
+    if (!client.mayHold() || this.whyClosed(client) !== null) return null;
+
+    const refusals: string[] = [];
+    this.#requestCount += 1;
+    const number = this.#requestCount + (client.reportsEnd ? 0 : PROGRAM_REQUESTS);
+    client.request = number;
+    const { name: lock, slots, priority } = client.lock;
+    this.#deps.command({ kind: 'request-lock', number, lock, slots, priority }, (result) => {
+      if (result.kind === 'done') return;
+      if (client.request === number) client.request = null;
+      if (result.code === 'lock-slots-differ') refusals.push(result.message);
+    });
+    return refusals[0] ?? null;
+  }
+
+  /** Releases the client's lock, or withdraws its request. */
+  release(client: RegisteredClient, how: ReleaseOptions = {}): void {
+    const release = this.detachRequest(client, how);
+    release();
+  }
+
+  /**
+   * Takes the request away from the client, so that its lock can't be granted to it again. Returns
+   * the call that tells the core.
+   */
+  detachRequest(
+    client: RegisteredClient,
+    { isLast = false, isUnused = false }: ReleaseOptions,
+  ): () => void {
+    const { request: number, lock } = client;
+    if (number === null) return () => {};
+
+    const release = (): void =>
+      this.#deps.command({ kind: 'release-lock', number, isLast }, () => {});
+    const token = this.#snapshot.tokenOf(client);
+    const wasNeverGranted = client.phase === 'waiting' && client.token !== token;
+    const mustUndo = (isUnused || wasNeverGranted) && this.isCommitted(client);
+
+    client.request = null;
+    if (!mustUndo) return release;
+    return () => lock!.gate!.undo(token!, release);
+  }
+
+  whyClosed(client: RegisteredClient): Explanation | null {
+    return client.lock?.gate?.whyClosed(this.#snapshot.tokenOf(client)) ?? null;
+  }
+
+  isCommitted(client: RegisteredClient): boolean {
+    const gate = client.lock?.gate ?? null;
+    const token = gate === null ? null : this.#snapshot.tokenOf(client);
+    return token !== null && gate?.isCommitted(token) === true;
+  }
+}
