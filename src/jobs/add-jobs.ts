@@ -3,6 +3,7 @@
 
 import type { Components } from '../agent/components.ts';
 import type { AgentHandle } from '../agent/index.ts';
+import type { Signal } from '../base/signal.ts';
 import { ClockComparison } from './clock-comparison.ts';
 import { PeriodicJobs } from './periodic-jobs.ts';
 
@@ -10,7 +11,11 @@ export interface JobsHandle extends AgentHandle {
   readonly jobs: Pick<PeriodicJobs, 'gateFor'>;
 }
 
-export function addJobs<Agent extends AgentHandle>(agent: Agent, { core }: Components) {
+export function addJobs<Agent extends AgentHandle>(
+  agent: Agent,
+  { core }: Components,
+  started: Signal,
+) {
   const { context, keys, leases, lockHistory, recorder } = core;
   const clocks = new ClockComparison({ ...context, messages: keys.messages });
   const jobs = new PeriodicJobs({
@@ -19,8 +24,11 @@ export function addJobs<Agent extends AgentHandle>(agent: Agent, { core }: Compo
     isReleasingJob: () => lockHistory.isReleasingJob(),
   });
   leases.finishWindDown = (onEnded) => jobs.whenReleased(onEnded);
-  recorder.subscribe(({ type, member, lock, slot, token }) => {
-    if (type === 'lock-lost') jobs.onLockLost(member, lock!, slot!, token!);
-  });
+  // By subscribing last, we let every other listener hear of a loss before the failure it causes.
+  started.subscribe(() =>
+    recorder.subscribe(({ type, member, lock, slot, token }) => {
+      if (type === 'lock-lost') jobs.onLockLost(member, lock!, slot!, token!);
+    }),
+  );
   return Object.assign(agent, { jobs, clocks, lastPeriods: () => jobs.lastPeriods() });
 }
