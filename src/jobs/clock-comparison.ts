@@ -10,6 +10,12 @@ import { peersOf } from '../agent/peers/peers.ts';
 import type { Clock } from '../agent/ports.ts';
 import type { MemberView } from '../quorum/index.ts';
 
+declare module '../agent/problems/problem-codes.ts' {
+  interface ProblemCodesByLayer {
+    jobs: 'clock-wrong';
+  }
+}
+
 const ROUND_MS = 55_000;
 const ROUND_GAP_MS_MIN = 1000;
 const PEERS_PER_ROUND = 3;

@@ -15,6 +15,7 @@ import { isMemberAddress } from '../../network/wire/index.ts';
 import type { Address } from '../../quorum/index.ts';
 import type { AgentContext, Problem } from '../context.ts';
 import type { Clock } from '../ports.ts';
+import type { ProblemCode } from '../problems/problem-codes.ts';
 
 /**
  * The JSON in a probe and in its answer. It is frozen too: later versions may add fields, but can't
@@ -41,7 +42,11 @@ const PEERS_MAX = 8;
 const UNREADABLE_SENDERS_MAX = 64;
 
 /** An incompatible peer causes these too, and their hints would send the operator the wrong way. */
-const SYMPTOM_CODES: ReadonlySet<string> = new Set(['other-version', 'waiting-for-seeds', 'alone']);
+const SYMPTOM_CODES: ReadonlySet<ProblemCode> = new Set([
+  'other-version',
+  'waiting-for-seeds',
+  'alone',
+]);
 
 export interface IncompatiblePeersDependencies extends Pick<AgentContext, 'after' | 'view'> {
   readonly transport: Pick<EncryptedTransport, 'probeVersion' | 'answerVersionProbes'>;
