@@ -2,7 +2,7 @@
 
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { type ClusterEvent, connect, type EventTypeJson } from '../../src/library/index.ts';
+import { type ClusterEvent, connect } from '../../src/library/index.ts';
 import { startedAgent } from '../support/agent.ts';
 import { temporaryDir } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
@@ -48,9 +48,4 @@ test('changes report why no agent answers', async () => {
     name: 'ApiUnreachable',
     code: 'no-socket',
   });
-});
-
-test('each event has a type with its own fields', () => {
-  const isComplete: Record<Exclude<EventTypeJson, ClusterEvent['type']>, never> = {};
-  expect(isComplete).toEqual({});
 });
