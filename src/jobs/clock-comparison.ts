@@ -5,9 +5,11 @@
 // so this is how we notice a firewall that only lets UDP through before an alert depends on it.
 
 import type { AgentContext, Problem } from '../agent/context.ts';
+import { memberId, type PeerChannel } from '../agent/peers/channels.ts';
 import type { PeerMessages } from '../agent/peers/peer-messages.ts';
 import { peersOf } from '../agent/peers/peers.ts';
 import type { Clock } from '../agent/ports.ts';
+import { finite, object } from '../base/schema.ts';
 import type { MemberView } from '../quorum/index.ts';
 
 declare module '../agent/problems/problem-codes.ts' {
@@ -15,6 +17,12 @@ declare module '../agent/problems/problem-codes.ts' {
     jobs: 'clock-wrong';
   }
 }
+
+export const CLOCK_CHANNEL = {
+  name: 'clock',
+  request: object({ by: memberId }),
+  answer: object({ by: memberId, timeMs: finite }),
+} satisfies PeerChannel;
 
 const ROUND_MS = 55_000;
 const ROUND_GAP_MS_MIN = 1000;
@@ -47,7 +55,9 @@ export class ClockComparison {
   constructor(dependencies: Dependencies) {
     this.#dependencies = dependencies;
     const { messages, view } = dependencies;
-    messages.respond('clock', (_, reply) => reply({ by: view().id, timeMs: this.#wallClockMs() }));
+    messages.respond(CLOCK_CHANNEL, (_, reply) =>
+      reply({ by: view().id, timeMs: this.#wallClockMs() }),
+    );
   }
 
   /** Call this every few seconds. */
@@ -122,7 +132,7 @@ export class ClockComparison {
   #requestTime({ id, name, address }: MemberView): void {
     const { messages, clock, view } = this.#dependencies;
     const sentMs = clock.nowMs();
-    messages.request('clock', address, { by: view().id }, TIMEOUT_MS, (answer) => {
+    messages.request(CLOCK_CHANNEL, address, { by: view().id }, TIMEOUT_MS, (answer) => {
       this.unanswered.delete(name);
       // Another agent may have this address by now.
       if (typeof answer === 'string' || answer.by !== id) {

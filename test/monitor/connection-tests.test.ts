@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { HostResolver } from '../../src/agent/network/resolver.ts';
-import { Probes } from '../../src/monitor/problems/connection-tests.ts';
+import { PROBES_CHANNEL, Probes } from '../../src/monitor/problems/connection-tests.ts';
 import { address } from '../../src/quorum/index.ts';
 import { FakePeers } from '../support/fake-peers.ts';
 
@@ -26,12 +26,12 @@ test('an agent tests connections for others at a limited rate, and only to the r
     messages: peers.messagesOf('n1'),
   });
   const requester = peers.messagesOf('n2');
-  requester.respond('probes', (_, reply) => reply({ small: 0, large: 0 }));
+  requester.respond(PROBES_CHANNEL, (_, reply) => reply({ small: 0, large: 0 }));
   for (let i = 0; i < 100; i++)
-    requester.request('probes', own, { back: address('10.9.0.3:7946') }, 0, () => {});
+    requester.request(PROBES_CHANNEL, own, { back: address('10.9.0.3:7946') }, 0, () => {});
   expect(new Set(peers.asked)).toEqual(new Set(['n1']));
   for (let i = 0; i < 100; i++)
-    requester.request('probes', own, { back: peers.member('n2').address }, 0, () => {});
+    requester.request(PROBES_CHANNEL, own, { back: peers.member('n2').address }, 0, () => {});
   await new Promise(setImmediate);
   // Three small and three large datagrams each time.
   expect(sentCount).toBe(16 * 6);
