@@ -1,7 +1,7 @@
 // Clocks at their allowed limits, pauses of any length, and one-way network failures (R1).
 
 import { describe, expect, test } from 'vitest';
-import { atRest } from '../support/watch.ts';
+import { atRest } from '../simulator/script/setups.ts';
 
 describe('clocks', () => {
   for (const pauseMs of [3000, 4600, 65_000]) {
@@ -25,6 +25,9 @@ describe('clocks', () => {
 
   test('a machine frozen for 3 s along with its clock is suspected at most once, and soon cleared', () => {
     const { cluster, all } = atRest(5);
+    cluster.switchOff({
+      'I7-one-interval-per-session': "n3's clocks stop, so its lease outlasts real time",
+    });
     all[2].pause();
     cluster.pass(3000);
     all[2].host.clock.stoodStill(3000);

@@ -1,8 +1,8 @@
 // Disks that are full, hang, or are as slow as SD cards (R5).
 
 import { expect, test } from 'vitest';
-import { holds, request, stopOf, timeUntil } from '../support/holders.ts';
-import { atRest } from '../support/watch.ts';
+import { holds, request, stopOf, timeUntil } from '../simulator/script/holders.ts';
+import { atRest } from '../simulator/script/setups.ts';
 
 // The voter still works, but may stop at any moment.
 test('a voter with a full disk does not count toward `can lose`', () => {
@@ -37,7 +37,7 @@ test.each([{ kind: 'use-key', keyId: 1 }, stopOf('another')] as const)(
     n4.isDiskHeld = true;
     n1.command(change);
     cluster.pass(5000);
-    n5.driver.halt();
+    n5.crash();
     const takesMs = timeUntil(cluster, () => [n1, n2, n3, n4].some(holds('web')), 300_000);
     expect(takesMs).toBeLessThan(10_000);
   },
@@ -88,7 +88,7 @@ test('`fence-done` follows `fenced`, even if the commands end before the disk ha
 // Its last process may have died before a flush, so what it has read may only be in the page cache.
 test('a restarted agent sends nothing until it has written its state again', () => {
   const { cluster, all } = atRest(3);
-  all[2].driver.halt();
+  all[2].crash();
   const restarted = cluster.restart(all[2], { diskMs: 2000 });
   cluster.pass(1900);
   expect(restarted.sentBytes).toBe(0);

@@ -2,13 +2,13 @@
 // session should end for being silent (R2, R3).
 
 import { expect, test } from 'vitest';
-import { release, request, stopOf, timeUntil, watchHolders } from '../support/holders.ts';
 import type {
   CapturedPacket,
   SimulatedAgent,
   SimulatedCluster,
-} from '../support/simulated-cluster.ts';
-import { atRest, quorate } from '../support/watch.ts';
+} from '../simulator/script/cluster.ts';
+import { release, request, stopOf, timeUntil, watchHolders } from '../simulator/script/holders.ts';
+import { atRest, quorate } from '../simulator/script/setups.ts';
 
 function isAbout({ messages }: CapturedPacket, ...kinds: readonly string[]): boolean {
   return messages.some((message) =>
@@ -77,7 +77,7 @@ class Unaware {
     this.state = 'back';
     this.#cluster.hasStreams = true;
     for (const [to, bytes] of this.#late) {
-      this.#cluster.network.send(this.#host.address, to.address, bytes);
+      this.#cluster.resend(this.#host.address, to.address, bytes);
     }
   }
 
@@ -126,7 +126,7 @@ test('a host gets no lease for a session that is ending before the host has lear
     );
   while (unaware.state !== 'deaf') cluster.pass(1);
   cluster.pass(100);
-  for (const [to, bytes] of requests) cluster.network.send(host.address, to.address, bytes);
+  for (const [to, bytes] of requests) cluster.resend(host.address, to.address, bytes);
   cluster.pass(100);
   release(other);
   cluster.pass(500);
@@ -147,7 +147,7 @@ test.each([
   (count, accepting) => {
     const { cluster, all } = atRest(count + 1, { maxVoters: count, diskMs: 2 });
     const voters = all.slice(0, count);
-    all[count]!.driver.halt();
+    all[count]!.crash();
     cluster.pass(10_000);
     const host = cluster.restart(all[count]!, { seeds: voters.map(({ address }) => address) });
     const unaware = new Unaware(cluster, host);
@@ -220,7 +220,7 @@ test.each([
 test('a host survives the loss of a voter long after another voter refused to end its session', () => {
   const { cluster, all } = atRest(4, { maxVoters: 3 });
   const voters = all.slice(0, 3);
-  all[3].driver.halt();
+  all[3].crash();
   cluster.pass(10_000);
   const host = cluster.restart(all[3], { seeds: [all[0].address] });
   // Cut it off as soon as it has asked for a session.
@@ -241,7 +241,7 @@ test('a host survives the loss of a voter long after another voter refused to en
       return false;
     }
     proposer = to!;
-    late.push(() => cluster.network.send(from!.address, to!.address, bytes));
+    late.push(() => cluster.resend(from!.address, to!.address, bytes));
     return true;
   };
   for (let ms = 0; ms < 10_000 && late.length === 0; ms++) cluster.pass(1);
@@ -254,7 +254,7 @@ test('a host survives the loss of a voter long after another voter refused to en
   cluster.pass(120_000);
   expect(quorate(host)).toBe(true);
   const sinceMs = cluster.scheduler.nowMs;
-  voters.find((voter) => voter !== proposer)!.driver.halt();
+  voters.find((voter) => voter !== proposer)!.crash();
   cluster.pass(10_000);
   expect(cluster.eventTimes(host, 'fenced', sinceMs)).toStrictEqual([]);
 });

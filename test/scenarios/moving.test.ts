@@ -4,8 +4,8 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest';
-import { ELSEWHERE } from '../support/simulated-cluster.ts';
-import { atRest, quorate } from '../support/watch.ts';
+import { ELSEWHERE } from '../simulator/script/cluster.ts';
+import { atRest, quorate } from '../simulator/script/setups.ts';
 
 test.each([3, 9])('a changed address fences none of %i members', (count) => {
   for (const afterMs of [500, 10_000]) {

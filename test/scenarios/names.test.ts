@@ -1,8 +1,8 @@
 // When two hosts have the same name, the one with a session keeps it and the other exits (R2).
 
 import { describe, expect, test } from 'vitest';
-import { ELSEWHERE } from '../support/simulated-cluster.ts';
-import { atRest, grown, quorate } from '../support/watch.ts';
+import { ELSEWHERE } from '../simulator/script/cluster.ts';
+import { atRest, grown, quorate } from '../simulator/script/setups.ts';
 
 test('a host that is renamed to a name in use exits, and the running member keeps the name', () => {
   const { cluster, all } = atRest(4);
@@ -37,7 +37,7 @@ describe('a member keeps its name', () => {
   test('when the failed host that it replaced returns', () => {
     const { cluster, all } = atRest(3);
     const [dead, ...rest] = all;
-    dead.driver.halt();
+    dead.crash();
     cluster.pass(10_000);
     const seeds = rest.map(({ address }) => address);
     const replacement = cluster.addAgent({ name: 'n1', cluster: null, seeds });
@@ -59,10 +59,10 @@ test('late packets of a crashed process do not hide the one that has replaced it
   const { cluster, all } = atRest(5);
   const [observer, crashed, ...rest] = all;
   // Without a majority, the old process keeps its session, and only gossip can tell the two apart.
-  for (const agent of rest) agent.driver.halt();
+  for (const agent of rest) agent.crash();
   cluster.delayMs = (from) => (from === crashed.address ? 12_000 : 1);
   cluster.pass(3_000);
-  crashed.driver.halt();
+  crashed.crash();
   cluster.delayMs = () => 1;
   cluster.pass(5_000);
   const successor = cluster.restart(crashed);

@@ -3,9 +3,9 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest';
-import { DATED } from '../support/holders.ts';
-import { SimulatedCluster, seedsOf } from '../support/simulated-cluster.ts';
-import { quorate } from '../support/watch.ts';
+import { SimulatedCluster, seedsOf } from '../simulator/script/cluster.ts';
+import { DATED } from '../simulator/script/holders.ts';
+import { quorate } from '../simulator/script/setups.ts';
 
 // R6. c misses a whole run of a, and only learns of its session after that process has crashed. It
 // used to report a's id as in use, so a's next process took itself for a copy and exited for good.
@@ -17,12 +17,12 @@ test.each([7000, 8000])(
     const { 0: firstRun, 1: b, 2: c } = cluster.addAgents(3);
     cluster.pass(10_000);
     cluster.isolate(c);
-    firstRun.driver.halt();
+    firstRun.crash();
     const secondRun = cluster.restart(firstRun, { seeds });
     cluster.pass(30_000);
     expect(quorate(secondRun)).toBe(true);
 
-    secondRun.driver.halt();
+    secondRun.crash();
     const thirdRun = cluster.restart(secondRun, { seeds });
     cluster.pass(4200);
     cluster.isolate(b);
@@ -47,7 +47,7 @@ test('recover is refused on a host that has missed its own replacement', () => {
   cluster.pass(15_000);
   cluster.cutOneWay([all[0]], all.slice(1));
   cluster.pass(640_000);
-  all[1].driver.halt();
+  all[1].crash();
   cluster.pass(20_000);
 
   const answer = all[0].command({ kind: 'recover', lost: ['n2'] });

@@ -7,9 +7,9 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest';
-import { request, watchHolders } from '../support/holders.ts';
-import { ELSEWHERE } from '../support/simulated-cluster.ts';
-import { atRest } from '../support/watch.ts';
+import { ELSEWHERE } from '../simulator/script/cluster.ts';
+import { request, watchHolders } from '../simulator/script/holders.ts';
+import { atRest } from '../simulator/script/setups.ts';
 
 test.each([
   ['stopped', 300],

@@ -1,9 +1,9 @@
 // Asking a lock's holder on another host to give it up (R8).
 
 import { expect, test } from 'vitest';
-import { release } from '../../support/holders.ts';
-import type { SimulatedAgent } from '../../support/simulated-cluster.ts';
-import { atRest } from '../../support/watch.ts';
+import type { SimulatedAgent } from '../../simulator/script/cluster.ts';
+import { release } from '../../simulator/script/holders.ts';
+import { atRest } from '../../simulator/script/setups.ts';
 
 const request = { kind: 'request-lock', lock: 'web', slots: 1, priority: 0 } as const;
 

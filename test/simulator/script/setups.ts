@@ -1,5 +1,4 @@
-// Checks two invariants of a small simulated cluster after every event: there is at most one leader
-// (I5), and no two agents with the same id are quorate at once.
+// The clusters that most scripts start from, and the questions that most of them ask.
 
 import { expect } from 'vitest';
 import {
@@ -8,7 +7,7 @@ import {
   type SimulatedAgent,
   type SimulatedAgentOptions,
   SimulatedCluster,
-} from './simulated-cluster.ts';
+} from './cluster.ts';
 
 export function quorate(agent: SimulatedAgent): boolean {
   const now = agent.nowMs();
@@ -18,24 +17,6 @@ export function quorate(agent: SimulatedAgent): boolean {
 export function leads(agent: SimulatedAgent): boolean {
   const now = agent.nowMs();
   return agent.exit === null && agent.node.leader(now, now)?.isSelf === true;
-}
-
-export function watched(cluster: SimulatedCluster): SimulatedCluster {
-  cluster.onInstant = () => {
-    // An agent that hasn't stepped can only have lost its lease, so we needn't check it.
-    for (const member of cluster.stepped) {
-      const isLeader = leads(member);
-      for (const other of cluster.agents.filter((agent) => agent !== member)) {
-        if (isLeader && leads(other)) {
-          expect.fail(`at ${cluster.scheduler.nowMs} ${member.address} and ${other.address} lead`);
-        }
-        if (other.node.id === member.node.id && quorate(member) && quorate(other)) {
-          expect.fail(`at ${cluster.scheduler.nowMs} two act under one id`);
-        }
-      }
-    }
-  };
-  return cluster;
 }
 
 export interface Rest {
@@ -49,9 +30,10 @@ export interface Rest {
   readonly seeds: readonly string[];
 }
 
-/** Creates a watched cluster, and waits until all agents are quorate and one of them leads. */
+/** Creates a cluster, and waits until all agents are quorate and one of them leads. */
 export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_000): Rest {
-  const cluster = watched(new SimulatedCluster());
+  const { profile } = typeof overrides === 'function' ? overrides(1) : overrides;
+  const cluster = new SimulatedCluster(profile);
   const all = cluster.addAgents(count, overrides);
   cluster.pass(ms);
   expect(all.map(quorate)).toStrictEqual(all.map(() => true));
@@ -67,13 +49,13 @@ export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_00
   };
 }
 
-/** Creates a watched cluster that one agent starts alone and the others join right away. */
+/** Creates a cluster that one agent starts alone and the others join right away. */
 export function grown(
   count: number,
   ms: number,
   overrides: (ordinal: number) => Partial<SimulatedAgentOptions> = () => ({}),
 ) {
-  const cluster = watched(new SimulatedCluster());
+  const cluster = new SimulatedCluster(overrides(1).profile);
   const all = [cluster.addAgent({ name: 'n1', ...overrides(1) })] as Agents;
   for (let i = 2; i <= count; i++) all.push(cluster.join(`n${i}`, all[0], overrides(i)));
   cluster.pass(ms);

@@ -1,12 +1,8 @@
 // Helpers for lock tests: who holds a lock, and whether two hosts ever held it at once.
 
-import { type Command, newClusterId } from '../../src/quorum/index.ts';
-import type {
-  SimulatedAgent,
-  SimulatedAgentOptions,
-  SimulatedCluster,
-} from './simulated-cluster.ts';
-import { quorate } from './watch.ts';
+import { type Command, newClusterId } from '../../../src/quorum/index.ts';
+import type { SimulatedAgent, SimulatedAgentOptions, SimulatedCluster } from './cluster.ts';
+import { quorate } from './setups.ts';
 
 export const WALL_MS = 1_790_000_000_000;
 /** Options for a cluster with a realistic wall clock, and an id that encodes its creation time. */
