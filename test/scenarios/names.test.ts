@@ -75,3 +75,27 @@ test('late packets of a crashed process do not hide the one that has replaced it
     cluster.pass(10);
   }
 });
+
+test('a forgotten process whose introduction arrives late is only shown until we probe it', () => {
+  const { cluster, all } = atRest(3);
+  const [observer, seed] = all;
+  cluster.isCapturing = true;
+  const crashed = cluster.join('n4', seed);
+  cluster.pass(3_000);
+  cluster.isCapturing = false;
+  crashed.crash();
+  cluster.pass(6_000);
+  const successor = cluster.join('n4', seed, { address: crashed.address });
+  cluster.pass(30_000);
+
+  const shown = () => observer.node.members(observer.nowMs()).find(({ name }) => name === 'n4');
+  cluster.world.links.replayedUntilMs = cluster.scheduler.nowMs;
+  for (const { from, to, bytes } of cluster.captured)
+    if (from === crashed.address && to === observer.address) cluster.resend(from, to, bytes);
+  cluster.pass(1);
+  expect(shown()?.id).toBe(crashed.node.id);
+
+  cluster.pass(2_000);
+  expect(shown()).toMatchObject({ id: successor.node.id, state: 'alive' });
+  expect(quorate(successor)).toBe(true);
+});
