@@ -23,7 +23,7 @@ const HELP = `
 npm run sim -- [--scene=NAME] [--seed=N] [--nodes=N] [--until=120s] [--narrate | --runs=K]
 npm run sim -- --mutate=NAME|list
 npm run sim -- --explore=STORY,… [--seed=N] [--schedules=1000 | --mutate=NAME | --schedule=12:lost,…]
-npm run sim -- --suite[=${PARTS.join(',')}] [--seed=N] [--seconds=60]
+npm run sim -- --suite[=${PARTS.join(',')}] [--seed=N] [--runs=12 | --seconds=S]
 npm run sim -- --page[=FILE]
 
 Plays a scene with many agents on a simulated network. The same flags always produce the same
@@ -71,6 +71,7 @@ const OPTIONS = {
 };
 
 const PAGE = join('dist', 'simulator.html');
+const SUITE_RUNS = 12;
 const RUNS_MAX = 100_000_000;
 const NODES_MAX = 16_384;
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
@@ -103,8 +104,11 @@ async function play(given: Flags, workers: Workers): Promise<boolean> {
   const nodes = given.nodes === undefined ? null : whole('nodes', given.nodes, 1, NODES_MAX);
   const runs = given.runs === undefined ? null : whole('runs', given.runs, 1, RUNS_MAX);
   if (given.suite === true) {
-    const seconds = whole('seconds', given.seconds ?? '60', 1, 86_400);
-    return runSuite(chosen('suite', given.parts, PARTS), { seed, seconds }, workers, print);
+    const budget =
+      given.seconds === undefined
+        ? { seed, runs: runs ?? SUITE_RUNS, seconds: Number.POSITIVE_INFINITY }
+        : { seed, runs: RUNS_MAX, seconds: whole('seconds', given.seconds, 1, 86_400) };
+    return runSuite(chosen('suite', given.parts, PARTS), budget, workers, print);
   }
   if (given.page !== undefined) {
     print('building the page, which takes about half a minute …');

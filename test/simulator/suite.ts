@@ -10,14 +10,17 @@ import type { Workers } from './workers.ts';
 
 type Print = (line: string) => void;
 
+/** CI plays a fixed number of seeds, so that its result doesn't depend on the machine's speed. */
 interface SeedBudget {
   readonly seed: number;
+  /** For each scene. */
+  readonly runs: number;
+  /** For all scenes together. */
   readonly seconds: number;
 }
 
 const GRAPHS = 4096;
 const SHORT_SCENE_MS_MAX = 600_000;
-const SEEDS_MAX = 10_000;
 
 /** Schedules per story: enough for all those with one deviation, and some with two. */
 const SCHEDULES = 400;
@@ -137,7 +140,7 @@ async function exploreStories(
 }
 
 async function playRandomSeeds(
-  { seed, seconds }: SeedBudget,
+  budget: SeedBudget,
   workers: Workers,
   recordResult: RecordResult,
 ): Promise<void> {
@@ -155,25 +158,26 @@ async function playRandomSeeds(
     'recovering+failover-delay',
     'ordinary+failover-delay',
   ];
+  const seconds = budget.seconds / scenes.length;
   for (const scene of scenes)
-    await playSeedsOf(scene, { seed, seconds: seconds / scenes.length }, workers, recordResult);
+    await playSeedsOf(scene, { ...budget, seconds }, workers, recordResult);
 }
 
 async function playSeedsOf(
   scene: string,
-  { seed, seconds }: SeedBudget,
+  { seed, runs: runsMax, seconds }: SeedBudget,
   workers: Workers,
   recordResult: RecordResult,
 ): Promise<void> {
   const settings = { seed, scene, nodes: null, untilMs: null };
   const { runs, virtualMs, faultCount, problem } = await workers.playSeeds(
     settings,
-    SEEDS_MAX,
+    runsMax,
     Date.now() + seconds * 1000,
   );
   const statistics = `${(virtualMs / 3_600_000).toFixed(1)} virtual hours, ${(faultCount / Math.max(1, runs)).toFixed(1)} faults a seed`;
   recordResult(problem.length === 0 && runs > 0, [
-    `${runs} seeds of ${scene} from --seed=${seed} on in ${seconds} s, ${statistics}`,
+    `${runs} seeds of ${scene} from --seed=${seed} on, ${statistics}`,
     ...problem,
   ]);
 }
