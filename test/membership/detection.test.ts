@@ -44,7 +44,9 @@ describe.each([
   });
 });
 
-test('30 % loss makes nobody suspect in ten agent-hours, and a crash is still noticed', () => {
+test('30 % loss makes nobody suspect in ten agent-hours, and a crash is still noticed', {
+  tags: 'slow',
+}, () => {
   const cluster = settled(5);
   cluster.network.lossOf = () => 0.3;
   cluster.run(2 * 3_600_000);

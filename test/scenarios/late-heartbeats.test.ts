@@ -144,6 +144,7 @@ test.each([
   [7, 3],
 ])(
   '%i voters soon decide again after %i of them accepted the end of a session whose host is back',
+  { tags: 'slow' },
   (count, accepting) => {
     const { cluster, all } = atRest(count + 1, { maxVoters: count, diskMs: 2 });
     const voters = all.slice(0, count);
