@@ -20,10 +20,7 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
   };
   const since = new Promise<number>((resolve, reject) => {
     const readLines = async (): Promise<void> => {
-      const lines = client.lease('lock', null, closing.signal, {
-        reports: true,
-        lock: { name, slots: 1, priority: 0 },
-      });
+      const lines = client.lease({ for: 'lock', name, reportsEnd: true }, closing.signal);
       for await (const line of lines) {
         id = line.client;
         if (line.type === 'grant') resolve(performance.now());

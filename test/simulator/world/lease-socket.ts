@@ -16,7 +16,7 @@ import type { AgentProcess } from './process.ts';
 interface Owner {
   readonly period: Period | null;
   readonly process: string | null;
-  readonly mayOverrun: boolean;
+  readonly overrun: 'kill' | 'report';
   /** A timer on that process's event loop. */
   readonly after: Host['after'];
   readonly onInput: (input: HolderInput) => void;
@@ -111,7 +111,7 @@ export class LeaseSocket {
 
   readonly #connect = (): void => {
     const { host, scope, request } = this.#deps;
-    const { period, process, mayOverrun, after } = this.#owner;
+    const { period, process, overrun, after } = this.#owner;
     if (host.process === null) this.connectSoon();
     if (host.process === this.#agent) return;
     this.#agent = host.process;
@@ -131,7 +131,7 @@ export class LeaseSocket {
       ...request,
       name: request.lock,
       gate: period && (host.process?.jobs.gateFor(request.lock, period) ?? null),
-      mayOverrun,
+      overrun,
       endMs: 0,
     };
     this.#request((leases) => {

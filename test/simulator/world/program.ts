@@ -113,7 +113,7 @@ class Attempt {
     this.#socket = new LeaseSocket(deps, {
       period: null,
       process: 'simulated',
-      mayOverrun: options.overrun === 'report',
+      overrun: options.overrun,
       after: this.#after,
       onInput: (input) => this.#step(input),
     });
