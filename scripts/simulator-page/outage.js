@@ -94,7 +94,7 @@ export function outageOf(files) {
 function eventOf(line) {
   try {
     const event = JSON.parse(line);
-    return { ...event, atMs: Date.parse(event.time) };
+    return { ...event, atMs: Date.parse(event.occurredAt) };
   } catch {
     return null;
   }

@@ -1,9 +1,9 @@
 // Selects members by tag and state. The agent, the library and its test double all use this.
 
-import { MEMBER_STATES_SHOWN, type MemberJson } from '../api-types.ts';
+import { MEMBER_STATES, type MemberJson } from '../api-types.ts';
 
 /** `reachable` is not a state: it selects the hosts that answer, with or without a lease. */
-export const STATE_FILTERS = [...MEMBER_STATES_SHOWN, 'reachable'] as const;
+export const STATE_FILTERS = [...MEMBER_STATES, 'reachable'] as const;
 export type StateFilter = (typeof STATE_FILTERS)[number];
 
 export interface MembersFilter {
@@ -21,7 +21,7 @@ export function memberMatcher({ tag, state }: MembersFilter): (member: MemberJso
   const hasState = (member: MemberJson): boolean =>
     states === undefined ||
     states.includes(member.state) ||
-    (member.reachable && states.includes('reachable'));
+    (member.isReachable && states.includes('reachable'));
   const hasTag = ({ tags }: MemberJson): boolean =>
     wanted === null ||
     (Object.hasOwn(tags, wanted.name) &&

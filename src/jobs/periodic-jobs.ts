@@ -69,7 +69,7 @@ export class PeriodicJobs {
       tryPass: (token) => this.#tryStart(lock, period, token),
       isCommitted: (token) => this.#isStarting(lock, token),
       undo: (token, release) => this.#giveBack(lock, period, token, release),
-      grantFields: () => ({ lastPeriod: this.#previousRunOf(lock, period) }),
+      grantFields: () => ({ lastPeriodAt: this.#previousRunOf(lock, period) }),
       onEnded: (turn, exitCode) => {
         const result =
           exitCode === null

@@ -8,10 +8,11 @@
 // Any state can change to `exiting` or `exited`. No arrow leads from `fencing` back to `quorate`:
 // a session has a single, uninterrupted lease (I7).
 
+import type { AgentStateJson } from '../api-types.ts';
 import { assert } from '../base/pure/assert.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';
 import type { ExitReason } from './effect.ts';
-import type { AgentState, FenceReason, FenceView } from './view.ts';
+import type { FenceReason, FenceView } from './view.ts';
 
 export type State =
   /** The agent has no cluster. */
@@ -134,7 +135,7 @@ export class AgentStateMachine {
   }
 
   /** The state as users see it, which is coarser than `State`. */
-  get reported(): AgentState {
+  get reported(): AgentStateJson {
     const state = this.#state;
     if (state.kind === 'exited') return 'left';
     if (this.departure !== null) return 'leaving';

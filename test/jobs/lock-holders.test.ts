@@ -32,7 +32,7 @@ test("a host that learned of a takeover late shows the holder's time, if it answ
       handle: { lockHistory: learnedAt(learned), peers: { read, setHandler: () => {} } },
     }),
   );
-  expect((await requestJson('GET /v1/locks/web')).turns).toMatchObject([{ from: happened }]);
+  expect((await requestJson('GET /v1/locks/web')).turns).toMatchObject([{ startedAt: happened }]);
   isAnswering = false;
-  expect((await requestJson('GET /v1/locks/web')).turns).toMatchObject([{ from: learned }]);
+  expect((await requestJson('GET /v1/locks/web')).turns).toMatchObject([{ startedAt: learned }]);
 });

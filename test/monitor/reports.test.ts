@@ -85,7 +85,7 @@ test('the largest number of ordinary services fits, and the output of a failure 
     serviceJson({ name: `s${i}` }),
   );
   const lastFailure = {
-    time: '2026-12-22T08:43:01.000Z',
+    failedAt: '2026-12-22T08:43:01.000Z',
     reason: 'exited with code 1',
     output: ['SECRET'],
   };

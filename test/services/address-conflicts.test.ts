@@ -6,10 +6,14 @@ import type { VirtualAddress } from '../../src/services/address/parse-address.ts
 import { memberJson } from '../support/cli.ts';
 
 test.each([
-  ['a live gossip-only member', { gossipOnly: true }, true],
-  ['a dead gossip-only member', { gossipOnly: true, state: 'suspect', reachable: false }, false],
-  ['a failed host', { state: 'failed', reachable: false }, true],
-  ['a host that has left', { state: 'left', reachable: false }, false],
+  ['a live gossip-only member', { isGossipOnly: true }, true],
+  [
+    'a dead gossip-only member',
+    { isGossipOnly: true, state: 'suspect', isReachable: false },
+    false,
+  ],
+  ['a failed host', { state: 'failed', isReachable: false }, true],
+  ['a host that has left', { state: 'left', isReachable: false }, false],
 ] as const)('whether %s keeps its address', (_, row, keepsIt) => {
   const addresses = [{ ip: '10.0.0.1' } as VirtualAddress];
   expect(memberAddressProblem(addresses, [memberJson(row)]) !== null).toBe(keepsIt);

@@ -15,7 +15,7 @@ const failing: Partial<ServiceJson> = {
   reason: 'it exited with code 127',
   failures: 9,
   lastFailure: {
-    time: '2026-10-01T00:00:00.000Z',
+    failedAt: '2026-10-01T00:00:00.000Z',
     reason: 'exited with code 127',
     output: ['no such user: mail'],
   },
@@ -31,7 +31,7 @@ test('everybody can read the services of a host, but only admins read their outp
   const mail = serviceJson(failing);
   expect(await requestJson('PUT /v1/services', { services: [web, mail] })).toEqual({
     status: 200,
-    done: true,
+    isDone: true,
   });
   const { services } = await requestJson('GET /v1/services');
   expect(services).toEqual([web, { ...mail, lastFailure: { ...mail.lastFailure, output: [] } }]);
@@ -83,7 +83,7 @@ test('a report can contain 256 failing services, whose long output is truncated'
   const { requestJson } = await serveFrozen();
   const output = Array.from({ length: 40 }, (_, i) => `${i} ${'x'.repeat(400)}`);
   const lastFailure = {
-    time: '2026-10-01T00:00:00.000Z',
+    failedAt: '2026-10-01T00:00:00.000Z',
     reason: 'x',
     output: output.slice(0, 21),
   };

@@ -44,7 +44,7 @@ export class PanicThreshold {
     for (const row of lost) this.#recordSilence(row, listed.get(row.name)?.ageMs ?? 0, nowMs);
     for (const name of this.#silent.keys())
       if (!isSilent(listed.get(name))) this.#silent.delete(name);
-    this.#reachable = new Map([...listed].filter(([, { reachable }]) => reachable));
+    this.#reachable = new Map([...listed].filter(([, { isReachable }]) => isReachable));
     this.#judge(list, nowMs);
 
     const isCutOff = this.#panicSinceMs !== null;
@@ -85,14 +85,14 @@ export class PanicThreshold {
 
 /** The same test for a single list, which can't show whether the hosts fell silent at once. */
 export function seemsCutOff(list: MembersJson): boolean {
-  const reachableCount = list.members.filter(({ reachable }) => reachable).length;
+  const reachableCount = list.members.filter(({ isReachable }) => isReachable).length;
   return list.members.filter(isSilent).length > reachableCount && !reachesQuorum(list);
 }
 
 /** We don't reach it, and nobody has told us that it's gone. */
 function isSilent(row: MemberJson | undefined): boolean {
   if (row === undefined) return true;
-  return !row.reachable && (row.state === 'suspect' || row.state === 'fenced');
+  return !row.isReachable && (row.state === 'suspect' || row.state === 'fenced');
 }
 
 /**
@@ -101,7 +101,11 @@ function isSilent(row: MemberJson | undefined): boolean {
  */
 function reachesQuorum({ self, members }: MembersJson): boolean {
   return members.some(
-    ({ name, state, reachable, gossipOnly, reason }) =>
-      name !== self && reachable && state === 'alive' && !gossipOnly && reason !== 'no-cluster',
+    ({ name, state, isReachable, isGossipOnly, ineligibleReason }) =>
+      name !== self &&
+      isReachable &&
+      state === 'alive' &&
+      !isGossipOnly &&
+      ineligibleReason !== 'no-cluster',
   );
 }

@@ -1,6 +1,6 @@
 // The table that `quorate members` prints.
 
-import type { MemberJson, MemberReasonJson, MembersJson } from '../../api-types.ts';
+import type { IneligibleReasonJson, MemberJson, MembersJson } from '../../api-types.ts';
 import { shortDuration } from '../../base/time.ts';
 import { alignRows, columnsOf, table, wrapText } from '../../cli/layout.ts';
 import { type Cell, type Color, hasColor, type Io, widthOf } from '../../cli/output.ts';
@@ -18,7 +18,7 @@ const COLORS: Readonly<Record<MemberJson['state'], Color>> = {
   stopped: 'dim',
 };
 
-const NO_SERVICES_LABELS: Readonly<Record<MemberReasonJson, string>> = {
+const NO_SERVICES_LABELS: Readonly<Record<IneligibleReasonJson, string>> = {
   'gossip-only': 'no: gossip',
   'no-cluster': 'no: no cluster',
   'other-cluster': 'no: other cluster',
@@ -38,8 +38,10 @@ const PHI_SHOWN_MAX = 99;
 export function membersTable(io: Io, { members, self }: MembersJson): string {
   if (!io.out.isTerminal) return table(io, [], members.map(scriptRow));
   // Tags need the room, so SERVICES only appears when it says something that STATE doesn't.
-  const hasServices = members.some(({ reason }) => reason !== null && reason !== 'ended');
-  const isGossipOnly = members.some(({ name, gossipOnly }) => name === self && gossipOnly);
+  const hasServices = members.some(
+    ({ ineligibleReason }) => ineligibleReason !== null && ineligibleReason !== 'ended',
+  );
+  const isGossipOnly = members.some(({ name, isGossipOnly }) => name === self && isGossipOnly);
   const rows = members.map((member): Cell[] => [
     { text: member.name === self ? `${member.name} (this)` : member.name },
     stateCell(member),
@@ -77,7 +79,7 @@ function withTags(
 
 /** Scripts select these columns by position, so new ones go at the end. */
 function scriptRow(member: MemberJson): Cell[] {
-  const { name, state, address, ageMs, rttMs, zone, reason, phi, load } = member;
+  const { name, state, address, ageMs, rttMs, zone, ineligibleReason, phi, load } = member;
   const values = [
     name,
     state,
@@ -85,17 +87,17 @@ function scriptRow(member: MemberJson): Cell[] {
     ageMs,
     rttMs,
     zone,
-    reason,
+    ineligibleReason,
     phi,
     load,
     tagWords(member).join(' '),
-    member.direct,
+    member.isDirect,
   ];
   return values.map((value) => ({ text: String(value ?? '') }));
 }
 
-function stateCell({ state, reachable, ageMs }: MemberJson): Cell {
-  return { text: reachable ? state : `${state} ${shortDuration(ageMs)}`, color: COLORS[state] };
+function stateCell({ state, isReachable, ageMs }: MemberJson): Cell {
+  return { text: isReachable ? state : `${state} ${shortDuration(ageMs)}`, color: COLORS[state] };
 }
 
 function phiCell({ phi }: MemberJson): Cell {
@@ -105,16 +107,19 @@ function phiCell({ phi }: MemberJson): Cell {
 }
 
 /** A broken link would otherwise go unnoticed, since the host stays alive through its peers. */
-function roundTripCell({ reachable, direct, rttMs }: MemberJson): Cell {
-  if (reachable && direct === false) return { text: 'indirect', color: 'yellow' };
-  if (!reachable || rttMs === null) return { text: '-' };
+function roundTripCell({ isReachable, isDirect, rttMs }: MemberJson): Cell {
+  if (isReachable && isDirect === false) return { text: 'indirect', color: 'yellow' };
+  if (!isReachable || rttMs === null) return { text: '-' };
   return { text: `${rttMs.toFixed(rttMs < 10 ? 1 : 0)}ms` };
 }
 
-function servicesCell({ reason }: MemberJson): Cell {
-  if (reason === null) return { text: 'yes' };
-  const isExpected = reason === 'ended' || reason === 'gossip-only' || reason === 'witness';
-  return { text: NO_SERVICES_LABELS[reason], color: isExpected ? 'dim' : 'yellow' };
+function servicesCell({ ineligibleReason }: MemberJson): Cell {
+  if (ineligibleReason === null) return { text: 'yes' };
+  const isExpected =
+    ineligibleReason === 'ended' ||
+    ineligibleReason === 'gossip-only' ||
+    ineligibleReason === 'witness';
+  return { text: NO_SERVICES_LABELS[ineligibleReason], color: isExpected ? 'dim' : 'yellow' };
 }
 
 /** Each tag as `NAME=VALUE`, or only its name if it has no value. */

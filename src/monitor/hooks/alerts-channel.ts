@@ -22,7 +22,13 @@ const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
 /** `lost`, with its `count`, is only ever sent to API clients. */
 const HOOK_EVENTS = EVENT_TYPES.filter((type) => type !== 'lost');
 const event = object(
-  { id: whole(), time: text(24, TIME), type: oneOf(HOOK_EVENTS), member: name, reason: sentence },
+  {
+    id: whole(),
+    occurredAt: text(24, TIME),
+    type: oneOf(HOOK_EVENTS),
+    member: name,
+    reason: sentence,
+  },
   {
     address: text(64),
     hint: sentence,
@@ -48,7 +54,7 @@ const event = object(
 type OptionalEventSchemas = {
   readonly [Field in Exclude<
     keyof EventJson,
-    'id' | 'time' | 'type' | 'member' | 'reason' | 'count'
+    'id' | 'occurredAt' | 'type' | 'member' | 'reason' | 'count'
   >]: Schema<Required<EventJson>[Field]>;
 };
 

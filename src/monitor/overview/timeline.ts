@@ -82,7 +82,7 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
     const { type, member, lock = '' } = event;
     const { tone, text } = eventType(type);
     if (tone === null) continue;
-    const atMs = Date.parse(event.time);
+    const atMs = Date.parse(event.occurredAt);
     const addToTimeline = (shownTone: ToneJson = tone, unheldMs = 0): void => {
       const describe = (subjects: string): string => text(subjects, event);
       add(atMs, `${type} ${describe('…')}`, shownTone, subjectOf(event), describe, unheldMs);
@@ -141,7 +141,7 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
     .map(({ atMs, tone, subjects, text, unheldMs }) => {
       const gap = unheldMs >= 1000 ? ` after ${(unheldMs / 1000).toFixed(1)} s` : '';
       return {
-        time: new Date(atMs).toISOString(),
+        occurredAt: new Date(atMs).toISOString(),
         tone,
         text: text(formatNames([...subjects])) + gap,
       };

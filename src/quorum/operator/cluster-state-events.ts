@@ -45,7 +45,7 @@ export function emitLockEvents(
     lock,
     slot,
     token,
-    holder: nameOf(clusterState, id),
+    member: nameOf(clusterState, id),
     isSelf: id === self.id,
   });
   if (before === null) return;

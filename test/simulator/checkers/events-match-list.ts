@@ -4,11 +4,12 @@
 // Two things are exempt. The agent's own state has events of its own (`quorate` and `fenced`). And
 // a host that had already ended when the agent first heard of it is history, not an event.
 
-import type { CoreEvent, MemberState, MemberView } from '../../../src/quorum/index.ts';
+import type { MemberStateJson } from '../../../src/api-types.ts';
+import type { CoreEvent, MemberView } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { Checker } from './checker.ts';
 
-const STATE_AFTER: Partial<Record<CoreEvent['type'], MemberState>> = {
+const STATE_AFTER: Partial<Record<CoreEvent['type'], MemberStateJson>> = {
   'member-joined': 'alive',
   'member-alive': 'alive',
   'member-suspect': 'suspect',
@@ -18,13 +19,13 @@ const STATE_AFTER: Partial<Record<CoreEvent['type'], MemberState>> = {
   'member-left': 'left',
 };
 
-function hasEnded(state: MemberState | undefined): boolean {
+function hasEnded(state: MemberStateJson | undefined): boolean {
   return state === 'failed' || state === 'stopped' || state === 'left';
 }
 
 export class EventsMatchList implements Checker {
   readonly rule = 'events-match-list';
-  readonly #replayed: Map<string, MemberState>[] = [];
+  readonly #replayed: Map<string, MemberStateJson>[] = [];
 
   started(host: Host): void {
     this.#replayed[host.index] = new Map();
