@@ -23,7 +23,7 @@ export function renewBlocking(
   try {
     const body = post(socketPath, '/v1/lease/renew', JSON.stringify({ clients }), timeoutMs);
     const { leases } = JSON.parse(body) as LeasesJson;
-    return clients.map((_, i) => ({ kind: 'answer', line: leases[i] ?? null, sentAt }));
+    return clients.map((_, i) => ({ kind: 'answer', message: leases[i] ?? null, sentAt }));
   } catch {
     return clients.map(() => ({ kind: 'silence', reason: `no agent answered at ${socketPath}` }));
   }

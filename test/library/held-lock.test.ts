@@ -31,7 +31,7 @@ function grantedLocks(count: number): HeldLock[] {
   vi.mocked(renewBlocking).mockImplementation((_, clients) => {
     const sentAt = momentOf(HOST_CLOCKS);
     clock.nowMs += ANSWER_MS;
-    return clients.map((client) => ({ kind: 'answer', line: grantOf(client), sentAt }));
+    return clients.map((client) => ({ kind: 'answer', message: grantOf(client), sentAt }));
   });
   const never = (): Promise<never> => new Promise(() => {});
   const client = { next: never, renew: never, end: async () => {} } as unknown as LeaseClient;

@@ -20,13 +20,14 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
   };
   const since = new Promise<number>((resolve, reject) => {
     const readLines = async (): Promise<void> => {
-      const lines = client.lease({ for: 'lock', name, reportsEnd: true }, closing.signal);
-      for await (const line of lines) {
-        id = line.client;
-        if (line.type === 'grant') resolve(performance.now());
-        if (line.type === 'revoke') return ended();
+      const messages = client.lease({ for: 'lock', name, reportsEnd: true }, closing.signal);
+      for await (const message of messages) {
+        id = message.client;
+        if (message.type === 'grant') resolve(performance.now());
+        if (message.type === 'revoke') return ended();
         // Without renewals, the lock is released when the lease ends (see `quorate help api`).
-        if (line.type !== 'wait') await client.request('POST', '/v1/lease/renew', { client: id });
+        if (message.type !== 'wait')
+          await client.request('POST', '/v1/lease/renew', { client: id });
       }
     };
     readLines().then(() => reject(new Error(`${name} was not granted`)), reject);

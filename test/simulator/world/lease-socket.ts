@@ -3,7 +3,7 @@
 // answers.
 
 import type { LeaseConnection, LeaseRegistry } from '../../../src/agent/leases/registry.ts';
-import type { LeaseLineJson } from '../../../src/api-types.ts';
+import type { LeaseMessageJson } from '../../../src/api-types.ts';
 import type { Period } from '../../../src/jobs/period.ts';
 import { type Clocks, momentOf } from '../../../src/run/deadline.ts';
 import type { HolderInput, LinkEffect, RenewalResult } from '../../../src/run/lease-holder.ts';
@@ -56,8 +56,8 @@ export class LeaseSocket {
       );
     } else if (effect.kind === 'reconnect') {
       this.#reconnect();
-    } else if (effect.kind === 'wait' && effect.line.type === 'revoke') {
-      this.#request((leases) => leases.recordEnd(effect.line.client));
+    } else if (effect.kind === 'wait' && effect.message.type === 'revoke') {
+      this.#request((leases) => leases.recordEnd(effect.message.client));
       this.#reconnect();
     }
   }
@@ -79,8 +79,8 @@ export class LeaseSocket {
     };
     const cancelTimeout = after(timeoutMs, () => settle({ kind: 'silence', reason: 'timeout' }));
     this.#request((leases) => {
-      const line = leases.renew(client);
-      after(this.#drawLatencyMs(), () => settle({ kind: 'answer', line, sentAt }));
+      const message = leases.renew(client);
+      after(this.#drawLatencyMs(), () => settle({ kind: 'answer', message, sentAt }));
     });
   }
 
@@ -117,12 +117,12 @@ export class LeaseSocket {
     this.#agent = host.process;
     const stream: { connection: LeaseConnection | null } = { connection: null };
     this.#stream = stream;
-    const lines: LeaseLineJson[] = [];
-    const send = (line: LeaseLineJson): void => {
-      lines.push(line);
+    const messages: LeaseMessageJson[] = [];
+    const send = (message: LeaseMessageJson): void => {
+      messages.push(message);
       after(SOCKET_MS.to, () => {
-        const next = lines.shift()!;
-        if (this.#stream === stream) this.#onLine(next);
+        const next = messages.shift()!;
+        if (this.#stream === stream) this.#onMessage(next);
       });
     };
     const lock = request && {
@@ -141,10 +141,10 @@ export class LeaseSocket {
     });
   };
 
-  #onLine(line: LeaseLineJson): void {
-    this.#id = line.client;
+  #onMessage(message: LeaseMessageJson): void {
+    this.#id = message.client;
     this.#member = { cluster: this.#agent!.node.clusterId, id: this.#agent!.node.id };
-    this.#owner.onInput({ kind: 'line', line });
+    this.#owner.onInput({ kind: 'message', message });
   }
 
   #request(work: (leases: LeaseRegistry) => void): void {
