@@ -1,7 +1,7 @@
 // Which members keep a service from taking an address.
 
 import { expect, test } from 'vitest';
-import { memberAddressProblem } from '../../src/services/address/address-conflicts.ts';
+import { validateNotMemberAddress } from '../../src/services/address/address-conflicts.ts';
 import type { VirtualAddress } from '../../src/services/address/parse-address.ts';
 import { memberJson } from '../support/cli.ts';
 
@@ -16,5 +16,5 @@ test.each([
   ['a host that has left', { state: 'left', isReachable: false }, false],
 ] as const)('whether %s keeps its address', (_, row, keepsIt) => {
   const addresses = [{ ip: '10.0.0.1' } as VirtualAddress];
-  expect(memberAddressProblem(addresses, [memberJson(row)]) !== null).toBe(keepsIt);
+  expect(validateNotMemberAddress(addresses, [memberJson(row)]) !== null).toBe(keepsIt);
 });

@@ -83,7 +83,7 @@ export async function checkCompose(compose: readonly string[], slice: string): P
     throw new Failure(EXIT.config, lines.join('\n  '), HINT);
   }
   const docker = compose[0]!.endsWith('-compose') ? 'docker' : compose[0]!;
-  const problem = daemonProblem(
+  const problem = validateDaemon(
     await readJson<DockerInfo>([docker, 'info', '--format={{json .}}']),
   );
   if (problem !== null) throw new Failure(EXIT.config, problem, HINT);
@@ -108,7 +108,7 @@ function changesFor({ services = {} }: Project, slice: string): string[] {
 }
 
 /** `cgroup_parent` only names our slice if the daemon hands it to this host's systemd. */
-function daemonProblem({
+function validateDaemon({
   Name,
   CgroupDriver,
   SecurityOptions,

@@ -14,13 +14,13 @@ const START_ACTION = /^(run|create|start|restart|compose|up|play|kube)$/;
 const REMOTE_OPTION =
   /^(-H|-c|-r|--host|--context|--remote|--url|--connection|DOCKER_HOST|CONTAINER_HOST)(=|$)/;
 
-/** Like `containerProblem`, for the `run` key, which may also start a Compose file. */
-export function runProblem(command: string, slice: string): string | null {
-  return composeCheckOf(command) === null ? containerProblem(command, slice) : null;
+/** Like `validateContainers`, for the `run` key, which may also start a Compose file. */
+export function validateRun(command: string, slice: string): string | null {
+  return composeCheckOf(command) === null ? validateContainers(command, slice) : null;
 }
 
 /** If this shell text starts a container that we couldn't kill, says why and what to change. */
-export function containerProblem(text: string, slice: string): string | null {
+export function validateContainers(text: string, slice: string): string | null {
   const joined = text.replaceAll('\\\n', ' ');
   // A substitution is a command in its own right, but must not split the one around it.
   const outer = joined.replaceAll(/\$\([^()]*\)/g, '_');
@@ -40,7 +40,7 @@ function problemOf(words: readonly string[], slice: string): string | null {
   if (at < 0) return null;
   const engine = basename(words[at]!);
   const rest = words.slice(at + 1).filter((word, i) => i > 0 || word !== 'container');
-  if (engine.endsWith('-compose')) return composeProblem(engine, rest);
+  if (engine.endsWith('-compose')) return validateCompose(engine, rest);
 
   const actionAt = rest.findIndex((word) => START_ACTION.test(word));
   if (actionAt < 0) return null;
@@ -49,7 +49,7 @@ function problemOf(words: readonly string[], slice: string): string | null {
   const options = rest.slice(actionAt + 1);
 
   const title = `'${engine} ${action}'`;
-  if (action === 'compose') return composeProblem(`${engine} compose`, options);
+  if (action === 'compose') return validateCompose(`${engine} compose`, options);
   if (before.some((word) => REMOTE_OPTION.test(word))) {
     return `${title} starts a container through another host, and quorate could not stop it in time`;
   }
@@ -76,7 +76,7 @@ function problemOf(words: readonly string[], slice: string): string | null {
 }
 
 /** For the uses of Compose whose file we can't check. */
-function composeProblem(program: string, words: readonly string[]): string | null {
+function validateCompose(program: string, words: readonly string[]): string | null {
   if (!words.some((word) => /^(up|run|create|start|restart|scale|watch)$/.test(word))) return null;
   const detach = words.find((word) => /^(-d|--detach|--wait)$/.test(word));
   if (detach !== undefined) return `'${program}' must stay in the foreground: remove ${detach}`;
