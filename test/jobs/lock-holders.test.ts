@@ -5,7 +5,8 @@ import { LockHistory } from '../../src/agent/leases/lock-history.ts';
 import { answerPeer } from '../../src/api/router.ts';
 import { ROUTES } from '../../src/program/agent/layers.ts';
 import { serve } from '../support/api-server.ts';
-import { fakeAgent, heldLease, leasedView, memberView } from '../support/fake-agent.ts';
+import { fakeAgent } from '../support/fake-agent.ts';
+import { heldLease, leasedView, memberView } from '../support/fake-view.ts';
 
 /** A history in which n2 acquired `web` at this time. */
 function learnedAt(time: string): LockHistory {

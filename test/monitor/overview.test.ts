@@ -6,14 +6,8 @@ import type { OverviewJson } from '../../src/monitor/monitor-types.ts';
 import type { MemberView } from '../../src/quorum/index.ts';
 import { serve } from '../support/api-server.ts';
 import { entryAbout } from '../support/cluster-states.ts';
-import {
-  fakeAgent,
-  heldLease,
-  holderView,
-  leasedView,
-  lockView,
-  memberView,
-} from '../support/fake-agent.ts';
+import { fakeAgent } from '../support/fake-agent.ts';
+import { heldLease, holderView, leasedView, lockView, memberView } from '../support/fake-view.ts';
 import { serviceJson } from '../support/services.ts';
 
 test('the overview merges the services of all hosts with the locks', async () => {

@@ -1,0 +1,46 @@
+// What jobs, services and monitoring add to a fake agent's handle (fake-agent.ts).
+
+import { Histogram } from '../../src/base/histogram.ts';
+import type { PeriodicJobsDependencies } from '../../src/jobs/periodic-jobs.ts';
+import { PeriodicJobs } from '../../src/jobs/periodic-jobs.ts';
+import type { MonitorHandle } from '../../src/monitor/monitor-handle.ts';
+import { overridesFor } from '../../src/services/agent/add-services.ts';
+import { Services } from '../../src/services/agent/own-services.ts';
+
+export function fakeLayers(
+  context: Omit<PeriodicJobsDependencies, 'compareClock' | 'isReleasingJob'>,
+  overrides: Partial<MonitorHandle> = {},
+) {
+  const jobs = new PeriodicJobs({
+    ...context,
+    compareClock: () => null,
+    isReleasingJob: () => false,
+  });
+  const {
+    services = new Services(context),
+    reports = { servicesOf: () => null, hasService: () => false },
+  } = overrides;
+  return {
+    jobs,
+    lastPeriods: () => jobs.lastPeriods(),
+    services,
+    reports,
+    ...overridesFor({ services, reports }),
+    probes: {
+      path: async () => ({
+        address: null,
+        there: { tcpMs: null, problem: 'no such host', small: null, large: null },
+        back: null,
+      }),
+      disk: async () => ({ dir: '/var/lib/quorate', writeMs: 3, problem: null }),
+    },
+    metrics: () => ({
+      transportErrors: new Map([['udp-send-failed', 17]]),
+      unreadable: new Map(),
+      refused: context.view().dropCounts,
+      unsent: new Map(),
+      droppedLogLineCount: 0,
+      eventLoopDelaySeconds: new Histogram([0.5]),
+    }),
+  };
+}
