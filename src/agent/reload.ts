@@ -16,18 +16,9 @@ interface ReloaderDependencies {
   readonly log: AgentLog;
   /** Throws an Error whose message is meant for the operator. */
   readonly readOptions: () => AgentOptions;
-  /** Applies the settings for hooks, tags and the TCP listeners. Throws an OperationalError. */
+  /** Applies the settings that can be reloaded. Throws an OperationalError. */
   readonly apply: (options: AgentOptions) => Promise<void>;
 }
-
-const RELOADABLE: ReadonlySet<string> = new Set([
-  'log-level',
-  'on',
-  'tag',
-  'http',
-  'http-name',
-  'agent-check',
-]);
 
 export class Reloader {
   readonly #deps: ReloaderDependencies;
@@ -61,8 +52,8 @@ export class Reloader {
     const differing = Object.keys(next.settings).filter(
       (name) => valueText(next.settings, name) !== valueText(this.#settings, name),
     );
-    const changed = differing.filter((name) => RELOADABLE.has(name));
-    const needsRestart = differing.filter((name) => !RELOADABLE.has(name));
+    const changed = differing.filter((name) => next.reloadable.has(name));
+    const needsRestart = differing.filter((name) => !next.reloadable.has(name));
 
     try {
       await apply(next);

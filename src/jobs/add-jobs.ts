@@ -3,6 +3,7 @@
 
 import type { Components } from '../agent/components.ts';
 import type { AgentHandle } from '../agent/index.ts';
+import type { LockPast } from '../agent/leases/lock-history.ts';
 import type { Signal } from '../base/signal.ts';
 import { ClockComparison } from './clock-comparison.ts';
 import { PeriodicJobs } from './periodic-jobs.ts';
@@ -21,7 +22,7 @@ export function addJobs<Agent extends AgentHandle>(
   const jobs = new PeriodicJobs({
     ...context,
     compareClock: (toleranceMs) => clocks.compare(toleranceMs),
-    isReleasingJob: () => lockHistory.isReleasingJob(),
+    isReleasingJob: () => [...lockHistory.locks.values()].some(isBeingReleased),
   });
   leases.finishWindDown = (onEnded) => jobs.whenReleased(onEnded);
   // By subscribing last, we let every other listener hear of a loss before the failure it causes.
@@ -31,4 +32,10 @@ export function addJobs<Agent extends AgentHandle>(
     }),
   );
   return Object.assign(agent, { jobs, clocks, lastPeriods: () => jobs.lastPeriods() });
+}
+
+/** Only a job that ran on this host has an exit code. */
+function isBeingReleased({ turns }: LockPast): boolean {
+  const last = turns.at(-1);
+  return last !== undefined && last.exitCode !== null && last.toMs === null;
 }

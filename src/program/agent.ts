@@ -4,12 +4,13 @@
 import type { Argv } from 'yargs';
 import type { Args } from '../cli/parse.ts';
 import { withSettings } from '../cli/settings/index.ts';
+import { ALL_SETTINGS } from './agent/settings.ts';
 
 export const command = 'agent';
 export const describe = "Run this host's membership agent";
 
 export const builder = (yargs: Argv) =>
-  withSettings(yargs)
+  withSettings(yargs, ALL_SETTINGS)
     .example('quorate agent --dev', 'Try it out')
     .example('quorate agent --dev -- npm test', 'Run tests against a throwaway agent')
     .example('quorate agent --join h1,h2,h3', 'Create or join a cluster')

@@ -3,7 +3,6 @@
 
 import type { Argv } from 'yargs';
 import { nearest } from '../base/nearest.ts';
-import { COMMAND_NAMES } from '../cli/command-names.ts';
 import { EXIT, Failure } from '../cli/failure.ts';
 import { manualPages } from '../cli/manual.ts';
 import { type Args, type CommandModule, defineCommand, parse } from '../cli/parse.ts';
@@ -11,18 +10,19 @@ import { manPage } from './help/man-page.ts';
 
 type LoadCommands = (names: readonly string[]) => Promise<CommandModule[]>;
 
-const COMMANDS: readonly string[] = COMMAND_NAMES;
-
 /**
  * The command list includes this command, so importing it would be a cycle. It passes us its loader
  * instead.
  */
-export function helpCommand(loadCommands: LoadCommands): CommandModule {
+export function helpCommand(
+  commands: readonly string[],
+  loadCommands: LoadCommands,
+): CommandModule {
   return defineCommand({
     command: 'help [topic]',
     describe: 'Show a page of the manual',
     builder,
-    handler: (args) => printHelp(args, loadCommands),
+    handler: (args) => printHelp(args, commands, loadCommands),
   });
 }
 
@@ -34,6 +34,7 @@ const builder = (yargs: Argv) =>
 
 async function printHelp(
   { io, topic = '' }: Args<typeof builder>,
+  commands: readonly string[],
   loadCommands: LoadCommands,
 ): Promise<number> {
   const helpOf = async (name: string): Promise<string> =>
@@ -42,7 +43,7 @@ async function printHelp(
   // scripts/build.mjs uses this unlisted topic to generate the man page.
   if (topic === 'man') {
     const helpTexts = await Promise.all(
-      COMMANDS.map(async (name) => [name, await helpOf(name)] as const),
+      commands.map(async (name) => [name, await helpOf(name)] as const),
     );
     io.out.write(manPage(helpTexts, manualPages()));
     return EXIT.done;
@@ -51,8 +52,8 @@ async function printHelp(
   const pages = manualPages();
   // People type `upgrade` for the page `upgrades`.
   const page = pages.get(topic) ?? pages.get(`${topic}s`);
-  if (page === undefined && !COMMANDS.includes(topic)) {
-    const suggestion = nearest(topic, [...pages.keys(), ...COMMANDS]);
+  if (page === undefined && !commands.includes(topic)) {
+    const suggestion = nearest(topic, [...pages.keys(), ...commands]);
     const hint = `${suggestion === null ? '' : `did you mean: quorate help ${suggestion}? `}topics: ${[...pages.keys()].join(', ')}`;
     throw new Failure(EXIT.usage, `there is no command or page '${topic}'`, hint);
   }

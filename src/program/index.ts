@@ -16,7 +16,12 @@ const COMPLETE = '--get-yargs-completions';
 export async function main(argv: readonly string[], io: Io): Promise<number> {
   let args: CommandLine | null = null;
   try {
-    const parsed = parse(argv.length === 0 ? ['--help'] : argv, await commandsFor(argv), io);
+    const parsed = parse(
+      argv.length === 0 ? ['--help'] : argv,
+      await commandsFor(argv),
+      io,
+      COMMANDS,
+    );
     if (argv.length === 0) {
       io.err.write(`${parsed.output}\n`);
       return EXIT.usage;

@@ -10,14 +10,15 @@ import { withAgent } from '../cli/find-agent.ts';
 import { table } from '../cli/layout.ts';
 import { escapeText, type Io, jsonLine } from '../cli/output.ts';
 import { type CommandLine, defineCommand } from '../cli/parse.ts';
-import { SETTINGS_FILE } from '../cli/settings/config-file.ts';
 import {
   environmentWarnings,
   readAgentOptions,
   type SettingArgs,
   withSettings,
 } from '../cli/settings/index.ts';
+import { SETTINGS_WITH_HOOKS } from '../monitor/hooks/hook-settings.ts';
 import { readServiceFile, serviceFileOf, serviceNames } from '../services/service-file.ts';
+import { SETTINGS_FILE } from '../settings/agent-options.ts';
 
 export const command = 'config';
 export const describe = 'Check or show the settings';
@@ -26,21 +27,21 @@ export const commands = [
   defineCommand({
     command: 'check',
     describe: 'Validate the settings for `quorate agent`',
-    builder: withSettings,
+    builder: (yargs: Argv) => withSettings(yargs, SETTINGS_WITH_HOOKS),
     handler: async (args) => checkSettings(args, args.io),
   }),
   defineCommand({
     command: 'show',
     describe: 'Show the settings that an agent would start with',
     builder: (yargs: Argv) =>
-      withSettings(yargs)
+      withSettings(yargs, SETTINGS_WITH_HOOKS)
         .option('running', { type: 'boolean', describe: 'Show the settings of the running agent' })
         .option('json', { type: 'boolean', describe: 'Print JSON' }),
     handler: async (args) => {
       const { io } = args;
       const settings = args.running
         ? await runningSettings(args, io)
-        : readAgentOptions(args, io.env).settings;
+        : readAgentOptions(args, io.env, SETTINGS_WITH_HOOKS).settings;
       if (args.json) {
         io.out.write(jsonLine({ settings }));
         return EXIT.done;
@@ -74,13 +75,14 @@ export function checkSettings(
   serviceFiles = serviceNames().map(serviceFileOf),
 ): number {
   const QUORATE_CONFIG = io.env.QUORATE_CONFIG || (existsSync(usualFile) ? usualFile : '');
-  const { configFile } = readAgentOptions(args, { ...io.env, QUORATE_CONFIG });
+  const { configFile } = readAgentOptions(args, { ...io.env, QUORATE_CONFIG }, SETTINGS_WITH_HOOKS);
   // A service with a broken file keeps running on its last good definition, but only until the
   // next restart. So a check of this host's own settings includes its services.
   if (configFile === usualFile) {
     for (const file of serviceFiles.filter(isReadable)) readServiceFile(file);
   }
-  for (const warning of environmentWarnings(io.env)) io.err.write(`${escapeText(warning)}\n`);
+  for (const warning of environmentWarnings(io.env, SETTINGS_WITH_HOOKS))
+    io.err.write(`${escapeText(warning)}\n`);
   io.err.write(
     configFile === null
       ? 'the settings are valid; no file was checked, because --config and QUORATE_CONFIG are not set\n'

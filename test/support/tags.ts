@@ -9,6 +9,7 @@ import { expect, onTestFinished } from 'vitest';
 import type { MemberJson, TagJson, TagsJson } from '../../src/api-types.ts';
 import { readAgentOptions } from '../../src/cli/settings/index.ts';
 import { connect } from '../../src/client/http-client.ts';
+import { ALL_SETTINGS } from '../../src/program/agent/settings.ts';
 import type { AgentOptions } from '../../src/settings/agent-options.ts';
 import type { TestAgent } from './agent.ts';
 import { parsed } from './cli.ts';
@@ -23,7 +24,11 @@ export function tagSettings(
   const path = join(temporaryDir(), 'quorate.toml');
   writeFileSync(path, toml, { mode: 0o600 });
   return {
-    tags: readAgentOptions(parsed(['agent', '--dev', '--config', path, ...flags]).args, env).tags,
+    tags: readAgentOptions(
+      parsed(['agent', '--dev', '--config', path, ...flags]).args,
+      env,
+      ALL_SETTINGS,
+    ).tags,
   };
 }
 

@@ -4,15 +4,16 @@ import type { Argv } from 'yargs';
 import type { AgentOptions } from '../../settings/agent-options.ts';
 import { chooseStateDir } from '../../settings/agent-options.ts';
 import { readOptions, type Source } from '../../settings/index.ts';
-import { SETTING_OPTIONS, SETTINGS } from '../../settings/table.ts';
+import type { SettingsTable } from '../../settings/table.ts';
+import { optionsOf } from '../../settings/table.ts';
 import { EXIT, Failure } from '../failure.ts';
 import { type Environment, gatherSettings, type SettingArgs } from './gather-settings.ts';
 
 export { environmentWarnings, type SettingArgs } from './gather-settings.ts';
 
 /** Declares every setting as a command-line option. */
-export function withSettings(yargs: Argv) {
-  for (const { name, kind, describe, choices, isHidden = false } of SETTING_OPTIONS) {
+export function withSettings(yargs: Argv, table: SettingsTable) {
+  for (const { name, kind, describe, choices, isHidden = false } of optionsOf(table)) {
     const text = choices === undefined ? describe : `${describe}. One of: ${choices.join(', ')}`;
     yargs.option(
       name,
@@ -28,11 +29,15 @@ export function withSettings(yargs: Argv) {
  * Throws a Failure or an OperationalError. The exit code is 64 for a bad flag, and 78 for a bad
  * environment variable or settings file.
  */
-export function readAgentOptions(args: SettingArgs, env: Environment): AgentOptions {
-  const { settings, configFile } = gatherSettings(args, env);
+export function readAgentOptions(
+  args: SettingArgs,
+  env: Environment,
+  table: SettingsTable,
+): AgentOptions {
+  const { settings, configFile } = gatherSettings(args, env, optionsOf(table));
   const sources = new Map(
-    Object.entries(SETTINGS).map(([option, { name }]) => [option, settings.get(name) ?? []]),
-  ) as Map<keyof typeof SETTINGS | 'dev', readonly Source[]>;
+    Object.entries(table).map(([option, { name }]) => [option, settings.get(name) ?? []]),
+  ) as Map<keyof SettingsTable | 'dev', readonly Source[]>;
   const dev = settings.get('dev')?.filter(({ given }) => given === true) ?? [];
   sources.set('dev', dev);
 
@@ -42,7 +47,7 @@ export function readAgentOptions(args: SettingArgs, env: Environment): AgentOpti
     throw new Failure(EXIT.config, `${join.label}: has no host name`, 'for example: 10.0.0.1');
   }
 
-  const options = readOptions(dev.length > 0, sources, configFile);
+  const options = readOptions(table, dev.length > 0, sources, configFile);
   return options.stateDir === null && options.role !== 'gossip'
     ? { ...options, settings: withStateDir(options, env) }
     : options;

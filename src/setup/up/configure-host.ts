@@ -5,10 +5,11 @@ import { makeKeyFile, ringPath, STATE_DIR, USUAL_KEY_FILE } from '../../agent/in
 import { errnoOf } from '../../base/errors.ts';
 import { replaceFile } from '../../base/text-file.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
-import { readConfigFile, SETTINGS_FILE } from '../../cli/settings/config-file.ts';
+import { readConfigFile } from '../../cli/settings/config-file.ts';
 import { withSetting } from '../../cli/settings/write.ts';
 import type { Key } from '../../network/encryption/index.ts';
 import type { Role } from '../../settings/agent-options.ts';
+import { SETTINGS_FILE } from '../../settings/agent-options.ts';
 import { systemctl } from './agent-unit.ts';
 import type { ExistingState } from './existing-state.ts';
 import { ownAddress } from './own-addresses.ts';
