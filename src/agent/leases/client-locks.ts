@@ -24,7 +24,8 @@ export class ClientLocks {
     if (client.lock === null || client.request !== null) return null;
     if (!client.mayHold() || this.whyClosed(client) !== null) return null;
 
-    const refusals: string[] = [];
+    // The core checks the number of slots at once, so that refusal arrives before `command` returns.
+    let clash: string | null = null;
     this.#requestCount += 1;
     const number = this.#requestCount + (client.reportsEnd ? 0 : PROGRAM_REQUESTS);
     client.request = number;
@@ -32,9 +33,9 @@ export class ClientLocks {
     this.#deps.command({ kind: 'request-lock', number, lock, slots, priority }, (result) => {
       if (result.kind === 'done') return;
       if (client.request === number) client.request = null;
-      if (result.code === 'lock-slots-differ') refusals.push(result.message);
+      if (result.code === 'lock-slots-differ') clash = result.message;
     });
-    return refusals[0] ?? null;
+    return clash;
   }
 
   /** Releases the client's lock, or withdraws its request. */
