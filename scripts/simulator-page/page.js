@@ -122,12 +122,12 @@ function step() {
     viewMs = line.atMs + (next.laterMs ?? STEP_CHECK_MS);
     shown.run(viewMs);
   }
-  const isLast = nextStep === story.steps.length;
+  const goesLast = nextStep === story.steps.length;
   const after = story.after.map((name) =>
     button(AFTER[name] ?? 'Next question', () => continueWith(name)),
   );
-  isRunning = isLast && nextStep === 1;
-  say(next.text, isLast ? after : [button('Continue', resume)], next.quote);
+  isRunning = goesLast && nextStep === 1;
+  say(next.text, goesLast ? after : [button('Continue', resume)], next.quote);
 }
 
 function continueWith(name) {

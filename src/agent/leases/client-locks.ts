@@ -7,7 +7,7 @@ import type { NodeSnapshot } from './node-snapshot.ts';
 import type { LeaseEnd, RegisteredClient } from './registered-client.ts';
 import type { Explanation } from './why-waiting.ts';
 
-type ReleaseOptions = Pick<LeaseEnd, 'isLast' | 'isUnused'>;
+type ReleaseOptions = Pick<LeaseEnd, 'goesLast' | 'isUnused'>;
 
 export class ClientLocks {
   readonly #deps: Pick<AgentContext, 'command'>;
@@ -50,13 +50,13 @@ export class ClientLocks {
    */
   detachRequest(
     client: RegisteredClient,
-    { isLast = false, isUnused = false }: ReleaseOptions,
+    { goesLast = false, isUnused = false }: ReleaseOptions,
   ): () => void {
     const { request: number, lock } = client;
     if (number === null) return () => {};
 
     const release = (): void =>
-      this.#deps.command({ kind: 'release-lock', number, isLast }, () => {});
+      this.#deps.command({ kind: 'release-lock', number, goesLast }, () => {});
     const token = this.#snapshot.tokenOf(client);
     const wasNeverGranted = client.phase === 'waiting' && client.token !== token;
     const mustUndo = (isUnused || wasNeverGranted) && this.isCommitted(client);

@@ -30,7 +30,7 @@ export const givenUp: Story = {
     );
   },
   acts: (sim) => [
-    command(sim, 0, { kind: 'release-lock', number: 1, isLast: false }),
+    command(sim, 0, { kind: 'release-lock', number: 1, goesLast: false }),
     { host: 1, what: 'requests the lock', happen: () => void sim.host(1).requestLock(LOCK_A) },
   ],
   ending: checkOneHolder,

@@ -17,7 +17,7 @@ export function request(agent: SimulatedAgent, lock: string, number = 1): void {
 }
 
 export function release(agent: SimulatedAgent, number = 1): ReturnType<SimulatedAgent['command']> {
-  return agent.command({ kind: 'release-lock', number, isLast: false });
+  return agent.command({ kind: 'release-lock', number, goesLast: false });
 }
 
 export function stopOf(lock: string, by = 'anna'): Extract<Command, { readonly kind: 'entry' }> {
