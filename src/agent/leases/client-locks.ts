@@ -7,7 +7,7 @@ import type { NodeSnapshot } from './node-snapshot.ts';
 import type { LeaseEnd, RegisteredClient } from './registered-client.ts';
 import type { Explanation } from './why-waiting.ts';
 
-type ReleaseOptions = Pick<LeaseEnd, 'goesLast' | 'isUnused'>;
+type ReleaseOptions = Pick<LeaseEnd, 'goesLast' | 'hasNeverStarted'>;
 
 export class ClientLocks {
   readonly #deps: Pick<AgentContext, 'command'>;
@@ -50,7 +50,7 @@ export class ClientLocks {
    */
   detachRequest(
     client: RegisteredClient,
-    { goesLast = false, isUnused = false }: ReleaseOptions,
+    { goesLast = false, hasNeverStarted = false }: ReleaseOptions,
   ): () => void {
     const { request: number, lock } = client;
     if (number === null) return () => {};
@@ -59,7 +59,7 @@ export class ClientLocks {
       this.#deps.command({ kind: 'release-lock', number, goesLast }, () => {});
     const token = this.#snapshot.tokenOf(client);
     const wasNeverGranted = client.phase === 'waiting' && client.token !== token;
-    const mustUndo = (isUnused || wasNeverGranted) && this.isCommitted(client);
+    const mustUndo = (hasNeverStarted || wasNeverGranted) && this.isCommitted(client);
 
     client.request = null;
     if (!mustUndo) return release;
