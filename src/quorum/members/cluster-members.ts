@@ -21,7 +21,7 @@ import {
   type Session,
 } from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
-import { type Hello, LIMITS, type Recalled } from '../message.ts';
+import { type Hello, LIMITS, type VoteCheckReply } from '../message.ts';
 import type { Step } from '../step.ts';
 import { ClusterMember } from './cluster-member.ts';
 
@@ -262,7 +262,7 @@ export class ClusterMembers {
   }
 
   /** R6: whether another process uses this member's id. */
-  useOfId(member: ClusterMember, now: MonotonicMs): Recalled['use'] {
+  useOfId(member: ClusterMember, now: MonotonicMs): VoteCheckReply['use'] {
     if (this.holdsId(member)) return now - member.directSince >= this.#failMs ? 'free' : 'new';
     const current = this.#byId.get(member.id);
     if (current === undefined || !this.#wasAliveSinceStart(current)) return 'unclear';

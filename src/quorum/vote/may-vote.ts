@@ -11,12 +11,12 @@
 // they remember from it. This function turns their answers into a verdict.
 
 import { majorityOf } from '../cluster-state-types.ts';
-import type { Recalled } from '../message.ts';
+import type { VoteCheckReply } from '../message.ts';
 
 export interface VoteFacts {
   readonly otherVoterCount: number;
   /** What other voters have said about our id within T_fail, one answer from each at most. */
-  readonly answers: readonly Recalled['use'][];
+  readonly answers: readonly VoteCheckReply['use'][];
   /** Some member, voter or not, has heard another process with our id within T_fail. */
   readonly isIdInUse: boolean;
   readonly writesOnDisk: number;
