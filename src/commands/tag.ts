@@ -34,9 +34,9 @@ export const builder = (yargs: Argv) =>
     .example('quorate tag --remove version', '')
     .epilogue('More about tags: quorate help members');
 
-type Line = Args<typeof builder>;
+type TagArgs = Args<typeof builder>;
 
-export async function handler(args: Line): Promise<number> {
+export async function handler(args: TagArgs): Promise<number> {
   const { io, remove } = args;
   const tags = unwrapOption(args, readTagAssignments(args.tags ?? []));
   const ttlMs = durationOf(args, 'ttl', 's', TAG_TTL_MS);
@@ -78,13 +78,13 @@ export async function handler(args: Line): Promise<number> {
 }
 
 /** Users who can't open the admin socket may still be allowed to use the one for applications. */
-function applicationSocket({ socket, io }: Line): { readonly only: string | null } {
+function applicationSocket({ socket, io }: TagArgs): { readonly only: string | null } {
   const admin = socket ?? findSocket(io.env, io.uid);
   const own = findOwnSocket(admin, 'locks');
   return { only: own === admin ? null : own };
 }
 
-async function list(args: Line): Promise<void> {
+async function list(args: TagArgs): Promise<void> {
   const { io } = args;
   const answer = await withAgent(args, io, (agent) => agent.requestJson('GET', '/v1/tags'));
   const rows = answer.tags.map((tag) =>
