@@ -3,7 +3,7 @@
 
 import type { Components } from '../agent/components.ts';
 import type { AgentHandle } from '../agent/index.ts';
-import type { LockPast } from '../agent/leases/lock-history.ts';
+import type { LockRecord } from '../agent/leases/lock-history.ts';
 import type { Signal } from '../base/signal.ts';
 import { ClockComparison } from './clock-comparison.ts';
 import { PeriodicJobs } from './periodic-jobs.ts';
@@ -35,7 +35,7 @@ export function addJobs<Agent extends AgentHandle>(
 }
 
 /** Only a job that ran on this host has an exit code. */
-function isBeingReleased({ turns }: LockPast): boolean {
+function isBeingReleased({ turns }: LockRecord): boolean {
   const last = turns.at(-1);
   return last !== undefined && last.exitCode !== null && last.toMs === null;
 }
