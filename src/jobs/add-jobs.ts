@@ -2,8 +2,8 @@
 // state before the job starts.
 
 import type { Components } from '../agent/components.ts';
+import type { LockRecord } from '../agent/events/lock-history.ts';
 import type { AgentHandle } from '../agent/index.ts';
-import type { LockRecord } from '../agent/leases/lock-history.ts';
 import type { Signal } from '../base/signal.ts';
 import { ClockComparison } from './clock-comparison.ts';
 import { PeriodicJobs } from './periodic-jobs.ts';

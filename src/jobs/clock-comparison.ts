@@ -5,10 +5,10 @@
 // so this is how we notice a firewall that only lets UDP through before an alert depends on it.
 
 import type { AgentContext, Problem } from '../agent/context.ts';
+import type { Clock } from '../agent/driver-interfaces.ts';
 import { memberId, type PeerChannel } from '../agent/peers/channels.ts';
 import type { PeerMessages } from '../agent/peers/peer-messages.ts';
 import { peersOf } from '../agent/peers/peers.ts';
-import type { Clock } from '../agent/ports.ts';
 import { finite, object } from '../base/schema.ts';
 import type { MemberView } from '../quorum/index.ts';
 

@@ -17,8 +17,8 @@
 //   the job is not run again in this period.
 
 import type { AgentContext } from '../agent/context.ts';
+import type { Clock } from '../agent/driver-interfaces.ts';
 import type { StartGate } from '../agent/leases/start-gate.ts';
-import type { Clock } from '../agent/ports.ts';
 import type { LeaseNotHeldJson } from '../api-types.ts';
 import { rfc3339 } from '../base/time.ts';
 import { type ClusterEntry, type EntryChange, NAMESPACES, withEntry } from '../quorum/index.ts';

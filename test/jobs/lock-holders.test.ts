@@ -1,7 +1,7 @@
 // GET /v1/locks/{name}: a lock's recent holders.
 
 import { expect, test } from 'vitest';
-import { LockHistory } from '../../src/agent/leases/lock-history.ts';
+import { LockHistory } from '../../src/agent/events/lock-history.ts';
 import { answerPeer } from '../../src/api/router.ts';
 import { ROUTES } from '../../src/program/agent/layers.ts';
 import { serve } from '../support/api-server.ts';

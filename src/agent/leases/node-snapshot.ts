@@ -10,7 +10,7 @@ import {
   type MonotonicMs,
   type NodeView,
 } from '../../quorum/index.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../driver-interfaces.ts';
 import type { RegisteredClient } from './registered-client.ts';
 
 interface Reading {

@@ -14,7 +14,7 @@ import type { EncryptedTransport } from '../../network/transport/index.ts';
 import { isMemberAddress } from '../../network/wire/index.ts';
 import type { Address } from '../../quorum/index.ts';
 import type { AgentContext, Problem } from '../context.ts';
-import type { Clock } from '../ports.ts';
+import type { Clock } from '../driver-interfaces.ts';
 import type { ProblemCode } from '../problems/problem-codes.ts';
 
 /**
