@@ -21,18 +21,18 @@ export class ClientLocks {
 
   /** Asks the core for the client's lock. Returns the message if the slot counts clash, or null. */
   request(client: RegisteredClient): string | null {
-    if (client.lock === null || client.request !== null) return null;
+    if (client.lock === null || client.requestNumber !== null) return null;
     if (!client.mayHold() || this.whyClosed(client) !== null) return null;
 
     // The core checks the number of slots at once, so that refusal arrives before `command` returns.
     let clash: string | null = null;
     this.#requestCount += 1;
     const number = this.#requestCount + (client.reportsEnd ? 0 : PROGRAM_REQUESTS);
-    client.request = number;
+    client.requestNumber = number;
     const { name: lock, slots, priority } = client.lock;
     this.#deps.command({ kind: 'request-lock', number, lock, slots, priority }, (result) => {
       if (result.kind === 'done') return;
-      if (client.request === number) client.request = null;
+      if (client.requestNumber === number) client.requestNumber = null;
       if (result.code === 'lock-slots-differ') clash = result.message;
     });
     return clash;
@@ -52,7 +52,7 @@ export class ClientLocks {
     client: RegisteredClient,
     { goesLast = false, hasNeverStarted = false }: ReleaseOptions,
   ): () => void {
-    const { request: number, lock } = client;
+    const { requestNumber: number, lock } = client;
     if (number === null) return () => {};
 
     const release = (): void =>
@@ -61,7 +61,7 @@ export class ClientLocks {
     const wasNeverGranted = client.phase === 'waiting' && client.token !== token;
     const mustUndo = (hasNeverStarted || wasNeverGranted) && this.isCommitted(client);
 
-    client.request = null;
+    client.requestNumber = null;
     if (!mustUndo) return release;
     return () => lock!.gate!.undo(token!, release);
   }

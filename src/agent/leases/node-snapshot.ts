@@ -54,7 +54,7 @@ export class NodeSnapshot {
 
   /** The lock slot that this host holds for a client. `--leader` work shares the agent's own. */
   slotOf(client: RegisteredClient): HeldView | null {
-    const request = client.scope === 'leader' ? LEADER_REQUEST : client.request;
+    const request = client.scope === 'leader' ? LEADER_REQUEST : client.requestNumber;
     return request === null ? null : this.slotFor(request);
   }
 
