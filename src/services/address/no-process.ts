@@ -1,0 +1,50 @@
+// Stands in for the processes of a service that consists only of addresses.
+//
+// Suppose such a service is stopped while its address is still being added, or the second of its
+// two addresses fails to come up. If that counted as "never started", the lock would be released at
+// once, and the next host would add an address that this one still has. So every outcome is an
+// ordinary end, after which the supervisor waits until the addresses are gone.
+
+import type { ChildGroup, ChildHooks } from '../../run/group.ts';
+
+interface Events {
+  readonly onStarted: () => void;
+  readonly onFailed: (reason: string) => void;
+}
+
+export class NoProcess implements ChildGroup {
+  readonly #hooks: ChildHooks;
+  #hasEnded = false;
+
+  constructor(hooks: ChildHooks, events: Events) {
+    this.#hooks = hooks;
+    Promise.resolve(hooks.isReady).then(
+      () => {
+        if (this.#hasEnded) return;
+        events.onStarted();
+        hooks.onStarted?.();
+      },
+      ({ message }: Error) => {
+        if (this.#hasEnded) return;
+        events.onFailed(message);
+        this.#end(1);
+      },
+    );
+  }
+
+  signal(): void {
+    if (!this.#hasEnded) this.#end(0);
+  }
+
+  isGone(): boolean {
+    return this.#hasEnded;
+  }
+
+  prolong(): void {}
+  release(): void {}
+
+  #end(code: number): void {
+    this.#hasEnded = true;
+    this.#hooks.onEnd({ kind: 'exit', code });
+  }
+}
