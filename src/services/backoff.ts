@@ -36,7 +36,7 @@ export class Backoff {
   }
 
   /** Makes the next pause the shortest one. */
-  forgive(): void {
+  resetPause(): void {
     this.#pauseCount = 0;
   }
 }
