@@ -24,7 +24,7 @@ export function addJobs<Agent extends AgentHandle>(
     compareClock: (toleranceMs) => clocks.compare(toleranceMs),
     isReleasingJob: () => [...lockHistory.locks.values()].some(isBeingReleased),
   });
-  leases.delayWindDown((onEnded) => jobs.whenReleased(onEnded));
+  leases.setWindDownHook((onEnded) => jobs.whenReleased(onEnded));
   // By subscribing last, we let every other listener hear of a loss before the failure it causes.
   started.subscribe(() =>
     recorder.subscribe(({ type, member, lock, slot, token }) => {
