@@ -31,7 +31,7 @@ export function membersBody(agent: AgentHandle, filter: MembersFilter): string {
   const key = JSON.stringify([
     view.isQuorate(now, bootMs),
     view.member(view.name, now, bootMs)?.state,
-    view.index,
+    view.revision,
     view.clusterState?.version,
     agent.events.lastId,
     isStarting(agent),
