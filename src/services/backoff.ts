@@ -1,4 +1,4 @@
-// Decides how long a host waits before it tries a service again that has failed there.
+// Decides how long a host waits before retrying a service that failed on it.
 
 /** A host that failed is chosen last, so even the shortest pause lets another one take over. */
 const PAUSES_MS = [1000, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000];
@@ -29,7 +29,7 @@ export class Backoff {
     this.#failureCount += 1;
   }
 
-  /** Returns the length of the pause after a failed turn. Each is longer than the one before. */
+  /** Returns the length of the pause after a failed turn. Pauses grow to at most five minutes. */
   beginPause(): number {
     this.#pauseCount += 1;
     return PAUSES_MS[Math.min(this.#pauseCount, PAUSES_MS.length) - 1]!;

@@ -1,9 +1,19 @@
 // A service that consists only of addresses keeps its lock until the addresses are gone.
 
+import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { expect, test, vi } from 'vitest';
 import type { ChildHooks } from '../../src/run/group.ts';
-import { type AddressManager, withAddresses } from '../../src/services/address/floating-ip.ts';
+import {
+  type AddressManager,
+  untilExpired,
+  withAddresses,
+} from '../../src/services/address/floating-ip.ts';
 import { NoProcess } from '../../src/services/address/no-process.ts';
+
+vi.mock('node:os', async (original) => ({
+  ...(await original<object>()),
+  networkInterfaces: vi.fn(),
+}));
 
 function startWithSlowAddress() {
   let fail = (_: Error): void => {};
@@ -33,6 +43,19 @@ test('a stop while the address is being added waits for its removal, and is no f
   expect(events.onFailed).not.toHaveBeenCalled();
   address.isDropped = true;
   expect(group.isGone()).toBe(true);
+});
+
+test("a turn doesn't end while an earlier supervisor's address is still there", async () => {
+  const inherited = [{ ip: '192.0.2.7', cidr: '192.0.2.7/24', device: 'eth0' }];
+  const onEth0 = vi
+    .mocked(networkInterfaces)
+    .mockReturnValue({ eth0: [{ address: '192.0.2.7' } as NetworkInterfaceInfo] });
+  const onExpired = vi.fn();
+  void untilExpired(inherited).then(onExpired);
+  await vi.waitFor(() => expect(onEth0.mock.calls.length).toBeGreaterThan(2));
+  expect(onExpired).not.toHaveBeenCalled();
+  onEth0.mockReturnValue({});
+  await vi.waitFor(() => expect(onExpired).toHaveBeenCalled());
 });
 
 test('an address that fails to come up ends the service like an exit', async () => {
