@@ -8,7 +8,7 @@ import type { AgentLog } from './log/log.ts';
 export interface ReloadResult {
   readonly changed: readonly string[];
   readonly needsRestart: readonly string[];
-  /** Why the new settings were rejected, or null. */
+  /** Why the new settings were rejected, or null. It may quote them, so it's only for the log. */
   readonly problem: string | null;
 }
 
@@ -23,7 +23,7 @@ interface ReloaderDependencies {
 export class Reloader {
   readonly #deps: ReloaderDependencies;
   #settings: AgentOptions['settings'];
-  #problem: string | null = null;
+  #hasFailed = false;
 
   constructor(settings: AgentOptions['settings'], deps: ReloaderDependencies) {
     this.#settings = settings;
@@ -35,9 +35,9 @@ export class Reloader {
     return this.#settings;
   }
 
-  /** Why the last reload failed, or null. */
-  get problem(): string | null {
-    return this.#problem;
+  /** Whether the last reload failed. */
+  get hasFailed(): boolean {
+    return this.#hasFailed;
   }
 
   async reload(): Promise<ReloadResult> {
@@ -65,13 +65,13 @@ export class Reloader {
 
     const updates = Object.fromEntries(changed.map((name) => [name, next.settings[name]!]));
     this.#settings = { ...this.#settings, ...updates };
-    this.#problem = null;
+    this.#hasFailed = false;
     log.logger.info({ changed, needsRestart }, 'reloaded');
     return { changed, needsRestart, problem: null };
   }
 
   #reject(problem: string): ReloadResult {
-    this.#problem = problem;
+    this.#hasFailed = true;
     return { changed: [], needsRestart: [], problem };
   }
 }

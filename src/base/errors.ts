@@ -86,3 +86,10 @@ export function describeErrno(thrown: unknown): string {
   if (description !== undefined) return `${description} (${code})`;
   return thrown instanceof Error ? thrown.message : String(thrown);
 }
+
+/** Like `describeErrno`, but never uses the error's message, which may quote a URL or a command. */
+export function describeCode(thrown: unknown): string {
+  const code = errnoOf(thrown);
+  if (code in ERRNO_DESCRIPTIONS) return describeErrno(thrown);
+  return code === '' ? 'it is malformed' : `error ${code}`;
+}

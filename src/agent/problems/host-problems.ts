@@ -15,12 +15,11 @@ const RESET_FILE = '/var/log/quorate-reset';
 export interface HostFacts {
   /** The disk of the state directory, if there is one. */
   readonly disk: { readonly directory: string; readonly trouble: DiskTrouble | null } | null;
-  /** Why the last reload failed. */
-  readonly refused: string | null;
+  readonly hasReloadFailed: boolean;
   readonly profile: { readonly configured: string; readonly used: string };
 }
 
-export function hostProblems({ disk, refused, profile }: HostFacts): readonly Problem[] {
+export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): readonly Problem[] {
   const { directory, trouble } = disk ?? {};
   const problems: Problem[] = [];
   if (trouble === 'full')
@@ -41,14 +40,13 @@ export function hostProblems({ disk, refused, profile }: HostFacts): readonly Pr
       hint: `check this disk: journalctl -k. If it does not recover, restart this host`,
     });
   // Otherwise a typo made today would go unnoticed until it keeps the agent from starting at the
-  // next boot.
-  if (refused !== null)
+  // next boot. The reason stays in the log: it may quote a password, and every host shows problems.
+  if (hasReloadFailed)
     problems.push({
       code: 'settings-refused',
       message:
-        'the agent is still using its old settings, and would fail to start with the new ones: ' +
-        `${refused}`,
-      hint: 'correct them, then run: systemctl reload quorate',
+        'the agent is still using its old settings, and would fail to start with the new ones',
+      hint: 'see why, on that host: quorate config check. If that finds nothing, look for "not reloaded" in the agent\'s log. Then reload again',
     });
   if (profile.configured !== profile.used)
     problems.push({
