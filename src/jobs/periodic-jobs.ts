@@ -69,12 +69,12 @@ export class PeriodicJobs {
       tryPass: (token) => this.#tryStart(lock, period, token),
       isCommitted: (token) => this.#isStarting(lock, token),
       undo: (token, release) => this.#giveBack(lock, period, token, release),
-      grantFields: () => ({ lastPeriodAt: this.#previousRunOf(lock, period) }),
+      grantFields: () => ({ lastPeriodAt: this.#previousRunOf(lock) }),
       onEnded: (turn, exitCode) => {
         const result =
           exitCode === null
-            ? { reason: 'its program has ended or hung' }
-            : { exitCode, reason: `it ended with exit code ${exitCode}` };
+            ? { reason: 'its program exited or hung' }
+            : { exitCode, reason: `it exited with code ${exitCode}` };
         const type = exitCode === 0 ? 'job-done' : 'job-failed';
         emit({ type, member: view().name, lock, ...turn, ...result });
       },
@@ -85,10 +85,7 @@ export class PeriodicJobs {
   lastPeriods(): ReadonlyMap<string, string> {
     const entries = this.#deps.view().entries('period');
     return new Map(
-      entries.map(({ name, sinceS, value }) => [
-        name,
-        rfc3339(1000 * beginningOf({ startS: sinceS, lengthS: Number(value) })),
-      ]),
+      entries.map((entry) => [entry.name, rfc3339(1000 * beginningOf(periodOf(entry)))]),
     );
   }
 
@@ -119,8 +116,12 @@ export class PeriodicJobs {
    */
   #giveBack(lock: string, period: Period, token: number, release: () => void): void {
     const key = `${lock} ${token}`;
-    const startS = this.#before.get(lock)?.sinceS ?? Math.max(0, period.startS - 1);
-    const write = (): void => this.#write(lock, { ...period, startS }, token, release);
+    const before = this.#before.get(lock);
+    const restored =
+      before === undefined
+        ? { ...period, startS: Math.max(0, period.startS - 1) }
+        : periodOf(before);
+    const write = (): void => this.#write(lock, restored, token, release);
     if (this.#writing.has(key)) this.#writing.set(key, write);
     else write();
   }
@@ -141,9 +142,9 @@ export class PeriodicJobs {
   /**
    * The period in which the job last ran before this host got the lock, or null if it never has.
    */
-  #previousRunOf(lock: string, { lengthS }: Period): string | null {
+  #previousRunOf(lock: string): string | null {
     const last = this.#before.get(lock);
-    return last === undefined ? null : timeOf(1000 * beginningOf({ startS: last.sinceS, lengthS }));
+    return last === undefined ? null : timeOf(1000 * beginningOf(periodOf(last)));
   }
 
   #write(lock: string, period: Period, token: number, then: () => void): void {
@@ -183,12 +184,12 @@ export class PeriodicJobs {
     const toleranceMs = Math.max(CLOCK_TOLERANCE_MS_MIN, 1000 * period.lengthS);
     const last = this.#lastOf(lock);
     if (token !== null && this.#isStarting(lock, token)) return null;
-    if (last !== undefined && hasBegun(last.sinceS, period.startS)) {
+    if (last !== undefined && hasBegun(periodOf(last), period)) {
       const holder = this.#starterOf(lock, last, GIVE_BACK_MS);
       if (holder !== null) {
         return { reason: `${holder} is starting the job with the lock ${lock}`, cause: 'deciding' };
       }
-      const beganMs = 1000 * beginningOf({ startS: last.sinceS, lengthS: period.lengthS });
+      const beganMs = 1000 * beginningOf(periodOf(last));
       // Most clocks must have been wrong back then. Without this message, nobody would notice that
       // the job has stopped running.
       if (beganMs > nowMs + toleranceMs) {
@@ -213,15 +214,20 @@ export class PeriodicJobs {
       withEntry(view().entries('period'), periodEntry(lock, period, 0), 0) !== null;
     if (!hasRoom) {
       return {
-        reason: `the cluster remembers ${NAMESPACES.period.countMax} periodic jobs at most, and none of the others has expired yet`,
+        reason: `the cluster remembers ${NAMESPACES.period.countMax} periodic jobs at most. To make room: quorate locks forget NAME`,
       };
     }
 
     const startMs = 1000 * beginningOf(period);
-    // Check the clock, or a host that is a month ahead could block the job for a month.
-    const other =
-      compareClock(toleranceMs) ??
-      (startMs > nowMs + toleranceMs ? { name: view().name, aheadMs: 0 } : null);
+    // Otherwise a program could claim next month's period, and block the job until then.
+    if (startMs > nowMs + CLOCK_TOLERANCE_MS_MIN) {
+      return {
+        reason: `this period only begins at ${timeOf(startMs)}, and the clock of ${view().name} says ${timeOf(nowMs)}`,
+        cause: 'clock-skew',
+      };
+    }
+    // So could a host whose clock is a month ahead.
+    const other = compareClock(toleranceMs);
     if (other === null) return null;
     if (other === 'unknown') {
       return {
@@ -229,7 +235,7 @@ export class PeriodicJobs {
         cause: 'deciding',
       };
     }
-    const reason = `the clock of this host says ${timeOf(startMs)}, and the clock of ${other.name} says ${timeOf(nowMs + other.aheadMs)}`;
+    const reason = `the clock of this host says ${timeOf(nowMs)}, and the clock of ${other.name} says ${timeOf(nowMs + other.aheadMs)}`;
     return { reason, cause: 'clock-skew' };
   }
 
@@ -266,6 +272,10 @@ function periodEntry(name: string, { startS, lengthS }: Period, token: number): 
     sinceS: startS,
     untilS: startS + 2 * lengthS + DAY_S,
   };
+}
+
+function periodOf({ sinceS, value }: ClusterEntry): Period {
+  return { startS: sinceS, lengthS: Number(value) };
 }
 
 function timeOf(unixMs: number): string {
