@@ -2,6 +2,7 @@
 // comes from `transport` or `wire`.
 
 const SILENT = 'no answer: is there a firewall, or is the host down?';
+export const SLOW = 'it accepted the connection, but did not answer in time';
 const RESET = 'the connection was reset';
 const BLOCKED_HERE = 'this host blocks the connection: is there a firewall?';
 const UNREADABLE = 'its answer cannot be read: is that an agent?';
@@ -9,7 +10,8 @@ const UNREADABLE = 'its answer cannot be read: is that an agent?';
 const MESSAGES: Readonly<Record<string, string>> = {
   timeout: SILENT,
   ETIMEDOUT: SILENT,
-  ECONNREFUSED: 'connection refused: no agent listens there',
+  slow: SLOW,
+  ECONNREFUSED: 'connection refused: no agent is listening there',
   ECONNRESET: RESET,
   EPIPE: RESET,
   closed: 'the connection was closed without an answer: is that an agent?',

@@ -1,6 +1,7 @@
 // Problems that are local to this host: its disk, settings that aren't in effect, and a recent
 // reset.
 
+import { statSync } from 'node:fs';
 import { setting } from '../../base/setting.ts';
 import { readText } from '../../base/text-file.ts';
 import type { Problem } from '../context.ts';
@@ -11,6 +12,9 @@ import type { DiskTrouble } from '../state/store.ts';
  * has three lines: the id of the boot that is ending, the time, and the reason.
  */
 const RESET_FILE = '/var/log/quorate-reset';
+
+/** The package touches this file when it has installed a new version (host/usr/lib/quorate/setup). */
+const UPGRADE_FILE = '/run/quorate-upgraded';
 
 export interface HostFacts {
   /** The disk of the state directory, if there is one. */
@@ -81,4 +85,19 @@ export function hostResetProblems(
         'Restarting the agent clears this message',
     },
   ];
+}
+
+/**
+ * Call this at startup. The result reports an upgrade that was installed since then, but held back
+ * the restart. Otherwise the only trace of that would be a warning in the output of apt.
+ */
+export function watchUpgrades(path = UPGRADE_FILE): () => readonly Problem[] {
+  const upgradedAtMs = (): number | undefined => statSync(path, { throwIfNoEntry: false })?.mtimeMs;
+  const atStart = upgradedAtMs();
+  const problem: Problem = {
+    code: 'upgrade-pending',
+    message: `the package was upgraded, but the agent still runs version ${VERSION}`,
+    hint: 'finish the upgrade on that host: quorate config check && quorate wait can-lose=1 && systemctl try-restart quorate quorate-services',
+  };
+  return () => (upgradedAtMs() === atStart ? [] : [problem]);
 }
