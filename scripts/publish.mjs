@@ -7,27 +7,22 @@
 import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { createInterface } from 'node:readline/promises';
 import { parseArgs } from 'node:util';
+import { findRepository } from './origin.mjs';
 import { root } from './setup.mjs';
 
 const { values } = parseArgs({ options: { 'dry-run': { type: 'boolean', default: false } } });
-const { version, author, repository } = JSON.parse(
-  readFileSync(join(root, 'package.json'), 'utf8'),
-);
-if (!values['dry-run'] && /OWNER|EMAIL/.test(repository + author)) {
-  console.error(
-    'publish: package.json still has the placeholder OWNER or EMAIL\n  → see "Before the first release" in .github/CONTRIBUTING.md',
-  );
-  process.exit(1);
-}
+const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
+const repository = findRepository() ?? (await askForRepository());
 const tag = `v${version}`;
 // IMAGE_REGISTRY is for tests.
 const { IMAGE_REGISTRY: registry = 'ghcr.io' } = process.env;
-const image = `${registry}/${repository.replace('github:', '').toLowerCase()}`;
+const image = `${registry}/${repository.toLowerCase()}`;
 const platforms = ['amd64', 'arm64'];
 // The Dockerfile has the labels that never change. GitHub links an image to its `source`.
 const labels = [
-  `source=${repository.replace('github:', 'https://github.com/')}`,
+  `source=https://github.com/${repository}`,
   `version=${version}`,
   'revision="$(git rev-parse HEAD)"',
 ].map((label) => `--label org.opencontainers.image.${label}`);
@@ -61,6 +56,19 @@ for (const command of commands) {
     console.error(`publish: that command exited with ${status}`);
     process.exit(1);
   }
+}
+
+async function askForRepository() {
+  if (!process.stdin.isTTY) {
+    console.error(
+      'publish: the remote `origin` is not on GitHub\n  → name the repository: GITHUB_REPOSITORY=owner/name node scripts/publish.mjs',
+    );
+    process.exit(1);
+  }
+  const terminal = createInterface({ input: process.stdin, output: process.stderr });
+  const answer = await terminal.question('The GitHub repository, as owner/name: ');
+  terminal.close();
+  return /^[\w.-]+\/[\w.-]+$/.test(answer) ? answer : askForRepository();
 }
 
 /** The files listed in SHA256SUMS, the list itself, and its signature. */

@@ -5,7 +5,7 @@ Version: %{version}
 Release: 1
 Summary: Node.js for quorate, where the distribution's version is too old
 License: MIT
-URL: %{homepage}
+%{?homepage:URL: %{homepage}}
 AutoReqProv: no
 Requires: glibc >= 2.28, libatomic, libstdc++
 

@@ -26,18 +26,27 @@ test('a full disk, refused settings and an unused profile are problems', () => {
   expect(
     hostProblems({
       disk: { directory: '/var/lib/quorate', trouble: null },
-      refused: null,
+      hasReloadFailed: false,
       profile,
     }),
   ).toEqual([]);
   const problems = hostProblems({
     disk: { directory: '/var/lib/quorate', trouble: 'full' },
-    refused: 'no such option',
+    hasReloadFailed: true,
     profile: { configured: 'lan', used: 'wan' },
   });
   expect(problems.map(({ code, hint }) => `${code}: ${hint}`)).toEqual([
     'disk-full: free some space: df -h /var/lib/quorate',
-    'settings-refused: correct them, then run: systemctl reload quorate',
+    expect.stringMatching(/^settings-refused: .*quorate config check/),
     expect.stringMatching(/^profile-differs: .*start this agent with --profile wan/),
   ]);
+});
+
+test('an upgrade is a problem until the agent has been restarted', () => {
+  const path = join(scratchDirectory(), 'upgraded');
+  const ofOldAgent = watchUpgrades(path);
+  expect(ofOldAgent()).toEqual([]);
+  writeFileSync(path, '');
+  expect(ofOldAgent()).toMatchObject([{ code: 'upgrade-pending' }]);
+  expect(watchUpgrades(path)()).toEqual([]);
 });

@@ -4,6 +4,7 @@
 import { statSync } from 'node:fs';
 import { setting } from '../../base/setting.ts';
 import { readText } from '../../base/text-file.ts';
+import { VERSION } from '../../base/version.ts';
 import type { Problem } from '../context.ts';
 import type { DiskTrouble } from '../state/store.ts';
 
