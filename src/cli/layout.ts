@@ -25,11 +25,18 @@ export function table(io: Io, head: readonly string[], rows: readonly (readonly 
 /** The last column is never wrapped to a narrower width than this. */
 const WRAPPED_COLUMNS_MIN = 20;
 
+/** A short command that ends a sentence stays on one line, so that it can be copied. */
+function wordsOf(text: string): string[] {
+  return text
+    .split(/(?<=: )(quorate [^.;:,]{1,40}[.;]?)(?= |$)/)
+    .flatMap((part, i) => (i % 2 === 1 ? part : part.split(' ').filter((word) => word !== '')));
+}
+
 /** Wraps at spaces. The first line starts with `label`, and the rest are indented to match. */
 export function wrapText(text: string, columns: number, label = ''): string[] {
   const lines: string[] = [];
   let line = '';
-  for (const word of escapeText(text).split(' ')) {
+  for (const word of wordsOf(escapeText(text))) {
     if (line !== '' && widthOf(`${label}${line} ${word}`) > columns) {
       lines.push(line);
       line = word;

@@ -28,7 +28,7 @@ export async function withProgress<T>(
   const startedMs = performance.now();
   const timer = setInterval(() => {
     const seconds = Math.round((performance.now() - startedMs) / 1000);
-    const line = `${escapeText(activity())} (${seconds} s, at most ${Math.ceil(timeoutMs / 1000)} s)`;
+    const line = `${escapeText(activity())} (${seconds} s of ${Math.ceil(timeoutMs / 1000)} s)`;
     err.write(`${CLEAR_LINE}${cut(line, (err.columns ?? 80) - 1)}`);
     isShown = true;
   }, REDRAW_INTERVAL_MS);
@@ -58,5 +58,5 @@ export function waitFor(
       if (missing === null || performance.now() + POLL_INTERVAL_MS >= deadlineMs) return missing;
     }
   };
-  return withProgress(io, () => missing?.split('\n')[0] ?? '', timeoutMs, poll);
+  return withProgress(io, () => missing?.split(/[;\n]/)[0] ?? '', timeoutMs, poll);
 }

@@ -1,5 +1,5 @@
 // `quorate help TOPIC`: prints a page of the manual, or a command's help. A bare `quorate help` is
-// handled by yargs, which lists the commands.
+// in help/command-list.ts.
 
 import type { Argv } from 'yargs';
 import { nearest } from '../base/nearest.ts';
@@ -26,10 +26,26 @@ export function helpCommand(
   });
 }
 
+/** Subjects that people look for, and the page that covers each. */
+const PAGE_ABOUT = new Map([
+  ['gossip', 'members'],
+  ['membership', 'members'],
+  ['tags', 'members'],
+  ['join', 'start'],
+  ['seeds', 'voters'],
+  ['quorum', 'voters'],
+  ['lock', 'run'],
+  ['jobs', 'run'],
+  ['leader', 'run'],
+  ['fencing', 'partitions'],
+  ['hooks', 'alerts'],
+  ['metrics', 'monitor'],
+]);
+
 const builder = (yargs: Argv) =>
   yargs
     .positional('topic', { type: 'string', describe: 'A page of the manual, or a command' })
-    .option('all', { type: 'boolean', describe: 'List all commands' })
+
     .example('quorate help services', '');
 
 async function printHelp(
@@ -51,7 +67,7 @@ async function printHelp(
 
   const pages = manualPages();
   // People type `upgrade` for the page `upgrades`.
-  const page = pages.get(topic) ?? pages.get(`${topic}s`);
+  const page = pages.get(topic) ?? pages.get(`${topic}s`) ?? pages.get(PAGE_ABOUT.get(topic) ?? '');
   if (page === undefined && !commands.includes(topic)) {
     const suggestion = nearest(topic, [...pages.keys(), ...commands]);
     const hint = `${suggestion === null ? '' : `did you mean: quorate help ${suggestion}? `}topics: ${[...pages.keys()].join(', ')}`;

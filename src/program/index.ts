@@ -3,9 +3,9 @@
 import { internalError } from '../cli/crash.ts';
 import { adaptHint, EXIT, failureOf } from '../cli/failure.ts';
 import { escapeText, type Io } from '../cli/output.ts';
-import { type CommandLine, type CommandModule, parse } from '../cli/parse.ts';
+import { type CommandLine, parse } from '../cli/parse.ts';
 import { namesFor } from './help/complete-names.ts';
-import { COMMANDS, COMMON_COUNT, loadCommands } from './list.ts';
+import { COMMANDS, loadCommands } from './list.ts';
 
 export { internalError } from '../cli/crash.ts';
 export { type Io, processIo } from '../cli/output.ts';
@@ -13,20 +13,21 @@ export { type Io, processIo } from '../cli/output.ts';
 /** The completion scripts call `quorate --get-yargs-completions quorate WORD…`. */
 const COMPLETE = '--get-yargs-completions';
 
+const HELP_WORDS = ['help', '--help', '-h'];
+
 export async function main(argv: readonly string[], io: Io): Promise<number> {
   let args: CommandLine | null = null;
   try {
-    const parsed = parse(
-      argv.length === 0 ? ['--help'] : argv,
-      await commandsFor(argv),
-      io,
-      COMMANDS,
-    );
-    if (argv.length === 0) {
-      io.err.write(`${parsed.output}\n`);
-      return EXIT.usage;
+    if (argv.every((word) => HELP_WORDS.includes(word))) {
+      const { commandList } = await import('./help/command-list.ts');
+      // A script that forgot the command gets an error.
+      (argv.length === 0 ? io.err : io.out).write(await commandList());
+      return argv.length === 0 ? EXIT.usage : EXIT.done;
     }
-
+    // Load only the command being run, to keep startup fast.
+    const [name = ''] = argv;
+    const commands = await loadCommands(COMMANDS.includes(name) ? [name] : COMMANDS);
+    const parsed = parse(argv, commands, io, COMMANDS);
     args = parsed.args;
     if (parsed.output !== '') io.out.write(`${parsed.output}\n`);
     if (argv[0] === COMPLETE) {
@@ -40,28 +41,13 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
   }
 }
 
-/**
- * Loads only the command being run, to keep startup fast. The short help hides all but the common
- * commands.
- */
-async function commandsFor([first = 'help', second = '--help']: readonly string[]): Promise<
-  CommandModule[]
-> {
-  const wantsCommandList =
-    ['help', '--help', '-h'].includes(first) && ['--help', '-h', '--all'].includes(second);
-  if (!wantsCommandList) return loadCommands(COMMANDS.includes(first) ? [first] : COMMANDS);
-  const all = await loadCommands();
-  return second === '--all'
-    ? all
-    : all.map((command, i) => (i < COMMON_COUNT ? command : { ...command, describe: false }));
-}
-
 /** The only place that turns an error into a message and an exit code. */
 function report(error: unknown, io: Io, args: CommandLine | null): number {
   const failure = failureOf(error);
   if (failure !== null) {
     const hintText = args === null ? failure.hint : adaptHint(args, failure.hint);
-    const hint = hintText === '' ? '' : `  → ${escapeText(hintText)}\n`;
+    const steps = hintText === '' ? [] : hintText.split('\n');
+    const hint = steps.map((step) => `  → ${escapeText(step)}\n`).join('');
     // Escape each line separately, to preserve the line breaks.
     io.err.write(`quorate: ${failure.message.split('\n').map(escapeText).join('\n')}\n${hint}`);
     return failure.exitCode;

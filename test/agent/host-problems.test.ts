@@ -3,8 +3,12 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import { hostProblems, hostResetProblems } from '../../src/agent/problems/host-problems.ts';
-import { temporaryDir } from '../support/temporary.ts';
+import {
+  hostProblems,
+  hostResetProblems,
+  watchUpgrades,
+} from '../../src/agent/problems/host-problems.ts';
+import { scratchDirectory, temporaryDir } from '../support/temporary.ts';
 
 test('after a reset by `or-reboot`, an agent shows the reason until its next start', () => {
   const path = join(temporaryDir(), 'reset');

@@ -74,7 +74,7 @@ test('the overview groups problems, and survives a malformed answer from another
     title: 'There are 2 problems',
     problems: [
       { message: 'n8 has been down for 7 minutes; also n9', hint: 'quorate leave n8' },
-      { message: 'n1, n2: the disk is full', hint: 'df -h' },
+      { message: 'n1 and n2: the disk is full', hint: 'df -h' },
     ],
     work: [],
   });

@@ -11,7 +11,7 @@ import { temporaryDir } from '../support/temporary.ts';
 
 const TERMS = { client: 'c1', fenceMs: 3000, stopMs: 1000, node: 'n1' };
 const HELD = { ...TERMS, type: 'renew', remainingMs: 2900, sessionNumber: 7, token: 12 };
-const REVOKED = { ...TERMS, type: 'revoke', remainingMs: 0, reason: 'n1 stops' };
+const REVOKED = { ...TERMS, type: 'revoke', remainingMs: 0, reason: 'n1 is shutting down' };
 
 test('a command does not start after the agent has been told that nothing is running', async () => {
   const socketPath = join(temporaryDir(), 'socket');

@@ -33,9 +33,9 @@ describeMachines('quorate services fetch', () => {
   test('spreads an edit, once root has said which host is right', async () => {
     await m1.run(`echo 'stop-time = "20s"' >>${FILE}`);
     await m2.waitFor('quorate status | grep -e "--from HOST"');
-    expect(await m2.run('! quorate services fetch web --yes 2>&1')).toContain('hosts disagree');
+    expect(await m2.run('! quorate services fetch web 2>&1')).toContain('hosts disagree');
     for (const machine of [m2, m3]) {
-      await machine.waitFor('quorate services fetch web --from m1 --yes');
+      await machine.waitFor('echo y | quorate services fetch web --from m1');
       expect(await machine.run(`cat ${FILE}`)).toContain('stop-time = "20s"');
     }
   });
@@ -56,14 +56,14 @@ describeMachines('quorate services fetch', () => {
   test('lets another host take over', async () => {
     await m1.waitFor('systemctl is-active nginx');
     await m1.powerOff();
-    await m2.waitFor('quorate status web | grep -E "web runs on m[23]"');
+    await m2.waitFor('quorate status web | grep -E "web has been running on m[23]"');
     await m2.waitFor(FETCH_PAGE);
   });
 
   // This is when an operator needs the line for a replacement. It used to take a minute.
   test('`quorate up` does not wait for the dead host, and says that it is down', async () => {
     expect(await m2.run('timeout 30 quorate up 2>&1')).toMatch(
-      /the cluster works: m2, m3\. m1 is down\n.*quorate up 10\.77\.0\.2 <<</s,
+      /the cluster is up: m2, m3\. m1 is down\n.*quorate up 10\.77\.0\.2 <<</s,
     );
   });
 });

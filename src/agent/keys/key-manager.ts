@@ -122,7 +122,7 @@ export function keyIdIn(text: string): number {
   const id = parseKeyId(text);
   if (id !== null) return id;
   throw keyRefusedError(
-    'this is not the id of a key, which has six hexadecimal digits',
+    'this is not a key id, which is six hexadecimal digits',
     'list the ids: quorate key',
   );
 }

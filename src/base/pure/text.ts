@@ -21,3 +21,8 @@ export function utf8Bytes(text: string): number {
   }
   return bytes;
 }
+
+/** `a`, `a and b`, or `a, b and c`. */
+export function listOf(names: readonly string[]): string {
+  return names.length < 2 ? names.join() : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
+}

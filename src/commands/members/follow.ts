@@ -6,7 +6,7 @@ import { escapeText, type Io } from '../../cli/output.ts';
 import type { MembersFilter } from '../../client/member-filter.ts';
 import { listUpdates } from '../../client/watch-members.ts';
 
-export const AGENT_LOST = 'the agent does not answer; waiting for it';
+export const AGENT_LOST = 'the agent is not answering; waiting for it';
 
 export async function printChanges(
   agent: AgentClient,

@@ -36,7 +36,7 @@ const PHI_DOUBTFUL = 3;
 const PHI_SHOWN_MAX = 99;
 
 export function membersTable(io: Io, { members, self }: MembersJson): string {
-  if (!io.out.isTerminal) return table(io, [], members.map(scriptRow));
+  if (!io.out.isTerminal) return table(io, HEADER, members.map(scriptRow));
   // Tags need the room, so SERVICES only appears when it says something that STATE doesn't.
   const hasServices = members.some(
     ({ ineligibleReason }) => ineligibleReason !== null && ineligibleReason !== 'ended',
@@ -45,11 +45,7 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
   const rows = members.map((member): Cell[] => [
     { text: member.name === self ? `${member.name} (this)` : member.name },
     stateCell(member),
-    phiCell(member),
-    roundTripCell(member),
-    { text: member.load === null ? '-' : `${member.load}%` },
-    { text: member.address },
-    { text: member.zone },
+    ...measuredCells(member),
     hasServices && !isGossipOnly ? servicesCell(member) : { text: '' },
   ]);
   const tags = members.map((member) => tagWords(member).join(' '));
@@ -77,23 +73,26 @@ function withTags(
   ];
 }
 
-/** Scripts select these columns by position, so new ones go at the end. */
+/** The same columns as on a terminal, but with bare names and states, and none left out. */
 function scriptRow(member: MemberJson): Cell[] {
-  const { name, state, address, ageMs, rttMs, zone, ineligibleReason, phi, load } = member;
-  const values = [
-    name,
-    state,
-    address,
-    ageMs,
-    rttMs,
-    zone,
-    ineligibleReason,
-    phi,
-    load,
-    tagWords(member).join(' '),
-    member.isDirect,
+  return [
+    { text: member.name },
+    { text: member.state },
+    ...measuredCells(member),
+    servicesCell(member),
+    { text: tagWords(member).join(' ') },
   ];
-  return values.map((value) => ({ text: String(value ?? '') }));
+}
+
+function measuredCells(member: MemberJson): Cell[] {
+  const { load, address, zone } = member;
+  return [
+    phiCell(member),
+    roundTripCell(member),
+    { text: load === null ? '-' : `${load}%` },
+    { text: address },
+    { text: zone },
+  ];
 }
 
 function stateCell({ state, isReachable, ageMs }: MemberJson): Cell {

@@ -49,7 +49,9 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
 
   // We don't launch a browser here, because any user could read the secret from its arguments.
   io.out.write(`http://127.0.0.1:${portOf(server)}/?key=${secret}\n`);
-  io.err.write('open until Ctrl-C. For other hosts, start the agent with --http ADDR:PORT\n');
+  io.err.write(
+    'Serving the page until you press Ctrl-C. To reach it from other hosts, start the agent with --http ADDR:PORT\n',
+  );
   return new Promise<never>(() => {});
 }
 

@@ -4,6 +4,7 @@
 
 import type { LoggedEvent } from '../../agent/index.ts';
 import type { ToneJson } from '../../api-types.ts';
+import { listOf } from '../../base/pure/text.ts';
 import { eventType, subjectOf } from '../../event-types.ts';
 import type { IncidentJson } from '../monitor-types.ts';
 
@@ -32,7 +33,7 @@ interface Group {
   readonly tone: ToneJson;
   /** Hosts or locks. */
   readonly subjects: Set<string>;
-  readonly text: (subjects: string) => string;
+  readonly text: (subjects: string, isPlural: boolean) => string;
   /** How long nobody held the locks. */
   unheldMs: number;
 }
@@ -84,8 +85,9 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
     if (tone === null) continue;
     const atMs = Date.parse(event.occurredAt);
     const addToTimeline = (shownTone: ToneJson = tone, unheldMs = 0): void => {
-      const describe = (subjects: string): string => text(subjects, event);
-      add(atMs, `${type} ${describe('…')}`, shownTone, subjectOf(event), describe, unheldMs);
+      const describe: Group['text'] = (subjects, isPlural) =>
+        text(subjects, { ...event, isPlural });
+      add(atMs, `${type} ${describe('…', false)}`, shownTone, subjectOf(event), describe, unheldMs);
     };
     switch (type) {
       case 'lock-acquired': {
@@ -143,7 +145,7 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
       return {
         occurredAt: new Date(atMs).toISOString(),
         tone,
-        text: text(formatNames([...subjects])) + gap,
+        text: text(formatNames([...subjects]), subjects.size > 1) + gap,
       };
     });
 }
@@ -165,7 +167,7 @@ export function formatNames(names: readonly string[]): string {
   const shownCount = parts.length === NAMED_MAX + 1 ? parts.length : NAMED_MAX;
   const rest = parts.slice(shownCount).reduce((sum, { count }) => sum + count, 0);
   const shown = parts.slice(0, shownCount).map(({ text }) => text);
-  return `${shown.join(', ')}${rest === 0 ? '' : ` and ${rest} more`}`;
+  return listOf(rest === 0 ? shown : [...shown, `${rest} more`]);
 }
 
 function isSuccessor(name: string, next: string): boolean {

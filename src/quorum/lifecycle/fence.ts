@@ -39,7 +39,7 @@ export class Fence {
   /** R3: fences if the lease has run out. This runs before any packet or timer is handled. */
   check(remainingMs: number, step: Step): void {
     if (!this.#self.state.isQuorate || remainingMs > 0) return;
-    const message = 'a majority of the voters has not acknowledged this agent in time';
+    const message = 'a majority of the voters did not acknowledge this agent in time';
     this.begin('lease-lapsed', message, step);
   }
 

@@ -16,7 +16,7 @@ export async function ownAddress(): Promise<string> {
     throw new Failure(
       EXIT.failure,
       `up: ${error.message}`,
-      'type the address of this host: quorate up ADDRESS',
+      'name the address of this host: quorate up ADDRESS',
     );
   }
 }

@@ -85,7 +85,7 @@ test('the output of a failed command is not part of the reason, because all host
     WAIT_MS_MAX,
   );
   expect(await ended).toEqual({
-    reason: 'it ended with exit code 3',
+    reason: 'it exited with code 3',
     output: ['looking', 'bad password geheim'],
   });
 });

@@ -1,0 +1,37 @@
+// `quorate locks`, with a subcommand for the locks of periodic jobs.
+
+import type { Argv } from 'yargs';
+import { EXIT } from '../cli/failure.ts';
+import { withAgent } from '../cli/find-agent.ts';
+import { defineCommand } from '../cli/parse.ts';
+import { printNotice } from '../cli/progress.ts';
+
+export { builder, command, describe, handler } from '../commands/locks.ts';
+
+export const commands = [
+  defineCommand({
+    command: 'forget <names..>',
+    describe: 'Forget when these periodic jobs last ran, and stop listing them',
+    builder: (yargs: Argv) =>
+      yargs
+        .positional('names', {
+          type: 'string',
+          array: true,
+          demandOption: true,
+          describe: 'Their locks',
+        })
+        .example('quorate locks forget old-backup', ''),
+    handler: async (args) => {
+      for (const name of args.names) {
+        await withAgent(args, args.io, (agent) =>
+          agent.requestJson('POST', '/v1/jobs/forget', { name }),
+        );
+        printNotice(
+          args.io,
+          `forgot the job ${name}; if it is still scheduled, it can run again in this period`,
+        );
+      }
+      return EXIT.done;
+    },
+  }),
+];

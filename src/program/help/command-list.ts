@@ -1,0 +1,29 @@
+// The text of `quorate --help`. Yargs would print one long list, and we want one for each layer.
+
+import { wrapText } from '../../cli/layout.ts';
+import { manualPages } from '../../cli/manual.ts';
+import { COMMAND_GROUPS, COMMANDS, loadCommands } from '../list.ts';
+
+const COLUMNS = 80;
+const INTRODUCTION =
+  'Keeps a list of the live hosts in a cluster, by gossip. On top of that, it provides locks, and services that run on exactly one host.';
+
+export async function commandList(): Promise<string> {
+  const width = Math.max(...COMMANDS.map(({ length }) => length));
+  const lines = ['quorate COMMAND', '', ...wrapText(INTRODUCTION, COLUMNS)];
+  for (const [title, loaders] of Object.entries(COMMAND_GROUPS)) {
+    const names = Object.keys(loaders);
+    const commands = await loadCommands(names);
+    if (names.length > 0) lines.push('', title);
+    lines.push(...names.map((name, i) => `  ${name.padEnd(width)}  ${commands[i]!.describe}`));
+  }
+  lines.push(
+    '',
+    'To try it out:        quorate agent --dev',
+    "A command's options:  quorate COMMAND --help",
+    'The manual:           quorate help TOPIC',
+    '',
+    ...wrapText([...manualPages().keys()].join(', '), COLUMNS, 'Topics: '),
+  );
+  return `${lines.join('\n')}\n`;
+}
