@@ -55,14 +55,13 @@ export class Host extends EventEmitter {
   async startAgent() {
     const agent = start(['agent', '--dev', '--log-level', 'info', ...this.#options.flags]);
     this.#agent = agent;
-    onLines(agent.stdout, (line) => this.emit('log', JSON.parse(line)));
     const messages = [];
     this.socket = await new Promise((resolve, reject) => {
-      onLines(agent.stderr, (line) => {
-        messages.push(line);
-        // The banner that --dev prints names the socket.
-        const [, path] = /^ {2}socket +(.*)$/.exec(line) ?? [];
-        if (path !== undefined) resolve(path);
+      onLines(agent.stderr, (line) => messages.push(line));
+      onLines(agent.stdout, (line) => {
+        const entry = JSON.parse(line);
+        if (entry.msg === 'listening') resolve(entry.socket);
+        this.emit('log', entry);
       });
       agent.on('error', reject).on('close', () => {
         reject(new Error(`the agent on ${this.name} exited:\n${messages.join('\n')}`));
