@@ -61,12 +61,17 @@ export class PeriodicJobs {
     this.#deps = deps;
   }
 
-  /** What the lease registry consults for a client that wants to run the job in this period. */
-  gateFor(lock: string, period: Period): StartGate {
+  /**
+   * What the lease registry consults for a client that wants to run the job in this period. If the
+   * job is new, it waits while the cluster remembers `jobsMax` others.
+   */
+  gateFor(lock: string, period: Period, jobsMax = Number.POSITIVE_INFINITY): StartGate {
     const { emit, view } = this.#deps;
+    const whyClosed: StartGate['whyClosed'] = (token) =>
+      this.#whyOverQuota(lock, token, jobsMax) ?? this.#whyNot(lock, period, token);
     return {
-      whyClosed: (token) => this.#whyNot(lock, period, token),
-      tryPass: (token) => this.#tryStart(lock, period, token),
+      whyClosed,
+      tryPass: (token) => whyClosed(token) === null && this.#tryStart(lock, period, token),
       isCommitted: (token) => this.#isStarting(lock, token),
       undo: (token, release) => this.#giveBack(lock, period, token, release),
       grantFields: () => ({ lastPeriodAt: this.#previousRunOf(lock) }),
@@ -101,7 +106,6 @@ export class PeriodicJobs {
    * holds the lock with this token, and should try again whenever the cluster state changes.
    */
   #tryStart(lock: string, period: Period, token: number): boolean {
-    if (this.#whyNot(lock, period, token) !== null) return false;
     const last = this.#lastOf(lock);
     if (last?.token === token) return true;
     if (this.#writing.has(`${lock} ${token}`)) return false;
@@ -184,7 +188,7 @@ export class PeriodicJobs {
     const toleranceMs = Math.max(CLOCK_TOLERANCE_MS_MIN, 1000 * period.lengthS);
     const last = this.#lastOf(lock);
     if (token !== null && this.#isStarting(lock, token)) return null;
-    if (last !== undefined && hasBegun(periodOf(last), period)) {
+    if (last !== undefined && hasBegun(periodOf(last), period, nowMs / 1000)) {
       const holder = this.#starterOf(lock, last, GIVE_BACK_MS);
       if (holder !== null) {
         return { reason: `${holder} is starting the job with the lock ${lock}`, cause: 'deciding' };
@@ -237,6 +241,21 @@ export class PeriodicJobs {
     }
     const reason = `the clock of this host says ${timeOf(nowMs)}, and the clock of ${other.name} says ${timeOf(nowMs + other.aheadMs)}`;
     return { reason, cause: 'clock-skew' };
+  }
+
+  /** Entries that are still being written count too, or a burst of requests would all get in. */
+  #whyOverQuota(lock: string, token: number | null, jobsMax: number): { reason: string } | null {
+    const { clock, view } = this.#deps;
+    const nowS = clock.wallClockMs(clock.nowMs()) / 1000;
+    const jobs = view()
+      .entries('period')
+      .filter(({ untilS }) => untilS > nowS);
+    if (jobs.length + this.#writing.size < jobsMax) return null;
+    if (jobs.some(({ name }) => name === lock)) return null;
+    if (token !== null && this.#isStarting(lock, token)) return null;
+    return {
+      reason: `programs may register ${jobsMax} periodic jobs at most. To make room: quorate locks forget NAME`,
+    };
   }
 
   /** The host that holds the lock for this period, if it has had it for less than `withinMs`. */

@@ -24,7 +24,7 @@ function runsOf(every: number, times: readonly Date[]): Date[] {
     const { startS } = periodAt(at, every);
     // Any further off, and this host's clock would appear to be wrong.
     expect(Math.abs(startS - Math.floor(at / every) * every)).toBeLessThanOrEqual(every);
-    if (hasBegun({ startS: lastS, lengthS: every }, { startS, lengthS: every })) return false;
+    if (hasBegun({ startS: lastS, lengthS: every }, { startS, lengthS: every }, at)) return false;
     lastS = startS;
     return true;
   });
