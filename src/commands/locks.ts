@@ -29,7 +29,14 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
     return { status, locks: await locksWithWaiters(agent, status) };
   });
   if (args.json) io.out.write(jsonLine({ locks }));
-  else if (locks.length > 0) io.out.write(table(io, HEADER, locks.flatMap(rowsOf)));
+  else if (locks.length > 0)
+    io.out.write(
+      table(
+        io,
+        HEADER,
+        locks.flatMap((lock) => rowsOf(lock, status)),
+      ),
+    );
 
   if (status.state === 'gossip-only') {
     printNotice(io, 'this agent only gossips, so it does not know the locks: ask another host');
@@ -54,14 +61,14 @@ async function locksWithWaiters(
 }
 
 /** One row for each holder, or a single one if there is none. */
-function rowsOf({ name, holders, stopped, waiting }: LockJson): Cell[][] {
+function rowsOf({ name, holders, stopped, waiting }: LockJson, self: StatusJson): Cell[][] {
   const waiters = waiting === null ? '?' : waiting.join(',');
-  const held = holders.map(({ member, token, heldMs }) => [
-    stopped === null ? 'held' : 'stopping',
-    member,
-    String(token),
-    heldMs === null ? '' : shortDuration(heldMs),
-  ]);
+  const held = holders.map(({ member, token, heldMs }) => {
+    // A fenced host can't learn who holds its locks now, but it knows that it doesn't.
+    if (self.state === 'fenced' && member === self.name) return ['lost', member, String(token), ''];
+    const heldFor = heldMs === null ? '' : shortDuration(heldMs);
+    return [stopped === null ? 'held' : 'stopping', member, String(token), heldFor];
+  });
   const rows = held.length > 0 ? held : [[stopped === null ? 'free' : 'stopped', '', '', '']];
   return rows.map((row) => [name, ...row, waiters].map((text) => ({ text })));
 }

@@ -41,12 +41,15 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
   const hasServices = members.some(
     ({ ineligibleReason }) => ineligibleReason !== null && ineligibleReason !== 'ended',
   );
-  const isGossipOnly = members.some(({ name, isGossipOnly }) => name === self && isGossipOnly);
+  // An agent that only gossips, or is fenced, can't tell where services may run.
+  const isUninformed = members.some(
+    ({ name, isGossipOnly, state }) => name === self && (isGossipOnly || state === 'fenced'),
+  );
   const rows = members.map((member): Cell[] => [
     { text: member.name === self ? `${member.name} (this)` : member.name },
     stateCell(member),
     ...measuredCells(member),
-    hasServices && !isGossipOnly ? servicesCell(member) : { text: '' },
+    hasServices && !isUninformed ? servicesCell(member) : { text: '' },
   ]);
   const tags = members.map((member) => tagWords(member).join(' '));
   const lines = withTags(rows, tags, columnsOf(io), hasColor(io));

@@ -141,7 +141,7 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
     .slice(-LINES_MAX)
     .reverse()
     .map(({ atMs, tone, subjects, text, unheldMs }) => {
-      const gap = unheldMs >= 1000 ? ` after ${(unheldMs / 1000).toFixed(1)} s` : '';
+      const gap = unheldMs >= 1000 ? ` within ${(unheldMs / 1000).toFixed(1)} s` : '';
       return {
         occurredAt: new Date(atMs).toISOString(),
         tone,
