@@ -1,0 +1,34 @@
+// Runs a program that must either take effect before a deadline, or not at all (R4).
+//
+// An address's lifetime counts from the moment `ip` runs. If `ip` is starved of CPU, it may put the
+// address back after another host has taken over, and a timer in the supervisor is no help, since
+// that is starved too. So we have the kernel do it: an interval timer survives `exec`, and its
+// SIGALRM ends the program before it can make another system call. Node can't set such a timer
+// for a child, but Perl can, and services need that anyway.
+
+/** The number of the `setitimer` system call (asm/unistd.h). */
+const SETITIMER: Partial<Record<NodeJS.Architecture, number>> = { x64: 38, arm64: 103 };
+
+/**
+ * The timer is relative, so a pause just before setting it would make it late. We set it a little
+ * early, and then check that the pause was no longer than that.
+ */
+const SCRIPT = `
+  my ($setitimer, $deadline, @command) = @ARGV;
+  sub time_left {
+    open my $uptime, '<', '/proc/uptime' or die "/proc/uptime: $!\\n";
+    return $deadline - (split ' ', <$uptime>)[0];
+  }
+  my $seconds = time_left() - 0.1;
+  die "this host is too busy\\n" if $seconds < 0.01;
+  my $timer = pack 'q4', 0, 0, int $seconds, 1e6 * ($seconds - int $seconds);
+  syscall($setitimer + 0, 0, $timer, 0) == 0 or die "setitimer: $!\\n";
+  die "this host is too busy\\n" if time_left() < $seconds + 0.01;
+  exec @command or die "$command[0]: $!\\n";
+`;
+
+/** The arguments for `perl` that run `command` until `deadlineS`, on the clock of `os.uptime()`. */
+export function untilDeadline(deadlineS: number, command: readonly string[]): string[] {
+  const setitimer = SETITIMER[process.arch] ?? -1;
+  return ['-e', SCRIPT, '--', String(setitimer), String(deadlineS), ...command];
+}
