@@ -28,7 +28,7 @@ const WRAPPED_COLUMNS_MIN = 20;
 /** A short command that ends a sentence stays on one line, so that it can be copied. */
 function wordsOf(text: string): string[] {
   return text
-    .split(/(?<=: )(quorate [^.;:,]{1,40}[.;]?)(?= |$)/)
+    .split(/(?<=: )((?:quorate|systemctl) [^.;:,]{1,40}[.;]?)(?= |$)/)
     .flatMap((part, i) => (i % 2 === 1 ? part : part.split(' ').filter((word) => word !== '')));
 }
 

@@ -98,7 +98,7 @@ export function watchUpgrades(path = UPGRADE_FILE): () => readonly Problem[] {
   const problem: Problem = {
     code: 'upgrade-pending',
     message: `the package was upgraded, but the agent still runs version ${VERSION}`,
-    hint: 'finish the upgrade on that host: quorate config check && quorate wait can-lose=1 && systemctl try-restart quorate quorate-services',
+    hint: 'once every voter is up and `quorate config check` passes, finish the upgrade on that host: systemctl try-restart quorate quorate-services',
   };
   return () => (upgradedAtMs() === atStart ? [] : [problem]);
 }
