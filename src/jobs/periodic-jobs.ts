@@ -68,7 +68,7 @@ export class PeriodicJobs {
   gateFor(lock: string, period: Period, jobsMax = Number.POSITIVE_INFINITY): StartGate {
     const { emit, view } = this.#deps;
     const whyClosed: StartGate['whyClosed'] = (token) =>
-      this.#whyOverQuota(lock, token, jobsMax) ?? this.#whyNot(lock, period, token);
+      this.#whyOverQuota(lock, period, token, jobsMax) ?? this.#whyNot(lock, period, token);
     return {
       whyClosed,
       tryPass: (token) => whyClosed(token) === null && this.#tryStart(lock, period, token),
@@ -154,7 +154,10 @@ export class PeriodicJobs {
   #write(lock: string, period: Period, token: number, then: () => void): void {
     const key = `${lock} ${token}`;
     this.#writing.set(key, then);
-    this.#deps.command({ kind: 'entry', entry: periodEntry(lock, period, token) }, () => {
+    const entry = periodEntry(lock, period, token);
+    // Otherwise a request with a short period could make us forget a weekly job before its week ends.
+    const untilS = Math.max(entry.untilS, this.#lastOf(lock)?.untilS ?? 0);
+    this.#deps.command({ kind: 'entry', entry: { ...entry, untilS } }, () => {
       const next = this.#writing.get(key);
       this.#writing.delete(key);
       next?.();
@@ -244,12 +247,13 @@ export class PeriodicJobs {
   }
 
   /** Entries that are still being written count too, or a burst of requests would all get in. */
-  #whyOverQuota(lock: string, token: number | null, jobsMax: number): { reason: string } | null {
-    const { clock, view } = this.#deps;
-    const nowS = clock.wallClockMs(clock.nowMs()) / 1000;
-    const jobs = view()
-      .entries('period')
-      .filter(({ untilS }) => untilS > nowS);
+  #whyOverQuota(
+    lock: string,
+    period: Period,
+    token: number | null,
+    jobsMax: number,
+  ): { reason: string } | null {
+    const jobs = unexpired(this.#deps.view().entries('period'), period.startS);
     if (jobs.length + this.#writing.size < jobsMax) return null;
     if (jobs.some(({ name }) => name === lock)) return null;
     if (token !== null && this.#isStarting(lock, token)) return null;
@@ -291,6 +295,12 @@ function periodEntry(name: string, { startS, lengthS }: Period, token: number): 
     sinceS: startS,
     untilS: startS + 2 * lengthS + DAY_S,
   };
+}
+
+/** The entries that a job with this period can't displace. Like `withEntry`, this needs no clock. */
+function unexpired(entries: readonly ClusterEntry[], startS: number): readonly ClusterEntry[] {
+  const nowS = Math.max(startS, ...entries.map(({ sinceS }) => sinceS));
+  return entries.filter(({ untilS }) => untilS > nowS);
 }
 
 function periodOf({ sinceS, value }: ClusterEntry): Period {
