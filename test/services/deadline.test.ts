@@ -3,7 +3,7 @@
 import { spawnSync } from 'node:child_process';
 import { uptime } from 'node:os';
 import { describe, expect, test } from 'vitest';
-import { untilDeadline } from '../../src/services/address/deadline.ts';
+import { HAS_DEADLINES, untilDeadline } from '../../src/services/address/deadline.ts';
 
 /** `spawnSync` blocks this process, just as starvation would. */
 function run(seconds: number, script: string) {
@@ -11,7 +11,8 @@ function run(seconds: number, script: string) {
   return spawnSync('perl', args, { encoding: 'utf8' });
 }
 
-const isSupported = process.platform === 'linux' && spawnSync('perl', ['-e', '']).status === 0;
+const isSupported =
+  process.platform === 'linux' && HAS_DEADLINES && spawnSync('perl', ['-e', '']).status === 0;
 
 describe.runIf(isSupported)('a program with a deadline (needs Linux and Perl)', () => {
   test('runs if there is time', async () => {

@@ -9,6 +9,8 @@
 /** The number of the `setitimer` system call (asm/unistd.h). */
 const SETITIMER: Partial<Record<NodeJS.Architecture, number>> = { x64: 38, arm64: 103 };
 
+export const HAS_DEADLINES = process.arch in SETITIMER;
+
 /**
  * The timer is relative, so a pause just before setting it would make it late. We set it a little
  * early, and then check that the pause was no longer than that.
@@ -29,6 +31,5 @@ const SCRIPT = `
 
 /** The arguments for `perl` that run `command` until `deadlineS`, on the clock of `os.uptime()`. */
 export function untilDeadline(deadlineS: number, command: readonly string[]): string[] {
-  const setitimer = SETITIMER[process.arch] ?? -1;
-  return ['-e', SCRIPT, '--', String(setitimer), String(deadlineS), ...command];
+  return ['-e', SCRIPT, '--', String(SETITIMER[process.arch]), String(deadlineS), ...command];
 }
