@@ -19,7 +19,7 @@ test('entries of PATH that are files, missing, or not readable are skipped', () 
   expect(findProgram('sh', path)).toEqual({ kind: 'found', path: '/bin/sh' });
   expect(findProgram('other', path)).toMatchObject({
     kind: 'not-found',
-    reason: 'other: command not found',
+    reason: 'command not found',
   });
   expect(findProgram(`${closed}/x`, '')).toMatchObject({
     kind: 'not-executable',

@@ -97,7 +97,7 @@ export class Transcript {
 function masked(text: string): string {
   return text
     .replaceAll(/\b\d\d:\d\d:\d\d(\.\d+)?|\d{4}-\d\d-\d\d|\d\d-\d\d \d\d:\d\d/g, '#')
-    .replaceAll(/(?<=\b(?:key|with|use) )[0-9a-f]{6}\b|\b[0-9a-f]{32}\b|\b\d{13}\b/g, '#')
+    .replaceAll(/(?<=\b(?:key|with|use)\s+)[0-9a-f]{6}\b|\b[0-9a-f]{32}\b|\b\d{13}\b/g, '#')
     .replaceAll(/>99|\b\d+(\.\d+)?( ?ms| ?s|m|%)(?!\w)|(?<![\w.])\d+\.\d(?![\d.])/g, '#')
     .replace('n3,n2', 'n2,n3')
     .replaceAll(/\s+/g, ' ')

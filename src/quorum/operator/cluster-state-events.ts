@@ -1,4 +1,4 @@
-// Turns changes to the cluster state into events wanted the leader, the locks and the voters.
+// Turns changes to the cluster state into events about the leader, the locks and the voters.
 
 import type { NodeId } from '../../base/pure/ids.ts';
 import type { Adoption } from '../cluster-state/index.ts';
@@ -47,6 +47,10 @@ export function emitLockEvents(
     token,
     member: nameOf(clusterState, id),
     isSelf: id === self.id,
+    // The event gets the current time, although this may have happened long ago.
+    ...(self.state.isFenced && {
+      reason: `${self.info.name} was fenced, and only learned of this now`,
+    }),
   });
   if (before === null) return;
 
