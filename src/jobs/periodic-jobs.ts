@@ -246,16 +246,24 @@ export class PeriodicJobs {
     return { reason, cause: 'clock-skew' };
   }
 
-  /** Entries that are still being written count too, or a burst of requests would all get in. */
+  /**
+   * `withEntry` goes by the newest period rather than a clock, and a program can influence that. So
+   * an entry counts until it has expired by both measures. Entries that are still being written
+   * count too, or a burst of requests would all get in.
+   */
   #whyOverQuota(
     lock: string,
     period: Period,
     token: number | null,
     jobsMax: number,
   ): { reason: string } | null {
-    const jobs = unexpired(this.#deps.view().entries('period'), period.startS);
+    const { clock, view } = this.#deps;
+    const entries = view().entries('period');
+    const nowS = clock.wallClockMs(clock.nowMs()) / 1000;
+    const newestS = Math.max(period.startS, ...entries.map(({ sinceS }) => sinceS));
+    const jobs = entries.filter(({ untilS }) => untilS > Math.min(nowS, newestS));
     if (jobs.length + this.#writing.size < jobsMax) return null;
-    if (jobs.some(({ name }) => name === lock)) return null;
+    if (jobs.some(({ name, untilS }) => name === lock && untilS > nowS)) return null;
     if (token !== null && this.#isStarting(lock, token)) return null;
     return {
       reason: `programs may register ${jobsMax} periodic jobs at most. To make room: quorate locks forget NAME`,
@@ -295,12 +303,6 @@ function periodEntry(name: string, { startS, lengthS }: Period, token: number): 
     sinceS: startS,
     untilS: startS + 2 * lengthS + DAY_S,
   };
-}
-
-/** The entries that a job with this period can't displace. Like `withEntry`, this needs no clock. */
-function unexpired(entries: readonly ClusterEntry[], startS: number): readonly ClusterEntry[] {
-  const nowS = Math.max(startS, ...entries.map(({ sinceS }) => sinceS));
-  return entries.filter(({ untilS }) => untilS > nowS);
 }
 
 function periodOf({ sinceS, value }: ClusterEntry): Period {
