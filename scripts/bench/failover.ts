@@ -1,0 +1,200 @@
+// How long a failover takes beside etcd and keepalived, and what that speed costs: time with two
+// holders, and failovers that weren't needed. All clusters run at once, so they share any noise.
+
+import { spawn } from 'node:child_process';
+import { availableParallelism } from 'node:os';
+import { setTimeout as pause } from 'node:timers/promises';
+import { median } from '../../test/simulator/membership/figures.ts';
+import { type Lift, netlabObstacle } from '../../test/support/netlab/index.ts';
+import {
+  etcdCluster,
+  type FailoverCluster,
+  HOSTS,
+  keepalivedCluster,
+  quorateCluster,
+} from './failover-clusters.ts';
+import { isInstalled } from './peer-processes.ts';
+
+const ROUNDS = 5;
+const SAMPLE_EVERY_MS = 5;
+/** Time for every host to queue up for the lock. */
+const SETTLE_MS = 1500;
+/** Injecting a fault takes several commands, and those of one cluster mustn't delay another's. */
+const STAGGER_MS = 400;
+const START_MS_MAX = 60_000;
+const STRAIN_S = 60;
+const BUSY_LOOPS_PER_CORE = 4;
+
+interface Contender {
+  readonly name: string;
+  readonly open: () => Promise<FailoverCluster>;
+}
+
+interface Fault {
+  readonly name: string;
+  /** How long we watch. Two holders may well last longer than that. */
+  readonly watchS: number;
+  readonly inject: (cluster: FailoverCluster, holder: number) => Promise<unknown>;
+}
+
+const FAULTS: readonly Fault[] = [
+  { name: 'power failure', watchS: 8, inject: ({ net }, holder) => net.replace(holder) },
+  { name: 'pulled cable', watchS: 8, inject: ({ net }, holder) => net.unplug(holder) },
+  {
+    // Unlike with a pulled cable, the holder's link stays up.
+    name: 'partition',
+    watchS: 8,
+    inject: ({ net }, holder) =>
+      net.split(
+        [holder],
+        HOSTS.filter((host) => host !== holder),
+      ),
+  },
+  { name: 'planned move', watchS: 2, inject: (cluster, holder) => cluster.moveFrom(holder) },
+];
+
+interface Observation {
+  /** Until a host began to hold the lock or address. Infinity if none did. */
+  takeoverS: number;
+  takeoverCount: number;
+  unheldS: number;
+  sharedS: number;
+}
+
+export async function compareFailover(): Promise<void> {
+  const obstacle = netlabObstacle();
+  if (obstacle !== null) {
+    process.stderr.write(`failover needs network namespaces, but ${obstacle}\n`);
+    return;
+  }
+  const contenders: Contender[] = [
+    { name: 'quorate fast', open: () => quorateCluster('fast') },
+    { name: 'quorate lan', open: () => quorateCluster('lan') },
+  ];
+  if (isInstalled('etcd')) contenders.push({ name: 'etcd', open: etcdCluster });
+  if (isInstalled('keepalived')) contenders.push({ name: 'keepalived', open: keepalivedCluster });
+  const names = contenders.map(({ name }) => name);
+
+  printRow(`seconds: median (worst) of ${ROUNDS}`, names);
+  for (const fault of FAULTS) await measureFault(contenders, fault);
+  process.stdout.write('\n');
+  printRow(`in ${STRAIN_S} s without a failure`, names);
+  for (const percent of [10, 30])
+    await measureStrain(contenders, `${percent} % loss`, (clusters) =>
+      losePackets(clusters, percent),
+    );
+  await measureStrain(contenders, 'busy CPU', keepCpuBusy);
+}
+
+async function measureFault(contenders: readonly Contender[], fault: Fault): Promise<void> {
+  const rounds: Observation[][] = [];
+  const injectAndWatch = async (cluster: FailoverCluster, i: number): Promise<Observation> => {
+    await pause(i * STAGGER_MS);
+    const holder = holdersOf(cluster)[0]!;
+    const [seen] = await Promise.all([watch(cluster, fault.watchS), fault.inject(cluster, holder)]);
+    return seen;
+  };
+  while (rounds.length < ROUNDS)
+    rounds.push(await withClusters(contenders, (all) => Promise.all(all.map(injectAndWatch))));
+
+  const print = (label: string, figure: keyof Observation): void => {
+    const cells = contenders.map((_, i) => {
+      const samples = rounds.map((round) => round[i]![figure]);
+      return `${median(samples).toFixed(2)} (${Math.max(...samples).toFixed(2)})`;
+    });
+    printRow(`${fault.name}: ${label}`, cells);
+  };
+  print('until the takeover', 'takeoverS');
+  print('no holder', 'unheldS');
+  print(`two holders, in ${fault.watchS} s`, 'sharedS');
+}
+
+async function measureStrain(
+  contenders: readonly Contender[],
+  name: string,
+  strain: (clusters: readonly FailoverCluster[]) => Promise<Lift>,
+): Promise<void> {
+  const seen = await withClusters(contenders, async (clusters) => {
+    const lift = await strain(clusters);
+    return await Promise.all(clusters.map((cluster) => watch(cluster, STRAIN_S))).finally(lift);
+  });
+  printRow(
+    `${name}: needless failovers`,
+    seen.map(({ takeoverCount }) => String(takeoverCount)),
+  );
+  printRow(
+    `${name}: seconds with no holder`,
+    seen.map(({ unheldS }) => unheldS.toFixed(2)),
+  );
+  printRow(
+    `${name}: seconds with two holders`,
+    seen.map(({ sharedS }) => sharedS.toFixed(2)),
+  );
+}
+
+async function losePackets(clusters: readonly FailoverCluster[], percent: number): Promise<Lift> {
+  const lifts: Lift[] = [];
+  for (const { net } of clusters)
+    for (const to of HOSTS) lifts.push(await net.disturb({ to, kind: 'loss', percent }));
+  return async () => {
+    for (const lift of lifts) await lift();
+  };
+}
+
+async function keepCpuBusy(): Promise<Lift> {
+  // The loops also end if we are killed.
+  const loops = Array.from({ length: BUSY_LOOPS_PER_CORE * availableParallelism() }, () =>
+    spawn('sh', ['-c', `while kill -0 ${process.pid}; do :; done`], { stdio: 'ignore' }),
+  );
+  return async () => {
+    for (const loop of loops) loop.kill();
+  };
+}
+
+/** Every measurement gets new clusters, so that none suffers from the fault before it. */
+async function withClusters<T>(
+  contenders: readonly Contender[],
+  use: (clusters: readonly FailoverCluster[]) => Promise<T>,
+): Promise<T> {
+  const clusters = await Promise.all(contenders.map(({ open }) => open()));
+  try {
+    const giveUpAtMs = performance.now() + START_MS_MAX;
+    const isReady = (): boolean => clusters.every((cluster) => holdersOf(cluster).length === 1);
+    while (!isReady()) {
+      if (performance.now() > giveUpAtMs) throw new Error('a cluster did not settle on one holder');
+      await pause(100);
+    }
+    // The random part keeps faults from always hitting the same point between two heartbeats.
+    await pause(SETTLE_MS + 1000 * Math.random());
+    return await use(clusters);
+  } finally {
+    for (const cluster of clusters) await cluster.close();
+  }
+}
+
+async function watch(cluster: FailoverCluster, seconds: number): Promise<Observation> {
+  const seen = { takeoverS: Number.POSITIVE_INFINITY, takeoverCount: 0, unheldS: 0, sharedS: 0 };
+  const startMs = performance.now();
+  let before = holdersOf(cluster);
+  for (let lastS = 0; lastS < seconds; ) {
+    await pause(SAMPLE_EVERY_MS);
+    const nowS = (performance.now() - startMs) / 1000;
+    const holders = holdersOf(cluster);
+    if (holders.length === 0) seen.unheldS += nowS - lastS;
+    if (holders.length > 1) seen.sharedS += nowS - lastS;
+    if (holders.some((host) => !before.includes(host))) {
+      seen.takeoverS = Math.min(seen.takeoverS, nowS);
+      seen.takeoverCount += 1;
+    }
+    [before, lastS] = [holders, nowS];
+  }
+  return seen;
+}
+
+function holdersOf(cluster: FailoverCluster): number[] {
+  return HOSTS.filter((host) => cluster.isHolder(host));
+}
+
+function printRow(label: string, cells: readonly string[]): void {
+  process.stdout.write(`${label.padEnd(40)}${cells.map((cell) => cell.padStart(15)).join('')}\n`);
+}
