@@ -11,15 +11,18 @@ export class Quota {
     this.#packetsPerSecond = packetsPerSecond;
   }
 
-  /** Counts a packet against the quota, and returns whether it may be sent. */
-  allows(to: string, nowMs: number): boolean {
+  /**
+   * Counts a packet against the quota, and returns whether it may be sent. It has to leave room for
+   * `reserved` more important ones.
+   */
+  allows(to: string, nowMs: number, reserved = 0): boolean {
     if (nowMs - this.#windowStartMs >= 1000) {
       this.#windowStartMs = nowMs;
       this.#sent.clear();
     }
 
     const count = this.#sent.get(to) ?? 0;
-    if (count >= this.#packetsPerSecond) {
+    if (count + reserved >= this.#packetsPerSecond) {
       this.withheldCount += 1;
       return false;
     }
