@@ -25,6 +25,13 @@ const START_MS_MAX = 60_000;
 const STRAIN_S = 60;
 const BUSY_LOOPS_PER_CORE = 4;
 
+const NOTES = `
+keepalived moves an address, and its columns name its interval in seconds. The others move a lock.
+etcdctl never stops its command, so once there are two holders, both stay. A client that watches its
+session does better. etcd is slowest if the holder's server was its leader, which is left to chance.
+The times include injecting the fault. For quorate's planned move, that means starting its command.
+`;
+
 interface Contender {
   readonly name: string;
   readonly open: () => Promise<FailoverCluster>;
@@ -38,12 +45,12 @@ interface Fault {
 }
 
 const FAULTS: readonly Fault[] = [
-  { name: 'power failure', watchS: 8, inject: ({ net }, holder) => net.replace(holder) },
-  { name: 'pulled cable', watchS: 8, inject: ({ net }, holder) => net.unplug(holder) },
+  { name: 'power failure', watchS: 15, inject: ({ net }, holder) => net.replace(holder) },
+  { name: 'pulled cable', watchS: 15, inject: ({ net }, holder) => net.unplug(holder) },
   {
     // Unlike with a pulled cable, the holder's link stays up.
     name: 'partition',
-    watchS: 8,
+    watchS: 15,
     inject: ({ net }, holder) =>
       net.split(
         [holder],
@@ -71,8 +78,18 @@ export async function compareFailover(): Promise<void> {
     { name: 'quorate fast', open: () => quorateCluster('fast') },
     { name: 'quorate lan', open: () => quorateCluster('lan') },
   ];
-  if (isInstalled('etcd')) contenders.push({ name: 'etcd', open: etcdCluster });
-  if (isInstalled('keepalived')) contenders.push({ name: 'keepalived', open: keepalivedCluster });
+  // Each peer runs with its default, and with a setting that matches one of our profiles.
+  if (isInstalled('etcd')) {
+    for (const ttlS of [3, 10])
+      contenders.push({ name: `etcdctl TTL ${ttlS}`, open: () => etcdCluster(ttlS) });
+  }
+  if (isInstalled('keepalived')) {
+    for (const intervalS of [0.4, 1])
+      contenders.push({
+        name: `keepalived ${intervalS}`,
+        open: () => keepalivedCluster(intervalS),
+      });
+  }
   const names = contenders.map(({ name }) => name);
 
   printRow(`seconds: median (worst) of ${ROUNDS}`, names);
@@ -84,6 +101,7 @@ export async function compareFailover(): Promise<void> {
       losePackets(clusters, percent),
     );
   await measureStrain(contenders, 'busy CPU', keepCpuBusy);
+  process.stdout.write(NOTES);
 }
 
 async function measureFault(contenders: readonly Contender[], fault: Fault): Promise<void> {
@@ -119,7 +137,7 @@ async function measureStrain(
     return await Promise.all(clusters.map((cluster) => watch(cluster, STRAIN_S))).finally(lift);
   });
   printRow(
-    `${name}: needless failovers`,
+    `${name}: moves or restarts`,
     seen.map(({ takeoverCount }) => String(takeoverCount)),
   );
   printRow(
@@ -196,5 +214,5 @@ function holdersOf(cluster: FailoverCluster): number[] {
 }
 
 function printRow(label: string, cells: readonly string[]): void {
-  process.stdout.write(`${label.padEnd(40)}${cells.map((cell) => cell.padStart(15)).join('')}\n`);
+  process.stdout.write(`${label.padEnd(40)}${cells.map((cell) => cell.padStart(16)).join('')}\n`);
 }

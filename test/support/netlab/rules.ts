@@ -73,9 +73,12 @@ export function noiseRules(noises: readonly Noise[]): string {
  */
 const DAMAGED_BITS = [96, 400, 640];
 
+/** The protocol number that keepalived uses. */
+const VRRP = 112;
+
 function noiseRulesOf({ to, kind, percent }: Noise): string[] {
   const some = (share: number): string =>
-    `    ip protocol { tcp, udp } numgen random mod 1000 < ${Math.round(share * 10)}`;
+    `    ip protocol { tcp, udp, ${VRRP} } numgen random mod 1000 < ${Math.round(share * 10)}`;
   if (kind === 'loss') return [`${some(percent)} drop`];
   if (kind === 'duplicates') return [`${some(percent)} dup to "${portOf(to)}"`];
   return DAMAGED_BITS.map((bit) => `${some(percent / DAMAGED_BITS.length)} @th,${bit},8 set 0x5a`);
