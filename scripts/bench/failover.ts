@@ -74,6 +74,8 @@ export async function compareFailover(): Promise<void> {
     process.stderr.write(`failover needs network namespaces, but ${obstacle}\n`);
     return;
   }
+  // Every cluster registers a few handlers that clean up after it.
+  process.setMaxListeners(100);
   const contenders: Contender[] = [
     { name: 'quorate fast', open: () => quorateCluster('fast') },
     { name: 'quorate lan', open: () => quorateCluster('lan') },
