@@ -1,4 +1,4 @@
-// Stands in for the processes of a service that consists only of addresses.
+// A placeholder process for a service that only has addresses.
 //
 // Suppose such a service is stopped while its address is still being added, or the second of its
 // two addresses fails to come up. If that counted as "never started", the lock would be released at
