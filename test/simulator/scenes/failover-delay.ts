@@ -1,6 +1,7 @@
 // Tests the failover delay (R13) in two ways: by changing it at random during any other scene, and
 // by playing the worst case for each of its rules.
 
+import type { LinkFault } from '../world/network.ts';
 import type { Scene } from './scene.ts';
 import { range, type Simulation } from './simulation.ts';
 
@@ -74,25 +75,15 @@ export const failoverDelayWorstCase: Scene = {
         cutOff();
         setFailoverDelay(sim, 20_000, 0);
       },
-      // It does hear, and stops its commands. The voters learn that it knows, after a long time in
-      // which they haven't acknowledged it.
+      // It does hear, and stops its commands. Its gossip tells the voters that it knows, long after
+      // they last got one of its heartbeats.
       () => {
-        for (
-          let atMs = CUT_MS;
-          atMs < sim.untilMs - 20_000;
-          atMs += random.between(14_000, 15_000)
-        ) {
-          const shortMs = atMs + 6000;
-          sim.at(atMs, () =>
-            sim.when(
-              shortMs,
-              knowsOfWithdrawal,
-              sim.begin({ kind: 'one-way', from: [SLOW], to: VOTERS }),
-            ),
-          );
-          setFailoverDelay(sim, shortMs, 0);
-          setFailoverDelay(sim, atMs + 12_000, 120_000);
-        }
+        const onlyGossip: LinkFault = { from: [SLOW], to: VOTERS, loss: 1, spares: 'gossip' };
+        sim.at(CUT_MS, () => world.links.add(onlyGossip));
+        setFailoverDelay(sim, 20_000, 0);
+        // An idle leader looks for changes once a second, and by then the commands have ended.
+        for (let atMs = 20_100; atMs < 21_000; atMs += 100)
+          sim.at(atMs, () => sim.host(0).requestLock({ lock: `busy-${atMs}` }));
       },
       // It confirms that it knows, and then its agent hangs, leaving only the commands' deadlines.
       () => {
