@@ -176,8 +176,12 @@ async function withClusters<T>(
   contenders: readonly Contender[],
   use: (clusters: readonly FailoverCluster[]) => Promise<T>,
 ): Promise<T> {
-  const clusters = await Promise.all(contenders.map(({ open }) => open()));
+  const opened = await Promise.allSettled(contenders.map(({ open }) => open()));
+  const clusters = opened.flatMap((result) =>
+    result.status === 'fulfilled' ? [result.value] : [],
+  );
   try {
+    for (const result of opened) if (result.status === 'rejected') throw result.reason;
     const giveUpAtMs = performance.now() + START_MS_MAX;
     const isReady = (): boolean => clusters.every((cluster) => holdersOf(cluster).length === 1);
     while (!isReady()) {
