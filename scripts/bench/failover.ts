@@ -28,7 +28,7 @@ const BUSY_LOOPS_PER_CORE = 4;
 const NOTES = `
 keepalived moves an address, and its columns name its interval in seconds. The others move a lock.
 etcdctl never stops its command, so once there are two holders, both stay. A client that watches its
-session does better. etcd is slowest if the holder's server was its leader, which is left to chance.
+session does better. etcd is slower if the holder's server is its leader, which it only is under "leader off".
 The times include injecting the fault. For quorate's planned move, that means starting its command.
 `;
 
@@ -41,11 +41,18 @@ interface Fault {
   readonly name: string;
   /** How long we watch. Two holders may well last longer than that. */
   readonly watchS: number;
+  readonly hitsEtcdLeader?: true;
   readonly inject: (cluster: FailoverCluster, holder: number) => Promise<unknown>;
 }
 
 const FAULTS: readonly Fault[] = [
   { name: 'power failure', watchS: 15, inject: ({ net }, holder) => net.replace(holder) },
+  {
+    name: 'leader off',
+    watchS: 15,
+    hitsEtcdLeader: true,
+    inject: ({ net }, holder) => net.replace(holder),
+  },
   { name: 'pulled cable', watchS: 15, inject: ({ net }, holder) => net.unplug(holder) },
   {
     // Unlike with a pulled cable, the holder's link stays up.
@@ -109,8 +116,9 @@ export async function compareFailover(): Promise<void> {
 async function measureFault(contenders: readonly Contender[], fault: Fault): Promise<void> {
   const rounds: Observation[][] = [];
   const injectAndWatch = async (cluster: FailoverCluster, i: number): Promise<Observation> => {
-    await pause(i * STAGGER_MS);
     const holder = holdersOf(cluster)[0]!;
+    await cluster.placeLeader?.(fault.hitsEtcdLeader ? holder : (holder % HOSTS.length) + 1);
+    await pause(i * STAGGER_MS);
     const [seen] = await Promise.all([watch(cluster, fault.watchS), fault.inject(cluster, holder)]);
     return seen;
   };
