@@ -28,7 +28,8 @@ const BUSY_LOOPS_PER_CORE = 4;
 const NOTES = `
 keepalived moves an address, and its columns name its interval in seconds. The others move a lock.
 etcdctl never stops its command, so once there are two holders, both stay. A client that watches its
-session does better. etcd is slower if the holder's server is its leader, which it only is under "leader off".
+session does better. "Leader fails" is a power failure of a holder that is also etcd's leader.
+In the other faults, etcd's leader is on another host.
 The times include injecting the fault. For quorate's planned move, that means starting its command.
 `;
 
@@ -48,7 +49,7 @@ interface Fault {
 const FAULTS: readonly Fault[] = [
   { name: 'power failure', watchS: 15, inject: ({ net }, holder) => net.replace(holder) },
   {
-    name: 'leader off',
+    name: 'leader fails',
     watchS: 15,
     hitsEtcdLeader: true,
     inject: ({ net }, holder) => net.replace(holder),
