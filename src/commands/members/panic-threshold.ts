@@ -12,13 +12,16 @@ const SETTLE_MS = 1500;
 /** In a large cluster, some host may be falling silent all the time. */
 const SETTLE_MS_MAX = 6000;
 /** Most hosts may really be gone. This is also how long the agent lists a silent host. */
-export const HOLD_MS_MAX = 3_600_000;
+const HOLD_MS_MAX = 3_600_000;
 /** An agent that has just started passes for one with a lease, for up to twice T_fail. */
 const QUORUM_MS_MIN = 30_000;
 
 interface Silence {
-  /** The host as we last saw it reachable. An agent that restarts forgets its tags. */
-  readonly row: MemberJson;
+  /**
+   * The host as we last saw it reachable, since an agent that restarts forgets its tags. Null if it
+   * was already silent when we started.
+   */
+  readonly row: MemberJson | null;
   readonly sinceMs: number;
   holdUntilMs: number;
 }
@@ -26,6 +29,8 @@ interface Silence {
 export interface Held {
   /** The silent hosts that stay in the file for now, each as it was before. */
   readonly rows: readonly MemberJson[];
+  /** Whether we also hold hosts that we have never reached. Only the old file knows their lines. */
+  readonly hasUnseen: boolean;
   readonly isCutOff: boolean;
 }
 
@@ -37,7 +42,19 @@ export class PanicThreshold {
   #panicSinceMs: number | null = null;
   #quorumSinceMs: number | null = null;
 
-  /** Call this with each unfiltered list, and again every so often while it holds any rows. */
+  /**
+   * Takes up the panic of an earlier run, if most hosts are silent in our first list. A host that
+   * seems to have a lease doesn't prevent that, since it may have started along with us.
+   */
+  resume({ members }: MembersJson, nowMs: number): void {
+    const silent = members.filter(isSilent);
+    if (silent.length <= members.filter(({ isReachable }) => isReachable).length) return;
+    this.#panicSinceMs = nowMs;
+    for (const { name } of silent)
+      this.#silent.set(name, { row: null, sinceMs: nowMs, holdUntilMs: nowMs });
+  }
+
+  /** Call this with each unfiltered list, and again every so often while it holds any hosts. */
   update(list: MembersJson, nowMs: number): Held {
     const listed = new Map(list.members.map((row) => [row.name, row]));
     const lost = [...this.#reachable.values()].filter(({ name }) => isSilent(listed.get(name)));
@@ -52,7 +69,7 @@ export class PanicThreshold {
     // They also come back one after another.
     if (isCutOff) for (const silence of silences) silence.holdUntilMs = nowMs + SETTLE_MS;
     const rows = silences.filter(({ holdUntilMs }) => nowMs < holdUntilMs).map(({ row }) => row);
-    return { rows, isCutOff };
+    return { rows: rows.filter((row) => row !== null), hasUnseen: rows.includes(null), isCutOff };
   }
 
   /** A panic only starts while an incident settles, or it could bring back hosts that are long dead. */
@@ -83,14 +100,8 @@ export class PanicThreshold {
   }
 }
 
-/** The same test for a single list, which can't show whether the hosts fell silent at once. */
-export function seemsCutOff(list: MembersJson): boolean {
-  const reachableCount = list.members.filter(({ isReachable }) => isReachable).length;
-  return list.members.filter(isSilent).length > reachableCount && !reachesQuorum(list);
-}
-
 /** We don't reach it, and nobody has told us that it's gone. */
-function isSilent(row: MemberJson | undefined): boolean {
+export function isSilent(row: MemberJson | undefined): boolean {
   if (row === undefined) return true;
   return !row.isReachable && (row.state === 'suspect' || row.state === 'fenced');
 }

@@ -9,7 +9,7 @@ import { closeSync, constants, existsSync, mkdirSync, openSync, readlinkSync } f
 import { basename, dirname, join, resolve } from 'node:path';
 
 /** Creates the directory if necessary. Throws if any part of its path is a link. */
-export function inRealDirectory(directory: string, work: (pinned: string) => void): void {
+export function inRealDirectory<T>(directory: string, work: (pinned: string) => T): T {
   const path = resolve(directory);
   if (!existsSync(path))
     inRealDirectory(dirname(path), (parent) => mkdirSync(join(parent, basename(path))));
@@ -19,7 +19,7 @@ export function inRealDirectory(directory: string, work: (pinned: string) => voi
   try {
     const real = readlinkSync(pinned);
     if (real !== path) throw new Error(`${path} leads to ${real} through a link`);
-    work(pinned);
+    return work(pinned);
   } catch (error) {
     throw new Error((error as Error).message.replaceAll(pinned, path));
   } finally {
