@@ -41,7 +41,7 @@ export const commands = [
       const { io } = args;
       const settings = args.running
         ? await runningSettings(args, io)
-        : readAgentOptions(args, io.env, SETTINGS_WITH_HOOKS).settings;
+        : nextOptions(args, io, SETTINGS_FILE).settings;
       if (args.json) {
         io.out.write(jsonLine({ settings }));
         return EXIT.done;
@@ -67,15 +67,19 @@ export const builder = (yargs: Argv) =>
 /** Never called, because a subcommand is required. */
 export const handler = async (): Promise<number> => EXIT.usage;
 
-/** Unless the user names a file, checks the one that the next restart of the agent would read. */
+/** Unless the user names a file, reads the one that the next restart of the agent would read. */
+function nextOptions(args: SettingArgs, io: Io, usualFile: string) {
+  const QUORATE_CONFIG = io.env.QUORATE_CONFIG || (existsSync(usualFile) ? usualFile : '');
+  return readAgentOptions(args, { ...io.env, QUORATE_CONFIG }, SETTINGS_WITH_HOOKS);
+}
+
 export function checkSettings(
   args: SettingArgs,
   io: Io,
   usualFile = SETTINGS_FILE,
   serviceFiles = serviceNames().map(serviceFileOf),
 ): number {
-  const QUORATE_CONFIG = io.env.QUORATE_CONFIG || (existsSync(usualFile) ? usualFile : '');
-  const { configFile } = readAgentOptions(args, { ...io.env, QUORATE_CONFIG }, SETTINGS_WITH_HOOKS);
+  const { configFile } = nextOptions(args, io, usualFile);
   // A service with a broken file keeps running on its last good definition, but only until the
   // next restart. So a check of this host's own settings includes its services.
   if (configFile === usualFile) {
