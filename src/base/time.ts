@@ -8,11 +8,11 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** A bare number is taken to be in `unit`. Returns null if the text is not a duration. */
-export function readDurationMs(text: string, unit: 'ms' | 's' = 's'): number | null {
+/** A bare number means seconds. Returns null if the text is not a duration. */
+export function readDurationMs(text: string): number | null {
   const match = /^(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h|d)?$/.exec(text);
   if (match === null) return null;
-  return Number(match[1]) * (UNIT_MS[match[2] ?? unit] ?? 0);
+  return Number(match[1]) * (UNIT_MS[match[2] ?? 's'] ?? 0);
 }
 
 /** An approximate duration in a single unit: `180ms`, `4.2s`, `12m`, `3h` or `5d`. */

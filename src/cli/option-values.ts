@@ -4,7 +4,6 @@
 import { type Read, read, wrong } from '../base/read.ts';
 import { readDurationMs, shortDuration } from '../base/time.ts';
 import { EXIT, Failure } from './failure.ts';
-
 import type { CommandLine } from './parse.ts';
 
 /** Returns null if the option is not set. */
@@ -17,18 +16,18 @@ export function optionOf<Line extends CommandLine, T>(
   return typeof text === 'string' ? unwrapOption(args, readValue(text), `--${flag}: `) : null;
 }
 
-/** Returns null if the option is not set. A bare number is taken to be in `unit`. */
+/** Returns null if the option is not set. A bare number means seconds. */
 export function durationOf<Line extends CommandLine>(
   args: Line,
   flag: keyof Line & string,
-  unit: 'ms' | 's',
+
   {
     min = 0,
     max = Number.POSITIVE_INFINITY,
   }: { readonly min?: number; readonly max?: number } = {},
 ): number | null {
   return optionOf(args, flag, (text) => {
-    const ms = readDurationMs(text, unit);
+    const ms = readDurationMs(text);
     if (ms === null) return wrong(`'${text}' is not a time`, 'for example 500ms, 10s, 24h');
     return ms >= min && ms <= max
       ? read(ms)

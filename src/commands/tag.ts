@@ -39,7 +39,7 @@ type TagArgs = Args<typeof builder>;
 export async function handler(args: TagArgs): Promise<number> {
   const { io, remove } = args;
   const tags = unwrapOption(args, readTagAssignments(args.tags ?? []));
-  const ttlMs = durationOf(args, 'ttl', 's', TAG_TTL_MS);
+  const ttlMs = durationOf(args, 'ttl', TAG_TTL_MS);
   if (ttlMs !== null && tags.length === 0) {
     throw new Failure(
       EXIT.usage,
