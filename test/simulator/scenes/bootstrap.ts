@@ -105,6 +105,30 @@ export const lostHostsReturn: Scene = {
   },
 };
 
+export const lostHostsReturnEarly: Scene = {
+  name: 'lost-hosts-return-early',
+  story:
+    'two lost hosts return while the recovered one still waits out the failover delay, and then ' +
+    'lose touch with it; they run nothing until they have joined it',
+  nodes: 3,
+  untilMs: 150_000,
+  play(sim) {
+    const { random, world } = sim;
+    sim.bootstrapped(3);
+    for (const host of world.hosts) {
+      host.requestLock({ lock: 'web' });
+      host.isWantedUp = true;
+    }
+    sim.injectFault(10_000, 10_000, { kind: 'failover-delay', host: 1, ms: 20_000, forMs: null });
+    const backMs = 62_000 + random.between(0, 10_000);
+    for (const index of [1, 2]) switchOff(sim, 20_000, backMs, sim.host(index));
+    recover(sim, 60_000, sim.host(0));
+    const cutMs = backMs + random.between(2500, 4500);
+    sim.injectFault(cutMs, 110_000, { kind: 'partition', side: [0], otherSide: [1, 2] });
+    expectOneCluster(sim, 145_000);
+  },
+};
+
 export const twoFounders: Scene = {
   name: 'two-founders',
   story:
