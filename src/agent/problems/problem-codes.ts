@@ -33,6 +33,7 @@ export interface ProblemCodesByLayer {
     | 'state-restored'
     | 'tag-check-failing'
     | 'tag-hidden'
+    | 'unwanted-vote'
     | 'upgrade-pending'
     | 'voters-stopped'
     | 'votes-lost'
