@@ -15,7 +15,7 @@ describeMachines(
       await machine!.run(`useradd app; useradd other; ${line}`);
       const runAs = (user: string): Promise<string> =>
         machine!.run(`setpriv --reuid=${user} --regid=$(id -g ${user}) --init-groups \\
-        quorate run --socket /run/quorate/quorate-locks/quorate.sock --lock a -- id -un 2>&1 || true`);
+        quorate run --lock a -- id -un 2>&1 || true`);
       expect(await runAs('app')).toMatch(/app\n$/);
       expect(await runAs('other')).toContain('permission denied');
 
