@@ -17,7 +17,7 @@ describeMachines(
         machine!.run(`setpriv --reuid=${user} --regid=$(id -g ${user}) --init-groups \\
         quorate run --lock a -- id -un 2>&1 || true`);
       expect(await runAs('app')).toMatch(/app\n$/);
-      expect(await runAs('other')).toContain('permission denied');
+      expect(await runAs('other')).toContain('usermod --append --groups quorate-locks other');
 
       // If root set up this directory, it would follow the link and give away the target.
       const before = await machine!.run('stat -c %U:%G /etc/systemd/system');
