@@ -10,7 +10,7 @@
 #
 #   DEADLINE CGROUP   Allow packets until DEADLINE, in nanoseconds of CLOCK_BOOTTIME. The first such
 #                     request for a cgroup attaches the program. Its answer is `on CGROUP`, or
-#                     `off CGROUP` followed by a line with the reason.
+#                     `off CGROUP` followed by a line with the reason. Later ones are answered `ok`.
 #   0 CGROUP          Drop all packets from now on. The next deadline attaches a new program.
 #   lift CGROUP       Detach the program, so that packets flow without a deadline.
 #
@@ -97,6 +97,8 @@ my $SYS_BPF = $SYS_BPF_BY_MACHINE{$machine} or die "this is not supported on $ma
 my %map_of;
 
 $| = 1;    # Unbuffered output.
+# Our parent may exit right after its last request, which we still have to carry out.
+$SIG{PIPE} = 'IGNORE';
 while (my $request = <STDIN>) {
   if (my ($lifted) = $request =~ /^lift (.*)$/) {
     eval { lift_fence($lifted) };
@@ -108,6 +110,7 @@ while (my $request = <STDIN>) {
   if ($map_of{$cgroup}) {
     set_deadline($map_of{$cgroup}, $deadline_ns);
     close_map($cgroup) unless $deadline_ns;
+    print "ok\n";
   } elsif ($deadline_ns) {
     my $is_attached = eval { $map_of{$cgroup} = attach_fence($cgroup, $deadline_ns) };
     print $is_attached ? "on $cgroup\n" : "off $cgroup\n$@";
