@@ -259,8 +259,16 @@ export class PeriodicJobs {
   ): { reason: string } | null {
     const { clock, view } = this.#deps;
     const entries = view().entries('period');
+    if (entries.length + this.#writing.size < jobsMax) return null;
     const nowS = clock.wallClockMs(clock.nowMs()) / 1000;
-    const newestS = Math.max(period.startS, ...entries.map(({ sinceS }) => sinceS));
+    // A period may still be given back while its lock is held.
+    const held = new Set(
+      view()
+        .locks(clock.nowMs())
+        .flatMap(({ name, holders }) => (holders.length > 0 ? [name] : [])),
+    );
+    const settled = entries.filter(({ name }) => !held.has(name));
+    const newestS = Math.max(period.startS, ...settled.map(({ sinceS }) => sinceS));
     const jobs = entries.filter(({ untilS }) => untilS > Math.min(nowS, newestS));
     if (jobs.length + this.#writing.size < jobsMax) return null;
     if (jobs.some(({ name, untilS }) => name === lock && untilS > nowS)) return null;
