@@ -8,20 +8,17 @@
 import type { MemberJson, MembersJson } from '../../api-types.ts';
 
 /** A silent host stays in the file until no other has followed it for this long. */
-const SETTLE_MS = 1500;
+export const SETTLE_MS = 1500;
 /** In a large cluster, some host may be falling silent all the time. */
 const SETTLE_MS_MAX = 6000;
 /** Most hosts may really be gone. This is also how long the agent lists a silent host. */
-const HOLD_MS_MAX = 3_600_000;
+export const HOLD_MS_MAX = 3_600_000;
 /** An agent that has just started passes for one with a lease, for up to twice T_fail. */
-const QUORUM_MS_MIN = 30_000;
+export const QUORUM_MS_MIN = 30_000;
 
 interface Silence {
-  /**
-   * The host as we last saw it reachable, since an agent that restarts forgets its tags. Null if it
-   * was already silent when we started.
-   */
-  readonly row: MemberJson | null;
+  /** The host as we last saw it reachable. An agent that restarts forgets its tags. */
+  readonly row: MemberJson;
   readonly sinceMs: number;
   holdUntilMs: number;
 }
@@ -29,8 +26,6 @@ interface Silence {
 export interface Held {
   /** The silent hosts that stay in the file for now, each as it was before. */
   readonly rows: readonly MemberJson[];
-  /** Whether we also hold hosts that we have never reached. Only the old file knows their lines. */
-  readonly hasUnseen: boolean;
   readonly isCutOff: boolean;
 }
 
@@ -42,19 +37,7 @@ export class PanicThreshold {
   #panicSinceMs: number | null = null;
   #quorumSinceMs: number | null = null;
 
-  /**
-   * Takes up the panic of an earlier run, if most hosts are silent in our first list. A host that
-   * seems to have a lease doesn't prevent that, since it may have started along with us.
-   */
-  resume({ members }: MembersJson, nowMs: number): void {
-    const silent = members.filter(isSilent);
-    if (silent.length <= members.filter(({ isReachable }) => isReachable).length) return;
-    this.#panicSinceMs = nowMs;
-    for (const { name } of silent)
-      this.#silent.set(name, { row: null, sinceMs: nowMs, holdUntilMs: nowMs });
-  }
-
-  /** Call this with each unfiltered list, and again every so often while it holds any hosts. */
+  /** Call this with each unfiltered list, and again every so often while it holds any rows. */
   update(list: MembersJson, nowMs: number): Held {
     const listed = new Map(list.members.map((row) => [row.name, row]));
     const lost = [...this.#reachable.values()].filter(({ name }) => isSilent(listed.get(name)));
@@ -69,7 +52,7 @@ export class PanicThreshold {
     // They also come back one after another.
     if (isCutOff) for (const silence of silences) silence.holdUntilMs = nowMs + SETTLE_MS;
     const rows = silences.filter(({ holdUntilMs }) => nowMs < holdUntilMs).map(({ row }) => row);
-    return { rows: rows.filter((row) => row !== null), hasUnseen: rows.includes(null), isCutOff };
+    return { rows, isCutOff };
   }
 
   /** A panic only starts while an incident settles, or it could bring back hosts that are long dead. */
@@ -110,7 +93,7 @@ export function isSilent(row: MemberJson | undefined): boolean {
  * Whether we reach another host that has a lease, and so a majority behind it. Even a gossip-only
  * agent can tell that. Our own lease doesn't count, since we may be the only voter.
  */
-function reachesQuorum({ self, members }: MembersJson): boolean {
+export function reachesQuorum({ self, members }: MembersJson): boolean {
   return members.some(
     ({ name, state, isReachable, isGossipOnly, ineligibleReason }) =>
       name !== self &&
