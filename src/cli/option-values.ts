@@ -20,7 +20,6 @@ export function optionOf<Line extends CommandLine, T>(
 export function durationOf<Line extends CommandLine>(
   args: Line,
   flag: keyof Line & string,
-
   {
     min = 0,
     max = Number.POSITIVE_INFINITY,

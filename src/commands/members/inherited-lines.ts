@@ -51,7 +51,7 @@ export class InheritedLines {
 
     for (const line of rendered) this.#lines.delete(line);
     for (const [line, inherited] of this.#lines) {
-      // Hosts come back one after another, and each of them before its tags.
+      // Hosts come back one at a time, and their tags arrive later still.
       if (isCutOff && inherited.hosts.some((name) => isSilent(listed.get(name))))
         inherited.holdUntilMs = nowMs + SETTLE_MS;
       if (nowMs >= inherited.holdUntilMs) this.#lines.delete(line);
