@@ -41,7 +41,7 @@ export const commands = [
       const { io } = args;
       const settings = args.running
         ? await runningSettings(args, io)
-        : nextOptions(args, io, args.dev ? '' : SETTINGS_FILE).settings;
+        : nextOptions(args, io, 'dev' in args && args.dev === true ? '' : SETTINGS_FILE).settings;
       if (args.json) {
         io.out.write(jsonLine({ settings }));
         return EXIT.done;
