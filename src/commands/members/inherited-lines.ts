@@ -24,12 +24,10 @@ interface Inherited {
 export class InheritedLines {
   readonly #lines = new Map<string, Inherited>();
   readonly #startMs: number;
-  /** When we last reached no host with a lease. */
-  #withoutQuorumAtMs: number;
+  #quorumSinceMs: number | null = null;
 
   constructor(oldText: string, template: string, { members }: MembersJson, nowMs: number) {
     this.#startMs = nowMs;
-    this.#withoutQuorumAtMs = nowMs;
     for (const member of members.filter(isSilent)) {
       for (const line of findLinesOf(member, template, oldText)) {
         const inherited = this.#lines.get(line) ?? { hosts: [], holdUntilMs: nowMs };
@@ -41,12 +39,12 @@ export class InheritedLines {
 
   /** Returns the lines to keep besides `rendered`. Call it every so often while there are any. */
   update(list: MembersJson, rendered: readonly string[], nowMs: number): readonly string[] {
-    if (!reachesQuorum(list)) this.#withoutQuorumAtMs = nowMs;
+    this.#quorumSinceMs = reachesQuorum(list) ? (this.#quorumSinceMs ?? nowMs) : null;
     const listed = new Map(list.members.map((row) => [row.name, row]));
     const reachableCount = list.members.filter(({ isReachable }) => isReachable).length;
     const isCutOff =
       list.members.filter(isSilent).length > reachableCount &&
-      nowMs - this.#withoutQuorumAtMs < QUORUM_MS_MIN &&
+      nowMs - (this.#quorumSinceMs ?? nowMs) < QUORUM_MS_MIN &&
       nowMs - this.#startMs < HOLD_MS_MAX;
 
     for (const line of rendered) this.#lines.delete(line);
