@@ -46,6 +46,8 @@ const GIVE_BACK_MS = 1000;
 /** How long a stopping agent waits for the voters to confirm that its jobs' locks are free. */
 const RELEASE_MS_MAX = 2000;
 const RELEASE_POLL_MS = 20;
+/** Only this host knows that a job's program has died, and other programs ask every two seconds. */
+const TELL_OF_DEATH_MS = 3000;
 const DAY_S = 86_400;
 /** The largest time that a Date can hold. */
 const DATE_MS_MAX = 8.64e15;
@@ -56,6 +58,8 @@ export class PeriodicJobs {
   readonly #writing = new Map<string, () => void>();
   /** For each lock, the entry that was there when this host acquired it. */
   readonly #before = new Map<string, ClusterEntry | undefined>();
+
+  #diedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: PeriodicJobsDependencies) {
     this.#deps = deps;
@@ -76,6 +80,7 @@ export class PeriodicJobs {
       undo: (token, release) => this.#giveBack(lock, period, token, release),
       grantFields: () => ({ lastPeriodAt: this.#previousRunOf(lock) }),
       onEnded: (turn, exitCode) => {
+        if (exitCode === null) this.#diedAtMs = this.#deps.clock.nowMs();
         const result =
           exitCode === null
             ? { reason: 'its program exited or hung' }
@@ -136,7 +141,8 @@ export class PeriodicJobs {
    */
   whenReleased(done: () => void, untilMs = this.#deps.clock.nowMs() + RELEASE_MS_MAX): void {
     const { clock, isReleasingJob, after } = this.#deps;
-    if (isReleasingJob() && clock.nowMs() < untilMs) {
+    const hasNews = clock.nowMs() < this.#diedAtMs + TELL_OF_DEATH_MS;
+    if (hasNews || (isReleasingJob() && clock.nowMs() < untilMs)) {
       after(RELEASE_POLL_MS, () => this.whenReleased(done, untilMs));
     } else {
       done();
