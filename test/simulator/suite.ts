@@ -24,6 +24,8 @@ const SHORT_SCENE_MS_MAX = 600_000;
 
 /** Schedules per story: enough for all those with one deviation, and some with two. */
 const SCHEDULES = 400;
+/** Enough for all those with two deviations, or finding a planted fault would be a matter of luck. */
+const PLANTED_SCHEDULES = 5000;
 
 /** Scenes that simulate a day or more, at about ten seconds each. Two are scaled down here. */
 export const LONG_SCENES: ReadonlyMap<string, Pick<Settings, 'nodes' | 'untilMs'>> = new Map([
@@ -129,7 +131,7 @@ async function exploreStories(
   recordResult: RecordResult,
 ): Promise<void> {
   const planted = PLANTED.map(async ({ story, mutant }) => {
-    const { isCaught, words } = await workers.do('plant', mutant, story, 1, SCHEDULES);
+    const { isCaught, words } = await workers.do('plant', mutant, story, 1, PLANTED_SCHEDULES);
     recordResult(isCaught, words);
   });
   const explored = STORIES.map(async ({ name }) => {
