@@ -46,8 +46,11 @@ const GIVE_BACK_MS = 1000;
 /** How long a stopping agent waits for the voters to confirm that its jobs' locks are free. */
 const RELEASE_MS_MAX = 2000;
 const RELEASE_POLL_MS = 20;
-/** Only this host knows that a job's program has died, and other programs ask every two seconds. */
-const TELL_OF_DEATH_MS = 3000;
+/**
+ * Only this agent knows that a job's program has crashed. If it stopped before the other programs
+ * had asked, which they do every two seconds, nobody would report the interrupted run.
+ */
+const LINGER_AFTER_CRASH_MS = 3000;
 const DAY_S = 86_400;
 /** The largest time that a Date can hold. */
 const DATE_MS_MAX = 8.64e15;
@@ -59,7 +62,7 @@ export class PeriodicJobs {
   /** For each lock, the entry that was there when this host acquired it. */
   readonly #before = new Map<string, ClusterEntry | undefined>();
 
-  #diedAtMs = Number.NEGATIVE_INFINITY;
+  #lastCrashAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: PeriodicJobsDependencies) {
     this.#deps = deps;
@@ -80,7 +83,7 @@ export class PeriodicJobs {
       undo: (token, release) => this.#giveBack(lock, period, token, release),
       grantFields: () => ({ lastPeriodAt: this.#previousRunOf(lock) }),
       onEnded: (turn, exitCode) => {
-        if (exitCode === null) this.#diedAtMs = this.#deps.clock.nowMs();
+        if (exitCode === null) this.#lastCrashAtMs = this.#deps.clock.nowMs();
         const result =
           exitCode === null
             ? { reason: 'its program exited or hung' }
@@ -141,8 +144,8 @@ export class PeriodicJobs {
    */
   whenReleased(done: () => void, untilMs = this.#deps.clock.nowMs() + RELEASE_MS_MAX): void {
     const { clock, isReleasingJob, after } = this.#deps;
-    const hasNews = clock.nowMs() < this.#diedAtMs + TELL_OF_DEATH_MS;
-    if (hasNews || (isReleasingJob() && clock.nowMs() < untilMs)) {
+    const mustLinger = clock.nowMs() < this.#lastCrashAtMs + LINGER_AFTER_CRASH_MS;
+    if (mustLinger || (isReleasingJob() && clock.nowMs() < untilMs)) {
       after(RELEASE_POLL_MS, () => this.whenReleased(done, untilMs));
     } else {
       done();
