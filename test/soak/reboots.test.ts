@@ -64,9 +64,7 @@ describeMachines('hosts with unattended-upgrades', () => {
       for (const other of all.filter((machine) => machine !== host)) {
         const before = await attemptsOf(other);
         await vi.waitUntil(async () => (await attemptsOf(other)) >= before + 2, LONG_WAIT);
-        expect(await other.run('quorate status reboot')).toContain(
-          ` on ${host.name}\n`,
-        );
+        expect(await other.run('quorate status reboot')).toContain(` on ${host.name}\n`);
       }
       expect((await hostsThatAreOff()).map(({ name }) => name)).toEqual([host.name]);
       rebooted.push(host);
