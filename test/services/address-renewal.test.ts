@@ -1,0 +1,87 @@
+// How a floating address is renewed. The test plays the part of `ip`, and moves the clock.
+
+import { execFile } from 'node:child_process';
+import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
+import { findProgram } from '../../src/cli/find-program.ts';
+import { AddressManager } from '../../src/services/address/floating-ip.ts';
+
+vi.mock('node:child_process', () => ({ execFile: vi.fn(), spawn: () => ({ on: () => {} }) }));
+vi.mock('../../src/cli/find-program.ts');
+
+const ADDRESS = { ip: '192.0.2.7', cidr: '192.0.2.7/24', device: 'eth0' };
+/** The shortest T_stop plus T_lag of a lease that can carry an address. */
+const MARGIN_MS = 1250;
+/** The kernel can remove an expired address this late. */
+const KERNEL_LAG_MS = 1000;
+
+interface IpRun {
+  readonly timeoutMs: number;
+  readonly lifetimeMs: number;
+  readonly end: (error: Error | null) => void;
+}
+
+let runs: IpRun[];
+
+beforeEach(() => {
+  runs = [];
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  vi.mocked(findProgram).mockImplementation((name) => ({ kind: 'found', path: `/bin/${name}` }));
+  const fakeExecFile = (
+    _program: string,
+    _args: string[],
+    { timeout }: { timeout: number },
+    done: (error: Error | null, stdout: string, stderr: string) => void,
+  ) => {
+    const onInput = (batch: string): void => {
+      const lifetimeMs = 1000 * Number(/valid_lft (\d+)/.exec(batch)?.[1]);
+      runs.push({ timeoutMs: timeout, lifetimeMs, end: (error) => done(error, '', '') });
+    };
+    return { stdin: { on: () => {}, end: onInput } };
+  };
+  vi.mocked(execFile).mockImplementation(fakeExecFile as unknown as typeof execFile);
+});
+
+/** Starts to hold the address, and returns once `ip` has added it. */
+async function holdAddress(leaseMs: () => number) {
+  const manager = new AddressManager(undefined);
+  vi.spyOn(manager, 'check').mockResolvedValue();
+  vi.spyOn(manager, 'ownerOf').mockResolvedValue(null);
+  const onLost = vi.fn();
+  const held = manager.hold(ADDRESS, Promise.resolve(), leaseMs, onLost, () => {});
+  await vi.advanceTimersByTimeAsync(1);
+  runs.shift()?.end(null);
+  await held.added;
+  return { onLost };
+}
+
+test('an address is gone before another host may add it, however late `ip` and the kernel are', async () => {
+  let leaseMs = 3000;
+  await holdAddress(() => leaseMs);
+  for (; leaseMs >= 1000; leaseMs -= 50) {
+    await vi.advanceTimersToNextTimerAsync();
+    const [run] = runs.splice(0) as [IpRun];
+    expect(run.timeoutMs + run.lifetimeMs + KERNEL_LAG_MS).toBeLessThanOrEqual(leaseMs + MARGIN_MS);
+    run.end(null);
+  }
+
+  await vi.advanceTimersByTimeAsync(5000);
+  expect(runs).toStrictEqual([]);
+});
+
+test('a lifetime of one second is renewed with most of it to spare', async () => {
+  await holdAddress(() => 1500);
+  await vi.advanceTimersByTimeAsync(200);
+  expect(runs).toMatchObject([{ lifetimeMs: 1000 }]);
+});
+
+test('a tool that is uninstalled fails the service rather than the supervisor, which retries at once', async () => {
+  const { onLost } = await holdAddress(() => 3000);
+  vi.mocked(findProgram).mockReturnValue({ kind: 'not-found', reason: '', hint: '' });
+  await vi.advanceTimersToNextTimerAsync();
+  runs.shift()?.end(Object.assign(new Error('spawn perl ENOENT'), { code: 'ENOENT' }));
+  expect(onLost).toHaveBeenCalledWith('cannot keep 192.0.2.7 on eth0: `perl` is missing');
+
+  await vi.advanceTimersByTimeAsync(50);
+  expect(runs).toHaveLength(1);
+});
