@@ -8,6 +8,7 @@ import { ALL_SETTINGS } from './agent/settings.ts';
 
 export const command = 'agent';
 export const describe = "Run this host's membership agent";
+export const runsProgram = true;
 
 export const builder = (yargs: Argv) =>
   withSettings(yargs, ALL_SETTINGS)
