@@ -37,6 +37,11 @@ export class InheritedLines {
     }
   }
 
+  /** We can't tell whether we reach a quorum in the meantime, so that time must not count. */
+  onAgentLost(): void {
+    this.#quorumSinceMs = null;
+  }
+
   /** Returns the lines to keep besides `rendered`. Call it every so often while there are any. */
   update(list: MembersJson, rendered: readonly string[], nowMs: number): readonly string[] {
     this.#quorumSinceMs = reachesQuorum(list) ? (this.#quorumSinceMs ?? nowMs) : null;

@@ -37,6 +37,11 @@ export class PanicThreshold {
   #panicSinceMs: number | null = null;
   #quorumSinceMs: number | null = null;
 
+  /** We can't tell whether we reach a quorum in the meantime, so that time must not count. */
+  onAgentLost(): void {
+    this.#quorumSinceMs = null;
+  }
+
   /** Call this with each unfiltered list, and again every so often while it holds any rows. */
   update(list: MembersJson, nowMs: number): Held {
     const listed = new Map(list.members.map((row) => [row.name, row]));
