@@ -140,7 +140,8 @@ export class PeriodicJobs {
 
   /**
    * Call this before the agent stops. If a finished job's lock ended along with our session, the
-   * other hosts would report that the job had failed with its host.
+   * other hosts would report that the job had failed with its host. It also waits until they have
+   * had time to learn of a recent crash.
    */
   whenReleased(done: () => void, untilMs = this.#deps.clock.nowMs() + RELEASE_MS_MAX): void {
     const { clock, isReleasingJob, after } = this.#deps;
