@@ -52,7 +52,7 @@ async function holdAddress(leaseMs: () => number) {
   await vi.advanceTimersByTimeAsync(1);
   runs.shift()?.end(null);
   await held.added;
-  return { onLost };
+  return { held, onLost };
 }
 
 test('an address is gone before another host may add it, however late `ip` and the kernel are', async () => {
@@ -84,4 +84,13 @@ test('a tool that is uninstalled fails the service rather than the supervisor, w
 
   await vi.advanceTimersByTimeAsync(50);
   expect(runs).toHaveLength(1);
+});
+
+test('an `ip` that survives SIGKILL fails the service, and its address never counts as dropped', async () => {
+  const { held, onLost } = await holdAddress(() => 3000);
+  await vi.advanceTimersByTimeAsync(6000);
+  expect(onLost).toHaveBeenCalledWith(expect.stringContaining('`ip` hangs'));
+  held.drop();
+  await vi.advanceTimersByTimeAsync(60_000);
+  expect(held.isDropped).toBe(false);
 });

@@ -1,7 +1,7 @@
 // Services on three real machines. Whatever fails, a service never runs on two of them at once, and
 // is soon running again.
 
-import { afterAll, afterEach, beforeAll, describe, expect, test } from 'vitest';
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { describeMachines, type Machine, sharedMachines } from '../support/machines/index.ts';
 import { ServiceRuns } from '../support/machines/service-runs.ts';
 import { until } from '../support/until.ts';
@@ -276,6 +276,55 @@ describeMachines('services on three machines', () => {
     );
     await client.waitFor(`quorate move vip ${client.name}`);
     expect(await next.run(`ip -o address show to ${next.address}`)).toContain(next.address);
+  });
+
+  /** Adds a service that is only an address, and makes sure that m1 has it. */
+  async function addOnFirst(name: string, cidr: string, ...lines: string[]): Promise<void> {
+    const first = machines.all[0]!;
+    await addServices([name], machines.all, `address = "${cidr}@eth0"`, ...lines);
+    await first.waitFor(
+      `quorate move ${name} m1; ip -o address show to ${cidr.split('/')[0]} | grep eth0`,
+    );
+  }
+
+  test('an address stays reachable when another one in its subnet moves away', async () => {
+    const [m1, , m3] = machines.all as [Machine, Machine, Machine];
+    await m3.run('ip address add 192.0.2.14/24 dev eth0');
+    onTestFinished(async () => void (await m3.run('ip address delete 192.0.2.14/24 dev eth0')));
+    await addOnFirst('one', '192.0.2.1/24');
+    await addOnFirst('two', '192.0.2.2/24');
+    await m1.waitFor('quorate move one m2');
+    await m3.run('ping -c 1 -W 5 192.0.2.1 && ping -c 1 -W 5 192.0.2.2');
+  });
+
+  test("a new supervisor keeps the lock until the old file's address is gone", async () => {
+    const [m1, m2] = machines.all as [Machine, Machine];
+    await addOnFirst('edited', '10.77.0.201/24');
+    await m1.run('sed -i s/201/202/ /etc/quorate/services/edited.toml');
+    await m1.waitFor('quorate status | grep "takes effect"');
+    await m1.run('systemctl kill --kill-whom=main --signal=KILL quorate-services');
+    const moving = m2.run('quorate move edited m2');
+    await m2.waitFor('ip -o address show to 10.77.0.201 | grep eth0');
+    expect(await m1.run('ip -o address show to 10.77.0.201')).toBe('');
+    await moving;
+  });
+
+  test("an IPv6 address is usable when its service starts, and leaves the host's traffic alone", async () => {
+    const [m1, , m3] = machines.all as [Machine, Machine, Machine];
+    // With a lifetime, like an address from a router advertisement.
+    await onAll(
+      'ip address add fd77::$(hostname | tr -d m)/64 dev eth0 nodad valid_lft 900 preferred_lft 900',
+    );
+    onTestFinished(() => onAll('ip -6 address flush dev eth0 to fd77::/64'));
+    const bind = 'ping -c 1 -I fd77::100 fd77::100 || touch /mnt/share/too-early';
+    await addOnFirst('six', 'fd77::100/64', `run = "${bind}; exec /mnt/share/record six"`);
+    await until(() => runs.holderOf('six') === m1, 'it runs on m1', 30_000);
+    await m3.run('ping -c 1 -W 5 fd77::100 && test ! -e /mnt/share/too-early');
+    expect(await m1.run('ip route get fd77::2')).toContain('src fd77::1 ');
+    expect(await m1.run('ip -6 route show fd77::/64')).toMatch(/expires \d{3}sec/);
+
+    await addServices(['taken'], [m1], 'address = "fd77::3/64@eth0"');
+    await m1.waitFor('quorate status taken | grep "another machine uses fd77::3"');
   });
 
   test('twenty services cost little', async () => {

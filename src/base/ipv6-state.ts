@@ -1,0 +1,31 @@
+// What the kernel knows about an IPv6 address beyond `os.networkInterfaces()`.
+
+import { SocketAddress } from 'node:net';
+import { readText } from './text-file.ts';
+
+/** From linux/if_addr.h. */
+const IFA_F_DEPRECATED = 0x20;
+const IFA_F_TENTATIVE = 0x40;
+
+export interface Ipv6State {
+  /** It still receives packets, but the kernel avoids it as a source address. */
+  readonly isDeprecated: boolean;
+  /** Duplicate address detection hasn't passed, so nothing can bind to it. */
+  readonly isTentative: boolean;
+}
+
+/** Null if the interface has no such IPv6 address, or if this isn't Linux. `ip` is canonical. */
+export function ipv6StateOf(ip: string, device: string): Ipv6State | null {
+  for (const line of readText('/proc/net/if_inet6').split('\n')) {
+    const [hex = '', , , , flagsHex = '', name] = line.split(/\s+/);
+    if (name !== device) continue;
+    const address = hex.replace(/.{4}(?!$)/g, '$&:');
+    if (new SocketAddress({ address, family: 'ipv6' }).address !== ip) continue;
+    const flags = Number.parseInt(flagsHex, 16);
+    return {
+      isDeprecated: (flags & IFA_F_DEPRECATED) !== 0,
+      isTentative: (flags & IFA_F_TENTATIVE) !== 0,
+    };
+  }
+  return null;
+}

@@ -1,0 +1,34 @@
+// Records which addresses each service has added to this host.
+//
+// The service's file can't tell us. Suppose an operator changes its address while it runs, and the
+// supervisor is then killed. The next supervisor reads the new file, while the host still has the
+// old address. If it released the lock right away, another host would add that address too.
+
+import { existsSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
+import { readText, replaceFile } from '../../base/text-file.ts';
+import { RUN_DIR } from '../systemd/paths.ts';
+import { readAddress, type VirtualAddress } from './parse-address.ts';
+
+const pathOf = (service: string): string => join(RUN_DIR, service, 'addresses');
+
+/** Call this before adding any of them. */
+export function saveAddresses(service: string, addresses: readonly VirtualAddress[]): void {
+  const lines = new Set(addresses.map(({ cidr, device }) => `${cidr}@${device}`));
+  const text = [...lines].join('\n');
+  if (text !== readText(pathOf(service))) replaceFile(pathOf(service), text);
+}
+
+/** The addresses of the service's latest turn on this host. They may be gone by now. */
+export function savedAddresses(service: string): VirtualAddress[] {
+  return readText(pathOf(service))
+    .split('\n')
+    .map(readAddress)
+    .flatMap((result) => (result.kind === 'wrong' ? [] : [result.value]));
+}
+
+/** Whether a service has added this address, as opposed to its being the host's own. */
+export function isFloating(ip: string): boolean {
+  const services = existsSync(RUN_DIR) ? readdirSync(RUN_DIR) : [];
+  return services.flatMap(savedAddresses).some((address) => address.ip === ip);
+}
