@@ -45,7 +45,7 @@ beforeEach(() => {
 /** Starts to hold the address, and returns once `ip` has added it. */
 async function holdAddress(leaseMs: () => number) {
   const manager = new AddressManager(undefined);
-  vi.spyOn(manager, 'check').mockResolvedValue();
+  vi.spyOn(manager, 'check').mockResolvedValue(false);
   vi.spyOn(manager, 'ownerOf').mockResolvedValue(null);
   const onLost = vi.fn();
   const held = manager.hold(ADDRESS, Promise.resolve(), leaseMs, onLost, () => {});

@@ -51,7 +51,7 @@ test("a turn doesn't end while an earlier supervisor's address is still there", 
     .mocked(networkInterfaces)
     .mockReturnValue({ eth0: [{ address: '192.0.2.7' } as NetworkInterfaceInfo] });
   const onExpired = vi.fn();
-  void untilExpired(inherited).then(onExpired);
+  void untilExpired(inherited, performance.now()).then(onExpired);
   await vi.waitFor(() => expect(onEth0.mock.calls.length).toBeGreaterThan(2));
   expect(onExpired).not.toHaveBeenCalled();
   onEth0.mockReturnValue({});

@@ -327,6 +327,27 @@ describeMachines('services on three machines', () => {
     await m1.waitFor('quorate status taken | grep "another machine uses fd77::3"');
   });
 
+  test("an IPv6 subnet is reachable through a service's address, and outlasts it if the host joins it", async () => {
+    const [m1, , m3] = machines.all as [Machine, Machine, Machine];
+    await m1.run('ip address add fd77::1/64 dev eth0 nodad');
+    await m3.run('ip address add fd55::3/64 dev eth0 nodad');
+    onTestFinished(() => onAll('ip -6 address flush dev eth0 to fd00::/8'));
+    await addOnFirst('gateway', 'fd55::100/64');
+    await m1.waitFor('ping -c 1 -W 1 fd55::3');
+
+    await m1.run('ip address add fd55::1/64 dev eth0 nodad valid_lft 900 preferred_lft 900');
+    await m1.run('quorate stop gateway');
+    expect(await m1.run('ip -6 route get fd55::3')).toMatch(/ src fd55::1 metric 256 /);
+  });
+
+  test("a file that was written by hand doesn't take an address that the host has from DHCP", async () => {
+    const [m1] = machines.all as [Machine];
+    await m1.run('ip address add 192.0.2.50/24 dev eth0 valid_lft 900 preferred_lft 900');
+    await addServices(['dhcp'], [m1], 'address = "192.0.2.50/24@eth0"');
+    await m1.waitFor('quorate status dhcp | grep "is already this host"');
+    await m1.run('ip address delete 192.0.2.50/24 dev eth0');
+  });
+
   test('twenty services cost little', async () => {
     const names = Array.from({ length: 20 }, (_, i) => `idle${i}`);
     const [m1, ...others] = machines.all as [Machine, ...Machine[]];

@@ -4,7 +4,6 @@
 // supervisor is then killed. The next supervisor reads the new file, while the host still has the
 // old address. If it released the lock right away, another host would add that address too.
 
-import { existsSync, readdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { readText, replaceFile } from '../../base/text-file.ts';
 import { RUN_DIR } from '../systemd/paths.ts';
@@ -25,10 +24,4 @@ export function savedAddresses(service: string): VirtualAddress[] {
     .split('\n')
     .map(readAddress)
     .flatMap((result) => (result.kind === 'wrong' ? [] : [result.value]));
-}
-
-/** Whether a service has added this address, as opposed to its being the host's own. */
-export function isFloating(ip: string): boolean {
-  const services = existsSync(RUN_DIR) ? readdirSync(RUN_DIR) : [];
-  return services.flatMap(savedAddresses).some((address) => address.ip === ip);
 }

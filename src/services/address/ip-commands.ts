@@ -1,0 +1,63 @@
+// The `ip` commands for a floating address. They keep it from affecting the host's own addresses.
+//
+// In IPv4, two addresses with the same prefix are a primary and a secondary, and Linux deletes the
+// secondary along with the primary. After a network restart, the secondary may be the host's own.
+// So if the host has an address in the subnet, ours is a /32.
+//
+// In IPv6, they share the subnet's route, which would expire with our short lifetime. The newest
+// address also becomes the source of all outgoing packets, even the agent's. So ours is always a
+// deprecated /128, and if it needs a route, it gets a separate one with a low priority.
+
+import { isIP } from 'node:net';
+import { ipv6StateOf } from '../../base/ipv6-state.ts';
+import { PROFILES } from '../../base/pure/timings.ts';
+import type { VirtualAddress } from './parse-address.ts';
+
+/** An address that outlasts this isn't one of ours. */
+export const LIFETIME_MS_MAX = PROFILES.wan.failMs;
+/** Higher than the defaults of the kernel, NetworkManager and systemd-networkd. */
+const ROUTE_METRIC = 2048;
+
+/** Adds the address for this many seconds. `sharesSubnet` is true if the host has its own there. */
+export function renewalOf(
+  address: VirtualAddress,
+  sharesSubnet: boolean,
+  seconds: number,
+): string[] {
+  const { ip, cidr, device } = address;
+  const replace = `address replace ${targetOf(address, sharesSubnet)} valid_lft ${seconds}`;
+  if (isIP(ip) === 4) return [`${replace} preferred_lft ${seconds}`];
+
+  const lines = [`${replace} preferred_lft 0 noprefixroute`];
+  // The host already knows the way to its own subnets, including the link-local one.
+  if (sharesSubnet || ip.startsWith('fe80:') || cidr.endsWith('/128')) return lines;
+  const source = isUsable(address) ? ` src ${ip}` : '';
+  const route = `route replace ${cidr} dev ${device}${source} metric ${ROUTE_METRIC}`;
+  return [...lines, `${route} expires ${seconds}`];
+}
+
+/** An IPv6 route is left to expire, because another service may need it too. */
+export function removalOf(address: VirtualAddress, sharesSubnet: boolean): string {
+  return `address delete ${targetOf(address, sharesSubnet)}`;
+}
+
+function targetOf({ ip, cidr, device }: VirtualAddress, sharesSubnet: boolean): string {
+  if (isIP(ip) === 6) return `${ip}/128 dev ${device}`;
+  return `${sharesSubnet ? `${ip}/32` : cidr} dev ${device}`;
+}
+
+/** Nothing can use an IPv6 address until duplicate address detection has passed. */
+export function isUsable({ ip, device }: VirtualAddress): boolean {
+  return isIP(ip) === 4 || ipv6StateOf(ip, device)?.isTentative === false;
+}
+
+/**
+ * The addresses in the output of `ip -o address show` that belong to the host rather than to a
+ * service. Only the lifetime tells them apart, since those from DHCP aren't permanent either.
+ */
+export function ownAddressesIn(output: string): string[] {
+  const listed = [...output.matchAll(/ inet6? ([^\s/]+).* valid_lft (?:forever|(\d+)sec)/g)];
+  return listed
+    .filter(([, , seconds]) => seconds === undefined || 1000 * Number(seconds) > LIFETIME_MS_MAX)
+    .map(([, ip]) => ip!);
+}
