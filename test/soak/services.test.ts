@@ -334,6 +334,12 @@ describeMachines('services on three machines', () => {
     onTestFinished(() => onAll('ip -6 address flush dev eth0 to fd00::/8'));
     await addOnFirst('gateway', 'fd55::100/64');
     await m1.waitFor('ping -c 1 -W 1 fd55::3');
+    // This one never gets past duplicate address detection, and must leave the route alone.
+    await addServices(['duplicate'], [m1], 'address = "fd55::3/64@eth0"');
+    await m1.waitFor('quorate status duplicate | grep starting');
+    await m1.run(
+      'for i in $(seq 20); do ip -6 route show fd55::/64 | grep "src fd55::100" || exit 1; sleep 0.1; done',
+    );
 
     await m1.run('ip address add fd55::1/64 dev eth0 nodad valid_lft 900 preferred_lft 900');
     await m1.run('quorate stop gateway');

@@ -18,11 +18,17 @@ export const LIFETIME_MS_MAX = PROFILES.wan.failMs;
 /** Higher than the defaults of the kernel, NetworkManager and systemd-networkd. */
 const ROUTE_METRIC = 2048;
 
-/** Adds the address for this many seconds. `sharesSubnet` is true if the host has its own there. */
+interface Renewal {
+  readonly seconds: number;
+  /** Whether the host has an address of its own in the same subnet. */
+  readonly sharesSubnet: boolean;
+  readonly isUsable: boolean;
+}
+
+/** Adds the address, or extends its lifetime. */
 export function renewalOf(
   address: VirtualAddress,
-  sharesSubnet: boolean,
-  seconds: number,
+  { seconds, sharesSubnet, isUsable }: Renewal,
 ): string[] {
   const { ip, cidr, device } = address;
   const replace = `address replace ${targetOf(address, sharesSubnet)} valid_lft ${seconds}`;
@@ -30,10 +36,13 @@ export function renewalOf(
 
   const lines = [`${replace} preferred_lft 0 noprefixroute`];
   // The host already knows the way to its own subnets, including the link-local one.
-  if (sharesSubnet || ip.startsWith('fe80:') || cidr.endsWith('/128')) return lines;
-  const source = isUsable(address) ? ` src ${ip}` : '';
-  const route = `route replace ${cidr} dev ${device}${source} metric ${ROUTE_METRIC}`;
-  return [...lines, `${route} expires ${seconds}`];
+  const needsRoute = !sharesSubnet && !ip.startsWith('fe80:') && !cidr.endsWith('/128');
+  if (needsRoute && isUsable) {
+    lines.push(
+      `route replace ${cidr} dev ${device} src ${ip} metric ${ROUTE_METRIC} expires ${seconds}`,
+    );
+  }
+  return lines;
 }
 
 /** An IPv6 route is left to expire, because another service may need it too. */
@@ -47,7 +56,7 @@ function targetOf({ ip, cidr, device }: VirtualAddress, sharesSubnet: boolean): 
 }
 
 /** Nothing can use an IPv6 address until duplicate address detection has passed. */
-export function isUsable({ ip, device }: VirtualAddress): boolean {
+export function isUsableNow({ ip, device }: VirtualAddress): boolean {
   return isIP(ip) === 4 || ipv6StateOf(ip, device)?.isTentative === false;
 }
 
