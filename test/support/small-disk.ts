@@ -5,6 +5,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { closeSync, openSync, readdirSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
+import { readText } from '../../src/base/text-file.ts';
 import { type Argv, command } from './netlab/command.ts';
 
 const MAKE = 'mount -t tmpfs -o size=8m disk /mnt && echo made && exec cat';
@@ -38,6 +39,11 @@ export class SmallDisk {
    */
   get inside(): Argv {
     return ['nsenter', '--target', String(this.#holder.pid), '--mount', 'unshare', '--mount'];
+  }
+
+  /** Empty if there is no such file. */
+  read(name: string): string {
+    return readText(`/proc/${this.#holder.pid}/root${this.path}/${name}`);
   }
 
   /** Removes all files. No process may be using them. */
