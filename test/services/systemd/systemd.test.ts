@@ -1,0 +1,21 @@
+// How we ask systemd's tools for something. The test plays their part, and moves the clock.
+
+import { type ChildProcess, execFile } from 'node:child_process';
+import { expect, onTestFinished, test, vi } from 'vitest';
+import { outputOfRun } from '../../../src/services/systemd/systemd.ts';
+
+vi.mock('node:child_process', () => ({ execFile: vi.fn() }));
+
+// A restart waits for the last lines of the failed run, and the journal may be on a hung disk.
+test('a journalctl that survives SIGKILL is given up on', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const kill = vi.fn();
+  vi.mocked(execFile).mockReturnValue({ kill } as unknown as ChildProcess);
+
+  const onLines = vi.fn();
+  outputOfRun('an-invocation', 3).then(onLines);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(onLines).toHaveBeenCalledWith([]);
+  expect(kill).toHaveBeenCalledWith('SIGKILL');
+});
