@@ -3,9 +3,8 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, openSync, readdirSync, rmSync, writeSync } from 'node:fs';
+import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeSync } from 'node:fs';
 import { join } from 'node:path';
-import { readText } from '../../src/base/text-file.ts';
 import { type Argv, command } from './netlab/command.ts';
 
 const MAKE = 'mount -t tmpfs -o size=8m disk /mnt && echo made && exec cat';
@@ -41,9 +40,9 @@ export class SmallDisk {
     return ['nsenter', '--target', String(this.#holder.pid), '--mount', 'unshare', '--mount'];
   }
 
-  /** Empty if there is no such file. */
-  read(name: string): string {
-    return readText(`/proc/${this.#holder.pid}/root${this.path}/${name}`);
+  /** Reads a file by the path that it has `inside`. */
+  read(path: string): string {
+    return readFileSync(`/proc/${this.#holder.pid}/root${path}`, 'utf8');
   }
 
   /** Removes all files. No process may be using them. */
