@@ -1,12 +1,16 @@
 // Records when each worker (children/worker.pl) starts and ends, on a shared clock. A worker only
 // counts as ended once its process is gone.
+//
+// An end that we noticed late would look like an overlap with the next holder, and the caller's
+// event loop can be blocked for seconds, as when the nemesis judges a long run. So the times are
+// taken in a thread of their own (children/worker-listener.ts).
 
-import { createServer, type Server, type Socket } from 'node:net';
+import { once } from 'node:events';
 import { join } from 'node:path';
-import { sharedNowMs } from './one-clock.ts';
-import { isAlive } from './processes.ts';
+import { Worker as Thread } from 'node:worker_threads';
+import { build } from 'esbuild';
 
-const worker = join(import.meta.dirname, '..', '..', 'test', 'support', 'children', 'worker.pl');
+const children = join(import.meta.dirname, '..', '..', 'test', 'support', 'children');
 
 export interface Lifetime {
   readonly name: string;
@@ -17,65 +21,56 @@ export interface Lifetime {
   endedAtMs: number | null;
 }
 
+/** What the thread tells us. `index` counts the workers in the order in which it reported them. */
+export type Report =
+  | { readonly type: 'listening' }
+  | { readonly type: 'started'; readonly lifetime: Lifetime }
+  | { readonly type: 'ended'; readonly index: number; readonly atMs: number };
+
 export class WorkerWatch {
   readonly lifetimes: Lifetime[] = [];
   readonly #socketPath: string;
-  readonly #server: Server;
-  readonly #sockets = new Set<Socket>();
+  readonly #thread: Thread;
 
-  private constructor(directory: string) {
+  private constructor(directory: string, listener: string) {
     this.#socketPath = join(directory, 'workers.sock');
-    this.#server = createServer((socket) => this.#listenTo(socket));
+    this.#thread = new Thread(listener, { eval: true, workerData: this.#socketPath });
+    this.#thread.on('message', (report: Report) => {
+      if (report.type === 'started') this.lifetimes.push(report.lifetime);
+      if (report.type === 'ended') this.lifetimes[report.index]!.endedAtMs = report.atMs;
+    });
   }
 
   static async open(directory: string): Promise<WorkerWatch> {
-    const watch = new WorkerWatch(directory);
-    await new Promise<void>((resolve, reject) => {
-      watch.#server.once('error', reject);
-      watch.#server.listen(watch.#socketPath, resolve);
+    // Node 20 can't run TypeScript.
+    const { outputFiles } = await build({
+      entryPoints: [join(children, 'worker-listener.ts')],
+      bundle: true,
+      platform: 'node',
+      write: false,
     });
+    const watch = new WorkerWatch(directory, outputFiles[0]!.text);
+    await once(watch.#thread, 'message');
     return watch;
   }
 
   /** Any workers still running exit when their connection closes. */
   async close(): Promise<void> {
-    for (const socket of this.#sockets) socket.destroy();
-    await new Promise((resolve) => this.#server.close(resolve));
+    await this.#thread.terminate();
   }
 
   /** The command line for a worker with this name. A stubborn worker ignores TERM. */
   command(name: string, isStubborn: boolean): string[] {
-    return ['perl', worker, this.#socketPath, name, ...(isStubborn ? ['stubborn'] : [])];
+    return [
+      'perl',
+      join(children, 'worker.pl'),
+      this.#socketPath,
+      name,
+      ...(isStubborn ? ['stubborn'] : []),
+    ];
   }
 
   living(name: string): Lifetime | undefined {
     return this.lifetimes.find((lifetime) => lifetime.name === name && lifetime.endedAtMs === null);
-  }
-
-  #listenTo(socket: Socket): void {
-    let text = '';
-    let lifetime: Lifetime | null = null;
-    this.#sockets.add(socket);
-    socket.setEncoding('utf8').on('data', (chunk: string) => {
-      text += chunk;
-      if (lifetime !== null || !text.endsWith('\n')) return;
-      lifetime = { ...(JSON.parse(text) as Omit<Lifetime, 'endedAtMs'>), endedAtMs: null };
-      this.lifetimes.push(lifetime);
-    });
-    // `close` follows every error, so we handle both there.
-    socket.on('error', () => {});
-    socket.on('close', () => {
-      this.#sockets.delete(socket);
-      if (lifetime !== null) void this.#recordEnd(lifetime);
-    });
-  }
-
-  /**
-   * The kernel only closes a process's sockets once it can run no more code. To be safe, we also
-   * wait for the process to disappear.
-   */
-  async #recordEnd(lifetime: Lifetime): Promise<void> {
-    while (isAlive(lifetime.pid)) await new Promise((resolve) => setImmediate(resolve));
-    lifetime.endedAtMs = sharedNowMs();
   }
 }

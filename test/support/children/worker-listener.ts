@@ -1,0 +1,40 @@
+// The thread in which worker-watch.ts listens to its workers. It does nothing else, so that it
+// notices at once when one of them dies.
+
+import { createServer, type Socket } from 'node:net';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { parentPort, workerData } from 'node:worker_threads';
+import { sharedNowMs } from '../one-clock.ts';
+import { isAlive } from '../processes.ts';
+import type { Lifetime, Report } from '../worker-watch.ts';
+
+let count = 0;
+
+function report(message: Report): void {
+  parentPort!.postMessage(message);
+}
+
+function listenTo(socket: Socket): void {
+  let text = '';
+  socket.setEncoding('utf8').on('data', (chunk: string) => {
+    text += chunk;
+    if (!text.endsWith('\n')) return;
+    const index = count++;
+    const lifetime: Lifetime = { ...JSON.parse(text), endedAtMs: null };
+    report({ type: 'started', lifetime });
+    socket.once('close', () => void reportEnd(index, lifetime.pid));
+  });
+  // `close` follows every error, so we handle both there.
+  socket.on('error', () => {});
+}
+
+/**
+ * The kernel only closes a process's sockets once it can run no more code. To be safe, we also wait
+ * for the process to disappear.
+ */
+async function reportEnd(index: number, pid: number): Promise<void> {
+  while (isAlive(pid)) await nextTurn();
+  report({ type: 'ended', index, atMs: sharedNowMs() });
+}
+
+createServer(listenTo).listen(workerData, () => report({ type: 'listening' }));
