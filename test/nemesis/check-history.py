@@ -5,8 +5,9 @@ Each line is an operation in the format of Jepsen (EDN). A process acquires a lo
 and gets a token (:value), and releases it later. The history is accepted if
 
 - nobody acquires a lock between the end of an acquire and the start of its release,
-- tokens never decrease, and a new holder gets a higher one. A process that keeps the
-  lock can run several commands with the same token.
+- tokens never decrease, and a new holder gets a higher one. A holder that keeps the
+  lock can run several commands with the same token. The holder is the process, unless
+  the operation names one (:holder).
 
 This is what a linearizable lock with fencing tokens guarantees. The program only uses
 the standard library, and shares no code with quorate.
@@ -20,7 +21,7 @@ FIELD = re.compile(r':([a-z]+) ("(?:[^"\\]|\\.)*"|[^\s,}]+)')
 
 def main(path):
     holders = {}  # lock -> the operation that acquired it
-    tokens = {}  # lock -> the token and the process of each acquire
+    tokens = {}  # lock -> the token and the holder of each acquire
     waiting = {}  # process -> its pending operation
     problems = []
     with open(path, encoding="utf-8") as lines:
@@ -41,11 +42,12 @@ def main(path):
                 if lock in holders:
                     other = holders[lock]
                     problems.append(f"{where} gets {lock}, which process {other['process']} still holds")
+                holder = op.get("holder", process)
                 last = tokens.setdefault(lock, [(0, None)])[-1]
-                if int(token) < last[0] or (int(token) == last[0] and process != last[1]):
+                if int(token) < last[0] or (int(token) == last[0] and holder != last[1]):
                     problems.append(f"{where} gets {lock} with token {token}, after {last[0]}")
                 holders[lock] = op
-                tokens[lock].append((max(int(token), last[0]), process))
+                tokens[lock].append((max(int(token), last[0]), holder))
             # The lock may be free as soon as the release is invoked.
             if f == ":release" and kind == ":invoke":
                 if holders.pop(lock, op)["process"] != process:
