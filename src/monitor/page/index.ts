@@ -3,7 +3,6 @@
 
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { EVENT_TYPES } from '../../event-types.ts';
 
 export interface PageSources {
   readonly html: string;
@@ -26,9 +25,7 @@ export function webPage(): Page {
   return page;
 }
 
-function pageOf({ html, css, js: script }: PageSources): Page {
-  // An EventSource only delivers the named events that it listens for, so the page needs the list.
-  const js = `const EVENT_TYPES = ${JSON.stringify(EVENT_TYPES)};\n${script}`;
+function pageOf({ html, css, js }: PageSources): Page {
   const policy = [
     "default-src 'none'",
     `script-src ${hashOf(js)}`,
