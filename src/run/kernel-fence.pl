@@ -12,7 +12,6 @@
 #                     request for a cgroup attaches the program. Its answer is `on CGROUP`, or
 #                     `off CGROUP` followed by a line with the reason. Later ones are answered `ok`.
 #   0 CGROUP          Drop all packets from now on. The next deadline attaches a new program.
-#   lift CGROUP       Detach the program, so that packets flow without a deadline.
 #
 # The constants and layouts come from linux/bpf.h. See also bpf(2) and RFC 9669.
 use strict;
@@ -100,12 +99,6 @@ $| = 1;    # Unbuffered output.
 # Our parent may exit right after its last request, which we still have to carry out.
 $SIG{PIPE} = 'IGNORE';
 while (my $request = <STDIN>) {
-  if (my ($lifted) = $request =~ /^lift (.*)$/) {
-    eval { lift_fence($lifted) };
-    close_map($lifted);
-    next;
-  }
-
   my ($deadline_ns, $cgroup) = $request =~ /^(\d+) (.*)$/ or next;
   if ($map_of{$cgroup}) {
     set_deadline($map_of{$cgroup}, $deadline_ns);
@@ -169,15 +162,6 @@ sub attach_fence {
 
   POSIX::close($_) for $program, @earlier_programs;
   return $map;
-}
-
-sub lift_fence {
-  my ($cgroup) = @_;
-  sysopen my $directory, $cgroup, O_RDONLY or return;
-  for my $program (open_attached_programs($directory)) {
-    detach($directory, $program);
-    POSIX::close($program);
-  }
 }
 
 sub create_map {
