@@ -1,0 +1,36 @@
+// Warns a program that seems to be waiting for itself.
+//
+// Locks aren't reentrant, so a callback that awaits a request for its own lock hangs forever, and
+// keeps that lock from all other hosts. We can't refuse such a request, because nothing tells us who
+// awaits it: it may just as well be a follow-up, or come from an unrelated handler.
+
+import timers from 'node:timers';
+
+const WARN_AFTER_MS = 5000;
+/** The real timers, because a test that fakes them can deadlock too. */
+const { clearTimeout, setTimeout } = timers;
+
+/** The locks that this thread has obtained and not yet released. */
+export const ownLocks = new Set<{ readonly name: string }>();
+/** A thousand requests behind one slow callback get a single warning. */
+const reportedLocks = new WeakSet<object>();
+
+/** Call this when a request starts to wait, and the returned function when the wait is over. */
+export function watchForSelfDeadlock(name: string, slots: number): () => void {
+  const holders = [...ownLocks].filter((lock) => lock.name === name);
+  if (holders.length < slots) return () => {};
+
+  const timer = setTimeout(() => {
+    if (holders.some((lock) => !ownLocks.has(lock) || reportedLocks.has(lock))) return;
+    for (const lock of holders) reportedLocks.add(lock);
+    process.emitWarning(
+      `the program has waited ${WARN_AFTER_MS / 1000} s for the lock ${name}, which it holds itself`,
+      {
+        code: 'QUORATE_SELF_WAIT',
+        detail:
+          'if the holder awaits this request, that is a deadlock: do the work without requesting the lock again',
+      },
+    );
+  }, WARN_AFTER_MS);
+  return () => clearTimeout(timer);
+}
