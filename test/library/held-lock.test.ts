@@ -1,4 +1,4 @@
-// Taking up grants must not keep a program from noticing that it has lost a lock (R4).
+// A program's held locks on a fake clock: when they notice a loss (R4), and what they cost.
 
 import { setMaxListeners } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
@@ -22,26 +22,35 @@ function grantOf(client: string): LeaseHeldJson {
   return { type: 'grant', client, node: 'n1', sessionNumber: 1, token: 1, ...terms };
 }
 
-/** Locks on a fake clock. The agent only answers blocking requests, and takes `ANSWER_MS` each. */
-function grantedLocks(count: number): HeldLock[] {
+const never = (): Promise<never> => new Promise(() => {});
+
+function clientWith(renew: LeaseClient['renew']): LeaseClient {
+  return { next: never, renew, end: async () => {} } as unknown as LeaseClient;
+}
+
+function useFakeClock(): void {
+  onTestFinished(() => void vi.useRealTimers());
   vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
   clock.nowMs = 0;
   vi.spyOn(HOST_CLOCKS, 'hrMs').mockImplementation(() => clock.nowMs);
   vi.spyOn(HOST_CLOCKS, 'bootMs').mockImplementation(() => clock.nowMs);
+}
+
+/** The agent only answers blocking requests, and takes `ANSWER_MS` for each. */
+function grantedLocks(count: number): HeldLock[] {
+  useFakeClock();
   vi.mocked(renewBlocking).mockImplementation((_, clients) => {
     const sentAt = momentOf(HOST_CLOCKS);
     clock.nowMs += ANSWER_MS;
     return clients.map((client) => ({ kind: 'answer', message: grantOf(client), sentAt }));
   });
-  const never = (): Promise<never> => new Promise(() => {});
-  const client = { next: never, renew: never, end: async () => {} } as unknown as LeaseClient;
+  const client = clientWith(never);
   const locks = Array.from(
     { length: count },
     (_, i) => new HeldLock(`lock-${i}`, grantOf(`client-${i}`), client, false),
   );
   onTestFinished(async () => {
     await Promise.all(locks.map((lock) => lock.giveBack(null)));
-    vi.useRealTimers();
   });
   return locks;
 }
@@ -89,4 +98,61 @@ test('a grant that cannot be taken up is given back', async () => {
   const started = lock!.begin(signal);
   await vi.advanceTimersByTimeAsync(2 * FENCE_MS);
   expect(await started).toBe(false);
+});
+
+/** Takes `count` locks at different times, and counts what holding them costs over ten seconds. */
+async function costOfHolding(count: number) {
+  useFakeClock();
+  const renewedAt = new Set<number>();
+  const pass = async (ms: number): Promise<void> => {
+    for (let i = 0; i < ms; i += 10) {
+      clock.nowMs += 10;
+      await vi.advanceTimersByTimeAsync(10);
+    }
+  };
+  const locks: HeldLock[] = [];
+  for (let i = 0; i < count; i++) {
+    const message = grantOf(`client-${i}`);
+    const client = clientWith(async () => {
+      renewedAt.add(clock.nowMs);
+      return { kind: 'answer', message, sentAt: { hrMs: clock.nowMs, bootMs: clock.nowMs } };
+    });
+    locks.push(new HeldLock(`lock-${i}`, message, client, false));
+    await locks[i]!.begin(signal);
+    await pass(10);
+  }
+
+  renewedAt.clear();
+  const clockReads = vi.mocked(HOST_CLOCKS.bootMs).mockClear().mock.calls;
+  await pass(10_000);
+  const cost = {
+    timers: vi.getTimerCount(),
+    requests: renewedAt.size,
+    clockReads: clockReads.length,
+  };
+  expect(locks.filter((lock) => lock.signal.aborted)).toEqual([]);
+  await Promise.all(locks.map((lock) => lock.giveBack(null)));
+  return cost;
+}
+
+test('a hundred idle locks need as many timers, requests and clock reads as one', async () => {
+  const ofOne = await costOfHolding(1);
+  expect(ofOne).toEqual({ timers: 1, requests: 20, clockReads: 200 });
+  expect(await costOfHolding(100)).toEqual(ofOne);
+});
+
+test('a loss aborts the signal at once, even while a planned stop lets the work finish', async () => {
+  useFakeClock();
+  const message = { ...grantOf('client'), endReason: 'n1 is shutting down' };
+  const renew = vi.fn<LeaseClient['renew']>(never);
+  renew.mockResolvedValueOnce({ kind: 'answer', message, sentAt: momentOf(HOST_CLOCKS) });
+  const lock = new HeldLock('billing', message, clientWith(renew), false, 60_000);
+  onTestFinished(() => lock.giveBack(null));
+  await lock.begin(signal);
+
+  while (clock.nowMs < FENCE_MS) {
+    expect(lock.signal.aborted).toBe(false);
+    blockFor(50, [lock]);
+  }
+  expect(lock.signal.reason).toMatchObject({ code: 'lock-lost' });
 });
