@@ -2,6 +2,7 @@
 
 import { memberId, type PeerChannel } from '../../agent/peers/channels.ts';
 import type { EventJson } from '../../api-types.ts';
+import { LOCK_NAME } from '../../api-types.ts';
 import {
   type Checked,
   finite,
@@ -37,7 +38,7 @@ const event = object(
     isSelf: flag,
     isGossipOnly: flag,
     leader: orNull(name),
-    lock: name,
+    lock: text(64, LOCK_NAME),
     before: name,
     host: orNull(name),
     unheldMs: finite,

@@ -3,7 +3,7 @@
 // supersedes.
 
 import type { LoggedEvent } from '../../agent/index.ts';
-import type { ToneJson } from '../../api-types.ts';
+import { isInternalLock, type ToneJson } from '../../api-types.ts';
 import { listOf } from '../../base/pure/text.ts';
 import { eventType, subjectOf } from '../../event-types.ts';
 import type { IncidentJson } from '../monitor-types.ts';
@@ -82,7 +82,7 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
   for (const event of events) {
     const { type, member, lock = '' } = event;
     const { tone, text } = eventType(type);
-    if (tone === null) continue;
+    if (tone === null || isInternalLock(lock)) continue;
     const atMs = Date.parse(event.occurredAt);
     const addToTimeline = (shownTone: ToneJson = tone, unheldMs = 0): void => {
       const describe: Group['text'] = (subjects, isPlural) =>
