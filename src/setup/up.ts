@@ -67,7 +67,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   // A host that has left the cluster, or has a new disk, may still list the others in its settings.
   const joinTarget =
     peer ?? (seed === null && existing.clusterId === null ? peerFromSettings() : null);
-  return await new JoinProgress(args, joinTarget, existing.clusterId !== null).finish();
+  return await new JoinProgress(args, joinTarget, existing).finish();
 }
 
 function seedOf(text: string): string {

@@ -1,13 +1,14 @@
 // Writes the key and the settings file, and starts the agent with them.
 
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
-import { makeKeyFile, ringPath, STATE_DIR, USUAL_KEY_FILE } from '../../agent/index.ts';
+import { makeKeyFile, ringPath, STATE_DIR, shortSeed, USUAL_KEY_FILE } from '../../agent/index.ts';
 import { errnoOf } from '../../base/errors.ts';
 import { replaceFile } from '../../base/text-file.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 import { readConfigFile } from '../../cli/settings/config-file.ts';
 import { withSetting } from '../../cli/settings/write.ts';
-import type { Key } from '../../network/encryption/index.ts';
+import { Key } from '../../network/encryption/index.ts';
+import { LIMITS } from '../../quorum/message.ts';
 import type { Role } from '../../settings/agent-options.ts';
 import { SETTINGS_FILE } from '../../settings/agent-options.ts';
 import { systemctl } from './agent-unit.ts';
@@ -33,21 +34,39 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
   const before = readFileSync(SETTINGS_FILE, 'utf8');
   const { entries } = readConfigFile(SETTINGS_FILE);
   let settings = role === null ? before : withSetting(before, 'role', role);
-  // A member already knows its peers, and a single-host cluster (`max-voters`) needs no seeds.
+  // A single-host cluster (`max-voters`) needs no seeds.
   const isConfigured = entries.has('join') || entries.has('max-voters');
   if (existing.clusterId === null && (seed !== null || !isConfigured)) {
     settings = withSetting(settings, 'join', [seed ?? (await ownAddress())]);
+  }
+  // A restart moves this host's services, so the seeds below don't cause one.
+  const needsRestart = settings !== before;
+
+  // An agent that was started by hand had its seeds on the command line. Without them, it would
+  // advertise the address of its default route, which the others may not be able to reach.
+  if (existing.clusterId !== null && !isConfigured) {
+    settings = withSetting(settings, 'join', seedsOf(existing.members));
   }
 
   if (isNewKey) {
     await systemctl('stop', 'quorate.service');
     for (const path of [ringPath(STATE_DIR), USUAL_KEY_FILE]) rmSync(path, { force: true });
     makeKeyFile(USUAL_KEY_FILE, key ?? undefined);
+  } else if (!existsSync(USUAL_KEY_FILE) && !entries.has('key-file')) {
+    // A backup of /etc/quorate is useless if the key is only in the state directory. The
+    // loopback key is public, and the agent would trust it if it came from this file.
+    const secret = existing.ring.all.find(({ id }) => id !== Key.LOOPBACK.id);
+    if (secret !== undefined) makeKeyFile(USUAL_KEY_FILE, secret.key);
   }
   if (settings !== before) writeSettings(settings);
 
   await systemctl('enable', 'quorate.service');
-  await systemctl(settings === before ? 'start' : 'restart', 'quorate.service');
+  await systemctl(needsRestart ? 'restart' : 'start', 'quorate.service');
+}
+
+export function seedsOf(members: readonly { readonly address: string }[]): string[] {
+  const addresses = members.map(({ address }) => shortSeed(address)).sort();
+  return addresses.slice(0, LIMITS.seedsMax);
 }
 
 export function writeSettings(text: string): void {

@@ -4,21 +4,26 @@
 import { loadState, readRing, ringPath, STATE_DIR, USUAL_KEY_FILE } from '../../agent/index.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 import { type Key, keyIdText, type Ring } from '../../network/encryption/index.ts';
+import type { Session } from '../../quorum/index.ts';
 
 export interface ExistingState {
   readonly ring: Ring | null;
   /** Null if this host has only ever waited for others, and so is free to join any cluster. */
   readonly clusterId: string | null;
+  /** That cluster's members as this host last knew them, including itself. */
+  readonly members: readonly Session[];
 }
 
 export const LEAVE_FIRST_HINT = `if it should leave that cluster: quorate leave && systemctl stop quorate && rm -r ${STATE_DIR} ${USUAL_KEY_FILE}. Then repeat this command`;
 
 export function readExistingState(): ExistingState {
   const loaded = loadState(STATE_DIR);
-  const isMember = loaded.kind === 'state' && (loaded.state.clusterState?.sessions.length ?? 0) > 0;
+  const sessions = loaded.kind === 'state' ? (loaded.state.clusterState?.sessions ?? []) : [];
+  const isMember = loaded.kind === 'state' && sessions.length > 0;
   return {
     ring: readRing(ringPath(STATE_DIR)) ?? readRing(USUAL_KEY_FILE),
     clusterId: isMember ? loaded.state.clusterId : null,
+    members: sessions.filter(({ end }) => end !== 'left'),
   };
 }
 
