@@ -1,10 +1,10 @@
 // A service's cgroup. All its processes live in `quorate-NAME.slice`, so we can kill them without
 // going through systemd.
 
-import { readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { CGROUPS } from './paths.ts';
-import { escapeUnitName } from './systemd.ts';
+import { escapeUnitName, systemctl } from './systemd.ts';
 
 export class Slice {
   readonly name: string;
@@ -29,6 +29,16 @@ export class Slice {
       // systemd creates the cgroup with the first process, and may remove it at any time.
       return false;
     }
+  }
+
+  /** Starts the slice in a new cgroup. Returns why that failed, or null. */
+  async recreate(): Promise<string | null> {
+    const problem = await systemctl(['stop', this.name]);
+    if (problem !== null) return problem;
+    // A stop succeeds even if the cgroup is busy and stays. Start the slice in any case, or the
+    // next attempt would have nothing to stop.
+    const leftover = existsSync(this.path) ? `systemd did not remove ${this.path}` : null;
+    return (await systemctl(['start', this.name])) ?? leftover;
   }
 
   /**
