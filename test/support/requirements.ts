@@ -36,6 +36,7 @@ export function requirementTags(): TestTagDefinition[] {
 
 const PROGRAMS = [
   'haproxy',
+  'ndptool',
   'nginx',
   'perl',
   'prometheus',
