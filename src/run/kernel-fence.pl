@@ -6,7 +6,7 @@
 # in a one-element map that the program consults for every packet. If we hang or die, the program
 # stays attached and the deadline simply passes.
 #
-# kernel-fence.ts runs this script with `perl -e`, and sends one request per line:
+# kernel-fence.ts runs this script as `quorate-fence`, and sends one request per line:
 #
 #   DEADLINE CGROUP   Allow packets until DEADLINE, in nanoseconds of CLOCK_BOOTTIME. The first such
 #                     request for a cgroup attaches the program. Its answer is `on CGROUP`, or

@@ -7,8 +7,8 @@ import { HAS_DEADLINES, untilDeadline } from '../../src/services/address/deadlin
 
 /** `spawnSync` blocks this process, just as starvation would. */
 function run(seconds: number, script: string) {
-  const args = untilDeadline(uptime() + seconds, ['sh', '-c', script]);
-  return spawnSync('perl', args, { encoding: 'utf8' });
+  const { args, env } = untilDeadline(uptime() + seconds, ['sh', '-c', script]);
+  return spawnSync('perl', args, { env, encoding: 'utf8' });
 }
 
 const isSupported =

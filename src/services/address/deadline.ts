@@ -6,6 +6,8 @@
 // SIGALRM ends the program before it can make another system call. Node can't set such a timer
 // for a child, but Perl can, and services need that anyway.
 
+import { type PerlInvocation, perlInvocation } from '../../base/perl.ts';
+
 /** The number of the `setitimer` system call (asm/unistd.h). */
 const SETITIMER: Partial<Record<NodeJS.Architecture, number>> = { x64: 38, arm64: 103 };
 
@@ -29,7 +31,8 @@ const SCRIPT = `
   exec @command or die "$command[0]: $!\\n";
 `;
 
-/** The arguments for `perl` that run `command` until `deadlineS`, on the clock of `os.uptime()`. */
-export function untilDeadline(deadlineS: number, command: readonly string[]): string[] {
-  return ['-e', SCRIPT, '--', String(SETITIMER[process.arch]), String(deadlineS), ...command];
+/** How to have `perl` run `command` until `deadlineS`, on the clock of `os.uptime()`. */
+export function untilDeadline(deadlineS: number, command: readonly string[]): PerlInvocation {
+  const args = [String(SETITIMER[process.arch]), String(deadlineS), ...command];
+  return perlInvocation('quorate-timer', SCRIPT, args);
 }
