@@ -1,9 +1,12 @@
 // Finds a service's processes that have left its slice, where killing the slice would miss them.
 //
-// A process starts in its parent's cgroup, but root can move it: pam_systemd does so for a login,
-// and Podman for a container. Resource limits are inherited too, and no move changes them. So the
-// unit's drop-in sets `LimitLOCKS=`, which the kernel has ignored since 2.4.25, to a value that
-// identifies the service. We call that value its mark.
+// A process starts in its parent's cgroup, but root can move it, as Podman does for a container.
+// Resource limits are inherited too, and no move changes them. So the unit's drop-in sets
+// `LimitLOCKS=`, which the kernel has ignored since 2.4.25, to a value that identifies the service.
+// We call that value its mark.
+//
+// This is no defense against logins: `su` and `runuser` can reset the limits, which erases the
+// mark. Only login-sessions.ts keeps those from outliving the lease.
 //
 // Docker's containers don't carry the mark, because its daemon starts them (see containers.ts).
 
