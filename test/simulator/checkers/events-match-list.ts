@@ -1,8 +1,10 @@
 // Invariant: a program that only follows an agent's member events ends up with that agent's list.
-// We replay the events from the start of each process, and compare whenever the list is read.
+// We replay the events from the start of each process, and compare whenever the list is read. Each
+// row must have the state that its last event announced, and the time of that event (`changedAt`).
 //
-// Two things are exempt. The agent's own state has events of its own (`quorate` and `fenced`). And
-// a host that had already ended when the agent first heard of it is history, not an event.
+// Two things are exempt. The agent's own state has events of its own (`quorate` and `fenced`) that
+// don't cover its start and exit, so we only compare its time, from its first fence on. And a host
+// that had already ended when the agent first heard of it is history, not an event.
 
 import type { MemberStateJson } from '../../../src/api-types.ts';
 import type { CoreEvent, MemberView } from '../../../src/quorum/index.ts';
@@ -23,19 +25,31 @@ function hasEnded(state: MemberStateJson | undefined): boolean {
   return state === 'failed' || state === 'stopped' || state === 'left';
 }
 
+interface Change {
+  readonly state: MemberStateJson;
+  readonly atMs: number;
+}
+
 export class EventsMatchList implements Checker {
   readonly rule = 'events-match-list';
-  readonly #replayed: Map<string, MemberStateJson>[] = [];
+  readonly #replayed: Map<string, Change>[] = [];
+  readonly #own: (Change | undefined)[] = [];
 
   started(host: Host): void {
     this.#replayed[host.index] = new Map();
+    this.#own[host.index] = undefined;
   }
 
   onEvent(host: Host, event: CoreEvent): null {
+    const atMs = host.clock.nowMs();
+    // This event waits for a disk write, so it comes later than the fence itself.
+    if (event.type === 'fenced')
+      this.#own[host.index] = { state: 'fenced', atMs: host.process!.node.fence!.since! };
+    if (event.type === 'quorate') this.#own[host.index] &&= { state: 'alive', atMs };
     if (!('id' in event)) return null;
     const replayed = this.#replayed[host.index]!;
     const state = STATE_AFTER[event.type];
-    if (state !== undefined) replayed.set(event.member, state);
+    if (state !== undefined) replayed.set(event.member, { state, atMs });
     if (event.type === 'member-removed') replayed.delete(event.member);
     return null;
   }
@@ -44,13 +58,17 @@ export class EventsMatchList implements Checker {
     // The step in which an agent exits reports nothing more.
     if (host.process?.node.state === 'left') return null;
     const replayed = this.#replayed[host.index]!;
-    for (const { name, state, isSelf } of members) {
-      const reported = replayed.get(name);
-      if (isSelf || reported === state || (reported === undefined && hasEnded(state))) continue;
-      return `${name} is listed as ${state}, but the events say ${reported ?? 'nothing'}`;
+    for (const { name, state, since, isSelf } of members) {
+      const reported = isSelf ? this.#own[host.index] : replayed.get(name);
+      if (reported?.state === state) {
+        if (since === reported.atMs) continue;
+        return `${name} is listed as ${state} since ${since}, but the event was at ${reported.atMs}`;
+      }
+      if (isSelf || (reported === undefined && hasEnded(state))) continue;
+      return `${name} is listed as ${state}, but the events say ${reported?.state ?? 'nothing'}`;
     }
     // An ended host expires with time alone, so its `member-removed` may be a round late.
-    for (const [name, state] of replayed)
+    for (const [name, { state }] of replayed)
       if (!hasEnded(state) && !members.some((member) => member.name === name))
         return `${name} is not listed, but the events say ${state}`;
     return null;
