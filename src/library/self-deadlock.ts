@@ -4,11 +4,9 @@
 // keeps that lock from all other hosts. We can't refuse such a request, because nothing tells us who
 // awaits it: it may just as well be a follow-up, or come from an unrelated handler.
 
-import timers from 'node:timers';
+import { clearTimeout, setTimeout } from '../base/real-timers.ts';
 
 const WARN_AFTER_MS = 5000;
-/** The real timers, because a test that fakes them can deadlock too. */
-const { clearTimeout, setTimeout } = timers;
 
 /** The locks that this thread has obtained and not yet released. */
 export const ownLocks = new Set<{ readonly name: string }>();

@@ -10,6 +10,10 @@ import { HOST_CLOCKS, momentOf } from '../../src/run/deadline.ts';
 import type { LeaseClient } from '../../src/run/lease-client.ts';
 
 vi.mock('../../src/library/blocking-renewal.ts');
+vi.mock('../../src/base/real-timers.ts', () => ({
+  setTimeout: (callback: () => void, ms: number) => setTimeout(callback, ms),
+  clearTimeout: (timer?: NodeJS.Timeout) => clearTimeout(timer),
+}));
 
 const FENCE_MS = 3000;
 const ANSWER_MS = 200;
