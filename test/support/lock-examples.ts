@@ -92,6 +92,7 @@ export const LOCK_EXAMPLES: readonly LockExample[] = [
   nodeExample(exampleOf('library', '// consumer.js'), ['orders']),
   nodeExample(exampleOf('library', '// jobs.js'), ['clean-up'], { "'30 3 * * *'": EVERY_SECOND }),
   nodeExample(exampleOf('migrate', '// after.js'), ['invoices']),
+  nodeExample(exampleOf('migrate', '// two-locks.js'), ['accounts']),
   nodeExample(exampleOf('migrate', '// first-monday.js'), ['monday'], {
     "'invoices'": "'monday'",
     "'0 9 1-7 * +1'": EVERY_SECOND,
