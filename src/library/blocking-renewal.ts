@@ -7,6 +7,7 @@
 import { readSync, writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
 import type { LeasesJson } from '../api-types.ts';
+import { hrMs } from '../base/boot-clock.ts';
 import { openSocket } from '../client/sockets.ts';
 import { HOST_CLOCKS, momentOf } from '../run/deadline.ts';
 import type { RenewalResult } from '../run/lease-holder.ts';
@@ -31,7 +32,7 @@ export function renewBlocking(
 
 /** Returns the response's body. With HTTP/1.0, that is whatever precedes the end of the stream. */
 function post(socketPath: string, path: string, body: string, timeoutMs: number): string {
-  const giveUpAtMs = performance.now() + timeoutMs;
+  const giveUpAtMs = hrMs() + timeoutMs;
   const socket = openSocket(socketPath, timeoutMs).on('error', () => {});
   try {
     const { fd } = (socket as Socket & { readonly _handle: { readonly fd: number } })._handle;
@@ -49,7 +50,7 @@ function readToEnd(fd: number, giveUpAtMs: number): string {
   const buffer = Buffer.allocUnsafe(16_384);
   const neverNotified = new Int32Array(new SharedArrayBuffer(4));
   for (;;) {
-    const isLastTry = performance.now() >= giveUpAtMs;
+    const isLastTry = hrMs() >= giveUpAtMs;
     try {
       const length = readSync(fd, buffer);
       if (length === 0) return Buffer.concat(chunks).toString();

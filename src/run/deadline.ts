@@ -20,7 +20,7 @@
 // and the lease is still valid. The later of two safe deadlines is safe too, so a delayed answer
 // never shortens a newer one. A line on a stream has no known age, so it merely prompts a request.
 
-import { bootMs } from '../base/boot-clock.ts';
+import { bootMs, hrMs } from '../base/boot-clock.ts';
 
 export interface Clocks {
   /** Monotonic, but stands still while the machine is suspended. */
@@ -34,7 +34,7 @@ export interface Moment {
   readonly bootMs: number;
 }
 
-export const HOST_CLOCKS: Clocks = { hrMs: () => performance.now(), bootMs };
+export const HOST_CLOCKS: Clocks = { hrMs, bootMs };
 
 export function momentOf(clocks: Clocks): Moment {
   return { hrMs: clocks.hrMs(), bootMs: clocks.bootMs() };
