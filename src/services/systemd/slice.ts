@@ -33,12 +33,15 @@ export class Slice {
 
   /** Starts the slice in a new cgroup. Returns why that failed, or null. */
   async recreate(): Promise<string | null> {
-    const problem = await systemctl(['stop', this.name]);
-    if (problem !== null) return problem;
-    // A stop succeeds even if the cgroup is busy and stays. Start the slice in any case, or the
-    // next attempt would have nothing to stop.
-    const leftover = existsSync(this.path) ? `systemd did not remove ${this.path}` : null;
-    return (await systemctl(['start', this.name])) ?? leftover;
+    // systemd creates the cgroup for an enabled unit without starting the slice, and stopping an
+    // inactive slice does nothing.
+    for (const verb of existsSync(this.path) ? ['start', 'stop'] : []) {
+      const problem = await systemctl([verb, this.name]);
+      if (problem !== null) return problem;
+    }
+    // A stop succeeds even if the cgroup is busy and stays.
+    if (existsSync(this.path)) return `systemd did not remove ${this.path}`;
+    return systemctl(['start', this.name]);
   }
 
   /**
