@@ -23,7 +23,7 @@ const MISTAKES = [
   `[tags]\ndb = { value = "5432", check = "${URL}" }`,
   `[tags]\ndb = { value = "5432", check = "true", check-every = "${URL}" }`,
   `[[hook]]\nevent = "${MARKER}"\ncommand = "true"`,
-  `[[hook]]\nevent = "problem"\ncommand = "curl '${URL}"`,
+  `[[hook]]\nevent = "problem"\ncommand = ["curl", "${URL}"]`,
 ];
 
 /** These are valid, and only fail when they run. */
