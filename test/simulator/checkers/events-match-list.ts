@@ -7,7 +7,7 @@
 // that had already ended when the agent first heard of it is history, not an event.
 
 import type { MemberStateJson } from '../../../src/api-types.ts';
-import type { CoreEvent, MemberView } from '../../../src/quorum/index.ts';
+import type { CoreEvent, Effect, Input, MemberView } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { Checker } from './checker.ts';
 
@@ -34,17 +34,29 @@ export class EventsMatchList implements Checker {
   readonly rule = 'events-match-list';
   readonly #replayed: Map<string, Change>[] = [];
   readonly #own: (Change | undefined)[] = [];
+  readonly #quorate = new Set<Host>();
 
   started(host: Host): void {
     this.#replayed[host.index] = new Map();
     this.#own[host.index] = undefined;
+    this.#quorate.delete(host);
+  }
+
+  /** The event `fenced` waits for a disk write, so we go by the step that changed the row. */
+  stepped(host: Host, _input: Input, effects: readonly Effect[]): null {
+    if (!this.#quorate.has(host) || effects.every(({ kind }) => kind === 'send')) return null;
+    const { node } = host.process!;
+    const atMs = host.clock.nowMs();
+    if (node.member(node.name, atMs)?.state === 'fenced') {
+      this.#quorate.delete(host);
+      this.#own[host.index] = { state: 'fenced', atMs };
+    }
+    return null;
   }
 
   onEvent(host: Host, event: CoreEvent): null {
     const atMs = host.clock.nowMs();
-    // This event waits for a disk write, so it comes later than the fence itself.
-    if (event.type === 'fenced')
-      this.#own[host.index] = { state: 'fenced', atMs: host.process!.node.fence!.since! };
+    if (event.type === 'quorate') this.#quorate.add(host);
     if (event.type === 'quorate') this.#own[host.index] &&= { state: 'alive', atMs };
     if (!('id' in event)) return null;
     const replayed = this.#replayed[host.index]!;
