@@ -160,3 +160,24 @@ test('a loss aborts the signal at once, even while a planned stop lets the work 
   }
   expect(lock.signal.reason).toMatchObject({ code: 'lock-lost' });
 });
+
+test('a lock is kept if every renewal takes more than a third of the lease', async () => {
+  useFakeClock();
+  const message = grantOf('client');
+  const answerMs = 1200;
+  const client = clientWith(async (timeoutMs) => {
+    const sentAt = momentOf(HOST_CLOCKS);
+    if (clock.nowMs === 0) return { kind: 'answer', message, sentAt };
+    await new Promise((resolve) => setTimeout(resolve, Math.min(answerMs, timeoutMs)));
+    if (timeoutMs < answerMs) return { kind: 'silence', reason: 'timed out' };
+    return { kind: 'answer', message, sentAt };
+  });
+  const lock = new HeldLock('lock', message, client, false);
+  onTestFinished(() => lock.giveBack(null));
+  await lock.begin(signal);
+  while (clock.nowMs < 3 * FENCE_MS) {
+    clock.nowMs += 50;
+    await vi.advanceTimersByTimeAsync(50);
+  }
+  expect(lock.signal.aborted).toBe(false);
+});
