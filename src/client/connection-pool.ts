@@ -17,18 +17,23 @@ import { openSocket } from './sockets.ts';
 /** An idle connection is closed after this long. It doesn't keep the program from exiting. */
 const IDLE_MS = 2000;
 
-/** Keyed by socket path. */
+/** Keyed by purpose and socket path. */
 const pools = new Map<string, Agent>();
 
-export function poolFor(socketPath: string): Agent {
-  const existing = pools.get(socketPath);
+/**
+ * Renewals have a pool of their own. A burst of requests would otherwise take their connection, and
+ * a new one waits behind all others that the agent has yet to accept.
+ */
+export function poolFor(socketPath: string, target: string): Agent {
+  const key = `${target === '/v1/lease/renew' ? 'renewals' : 'leases'} ${socketPath}`;
+  const existing = pools.get(key);
   if (existing !== undefined) return existing;
 
   const createConnection = (): Socket => openSocket(socketPath, IDLE_MS);
   const pool = Object.assign(new Agent({ keepAlive: true, timeout: IDLE_MS }), {
     createConnection,
   });
-  pools.set(socketPath, pool);
+  pools.set(key, pool);
   return pool;
 }
 
