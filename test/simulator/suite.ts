@@ -155,6 +155,7 @@ async function playRandomSeeds(
     'recovering',
     'unknown-session',
     'ordinary',
+    'overload',
     'random-faults+failover-delay',
     'locks+failover-delay',
     'recovering+failover-delay',

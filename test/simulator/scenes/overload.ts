@@ -1,0 +1,66 @@
+// Hosts that are short of CPU suffer a fault that hits many of them at once. They stay slow after it
+// has ended, so a cluster whose own retries keep it busy never becomes whole again (L6).
+
+import type { FaultAction } from '../world/faults.ts';
+import { seedOf } from '../world/world.ts';
+import type { Scene } from './scene.ts';
+import { nameOf, range, type Simulation } from './simulation.ts';
+
+const SLOW_FROM_MS = 4000;
+const FAULTS_FROM_MS = 6000;
+const HEALED_MS = 16_000;
+const WHOLE_WITHIN_MS = 15_000;
+/** The share of its CPU that a voter needs when all is calm. */
+const CALM_LOAD = { min: 0.1, max: 1 / 3 };
+
+export const overload: Scene = {
+  name: 'overload',
+  story:
+    'hosts that are short of CPU suffer outages, partitions, mass restarts and a mass join; the ' +
+    'cluster is whole again soon afterward (L6)',
+  nodes: (seed) => 10 + ((7 * seed) % 27),
+  nodesMin: 10,
+  untilMs: HEALED_MS + WHOLE_WITHIN_MS + 3000,
+  play(sim) {
+    const { nodes, random, world } = sim;
+    const voters = 3 + 2 * random.below(3);
+    const oldCount = random.chance(0.5) ? nodes : Math.max(voters, Math.floor(nodes / 2));
+    world.maxVoters = voters;
+    sim.addHosts(() => ({ seeds: range(0, 3).map(nameOf).map(seedOf) }));
+    world.bootstrapTogether(world.hosts.slice(0, voters), world.hosts.slice(voters, oldCount));
+
+    const joinMs = random.between(FAULTS_FROM_MS, HEALED_MS - 500);
+    for (const host of world.hosts)
+      sim.at((host.index < oldCount ? 0 : joinMs) + random.between(0, 500), () => host.start());
+
+    // Each second, a voter exchanges two datagrams with every host, and two more with every voter.
+    const calmDatagrams = 2 * (nodes + voters);
+    const datagramMs = (1000 * random.between(CALM_LOAD.min, CALM_LOAD.max)) / calmDatagrams;
+    const hosts = range(0, random.chance(0.7) ? nodes : voters);
+    sim.injectFault(SLOW_FROM_MS, Number.POSITIVE_INFINITY, { kind: 'slow', hosts, datagramMs });
+
+    for (let left = 1 + random.below(2); left > 0; left--) {
+      const startMs = random.between(FAULTS_FROM_MS, HEALED_MS - 500);
+      const endMs = left === 1 ? HEALED_MS : random.between(startMs, HEALED_MS);
+      for (const action of drawMassFault(sim, oldCount)) sim.injectFault(startMs, endMs, action);
+    }
+    sim.whole(HEALED_MS, WHOLE_WITHIN_MS);
+  },
+};
+
+function drawMassFault({ nodes, random }: Simulation, oldCount: number): FaultAction[] {
+  const all = range(0, nodes);
+  const some = random.sample(range(0, oldCount), 1 + random.below(oldCount - 1));
+  switch (random.below(6)) {
+    case 0:
+      return [{ kind: 'partition', side: some, otherSide: all.filter((i) => !some.includes(i)) }];
+    case 1:
+      return [{ kind: 'loss', from: all, to: all, probability: random.between(0.3, 0.8) }];
+    case 2:
+      return some.map((host) => ({ kind: 'power-loss', host }));
+    case 3:
+      return some.map((host) => ({ kind: 'pause', host }));
+    default:
+      return [{ kind: 'one-way', from: all, to: all }];
+  }
+}
