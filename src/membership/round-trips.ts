@@ -30,12 +30,12 @@ export class RoundTrips {
   timeoutMs(member: Member): number {
     // One slow answer says nothing about the next, so we go by the second slowest.
     const [slowestMs = 0, slowMs = slowestMs] = member.roundTripsMs.toSorted((a, b) => b - a);
-    const timeoutMs = MARGIN * Math.max(slowMs, this.#typicalMs);
+    const timeoutMs = MARGIN * Math.max(slowMs, this.typicalMs);
     return Math.min(Math.max(timeoutMs, TIMEOUT_MS.min), TIMEOUT_MS.max);
   }
 
   /** In a large cluster, a member's own samples are missing or old. This is how things are now. */
-  get #typicalMs(): number {
+  get typicalMs(): number {
     const live = [...this.#recent].filter(({ isLive }) => isLive);
     return lowerMedian(live.map(({ roundTripsMs }) => roundTripsMs[0]!)) ?? 0;
   }

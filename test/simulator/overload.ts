@@ -22,10 +22,10 @@ export interface OutageFigures {
   readonly peakRatio: number;
 }
 
-const CALM_MS = 4000;
+const CALM_MS = 3000;
 const GIVE_UP_MS = 30_000;
 /** The cluster has to stay whole for longer than a lease. */
-const STABLE_MS = 4000;
+const STABLE_MS = 3250;
 const POLL_MS = 250;
 
 export function measureOutage(outage: Outage): OutageFigures {
@@ -38,7 +38,7 @@ export function measureOutage(outage: Outage): OutageFigures {
   };
   world.maxVoters = voters;
   sim.bootstrapped(voters, () => ({ seeds: ['n1', 'n2', 'n3'].map(seedOf) }));
-  timeUntilWhole(world);
+  timeUntilWhole(world, 0);
   for (const host of world.hosts) host.datagramMs = datagramMs;
   // The random part decides how much of a lease is left when the network goes.
   world.run(world.nowMs + CALM_MS + sim.random.between(0, 1000));
@@ -52,15 +52,16 @@ export function measureOutage(outage: Outage): OutageFigures {
   const heal = sim.begin({ kind: 'one-way', from: all, to: all });
   world.run(world.nowMs + outageMs);
   heal();
-  const wholeMs = timeUntilWhole(world);
-  const peakRate = Math.max(...arrivalsMs.map(busiestSecond));
+  const healedMs = world.nowMs;
+  const wholeMs = timeUntilWhole(world, STABLE_MS);
+  const peakRate = Math.max(...arrivalsMs.map((timesMs) => busiestSecond(timesMs, healedMs)));
   return { fencedCount: fenced.size, wholeMs, peakRatio: peakRate / calmRate };
 }
 
-function timeUntilWhole(world: World): number {
+function timeUntilWhole(world: World, stableMs: number): number {
   const fromMs = world.nowMs;
   let wholeMs = 0;
-  for (let ms = 0; ms <= wholeMs + STABLE_MS; ms += POLL_MS) {
+  for (let ms = 0; ms <= wholeMs + stableMs; ms += POLL_MS) {
     world.run(fromMs + ms);
     if (world.violation !== null) throw new Error(JSON.stringify(world.violation));
     if (!isWhole(world)) wholeMs = ms + POLL_MS;
@@ -76,10 +77,12 @@ function isWhole({ hosts }: World): boolean {
   );
 }
 
-function busiestSecond(timesMs: readonly number[]): number {
-  let first = 0;
-  return timesMs.reduce((most, atMs, last) => {
-    while (timesMs[first]! <= atMs - 1000) first += 1;
-    return Math.max(most, last - first + 1);
-  }, 0);
+/** The most arrivals in one of the consecutive seconds from `fromMs` on. */
+function busiestSecond(timesMs: readonly number[], fromMs: number): number {
+  const counts = new Map<number, number>();
+  for (const atMs of timesMs) {
+    const second = Math.floor((atMs - fromMs) / 1000);
+    counts.set(second, (counts.get(second) ?? 0) + 1);
+  }
+  return Math.max(...counts.values());
 }

@@ -8,11 +8,12 @@
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Random } from '../../base/pure/random.ts';
-import type { Timings } from '../../base/pure/timings.ts';
+import { heartbeatMs, type Timings } from '../../base/pure/timings.ts';
+import type { Budget } from '../../membership/index.ts';
 import { majorityOf } from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { ClusterMember, ClusterMembers, RoundTrip } from '../members/index.ts';
-import type { Step } from '../step.ts';
+import { EXCHANGE_DATAGRAMS, type Step } from '../step.ts';
 import type { Adoption, Replica } from './replica.ts';
 
 /** A change is pushed to the voters and this many members. The rest get it after a heartbeat. */
@@ -20,12 +21,16 @@ const RECEIVERS_MAX = 256;
 /** The least wait, in base intervals, before we resend changes or fetch a snapshot. */
 const RESEND_AFTER_INTERVALS = 1 / 2;
 const SYNC_AFTER_INTERVALS = 1 / 2;
+/** How many voters resend changes to a member, on average, once their budgets are spent. */
+const RESENDERS = 2;
 
 export class ClusterStateReplicator {
   readonly #self: LocalNode;
   readonly #members: ClusterMembers;
   readonly #replica: Replica;
   readonly #roundTrip: RoundTrip;
+  readonly #budget: Budget;
+  readonly #heartbeatMs: number;
   readonly #baseIntervalMs: number;
   readonly #random: Random;
   /** Since when we have known that a peer has a newer version. */
@@ -36,14 +41,17 @@ export class ClusterStateReplicator {
     members: ClusterMembers,
     replica: Replica,
     roundTrip: RoundTrip,
-    { baseIntervalMs }: Timings,
+    budget: Budget,
+    timings: Timings,
     random: Random,
   ) {
     this.#self = self;
     this.#members = members;
     this.#replica = replica;
     this.#roundTrip = roundTrip;
-    this.#baseIntervalMs = baseIntervalMs;
+    this.#budget = budget;
+    this.#heartbeatMs = heartbeatMs(timings);
+    this.#baseIntervalMs = timings.baseIntervalMs;
     this.#random = random;
   }
 
@@ -111,6 +119,9 @@ export class ClusterStateReplicator {
         now - member.changesSentAt <
           this.#roundTrip.timeoutMs(RESEND_AFTER_INTERVALS * this.#baseIntervalMs);
       if (!this.#replica.isVoter || wasJustSent) return;
+      // Every voter sees that this member is behind, and long changes take a TCP connection each.
+      const isOurTurn = this.#random.chance(RESENDERS / this.#replica.voterIds.length);
+      if (!isOurTurn && !this.#budget.trySpend(1, now)) return;
       member.changesSentAt = now;
       return step.send([member.info.address], this.#replica.deltasAfter(theirs));
     }
@@ -120,6 +131,8 @@ export class ClusterStateReplicator {
     this.#behindSince ??= now;
     const waitMs = this.#roundTrip.timeoutMs(SYNC_AFTER_INTERVALS * this.#baseIntervalMs);
     if (now - this.#behindSince < waitMs) return;
+    const isStuck = now - this.#behindSince >= this.#heartbeatMs + waitMs;
+    if (!isStuck && !this.#budget.trySpend(EXCHANGE_DATAGRAMS, now)) return;
     this.#behindSince = now;
     this.requestSync(from, step);
   }

@@ -3,3 +3,4 @@
 export { ClusterMember } from './cluster-member.ts';
 export { ClusterMembers, hasChanged } from './cluster-members.ts';
 export { RoundTrip } from './round-trip.ts';
+export { voterAllowance } from './voter-allowance.ts';

@@ -24,9 +24,15 @@ export class RoundTrip {
   readonly #timings: Timings;
   /** The round trip to the slowest voter of the fastest majority. 0 until it is measured. */
   #majorityMs = 0;
+  #latestMs = 0;
 
   constructor(timings: Timings) {
     this.#timings = timings;
+  }
+
+  /** Not smoothed, because a queue builds up and drains within a few heartbeats. */
+  get latestMs(): number {
+    return this.#latestMs;
   }
 
   /** How long to wait for an answer. `minMs` is the caller's timeout on a fast network. */
@@ -40,10 +46,15 @@ export class RoundTrip {
    * answers from `voters`. Those that have fallen silent don't count, however fast they once were.
    */
   update(voters: readonly ClusterMember[], needed: number, sentAt: number): void {
-    const fastestFirst = voters
-      .filter(({ answeredSentAt }) => sentAt - answeredSentAt <= this.#timings.fenceMs)
-      .flatMap(({ roundTripMs }) => roundTripMs ?? [])
-      .sort((a, b) => a - b);
-    this.#majorityMs = fastestFirst.slice(0, needed).at(-1) ?? 0;
+    const answering = voters.filter(
+      ({ answeredSentAt }) => sentAt - answeredSentAt <= this.#timings.fenceMs,
+    );
+    const ofMajority = (timesMs: number[]): number =>
+      timesMs
+        .sort((a, b) => a - b)
+        .slice(0, needed)
+        .at(-1) ?? 0;
+    this.#majorityMs = ofMajority(answering.flatMap(({ roundTripMs }) => roundTripMs ?? []));
+    this.#latestMs = ofMajority(answering.flatMap(({ lastRoundTripMs }) => lastRoundTripMs ?? []));
   }
 }

@@ -1,0 +1,58 @@
+// R14: on a tight budget, a host still finds the one bridge that works before its lease ends (L1),
+// and then stays with it.
+
+import { describe, expect, test } from 'vitest';
+import { ownMessage } from '../simulator/checkers/checker.ts';
+import { range } from '../simulator/scenes/simulation.ts';
+import { bareCluster } from '../simulator/tests/bare-cluster.ts';
+
+const HOSTS = 24;
+const VOTERS = 7;
+const LONER = HOSTS - 1;
+
+/** Cuts off `side`, apart from one bridge. Returns whom the loner asks once things have settled. */
+function cutOff(seed: number, side: readonly number[], bridge: number) {
+  const { sim, world, eventsOfType } = bareCluster(seed, HOSTS, VOTERS);
+  const otherSide = range(0, HOSTS).filter((host) => host !== bridge && !side.includes(host));
+  const cutMs = sim.random.between(6000, 7000);
+  sim.injectFault(cutMs, cutMs + 10_000, { kind: 'bridge', bridge: [bridge], side, otherSide });
+  world.run(cutMs + 5000);
+
+  const asked = new Set<string>();
+  world.watcher!.stepped = (host, effects) => {
+    for (const effect of host.index === LONER ? effects : []) {
+      if (effect.kind !== 'send' || effect.envelope.message.kind !== 'relayed') continue;
+      if (ownMessage(effect.envelope) !== null) for (const to of effect.to) asked.add(to);
+    }
+  };
+  world.run(cutMs + 8000);
+  expect(world.violation).toBeNull();
+  return {
+    fenced: eventsOfType('fenced').map(({ member }) => member),
+    helpers: world.hosts.filter(({ address }) => asked.has(address)).map(({ index }) => index),
+  };
+}
+
+describe.each([
+  { who: 'a voter', side: [LONER], bridge: 3 },
+  { who: 'an ordinary member', side: [LONER], bridge: 12 },
+  { who: 'one of the three voters that it hears', side: [0, 1, 20, 21, 22, LONER], bridge: 3 },
+])('if the only bridge is $who', ({ side, bridge }) => {
+  test('a host finds it in time, and stays with it', () => {
+    expect(cutOff(1, side, bridge)).toEqual({ fenced: [], helpers: [bridge] });
+  });
+
+  test.for(range(2, 8))('also with seed %i', { tags: 'slow' }, (seed) => {
+    expect(cutOff(seed, side, bridge)).toEqual({ fenced: [], helpers: [bridge] });
+  });
+});
+
+// Bridges once paid for everything that they forwarded while they needed a bridge themselves.
+test('in a ring of zones, hosts that need a bridge still act as one', { tags: 'slow' }, () => {
+  const { world, eventsOfType } = bareCluster(1, 3 * VOTERS, VOTERS);
+  const areNeighbors = (a: number, b: number): boolean =>
+    [0, 1, VOTERS - 1].includes(Math.abs(a - b) % VOTERS);
+  world.links.extraMs = (from, to) => (world.nowMs < 6000 || areNeighbors(from, to) ? 0 : null);
+  world.run(26_000);
+  expect(eventsOfType('fenced')).toEqual([]);
+});
