@@ -7,12 +7,13 @@
 /** With more, the voters decide more locks at once, but a slow agent answers renewals later. */
 export const PERMITS = 8;
 
-/** Keyed by socket path. */
 const semaphores = new Map<string, Semaphore>();
 
-export function permitsFor(socketPath: string): Semaphore {
-  const semaphore = semaphores.get(socketPath) ?? new Semaphore();
-  semaphores.set(socketPath, semaphore);
+/** Releases have permits of their own, because the requests may be waiting for one of them. */
+export function permitsFor(purpose: 'request' | 'release', socketPath: string): Semaphore {
+  const key = `${purpose} ${socketPath}`;
+  const semaphore = semaphores.get(key) ?? new Semaphore();
+  semaphores.set(key, semaphore);
   return semaphore;
 }
 
@@ -24,7 +25,7 @@ class Semaphore {
    * Waits for a permit, and returns the function that releases it, which is safe to call more than
    * once. Rejects if `signal` aborts first.
    */
-  acquire(signal: AbortSignal, { goesFirst = false } = {}): Promise<() => void> {
+  acquire(signal: AbortSignal): Promise<() => void> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
       const cancel = (): void => {
@@ -40,8 +41,7 @@ class Semaphore {
         });
       };
       signal.addEventListener('abort', cancel);
-      if (goesFirst) this.#waiters.unshift(admit);
-      else this.#waiters.push(admit);
+      this.#waiters.push(admit);
       this.#admitNext();
     });
   }

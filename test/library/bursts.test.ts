@@ -115,13 +115,12 @@ test('a burst of releases is queued too', async () => {
   expect(calls.ended).toHaveLength(20);
 });
 
-test('a release goes ahead of the requests in the queue', async () => {
-  const { locks, burst, settle, calls, send } = await scriptedAgent();
+test('a release does not wait for requests', async () => {
+  const { locks, burst, settle, calls } = await scriptedAgent();
   const lock = await locks.acquire('free-lock');
   burst('deciding');
   await settle();
   void lock.release();
-  send('deciding-0', 'grant');
   await until(() => calls.ended.length === 1);
 });
 
