@@ -56,3 +56,21 @@ test('in a ring of zones, hosts that need a bridge still act as one', { tags: 's
   world.run(26_000);
   expect(eventsOfType('fenced')).toEqual([]);
 });
+
+// A host once forgot whom it could hear after each ack, so a few lost packets cost it its lease.
+test.for(range(1, 6))('a bridge survives 10 %% loss (seed %i)', { tags: 'slow' }, (seed) => {
+  const { sim, world, eventsOfType } = bareCluster(seed, 20, 3);
+  world.run(7000);
+  sim.begin({ kind: 'partition', side: range(15, 20), otherSide: range(0, 3) });
+  sim.begin({ kind: 'loss', from: range(0, 20), to: range(0, 20), probability: 0.1 });
+  world.run(27_000);
+  expect(eventsOfType('fenced')).toEqual([]);
+});
+
+test.for(range(1, 4))('late acks do not make a broken link pass for overload (seed %i)', (seed) => {
+  const { sim, world, eventsOfType } = bareCluster(seed, 5, 3);
+  sim.injectFault(7000, 9500, { kind: 'stall', from: range(0, 3), to: [4] });
+  sim.injectFault(9520, 20_000, { kind: 'partition', side: [4], otherSide: range(0, 3) });
+  world.run(15_000);
+  expect(eventsOfType('fenced')).toEqual([]);
+});
