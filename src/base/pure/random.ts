@@ -66,6 +66,16 @@ export class Random {
     }
   }
 
+  /** Yields 0 to `count` - 1 in random order. It only does the work for those that are taken. */
+  *permutation(count: number): Generator<number> {
+    const swapped = new Map<number, number>();
+    for (let i = 0; i < count; i++) {
+      const j = i + this.below(count - i);
+      yield swapped.get(j) ?? j;
+      swapped.set(j, swapped.get(i) ?? i);
+    }
+  }
+
   /** Returns up to `count` different items, in random order. */
   sample<Item>(items: readonly Item[], count: number): Item[] {
     const remaining = [...items];

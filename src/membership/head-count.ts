@@ -1,0 +1,190 @@
+// The quorum check of a host without a lease: do we reach more than half of the fleet?
+//
+// Suppose a balancer is cut off from a thousand hosts. It would suspect them one by one, drop healthy
+// servers for a minute, and never conclude that the fault is its own. So every suspicion raises that
+// question, and a random sample answers it (sample.ts).
+//
+// The fleet is every host in our list, except those that said goodbye, and those that we have
+// suspected for a minute while we were in the majority. So a fleet can shrink, but a minority can't
+// shrink it until it is a majority. Lists differ, so the result is an opinion. Nothing exclusive may
+// rely on it.
+
+import { LONG_AGO, type MonotonicMs } from '../base/pure/monotonic.ts';
+import type { Random } from '../base/pure/random.ts';
+import type { CatchUp } from './catch-up.ts';
+import { type FailureDetector, FOLLOW_UPS } from './failure-detector.ts';
+import type { LocalMember } from './local-member.ts';
+import type { Member } from './member.ts';
+import type { MemberList } from './member-list.ts';
+import type { GossipStep } from './messages.ts';
+import { Sample } from './sample.ts';
+
+/** `unknown`: our list is still settling, so the hosts that it lacks or suspects may be fine. */
+export type Side = 'majority' | 'minority' | 'unknown';
+
+const WRITE_OFF_MS = 60_000;
+/** Amid a mass failure, samples would use up the probes that we need for finding the dead. */
+const REST_MS_PER_DRAW = 150;
+
+export class HeadCount {
+  /** Set by the layer above. A lease proves that we reach a majority of the voters. */
+  hasLease = false;
+  /** We were told to join somebody, so an empty list doesn't make us a fleet of one. */
+  expectsPeers = false;
+  readonly #self: LocalMember;
+  readonly #list: MemberList;
+  readonly #detector: FailureDetector;
+  readonly #catchUp: CatchUp;
+  readonly #random: Random;
+  readonly #startedAt: MonotonicMs;
+  #side: Side = 'unknown';
+  #sample: Sample | null = null;
+  /** A sample only explains the suspicions that came before it. These came later. */
+  #unexplainedCount = 0;
+  #restUntil: number = LONG_AGO;
+  /** Who says that we reach too few hosts. A sample knows long before the list does. */
+  #outnumberedBy: 'list' | 'sample' | null = null;
+  /** After a partition, hosts come back one by one. We wait until that has stopped. */
+  #settledAt: number = LONG_AGO;
+  /** A new agent never learns of suspects, so it takes the fleet's size from cut-off peers. */
+  #inherited: { readonly size: number; readonly until: number } | null = null;
+
+  constructor(
+    self: LocalMember,
+    list: MemberList,
+    detector: FailureDetector,
+    catchUp: CatchUp,
+    random: Random,
+    now: MonotonicMs,
+  ) {
+    this.#self = self;
+    this.#list = list;
+    this.#detector = detector;
+    this.#catchUp = catchUp;
+    this.#random = random;
+    this.#startedAt = now;
+  }
+
+  /** As of the last `update`. */
+  get side(): Side {
+    return this.#side;
+  }
+
+  /** What we tell our peers. An inherited size isn't passed on, or it could circulate forever. */
+  get lostFleetSize(): number {
+    return this.#side === 'minority' ? this.#fleetSize : 0;
+  }
+
+  get wantsProbe(): boolean {
+    return this.#sample?.wantsMore === true;
+  }
+
+  observeLostFleetSize(size: number, now: MonotonicMs): void {
+    const isNew = now - this.#startedAt < WRITE_OFF_MS || this.#inherited !== null;
+    if (isNew && size >= 2 * (1 + this.#list.aliveCount))
+      this.#inherited = { size, until: now + WRITE_OFF_MS };
+  }
+
+  /** The failure detector has begun or ceased to suspect this member. */
+  observeVerdict(member: Member, now: MonotonicMs): void {
+    if (member.suspectSince === null) {
+      this.#sample?.observeReturn();
+      if (this.#outnumberedBy === null && now >= this.#settledAt) return;
+      this.#unsettle(now);
+      this.#probeMissing(FOLLOW_UPS);
+      return;
+    }
+    this.#unexplainedCount += 1;
+    this.#sample?.grow(FOLLOW_UPS);
+    // The question is answered, but most of those that we still list as alive are out of reach.
+    if (this.#outnumberedBy === 'list')
+      for (const peer of this.#list.randomPeers(FOLLOW_UPS, this.#random))
+        this.#detector.probe(peer);
+  }
+
+  /** Once per round. */
+  review(now: MonotonicMs): void {
+    if (this.#inherited !== null && now > this.#inherited.until) this.#inherited = null;
+    if (this.#side === 'minority') this.#probeMissing(1);
+    if (this.#side === 'majority') this.#list.writeOff(now - WRITE_OFF_MS);
+  }
+
+  /** Call this before the detector starts any other probes. */
+  startProbes(step: GossipStep): void {
+    while (this.wantsProbe && this.#detector.hasRoom) {
+      const member = this.#sample!.draw();
+      if (member !== undefined) this.#detector.startProbe(member, step);
+    }
+  }
+
+  /** Call this at the end of each step. */
+  update(now: MonotonicMs): void {
+    const wasOutnumbered = this.#outnumberedBy !== null;
+    if (this.#isOutnumberedInList(now)) {
+      this.#outnumberedBy = 'list';
+      this.#sample = null;
+      this.#unexplainedCount = 0;
+    } else {
+      if (this.#outnumberedBy === 'list') this.#outnumberedBy = null;
+      this.#finishSample(now);
+      this.#startSample(now);
+    }
+
+    const isOutnumbered = this.#outnumberedBy !== null;
+    // If we are newly outnumbered, our lease may be about to end.
+    if (isOutnumbered !== wasOutnumbered || this.#side === 'minority') this.#unsettle(now);
+    if (isOutnumbered && !this.hasLease) this.#side = 'minority';
+    else this.#side = this.#isSettling(now) ? 'unknown' : 'majority';
+  }
+
+  /** Including this host. */
+  get #fleetSize(): number {
+    const { aliveCount, missing } = this.#list;
+    return 1 + aliveCount + missing.size - Number(missing.has(this.#self.info.name));
+  }
+
+  #isOutnumberedInList(now: MonotonicMs): boolean {
+    const { size, aliveCount, timings } = this.#list;
+    if (size === 0) return this.expectsPeers && now - this.#startedAt >= timings.failMs;
+    const inheritedSize = this.#catchUp.isComplete ? (this.#inherited?.size ?? 0) : 0;
+    return 2 * (1 + aliveCount) <= Math.max(this.#fleetSize, inheritedSize);
+  }
+
+  #isSettling(now: MonotonicMs): boolean {
+    if (this.#list.size === 0) return this.expectsPeers && !this.hasLease;
+    if (now < this.#settledAt) return true;
+    if (this.#outnumberedBy !== null) return false;
+    return this.#sample !== null || this.#unexplainedCount > 0 || !this.#catchUp.isComplete;
+  }
+
+  /** One crash is worth a few probes. But only a conclusive sample can overturn another. */
+  #startSample(now: MonotonicMs): void {
+    const drawsMax =
+      this.#outnumberedBy === 'sample' ? this.#list.size : FOLLOW_UPS * this.#unexplainedCount;
+    if (this.#sample !== null || drawsMax === 0 || now < this.#restUntil) return;
+    this.#sample = new Sample(this.#list, this.#fleetSize, this.#random, now);
+    this.#sample.grow(drawsMax);
+    this.#unexplainedCount = 0;
+  }
+
+  #finishSample(now: MonotonicMs): void {
+    const sample = this.#sample;
+    if (sample === null) return;
+    sample.tally((member) => this.#detector.isProbing(member));
+    const { verdict } = sample;
+    if (verdict === null && !sample.isExhausted) return;
+    this.#sample = null;
+    this.#outnumberedBy = verdict === 'minority' ? 'sample' : null;
+    if (verdict === 'majority' && this.#unexplainedCount > 0)
+      this.#restUntil = now + REST_MS_PER_DRAW * sample.size;
+  }
+
+  #unsettle(now: MonotonicMs): void {
+    this.#settledAt = now + this.#list.timings.failMs;
+  }
+
+  #probeMissing(count: number): void {
+    for (let left = Math.min(count, this.#list.missing.size); left > 0; left--)
+      this.#detector.probe(this.#list.nextMissing()!);
+  }
+}
