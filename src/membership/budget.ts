@@ -47,9 +47,13 @@ export class Budget {
     this.#last = { at: now, balance: saved - datagrams, ...allowance };
   }
 
-  /** Whether at least half of the budget is left. */
+  /** When at least half of the budget is left. */
+  get spareAt(): MonotonicMs {
+    return this.#reachesAt(this.#last.burst / 2);
+  }
+
   hasSpare(now: MonotonicMs): boolean {
-    return now >= this.#reachesAt(this.#last.burst / 2);
+    return now >= this.spareAt;
   }
 
   /** Pays for something optional, unless that could hold up what matters more. */

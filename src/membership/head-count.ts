@@ -24,7 +24,7 @@ export type Side = 'majority' | 'minority' | 'unknown';
 
 const WRITE_OFF_MS = 60_000;
 /** Amid a mass failure, samples would use up the probes that we need for finding the dead. */
-const REST_MS_PER_DRAW = 150;
+const REST_MS_PER_DRAW = 250;
 
 export class HeadCount {
   /** Set by the layer above. A lease proves that we reach a majority of the voters. */
@@ -75,8 +75,17 @@ export class HeadCount {
     return this.#side === 'minority' ? this.#fleetSize : 0;
   }
 
-  get wantsProbe(): boolean {
-    return this.#sample?.wantsMore === true;
+  get isSampling(): boolean {
+    return this.#sample !== null;
+  }
+
+  /** Whether we are cut off matters more than who else is silent, so other probes have to wait. */
+  get isUrgent(): boolean {
+    return this.#outnumberedBy === null && this.#sample?.isUrgent === true;
+  }
+
+  get canStartProbe(): boolean {
+    return this.#sample?.isReadyToDraw === true && this.#detector.hasRoom;
   }
 
   observeLostFleetSize(size: number, now: MonotonicMs): void {
@@ -96,10 +105,6 @@ export class HeadCount {
     }
     this.#unexplainedCount += 1;
     this.#sample?.grow(FOLLOW_UPS);
-    // The question is answered, but most of those that we still list as alive are out of reach.
-    if (this.#outnumberedBy === 'list')
-      for (const peer of this.#list.randomPeers(FOLLOW_UPS, this.#random))
-        this.#detector.probe(peer);
   }
 
   /** Once per round. */
@@ -111,7 +116,7 @@ export class HeadCount {
 
   /** Call this before the detector starts any other probes. */
   startProbes(step: GossipStep): void {
-    while (this.wantsProbe && this.#detector.hasRoom) {
+    while (this.canStartProbe) {
       const member = this.#sample!.draw();
       if (member !== undefined) this.#detector.startProbe(member, step);
     }
@@ -121,6 +126,9 @@ export class HeadCount {
   update(now: MonotonicMs): void {
     const wasOutnumbered = this.#outnumberedBy !== null;
     if (this.#isOutnumberedInList(now)) {
+      // That settles it, but most of those that we still list as alive may be out of reach too.
+      if (this.#outnumberedBy !== 'list')
+        for (const member of this.#list.all) if (member.isLive) this.#detector.probe(member);
       this.#outnumberedBy = 'list';
       this.#sample = null;
       this.#unexplainedCount = 0;
@@ -131,8 +139,10 @@ export class HeadCount {
     }
 
     const isOutnumbered = this.#outnumberedBy !== null;
+    const isRecovering = now < this.#settledAt && this.#detector.hasBacklog;
     // If we are newly outnumbered, our lease may be about to end.
-    if (isOutnumbered !== wasOutnumbered || this.#side === 'minority') this.#unsettle(now);
+    if (isOutnumbered !== wasOutnumbered || isRecovering || this.#side === 'minority')
+      this.#unsettle(now);
     if (isOutnumbered && !this.hasLease) this.#side = 'minority';
     else this.#side = this.#isSettling(now) ? 'unknown' : 'majority';
   }
@@ -159,24 +169,27 @@ export class HeadCount {
 
   /** One crash is worth a few probes. But only a conclusive sample can overturn another. */
   #startSample(now: MonotonicMs): void {
-    const drawsMax =
-      this.#outnumberedBy === 'sample' ? this.#list.size : FOLLOW_UPS * this.#unexplainedCount;
-    if (this.#sample !== null || drawsMax === 0 || now < this.#restUntil) return;
-    this.#sample = new Sample(this.#list, this.#fleetSize, this.#random, now);
-    this.#sample.grow(drawsMax);
+    const isAppeal = this.#outnumberedBy === 'sample';
+    const isResting = now < this.#restUntil && this.#detector.hasQueued;
+    if (this.#sample !== null || isResting || (this.#unexplainedCount === 0 && !isAppeal)) return;
+    const silentCount = this.#unexplainedCount + this.#detector.doubtedCount;
+    this.#sample = new Sample(this.#list, this.#detector, this.#fleetSize, this.#random, now);
+    this.#sample.grow(isAppeal ? this.#list.size : FOLLOW_UPS * silentCount);
     this.#unexplainedCount = 0;
   }
 
   #finishSample(now: MonotonicMs): void {
     const sample = this.#sample;
     if (sample === null) return;
-    sample.tally((member) => this.#detector.isProbing(member));
+    sample.tally();
     const { verdict } = sample;
     if (verdict === null && !sample.isExhausted) return;
     this.#sample = null;
     this.#outnumberedBy = verdict === 'minority' ? 'sample' : null;
     if (verdict === 'majority' && this.#unexplainedCount > 0)
       this.#restUntil = now + REST_MS_PER_DRAW * sample.size;
+    // Where hosts crash all the time, `review` may never find us between two samples.
+    if (verdict !== 'minority' && now >= this.#settledAt) this.#list.writeOff(now - WRITE_OFF_MS);
   }
 
   #unsettle(now: MonotonicMs): void {

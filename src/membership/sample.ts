@@ -4,14 +4,18 @@
 
 import type { MonotonicMs } from '../base/pure/monotonic.ts';
 import type { Random } from '../base/pure/random.ts';
+import type { FailureDetector } from './failure-detector.ts';
 import type { Member } from './member.ts';
 import type { MemberList } from './member-list.ts';
 
 /** How far from a tie the result has to be, in standard deviations. */
 const DEVIATIONS_MIN = 4.5;
+/** We pay for a probe when it is answered, so more at once could overdraw the budget. */
+const FIRST_ATTEMPTS_MAX = 6;
 
 export class Sample {
   readonly #list: MemberList;
+  readonly #detector: FailureDetector;
   readonly #startedAt: MonotonicMs;
   readonly #positions: Iterator<number>;
   /** How many members we draw from, and how many of them we need to reach. */
@@ -23,8 +27,15 @@ export class Sample {
   #reachedCount = 0;
   #silentCount = 0;
 
-  constructor(list: MemberList, fleetSize: number, random: Random, now: MonotonicMs) {
+  constructor(
+    list: MemberList,
+    detector: FailureDetector,
+    fleetSize: number,
+    random: Random,
+    now: MonotonicMs,
+  ) {
     this.#list = list;
+    this.#detector = detector;
     this.#startedAt = now;
     this.#positions = random.permutation(list.size);
     this.#population = list.aliveCount;
@@ -35,12 +46,20 @@ export class Sample {
     return this.#reachedCount + this.#silentCount;
   }
 
-  get wantsMore(): boolean {
-    return this.#drawsLeft > 0;
+  get isReadyToDraw(): boolean {
+    const firstAttempts = this.#pending.filter(
+      (member) => member.misses === 0 && this.#detector.isProbing(member),
+    );
+    return this.#drawsLeft > 0 && firstAttempts.length < FIRST_ATTEMPTS_MAX;
+  }
+
+  /** So far, it looks as if we were cut off. */
+  get isUrgent(): boolean {
+    return this.#drawsLeft > 0 && this.#silentCount > this.#reachedCount;
   }
 
   get isExhausted(): boolean {
-    return !this.wantsMore && this.#pending.length === 0;
+    return this.#drawsLeft === 0 && this.#pending.length === 0;
   }
 
   /** Null while the result could be chance. */
@@ -77,8 +96,8 @@ export class Sample {
   }
 
   /** An answer comes sooner than a suspicion, so we count strictly in the order of the draw. */
-  tally(isUndecided: (member: Member) => boolean): void {
-    while (this.#pending.length > 0 && !isUndecided(this.#pending[0]!)) {
+  tally(): void {
+    while (this.#pending.length > 0 && !this.#detector.isProbing(this.#pending[0]!)) {
       const member = this.#pending.shift()!;
       if (member.isLive) this.#reachedCount += 1;
       else if (this.#list.missing.has(member.info.name)) this.#silentCount += 1;

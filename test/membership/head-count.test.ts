@@ -1,0 +1,93 @@
+// The head count in fleets that are too large to count in full. scenarios/cut-off.test.ts has the
+// rule itself, with voters and leases.
+
+import { expect, test } from 'vitest';
+import { GossipCluster } from '../simulator/membership/cluster.ts';
+import { cutOff, massFailure, observeUntil } from '../simulator/membership/fleet-figures.ts';
+
+const SLOW = { tags: 'slow' };
+
+function calm(count: number, seed = 1): GossipCluster {
+  const cluster = new GossipCluster(count, { seed });
+  cluster.run(3000);
+  return cluster;
+}
+
+test.for([1, 10])('%i of a thousand know within 6 s that they are cut off', (runningCount) => {
+  const cluster = new GossipCluster(1000, { runningCount });
+  expect(cutOff(cluster, runningCount).ms).toBeLessThanOrEqual(6000);
+  expect(cluster.host(0).suspects.size).toBeLessThan(100);
+});
+
+test(
+  'a minority trusts none of its suspicions, neither before it knows nor as it heals',
+  SLOW,
+  () => {
+    const cluster = calm(120);
+    const split = cutOff(cluster, 40);
+    expect(split.ms).toBeLessThan(10_000);
+    expect(split.cutOff.size).toBe(40);
+    cluster.run(90_000);
+    expect(cluster.hosts.filter(({ side }) => side === 'minority')).toHaveLength(40);
+
+    cluster.network.lossOf = () => 0;
+    const healed = observeUntil(
+      cluster,
+      ({ side, suspects }) => side === 'majority' && !suspects.size,
+    );
+    expect(healed.ms).toBeLessThan(15_000);
+    const confident = [...split.confident, ...healed.confident].map(({ number }) => number);
+    expect(confident.filter((number) => number < 40)).toEqual([]);
+  },
+);
+
+test('when a fleet splits in half, both sides are cut off', () => {
+  const cluster = calm(20);
+  cutOff(cluster, 10);
+  expect(observeUntil(cluster, ({ side }) => side === 'minority').ms).toBeLessThan(5000);
+});
+
+test('a majority of one is never cut off', SLOW, () => {
+  const cluster = calm(101);
+  expect(massFailure(cluster, 50).cutOff.size).toBe(0);
+  expect(observeUntil(cluster, ({ side }) => side === 'majority').ms).toBeLessThan(5000);
+});
+
+test('nobody is cut off when a third dies amid 30 % loss', SLOW, () => {
+  const cluster = calm(90);
+  cluster.network.lossOf = () => 0.3;
+  const { ms, cutOff } = massFailure(cluster, 30);
+  expect(ms).toBeLessThan(60_000);
+  expect(cutOff.size).toBe(0);
+});
+
+test('deaf hosts that recover amid a mass failure mislead nobody', SLOW, () => {
+  const cluster = calm(90);
+  const hearsAtMs = cluster.nowMs + 9000;
+  cluster.network.lossOf = (_, to) => (to < 5 && cluster.nowMs < hearsAtMs ? 1 : 0);
+  cluster.run(5000);
+  const { cutOff } = massFailure(cluster, 30);
+  expect([...cutOff].every(({ number }) => number < 5)).toBe(true);
+  expect(cluster.suspicions.filter(({ by, of }) => by >= 5 && of >= 5)).toEqual([]);
+});
+
+test('a fleet that scales in by two thirds has no minority', () => {
+  const cluster = calm(45);
+  cluster.stop(...cluster.hosts.slice(15));
+  expect(observeUntil(cluster, () => false, 15_000).cutOff.size).toBe(0);
+});
+
+test('an agent that keeps crashing counts as one host', () => {
+  const cluster = calm(2);
+  for (let i = 0; i < 5; i++) {
+    cluster.start(1);
+    expect(observeUntil(cluster, () => false, 3000).cutOff.size).toBe(0);
+  }
+});
+
+test("a new agent can't tell its side until it has the whole list", () => {
+  const cluster = new GossipCluster(150);
+  const newcomer = cluster.start();
+  while (newcomer.side === 'unknown' && cluster.nowMs < 10_000) cluster.run(10);
+  expect([newcomer.side, newcomer.list.size]).toEqual(['majority', 150]);
+});

@@ -1,0 +1,146 @@
+// Who says that it is cut off, in a fleet of three voters and twenty gossip-only members.
+//
+// @module-tag slow
+
+import { expect, test } from 'vitest';
+import { type SimulatedAgent, SimulatedCluster } from '../simulator/script/cluster.ts';
+
+const GOSSIP_ONLY = { cluster: null, isGossipOnly: true, canVote: false };
+const POLL_MS = 100;
+
+function namesOf(agents: readonly SimulatedAgent[]): string[] {
+  return agents.map(({ node }) => node.name).sort();
+}
+
+function fleet(voterCount = 3) {
+  const cluster = new SimulatedCluster();
+  const voters = voterCount > 0 ? cluster.addAgents(voterCount) : [];
+  const hosts = Array.from({ length: 20 }, (_, i) => {
+    const seeds = cluster.agents.slice(0, 3).map(({ address }) => address);
+    return cluster.addAgent({ name: `g${i + 1}`, seeds, ...GOSSIP_ONLY });
+  });
+  cluster.pass(8000);
+
+  const cutOff = new Set<string>();
+  /** Lets time pass, and names a host each time that it begins or ceases to be cut off. */
+  const changesWithin = (ms: number): string[] => {
+    const changed: string[] = [];
+    for (let passedMs = 0; passedMs < ms; passedMs += POLL_MS) {
+      cluster.pass(POLL_MS);
+      for (const { node } of cluster.agents) {
+        if ((node.side === 'minority') === cutOff.has(node.name)) continue;
+        if (!cutOff.delete(node.name)) cutOff.add(node.name);
+        changed.push(node.name);
+      }
+    }
+    return changed.sort();
+  };
+  const five = hosts.slice(15);
+  return { cluster, voters, hosts, five, rest: [...voters, ...hosts.slice(0, 15)], changesWithin };
+}
+
+test.for([3, 0])(
+  'with %i voters, five hosts know that they are cut off until it heals',
+  (count) => {
+    const { cluster, five, rest, changesWithin } = fleet(count);
+    cluster.cut(five, rest);
+    expect(changesWithin(6000)).toEqual(namesOf(five));
+    expect(changesWithin(70_000)).toEqual([]);
+    cluster.heal();
+    expect(changesWithin(4000)).toEqual(namesOf(five));
+  },
+);
+
+test('a host that starts inside a minority knows it too', () => {
+  const { cluster, five, rest, changesWithin } = fleet(0);
+  cluster.cut(five, rest);
+  changesWithin(10_000);
+  const newcomer = cluster.join('new', five[0]!, GOSSIP_ONLY);
+  cluster.cut([newcomer], rest);
+  expect(changesWithin(3000)).toEqual(['new']);
+  expect(changesWithin(130_000)).toEqual([]);
+  cluster.heal();
+  expect(changesWithin(6000)).toEqual(namesOf([...five, newcomer]));
+});
+
+test('a host that reaches none of its seeds is cut off, and one that has none is not', () => {
+  const cluster = new SimulatedCluster();
+  const first = cluster.addAgent({ name: 'first', ...GOSSIP_ONLY });
+  const second = cluster.join('second', first, GOSSIP_ONLY);
+  cluster.cut([first], [second]);
+  cluster.pass(6000);
+  expect([first.node.side, second.node.side]).toEqual(['majority', 'minority']);
+});
+
+test('nobody is cut off when two of the three voters die', () => {
+  const { voters, changesWithin } = fleet();
+  for (const voter of voters.slice(1)) voter.crash();
+  expect(changesWithin(15_000)).toEqual([]);
+});
+
+test('nobody is cut off when the voters stop for good, one after another', () => {
+  const { voters, changesWithin } = fleet();
+  for (const voter of voters) {
+    voter.command({ kind: 'stop' });
+    expect(changesWithin(15_000)).toEqual([]);
+  }
+});
+
+test('when the voters and one host lose the rest, only that host is cut off', () => {
+  const { cluster, voters, hosts, changesWithin } = fleet();
+  cluster.cut([...voters, hosts[0]!], hosts.slice(1));
+  expect(changesWithin(15_000)).toEqual(['g1']);
+});
+
+test('a voter that loses everybody never trusts its suspicions while its lease runs out', () => {
+  const { cluster, voters, hosts } = fleet();
+  const { node } = voters[0]!;
+  cluster.cut(voters.slice(0, 1), [...voters.slice(1), ...hosts]);
+  for (let ms = 0; ms < 6000; ms += POLL_MS) {
+    cluster.pass(POLL_MS);
+    if (voters[0]!.memberSummary().includes('suspect')) expect(node.side).not.toBe('majority');
+  }
+  expect(node.side).toBe('minority');
+});
+
+test("a host that can't hear the voters is not cut off", () => {
+  const { cluster, voters, hosts, changesWithin } = fleet();
+  cluster.cutOneWay(voters, [hosts[9]!]);
+  expect(changesWithin(30_000)).toEqual([]);
+});
+
+test.for(['deaf', 'mute'])(
+  'five hosts that are %s to the rest are cut off, and do not flap',
+  (how) => {
+    const { cluster, five, rest, changesWithin } = fleet();
+    if (how === 'deaf') cluster.cutOneWay(rest, five);
+    else cluster.cutOneWay(five, rest);
+    expect(changesWithin(40_000)).toEqual(namesOf(five));
+  },
+);
+
+// `members --write` drops a silent host only while its agent is sure to be in the majority.
+test('while a cut flaps every 6 s, the minority trusts none of its suspicions', () => {
+  const { cluster, five, rest } = fleet();
+  for (let ms = 0; ms < 48_000; ms += POLL_MS) {
+    if (ms % 12_000 === 0) cluster.cut(five, rest);
+    if (ms % 12_000 === 6000) cluster.heal();
+    cluster.pass(POLL_MS);
+    for (const host of five.filter(({ node }) => node.side === 'majority'))
+      expect(host.memberSummary()).not.toContain('suspect');
+  }
+});
+
+test('nobody is cut off when 17 of 23 are killed, one every 20 s', () => {
+  const { hosts, changesWithin } = fleet();
+  for (const host of hosts.slice(3)) {
+    host.crash();
+    expect(changesWithin(20_000)).toEqual([]);
+  }
+});
+
+test('when 14 of 23 die at once, every survivor without a lease is cut off', () => {
+  const { hosts, changesWithin } = fleet();
+  for (const host of hosts.slice(6)) host.crash();
+  expect(changesWithin(70_000)).toEqual(namesOf(hosts.slice(0, 6)));
+});
