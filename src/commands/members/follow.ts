@@ -7,6 +7,8 @@ import type { MembersFilter } from '../../client/member-filter.ts';
 import { listUpdates } from '../../client/watch-members.ts';
 
 export const AGENT_LOST = 'the agent is not answering; waiting for it';
+export const CUT_OFF =
+  'this host is cut off, so its list may be out of date; see why: quorate status';
 
 export async function printChanges(
   agent: AgentClient,
@@ -14,12 +16,14 @@ export async function printChanges(
   io: Io,
   format: (list: MembersJson) => string,
 ): Promise<void> {
+  const warn = warnOnce(io);
   let printed: string | null = null;
   for await (const { list, isStale } of listUpdates(agent, filter, new AbortController().signal)) {
     if (isStale) printWarning(io, AGENT_LOST);
     const text = format(list);
     if (text !== printed) io.out.write(text);
     printed = text;
+    warn(list.isCutOff && !isStale ? [CUT_OFF] : []);
   }
 }
 
