@@ -7,8 +7,7 @@ import type { MembersFilter } from '../../client/member-filter.ts';
 import { listUpdates } from '../../client/watch-members.ts';
 
 export const AGENT_LOST = 'the agent is not answering; waiting for it';
-export const CUT_OFF =
-  'this host is cut off, so its list may be out of date; see why: quorate status';
+export const CUT_OFF = 'this host is cut off, so its list may be out of date';
 
 export async function printChanges(
   agent: AgentClient,
