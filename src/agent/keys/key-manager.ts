@@ -6,7 +6,7 @@ import {
   KEYS_MAX,
   keyIdText,
   parseKeyId,
-  type Ring,
+  Ring,
   type RingKey,
 } from '../../network/encryption/index.ts';
 import type { Logger } from '../log/log.ts';
@@ -83,6 +83,19 @@ export class KeyManager {
         'switch to another key first: quorate key use ID',
       );
     }, 'dropped');
+  }
+
+  /** Takes over the keys of a key file. Those that we already had keep their age. */
+  async replace({ all }: Ring): Promise<void> {
+    await this.#update((ring) => {
+      const next = new Ring(
+        all.map((held) => ({
+          ...held,
+          sinceMs: held.sinceMs ?? ring.get(held.id)?.sinceMs ?? Date.now(),
+        })),
+      );
+      return next.print() === ring.print() ? ring : next;
+    }, 'the key file has changed');
   }
 
   #update(
