@@ -311,8 +311,8 @@ export class ClusterMembers {
       if (hasChanged(session, last)) this.#applySession(session, step);
     }
 
-    // What's left has dropped out of the cluster state: the host came back with a new disk, or more
-    // recently ended sessions took its place.
+    // What's left has dropped out of the cluster state: the host came back with a new disk, or its
+    // session ended long ago.
     for (const session of earlier.values()) {
       const { id } = session;
       this.#endedAt.delete(id);

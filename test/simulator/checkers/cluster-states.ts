@@ -20,9 +20,6 @@ import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 import { sameValue } from './same-value.ts';
 
-/** How many ended sessions a cluster state retains. */
-const ENDED_SESSIONS_MAX = 64;
-
 interface ChainLink {
   readonly clusterState: ClusterState;
   readonly firstMs: number;
@@ -113,11 +110,7 @@ export class ClusterStates implements Checker {
         session.end === null &&
         !next.sessions.some(({ id, name }) => id === session.id || name === session.name),
     );
-    // The cluster state keeps a limited number of ended sessions, so if many end at once, some
-    // vanish straight away.
-    const mayHaveBeenPruned = next.sessions.length - open.length >= ENDED_SESSIONS_MAX;
-    if (lost !== undefined && !mayHaveBeenPruned)
-      return `${step} the open session of ${lost.name} disappears`;
+    if (lost !== undefined) return `${step} the open session of ${lost.name} disappears`;
 
     const stray = next.assignments.find(
       ({ id, token }) => !open.some((session) => session.id === id && session.number <= token),
