@@ -66,9 +66,9 @@ type OptionalEventSchemas = {
 const task = object({ hook: text(16), subject: text(800), change: text(200), event });
 export type HookTask = Checked<typeof task>;
 
-export const TASKS_KEPT_MAX = 100;
+export const INCIDENTS_MAX = 4000;
 /** Incidents that no hook has reported yet. */
-export const keptTasks = list(task, TASKS_KEPT_MAX);
+export const keptTasks = list(task, INCIDENTS_MAX);
 
 export const ALERTS_CHANNEL = {
   name: 'alerts',
