@@ -1,0 +1,55 @@
+// Finds leaks without knowing where to look, by walking everything that an object refers to. Only a
+// debugger can read private fields, so we attach one to our own thread. Closures aren't followed.
+
+import { type Runtime, Session } from 'node:inspector';
+
+/** Every value that `root` keeps alive, with the field that holds it, such as `Lease.#acks`. */
+export function reachableFrom(root: object): Map<unknown, string> {
+  const session = new Session();
+  session.connect();
+  const found = new Map<unknown, string>([[root, 'root']]);
+  for (const [value, place] of found) {
+    if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue;
+    const add = (child: unknown, at: string) => found.has(child) || found.set(child, at);
+    if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
+      for (const item of value) add(item, place);
+      continue;
+    }
+    const isPlain = [Object.prototype, null].includes(Object.getPrototypeOf(value));
+    const fields = [...Object.entries(value), ...(isPlain ? [] : privateFieldsOf(value, session))];
+    for (const [name, child] of fields)
+      add(child, `${isPlain ? place : value.constructor.name}.${name}`);
+  }
+  session.disconnect();
+  return found;
+}
+
+function privateFieldsOf(object: object, session: Session): [string, unknown][] {
+  // On our own thread, the debugger answers before `post` returns.
+  const post = <Answer>(method: string, parameters: object): Answer => {
+    let answer: unknown;
+    session.post(`Runtime.${method}`, parameters, (_error, result) => {
+      answer = result;
+    });
+    return answer as Answer;
+  };
+  const fields: [string, unknown][] = [];
+  Reflect.set(globalThis, 'inspected', { object, fields });
+  const { objectId } = post<Runtime.EvaluateReturnType>('evaluate', {
+    expression: 'inspected.object',
+  }).result;
+  const { privateProperties = [] } = post<{ privateProperties?: Runtime.PropertyDescriptor[] }>(
+    'getProperties',
+    { objectId, ownProperties: true },
+  );
+  for (const { name, value } of privateProperties) {
+    if (value === undefined) continue;
+    post('callFunctionOn', {
+      objectId,
+      functionDeclaration: '(...field) => void inspected.fields.push(field)',
+      arguments: [{ value: name }, value],
+    });
+  }
+  Reflect.deleteProperty(globalThis, 'inspected');
+  return fields;
+}
