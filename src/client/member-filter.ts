@@ -9,24 +9,28 @@ export type StateFilter = (typeof STATE_FILTERS)[number];
 export interface MembersFilter {
   /**
    * `'web'` selects the hosts that have this tag, and `'web=8080'` those where it has this value.
+   * With an array, a host has to match every item.
    */
-  readonly tag?: string | undefined;
+  readonly tag?: string | readonly string[] | undefined;
   /** A state, or an array of states. `'reachable'` is allowed too. */
   readonly state?: StateFilter | readonly StateFilter[] | undefined;
 }
 
-export function memberMatcher({ tag, state }: MembersFilter): (member: MemberJson) => boolean {
+/** The fields that a filter looks at. */
+type Candidate = Pick<MemberJson, 'state' | 'isReachable' | 'tags'>;
+
+export function memberMatcher({ tag = [], state }: MembersFilter): (member: Candidate) => boolean {
   const states = typeof state === 'string' ? state.split(',') : state;
-  const wanted = tag === undefined ? null : splitTag(tag);
-  const hasState = (member: MemberJson): boolean =>
+  const wanted = [...new Set([tag].flat())].map(splitTag);
+  const hasState = (member: Candidate): boolean =>
     states === undefined ||
     states.includes(member.state) ||
     (member.isReachable && states.includes('reachable'));
-  const hasTag = ({ tags }: MemberJson): boolean =>
-    wanted === null ||
-    (Object.hasOwn(tags, wanted.name) &&
-      (wanted.value === null || tags[wanted.name] === wanted.value));
-  return (member) => hasState(member) && hasTag(member);
+  const hasTags = ({ tags }: Candidate): boolean =>
+    wanted.every(({ name, value }) =>
+      value === null ? Object.hasOwn(tags, name) : tags[name] === value,
+    );
+  return (member) => hasState(member) && hasTags(member);
 }
 
 /** Splits `NAME=VALUE`. The value is null for a bare `NAME`. */
