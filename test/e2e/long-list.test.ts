@@ -1,0 +1,59 @@
+// A real voter whose list has a thousand rows.
+//
+// @module-tag slow
+
+import { expect, onTestFinished, test } from 'vitest';
+import { hasHeaders, raw } from '../support/api-server.ts';
+import { newLab } from '../support/lab.ts';
+import { LightPeers } from '../support/light-peers.ts';
+
+const PEER_COUNT = 1000;
+const TARGETS = [
+  '/v1/members',
+  '/v1/overview',
+  '/v1/members',
+  '/v1/overview',
+  '/v1/status',
+  '/metrics',
+];
+
+test('a voter keeps its lease while a crowd reads and follows its list', async () => {
+  const lab = newLab({ hasStateInMemory: true });
+  const [voter] = await lab.cluster(3);
+  const peers = await LightPeers.start({
+    count: PEER_COUNT,
+    peer: (i) => ({ tags: { rack: `${i % 100}`, row: `${Math.floor(i / 100)}` } }),
+  });
+  onTestFinished(() => peers.close());
+  await peers.introduceTo([voter.bind]);
+  await voter.until('lists every peer', ({ members }) => members.alive === PEER_COUNT + 3);
+  const selected = await voter.run(
+    'members',
+    '--tag',
+    'rack=7',
+    '--tag',
+    'row=3',
+    '--format',
+    '{name}',
+  );
+  expect(selected.stdout).toBe('peer-307\n');
+
+  // The agent accepts one connection per turn, so only open ones can all ask at the same moment.
+  const readers = Array.from({ length: 80 }, () =>
+    raw(voter.socketPath, 'HEAD /v1/leader HTTP/1.1\r\n\r\n'),
+  );
+  await Promise.all(readers.map((reader) => reader.until(hasHeaders)));
+  const followers = Array.from({ length: 20 }, () =>
+    raw(voter.socketPath, 'GET /v1/members?watch=true HTTP/1.1\r\n\r\n'),
+  );
+  // HEAD makes the agent build each answer, but spares us from reading it.
+  const requests = TARGETS.map((target) => `HEAD ${target} HTTP/1.1\r\n\r\n`).join('');
+  for (const { socket } of readers) socket.write(requests);
+  const isAnswered = (text: string): boolean =>
+    text.match(/ 200 OK/g)?.length === 1 + TARGETS.length;
+  const answers = await Promise.all(readers.map((reader) => reader.until(isAnswered)));
+  await Promise.all(followers.map((follower) => follower.until((text) => text.includes(']}\n'))));
+
+  expect(answers.filter((text) => text.includes('X-Quorate: false')).length).toBe(0);
+  expect((await voter.events()).filter(({ type }) => type === 'fenced')).toEqual([]);
+});
