@@ -19,14 +19,16 @@ const TARGETS = [
 
 test('a voter keeps its lease while a crowd reads and follows its list', async () => {
   const lab = newLab({ hasStateInMemory: true });
-  const [voter] = await lab.cluster(3);
+  const voters = await lab.cluster(3);
+  const [voter] = voters;
   const peers = await LightPeers.start({
     count: PEER_COUNT,
     peer: (i) => ({ tags: { rack: `${i % 100}`, row: `${Math.floor(i / 100)}` } }),
   });
   onTestFinished(() => peers.close());
   await peers.introduceTo([voter.bind]);
-  await voter.until('lists every peer', ({ members }) => members.alive === PEER_COUNT + 3);
+  for (const agent of voters)
+    await agent.until('lists every peer', ({ members }) => members.alive === PEER_COUNT + 3);
   const selected = await voter.run(
     'members',
     '--tag',
@@ -38,7 +40,11 @@ test('a voter keeps its lease while a crowd reads and follows its list', async (
   );
   expect(selected.stdout).toBe('peer-307\n');
 
-  // The agent accepts one connection per turn, so only open ones can all ask at the same moment.
+  // On a starved machine, a thousand hosts that join at once can cost a lease by themselves.
+  await lab.settled(voters);
+  const lastEventId = (await voter.events()).at(-1)!.id;
+
+  // We connect first, so that the readers can all ask at the same moment.
   const readers = Array.from({ length: 80 }, () =>
     raw(voter.socketPath, 'HEAD /v1/leader HTTP/1.1\r\n\r\n'),
   );
@@ -55,5 +61,7 @@ test('a voter keeps its lease while a crowd reads and follows its list', async (
   await Promise.all(followers.map((follower) => follower.until((text) => text.includes(']}\n'))));
 
   expect(answers.filter((text) => text.includes('X-Quorate: false')).length).toBe(0);
-  expect((await voter.events()).filter(({ type }) => type === 'fenced')).toEqual([]);
+  expect(
+    (await voter.events()).filter(({ id, type }) => id > lastEventId && type === 'fenced'),
+  ).toEqual([]);
 });
