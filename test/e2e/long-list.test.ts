@@ -58,9 +58,9 @@ test('a voter keeps its lease while a crowd reads and follows its list', async (
   const isAnswered = (text: string): boolean =>
     text.match(/ 200 OK/g)?.length === 1 + TARGETS.length;
   const answers = await Promise.all(readers.map((reader) => reader.until(isAnswered)));
-  await Promise.all(followers.map((follower) => follower.until((text) => text.includes(']}\n'))));
 
   expect(answers.filter((text) => text.includes('X-Quorate: false')).length).toBe(0);
+  await Promise.all(followers.map((follower) => follower.until((text) => text.includes(']}\n'))));
   expect(
     (await voter.events()).filter(({ id, type }) => id > lastEventId && type === 'fenced'),
   ).toEqual([]);
