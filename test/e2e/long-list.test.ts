@@ -40,10 +40,6 @@ test('a voter keeps its lease while a crowd reads and follows its list', async (
   );
   expect(selected.stdout).toBe('peer-307\n');
 
-  // On a starved machine, a thousand hosts that join at once can cost a lease by themselves.
-  await lab.settled(voters);
-  const lastEventId = (await voter.events()).at(-1)!.id;
-
   // We connect first, so that the readers can all ask at the same moment.
   const readers = Array.from({ length: 80 }, () =>
     raw(voter.socketPath, 'HEAD /v1/leader HTTP/1.1\r\n\r\n'),
@@ -61,7 +57,5 @@ test('a voter keeps its lease while a crowd reads and follows its list', async (
 
   expect(answers.filter((text) => text.includes('X-Quorate: false')).length).toBe(0);
   await Promise.all(followers.map((follower) => follower.until((text) => text.includes(']}\n'))));
-  expect(
-    (await voter.events()).filter(({ id, type }) => id > lastEventId && type === 'fenced'),
-  ).toEqual([]);
+  expect((await voter.events()).filter(({ type }) => type === 'fenced')).toEqual([]);
 });
