@@ -63,3 +63,16 @@ test('333 crashes are all reported, even by a member that missed the decisions',
   cluster.pass(8000);
   expectFailed(member, victims);
 });
+
+test('a host gets its session while others keep stopping', { tags: 'slow' }, () => {
+  const { cluster, voter } = startWith(sessionsFrom(1000, 200, { end: 'stopped', endVersion: 1 }));
+  const [first, ...rest] = [...'abcdefgh'].map((name) => cluster.join(name, voter));
+  cluster.pass(5000);
+  first!.command({ kind: 'stop' });
+  const newcomer = cluster.join('new', voter);
+  for (const host of rest) {
+    cluster.pass(600);
+    host.command({ kind: 'stop' });
+  }
+  expect(newcomer.node.state).toBe('quorate');
+});
