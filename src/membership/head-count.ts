@@ -6,8 +6,8 @@
 //
 // The fleet is every host in our list, except those that said goodbye, and those that we have
 // suspected for a minute while we were in the majority. So a fleet can shrink, but a minority can't
-// shrink it until it is a majority. Lists differ, so the result is an opinion. Nothing exclusive may
-// rely on it.
+// shrink it until it is a majority. A new host takes the place of a missing one, or a rollout would
+// look like a partition. Lists differ, so the result is an opinion. Nothing exclusive may rely on it.
 
 import { LONG_AGO, type MonotonicMs } from '../base/pure/monotonic.ts';
 import type { Random } from '../base/pure/random.ts';
@@ -16,7 +16,7 @@ import { type FailureDetector, FOLLOW_UPS } from './failure-detector.ts';
 import type { LocalMember } from './local-member.ts';
 import type { Member } from './member.ts';
 import type { MemberList } from './member-list.ts';
-import type { GossipStep } from './messages.ts';
+import type { Answer, GossipStep } from './messages.ts';
 import { Sample } from './sample.ts';
 
 /** `unknown`: our list is still settling, so the hosts that it lacks or suspects may be fine. */
@@ -38,6 +38,8 @@ export class HeadCount {
   readonly #random: Random;
   readonly #startedAt: MonotonicMs;
   #side: Side = 'unknown';
+  /** Including this host. */
+  #fleetSize = 1;
   #sample: Sample | null = null;
   /** A sample only explains the suspicions that came before it. These came later. */
   #unexplainedCount = 0;
@@ -70,11 +72,6 @@ export class HeadCount {
     return this.#side;
   }
 
-  /** What we tell our peers. An inherited size isn't passed on, or it could circulate forever. */
-  get lostFleetSize(): number {
-    return this.#side === 'minority' ? this.#fleetSize : 0;
-  }
-
   get isSampling(): boolean {
     return this.#sample !== null;
   }
@@ -88,10 +85,26 @@ export class HeadCount {
     return this.#sample?.isReadyToDraw === true && this.#detector.hasRoom;
   }
 
-  observeLostFleetSize(size: number, now: MonotonicMs): void {
-    const isNew = now - this.#startedAt < WRITE_OFF_MS || this.#inherited !== null;
-    if (isNew && size >= 2 * (1 + this.#list.aliveCount))
-      this.#inherited = { size, until: now + WRITE_OFF_MS };
+  /**
+   * The size that our peers may go by, or 0. A new agent may never have seen the whole fleet, and
+   * one with a lease writes hosts off even on the smaller side.
+   */
+  vouchedSize(now: MonotonicMs): number {
+    if (isOutnumbered(this.#list.aliveCount, this.#fleetSize)) return this.#fleetSize;
+    const isSure = this.#side === 'majority' && !this.hasLease && !this.#isNew(now);
+    return isSure ? this.#fleetSize : 0;
+  }
+
+  observeAnswer({ aliveCount, fleetSize }: Answer, now: MonotonicMs): void {
+    if (fleetSize === 0) return;
+    if (isOutnumbered(aliveCount, fleetSize)) {
+      if (this.#isNew(now) && fleetSize > this.#fleetSize)
+        this.#inherited = { size: fleetSize, until: now + WRITE_OFF_MS };
+    } else if (this.#outnumberedBy === 'list' && !isOutnumbered(this.#list.aliveCount, fleetSize)) {
+      // The fleet has shrunk while we were away.
+      this.#fleetSize = fleetSize;
+      this.#inherited = null;
+    }
   }
 
   /** The failure detector has begun or ceased to suspect this member. */
@@ -124,6 +137,7 @@ export class HeadCount {
 
   /** Call this at the end of each step. */
   update(now: MonotonicMs): void {
+    this.#resizeFleet();
     const wasOutnumbered = this.#outnumberedBy !== null;
     if (this.#isOutnumberedInList(now)) {
       // That settles it, but most of those that we still list as alive may be out of reach too.
@@ -138,26 +152,31 @@ export class HeadCount {
       this.#startSample(now);
     }
 
-    const isOutnumbered = this.#outnumberedBy !== null;
+    const isNowOutnumbered = this.#outnumberedBy !== null;
     const isRecovering = now < this.#settledAt && this.#detector.hasBacklog;
     // If we are newly outnumbered, our lease may be about to end.
-    if (isOutnumbered !== wasOutnumbered || isRecovering || this.#side === 'minority')
+    if (isNowOutnumbered !== wasOutnumbered || isRecovering || this.#side === 'minority')
       this.#unsettle(now);
-    if (isOutnumbered && !this.hasLease) this.#side = 'minority';
+    if (isNowOutnumbered && !this.hasLease) this.#side = 'minority';
     else this.#side = this.#isSettling(now) ? 'unknown' : 'majority';
   }
 
-  /** Including this host. */
-  get #fleetSize(): number {
+  #isNew(now: MonotonicMs): boolean {
+    return now - this.#startedAt < WRITE_OFF_MS || this.#inherited !== null;
+  }
+
+  #resizeFleet(): void {
     const { aliveCount, missing } = this.#list;
-    return 1 + aliveCount + missing.size - Number(missing.has(this.#self.info.name));
+    const missingCount = missing.size - Number(missing.has(this.#self.info.name));
+    const size = Math.min(this.#fleetSize, 1 + aliveCount + missingCount);
+    this.#fleetSize = Math.max(size, 1 + aliveCount);
   }
 
   #isOutnumberedInList(now: MonotonicMs): boolean {
     const { size, aliveCount, timings } = this.#list;
     if (size === 0) return this.expectsPeers && now - this.#startedAt >= timings.failMs;
     const inheritedSize = this.#catchUp.isComplete ? (this.#inherited?.size ?? 0) : 0;
-    return 2 * (1 + aliveCount) <= Math.max(this.#fleetSize, inheritedSize);
+    return isOutnumbered(aliveCount, Math.max(this.#fleetSize, inheritedSize));
   }
 
   #isSettling(now: MonotonicMs): boolean {
@@ -200,4 +219,9 @@ export class HeadCount {
     for (let left = Math.min(count, this.#list.missing.size); left > 0; left--)
       this.#detector.probe(this.#list.nextMissing()!);
   }
+}
+
+/** `aliveCount` leaves out the host itself. */
+function isOutnumbered(aliveCount: number, fleetSize: number): boolean {
+  return 2 * (1 + aliveCount) <= fleetSize;
 }

@@ -91,3 +91,36 @@ test("a new agent can't tell its side until it has the whole list", () => {
   while (newcomer.side === 'unknown' && cluster.nowMs < 10_000) cluster.run(10);
   expect([newcomer.side, newcomer.list.size]).toEqual(['majority', 150]);
 });
+
+test("agents that restart together don't take each other's short lists for the whole", SLOW, () => {
+  const cluster = calm(180);
+  const restarted = Array.from({ length: 20 }, (_, i) => cluster.start(1 + i));
+  for (let ms = 0; ms < 12_000; ms += 50) {
+    cluster.run(50);
+    for (const { side, list } of restarted)
+      if (side === 'majority') expect(list.size).toBeGreaterThanOrEqual(179);
+  }
+  expect(observeUntil(cluster, ({ side }) => side === 'majority').ms).toBeLessThan(30_000);
+});
+
+test('a rollout that kills one host after another is no partition', () => {
+  const cluster = calm(4);
+  for (let old = 1; old < 12; old++) {
+    cluster.start();
+    cluster.run(2000);
+    cluster.crash(cluster.host(old));
+    expect(observeUntil(cluster, () => false, 8000).cutOff.size).toBe(0);
+  }
+});
+
+test('a minority rejoins a fleet that has lost most of its hosts in the meantime', () => {
+  const cluster = calm(16);
+  cutOff(cluster, 2);
+  for (const host of cluster.hosts.slice(7)) {
+    cluster.crash(host);
+    cluster.run(30_000);
+  }
+  cluster.network.lossOf = () => 0;
+  cluster.start();
+  expect(observeUntil(cluster, ({ side }) => side === 'majority').ms).toBeLessThan(30_000);
+});

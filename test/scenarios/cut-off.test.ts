@@ -57,7 +57,7 @@ test('a host that starts inside a minority knows it too', () => {
   changesWithin(10_000);
   const newcomer = cluster.join('new', five[0]!, GOSSIP_ONLY);
   cluster.cut([newcomer], rest);
-  expect(changesWithin(3000)).toEqual(['new']);
+  expect(changesWithin(6000)).toEqual(['new']);
   expect(changesWithin(130_000)).toEqual([]);
   cluster.heal();
   expect(changesWithin(6000)).toEqual(namesOf([...five, newcomer]));

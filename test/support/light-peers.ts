@@ -131,7 +131,7 @@ export class LightPeers {
         echo: counter,
         aliveCount:
           this.#peers.filter(({ isDoubted }) => !isDoubted).length + this.#agents.size - 1,
-        lostFleetSize: 0,
+        fleetSize: 0,
       });
     } else if (message.kind === 'member-request') {
       peer.sendDeltas(
