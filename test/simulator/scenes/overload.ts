@@ -12,6 +12,7 @@ const HEALED_MS = 16_000;
 const WHOLE_WITHIN_MS = 15_000;
 /** The share of its CPU that a voter needs when all is calm. */
 const CALM_LOAD = { min: 0.1, max: 1 / 3 };
+const FULL_SOCKET_DATAGRAMS = 380;
 
 export const overload: Scene = {
   name: 'overload',
@@ -44,7 +45,10 @@ export const overload: Scene = {
       const endMs = left === 1 ? HEALED_MS : random.between(startMs, HEALED_MS);
       for (const action of drawMassFault(sim, oldCount)) sim.injectFault(startMs, endMs, action);
     }
-    sim.whole(HEALED_MS, WHOLE_WITHIN_MS);
+    // A voter has to read and answer whatever is in its socket before it sees anything current.
+    const drainMs = (2 * FULL_SOCKET_DATAGRAMS * datagramMs) / (1 - CALM_LOAD.max);
+    sim.extraMs = drainMs;
+    sim.whole(HEALED_MS, WHOLE_WITHIN_MS + drainMs, sim.untilMs + drainMs);
   },
 };
 

@@ -4,6 +4,7 @@
 
 import { expect, test } from 'vitest';
 import { measureOutage } from '../overload.ts';
+import { run } from '../run.ts';
 
 const FLEET = { hosts: 50, datagramMs: 2 };
 
@@ -15,4 +16,8 @@ test('after an outage of 8 s, they are whole within 10 s, and never swamp a vote
   const { wholeMs, peakRatio } = measureOutage({ ...FLEET, outageMs: 8000, seed: 1 });
   expect(wholeMs).toBeLessThanOrEqual(10_000);
   expect(peakRatio).toBeLessThanOrEqual(4);
+});
+
+test('while most voters are paused, the search for a bridge is no storm', { tags: 'slow' }, () => {
+  expect(run({ scene: 'overload', seed: 71_006, nodes: null, untilMs: 6000 }).violation).toBeNull();
 });
