@@ -113,6 +113,9 @@ class Subnet {
     this.#balancers = BALANCERS.map(({ host, role }) => launch(host, role, role));
 
     const agents = [...this.#voters, ...this.#balancers];
+    // Light peers tell no agent about another, so the agents have to meet before the crowd arrives.
+    for (const agent of agents)
+      await agent.until('lists the other agents', ({ members }) => members.alive === agents.length);
     const stride = Math.floor(this.#peerIps.length / WEB_SERVER_COUNT);
     const peers = this.#peerIps.map((ip, i) => {
       const isWebServer = i % stride === 0 && i < stride * WEB_SERVER_COUNT;
