@@ -19,5 +19,5 @@ test('after an outage of 8 s, they are whole within 10 s, and never swamp a vote
 });
 
 test('while most voters are paused, the search for a bridge is no storm', { tags: 'slow' }, () => {
-  expect(run({ scene: 'overload', seed: 71_006, nodes: null, untilMs: 6000 }).violation).toBeNull();
+  expect(run({ scene: 'overload', seed: 71_006, nodes: null, untilMs: 9500 }).violation).toBeNull();
 });
