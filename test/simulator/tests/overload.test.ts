@@ -18,6 +18,10 @@ test('after an outage of 8 s, they are whole within 10 s, and never swamp a vote
   expect(peakRatio).toBeLessThanOrEqual(4);
 });
 
-test('while most voters are paused, the search for a bridge is no storm', { tags: 'slow' }, () => {
-  expect(run({ scene: 'overload', seed: 71_006, nodes: null, untilMs: 9500 }).violation).toBeNull();
-});
+test.for([71_006, 72_219])(
+  'while most voters are paused, relays are no storm (seed %i)',
+  { tags: 'slow' },
+  (seed) => {
+    expect(run({ scene: 'overload', seed, nodes: null, untilMs: 9500 }).violation).toBeNull();
+  },
+);
