@@ -94,8 +94,12 @@ export class Transcript {
   }
 }
 
+/** In the table of members, the counter comes just before phi. */
+const HEARTBEAT_CELL = /(?<= {2})\d+(?= {2,}(\d+\.\d|>99|-) )/g;
+
 function masked(text: string): string {
   return text
+    .replaceAll(HEARTBEAT_CELL, '#')
     .replaceAll(/\b\d\d:\d\d:\d\d(\.\d+)?|\d{4}-\d\d-\d\d|\d\d-\d\d \d\d:\d\d/g, '#')
     .replaceAll(/(?<=\b(?:key|with|use)\s+)[0-9a-f]{6}\b|\b[0-9a-f]{32}\b|\b\d{13}\b/g, '#')
     .replaceAll(/>99|\b\d+(\.\d+)?( ?ms| ?s|m|%)(?!\w)|(?<![\w.])\d+\.\d(?![\d.])/g, '#')

@@ -5,7 +5,18 @@ import { shortDuration } from '../../base/time.ts';
 import { alignRows, columnsOf, table, wrapText } from '../../cli/layout.ts';
 import { type Cell, type Color, hasColor, type Io, widthOf } from '../../cli/output.ts';
 
-const HEADER = ['NAME', 'STATE', 'PHI', 'RTT', 'LOAD', 'ADDRESS', 'ZONE', 'SERVICES', 'TAGS'];
+const HEADER = [
+  'NAME',
+  'STATE',
+  'HEARTBEAT',
+  'PHI',
+  'RTT',
+  'LOAD',
+  'ADDRESS',
+  'ZONE',
+  'SERVICES',
+  'TAGS',
+];
 /** With less room than this beside the other columns, a host's tags get a line of their own. */
 const TAGS_COLUMNS_MIN = 24;
 
@@ -88,8 +99,10 @@ function scriptRow(member: MemberJson): Cell[] {
 }
 
 function measuredCells(member: MemberJson): Cell[] {
-  const { load, address, zone } = member;
+  const { counter, load, address, zone } = member;
   return [
+    // Counters start at 1, so 0 means that we have never heard from this host.
+    { text: counter === 0 ? '-' : String(counter) },
     phiCell(member),
     roundTripCell(member),
     { text: load === null ? '-' : `${load}%` },
