@@ -31,7 +31,7 @@ const COLORS: Readonly<Record<MemberJson['state'], Color>> = {
 
 const NO_SERVICES_LABELS: Readonly<Record<IneligibleReasonJson, string>> = {
   'gossip-only': 'no: gossip',
-  'no-cluster': 'no: no cluster',
+  'no-cluster': 'no: joining',
   'other-cluster': 'no: other cluster',
   'no-majority': 'no: no majority',
   'no-session': 'no: joining',
@@ -52,10 +52,7 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
   const hasServices = members.some(
     ({ ineligibleReason }) => ineligibleReason !== null && ineligibleReason !== 'ended',
   );
-  // An agent that only gossips, or is fenced, can't tell where services may run.
-  const isUninformed = members.some(
-    ({ name, isGossipOnly, state }) => name === self && (isGossipOnly || state === 'fenced'),
-  );
+  const isUninformed = members.some((member) => member.name === self && isOutsideQuorum(member));
   const rows = members.map((member): Cell[] => [
     { text: member.name === self ? `${member.name} (this)` : member.name },
     stateCell(member),
@@ -65,6 +62,11 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
   const tags = members.map((member) => tagWords(member).join(' '));
   const lines = withTags(rows, tags, columnsOf(io), hasColor(io));
   return lines.map((line) => `${line}\n`).join('');
+}
+
+/** Such an agent can't tell where services may run. */
+function isOutsideQuorum({ isGossipOnly, state, ineligibleReason }: MemberJson): boolean {
+  return isGossipOnly || state === 'fenced' || ineligibleReason === 'no-cluster';
 }
 
 function withTags(
