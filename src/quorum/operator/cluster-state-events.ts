@@ -1,6 +1,5 @@
 // Turns changes to the cluster state into events about the leader, the locks and the voters.
 
-import type { NodeId } from '../../base/pure/ids.ts';
 import type { Adoption } from '../cluster-state/index.ts';
 import {
   type Assignment,
@@ -92,20 +91,13 @@ export function describeChange({ clusterState, before }: Adoption): string {
   if (clusterState.version === before.version) {
     return 'most voters had other data in this version, so this host has replaced its own';
   }
-  const listed = (members: readonly { readonly id: NodeId }[]): string => {
-    const shown = members.slice(0, NAMED_MAX).map(({ id }) => nameOf(clusterState, id));
-    if (members.length > NAMED_MAX) shown.push('…');
-    return shown.join(', ');
-  };
-  // Most versions only move locks, and every member would search all sessions for each of them.
-  const sessions = clusterState.sessions === before.sessions ? [] : clusterState.sessions;
-  const failed = sessions.filter(
-    ({ id, end }) => end === 'silent' && openSessionOf(before, id) !== null,
-  );
 
   const changes: string[] = [];
-  if (failed.length > 0) changes.push(`declared failed: ${listed(failed)}`);
-  if (clusterState.epoch !== before.epoch) changes.push(`voters: ${listed(clusterState.voters)}`);
+  if (clusterState.epoch !== before.epoch) {
+    const names = clusterState.voters.slice(0, NAMED_MAX).map(({ id }) => nameOf(clusterState, id));
+    if (clusterState.voters.length > NAMED_MAX) names.push('…');
+    changes.push(`voters: ${names.join(', ')}`);
+  }
   if (clusterState.failoverDelay.version !== before.failoverDelay.version) {
     changes.push(`failover delay: ${clusterState.failoverDelay.ms / 1000} s`);
   }
