@@ -84,17 +84,20 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
     const { tone, text } = eventType(type);
     if (tone === null || isInternalLock(lock)) continue;
     const atMs = Date.parse(event.occurredAt);
-    const addToTimeline = (shownTone: ToneJson = tone, unheldMs = 0): void => {
+    const addToTimeline = (shownTone: ToneJson = tone, unheldMs = 0, kind: string = type): void => {
       const describe: Group['text'] = (subjects, isPlural) =>
         text(subjects, { ...event, isPlural });
-      add(atMs, `${type} ${describe('…', false)}`, shownTone, subjectOf(event), describe, unheldMs);
+      add(atMs, `${kind} ${describe('…', false)}`, shownTone, subjectOf(event), describe, unheldMs);
     };
     switch (type) {
       case 'lock-acquired': {
+        const wasLost = supersede(lock, ['lock-lost'], atMs);
         supersede(lock, ['lock-'], atMs);
         const { before = member, unheldMs } = event;
+        // Two failovers within a minute would look like one, so nothing supersedes that kind.
+        const kind = wasLost ? 'failover' : type;
         if (before === member) addToTimeline();
-        else addToTimeline('healthy', unheldMs);
+        else addToTimeline('healthy', unheldMs, kind);
         break;
       }
       case 'lock-released': {
