@@ -1,5 +1,6 @@
 // Validates this member's name and zone. Peers drop any packet in which these are invalid, so we
-// catch the mistake here, where we can still tell the user. wire/ validates what others send us.
+// catch the mistake here, where we can still tell the user. network/wire/ validates what others
+// send us.
 
 import { utf8Bytes, validateEncoding } from '../base/pure/text.ts';
 import { LIMITS, type MemberInfo, NAME_PATTERN } from './message.ts';
