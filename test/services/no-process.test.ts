@@ -25,13 +25,12 @@ function startWithSlowAddress() {
   const hooks = { onEnd: vi.fn(), onFailure: vi.fn() };
   const events = { onStarted: vi.fn(), onFailed: vi.fn() };
   const addresses = [{ ip: '10.0.0.100', cidr: '10.0.0.100/24', device: 'eth0' }];
-  const start = withAddresses(
-    (_, inner) => new NoProcess(inner, events),
-    addresses,
-    manager,
-    () => {},
+  const group = withAddresses(
+    { addresses, manager, conflictCheck: Promise.resolve(), onShared: () => {} },
+    hooks as unknown as ChildHooks,
+    (inner) => new NoProcess(inner, events),
   );
-  return { group: start({}, hooks as unknown as ChildHooks), address, fail, hooks, events };
+  return { group, address, fail, hooks, events };
 }
 
 test('a stop while the address is being added waits for its removal, and is no failure', async () => {
