@@ -125,8 +125,8 @@ test.each([
   ['problems', '[{"code":"x","message":{"toString":1},"hint":""}]'],
   ['forgotten', '["x; reboot"]'],
   ['service/web', 'null'],
-  ['service/web', JSON.stringify({ service: serviceJson({ name: 'other' }), isFailing: false })],
-  ['service/web', JSON.stringify({ service: serviceJson({ forMs: -1 }), isFailing: false })],
+  ['service/web', JSON.stringify(serviceJson({ name: 'other' }))],
+  ['service/web', JSON.stringify(serviceJson({ forMs: -1 }))],
 ])('%s = %s is ignored, and counted once however often it is read', (key, value) => {
   const { time, reader, serviceReader, seen, set } = twoHosts();
   set({ [key]: value });
