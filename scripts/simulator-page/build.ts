@@ -9,6 +9,7 @@ import { editedTexts, root, sourcesWithRules } from '../../test/simulator/hunt.t
 import { MUTANTS, type Mutant } from '../../test/simulator/mutants.ts';
 import { range } from '../../test/simulator/scenes/simulation.ts';
 import type { Game } from './game.ts';
+import type { GameModule } from './history.ts';
 import { difference, type Patch, patched } from './patch.ts';
 import { QUESTIONS, RULES, type Rule } from './stories.ts';
 
@@ -71,7 +72,9 @@ function findTiming(rule: Rule, code: string, patches: readonly Patch[]): Rule {
 
 /** Plays a rule's story with these patches applied, and returns the narration. */
 function play({ hosts, acts }: Rule, code: string, patches: readonly Patch[]): string {
-  const module = new Function(patched(code, patches))() as { readonly Game: typeof Game };
+  const module: GameModule = new Function(patched(code, patches))() as {
+    readonly Game: typeof Game;
+  };
   const game = new module.Game(hosts, acts, true);
   game.run(15_000);
   return game.lines.map(({ text }) => text).join('\n');
@@ -145,7 +148,7 @@ export async function buildPage({ code, patches, rules: played }: Simulation): P
   const read = (path: string): string => readFileSync(join(root, path), 'utf8');
   const own = (file: string): string => read(`scripts/simulator-page/${file}`);
   const { outputFiles } = await build({
-    entryPoints: [join(folder, 'page.js')],
+    entryPoints: [join(folder, 'page.ts')],
     define: {
       PATCHES: JSON.stringify(patches),
       QUESTIONS: JSON.stringify(QUESTIONS),

@@ -7,54 +7,17 @@ import { nameOf, range } from '../../test/simulator/scenes/simulation.ts';
 import { beginFault, type FaultAction } from '../../test/simulator/world/faults.ts';
 import type { Host } from '../../test/simulator/world/host.ts';
 import { seedOf, World } from '../../test/simulator/world/world.ts';
-
-/** A cable between two hosts. The lower index comes first. */
-export type Cable = readonly [a: number, b: number];
-
-/** Something that the reader does. Repeating an act undoes it, except for `new-disk` and `move`. */
-export type Act =
-  | { readonly kind: 'cut'; readonly cables: readonly Cable[] }
-  | {
-      readonly kind: 'off' | 'freeze' | 'slow' | 'deaf' | 'new-disk' | 'move';
-      readonly host: number;
-    };
-
-export type TimedAct = Act & { readonly atMs: number };
-
-/** A snapshot of one host. All times are simulation time. */
-export interface HostFrame {
-  readonly power: 'on' | 'off' | 'frozen';
-  readonly isSlow: boolean;
-  /** Its running services. A frozen host has none. */
-  readonly runs: readonly string[];
-  /** Null if it has no lease. */
-  readonly leaseUntilMs: number | null;
-  /** How the majority sees it. */
-  readonly seen: 'alive' | 'suspect' | 'failed';
-  /** When the majority last heard from it. */
-  readonly heardAtMs: number;
-}
-
-export interface Frame {
-  readonly atMs: number;
-  readonly hosts: readonly HostFrame[];
-  /** The cables that are cut, in the form `0,3`. */
-  readonly cut: readonly string[];
-}
-
-/** A period in which a host ran a service, or had a lease if `service` is null. */
-export interface Span {
-  readonly host: number;
-  readonly service: string | null;
-  readonly fromMs: number;
-  toMs: number | null;
-}
-
-export interface Line {
-  readonly atMs: number;
-  readonly tone: '' | 'healthy' | 'warning' | 'alarm' | 'you';
-  readonly text: string;
-}
+import type {
+  Act,
+  Failure,
+  Frame,
+  HostFrame,
+  Line,
+  LiveHistory,
+  Packet,
+  Span,
+  TimedAct,
+} from './history.ts';
 
 const SERVICES = ['web', 'mail', 'backup'] as const;
 /** The host that each service prefers. */
@@ -65,21 +28,15 @@ const FRAME_MS = 50;
 const SLOW_MS = 4000;
 const RESTART_MS = 500;
 
-export class Game {
+export class Game implements LiveHistory {
   readonly timings;
   readonly names: readonly string[];
   readonly frames: Frame[] = [];
   readonly spans: Span[] = [];
   readonly lines: Line[] = [];
   readonly acts: TimedAct[] = [];
-  /** When each host was reported as failed. */
-  readonly failures: { readonly atMs: number; readonly host: number }[] = [];
-  packets: {
-    readonly atMs: number;
-    readonly from: number;
-    readonly to: number;
-    readonly isLost: boolean;
-  }[] = [];
+  readonly failures: Failure[] = [];
+  packets: Packet[] = [];
   readonly #world: World;
   /** The function that heals each active fault, keyed by cable or by `kind host`. */
   readonly #heals = new Map<string, () => void>();

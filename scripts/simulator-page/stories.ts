@@ -2,7 +2,7 @@
 // prevents. The page pauses at every step to give the reader time. ../tests/page.test.ts plays the
 // rules' stories.
 
-import type { Cable, TimedAct } from './game.ts';
+import type { Cable, TimedAct } from './history.ts';
 
 export interface Step {
   /** The step appears once the narration contains these words. The first step appears at once. */
@@ -10,6 +10,8 @@ export interface Step {
   /** Shows the moment this long after that line, when the bars are easier to read. */
   readonly laterMs?: number;
   readonly text: string;
+  /** The sentence of RULES.md that would have prevented this. */
+  readonly quote?: string;
 }
 
 interface Story {

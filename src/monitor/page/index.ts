@@ -2,7 +2,6 @@
 // Content-Security-Policy allows those two by hash, and nothing else.
 
 import { createHash } from 'node:crypto';
-import { readFileSync } from 'node:fs';
 
 export interface PageSources {
   readonly html: string;
@@ -10,8 +9,8 @@ export interface PageSources {
   readonly js: string;
 }
 
-/** Injected by scripts/build.mjs. When running from source, we read the files in this folder. */
-declare const PAGE: PageSources | undefined;
+/** Compiled by scripts/page.mjs, and injected by the build or by Vitest. */
+declare const PAGE: PageSources;
 
 export interface Page {
   readonly headers: Readonly<Record<string, string>>;
@@ -21,7 +20,7 @@ export interface Page {
 let page: Page | null = null;
 
 export function webPage(): Page {
-  page ??= pageOf(typeof PAGE === 'undefined' ? readSources() : PAGE);
+  page ??= pageOf(PAGE);
   return page;
 }
 
@@ -50,9 +49,4 @@ function pageOf({ html, css, js }: PageSources): Page {
 
 function hashOf(text: string): string {
   return `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
-}
-
-function readSources(): PageSources {
-  const read = (file: string): string => readFileSync(new URL(file, import.meta.url), 'utf8');
-  return { html: read('./page.html'), css: read('./page.css'), js: read('./page.js') };
 }

@@ -1,8 +1,39 @@
 // The page's script. It displays a history, which comes either from the simulation (game.ts) or
-// from files of real events (outage.js). The build defines PATCHES, QUESTIONS and RULES.
+// from files of real events (outage.ts).
 
-import { outageOf } from './outage.js';
-import { patched } from './patch.ts';
+import { byId, make, select, setText } from '../../src/monitor/page/dom.ts';
+import type {
+  Act,
+  Cable,
+  ClusterHistory,
+  Frame,
+  GameModule,
+  HostFrame,
+  Line,
+  LiveHistory,
+  Packet,
+  TimedAct,
+} from './history.ts';
+import { outageOf } from './outage.ts';
+import { type Patch, patched } from './patch.ts';
+import type { Question, Rule } from './stories.ts';
+
+// Injected by build.ts.
+declare const PATCHES: Readonly<Record<string, readonly Patch[]>>;
+declare const QUESTIONS: readonly Question[];
+declare const RULES: readonly Rule[];
+
+interface PlayedStory extends Question {
+  /** The rule that it demonstrates, if any. */
+  readonly rule: Rule | null;
+  /** The name of the rule that is switched off, if any. */
+  readonly removedRule: string | null;
+}
+
+interface Point {
+  readonly x: number;
+  readonly y: number;
+}
 
 /** How much time the timeline spans. */
 const WINDOW_MS = 30_000;
@@ -10,77 +41,85 @@ const WINDOW_MS = 30_000;
 const STEP_CHECK_MS = 60;
 /** How long a packet is shown in flight. It really arrives within about a millisecond. */
 const FLIGHT_MS = 450;
-const AFTER = {
+const NEXT_STORY_LABELS: Readonly<Record<string, string>> = {
   free: 'Try it yourself',
   safe: 'The same with the rule',
   three: 'Add a third host',
 };
 
-const byId = (id) => document.getElementById(id);
+const slider = select<HTMLInputElement>('#lanes input');
+const filePicker = select<HTMLInputElement>('[type=file]');
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
 /** The height of the network drawing, on a scale where its width is 100. */
 const netHeight = () => (innerWidth < 640 ? 95 : 72);
-const speed = () => Number(byId('speed').value);
-const seconds = (ms) => `${(Math.max(0, ms) / 1000).toFixed(1)} s`;
+const speed = () => Number(byId<HTMLSelectElement>('speed').value);
+const seconds = (ms: number) => `${(Math.max(0, ms) / 1000).toFixed(1)} s`;
 
-const simulations = new Map();
-let story = null;
+const simulations = new Map<string | null, GameModule>();
+/** Null while an outage is on display. */
+let story: PlayedStory | null = null;
 let nextStep = 0;
 let lastStepMs = 0;
 /** The history on display: a Game or an outage. */
-let shown = null;
+let shown: ClusterHistory;
 let viewMs = 0;
 let isRunning = true;
 let selected = 0;
-/** The hosts' elements, and their positions. */
-let hosts = [];
-let places = [];
+let hostButtons: HTMLElement[] = [];
+let positions: Point[] = [];
 
-function make(tag, className = '', ...children) {
-  const element = document.createElement(tag);
-  element.className = className;
-  element.append(...children);
-  return element;
-}
-
-function draw(tag, attributes, text = '') {
+function draw(
+  tag: keyof SVGElementTagNameMap,
+  attributes: Readonly<Record<string, string | number>>,
+  text = '',
+): SVGElement {
   const element = document.createElementNS('http://www.w3.org/2000/svg', tag);
-  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, value);
+  for (const [name, value] of Object.entries(attributes)) element.setAttribute(name, String(value));
   element.textContent = text;
   return element;
 }
 
-function button(text, action, name = '') {
+function button(text: string, action: () => void, name = ''): HTMLElement {
   const element = make('button', '', text);
   element.dataset.name = name;
   element.addEventListener('click', action);
   return element;
 }
 
-/** Screen readers announce a text again whenever it's set, even if it hasn't changed. */
-function setText(element, text) {
-  if (element.textContent !== text) element.textContent = text;
-}
-
 // ── stories ──
 
-/** The module game.ts with one rule removed, or intact if `removal` is null. */
-function simulation(removal) {
-  if (!simulations.has(removal))
-    simulations.set(removal, new Function(patched(byId('sim').text, PATCHES[removal] ?? []))());
-  return simulations.get(removal);
+/** The module game.ts with one rule removed, or intact if `removedRule` is null. */
+function loadSimulation(removedRule: string | null): GameModule {
+  if (!simulations.has(removedRule)) {
+    const patches = removedRule === null ? [] : PATCHES[removedRule]!;
+    const code = patched(byId<HTMLScriptElement>('sim').text, patches);
+    simulations.set(removedRule, new Function(code)());
+  }
+  return simulations.get(removedRule)!;
 }
 
-function newGame(acts) {
-  return new (simulation(story.removal).Game)(story.hosts, acts, story.rule !== undefined);
+function newGame(
+  { removedRule, hosts, rule }: PlayedStory,
+  acts: readonly TimedAct[],
+): LiveHistory {
+  const { Game } = loadSimulation(removedRule);
+  return new Game(hosts, acts, rule !== null);
 }
 
-function begin(question) {
-  start({ ...question, removal: null });
+function isLive(history: ClusterHistory): history is LiveHistory {
+  return 'act' in history;
+}
+
+function questionNamed(name: string): Question {
+  return QUESTIONS.find((question) => question.name === name)!;
+}
+
+function beginQuestion(question: Question): void {
+  start({ ...question, rule: null, removedRule: null });
 }
 
 /** Starts a rule's story, with the rule on or off. */
-function beginRule(rule, isOn) {
+function beginRule(rule: Rule, isOn: boolean): void {
   const twice = [
     { text: rule.before },
     { when: 'web runs on n1 and', text: rule.twice, quote: rule.quote },
@@ -91,30 +130,36 @@ function beginRule(rule, isOn) {
   ];
   start({
     ...rule,
-    removal: isOn ? null : rule.name,
+    rule,
+    removedRule: isOn ? null : rule.name,
     steps: isOn ? safe : twice,
     after: isOn ? ['free'] : ['safe', 'free'],
   });
 }
 
-function start(next) {
+function start(next: PlayedStory): void {
   story = next;
   nextStep = 0;
   lastStepMs = 0;
   isRunning = true;
-  for (const item of byId('lessons').children) item.ariaCurrent = item.dataset.name === story.name;
-  for (const item of byId('rules').children) item.ariaChecked = item.dataset.name !== story.removal;
-  show(newGame(story.acts));
+  for (const item of byId('lessons').querySelectorAll('button'))
+    item.ariaCurrent = String(item.dataset.name === story.name);
+  for (const item of byId('rules').querySelectorAll('button'))
+    item.ariaChecked = String(item.dataset.name !== story.removedRule);
+  show(newGame(story, story.acts));
   step();
 }
 
 /** Shows the story's next step, if the line that it's waiting for has appeared. */
-function step() {
-  const next = story?.steps[nextStep];
-  const line =
-    next?.when &&
-    shown.lines.find(({ atMs, text }) => atMs > lastStepMs && text.includes(next.when));
-  if (next === undefined || (next.when && !line)) return;
+function step(): void {
+  if (story === null || !isLive(shown)) return;
+  const next = story.steps[nextStep];
+  if (next === undefined) return;
+  const { when } = next;
+  const line = when
+    ? shown.lines.find(({ atMs, text }) => atMs > lastStepMs && text.includes(when))
+    : undefined;
+  if (when && !line) return;
   nextStep += 1;
   lastStepMs = line?.atMs ?? viewMs;
   if (line) {
@@ -122,95 +167,104 @@ function step() {
     viewMs = line.atMs + (next.laterMs ?? STEP_CHECK_MS);
     shown.run(viewMs);
   }
-  const goesLast = nextStep === story.steps.length;
+  const isLast = nextStep === story.steps.length;
   const after = story.after.map((name) =>
-    button(AFTER[name] ?? 'Next question', () => continueWith(name)),
+    button(NEXT_STORY_LABELS[name] ?? 'Next question', () => continueWith(name)),
   );
-  isRunning = goesLast && nextStep === 1;
-  say(next.text, goesLast ? after : [button('Continue', resume)], next.quote);
+  isRunning = isLast && nextStep === 1;
+  say(next.text, isLast ? after : [button('Continue', resume)], next.quote);
 }
 
-function continueWith(name) {
-  if (name === 'safe') beginRule(story, true);
-  else if (name === 'free') begin({ ...QUESTIONS[0], hosts: story.hosts });
-  else begin(QUESTIONS.find((item) => item.name === name));
+function continueWith(name: string): void {
+  if (story === null) return;
+  if (name === 'safe' && story.rule !== null) beginRule(story.rule, true);
+  else if (name === 'free') beginQuestion({ ...questionNamed(name), hosts: story.hosts });
+  else beginQuestion(questionNamed(name));
 }
 
-function resume() {
+function resume(): void {
   isRunning = true;
-  byId('note').lastElementChild.replaceChildren();
+  select('#note div').replaceChildren();
 }
 
-function say(text, buttons = [], quote = '') {
+function say(text: string, buttons: readonly HTMLElement[] = [], quote = ''): void {
   byId('note').className = quote && 'alarm';
-  byId('note').firstElementChild.replaceChildren(
-    text,
-    quote && make('i', '', ` RULES.md: “${quote}”`),
-  );
-  byId('note').lastElementChild.replaceChildren(...buttons);
+  select('#note p').replaceChildren(text, quote && make('i', '', ` RULES.md: “${quote}”`));
+  select('#note div').replaceChildren(...buttons);
 }
 
 // ── what the reader does ──
 
 /** Acting in the past discards the future, and branches off a new history. */
-function act(what) {
-  if (story === null) return;
-  if (shown.acts.some(({ atMs }) => atMs > viewMs) || viewMs < shown.nowMs) {
-    shown = newGame(shown.acts.filter(({ atMs }) => atMs <= viewMs));
-    shown.run(viewMs);
+function act(what: Act): void {
+  if (story === null || !isLive(shown)) return;
+  let game = shown;
+  if (game.acts.some(({ atMs }) => atMs > viewMs) || viewMs < game.nowMs) {
+    game = newGame(
+      story,
+      game.acts.filter(({ atMs }) => atMs <= viewMs),
+    );
+    game.run(viewMs);
   }
-  shown.act(what);
+  game.act(what);
+  shown = game;
   if (nextStep < story.steps.length)
     say('Now you decide what happens. To see the story, start it again.');
   nextStep = story.steps.length;
   isRunning = true;
 }
 
-function cables() {
-  return places.flatMap((_, a) => places.slice(a + 1).map((_, i) => [a, a + 1 + i]));
+function cables(): Cable[] {
+  return positions.flatMap((_, a) => positions.slice(a + 1).map((_, i): Cable => [a, a + 1 + i]));
 }
 
-function toggle(which) {
+function endsOf([a, b]: Cable): [Point, Point] {
+  return [positions[a]!, positions[b]!];
+}
+
+function toggleCables(which: readonly Cable[]): void {
   const { cut } = frameAt(viewMs);
   const intact = which.filter((cable) => !cut.includes(String(cable)));
   // Cut the ones that are still intact. If there are none, repair them all.
   if (which.length > 0) act({ kind: 'cut', cables: intact.length > 0 ? intact : which });
 }
 
-function pointAt({ clientX, clientY }) {
+function pointAt({ clientX, clientY }: PointerEvent): Point {
   const { left, top, width } = byId('net').getBoundingClientRect();
   return { x: ((clientX - left) / width) * 100, y: ((clientY - top) / width) * 100 };
 }
 
 /** Lets the reader drag a line, which cuts every cable that it crosses. */
-function startCut(down) {
+function startCut(down: PointerEvent): void {
   const from = pointAt(down);
   const knife = byId('net').appendChild(
     draw('line', { class: 'knife', x1: from.x, y1: from.y, x2: from.x, y2: from.y }),
   );
   const abort = new AbortController();
   const { signal } = abort;
-  const move = (event) => {
-    knife.setAttribute('x2', pointAt(event).x);
-    knife.setAttribute('y2', pointAt(event).y);
+  const move = (event: PointerEvent) => {
+    knife.setAttribute('x2', String(pointAt(event).x));
+    knife.setAttribute('y2', String(pointAt(event).y));
   };
-  const end = (event) => {
+  const end = (event: PointerEvent) => {
     abort.abort();
     knife.remove();
     const to = pointAt(event);
-    const side = (a, b, c) => (b.x - a.x) * (c.y - a.y) > (b.y - a.y) * (c.x - a.x);
-    const isCrossed = ([a, b]) =>
+    const side = (a: Point, b: Point, c: Point) =>
+      (b.x - a.x) * (c.y - a.y) > (b.y - a.y) * (c.x - a.x);
+    const isCrossed = ([a, b]: [Point, Point]) =>
       side(from, to, a) !== side(from, to, b) && side(a, b, from) !== side(a, b, to);
     if (event.type === 'pointerup')
-      toggle(cables().filter((cable) => isCrossed(cable.map((i) => places[i]))));
+      toggleCables(cables().filter((cable) => isCrossed(endsOf(cable))));
   };
   addEventListener('pointermove', move, { signal });
-  for (const type of ['pointerup', 'pointercancel']) addEventListener(type, end, { signal });
+  for (const type of ['pointerup', 'pointercancel'] as const)
+    addEventListener(type, end, { signal });
 }
 
 // ── the network ──
 
-function show(history) {
+function show(history: ClusterHistory): void {
   shown = history;
   viewMs = shown.beginMs;
   selected = 0;
@@ -221,14 +275,14 @@ function show(history) {
     (_, i) => 2 * Math.PI * (i / names.length - (names.length === 2 ? 0.5 : 0.25)),
   );
   const lowest = Math.max(0.5, ...angles.map(Math.sin));
-  places = angles.map((angle) => ({
+  positions = angles.map((angle) => ({
     x: 50 + 36 * Math.cos(angle),
     y: 12 + ((height - 31) * (1 + Math.sin(angle))) / (1 + lowest),
   }));
   byId('net').setAttribute('viewBox', `0 0 100 ${height}`);
   byId('net').replaceChildren(
     ...cables().flatMap((cable) => {
-      const [a, b] = cable.map((i) => places[i]);
+      const [a, b] = endsOf(cable);
       const line = { x1: a.x, y1: a.y, x2: b.x, y2: b.y };
       const label = `cable from ${cable.map((i) => names[i]).join(' to ')}`;
       const touch = draw('line', {
@@ -238,73 +292,74 @@ function show(history) {
         tabindex: 0,
         'aria-label': label,
       });
-      touch.addEventListener('click', () => toggle([cable]));
-      touch.addEventListener('keydown', ({ key }) => key === 'Enter' && toggle([cable]));
+      touch.addEventListener('click', () => toggleCables([cable]));
+      touch.addEventListener('keydown', ({ key }) => key === 'Enter' && toggleCables([cable]));
       return [touch, draw('line', { ...line, id: `cable-${cable}` })];
     }),
     draw('g', { id: 'packets' }),
   );
-  for (const host of hosts) host.remove();
-  hosts = names.map((name, i) => {
+  for (const host of hostButtons) host.remove();
+  hostButtons = names.map((name, i) => {
     const host = button('', () => {
       selected = i;
     });
     host.append(make('b', '', name), make('span'), make('small'));
-    host.style.left = `${places[i].x}%`;
-    host.style.top = `${(places[i].y / height) * 100}%`;
+    host.style.left = `${positions[i]!.x}%`;
+    host.style.top = `${(positions[i]!.y / height) * 100}%`;
     return host;
   });
-  byId('stage').append(...hosts);
+  byId('stage').append(...hostButtons);
   byId('stage').hidden = names.length > 9;
-  byId('acts').hidden = shown.act === undefined;
+  byId('acts').hidden = !isLive(shown);
 }
 
 /** The latest frame at or before this time. */
-function frameAt(time) {
-  return shown.frames.findLast(({ atMs }) => atMs <= time) ?? shown.frames[0];
+function frameAt(time: number): Frame {
+  return shown.frames.findLast(({ atMs }) => atMs <= time) ?? shown.frames[0]!;
 }
 
-function showHosts(frame) {
+function showHosts(frame: Frame): void {
   const { fenceMs, failMs } = shown.timings;
   const running = frame.hosts.flatMap(({ runs }) => runs);
   frame.hosts.forEach(({ power, runs, leaseUntilMs, seen, heardAtMs }, i) => {
-    const [, chips, state] = hosts[i].children;
-    const leaseMs = Math.max(0, leaseUntilMs - viewMs);
+    const host = hostButtons[i]!;
+    const chips = select('span', host);
+    const leaseMs = leaseUntilMs === null ? 0 : Math.max(0, leaseUntilMs - viewMs);
     const waitMs = failMs - (viewMs - heardAtMs);
-    hosts[i].className = `host ${seen}`;
-    hosts[i].ariaPressed = i === selected;
-    hosts[i].style.setProperty('--lease', Math.min(1, leaseMs / fenceMs));
-    hosts[i].style.setProperty(
-      '--ring',
-      leaseMs < fenceMs / 2 ? 'var(--warning)' : 'var(--healthy)',
-    );
-    hosts[i].style.setProperty(
+    host.className = `host ${seen}`;
+    host.ariaPressed = String(i === selected);
+    host.style.setProperty('--lease', String(Math.min(1, leaseMs / fenceMs)));
+    host.style.setProperty('--ring', leaseMs < fenceMs / 2 ? 'var(--warning)' : 'var(--healthy)');
+    host.style.setProperty(
       '--waited',
-      { alive: 0, suspect: 1 - waitMs / failMs, failed: 1 }[seen],
+      String({ alive: 0, suspect: 1 - waitMs / failMs, failed: 1 }[seen]),
     );
     const wanted = runs.map(
       (name) => `chip ${name}${running.indexOf(name) < running.lastIndexOf(name) ? ' twice' : ''}`,
     );
     if (String(wanted) !== [...chips.children].map(({ className }) => className).join())
-      chips.replaceChildren(...wanted.map((chip, at) => make('div', chip, runs[at])));
+      chips.replaceChildren(...wanted.map((chip, at) => make('div', chip, runs[at]!)));
     const lease =
       leaseMs === 0 ? 'no lease' : leaseMs > WINDOW_MS ? '' : `lease ${seconds(leaseMs)}`;
     const wait = { alive: '', suspect: `others wait ${seconds(waitMs)}`, failed: 'failed' }[seen];
-    setText(state, [power === 'on' ? lease : power, wait].filter(Boolean).join('\n'));
+    setText(
+      select('small', host),
+      [power === 'on' ? lease : power, wait].filter(Boolean).join('\n'),
+    );
   });
 }
 
-function showNet({ cut }) {
+function showNet({ cut }: Frame): void {
   for (const cable of cables())
     byId(`cable-${cable}`).setAttribute('class', cut.includes(String(cable)) ? 'cut' : '');
-  const inFlight = new Map();
+  const inFlight = new Map<string, Packet & { readonly progress: number }>();
   for (const packet of reducedMotion.matches ? [] : shown.packets) {
     const progress = (viewMs - packet.atMs) / (FLIGHT_MS * speed());
     if (progress >= 0 && progress <= 1)
       inFlight.set(`${packet.from} ${packet.to}`, { ...packet, progress });
   }
   const dots = [...inFlight.values()].map(({ from, to, isLost, progress }) => {
-    const [a, b] = [places[from], places[to]];
+    const [a, b] = [positions[from]!, positions[to]!];
     const part = 0.15 + progress * (isLost ? 0.3 : 0.7);
     return draw('circle', {
       cx: a.x + (b.x - a.x) * part,
@@ -317,14 +372,15 @@ function showNet({ cut }) {
 }
 
 /** The headline. For an outage, it's the most recent event. */
-function showHead(frame) {
+function showHead(frame: Frame): void {
   if (story === null) {
     const { tone, text, atMs } =
-      shown.lines.findLast((line) => line.atMs <= viewMs) ?? shown.lines[0];
+      shown.lines.findLast((line) => line.atMs <= viewMs) ?? shown.lines[0]!;
     return setHead(tone, text, new Date(atMs).toLocaleString());
   }
   const { names } = shown;
-  const namesOf = (test) => names.filter((_, i) => test(frame.hosts[i])).join(' and ');
+  const namesOf = (test: (host: HostFrame) => boolean) =>
+    names.filter((_, i) => test(frame.hosts[i]!)).join(' and ');
   const runs = frame.hosts.filter((host) => host.runs.includes('web')).length;
   const on = namesOf((host) => host.runs.includes('web'));
   const silent = namesOf(({ seen }) => seen === 'suspect');
@@ -340,7 +396,7 @@ function showHead(frame) {
 }
 
 /** The line below the headline. `silent` and `alone` name hosts, or are empty. */
-function explain(isWebRunning, silent, alone, majority) {
+function explain(isWebRunning: boolean, silent: string, alone: string, majority: string): string {
   if (!isWebRunning && silent) return `The majority waits until ${silent} can't have a lease left.`;
   if (alone) return `${alone} cannot reach ${majority}, and may not run services.`;
   if (silent) return `The others can't hear ${silent}.`;
@@ -348,23 +404,23 @@ function explain(isWebRunning, silent, alone, majority) {
   return `A host may run services while ${majority} answer it.`;
 }
 
-function setHead(tone, title, text) {
+function setHead(tone: Line['tone'], title: string, text: string): void {
   byId('head').className = tone;
-  setText(byId('head').querySelector('h1'), title);
-  setText(byId('head').querySelector('p'), text);
+  setText(select('#head h1'), title);
+  setText(select('#head p'), text);
 }
 
 // ── time ──
 
-function showLanes() {
-  const [drawing, slider] = byId('lanes').children;
+function showLanes(): void {
+  const drawing = select<SVGElement>('#lanes svg');
   const { names, spans, failures, nowMs, beginMs, clock } = shown;
   const left = 42;
   const height = 26;
   const width = drawing.clientWidth - left;
   const fromMs = Math.max(beginMs, Math.min(viewMs - WINDOW_MS / 2, nowMs - WINDOW_MS));
-  const x = (ms) => left + Math.max(0, Math.min(1, (ms - fromMs) / WINDOW_MS)) * width;
-  const bar = (className, lane, begin, end, inset = 2) =>
+  const x = (ms: number) => left + Math.max(0, Math.min(1, (ms - fromMs) / WINDOW_MS)) * width;
+  const bar = (className: string, lane: number, begin: number, end: number, inset = 2) =>
     draw('rect', {
       class: className,
       x: begin,
@@ -386,7 +442,7 @@ function showLanes() {
   const ticks = [0, 1, 2, 3, 4, 5]
     .map((i) => (Math.ceil(fromMs / 5000) + i) * 5000)
     .filter((ms) => x(ms) < left + width - 20);
-  drawing.setAttribute('height', names.length * height + 16);
+  drawing.setAttribute('height', String(names.length * height + 16));
   drawing.replaceChildren(
     ...names.flatMap((name, i) => [
       draw('text', { y: i * height + 17 }, name.slice(0, 6)),
@@ -401,21 +457,23 @@ function showLanes() {
     ),
     draw('path', { d: `M${x(viewMs)} 0h2v${names.length * height}h-2` }),
   );
-  slider.min = fromMs;
-  slider.max = fromMs + WINDOW_MS;
-  slider.value = viewMs;
+  slider.min = String(fromMs);
+  slider.max = String(fromMs + WINDOW_MS);
+  slider.value = String(viewMs);
   slider.ariaValueText = clock(viewMs);
-  setText(document.querySelector('output'), clock(viewMs));
+  setText(select('output'), clock(viewMs));
   setText(byId('run'), isRunning ? 'Pause' : 'Play');
 }
 
-function showStory() {
+/** What the list of events shows. Redrawing it on every frame would swallow clicks. */
+let listed: { readonly history: ClusterHistory; readonly key: string } | null = null;
+
+function showStory(): void {
   const list = byId('story');
   const lines = shown.lines.filter(({ atMs }) => atMs >= shown.beginMs);
   const key = `${lines.length} ${lines.filter(({ atMs }) => atMs <= viewMs).length}`;
-  if (list.shown === shown && list.key === key) return;
-  list.shown = shown;
-  list.key = key;
+  if (listed?.history === shown && listed.key === key) return;
+  listed = { history: shown, key };
   const items = lines.map(({ atMs, tone, text }) => {
     const item = make(
       'li',
@@ -429,21 +487,21 @@ function showStory() {
   list.replaceChildren(...items.reverse());
 }
 
-function seek(atMs) {
+function seek(atMs: number): void {
   viewMs = Math.max(shown.beginMs, Math.min(shown.nowMs, atMs));
   isRunning = false;
 }
 
 let drawnMs = 0;
 
-function tick(nowMs) {
+function tick(nowMs: number): void {
   requestAnimationFrame(tick);
   // Browsers don't draw hidden pages, so cap the step to keep time from leaping ahead.
   const untilMs = viewMs + Math.min(100, nowMs - drawnMs) * speed();
   drawnMs = nowMs;
   while (isRunning && viewMs < untilMs) {
     viewMs = Math.min(untilMs, viewMs + STEP_CHECK_MS);
-    if (viewMs > shown.nowMs) shown.run(viewMs);
+    if (viewMs > shown.nowMs && isLive(shown)) shown.run(viewMs);
     step();
   }
   if (viewMs > shown.nowMs) seek(shown.nowMs);
@@ -453,25 +511,28 @@ function tick(nowMs) {
   showNet(frame);
   showLanes();
   showStory();
-  const { power, isSlow } = frame.hosts[selected];
-  const [name, , ...acts] = byId('acts').children;
-  setText(name, `${shown.names[selected]}:`);
-  [power === 'off', power === 'frozen', isSlow].forEach((isOn, i) => {
-    acts[i].ariaPressed = isOn;
-  });
+  showActs(frame);
+}
+
+function showActs(frame: Frame): void {
+  const { power, isSlow } = frame.hosts[selected]!;
+  setText(select('#acts b'), `${shown.names[selected]}:`);
+  const toggles = { off: power === 'off', freeze: power === 'frozen', slow: isSlow };
+  for (const [kind, isOn] of Object.entries(toggles))
+    select(`#acts [data-name=${kind}]`).ariaPressed = String(isOn);
 }
 
 // ── startup ──
 
-async function open(files) {
+async function openFiles(files: Iterable<File>): Promise<void> {
   const outage = outageOf(await Promise.all([...files].map((file) => file.text())));
   if (outage === null)
     return say('These files contain no events. Write them with: quorate events --json --since 2h');
   story = null;
-  for (const item of byId('lessons').children) item.ariaCurrent = false;
+  for (const item of byId('lessons').children) item.ariaCurrent = 'false';
   show(outage);
   seek(
-    (outage.lines.find(({ tone }) => tone === 'alarm' || tone === 'warning') ?? outage.lines[0])
+    (outage.lines.find(({ tone }) => tone === 'alarm' || tone === 'warning') ?? outage.lines[0]!)
       .atMs,
   );
   say(
@@ -480,44 +541,38 @@ async function open(files) {
 }
 
 byId('lessons').append(
-  ...QUESTIONS.filter(({ title }) => title).map((item) =>
-    button(item.title, () => begin(item), item.name),
+  ...QUESTIONS.flatMap((item) =>
+    item.title === null ? [] : button(item.title, () => beginQuestion(item), item.name),
   ),
 );
 for (const item of RULES) {
   const element = button('', () => beginRule(item, element.ariaChecked === 'false'), item.name);
   element.role = 'switch';
-  element.append(make('span', '', item.rule), item.title, make('i'));
+  element.append(make('span', '', item.rule), item.title ?? '', make('i'));
   byId('rules').append(element);
 }
-const ACTS = {
-  off: 'Power off',
-  freeze: 'Freeze',
-  slow: 'Delay packets',
-  'new-disk': 'New disk',
-  move: 'Move web here',
-};
+const ACTS = [
+  ['off', 'Power off'],
+  ['freeze', 'Freeze'],
+  ['slow', 'Delay packets'],
+  ['new-disk', 'New disk'],
+  ['move', 'Move web here'],
+] as const;
 byId('acts').append(
   make('b'),
-  button('Unplug', () => toggle(cables().filter((cable) => cable.includes(selected)))),
-  ...Object.entries(ACTS).map(([kind, title]) =>
-    button(title, () => act({ kind, host: selected })),
-  ),
+  button('Unplug', () => toggleCables(cables().filter((cable) => cable.includes(selected)))),
+  ...ACTS.map(([kind, title]) => button(title, () => act({ kind, host: selected }), kind)),
 );
 byId('run').addEventListener('click', () => {
   isRunning = !isRunning;
 });
-byId('lanes').lastElementChild.addEventListener('input', ({ target }) =>
-  seek(Number(target.value)),
-);
+slider.addEventListener('input', () => seek(slider.valueAsNumber));
 byId('stage').addEventListener('pointerdown', startCut);
-document
-  .querySelector('[type=file]')
-  .addEventListener('change', ({ target }) => open(target.files));
+filePicker.addEventListener('change', () => openFiles(filePicker.files ?? []));
 addEventListener('dragover', (event) => event.preventDefault());
 addEventListener('drop', (event) => {
   event.preventDefault();
-  open(event.dataTransfer.files);
+  openFiles(event.dataTransfer?.files ?? []);
 });
-begin(QUESTIONS[0]);
+beginQuestion(questionNamed('free'));
 requestAnimationFrame(tick);

@@ -1,11 +1,28 @@
 // The web page's script. All data comes from the agent that served the page. Names and messages
 // originate on the network, so we only ever insert them as text, never as HTML.
 
+import type { MembersJson, StatusJson } from '../../api-types.ts';
+import type {
+  HostJson,
+  IncidentJson,
+  OverviewJson,
+  ProblemGroupJson,
+  WorkJson,
+} from '../monitor-types.ts';
+import { byId, make, select, setChildren, setText } from './dom.ts';
+
 const STALE_MS = 4000;
 /** With fewer hosts, the tiles say it all, so the search box and the zones are hidden. */
 const FLEET_HOSTS_MIN = 12;
 const TILES_MAX = 60;
-const WORST_FIRST = ['fenced', 'failed', 'suspect', 'alive', 'stopped', 'left'];
+const WORST_FIRST: readonly HostJson['shown'][] = [
+  'fenced',
+  'failed',
+  'suspect',
+  'alive',
+  'stopped',
+  'left',
+];
 /** In a longer list, each host's services share one row. */
 const WORK_ROWS_MAX = 12;
 const PROBLEMS_MAX = 8;
@@ -19,61 +36,44 @@ const LIST_EVERY_MS = 300;
 /** A long list is too expensive for that. */
 const LIST_MS_PER_HOST = 3;
 
-const byId = (id) => document.getElementById(id);
+const searchBox = byId<HTMLInputElement>('filter');
 /** The last answer to GET /v1/overview. */
-let overview = null;
+let overview: OverviewJson | null = null;
 let overviewAtMs = performance.now();
 /** The last answer to GET /v1/members. Unlike the overview, it has every host. */
-let memberList = { members: [], isCutOff: false };
+let memberList: Pick<MembersJson, 'members' | 'isCutOff' | 'eventId'> = {
+  members: [],
+  isCutOff: false,
+  eventId: 0,
+};
 
-async function fetchJson(path) {
+async function fetchJson<Body>(path: string): Promise<Body> {
   const response = await fetch(path, { signal: AbortSignal.timeout(5000) });
-  if (!response.ok) throw new Error((await response.json()).detail);
+  if (!response.ok) throw new Error(`${path} answered ${response.status}`);
   return response.json();
 }
 
-function make(tag, className = '', ...children) {
-  const element = document.createElement(tag);
-  element.className = className;
-  element.append(...children);
-  return element;
-}
-
-/**
- * Only touches the element if its text differs, so that screen readers don't repeat it and the
- * keyboard focus stays put.
- */
-function setText(element, text) {
-  if (element.textContent !== text) element.textContent = text;
-}
-
-function setChildren(parent, children) {
-  const isSame =
-    children.length === parent.children.length &&
-    children.every((child, i) => child === parent.children[i]);
-  if (!isSame) parent.replaceChildren(...children);
-}
-
-function duration(ms) {
-  const inUnits = (unitMs, unit) => `${Math.max(1, Math.floor(ms / unitMs))} ${unit}`;
+function duration(ms: number): string {
+  const inUnits = (unitMs: number, unit: string) =>
+    `${Math.max(1, Math.floor(ms / unitMs))} ${unit}`;
   if (ms < 60_000) return inUnits(1000, 's');
   if (ms < 3_600_000) return inUnits(60_000, 'min');
   if (ms < 172_800_000) return inUnits(3_600_000, 'h');
   return inUnits(86_400_000, 'days');
 }
 
-function shortList(names) {
+function shortList(names: readonly string[]): string {
   // "and 1 more" would take as much room as the name itself.
   if (names.length <= NAMED_MAX + 1) return names.join(', ');
   return `${names.slice(0, NAMED_MAX).join(', ')} and ${names.length - NAMED_MAX} more`;
 }
 
-function showHead() {
+function showHead(): void {
   const ageMs = performance.now() - overviewAtMs;
   const isStale = ageMs > STALE_MS;
   if (overview === null && !isStale) return;
   const name = overview?.status.name ?? 'the agent';
-  const noAnswer = {
+  const noAnswer: Pick<OverviewJson, 'tone' | 'title' | 'summary' | 'problems'> = {
     tone: 'alarm',
     title: `No answer for ${duration(ageMs)}`,
     summary: `Everything below is out of date: ${name} has stopped, or cannot be reached.`,
@@ -84,23 +84,23 @@ function showHead() {
       },
     ],
   };
-  const { tone, title, summary, problems } = isStale ? noAnswer : overview;
+  const { tone, title, summary, problems } = isStale || overview === null ? noAnswer : overview;
   const headline = byId('headline');
   byId('head').className = memberList.isCutOff ? 'alarm' : tone;
   document.body.classList.toggle('old', isStale);
   // Let screen readers announce the outage once, rather than every second.
   headline.ariaLive = ageMs > STALE_MS + 1000 ? 'off' : 'polite';
-  setText(headline.children[0], title);
-  setText(headline.children[1], summary);
+  setText(select('h1', headline), title);
+  setText(select('p', headline), summary);
   const cluster = overview?.status.cluster;
   setText(byId('cluster'), cluster === undefined ? '' : `Cluster ${cluster}`);
-  setText(document.querySelector('title'), `${cluster ?? 'quorate'}: ${title}`);
+  setText(select('title'), `${cluster ?? 'quorate'}: ${title}`);
   const cutOff = `${name} seems to be cut off from most of the fleet. The hosts that it suspects may be fine.`;
   setText(byId('cut-off'), memberList.isCutOff && !isStale ? cutOff : '');
   showProblems(problems);
 }
 
-function showProblems(problems) {
+function showProblems(problems: readonly ProblemGroupJson[]): void {
   const more = {
     message: `and ${problems.length - PROBLEMS_MAX} more`,
     hint: 'see all: quorate status',
@@ -112,7 +112,8 @@ function showProblems(problems) {
   );
   // Leave an unchanged list alone, so that a selected command stays selected.
   const list = byId('problems');
-  const textOf = (elements) => [...elements].map((element) => element.textContent).join();
+  const textOf = (elements: Iterable<Element>) =>
+    [...elements].map((element) => element.textContent).join();
   if (textOf(items) !== textOf(list.children)) list.replaceChildren(...items);
 }
 
@@ -120,7 +121,7 @@ const COMMANDS =
   /`[^`]+`|\b(?:quorate|systemctl|journalctl|timedatectl|df|ip)(?: [^\s,;()]*[^\s,;().:])+/g;
 
 /** Wraps the commands in a hint in <code>, so that one click selects them. */
-function withCommands(hint) {
+function withCommands(hint: string): (Node | string)[] {
   const parts = [];
   let end = 0;
   for (const { 0: command, index } of hint.matchAll(COMMANDS)) {
@@ -130,7 +131,7 @@ function withCommands(hint) {
   return [...parts, hint.slice(end)];
 }
 
-function showVoters({ id: self, clusterState }) {
+function showVoters({ id: self, clusterState }: StatusJson): void {
   const voters = (clusterState?.voters ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const items = voters.map(({ id, name, ackAgeMs }) => {
     const answers = id === self || (ackAgeMs !== null && ackAgeMs < STALE_MS);
@@ -141,104 +142,97 @@ function showVoters({ id: self, clusterState }) {
   byId('voters').replaceChildren(...items);
 }
 
-function showWork({ status, work, hosts }) {
-  byId('work').parentElement.hidden = !knowsVoters();
+function showWork({ status, work, hosts }: OverviewJson): void {
+  byId('work').parentElement!.hidden = !knowsVoters(status);
   const isKnown = status.state === 'quorate' || work.length === 0;
   setText(byId('work-head'), isKnown ? 'What runs where' : 'What ran where, as last known');
   const isLong = work.length > WORK_ROWS_MAX;
-  const isPlain = ({ note }) => note === '';
-  const plainWorkOf = ({ runs }) =>
+  const isPlain = ({ note }: WorkJson) => note === '';
+  const plainWorkOf = ({ runs }: HostJson) =>
     work.filter((item) => isPlain(item) && runs.includes(item.name));
   const busyHosts = isLong ? hosts.filter(({ runs }) => runs.length > 0) : [];
   const rows = [
-    ...work.filter((item) => item.state === 'failing'),
-    ...work.filter((item) => item.state !== 'failing' && !(isLong && isPlain(item))),
+    ...work.filter((item) => item.state === 'failing').map(workRow),
+    ...work.filter((item) => item.state !== 'failing' && !(isLong && isPlain(item))).map(workRow),
     ...busyHosts.map((host) => rowOfHost(host.name, plainWorkOf(host))),
   ];
 
   byId('work').className = isLong ? 'long' : '';
   byId('work').hidden = rows.length === 0;
   byId('no-work').hidden = rows.length > 0;
-  byId('work').tBodies[0].replaceChildren(...rows.map(workRow));
+  select('#work tbody').replaceChildren(...rows);
 }
 
 /** Collapses all of a host's services into one row. */
-function rowOfHost(host, services) {
+function rowOfHost(host: string, services: readonly WorkJson[]): HTMLElement {
   const ages = services.flatMap(({ forMs }) => forMs ?? []).sort((a, b) => a - b);
-  const ageText = (ms) => (ms === undefined ? '' : duration(ms));
+  const ageText = (ms: number | undefined) => (ms === undefined ? '' : duration(ms));
   const least = ageText(ages[0]);
   const most = ageText(ages.at(-1));
   const since = least === most ? least : `${least} to ${most}`;
-  return {
-    name: services.map(({ name }) => name).join(', '),
-    state: 'running',
-    hosts: [host],
-    since,
-    next: null,
-  };
+  const names = services.map(({ name }) => name).join(', ');
+  return tableRow('running', [names, host, since, '']);
 }
 
-function workRow({
-  name,
-  state,
-  hosts,
-  forMs = null,
-  since = forMs === null ? '' : duration(forMs),
-  note = '',
-  next,
-}) {
-  if (note !== '') {
-    const cell = make(
-      'td',
-      '',
-      state === 'stopped' || state === 'done' ? `${note} ${since} ago` : note,
-    );
-    cell.colSpan = 3;
-    return make('tr', state, make('td', '', name), cell);
-  }
-  const cells = [name, shortList(hosts), since, successorsText(next)];
+function workRow({ name, state, hosts, forMs, note, next }: WorkJson): HTMLElement {
+  const since = forMs === null ? '' : duration(forMs);
+  if (note === '') return tableRow(state, [name, shortList(hosts), since, successorsText(next)]);
+  const hasEnded = state === 'stopped' || state === 'done';
+  const cell = make('td', '', hasEnded ? `${note} ${since} ago` : note);
+  cell.colSpan = 3;
+  return make('tr', state, make('td', '', name), cell);
+}
+
+function tableRow(state: WorkJson['state'], cells: readonly string[]): HTMLElement {
   return make('tr', state, ...cells.map((text) => make('td', '', text)));
 }
 
-function successorsText(hosts) {
+function successorsText(hosts: WorkJson['next']): string {
   if (hosts === null) return '';
   if (hosts.length > 3) return `${hosts.length} hosts`;
   return hosts.join(', ') || 'no other host';
 }
 
-function tagWords({ tags }) {
+function tagWords({ tags }: HostJson): string[] {
   return Object.entries(tags).map(([name, value]) => (value === '' ? name : `${name}=${value}`));
 }
 
-function phiText(phi) {
+function phiText(phi: number): string {
   return phi > PHI_SHOWN_MAX ? `>${PHI_SHOWN_MAX}` : phi.toFixed(1);
 }
 
 /** For example, `2 suspect, 40 alive`. */
-function statesText(hosts) {
+function statesText(hosts: readonly HostJson[]): string {
   return WORST_FIRST.flatMap((state) => {
     const count = hosts.filter(({ shown }) => shown === state).length;
     return count === 0 ? [] : `${count} ${state}`;
   }).join(', ');
 }
 
-function countText(hosts) {
+function countText(hosts: readonly HostJson[]): string {
   const total = `${hosts.length} ${hosts.length === 1 ? 'host' : 'hosts'}`;
   return hosts.every(({ shown }) => shown === 'alive') ? total : `${total}: ${statesText(hosts)}`;
 }
 
 /** Every member, with the overview's details where it has them. */
-function allHosts() {
-  const details = new Map(overview.hosts.map((host) => [host.id, host]));
+function allHosts({ hosts }: OverviewJson): HostJson[] {
+  const details = new Map(hosts.map((host) => [host.id, host]));
   return memberList.members.map((member) => {
     const { id, state, isGossipOnly, phi, load } = member;
-    if (details.has(id)) return { ...details.get(id), phi, load };
-    return { ...member, shown: state, role: isGossipOnly ? 'gossip' : '', runs: [] };
+    const host = details.get(id);
+    if (host !== undefined) return { ...host, phi, load };
+    return {
+      ...member,
+      shown: state,
+      role: isGossipOnly ? 'gossip' : '',
+      runs: [],
+      isLoaded: false,
+    };
   });
 }
 
 /** A host has to match every word. */
-function search(hosts, query) {
+function search(hosts: readonly HostJson[], query: string): HostJson[] {
   const words = query.toLowerCase().split(/\s+/);
   return hosts.filter((host) => {
     const fields = [host.name, host.shown, host.zone, host.address, ...tagWords(host)];
@@ -247,25 +241,29 @@ function search(hosts, query) {
   });
 }
 
-function byRelevance(a, b) {
-  return b.isVoter - a.isVoter || WORST_FIRST.indexOf(a.shown) - WORST_FIRST.indexOf(b.shown);
+function byRelevance(a: HostJson, b: HostJson): number {
+  return (
+    Number(b.isVoter) - Number(a.isVoter) ||
+    WORST_FIRST.indexOf(a.shown) - WORST_FIRST.indexOf(b.shown)
+  );
 }
 
 /** Draws each host as a dot in its zone, and dims those that the search didn't find. */
-function showZones(hosts, found) {
-  const zones = new Map(hosts.map(({ zone }) => [zone, []]));
-  for (const host of hosts) zones.get(host.zone).push(host);
-  const dotOf = (host) => {
+function showZones(hosts: readonly HostJson[], found: ReadonlySet<HostJson>): void {
+  const zones = new Map<string, HostJson[]>(hosts.map(({ zone }) => [zone, []]));
+  for (const host of hosts) zones.get(host.zone)!.push(host);
+  const dotOf = (host: HostJson) => {
     const dot = make('i', found.has(host) ? host.shown : `${host.shown} dimmed`);
     dot.title = `${host.name}: ${host.shown}`;
     dot.dataset.id = host.id;
     return dot;
   };
   const blocks = [...zones.keys()].sort().map((zone, i) => {
-    const dots = make('div', 'dots', ...zones.get(zone).map(dotOf));
+    const inZone = zones.get(zone)!;
+    const dots = make('div', 'dots', ...inZone.map(dotOf));
     // Screen readers get the counts instead.
     dots.ariaHidden = 'true';
-    const label = make('p', '', make('b', '', zone || 'No zone'), ' ', statesText(zones.get(zone)));
+    const label = make('p', '', make('b', '', zone || 'No zone'), ' ', statesText(inZone));
     const block = make('div', '', label, dots);
     // Replacing a dot under the pointer would close its tooltip.
     const current = byId('zones').children[i];
@@ -274,26 +272,29 @@ function showZones(hosts, found) {
   setChildren(byId('zones'), blocks);
 }
 
-function foundText(foundCount, total) {
+function foundText(foundCount: number, total: number): string {
   const matches = foundCount < total ? `Found ${foundCount} of ${total} hosts. ` : '';
   if (foundCount <= TILES_MAX) return matches;
   return `${matches}Showing ${TILES_MAX}, with voters and hosts in trouble first.`;
 }
 
 /** Each host's button, by id. Reusing the buttons preserves the keyboard focus. */
-const tiles = new Map();
+const tiles = new Map<string, HTMLElement>();
 
-function showHosts() {
+function showHosts(overview: OverviewJson | null): void {
   if (overview === null || memberList.members.length === 0) return;
-  const hosts = allHosts();
+  const hosts = allHosts(overview);
   const isFleet = hosts.length >= FLEET_HOSTS_MIN;
-  const found = isFleet ? search(hosts, byId('filter').value) : hosts;
+  const found = isFleet ? search(hosts, searchBox.value) : hosts;
   const shown = found.length > TILES_MAX ? found.toSorted(byRelevance).slice(0, TILES_MAX) : found;
   setText(byId('count'), countText(hosts));
   setText(byId('found'), foundText(found.length, hosts.length));
-  byId('filter').hidden = !isFleet;
+  searchBox.hidden = !isFleet;
   showZones(isFleet ? hosts : [], new Set(found));
-  setChildren(byId('hosts'), shown.map(tileOf));
+  setChildren(
+    byId('hosts'),
+    shown.map((host) => updateTile(host, overview)),
+  );
   // A gossip-only member has a new id after each restart.
   const ids = new Set(shown.map(({ id }) => id));
   for (const id of tiles.keys()) if (!ids.has(id)) tiles.delete(id);
@@ -303,48 +304,48 @@ function showHosts() {
   for (const button of buttons) button.tabIndex = button === current ? 0 : -1;
 }
 
-function tileOf(host) {
-  const { id, name, shown, role, runs, isLoaded, address, load, phi } = host;
-  if (!tiles.has(id)) {
-    const parts = ['state', 'address', 'loads', 'runs', 'drained', 'tags'].map((part) =>
-      make('span', part),
-    );
-    const fresh = make('button', '', make('b'), ...parts, gauge('load'), gauge('phi'));
-    fresh.addEventListener('click', () => showHost(id));
-    tiles.set(id, fresh);
-  }
-  const tile = tiles.get(id);
-  tile.className = `tile ${shown}${isLoaded ? ' loaded' : ''}`;
-  const isUp = shown === 'alive' || shown === 'suspect';
-  const self = name === overview.status.name ? 'this host' : '';
-  const texts = [
-    name,
-    [shown === 'alive' ? '' : shown, isUp ? role : '', self].filter(Boolean).join(', '),
-    address,
-    isLoaded ? `runs ${runs.length} of ${overview.work.length}` : '',
-    isUp ? shortList(runs) : downtimeText(host),
-    badgeText(host),
-    shortList(tagWords(host)),
-  ];
-  texts.forEach((text, i) => {
-    setText(tile.children[i], text);
-  });
-  showGauge(tile.querySelector('.load'), load, 100, (value) => `${value}%`);
-  showGauge(tile.querySelector('.phi'), phi, PHI_SUSPECT, phiText);
-  tile.querySelector('.phi').classList.toggle('doubtful', phi >= PHI_DOUBTFUL);
+function createTile(id: string): HTMLElement {
+  const lines = ['state', 'address', 'loads', 'runs', 'drained', 'tags'].map((line) =>
+    make('span', line),
+  );
+  const tile = make('button', '', make('b', 'name'), ...lines, gauge('load'), gauge('phi'));
+  tile.addEventListener('click', () => showHost(id));
   return tile;
 }
 
-function downtimeText({ shown, changedAt }) {
+function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement {
+  const { id, name, shown, role, runs, isLoaded, address, load, phi } = host;
+  const tile = tiles.get(id) ?? createTile(id);
+  tiles.set(id, tile);
+  tile.className = `tile ${shown}${isLoaded ? ' loaded' : ''}`;
+  const isUp = shown === 'alive' || shown === 'suspect';
+  const self = name === status.name ? 'this host' : '';
+  const texts = {
+    name,
+    state: [shown === 'alive' ? '' : shown, isUp ? role : '', self].filter(Boolean).join(', '),
+    address,
+    loads: isLoaded ? `runs ${runs.length} of ${work.length}` : '',
+    runs: isUp ? shortList(runs) : downtimeText(host),
+    drained: badgeText(host),
+    tags: shortList(tagWords(host)),
+  };
+  for (const [line, text] of Object.entries(texts)) setText(select(`.${line}`, tile), text);
+  showGauge(select('.load', tile), load, 100, (value) => `${value}%`);
+  showGauge(select('.phi', tile), phi, PHI_SUSPECT, phiText);
+  select('.phi', tile).classList.toggle('doubtful', phi !== null && phi >= PHI_DOUBTFUL);
+  return tile;
+}
+
+function downtimeText({ shown, changedAt }: HostJson): string {
   return shown === 'fenced' ? '' : `${duration(Date.now() - Date.parse(changedAt))} ago`;
 }
 
-function badgeText({ shown, drained }) {
+function badgeText({ shown, drained }: HostJson): string {
   return shown === 'alive' && drained ? 'drained' : '';
 }
 
 /** A label, a bar and a number. */
-function gauge(label) {
+function gauge(label: string): HTMLElement {
   return make(
     'span',
     `gauge ${label}`,
@@ -354,41 +355,53 @@ function gauge(label) {
   );
 }
 
-function showGauge(element, value, full, textOf) {
+function showGauge(
+  element: HTMLElement,
+  value: number | null,
+  full: number,
+  textOf: (value: number) => string,
+): void {
   element.hidden = value === null;
   if (value === null) return;
-  const [bar, number] = element.children;
-  bar.firstChild.style.width = `${Math.min(100, (100 * value) / full)}%`;
-  setText(number, textOf(value));
+  select('.bar > span', element).style.width = `${Math.min(100, (100 * value) / full)}%`;
+  setText(select('.value', element), textOf(value));
 }
 
 /** A gossip-only agent knows nothing about voters, locks or services. */
-function knowsVoters() {
-  return overview.status.state !== 'gossip-only';
+function knowsVoters({ state }: StatusJson): boolean {
+  return state !== 'gossip-only';
 }
 
-function votesText({ isVoter, isWitness, isGossipOnly }) {
+function votesText({ isVoter, isWitness, isGossipOnly }: HostJson, status: StatusJson): string {
   if (isGossipOnly) return 'no, it only gossips';
-  if (!knowsVoters()) return '';
+  if (!knowsVoters(status)) return '';
   if (!isVoter) return 'no';
   return isWitness ? 'yes, as a witness' : 'yes';
 }
 
-function showHost(id) {
-  const host = allHosts().find((candidate) => candidate.id === id);
-  const { name, state, load, phi, changedAt, address, zone, version, rttMs, role, runs, drained } =
-    host;
-  const [title, table] = byId('host').children;
-  title.textContent = name;
-  const rows = [
+function showHost(id: string): void {
+  if (overview === null) return;
+  const host = allHosts(overview).find((candidate) => candidate.id === id);
+  if (host === undefined) return;
+  const rows = detailsOf(host, overview.status)
+    .filter(([, value]) => value !== '')
+    .map(([label, value]) => make('tr', '', make('th', '', label), make('td', '', value)));
+  setText(select('#host h2'), host.name);
+  select('#host table').replaceChildren(make('tbody', '', ...rows));
+  byId<HTMLDialogElement>('host').showModal();
+}
+
+function detailsOf(host: HostJson, status: StatusJson): [label: string, value: string][] {
+  const { state, load, phi, changedAt, address, zone, version, rttMs, role, runs, drained } = host;
+  return [
     ['State', `${state} since ${new Date(changedAt).toLocaleString([], { hourCycle: 'h23' })}`],
     [
       'Drained',
       drained ? `by ${drained.by}${drained.reason === '' ? '' : `: ${drained.reason}`}` : '',
     ],
     ['Runs', runs.join(', ')],
-    ['Leader', knowsVoters() ? (role === 'leader' ? 'yes' : 'no') : ''],
-    ['Voter', votesText(host)],
+    ['Leader', knowsVoters(status) ? (role === 'leader' ? 'yes' : 'no') : ''],
+    ['Voter', votesText(host, status)],
     ['Address', address],
     ['Tags', tagWords(host).join(', ')],
     ['Phi', phi === null ? '' : `${phiText(phi)} (suspect from ${PHI_SUSPECT})`],
@@ -397,17 +410,20 @@ function showHost(id) {
     ['Zone', zone],
     ['Version', version],
   ];
-  const row = ([key, value]) => make('tr', '', make('th', '', key), make('td', '', value));
-  const body = make('tbody', '', ...rows.filter(([, value]) => value !== '').map(row));
-  table.replaceChildren(body);
-  byId('host').showModal();
 }
 
-const ARROW_STEPS = { ArrowRight: 1, ArrowDown: 1, ArrowLeft: -1, ArrowUp: -1 };
+const ARROW_STEPS: Readonly<Record<string, number>> = {
+  ArrowRight: 1,
+  ArrowDown: 1,
+  ArrowLeft: -1,
+  ArrowUp: -1,
+};
 
-function moveAmongHosts(event) {
+function moveAmongHosts(event: KeyboardEvent): void {
   const buttons = [...byId('hosts').querySelectorAll('button')];
-  const next = buttons[buttons.indexOf(event.target) + ARROW_STEPS[event.key]];
+  const step = ARROW_STEPS[event.key];
+  if (step === undefined || !(event.target instanceof HTMLButtonElement)) return;
+  const next = buttons[buttons.indexOf(event.target) + step];
   if (next === undefined) return;
   event.preventDefault();
   event.target.tabIndex = -1;
@@ -415,8 +431,8 @@ function moveAmongHosts(event) {
   next.focus();
 }
 
-function showTimeline(timeline) {
-  const dayText = (at) =>
+function showTimeline(timeline: readonly IncidentJson[]): void {
+  const dayText = (at: Date) =>
     at.toLocaleDateString([], { weekday: 'long', month: 'long', day: 'numeric' });
   let day = dayText(new Date());
   const items = timeline.flatMap(({ occurredAt, tone, text }) => {
@@ -431,38 +447,38 @@ function showTimeline(timeline) {
   byId('story').replaceChildren(...items);
 }
 
-async function refresh() {
+async function refresh(): Promise<void> {
   if (document.hidden) return;
   const sentAtMs = performance.now();
   try {
-    overview = await fetchJson('/v1/overview');
+    overview = await fetchJson<OverviewJson>('/v1/overview');
     overviewAtMs = sentAtMs;
     showVoters(overview.status);
     showWork(overview);
     showTimeline(overview.timeline);
-    showHosts();
+    showHosts(overview);
   } catch {
     // The header shows how long the agent has been silent.
   }
   showHead();
 }
 
-async function pollMembers() {
+async function pollMembers(): Promise<void> {
   if (!document.hidden) {
     const before = memberList;
     // The header already reports an agent that doesn't answer.
-    memberList = await fetchJson('/v1/members').catch(() => before);
+    memberList = await fetchJson<MembersJson>('/v1/members').catch(() => before);
     // A new event is a reason to fetch the overview ahead of time.
     if (memberList.eventId !== before.eventId) refresh();
-    showHosts();
+    showHosts(overview);
   }
   setTimeout(pollMembers, Math.max(LIST_EVERY_MS, LIST_MS_PER_HOST * memberList.members.length));
 }
 
 byId('zones').addEventListener('click', ({ target }) => {
-  if (target.dataset.id !== undefined) showHost(target.dataset.id);
+  if (target instanceof HTMLElement && target.dataset.id) showHost(target.dataset.id);
 });
-byId('filter').addEventListener('input', showHosts);
+searchBox.addEventListener('input', () => showHosts(overview));
 byId('hosts').addEventListener('keydown', moveAmongHosts);
 document.addEventListener('visibilitychange', refresh);
 setInterval(showHead, 500);

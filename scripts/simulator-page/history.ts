@@ -1,0 +1,91 @@
+// What the page displays: the history of a simulation (game.ts) or of a real outage (outage.ts).
+
+export interface ClusterHistory {
+  /** Everything else refers to a host by its index in this list. */
+  readonly names: readonly string[];
+  readonly timings: { readonly fenceMs: number; readonly failMs: number };
+  readonly beginMs: number;
+  /** Where the history ends so far. */
+  readonly nowMs: number;
+  /** Never empty. */
+  readonly frames: readonly Frame[];
+  readonly spans: readonly Span[];
+  readonly lines: readonly Line[];
+  readonly failures: readonly Failure[];
+  readonly packets: readonly Packet[];
+  /** Formats a time for the reader. */
+  readonly clock: (atMs: number) => string;
+}
+
+/** A history that is still being simulated, so the reader can change its course. */
+export interface LiveHistory extends ClusterHistory {
+  readonly acts: readonly TimedAct[];
+  run(untilMs: number): void;
+  act(act: Act): void;
+}
+
+/** The exports of game.ts, which the page loads from text so that it can patch it first. */
+export interface GameModule {
+  readonly Game: new (hosts: number, acts: readonly TimedAct[], isWorst: boolean) => LiveHistory;
+}
+
+/** A cable between two hosts. The lower index comes first. */
+export type Cable = readonly [a: number, b: number];
+
+/** Something that the reader does. Repeating an act undoes it, except for `new-disk` and `move`. */
+export type Act =
+  | { readonly kind: 'cut'; readonly cables: readonly Cable[] }
+  | {
+      readonly kind: 'off' | 'freeze' | 'slow' | 'deaf' | 'new-disk' | 'move';
+      readonly host: number;
+    };
+
+export type TimedAct = Act & { readonly atMs: number };
+
+/** A snapshot of one host. All times are simulation time. */
+export interface HostFrame {
+  readonly power: 'on' | 'off' | 'frozen';
+  readonly isSlow: boolean;
+  /** Its running services. A frozen host has none. */
+  readonly runs: readonly string[];
+  /** Null if it has no lease. */
+  readonly leaseUntilMs: number | null;
+  /** How the majority sees it. */
+  readonly seen: 'alive' | 'suspect' | 'failed';
+  /** When the majority last heard from it. */
+  readonly heardAtMs: number;
+}
+
+export interface Frame {
+  readonly atMs: number;
+  readonly hosts: readonly HostFrame[];
+  /** The cables that are cut, in the form `0,3`. */
+  readonly cut: readonly string[];
+}
+
+/** A period in which a host ran a service, or had a lease if `service` is null. */
+export interface Span {
+  readonly host: number;
+  readonly service: string | null;
+  readonly fromMs: number;
+  toMs: number | null;
+}
+
+export interface Line {
+  readonly atMs: number;
+  readonly tone: '' | 'healthy' | 'warning' | 'alarm' | 'you';
+  readonly text: string;
+}
+
+/** When a host was reported as failed. */
+export interface Failure {
+  readonly atMs: number;
+  readonly host: number;
+}
+
+export interface Packet {
+  readonly atMs: number;
+  readonly from: number;
+  readonly to: number;
+  readonly isLost: boolean;
+}
