@@ -4,11 +4,11 @@
 // command runs in this very process, so it receives every signal and sets the exit code.
 
 import { pathToFileURL } from 'node:url';
-import { executable, setUp } from './setup.mjs';
+import { executable, playground, setUp } from './setup.mjs';
 
 setUp();
 if (process.argv.length === 2) {
-  await import('./playground/main.mjs');
+  await import(pathToFileURL(playground).href);
 } else {
   process.argv[1] = executable;
   await import(pathToFileURL(executable).href);

@@ -1,32 +1,50 @@
 // One host in the playground: a real agent on loopback, plus `quorate run --lock web`, which runs
-// web.mjs whenever this host holds the lock.
+// web.ts whenever this host holds the lock.
 
-import { spawn } from 'node:child_process';
+import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { rmSync } from 'node:fs';
 import { request } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
-import { executable } from '../setup.mjs';
+import type { EventSubjectJson, EventTypeJson } from '../../src/api-types.ts';
 
+const QUORATE = fileURLToPath(new URL('../../dist/quorate.cjs', import.meta.url));
+/** The build compiles web.ts to this file. */
 const WEB = fileURLToPath(new URL('web.mjs', import.meta.url));
 const RESTART_AFTER_MS = 1000;
 
-/**
- * Emits `started` and `stopped` for the service, and `log` for each parsed line of the agent's log.
- */
-export class Host extends EventEmitter {
+interface HostOptions {
+  readonly directory: string;
+  readonly tag: string;
+  readonly address: string;
+  readonly seed: string;
+  readonly webPort: number;
+  /** Lets commands in other terminals find this agent without --socket. */
+  readonly hasDefaultSocket: boolean;
+}
+
+/** The lines of an agent's log that the playground looks for. */
+type LogEntry =
+  | { readonly msg: 'listening'; readonly socket: string }
+  | ({ readonly msg: EventTypeJson } & EventSubjectJson);
+
+/** Emits `started` and `stopped` for the service, and `log` for each line of the agent's log. */
+export class Host extends EventEmitter<{ started: []; stopped: []; log: [LogEntry] }> {
+  readonly name: string;
   socket = '';
   isCutOff = false;
-  #options;
-  #agent = null;
-  #run = null;
-  #webPid = null;
+  runsWeb = false;
+  readonly #agentFlags: readonly string[];
+  readonly #webPort: number;
+  #agent: ChildProcess | null = null;
+  #run: ChildProcess | null = null;
 
-  /** With `hasDefaultSocket`, commands in other terminals find this agent without --socket. */
-  constructor(name, { directory, tag, address, seed, webPort, hasDefaultSocket }) {
+  constructor(name: string, options: HostOptions) {
     super();
+    const { directory, tag, address, seed, webPort, hasDefaultSocket } = options;
     this.name = name;
     const socket = hasDefaultSocket ? [] : ['--socket', join(directory, `${name}.sock`)];
     const seeds = address === seed ? [] : ['--join', seed];
@@ -40,26 +58,23 @@ export class Host extends EventEmitter {
       '--state-dir',
       join(directory, name),
     ];
-    this.#options = { webPort, flags: [...identity, ...socket, ...seeds] };
+    this.#agentFlags = [...identity, ...socket, ...seeds];
+    this.#webPort = webPort;
   }
 
-  get isOn() {
+  get isOn(): boolean {
     return this.#agent !== null;
   }
 
-  get runsWeb() {
-    return this.#webPid !== null;
-  }
-
   /** Resolves once the agent is listening. */
-  async startAgent() {
-    const agent = start(['agent', '--dev', '--log-level', 'info', ...this.#options.flags]);
+  async startAgent(): Promise<void> {
+    const agent = start(['agent', '--dev', '--log-level', 'info', ...this.#agentFlags]);
     this.#agent = agent;
-    const messages = [];
+    const messages: string[] = [];
     this.socket = await new Promise((resolve, reject) => {
-      onLines(agent.stderr, (line) => messages.push(line));
-      onLines(agent.stdout, (line) => {
-        const entry = JSON.parse(line);
+      onLines(agent.stderr!, (line) => messages.push(line));
+      onLines(agent.stdout!, (line) => {
+        const entry: LogEntry = JSON.parse(line);
         if (entry.msg === 'listening') resolve(entry.socket);
         this.emit('log', entry);
       });
@@ -70,7 +85,7 @@ export class Host extends EventEmitter {
     });
   }
 
-  requestWeb() {
+  requestWeb(): void {
     const run = start([
       'run',
       '--socket',
@@ -80,15 +95,14 @@ export class Host extends EventEmitter {
       '--',
       process.execPath,
       WEB,
-      this.#options.webPort,
+      String(this.#webPort),
     ]);
     this.#run = run;
-    run.stderr.resume();
-    onLines(run.stdout, (line) => {
+    run.stderr!.resume();
+    onLines(run.stdout!, (line) => {
       if (this.#run !== run) return;
-      const [event, pid] = line.split(' ');
-      if (event !== 'started') return this.#onWebStopped();
-      this.#webPid = Number(pid);
+      if (line !== 'started') return this.#onWebStopped();
+      this.runsWeb = true;
       this.emit('started');
     });
     // If the service exits by itself, restart it, as systemd would.
@@ -100,7 +114,7 @@ export class Host extends EventEmitter {
   }
 
   /** Makes the agent drop all packets to and from exactly these hosts. */
-  async cutOffFrom(names) {
+  async cutOffFrom(names: readonly string[]): Promise<void> {
     const outgoing = request({
       socketPath: this.socket,
       method: 'POST',
@@ -117,7 +131,7 @@ export class Host extends EventEmitter {
   }
 
   /** Kills the agent without a goodbye, and stops the service. Resolves once both have exited. */
-  async powerOff() {
+  async powerOff(): Promise<void> {
     if (this.#agent === null) return;
     const agent = this.#agent;
     const run = this.#run;
@@ -126,7 +140,8 @@ export class Host extends EventEmitter {
     this.isCutOff = false;
 
     const ended = [agent, run]
-      .filter((child) => child?.exitCode === null && child.signalCode === null)
+      .filter((child) => child !== null)
+      .filter((child) => child.exitCode === null && child.signalCode === null)
       .map((child) => once(child, 'exit'));
     agent.kill('SIGKILL');
     // `run` cleans up after its command.
@@ -141,14 +156,17 @@ export class Host extends EventEmitter {
   }
 
   /** Runs a quorate command on this host, and returns its exit code. */
-  async runCommand(args, stdio = ['ignore', 'inherit', 'inherit']) {
+  async runCommand(
+    args: readonly string[],
+    stdio: StdioOptions = ['ignore', 'inherit', 'inherit'],
+  ): Promise<number | null> {
     const [code] = await once(start([...args, '--socket', this.socket], stdio), 'exit');
     return code;
   }
 
-  #onWebStopped() {
-    if (this.#webPid === null) return;
-    this.#webPid = null;
+  #onWebStopped(): void {
+    if (!this.runsWeb) return;
+    this.runsWeb = false;
     this.emit('stopped');
   }
 }
@@ -156,13 +174,16 @@ export class Host extends EventEmitter {
 /**
  * Starts quorate out of reach of the terminal's Ctrl-C. It exits when we do, even if we're killed.
  */
-function start(args, stdio = ['ignore', 'pipe', 'pipe']) {
-  return spawn('setpriv', ['--pdeathsig', 'TERM', process.execPath, executable, ...args], {
+function start(
+  args: readonly string[],
+  stdio: StdioOptions = ['ignore', 'pipe', 'pipe'],
+): ChildProcess {
+  return spawn('setpriv', ['--pdeathsig', 'TERM', process.execPath, QUORATE, ...args], {
     stdio,
     detached: true,
   });
 }
 
-function onLines(input, listener) {
+function onLines(input: Readable, listener: (line: string) => void): void {
   createInterface({ input }).on('line', listener);
 }

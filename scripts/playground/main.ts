@@ -10,8 +10,15 @@ import { existsSync, mkdtempSync, readdirSync, readFileSync, rmdirSync, rmSync }
 import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import { clearLine, createInterface, cursorTo } from 'node:readline';
-import { Host } from './host.mjs';
+import {
+  type CompleterResult,
+  clearLine,
+  createInterface,
+  cursorTo,
+  type Interface,
+} from 'node:readline';
+import { errnoOf } from '../../src/base/errors.ts';
+import { Host } from './host.ts';
 
 const NAMES = ['host-1', 'host-2', 'host-3'];
 const PORTS = { from: 20_000, to: 30_000 };
@@ -21,7 +28,7 @@ const HELP = `  cut HOST        pull its network cable      heal         plug al
   status [HOST]   show its cluster status     quit         or Ctrl-C`;
 
 const COMMANDS = {
-  async cut(name) {
+  async cut(name?: string) {
     const host = hostThatIsOn(name);
     await host.cutOffFrom(NAMES.filter((other) => other !== name));
     startTimeline(`${name} is cut off from the others`);
@@ -30,25 +37,25 @@ const COMMANDS = {
     for (const host of hosts) if (host.isCutOff) await host.cutOffFrom([]);
     startTimeline('the network is back');
   },
-  async kill(name) {
+  async kill(name?: string) {
     const host = hostThatIsOn(name);
     startTimeline(`${name} loses power`);
     await host.powerOff();
   },
-  async boot(name) {
+  async boot(name?: string) {
     const host = hostNamed(name);
     if (host.isOn) throw new Error(`${name} is already on`);
     startTimeline(`${name} boots`);
     await host.startAgent();
     host.requestWeb();
   },
-  async move(name) {
-    hostThatIsOn(name);
+  async move(name?: string) {
+    const host = hostThatIsOn(name);
     startTimeline(`quorate move web ${name}`);
-    await observer().runCommand(['move', 'web', name]);
+    await observer().runCommand(['move', 'web', host.name]);
   },
-  members: (name) => observer(name).runCommand(['members']),
-  status: (name) => observer(name).runCommand(['status']),
+  members: (name?: string) => observer(name).runCommand(['members']),
+  status: (name?: string) => observer(name).runCommand(['status']),
   help: () => print(HELP),
   quit: () => quit(0),
 };
@@ -58,7 +65,7 @@ const directory = mkdtempSync(join(tmpdir(), 'quorate-'));
 const newDirectories = [
   '/run/quorate',
   `${process.env.XDG_RUNTIME_DIR}/quorate`,
-  `/tmp/quorate-${process.getuid()}`,
+  `/tmp/quorate-${process.getuid!()}`,
 ].filter((path) => !existsSync(path));
 const [webPort, ...ports] = await freePorts(NAMES.length + 1);
 const addresses = ports.map((port) => `127.0.0.1:${port}`);
@@ -67,22 +74,22 @@ const hosts = NAMES.map(
     new Host(name, {
       directory,
       tag: `rack=r${i + 1}`,
-      address: addresses[i],
-      seed: addresses[0],
-      webPort,
+      address: addresses[i]!,
+      seed: addresses[0]!,
+      webPort: webPort!,
       hasDefaultSocket: name === NAMES.at(-1),
     }),
 );
 /** Emits `started` when any host has started the service. */
-const web = new EventEmitter();
+const web = new EventEmitter<{ started: [] }>();
 /** Hosts that the majority has declared failed. Every agent logs that, but we print it once. */
-const failed = new Set();
+const failed = new Set<string>();
 /** Hosts whose suspicion has been printed, for the same reason. */
-const suspected = new Set();
-let prompt = null;
+const suspected = new Set<string>();
+let prompt: Interface | null = null;
 let beganAtMs = performance.now();
-let stoppedAtMs = null;
-let lastFault = 'kill';
+let stoppedAtMs = beganAtMs;
+let lastFault: 'cut' | 'kill' = 'kill';
 let isQuitting = false;
 
 for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP']) process.on(signal, () => quit(0));
@@ -94,12 +101,13 @@ try {
   await startCluster();
   await readCommands();
 } catch (error) {
-  if (!isQuitting) process.stderr.write(`quorate: ${error.message}\n`);
+  if (!isQuitting) process.stderr.write(`quorate: ${(error as Error).message}\n`);
   await quit(1);
 }
 
-async function startCluster() {
-  const [first, ...others] = hosts;
+async function startCluster(): Promise<void> {
+  const first = hosts[0]!;
+  const others = hosts.slice(1);
   print('Starting three agents on this computer. They find each other by gossip.\n');
   await first.startAgent();
   await Promise.all(others.map((host) => host.startAgent()));
@@ -113,7 +121,7 @@ async function startCluster() {
 The web service runs on exactly one of them, currently ${first.name}. In another terminal:
 
   curl http://127.0.0.1:${webPort}/
-  curl --unix-socket ${hosts.at(-1).socket} http://q/v1/members
+  curl --unix-socket ${hosts.at(-1)!.socket} http://q/v1/members
 
 Break something here, and watch:
 
@@ -121,7 +129,7 @@ ${HELP}`);
 }
 
 /** Prints what this host's agent and service report. */
-function narrate(host) {
+function narrate(host: Host): void {
   host.on('stopped', () => {
     stoppedAtMs = performance.now();
     printEvent(`web stopped on ${host.name}`);
@@ -132,7 +140,9 @@ function narrate(host) {
     );
     web.emit('started');
   });
-  host.on('log', ({ msg, member, reason }) => {
+  host.on('log', (entry) => {
+    if (entry.msg === 'listening') return;
+    const { msg, member, reason } = entry;
     // A host that is cut off suspects everybody else, which would only confuse the story.
     if (msg === 'member-suspect' && !host.isCutOff && !suspected.has(member)) {
       suspected.add(member);
@@ -152,7 +162,7 @@ function narrate(host) {
   });
 }
 
-async function readCommands() {
+async function readCommands(): Promise<void> {
   const isTerminal = process.stdin.isTTY === true && process.stdout.isTTY === true;
   // A background job would be suspended as soon as it read from the terminal.
   if (process.stdin.isTTY && !isInForeground()) return await playDemo();
@@ -177,23 +187,27 @@ async function readCommands() {
   else if (!hasInput) await playDemo();
 }
 
-async function execute(line) {
-  const [command, name] = line.replace(/^quorate /, '').split(/\s+/);
+async function execute(line: string): Promise<void> {
+  const [command = '', name] = line.replace(/^quorate /, '').split(/\s+/);
   try {
-    if (!Object.hasOwn(COMMANDS, command))
+    if (!isCommand(command))
       throw new Error(`there is no command '${command}' here. Try one of these:\n${HELP}`);
     await COMMANDS[command](name);
     if (command === 'cut' || command === 'kill') lastFault = command;
   } catch (error) {
-    print(error.message);
+    print((error as Error).message);
   }
 }
 
-async function playDemo() {
+function isCommand(word: string): word is keyof typeof COMMANDS {
+  return Object.hasOwn(COMMANDS, word);
+}
+
+async function playDemo(): Promise<void> {
   print('\nThere is no input to read, so one host is cut off as a demonstration.');
   // On a busy machine, web may have moved since the start, or be moving right now.
   while (!hosts.some((host) => host.runsWeb)) await once(web, 'started');
-  const holder = hosts.find((host) => host.runsWeb);
+  const holder = hosts.find((host) => host.runsWeb)!;
   await Promise.all([once(web, 'started'), COMMANDS.cut(holder.name)]);
   await COMMANDS.heal();
   await holder.runCommand(['wait', 'can-lose=1'], 'ignore');
@@ -201,7 +215,7 @@ async function playDemo() {
 }
 
 /** The command for an empty line: repair whatever is broken, or else break the service's host. */
-function suggestion() {
+function suggestion(): string {
   if (hosts.some((host) => host.isCutOff)) return 'heal';
   const off = hosts.find((host) => !host.isOn);
   if (off !== undefined) return `boot ${off.name}`;
@@ -210,53 +224,53 @@ function suggestion() {
   return `${lastFault === 'cut' ? 'kill' : 'cut'} ${holder.name}`;
 }
 
-function showPrompt(lines) {
+function showPrompt(lines: Interface): void {
   prompt = lines;
   lines.setPrompt(`[Enter: ${suggestion()}] > `);
   lines.prompt(true);
 }
 
-function complete(line) {
+function complete(line: string): CompleterResult {
   const all = Object.entries(COMMANDS).flatMap(([word, run]) =>
     run.length === 0 ? word : NAMES.map((name) => `${word} ${name}`),
   );
   return [all.filter((completion) => completion.startsWith(line)), line];
 }
 
-function hostNamed(name) {
+function hostNamed(name: string | undefined): Host {
   const host = hosts.find((candidate) => candidate.name === name);
   if (host === undefined) throw new Error(`name one of these hosts: ${NAMES.join(', ')}`);
   return host;
 }
 
-function hostThatIsOn(name) {
+function hostThatIsOn(name: string | undefined): Host {
   const host = hostNamed(name);
   if (!host.isOn) throw new Error(`${name} is off. To switch it on: boot ${name}`);
   return host;
 }
 
 /** The host to run a command on. By default, we prefer a healthy one. */
-function observer(name) {
+function observer(name?: string): Host {
   const best =
     hosts.find((host) => host.isOn && !host.isCutOff) ??
     hosts.find((host) => host.isOn) ??
-    hosts[0];
+    hosts[0]!;
   return hostThatIsOn(name ?? best.name);
 }
 
 /** Prints an event, and counts the times of later events from it. */
-function startTimeline(text) {
+function startTimeline(text: string): void {
   beganAtMs = performance.now();
   print('');
   printEvent(text);
 }
 
-function printEvent(text) {
+function printEvent(text: string): void {
   print(`${seconds(performance.now() - beganAtMs).padStart(8)}  ${text}`);
 }
 
 /** Prints above the prompt. */
-function print(text) {
+function print(text: string): void {
   if (isQuitting) return;
   if (prompt !== null) {
     cursorTo(process.stdout, 0);
@@ -266,12 +280,12 @@ function print(text) {
   if (prompt !== null) showPrompt(prompt);
 }
 
-function seconds(ms) {
+function seconds(ms: number): string {
   return `${(ms / 1000).toFixed(1)} s`;
 }
 
 // This may be called twice, because npm forwards a Ctrl-C that we have already received.
-async function quit(exitCode) {
+async function quit(exitCode: number): Promise<void> {
   if (isQuitting) return;
   if (prompt !== null) process.stdout.write('\n');
   isQuitting = true;
@@ -283,18 +297,18 @@ async function quit(exitCode) {
   process.exit(exitCode);
 }
 
-function removeFiles() {
+function removeFiles(): void {
   rmSync(directory, { recursive: true, force: true, maxRetries: 3 });
   for (const path of newDirectories) {
-    const heldOurSocket = hosts.at(-1).socket.startsWith(`${path}/`);
+    const heldOurSocket = hosts.at(-1)!.socket.startsWith(`${path}/`);
     if (heldOurSocket && existsSync(path) && readdirSync(path).length === 0) rmdirSync(path);
   }
 }
 
-function isInForeground() {
+function isInForeground(): boolean {
   const [, , group, , , foregroundGroup] = readFileSync('/proc/self/stat', 'utf8')
     .split(') ')
-    .at(-1)
+    .at(-1)!
     .split(' ');
   return group === foregroundGroup;
 }
@@ -303,17 +317,17 @@ function isInForeground() {
  * Our ports are unbound for a moment at the start, and whenever a host is off. They lie below the
  * kernel's ephemeral range, so that it doesn't hand one to another program meanwhile.
  */
-async function freePorts(count) {
-  const found = new Set();
+async function freePorts(count: number): Promise<number[]> {
+  const found = new Set<number>();
   while (found.size < count) {
     const port = randomInt(PORTS.from, PORTS.to);
     const server = createServer().listen(port, '127.0.0.1');
     try {
       await once(server, 'listening');
       await once(server.close(), 'close');
-      found.add(String(port));
+      found.add(port);
     } catch (error) {
-      if (error.code !== 'EADDRINUSE') throw error;
+      if (errnoOf(error) !== 'EADDRINUSE') throw error;
     }
   }
   return [...found];
