@@ -29,7 +29,12 @@ export const NODE_PACKAGES = {
   },
 };
 
-/** Returns a folder that holds `node` and `LICENSE`, downloading them the first time. */
+/** @typedef {keyof typeof NODE_PACKAGES} Architecture */
+
+/**
+ * Returns a folder that holds `node` and `LICENSE`, downloading them the first time.
+ * @param {Architecture} architecture
+ */
 export function nodeFor(architecture) {
   const { name, integrity } = NODE_PACKAGES[architecture];
   const release = `${name}@${NODE_VERSION}`;
@@ -71,6 +76,7 @@ export function nodeFor(architecture) {
  * Drops the debug symbols, which make up a fifth of the binary and come after everything that is
  * loaded. We can't use `strip`, because it only knows this machine's architecture. The numbers are
  * offsets into the headers of a 64-bit ELF file.
+ * @param {Buffer} elf
  */
 function withoutSymbols(elf) {
   const segmentTableOffset = Number(elf.readBigUInt64LE(0x20));
@@ -86,6 +92,10 @@ function withoutSymbols(elf) {
   return elf.subarray(0, Math.max(...ends));
 }
 
+/**
+ * @param {string} command
+ * @param {...string} args
+ */
 function run(command, ...args) {
   const { status, error, stdout } = spawnSync(command, args, {
     encoding: 'utf8',

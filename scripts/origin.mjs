@@ -18,6 +18,7 @@ export function findRepository() {
   return process.env.GITHUB_REPOSITORY ?? remote?.[1] ?? null;
 }
 
+/** @param {...string} args */
 function git(...args) {
   return spawnSync('git', ['-C', root, ...args], { encoding: 'utf8' }).stdout?.trim() ?? '';
 }

@@ -58,6 +58,7 @@ for (const command of commands) {
   }
 }
 
+/** @returns {Promise<string>} */
 async function askForRepository() {
   if (!process.stdin.isTTY) {
     console.error(

@@ -7,6 +7,7 @@ import { pathToFileURL } from 'node:url';
 import { root, setUp } from './setup.mjs';
 
 const [folder] = process.argv.splice(2, 1);
+if (folder === undefined) throw new Error('usage: node scripts/run.mjs FOLDER …');
 setUp();
 const { buildSync } = await import('esbuild');
 // The bundle sits as deep in the tree as its source, so relative paths still work. We replace it

@@ -10,7 +10,7 @@ let offsetMs = 0;
 
 function readOffset() {
   try {
-    offsetMs = Number(readFileSync(process.env.CLOCK_FILE, 'utf8')) * HOUR_MS;
+    offsetMs = Number(readFileSync(process.env.CLOCK_FILE ?? '', 'utf8')) * HOUR_MS;
   } catch {
     // If the file is missing or we're out of file descriptors, keep the previous offset.
   }
