@@ -214,13 +214,13 @@ function countText(hosts: readonly HostJson[]): string {
   return hosts.every(({ shown }) => shown === 'alive') ? total : `${total}: ${statesText(hosts)}`;
 }
 
-/** Every member, with the overview's details where it has them. */
+/** Every member, with the overview's details. The numbers that keep moving come from the list. */
 function allHosts({ hosts }: OverviewJson): HostJson[] {
   const details = new Map(hosts.map((host) => [host.id, host]));
   return memberList.members.map((member) => {
-    const { id, state, isGossipOnly, phi, load } = member;
+    const { id, state, isGossipOnly, counter, phi, load } = member;
     const host = details.get(id);
-    if (host !== undefined) return { ...host, phi, load };
+    if (host !== undefined) return { ...host, counter, phi, load };
     return {
       ...member,
       shown: state,
@@ -305,7 +305,7 @@ function showHosts(overview: OverviewJson | null): void {
 }
 
 function createTile(id: string): HTMLElement {
-  const lines = ['state', 'address', 'loads', 'runs', 'drained', 'tags'].map((line) =>
+  const lines = ['state', 'address', 'loads', 'runs', 'drained', 'tags', 'heartbeat'].map((line) =>
     make('span', line),
   );
   const tile = make('button', '', make('b', 'name'), ...lines, gauge('load'), gauge('phi'));
@@ -314,7 +314,7 @@ function createTile(id: string): HTMLElement {
 }
 
 function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement {
-  const { id, name, shown, role, runs, isLoaded, address, load, phi } = host;
+  const { id, name, shown, role, runs, isLoaded, address, counter, load, phi } = host;
   const tile = tiles.get(id) ?? createTile(id);
   tiles.set(id, tile);
   tile.className = `tile ${shown}${isLoaded ? ' loaded' : ''}`;
@@ -328,6 +328,7 @@ function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement
     runs: isUp ? shortList(runs) : downtimeText(host),
     drained: badgeText(host),
     tags: shortList(tagWords(host)),
+    heartbeat: counter === 0 ? '' : `heartbeat ${counter}`,
   };
   for (const [line, text] of Object.entries(texts)) setText(select(`.${line}`, tile), text);
   showGauge(select('.load', tile), load, 100, (value) => `${value}%`);
