@@ -4,23 +4,26 @@
 import { type ChildProcess, type StdioOptions, spawn } from 'node:child_process';
 import { EventEmitter, once } from 'node:events';
 import { rmSync } from 'node:fs';
-import { request } from 'node:http';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Readable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import type { EventSubjectJson, EventTypeJson } from '../../src/api-types.ts';
+import { Client } from '../../src/client/http-client.ts';
 
 const QUORATE = fileURLToPath(new URL('../../dist/quorate.cjs', import.meta.url));
 /** The build compiles web.ts to this file. */
 const WEB = fileURLToPath(new URL('web.mjs', import.meta.url));
 const RESTART_AFTER_MS = 1000;
+const API_TIMEOUT_MS = 30_000;
 
 interface HostOptions {
   readonly directory: string;
   readonly tag: string;
   readonly address: string;
   readonly seed: string;
+  /** Where the agent serves its web page. */
+  readonly httpAddress: string;
   readonly webPort: number;
   /** Lets commands in other terminals find this agent without --socket. */
   readonly hasDefaultSocket: boolean;
@@ -34,6 +37,8 @@ type LogEntry =
 /** Emits `started` and `stopped` for the service, and `log` for each line of the agent's log. */
 export class Host extends EventEmitter<{ started: []; stopped: []; log: [LogEntry] }> {
   readonly name: string;
+  readonly pageUrl: string;
+  readonly api = new Client(() => this.socket, API_TIMEOUT_MS);
   socket = '';
   isCutOff = false;
   runsWeb = false;
@@ -44,8 +49,9 @@ export class Host extends EventEmitter<{ started: []; stopped: []; log: [LogEntr
 
   constructor(name: string, options: HostOptions) {
     super();
-    const { directory, tag, address, seed, webPort, hasDefaultSocket } = options;
+    const { directory, tag, address, seed, httpAddress, webPort, hasDefaultSocket } = options;
     this.name = name;
+    this.pageUrl = `http://${httpAddress}/`;
     const socket = hasDefaultSocket ? [] : ['--socket', join(directory, `${name}.sock`)];
     const seeds = address === seed ? [] : ['--join', seed];
     const identity = [
@@ -58,7 +64,7 @@ export class Host extends EventEmitter<{ started: []; stopped: []; log: [LogEntr
       '--state-dir',
       join(directory, name),
     ];
-    this.#agentFlags = [...identity, ...socket, ...seeds];
+    this.#agentFlags = [...identity, ...socket, ...seeds, '--http', httpAddress];
     this.#webPort = webPort;
   }
 
@@ -115,18 +121,7 @@ export class Host extends EventEmitter<{ started: []; stopped: []; log: [LogEntr
 
   /** Makes the agent drop all packets to and from exactly these hosts. */
   async cutOffFrom(names: readonly string[]): Promise<void> {
-    const outgoing = request({
-      socketPath: this.socket,
-      method: 'POST',
-      path: '/v1/dev/partition',
-    });
-    const [response] = await once(
-      outgoing.setHeader('Content-Type', 'application/json').end(JSON.stringify({ drop: names })),
-      'response',
-    );
-    response.resume();
-    if (response.statusCode !== 200)
-      throw new Error(`the agent on ${this.name} answered ${response.statusCode}: try again`);
+    await this.api.requestJson('POST', '/v1/dev/partition', { drop: names });
     this.isCutOff = names.length > 0;
   }
 

@@ -18,6 +18,8 @@ import {
   type Interface,
 } from 'node:readline';
 import { errnoOf } from '../../src/base/errors.ts';
+import { hasColor, processIo } from '../../src/cli/output.ts';
+import { membersTable } from '../../src/commands/members/table.ts';
 import { Host } from './host.ts';
 
 const NAMES = ['host-1', 'host-2', 'host-3'];
@@ -25,7 +27,8 @@ const PORTS = { from: 20_000, to: 30_000 };
 const HELP = `  cut HOST        pull its network cable      heal         plug all cables back in
   kill HOST       switch it off               boot HOST    switch it on
   members [HOST]  show its member list        move HOST    move web there
-  status [HOST]   show its cluster status     quit         or Ctrl-C`;
+  status [HOST]   show its cluster status     ui [HOST]    open its web page
+  events [HOST]   show what it has seen       quit         or Ctrl-C`;
 
 const COMMANDS = {
   async cut(name?: string) {
@@ -54,8 +57,10 @@ const COMMANDS = {
     startTimeline(`quorate move web ${name}`);
     await observer().runCommand(['move', 'web', host.name]);
   },
-  members: (name?: string) => observer(name).runCommand(['members']),
+  members: (name?: string) => printMembers(observer(name)),
   status: (name?: string) => observer(name).runCommand(['status']),
+  events: (name?: string) => observer(name).runCommand(['events']),
+  ui: (name?: string) => observer(name).runCommand(['ui']),
   help: () => print(HELP),
   quit: () => quit(0),
 };
@@ -67,7 +72,7 @@ const newDirectories = [
   `${process.env.XDG_RUNTIME_DIR}/quorate`,
   `/tmp/quorate-${process.getuid!()}`,
 ].filter((path) => !existsSync(path));
-const [webPort, ...ports] = await freePorts(NAMES.length + 1);
+const [webPort, ...ports] = await freePorts(1 + 2 * NAMES.length);
 const addresses = ports.map((port) => `127.0.0.1:${port}`);
 const hosts = NAMES.map(
   (name, i) =>
@@ -76,6 +81,7 @@ const hosts = NAMES.map(
       tag: `rack=r${i + 1}`,
       address: addresses[i]!,
       seed: addresses[0]!,
+      httpAddress: addresses[NAMES.length + i]!,
       webPort: webPort!,
       hasDefaultSocket: name === NAMES.at(-1),
     }),
@@ -107,6 +113,7 @@ try {
 
 async function startCluster(): Promise<void> {
   const first = hosts[0]!;
+  const last = hosts.at(-1)!;
   const others = hosts.slice(1);
   print('Starting three agents on this computer. They find each other by gossip.\n');
   await first.startAgent();
@@ -114,18 +121,27 @@ async function startCluster(): Promise<void> {
   if ((await first.runCommand(['wait', 'can-lose=1'], ['ignore', 'ignore', 'inherit'])) !== 0)
     throw new Error('the agents did not form a cluster');
   first.requestWeb();
-  await Promise.all([once(first, 'started'), first.runCommand(['members'])]);
+  await Promise.all([once(first, 'started'), printMembers(first)]);
   for (const host of others) host.requestWeb();
   for (const host of hosts) narrate(host);
   print(`
 The web service runs on exactly one of them, currently ${first.name}. In another terminal:
 
   curl http://127.0.0.1:${webPort}/
-  curl --unix-socket ${hosts.at(-1)!.socket} http://q/v1/members
+  curl --unix-socket ${last.socket} http://q/v1/members
 
-Break something here, and watch:
+Watch the cluster in a browser: ${last.pageUrl}`);
+}
 
-${HELP}`);
+/** In a pipe, `quorate members` prints bare rows for scripts. Our output is always for people. */
+async function printMembers(host: Host): Promise<void> {
+  const io = processIo();
+  const asTerminal = {
+    ...io,
+    out: { ...io.out, isTerminal: true },
+    env: hasColor(io) ? io.env : { NO_COLOR: '1' },
+  };
+  print(membersTable(asTerminal, await host.api.members()).trimEnd());
 }
 
 /** Prints what this host's agent and service report. */
@@ -174,7 +190,7 @@ async function readCommands(): Promise<void> {
   let hasInput = false;
   if (isTerminal) {
     lines.on('SIGINT', () => quit(0));
-    print('');
+    print(`\nBreak something here, and watch:\n\n${HELP}\n`);
     showPrompt(lines);
   }
   for await (const line of lines) {
@@ -249,11 +265,11 @@ function hostThatIsOn(name: string | undefined): Host {
   return host;
 }
 
-/** The host to run a command on. By default, we prefer a healthy one. */
+/** The host to ask. By default, a healthy one, ideally the one whose page we printed. */
 function observer(name?: string): Host {
   const best =
-    hosts.find((host) => host.isOn && !host.isCutOff) ??
-    hosts.find((host) => host.isOn) ??
+    hosts.findLast((host) => host.isOn && !host.isCutOff) ??
+    hosts.findLast((host) => host.isOn) ??
     hosts[0]!;
   return hostThatIsOn(name ?? best.name);
 }
