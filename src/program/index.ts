@@ -1,9 +1,10 @@
 // The entry point of the command line: runs a command and returns its exit code.
 
 import { internalError } from '../cli/crash.ts';
-import { adaptHint, EXIT, failureOf } from '../cli/failure.ts';
+import { EXIT, type Failure, failureOf } from '../cli/failure.ts';
 import { escapeText, type Io } from '../cli/output.ts';
 import { type CommandLine, parse } from '../cli/parse.ts';
+import { remindOfSocket } from '../cli/same-agent.ts';
 import { namesFor } from './help/complete-names.ts';
 import { COMMANDS, loadCommands } from './list.ts';
 
@@ -27,7 +28,7 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
     // Load only the command being run, to keep startup fast.
     const [name = ''] = argv;
     const commands = await loadCommands(COMMANDS.includes(name) ? [name] : COMMANDS);
-    const parsed = parse(argv, commands, io, COMMANDS);
+    const parsed = parse(argv, commands, io);
     args = parsed.args;
     if (parsed.output !== '') io.out.write(`${parsed.output}\n`);
     if (argv[0] === COMPLETE) {
@@ -45,13 +46,19 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
 function report(error: unknown, io: Io, args: CommandLine | null): number {
   const failure = failureOf(error);
   if (failure !== null) {
-    const hintText = args === null ? failure.hint : adaptHint(args, failure.hint);
-    const steps = hintText === '' ? [] : hintText.split('\n');
+    const steps = failure.hint === '' ? [] : failure.hint.split('\n');
     const hint = steps.map((step) => `  → ${escapeText(step)}\n`).join('');
     // Escape each line separately, to preserve the line breaks.
     io.err.write(`quorate: ${failure.message.split('\n').map(escapeText).join('\n')}\n${hint}`);
+    if (args !== null && isAboutRunningAgent(failure, args)) remindOfSocket(args, io);
     return failure.exitCode;
   }
   io.err.write(internalError(error));
   return EXIT.failure;
+}
+
+/** For `agent` and `config`, `--socket` is where to listen, rather than whom to ask. */
+function isAboutRunningAgent({ exitCode }: Failure, { _: [command] }: CommandLine): boolean {
+  if (command === 'agent' || command === 'config') return false;
+  return exitCode !== EXIT.usage && exitCode !== EXIT.unreachable;
 }
