@@ -107,28 +107,12 @@ function showProblems(problems: readonly ProblemGroupJson[]): void {
   };
   const shown =
     problems.length > PROBLEMS_MAX ? [...problems.slice(0, PROBLEMS_MAX), more] : problems;
-  const items = shown.map(({ message, hint }) =>
-    make('li', '', message, make('p', '', ...withCommands(hint))),
-  );
+  const items = shown.map(({ message, hint }) => make('li', '', message, make('p', '', hint)));
   // Leave an unchanged list alone, so that a selected command stays selected.
   const list = byId('problems');
   const textOf = (elements: Iterable<Element>) =>
     [...elements].map((element) => element.textContent).join();
   if (textOf(items) !== textOf(list.children)) list.replaceChildren(...items);
-}
-
-const COMMANDS =
-  /`[^`]+`|\b(?:quorate|systemctl|journalctl|timedatectl|df|ip)(?: [^\s,;()]*[^\s,;().:])+/g;
-
-/** Wraps the commands in a hint in <code>, so that one click selects them. */
-function withCommands(hint: string): (Node | string)[] {
-  const parts = [];
-  let end = 0;
-  for (const { 0: command, index } of hint.matchAll(COMMANDS)) {
-    parts.push(hint.slice(end, index), make('code', '', command.replaceAll('`', '')));
-    end = index + command.length;
-  }
-  return [...parts, hint.slice(end)];
 }
 
 function showVoters({ id: self, clusterState }: StatusJson): void {
