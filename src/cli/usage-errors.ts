@@ -4,6 +4,19 @@ import { nearest } from '../base/nearest.ts';
 import { readChoice } from '../base/read.ts';
 import { EXIT, Failure } from './failure.ts';
 
+/** What the selected command accepts. */
+export interface Syntax {
+  /** For example `quorate key use`, or just `quorate` if no command was recognized. */
+  readonly command: string;
+  readonly usage: string;
+  readonly subcommands: readonly string[];
+  /** The long options that the help lists, without their hyphens. */
+  readonly options: readonly string[];
+  /** The valid values of each option or argument that has a fixed set. */
+  readonly choices: Readonly<Record<string, readonly string[]>>;
+  readonly requiresProgram: boolean;
+}
+
 /** What people type because other tools have it, and what to type here. */
 const INSTEAD = new Map([
   ['leader', 'to see who the leader is: quorate status leader'],
@@ -23,93 +36,100 @@ const INSTEAD = new Map([
 /** People accept a correction without thinking, so we never offer one that does harm. */
 const DESTRUCTIVE = ['leave', 'stop', 'drain', 'remove', 'recover', 'drop', 'rotate', 'forget'];
 
-/**
- * Turns an error message from yargs into a Failure that says what to type instead. `help` is the
- * command's help text, which we mine for its usage line, options and subcommands.
- */
-export function explainUsageError(message: string, argv: readonly string[], help: string): Failure {
-  const usageError = (text: string, hint: string): Failure => new Failure(EXIT.usage, text, hint);
-  const usage = /^.*?(?=\n\n|$)/s.exec(help)?.[0].replace(/\s+/g, ' ') ?? '';
-  const command = /^quorate( [a-z]+)*/.exec(usage)?.[0] ?? '';
-  const [withoutExamples = ''] = help.split('\nExamples:');
-  const actions = wordsIn(withoutExamples, COMMAND_IN_HELP);
-  const hintForAction = `choose one of ${actions.join(', ')}. For details: ${command} --help`;
-  if (usage.includes(' -- ') && !argv.includes('--')) {
-    return usageError('the command to run comes after two hyphens', `usage: ${usage}`);
+/** Yargs has no error codes, so we have to recognize its messages. Its locale is fixed. */
+const YARGS_ERRORS = {
+  unknownWords: /^Unknown arguments?: (.*)/s,
+  invalidChoice: /^ {2}Argument: (.*), Given: "(.*?)"/m,
+  missingArgument: /^Not enough/,
+};
+
+export function explainUsageError(
+  message: string,
+  argv: readonly string[],
+  syntax: Syntax,
+): Failure {
+  if (syntax.requiresProgram && !argv.includes('--')) {
+    return usageError('the command to run comes after two hyphens', usageHint(syntax));
   }
 
-  const [, list] = /^Unknown arguments?: (.*)/s.exec(message) ?? [];
-  // Yargs lists unknown options first. But after a mistyped command every option is unknown, and
-  // the command is what we should complain about.
-  const words = list?.split(', ') ?? [];
-  const mistyped = argv[command.split(' ').length - 1];
-  const unknown = actions.length > 0 && words.includes(mistyped ?? '') ? mistyped : words[0];
-  if (unknown !== undefined) {
-    const flag = argv
-      .find((word) => word.startsWith('-') && word.replace(/^-+|=.*/gs, '') === unknown)
-      ?.replace(/=.*/s, '');
-    if (flag !== undefined) {
-      const instead = command === 'quorate agent' ? INSTEAD.get(flag) : undefined;
-      if (instead !== undefined) return usageError(`there is no option ${flag}`, instead);
-      const suggestion = nearest(unknown, wordsIn(help, /--([a-z-]+)/g));
-      return usageError(
-        `there is no option ${flag}`,
-        suggestion === null
-          ? `for the options: ${command} --help`
-          : `did you mean --${suggestion}?`,
-      );
-    }
+  const [, words] = YARGS_ERRORS.unknownWords.exec(message) ?? [];
+  if (words !== undefined) return unknownWordError(words.split(', '), argv, syntax);
 
-    // Yargs reads `-json` as four options of one letter each.
-    const long = argv.find((word) => /^-[a-z]{2}/.test(word) && help.includes(`-${word} `));
-    if (long !== undefined)
-      return usageError(`there is no option ${long}`, `did you mean -${long}?`);
+  const [, name, given = ''] = YARGS_ERRORS.invalidChoice.exec(message) ?? [];
+  if (name !== undefined) return invalidChoiceError(name, given, syntax);
 
-    const instead = command === 'quorate' ? INSTEAD.get(unknown) : undefined;
-    if (instead !== undefined) return usageError(`there is no command '${unknown}'`, instead);
-    const suggestion = nearest(
-      unknown,
-      actions.filter((action) => !DESTRUCTIVE.includes(action)),
-    );
-    if (suggestion !== null) {
-      return usageError(
-        `there is no command '${unknown}'`,
-        `did you mean: ${command} ${suggestion}`,
-      );
-    }
-    if (command === 'quorate' && help.includes(`--${unknown} `)) {
-      return usageError(`there is no command '${unknown}'`, `did you mean: quorate --${unknown}`);
-    }
-    if (command === 'quorate') {
-      return usageError(`there is no command '${unknown}'`, 'list the commands: quorate help');
-    }
-    if (actions.length > 0) return usageError(`there is no command '${unknown}'`, hintForAction);
-    return usageError(`'${unknown}' is not expected here`, `usage: ${usage}`);
-  }
-
-  const [, name, given = '', choices = ''] =
-    /^ {2}Argument: (.*), Given: "(.*?)".*, Choices: (.*)$/m.exec(message) ?? [];
-  if (name !== undefined) {
-    const result = readChoice(given, wordsIn(choices, /"(.*?)"/g));
-    if (given !== '' && result.kind === 'wrong') {
-      return usageError(
-        `${help.includes(`--${name}`) ? `--${name}` : name} ${result.reason}`,
-        result.hint,
-      );
-    }
-    return usageError(`--${name} needs a value`, `for the options: ${command} --help`);
-  }
-
-  if (message.startsWith('Not enough')) {
-    return usageError('an argument is missing', `usage: ${usage}`);
-  }
-  if (command === 'quorate') return usageError(message, 'list the commands: quorate help');
-  return usageError(message, actions.length === 0 ? `usage: ${usage}` : hintForAction);
+  const isMissing = YARGS_ERRORS.missingArgument.test(message);
+  return usageError(isMissing ? 'an argument is missing' : message, usageHint(syntax));
 }
 
-/** Matches the last word of each command that a help text lists. */
-const COMMAND_IN_HELP = /^ {2}quorate (?:[a-z]+ )*?([a-z]+)(?= {2}| [<[]|$)/gm;
+function unknownWordError(
+  words: readonly string[],
+  argv: readonly string[],
+  syntax: Syntax,
+): Failure {
+  const { command, subcommands, options } = syntax;
+  // Yargs lists unknown options first. But after a mistyped command every option is unknown, and
+  // the command is what we should complain about.
+  const nextWord = argv[command.split(' ').length - 1] ?? '';
+  const unknown = subcommands.length > 0 && words.includes(nextWord) ? nextWord : words[0]!;
 
-function wordsIn(text: string, pattern: RegExp): string[] {
-  return [...text.matchAll(pattern)].map(([, word = '']) => word);
+  const flags = argv.filter((word) => word.startsWith('-')).map((word) => word.split('=')[0]!);
+  const flag = flags.find((word) => optionName(word) === unknown);
+  if (flag !== undefined) return usageError(`there is no option ${flag}`, optionHint(flag, syntax));
+
+  // Yargs reads `-json` as four options of one letter each.
+  const long = options.find((option) => flags.includes(`-${option}`));
+  if (long !== undefined)
+    return usageError(`there is no option -${long}`, `did you mean --${long}?`);
+
+  return subcommands.length > 0
+    ? usageError(`there is no command '${unknown}'`, commandHint(unknown, syntax))
+    : usageError(`'${unknown}' is not expected here`, usageHint(syntax));
+}
+
+function invalidChoiceError(
+  name: string,
+  given: string,
+  { command, options, choices }: Syntax,
+): Failure {
+  const label = options.includes(name) ? `--${name}` : name;
+  const result = readChoice(given, choices[name] ?? []);
+  return given !== '' && result.kind === 'wrong'
+    ? usageError(`${label} ${result.reason}`, result.hint)
+    : usageError(`${label} needs a value`, `for the options: ${command} --help`);
+}
+
+function optionHint(flag: string, { command, options }: Syntax): string {
+  const instead = INSTEAD.get(flag);
+  if (command === 'quorate agent' && instead !== undefined) return instead;
+  const suggestion = nearest(optionName(flag), options);
+  return suggestion === null
+    ? `for the options: ${command} --help`
+    : `did you mean --${suggestion}?`;
+}
+
+function commandHint(word: string, syntax: Syntax): string {
+  const { command, subcommands, options } = syntax;
+  if (command === 'quorate') {
+    const instead = INSTEAD.get(word);
+    if (instead !== undefined) return instead;
+    if (options.includes(word)) return `did you mean: quorate --${word}`;
+  }
+  const harmless = subcommands.filter((name) => !DESTRUCTIVE.includes(name));
+  const suggestion = nearest(word, harmless);
+  return suggestion === null ? usageHint(syntax) : `did you mean: ${command} ${suggestion}`;
+}
+
+function usageHint({ command, usage, subcommands }: Syntax): string {
+  if (command === 'quorate') return 'list the commands: quorate help';
+  if (subcommands.length === 0) return `usage: ${usage}`;
+  return `choose one of ${subcommands.join(', ')}. For details: ${command} --help`;
+}
+
+function optionName(flag: string): string {
+  return flag.replace(/^-+/, '');
+}
+
+function usageError(message: string, hint: string): Failure {
+  return new Failure(EXIT.usage, message, hint);
 }
