@@ -2,7 +2,6 @@
 // comes from `transport` or `wire`.
 
 const SILENT = 'no answer: is there a firewall, or is the host down?';
-export const SLOW = 'it accepted the connection, but did not answer in time';
 const RESET = 'the connection was reset';
 const BLOCKED_HERE = 'this host blocks the connection: is there a firewall?';
 const UNREADABLE = 'its answer cannot be read: is that an agent?';
@@ -10,7 +9,7 @@ const UNREADABLE = 'its answer cannot be read: is that an agent?';
 const MESSAGES: Readonly<Record<string, string>> = {
   timeout: SILENT,
   ETIMEDOUT: SILENT,
-  slow: SLOW,
+  slow: 'it accepted the connection, but did not answer in time',
   ECONNREFUSED: 'connection refused: no agent is listening there',
   ECONNRESET: RESET,
   EPIPE: RESET,
@@ -30,6 +29,8 @@ const MESSAGES: Readonly<Record<string, string>> = {
   excess: UNREADABLE,
   malformed: UNREADABLE,
   'out-of-bounds': UNREADABLE,
+  'unknown-key': 'it uses a different key',
+  forged: 'the packet was damaged',
   'unsupported-version': 'the agent there uses another version of the protocol',
   'unknown-kind': 'the agent there uses a newer version of the protocol',
 };
