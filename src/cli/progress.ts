@@ -58,5 +58,5 @@ export function waitFor(
       if (missing === null || performance.now() + POLL_INTERVAL_MS >= deadlineMs) return missing;
     }
   };
-  return withProgress(io, () => missing?.split(/[;\n]/)[0] ?? '', timeoutMs, poll);
+  return withProgress(io, () => missing?.split('\n')[0] ?? '', timeoutMs, poll);
 }
