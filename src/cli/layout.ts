@@ -34,9 +34,14 @@ function wordsOf(text: string): string[] {
 
 /** Wraps at spaces. The first line starts with `label`, and the rest are indented to match. */
 export function wrapText(text: string, columns: number, label = ''): string[] {
+  return wrapWords(wordsOf(escapeText(text)), columns, label);
+}
+
+/** Like `wrapText`, for trusted text that the caller has split wherever a line may break. */
+export function wrapWords(words: readonly string[], columns: number, label: string): string[] {
   const lines: string[] = [];
   let line = '';
-  for (const word of wordsOf(escapeText(text))) {
+  for (const word of words) {
     if (line !== '' && widthOf(`${label}${line} ${word}`) > columns) {
       lines.push(line);
       line = word;

@@ -7,6 +7,7 @@ import { EXIT, Failure } from '../cli/failure.ts';
 import { manualPages } from '../cli/manual.ts';
 import { type Args, type CommandModule, defineCommand, parse } from '../cli/parse.ts';
 import { manPage } from './help/man-page.ts';
+import { renderPage } from './help/render-page.ts';
 
 type LoadCommands = (names: readonly string[]) => Promise<CommandModule[]>;
 
@@ -73,6 +74,6 @@ async function printHelp(
     const hint = `${suggestion === null ? '' : `did you mean: quorate help ${suggestion}? `}topics: ${[...pages.keys()].join(', ')}`;
     throw new Failure(EXIT.usage, `there is no command or page '${topic}'`, hint);
   }
-  io.out.write(page ?? (await helpOf(topic)));
+  io.out.write(page === undefined ? await helpOf(topic) : renderPage(page));
   return EXIT.done;
 }
