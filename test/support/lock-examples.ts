@@ -71,6 +71,7 @@ if __name__ == "__main__":
 const ALL_BLOCKS = readdirSync(new URL('../../src/manual', import.meta.url))
   .filter((file) => file.endsWith('.md'))
   .map((file) => file.slice(0, -'.md'.length))
+  .filter((topic) => topic !== 'README') // The index has no examples, unlike the project's README.
   .concat('README')
   .flatMap((topic) => examplesOf(topic));
 

@@ -9,6 +9,8 @@ export interface Page {
   readonly spans: readonly string[];
   /** The targets of links and images. */
   readonly links: readonly string[];
+  /** Including the leading `#` signs. */
+  readonly headings: readonly string[];
   /** The rows of all tables whose header starts with this cell, without backticks. */
   rows(firstHeader: string): string[][];
   /** The first column of these tables. */
@@ -36,6 +38,7 @@ export function readPage(markdown: string): Page {
     blocks,
     spans: [...prose.matchAll(/`([^`]+)`/g)].map((match) => match[1]!.replace(/\s+/g, ' ')),
     links: [...prose.matchAll(/(?:\]\(|\bsrc(?:set)?=")([^)"\s]+)/g)].map((match) => match[1]!),
+    headings: prose.match(/^#+ .*/gm) ?? [],
     rows,
     column: (firstHeader) => rows(firstHeader).map(([first]) => first!),
   };
