@@ -187,7 +187,7 @@ export class Game implements LiveHistory {
     const { hosts, scheduler } = this.#world;
     // The member list of every host that has a lease.
     const lists = hosts.flatMap((host) =>
-      leaseMs(host) > 0 ? [host.process!.node.members(host.clock.nowMs())] : [],
+      leaseLeftMs(host) > 0 ? [host.process!.node.members(host.clock.nowMs())] : [],
     );
     const frames = hosts.map((host): HostFrame => {
       const node = host.isSuspended ? undefined : host.process?.node;
@@ -198,7 +198,7 @@ export class Game implements LiveHistory {
         lost.length === 0 || views.length - lost.length >= Math.floor(hosts.length / 2);
       const verdict = lost.some(({ state }) => state === 'suspect') ? 'suspect' : 'failed';
       const seen = isHeard ? 'alive' : verdict;
-      const remainingMs = leaseMs(host);
+      const remainingMs = leaseLeftMs(host);
       if (seen === 'suspect' && this.frames.at(-1)?.hosts[host.index]?.seen === 'alive') {
         const isOld = lost.every(({ id }) => id !== host.identity.id);
         this.#narrate(
@@ -267,7 +267,7 @@ function servicesOf(host: Host): readonly string[] {
   return host.children.flatMap(({ place }) => place?.lock ?? []);
 }
 
-function leaseMs({ process, isSuspended, clock }: Host): number {
+function leaseLeftMs({ process, isSuspended, clock }: Host): number {
   return isSuspended ? 0 : (process?.node.leaseRemainingMs(clock.nowMs(), clock.bootMs()) ?? 0);
 }
 

@@ -3,7 +3,7 @@
 export interface ClusterHistory {
   /** Everything else refers to a host by its index in this list. */
   readonly names: readonly string[];
-  readonly timings: { readonly fenceMs: number; readonly failMs: number };
+  readonly timings: { readonly leaseMs: number; readonly failMs: number };
   readonly beginMs: number;
   /** Where the history ends so far. */
   readonly nowMs: number;

@@ -55,7 +55,7 @@ export function outageOf(files: readonly string[]): ClusterHistory | null {
   const frames = framesOf(events, names, beginMs);
   return {
     names,
-    timings: { fenceMs: 3000, failMs: 4500 },
+    timings: { leaseMs: 3000, failMs: 4500 },
     beginMs,
     nowMs: reported.at(-1)!.atMs + DUPLICATE_WINDOW_MS,
     frames,

@@ -319,17 +319,20 @@ function frameAt(time: number): Frame {
 }
 
 function showHosts(frame: Frame): void {
-  const { fenceMs, failMs } = shown.timings;
+  const { leaseMs, failMs } = shown.timings;
   const running = frame.hosts.flatMap(({ runs }) => runs);
   frame.hosts.forEach(({ power, runs, leaseUntilMs, seen, heardAtMs }, i) => {
     const host = hostButtons[i]!;
     const chips = select('span', host);
-    const leaseMs = leaseUntilMs === null ? 0 : Math.max(0, leaseUntilMs - viewMs);
+    const leaseLeftMs = leaseUntilMs === null ? 0 : Math.max(0, leaseUntilMs - viewMs);
     const waitMs = failMs - (viewMs - heardAtMs);
     host.className = `host ${seen}`;
     host.ariaPressed = String(i === selected);
-    host.style.setProperty('--lease', String(Math.min(1, leaseMs / fenceMs)));
-    host.style.setProperty('--ring', leaseMs < fenceMs / 2 ? 'var(--warning)' : 'var(--healthy)');
+    host.style.setProperty('--lease', String(Math.min(1, leaseLeftMs / leaseMs)));
+    host.style.setProperty(
+      '--ring',
+      leaseLeftMs < leaseMs / 2 ? 'var(--warning)' : 'var(--healthy)',
+    );
     host.style.setProperty(
       '--waited',
       String({ alive: 0, suspect: 1 - waitMs / failMs, failed: 1 }[seen]),
@@ -340,7 +343,11 @@ function showHosts(frame: Frame): void {
     if (String(wanted) !== [...chips.children].map(({ className }) => className).join())
       chips.replaceChildren(...wanted.map((chip, at) => make('div', chip, runs[at]!)));
     const lease =
-      leaseMs === 0 ? 'no lease' : leaseMs > WINDOW_MS ? '' : `lease ${seconds(leaseMs)}`;
+      leaseLeftMs === 0
+        ? 'no lease'
+        : leaseLeftMs > WINDOW_MS
+          ? ''
+          : `lease ${seconds(leaseLeftMs)}`;
     const wait = { alive: '', suspect: `others wait ${seconds(waitMs)}`, failed: 'failed' }[seen];
     setText(
       select('small', host),

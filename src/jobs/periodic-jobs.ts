@@ -217,8 +217,8 @@ export class PeriodicJobs {
       }
       // A grant that nobody takes up is given back after a lease, T_stop and T_lag. The second
       // lease leaves time to write both entries.
-      const { fenceMs, stopMs, lagMs } = view().timings;
-      const isProvisional = this.#starterOf(lock, last, 2 * fenceMs + stopMs + lagMs) !== null;
+      const { leaseMs, stopMs, lagMs } = view().timings;
+      const isProvisional = this.#starterOf(lock, last, 2 * leaseMs + stopMs + lagMs) !== null;
       return {
         reason: `the job with the lock ${lock} has already run in this period, which began at ${timeOf(beganMs)}`,
         cause: 'already-run',

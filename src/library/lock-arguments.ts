@@ -4,12 +4,12 @@
 // misspelled `overrun: 'kill'`, the program would seem fine until the day two hosts work at once.
 
 import { isDate } from 'node:util/types';
-import { LEASE_END_MS } from '../api-types.ts';
+import { GRACE_MS } from '../api-types.ts';
 import type { LockOptions, ScheduleOptions } from './cluster.ts';
 
-export const HOLD_OPTIONS = ['signal', 'slots', 'priority', 'overrun', 'endMs', 'onWait'];
+export const HOLD_OPTIONS = ['signal', 'slots', 'priority', 'overrun', 'graceMs', 'onWait'];
 export const REQUEST_OPTIONS = [...HOLD_OPTIONS, 'ifAvailable', 'tick'];
-export const SCHEDULE_OPTIONS = ['overrun', 'endMs', 'timeZone', 'catchUpMs', 'onError'];
+export const SCHEDULE_OPTIONS = ['overrun', 'graceMs', 'timeZone', 'catchUpMs', 'onError'];
 
 const USAGE =
   'use schedule(name, when, job, options), locks.hold(name, work, options), ' +
@@ -48,15 +48,15 @@ export function checkOptions(name: string, options: unknown, allowed: readonly s
 
   const {
     overrun = 'report',
-    endMs = 0,
+    graceMs = 0,
     tick,
     onWait,
     onError,
   } = options as LockOptions & ScheduleOptions;
   if (overrun !== 'kill' && overrun !== 'report')
     throw optionError(`overrun can be 'kill' or 'report', not '${overrun}'`);
-  if (!Number.isInteger(endMs) || endMs < 0 || endMs > LEASE_END_MS.max)
-    throw optionError(`endMs must be a whole number from 0 to ${LEASE_END_MS.max}, not ${endMs}`);
+  if (!Number.isInteger(graceMs) || graceMs < 0 || graceMs > GRACE_MS.max)
+    throw optionError(`graceMs must be a whole number from 0 to ${GRACE_MS.max}, not ${graceMs}`);
   if (tick !== undefined && !(isDate(tick) && tick.getTime() >= 0))
     throw optionError('tick is not a valid Date');
   for (const [option, value] of Object.entries({ onWait, onError })) {

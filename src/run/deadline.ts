@@ -8,14 +8,14 @@
 // That keeps the deadline within the agent's lease. Let Δ(a→b) be the time from a to b on either of
 // the machine's two clocks, hrtime and uptime, which the agent and the client share.
 //
-// - The lease starts with a heartbeat sent at e, and ends when either clock shows T_fence since e.
+// - The lease starts with a heartbeat sent at e, and ends when either clock shows T_lease since e.
 // - The client sends a request at s. At some c ≥ s, the agent answers with what is left of the
-//   lease: r = T_fence − max Δ(e→c), rounded down.
+//   lease: r = T_lease − max Δ(e→c), rounded down.
 // - The deadline passes when either clock shows r since s.
 //
 // Clocks never run backward, so at any time x before the deadline, on each clock,
 //
-//   Δ(e→x) = Δ(e→c) + Δ(c→x) ≤ Δ(e→c) + Δ(s→x) < Δ(e→c) + r ≤ T_fence
+//   Δ(e→x) = Δ(e→c) + Δ(c→x) ≤ Δ(e→c) + Δ(s→x) < Δ(e→c) + r ≤ T_lease
 //
 // and the lease is still valid. The later of two safe deadlines is safe too, so a delayed answer
 // never shortens a newer one. A line on a stream has no known age, so it merely prompts a request.

@@ -33,7 +33,7 @@ describeMachines(
       for (const [name, text] of Object.entries(files)) {
         writeFileSync(join(machines.share, name), text);
       }
-      const addService = `printf '%s\\n' 'run = "exec bash /mnt/share/service"' 'stop-time = "1s"' >/etc/quorate/services/writer.toml`;
+      const addService = `printf '%s\\n' 'run = "exec bash /mnt/share/service"' 'grace = "1s"' >/etc/quorate/services/writer.toml`;
       const untilWriting = async ({ name }: Machine): Promise<void> => {
         for (const writer of ['unit', 'container']) {
           await database.waitFor(`tail /mnt/share/received | grep '${name} ${writer}'`);

@@ -16,12 +16,12 @@ import { until } from '../support/until.ts';
  * Grants the locks that are named `free-…`. Any other name starts with the reason that it has to
  * wait. By default, the lease is so long that no timeout plays a part.
  */
-async function scriptedAgent(fenceMs = 3_600_000) {
+async function scriptedAgent(leaseMs = 3_600_000) {
   const streams = new Map<string, ServerResponse>();
   const calls = { renew: [] as Socket[], ended: [] as Socket[] };
   const stalled = new Set<keyof typeof calls>();
   const unanswered: (() => void)[] = [];
-  const terms = { remainingMs: fenceMs, fenceMs, stopMs: 1000, sessionNumber: 1, token: 1 };
+  const terms = { remainingMs: leaseMs, leaseMs, stopMs: 1000, sessionNumber: 1, token: 1 };
   const send = (client: string, type: string, cause?: string): void =>
     void streams.get(client)!.write(`${JSON.stringify({ ...terms, client, type, cause })}\n`);
 

@@ -15,14 +15,14 @@ vi.mock('../../src/base/real-timers.ts', () => ({
   clearTimeout: (timer?: NodeJS.Timeout) => clearTimeout(timer),
 }));
 
-const FENCE_MS = 3000;
+const LEASE_MS = 3000;
 const ANSWER_MS = 200;
 const clock = { nowMs: 0 };
 const { signal } = new AbortController();
 setMaxListeners(0, signal);
 
 function grantOf(client: string): LeaseHeldJson {
-  const terms = { remainingMs: FENCE_MS, fenceMs: FENCE_MS, stopMs: 1000 };
+  const terms = { remainingMs: LEASE_MS, leaseMs: LEASE_MS, stopMs: 1000 };
   return { type: 'grant', client, node: 'n1', sessionNumber: 1, token: 1, ...terms };
 }
 
@@ -100,7 +100,7 @@ test('a pending grant does not hold up work that has lost its lock', async () =>
 test('a grant that cannot be taken up is given back', async () => {
   const [lock] = grantedLocks(1);
   const started = lock!.begin(signal);
-  await vi.advanceTimersByTimeAsync(2 * FENCE_MS);
+  await vi.advanceTimersByTimeAsync(2 * LEASE_MS);
   expect(await started).toBe(false);
 });
 
@@ -154,7 +154,7 @@ test('a loss aborts the signal at once, even while a planned stop lets the work 
   onTestFinished(() => lock.giveBack(null));
   await lock.begin(signal);
 
-  while (clock.nowMs < FENCE_MS) {
+  while (clock.nowMs < LEASE_MS) {
     expect(lock.signal.aborted).toBe(false);
     blockFor(50, [lock]);
   }
@@ -175,7 +175,7 @@ test('a lock is kept if every renewal takes more than a third of the lease', asy
   const lock = new HeldLock('lock', message, client, false);
   onTestFinished(() => lock.giveBack(null));
   await lock.begin(signal);
-  while (clock.nowMs < 3 * FENCE_MS) {
+  while (clock.nowMs < 3 * LEASE_MS) {
     clock.nowMs += 50;
     await vi.advanceTimersByTimeAsync(50);
   }

@@ -5,7 +5,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { Deadline } from '../../src/run/deadline.ts';
 
-const FENCE_MS = 3000;
+const LEASE_MS = 3000;
 
 /** One step of simulated time: how far each of the two clocks advances. */
 const anyStep = fc.record({
@@ -25,7 +25,7 @@ describe('the deadline', () => {
         const choice = (): number => choices.next().value as number;
         // What the agent knows: when it sent the acknowledged heartbeat.
         let ackedAt = { hr, boot };
-        const leftMs = (): number => FENCE_MS - Math.max(hr - ackedAt.hr, boot - ackedAt.boot);
+        const leftMs = (): number => LEASE_MS - Math.max(hr - ackedAt.hr, boot - ackedAt.boot);
         const requests: { sentAt: { hrMs: number; bootMs: number }; answer: number | null }[] = [];
         for (const { ranMs, sleptMs } of steps) {
           hr += ranMs;

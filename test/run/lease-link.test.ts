@@ -9,7 +9,7 @@ import { LeaseLink } from '../../src/run/lease-link.ts';
 import { WorkloadSupervisor } from '../../src/run/workload-supervisor.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
-const TERMS = { client: 'c1', fenceMs: 3000, stopMs: 1000, node: 'n1' };
+const TERMS = { client: 'c1', leaseMs: 3000, stopMs: 1000, node: 'n1' };
 const HELD = { ...TERMS, type: 'renew', remainingMs: 2900, sessionNumber: 7, token: 12 };
 const REVOKED = { ...TERMS, type: 'revoke', remainingMs: 0, reason: 'n1 is shutting down' };
 

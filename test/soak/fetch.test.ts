@@ -31,12 +31,12 @@ describeMachines('quorate services fetch', () => {
   });
 
   test('spreads an edit, once root has said which host is right', async () => {
-    await m1.run(`echo 'stop-time = "20s"' >>${FILE}`);
+    await m1.run(`echo 'grace = "20s"' >>${FILE}`);
     await m2.waitFor('quorate status | grep -e "--from HOST"');
     expect(await m2.run('! quorate services fetch web 2>&1')).toContain('hosts disagree');
     for (const machine of [m2, m3]) {
       await machine.waitFor('echo y | quorate services fetch web --from m1');
-      expect(await machine.run(`cat ${FILE}`)).toContain('stop-time = "20s"');
+      expect(await machine.run(`cat ${FILE}`)).toContain('grace = "20s"');
     }
   });
 

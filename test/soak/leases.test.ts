@@ -67,7 +67,7 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
           'all have ended',
           60_000,
         );
-        // T_fence plus T_stop under the lan profile, with half a second of slack for a busy
+        // T_lease plus T_stop under the lan profile, with half a second of slack for a busy
         // machine.
         const late = names.filter((name) => runs.of(name).at(-1)!.lastAtMs > stoppedAtMs + 4500);
         expect(late).toEqual([]);

@@ -16,7 +16,7 @@ import type { RegisteredClient } from './registered-client.ts';
 interface Reading {
   readonly nowMs: MonotonicMs;
   readonly bootMs: number;
-  readonly leaseMs: number;
+  readonly leaseLeftMs: number;
 }
 
 export class NodeSnapshot {
@@ -49,7 +49,7 @@ export class NodeSnapshot {
     const view = this.#view();
     const nowMs = this.#clock.nowMs();
     const bootMs = this.#clock.bootMs();
-    return { nowMs, bootMs, leaseMs: view.leaseRemainingMs(nowMs, bootMs) };
+    return { nowMs, bootMs, leaseLeftMs: view.leaseRemainingMs(nowMs, bootMs) };
   }
 
   /** The lock slot that this host holds for a client. `--leader` work shares the agent's own. */

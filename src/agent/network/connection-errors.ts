@@ -23,7 +23,7 @@ const MESSAGES: Readonly<Record<string, string>> = {
   EMFILE: 'this process has no file descriptor left',
   ENFILE: 'this host has no file descriptor left',
   'unsuitable-address': 'this cannot be the address of an agent',
-  'not-quorate': UNREADABLE,
+  'unknown-protocol': UNREADABLE,
   'too-short': UNREADABLE,
   'too-long': UNREADABLE,
   excess: UNREADABLE,

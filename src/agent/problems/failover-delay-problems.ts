@@ -6,7 +6,7 @@ import type { Problem } from '../context.ts';
 
 export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): Problem[] {
   if (failoverDelay === null || failoverDelay.longestMs === 0) return [];
-  const { isCutOff, isHeardByMajority, leaseMs, silent, recoversInMs } = failoverDelay;
+  const { isCutOff, isHeardByMajority, leaseLeftMs, silent, recoversInMs } = failoverDelay;
   const problems: Problem[] = silent.map(({ name, endsInMs }) => ({
     code: 'host-unresponsive',
     subject: name,
@@ -23,7 +23,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
       code: 'no-majority',
       message:
         'most voters answer, but cannot renew leases until they have sessions of their own: ' +
-        `this host's services keep running, but will stop ${deadlineText(leaseMs)}`,
+        `this host's services keep running, but will stop ${deadlineText(leaseLeftMs)}`,
       hint:
         'after a crash or a power failure of these voters, wait: ' +
         'services start again when their last sessions have ended',
@@ -33,7 +33,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
       code: 'no-majority',
       message:
         'this host cannot reach a majority of the voters: its services keep running, ' +
-        `but will stop ${deadlineText(leaseMs)}`,
+        `but will stop ${deadlineText(leaseLeftMs)}`,
       hint: 'repair the network before then. To test the connections: quorate doctor',
     });
   if (recoversInMs > 0)

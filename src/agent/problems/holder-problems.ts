@@ -11,9 +11,9 @@ import type { ProgramHolder } from '../leases/registry.ts';
 /** How many leases a program may be silent for before we report it. */
 const SILENT_LEASES_MAX = 3;
 
-export function holderProblems(holders: readonly ProgramHolder[], fenceMs: number): Problem[] {
+export function holderProblems(holders: readonly ProgramHolder[], leaseMs: number): Problem[] {
   return holders
-    .filter(({ silentMs }) => silentMs >= SILENT_LEASES_MAX * fenceMs)
+    .filter(({ silentMs }) => silentMs >= SILENT_LEASES_MAX * leaseMs)
     .map(({ lock, process, silentMs }) => {
       const pid = pidOf(process);
       const who = pid === null ? 'a program in a container' : `process ${pid}`;

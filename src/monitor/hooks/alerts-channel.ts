@@ -39,7 +39,7 @@ const event = object(
     isGossipOnly: flag,
     leader: orNull(name),
     lock: text(64, LOCK_NAME),
-    before: name,
+    previousHolder: name,
     host: orNull(name),
     unheldMs: finite,
     exitCode: whole(),

@@ -93,10 +93,10 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
       case 'lock-acquired': {
         const wasLost = supersede(lock, ['lock-lost'], atMs);
         supersede(lock, ['lock-'], atMs);
-        const { before = member, unheldMs } = event;
+        const { previousHolder = member, unheldMs } = event;
         // Two failovers within a minute would look like one, so nothing supersedes that kind.
         const kind = wasLost ? 'failover' : type;
-        if (before === member) addToTimeline();
+        if (previousHolder === member) addToTimeline();
         else addToTimeline('healthy', unheldMs, kind);
         break;
       }

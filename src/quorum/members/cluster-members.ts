@@ -49,7 +49,7 @@ export class ClusterMembers {
   readonly #self: LocalNode;
   readonly #list: MemberList;
   readonly #failMs: number;
-  readonly #fenceMs: number;
+  readonly #leaseMs: number;
   readonly #startedAt: MonotonicMs;
   /** A member's silence is counted from this time at the earliest. */
   #listeningSince: MonotonicMs;
@@ -70,10 +70,10 @@ export class ClusterMembers {
   /** Cached until a member is added or removed. */
   #others: readonly ClusterMember[] | null = null;
 
-  constructor(self: LocalNode, list: MemberList, { failMs, fenceMs }: Timings, now: MonotonicMs) {
+  constructor(self: LocalNode, list: MemberList, { failMs, leaseMs }: Timings, now: MonotonicMs) {
     this.#self = self;
     this.#list = list;
-    this.#fenceMs = fenceMs;
+    this.#leaseMs = leaseMs;
     this.#failMs = failMs;
     this.#startedAt = now;
     this.#listeningSince = now;
@@ -149,7 +149,7 @@ export class ClusterMembers {
     const isSilent = (member: ClusterMember): boolean =>
       this.#self.hasMajority
         ? this.isOverdue(member, now)
-        : now - member.freshAt >= this.#fenceMs / 2;
+        : now - member.freshAt >= this.#leaseMs / 2;
     const silent = [...this.others, ...this.#duplicates].filter(
       (member) => member.hasSession && isSilent(member),
     );
@@ -353,7 +353,7 @@ export class ClusterMembers {
     const isBack =
       member !== undefined &&
       listed !== undefined &&
-      step.now - Math.min(listed.freshAt, listed.directAt) < this.#fenceMs;
+      step.now - Math.min(listed.freshAt, listed.directAt) < this.#leaseMs;
     if (end === 'silent' && isBack) this.#backAtVerdict.add(id);
     else this.#backAtVerdict.delete(id);
 

@@ -47,7 +47,7 @@ export class RoundTrip {
    */
   update(voters: readonly ClusterMember[], needed: number, sentAt: number): void {
     const answering = voters.filter(
-      ({ answeredSentAt }) => sentAt - answeredSentAt <= this.#timings.fenceMs,
+      ({ answeredSentAt }) => sentAt - answeredSentAt <= this.#timings.leaseMs,
     );
     const ofMajority = (timesMs: number[]): number =>
       timesMs

@@ -14,7 +14,7 @@ export function failoverDelayOf(
   const { clusterState } = replica;
   if (clusterState === null) return null;
   const majorityMs = heartbeats.remainingMs(now, bootMs);
-  const leaseMs =
+  const leaseLeftMs =
     self.state.isQuorate && self.session !== null
       ? Math.max(0, majorityMs + clusterState.failoverDelay.ms)
       : 0;
@@ -25,8 +25,8 @@ export function failoverDelayOf(
     ...clusterState.failoverDelay,
     isHeardByMajority,
     failoverMs: timings.failMs + extraWaitOf(clusterState),
-    leaseMs,
-    isCutOff: leaseMs > 0 && majorityMs <= 0,
+    leaseLeftMs,
+    isCutOff: leaseLeftMs > 0 && majorityMs <= 0,
     silent: showsSilent ? silentHosts(clusterState, components, waitMs, now) : [],
     reconfigDelayLeftMs:
       clusterState.voters.length === 1 ? 0 : Math.max(waitMs, vote.reconfigDelayLeftMs(now)),

@@ -132,7 +132,7 @@ export class LeaseSocket {
       name: request.lock,
       gate: period && (host.process?.jobs.gateFor(request.lock, period) ?? null),
       overrun,
-      endMs: 0,
+      graceMs: 0,
     };
     this.#request((leases) => {
       if (this.#stream !== stream) return;

@@ -1,4 +1,4 @@
-// Implements `cluster.changes()`.
+// Implements `cluster.events()`.
 //
 // The stream survives an agent restart: we remember the id of the last event, reconnect, and ask
 // for everything after it.
@@ -9,7 +9,7 @@ import { type Client, isTemporary } from '../client/http-client.ts';
 
 const RECONNECT_MS = 100;
 
-export interface ChangesFilter<Type extends EventTypeJson = EventTypeJson> {
+export interface EventsFilter<Type extends EventTypeJson = EventTypeJson> {
   /**
    * Start after the event with this id, such as the `eventId` from `members()`. Pass 0 to start
    * with the oldest event of the agent's current run. By default, only new events are delivered.
@@ -28,9 +28,9 @@ export type ClusterEvent<Type extends EventTypeJson = EventTypeJson> = ClusterEv
 type Source = Pick<Client, 'members' | 'events'>;
 
 /** Streams events until `signal` aborts. */
-export function changes<Type extends EventTypeJson>(
+export function followEvents<Type extends EventTypeJson>(
   source: Source,
-  { since, types }: ChangesFilter<Type>,
+  { since, types }: EventsFilter<Type>,
   signal: AbortSignal,
 ): AsyncGenerator<ClusterEvent<Type | 'lost'>, void, undefined> {
   // A generator does nothing until it is first read, so we fix the starting point here. Otherwise

@@ -1,4 +1,4 @@
-// `cluster.changes()` against a real agent.
+// `cluster.events()` against a real agent.
 
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
@@ -16,17 +16,17 @@ test('changes start from now, and continue across an agent restart without gaps 
   const { eventId } = await cluster.members();
   const seen: ClusterEvent[] = [];
   const reading = (async () => {
-    for await (const event of cluster.changes()) seen.push(event);
+    for await (const event of cluster.events()) seen.push(event);
   })();
   // Events count even if they happen before the first read.
-  const late = cluster.changes({ types: ['member-stopped'] });
+  const late = cluster.events({ types: ['member-stopped'] });
   await cluster.locks.request('billing', { overrun: 'report' }, () => {});
   await until(() => seen.length > 0, 'there is an event');
   await agent.stop();
   await startedAgent({ isDev: false, socketPath, stateDir });
   await until(() => seen.some(({ type }) => type === 'quorate'), 'it is quorate again');
   const all: ClusterEvent[] = [];
-  for await (const event of cluster.changes({ since: eventId })) {
+  for await (const event of cluster.events({ since: eventId })) {
     all.push(event);
     if (event.type === 'quorate') break;
   }
@@ -44,7 +44,7 @@ test('changes start from now, and continue across an agent restart without gaps 
 
 test('changes report why no agent answers', async () => {
   const cluster = connect({ socketPath: join(temporaryDir(), 'q.sock') });
-  await expect(cluster.changes().next()).rejects.toMatchObject({
+  await expect(cluster.events().next()).rejects.toMatchObject({
     name: 'ApiUnreachable',
     code: 'no-socket',
   });
