@@ -4,7 +4,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Plugin } from 'esbuild';
-import { ENVELOPE_BYTES } from '../../src/network/encryption/index.ts';
+import { CIPHER_OVERHEAD_BYTES } from '../../src/network/encryption/index.ts';
 import { editedTexts, root, sourcesWithRules } from '../../test/simulator/hunt.ts';
 import { MUTANTS, type Mutant } from '../../test/simulator/mutants.ts';
 import { range } from '../../test/simulator/scenes/simulation.ts';
@@ -104,7 +104,7 @@ async function bundle(sources: ReadonlyMap<string, string>): Promise<string> {
  */
 function inBrowser(sources: ReadonlyMap<string, string>): Plugin {
   const standIns: Readonly<Record<string, string>> = {
-    '../encryption/index.ts': `export const ENVELOPE_BYTES = ${ENVELOPE_BYTES};`,
+    '../encryption/index.ts': `export const CIPHER_OVERHEAD_BYTES = ${CIPHER_OVERHEAD_BYTES};`,
     'node:buffer': BUFFER,
     // Only used for exit codes, and to find out whether a client's process has ended.
     'node:os': 'export const constants = {};',

@@ -6,7 +6,7 @@
 
 import { assert } from '../quorum/index.ts';
 
-export class Deferred<T> {
+export class LateRef<T> {
   #value: T | null = null;
 
   get isSet(): boolean {

@@ -5,7 +5,7 @@ import type { Finished } from '../base/errors.ts';
 import { setting } from '../base/setting.ts';
 import type { ExitReason } from '../quorum/index.ts';
 import type { HostContext } from './context.ts';
-import type { Deferred } from './deferred.ts';
+import type { LateRef } from './deferred.ts';
 import type { Driver } from './driver.ts';
 import type { LeaseRegistry } from './leases/registry.ts';
 import type { Lifetime } from './lifetime.ts';
@@ -21,7 +21,7 @@ const STOP_OVERDUE = {
 const DONE: Finished = { code: 0, message: '', hint: '' };
 
 interface ShutdownDependencies extends Pick<HostContext, 'emit' | 'logger'> {
-  readonly driver: Deferred<Driver>;
+  readonly driver: LateRef<Driver>;
   readonly leases: LeaseRegistry;
   readonly lifetime: Lifetime;
 }

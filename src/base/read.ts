@@ -2,27 +2,30 @@
 
 import { nearest } from './nearest.ts';
 
-export type Read<T> = { readonly kind: 'read'; readonly value: T } | Wrong;
+export type ParseResult<T> = { readonly kind: 'ok'; readonly value: T } | ParseError;
 
-export interface Wrong {
-  readonly kind: 'wrong';
+export interface ParseError {
+  readonly kind: 'invalid';
   readonly reason: string;
   readonly hint: string;
 }
 
-export function read<T>(value: T): Read<T> {
-  return { kind: 'read', value };
+export function ok<T>(value: T): ParseResult<T> {
+  return { kind: 'ok', value };
 }
 
-export function wrong(reason: string, hint: string): Wrong {
-  return { kind: 'wrong', reason, hint };
+export function invalid(reason: string, hint: string): ParseError {
+  return { kind: 'invalid', reason, hint };
 }
 
-export function readChoice<T extends string>(given: unknown, choices: readonly T[]): Read<T> {
+export function readChoice<T extends string>(
+  given: unknown,
+  choices: readonly T[],
+): ParseResult<T> {
   const choice = choices.find((item) => item === given);
-  if (choice !== undefined) return read(choice);
+  if (choice !== undefined) return ok(choice);
   const suggestion = nearest(String(given), choices);
-  return wrong(
+  return invalid(
     `cannot be '${given}'`,
     `${suggestion === null ? '' : `did you mean '${suggestion}'? `}One of: ${choices.join(', ')}`,
   );

@@ -1,5 +1,5 @@
 /** Notifies listeners that something changed. They read the new state for themselves. */
-export class Signal {
+export class Notifier {
   readonly #listeners = new Set<() => void>();
 
   /** Returns a function that unsubscribes. */

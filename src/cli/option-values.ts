@@ -1,7 +1,7 @@
 // Parses option values with the same readers as the settings. Errors name the command and the
 // option.
 
-import { type Read, read, wrong } from '../base/read.ts';
+import { invalid, ok, type ParseResult } from '../base/read.ts';
 import { readDurationMs, shortDuration } from '../base/time.ts';
 import { EXIT, Failure } from './failure.ts';
 import type { CommandLine } from './parse.ts';
@@ -10,7 +10,7 @@ import type { CommandLine } from './parse.ts';
 export function optionOf<Line extends CommandLine, T>(
   args: Line,
   flag: keyof Line & string,
-  readValue: (text: string) => Read<T>,
+  readValue: (text: string) => ParseResult<T>,
 ): T | null {
   const text = Object(args)[flag];
   return typeof text === 'string' ? unwrapOption(args, readValue(text), `--${flag}: `) : null;
@@ -27,15 +27,15 @@ export function durationOf<Line extends CommandLine>(
 ): number | null {
   return optionOf(args, flag, (text) => {
     const ms = readDurationMs(text);
-    if (ms === null) return wrong(`'${text}' is not a time`, 'for example 500ms, 10s, 24h');
+    if (ms === null) return invalid(`'${text}' is not a time`, 'for example 500ms, 10s, 24h');
     return ms >= min && ms <= max
-      ? read(ms)
-      : wrong(`'${text}' is out of range`, `from ${shortDuration(min)} to ${shortDuration(max)}`);
+      ? ok(ms)
+      : invalid(`'${text}' is out of range`, `from ${shortDuration(min)} to ${shortDuration(max)}`);
   });
 }
 
 /** Unwraps `result`, or throws a usage error. `prefix` says which option was wrong. */
-export function unwrapOption<T>(args: CommandLine, result: Read<T>, prefix = ''): T {
-  if (result.kind === 'read') return result.value;
+export function unwrapOption<T>(args: CommandLine, result: ParseResult<T>, prefix = ''): T {
+  if (result.kind === 'ok') return result.value;
   throw new Failure(EXIT.usage, `${args._[0]}: ${prefix}${result.reason}`, result.hint);
 }

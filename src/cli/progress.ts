@@ -4,7 +4,7 @@
 
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { cut, escapeText, type Io } from './output.ts';
+import { escapeText, type Io, truncate } from './output.ts';
 
 const REDRAW_INTERVAL_MS = 1000;
 const POLL_INTERVAL_MS = 200;
@@ -29,7 +29,7 @@ export async function withProgress<T>(
   const timer = setInterval(() => {
     const seconds = Math.round((performance.now() - startedMs) / 1000);
     const line = `${escapeText(activity())} (${seconds} s of ${Math.ceil(timeoutMs / 1000)} s)`;
-    err.write(`${CLEAR_LINE}${cut(line, (err.columns ?? 80) - 1)}`);
+    err.write(`${CLEAR_LINE}${truncate(line, (err.columns ?? 80) - 1)}`);
     isShown = true;
   }, REDRAW_INTERVAL_MS);
   try {

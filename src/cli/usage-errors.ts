@@ -94,7 +94,7 @@ function invalidChoiceError(
 ): Failure {
   const label = options.includes(name) ? `--${name}` : name;
   const result = readChoice(given, choices[name] ?? []);
-  return given !== '' && result.kind === 'wrong'
+  return given !== '' && result.kind === 'invalid'
     ? usageError(`${label} ${result.reason}`, result.hint)
     : usageError(`${label} needs a value`, `for the options: ${command} --help`);
 }

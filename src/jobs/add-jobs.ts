@@ -4,7 +4,7 @@
 import type { Components } from '../agent/components.ts';
 import type { LockRecord } from '../agent/events/lock-history.ts';
 import type { AgentHandle } from '../agent/index.ts';
-import type { Signal } from '../base/signal.ts';
+import type { Notifier } from '../base/signal.ts';
 import { ClockComparison } from './clock-comparison.ts';
 import { PeriodicJobs } from './periodic-jobs.ts';
 
@@ -15,7 +15,7 @@ export interface JobsHandle extends AgentHandle {
 export function addJobs<Agent extends AgentHandle>(
   agent: Agent,
   { core }: Components,
-  started: Signal,
+  started: Notifier,
 ) {
   const { context, keys, leases, lockHistory, recorder } = core;
   const clocks = new ClockComparison({ ...context, messages: keys.messages });

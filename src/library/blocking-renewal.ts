@@ -9,7 +9,7 @@ import type { Socket } from 'node:net';
 import type { LeasesJson } from '../api-types.ts';
 import { hrMs } from '../base/boot-clock.ts';
 import { openSocket } from '../client/sockets.ts';
-import { HOST_CLOCKS, momentOf } from '../run/deadline.ts';
+import { HOST_CLOCKS, instantOf } from '../run/deadline.ts';
 import type { RenewalResult } from '../run/lease-holder.ts';
 
 const POLL_MS = 1;
@@ -20,7 +20,7 @@ export function renewBlocking(
   clients: readonly string[],
   timeoutMs: number,
 ): readonly RenewalResult[] {
-  const sentAt = momentOf(HOST_CLOCKS);
+  const sentAt = instantOf(HOST_CLOCKS);
   try {
     const body = post(socketPath, '/v1/lease/renew', JSON.stringify({ clients }), timeoutMs);
     const { leases } = JSON.parse(body) as LeasesJson;

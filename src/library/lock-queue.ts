@@ -29,11 +29,11 @@ interface Queue {
 
 const queues = new Map<string, Queue>();
 
-/** Resolves when all earlier requests with the same key have left, or when `giveUp` aborts. */
+/** Resolves when all earlier requests with the same key have left, or when `waitSignal` aborts. */
 export async function waitInQueue(
   key: string,
   onWait: OnWait,
-  giveUp: AbortSignal,
+  waitSignal: AbortSignal,
 ): Promise<QueuePlace> {
   const queue: Queue = queues.get(key) ?? { requests: new Set(), lastNotice: null };
   queues.set(key, queue);
@@ -41,14 +41,14 @@ export async function waitInQueue(
   const isFirst = queue.requests.size === 0;
   queue.requests.add(request);
 
-  if (!isFirst && !giveUp.aborted) {
+  if (!isFirst && !waitSignal.aborted) {
     if (queue.lastNotice !== null) onWait(...queue.lastNotice);
     await new Promise<void>((resolve) => {
       request.begin = () => {
-        giveUp.removeEventListener('abort', request.begin);
+        waitSignal.removeEventListener('abort', request.begin);
         resolve();
       };
-      giveUp.addEventListener('abort', request.begin);
+      waitSignal.addEventListener('abort', request.begin);
     });
   }
 

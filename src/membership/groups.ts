@@ -2,26 +2,26 @@
 
 const EMPTY: ReadonlySet<never> = new Set();
 
-export class Groups<Key, Item> {
-  readonly #groups = new Map<Key, Set<Item>>();
+export class MultiMap<Key, Item> {
+  readonly #sets = new Map<Key, Set<Item>>();
 
   keys(): Iterable<Key> {
-    return this.#groups.keys();
+    return this.#sets.keys();
   }
 
   get(key: Key): ReadonlySet<Item> {
-    return this.#groups.get(key) ?? EMPTY;
+    return this.#sets.get(key) ?? EMPTY;
   }
 
   add(key: Key, item: Item): void {
-    const group = this.#groups.get(key);
-    if (group === undefined) this.#groups.set(key, new Set([item]));
+    const group = this.#sets.get(key);
+    if (group === undefined) this.#sets.set(key, new Set([item]));
     else group.add(item);
   }
 
   delete(key: Key, item: Item): void {
-    const group = this.#groups.get(key);
+    const group = this.#sets.get(key);
     group?.delete(item);
-    if (group?.size === 0) this.#groups.delete(key);
+    if (group?.size === 0) this.#sets.delete(key);
   }
 }

@@ -17,7 +17,7 @@ import type { LocalMember } from './local-member.ts';
 import type { Member } from './member.ts';
 import type { MemberList } from './member-list.ts';
 import type { Answer, GossipStep } from './messages.ts';
-import { Sample } from './sample.ts';
+import { ProbeSample } from './sample.ts';
 
 /** `unknown`: our list is still settling, so the hosts that it lacks or suspects may be fine. */
 export type Side = 'majority' | 'minority' | 'unknown';
@@ -40,7 +40,7 @@ export class HeadCount {
   #side: Side = 'unknown';
   /** Including this host. */
   #fleetSize = 1;
-  #sample: Sample | null = null;
+  #sample: ProbeSample | null = null;
   /** A sample only explains the suspicions that came before it. These came later. */
   #unexplainedCount = 0;
   #restUntil: number = LONG_AGO;
@@ -192,7 +192,7 @@ export class HeadCount {
     const isResting = now < this.#restUntil && this.#detector.hasQueued;
     if (this.#sample !== null || isResting || (this.#unexplainedCount === 0 && !isAppeal)) return;
     const silentCount = this.#unexplainedCount + this.#detector.doubtedCount;
-    this.#sample = new Sample(this.#list, this.#detector, this.#fleetSize, this.#random, now);
+    this.#sample = new ProbeSample(this.#list, this.#detector, this.#fleetSize, this.#random, now);
     this.#sample.grow(isAppeal ? this.#list.size : FOLLOW_UPS * silentCount);
     this.#unexplainedCount = 0;
   }

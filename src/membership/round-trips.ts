@@ -15,7 +15,7 @@ const SAMPLES_PER_MEMBER = 5;
 /** How many different members we take the state of the network from. */
 const WITNESSES = 7;
 
-export class RoundTrips {
+export class ProbeTimeouts {
   /** The members that have answered most recently, oldest first. */
   readonly #recent = new Set<Member>();
 

@@ -13,7 +13,7 @@ const DEVIATIONS_MIN = 4.5;
 /** We pay for a probe when it is answered, so more at once could overdraw the budget. */
 const FIRST_ATTEMPTS_MAX = 6;
 
-export class Sample {
+export class ProbeSample {
   readonly #list: MemberList;
   readonly #detector: FailureDetector;
   readonly #startedAt: MonotonicMs;

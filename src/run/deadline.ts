@@ -29,39 +29,39 @@ export interface Clocks {
   bootMs(): number;
 }
 
-export interface Moment {
+export interface Instant {
   readonly hrMs: number;
   readonly bootMs: number;
 }
 
 export const HOST_CLOCKS: Clocks = { hrMs, bootMs };
 
-export function momentOf(clocks: Clocks): Moment {
+export function instantOf(clocks: Clocks): Instant {
   return { hrMs: clocks.hrMs(), bootMs: clocks.bootMs() };
 }
 
 /** The time elapsed on whichever clock has advanced further. */
-export function msBetween(since: Moment, now: Moment): number {
+export function msBetween(since: Instant, now: Instant): number {
   return Math.max(now.hrMs - since.hrMs, now.bootMs - since.bootMs);
 }
 
-export function elapsedMs(since: Moment, clocks: Clocks): number {
-  return msBetween(since, momentOf(clocks));
+export function elapsedMs(since: Instant, clocks: Clocks): number {
+  return msBetween(since, instantOf(clocks));
 }
 
 export class Deadline {
-  #sentAt: Moment | null = null;
+  #sentAt: Instant | null = null;
   #remainingMs = 0;
 
   /** Negative once the deadline has passed, and −∞ before the first lease. */
-  leftMs(now: Moment): number {
+  leftMs(now: Instant): number {
     return this.#sentAt === null
       ? Number.NEGATIVE_INFINITY
       : this.#remainingMs - msBetween(this.#sentAt, now);
   }
 
   /** Moves the deadline, but only ever later. Take `sentAt` before sending the request. */
-  extend(sentAt: Moment, remainingMs: number, now: Moment): void {
+  extend(sentAt: Instant, remainingMs: number, now: Instant): void {
     if (remainingMs - msBetween(sentAt, now) <= this.leftMs(now)) return;
     this.#sentAt = sentAt;
     this.#remainingMs = remainingMs;

@@ -43,7 +43,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   // Naming one of our own addresses means "be the first host, and use this address".
   const peer = seed !== null && isOwnAddress(seed) ? null : seed;
   const existing = readExistingState();
-  const key = peer === null ? null : await promptForKey(io, peer, existing.ring !== null);
+  const key = peer === null ? null : await promptForKey(io, peer, existing.keyring !== null);
   refuseOtherCluster(existing, key);
   // The cluster would go on counting this host's vote.
   if (args.role === 'gossip' && existing.clusterId !== null) {
@@ -72,7 +72,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
 
 function seedOf(text: string): string {
   const read = readSeed(text);
-  if (read.kind === 'wrong') throw new Failure(EXIT.usage, `up: ${read.reason}`, read.hint);
+  if (read.kind === 'invalid') throw new Failure(EXIT.usage, `up: ${read.reason}`, read.hint);
   return shortSeed(read.value);
 }
 

@@ -6,7 +6,7 @@ import type { LeaseHeldJson } from '../../src/api-types.ts';
 import { renewBlocking } from '../../src/library/blocking-renewal.ts';
 import { LockError } from '../../src/library/cluster.ts';
 import { HeldLock } from '../../src/library/held-lock.ts';
-import { HOST_CLOCKS, momentOf } from '../../src/run/deadline.ts';
+import { HOST_CLOCKS, instantOf } from '../../src/run/deadline.ts';
 import type { LeaseClient } from '../../src/run/lease-client.ts';
 
 vi.mock('../../src/library/blocking-renewal.ts');
@@ -44,7 +44,7 @@ function useFakeClock(): void {
 function grantedLocks(count: number): HeldLock[] {
   useFakeClock();
   vi.mocked(renewBlocking).mockImplementation((_, clients) => {
-    const sentAt = momentOf(HOST_CLOCKS);
+    const sentAt = instantOf(HOST_CLOCKS);
     clock.nowMs += ANSWER_MS;
     return clients.map((client) => ({ kind: 'answer', message: grantOf(client), sentAt }));
   });
@@ -149,7 +149,7 @@ test('a loss aborts the signal at once, even while a planned stop lets the work 
   useFakeClock();
   const message = { ...grantOf('client'), endReason: 'n1 is shutting down' };
   const renew = vi.fn<LeaseClient['renew']>(never);
-  renew.mockResolvedValueOnce({ kind: 'answer', message, sentAt: momentOf(HOST_CLOCKS) });
+  renew.mockResolvedValueOnce({ kind: 'answer', message, sentAt: instantOf(HOST_CLOCKS) });
   const lock = new HeldLock('billing', message, clientWith(renew), false, 60_000);
   onTestFinished(() => lock.giveBack(null));
   await lock.begin(signal);
@@ -166,7 +166,7 @@ test('a lock is kept if every renewal takes more than a third of the lease', asy
   const message = grantOf('client');
   const answerMs = 1200;
   const client = clientWith(async (timeoutMs) => {
-    const sentAt = momentOf(HOST_CLOCKS);
+    const sentAt = instantOf(HOST_CLOCKS);
     if (clock.nowMs === 0) return { kind: 'answer', message, sentAt };
     await new Promise((resolve) => setTimeout(resolve, Math.min(answerMs, timeoutMs)));
     if (timeoutMs < answerMs) return { kind: 'silence', reason: 'timed out' };

@@ -78,7 +78,8 @@ test('each member ends up with the load that came with its highest counter', () 
 });
 
 test('a heartbeat that arrives again is no sign of life', () => {
-  const timesSeen = (heartbeats: Heartbeat[]) => merge(heartbeats).map(({ seenAt }) => seenAt);
+  const timesSeen = (heartbeats: Heartbeat[]) =>
+    merge(heartbeats).map(({ sentAtByAge }) => sentAtByAge);
   fc.assert(
     fc.property(deliveries('direct', 'gossiped', 'relayed'), ([sent, shuffled]) => {
       expect(timesSeen([...sent, ...shuffled])).toEqual(timesSeen(sent));

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { HostResolver } from '../../src/agent/network/resolver.ts';
-import { PROBES_CHANNEL, Probes } from '../../src/monitor/problems/connection-tests.ts';
+import { ConnectionTests, PROBES_CHANNEL } from '../../src/monitor/problems/connection-tests.ts';
 import { address } from '../../src/quorum/index.ts';
 import { FakePeers } from '../support/fake-peers.ts';
 
@@ -10,7 +10,7 @@ test('an agent tests connections for others at a limited rate, and only to the r
   const peers = new FakePeers('n1', 'n2');
   const { address: own } = peers.member('n1');
   let sentCount = 0;
-  new Probes({
+  new ConnectionTests({
     stateDir: '',
     resolver: new HostResolver(),
     nowMs: () => 0,

@@ -2,9 +2,9 @@
 // and invalid ones must be dropped.
 
 import { expect, test } from 'vitest';
-import { Reports } from '../../src/monitor/problems/reports.ts';
+import { PeerReports } from '../../src/monitor/problems/reports.ts';
 import { TAG_LIMITS, tagKey } from '../../src/quorum/index.ts';
-import { Services } from '../../src/services/agent/own-services.ts';
+import { OwnServices } from '../../src/services/agent/own-services.ts';
 import { ServiceReports } from '../../src/services/agent/service-reports.ts';
 import { SERVICE_LIMITS } from '../../src/services/service-types.ts';
 import { FakePeers } from '../support/fake-peers.ts';
@@ -20,10 +20,10 @@ function twoHosts() {
     clock: time,
     after: time.after,
   });
-  const services = new Services({ clock: time });
-  const writer = new Reports(contextOf('n1'));
+  const services = new OwnServices({ clock: time });
+  const writer = new PeerReports(contextOf('n1'));
   const serviceWriter = new ServiceReports({ ...contextOf('n1'), services });
-  const reader = new Reports(contextOf('n2'));
+  const reader = new PeerReports(contextOf('n2'));
   const serviceReader = new ServiceReports({ ...contextOf('n2'), services: { list: () => [] } });
   services.onReport = () => serviceWriter.shareServices();
   peers.valueChanges.subscribe(() => reader.scheduleReceive());

@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest';
 import { type SimulatedAgent, SimulatedCluster } from '../simulator/script/cluster.ts';
 
-const GOSSIP_ONLY = { cluster: null, isGossipOnly: true, canVote: false };
+const GOSSIP_ONLY = { cluster: null, isGossipOnly: true, hasVoterRole: false };
 const POLL_MS = 100;
 
 function namesOf(agents: readonly SimulatedAgent[]): string[] {

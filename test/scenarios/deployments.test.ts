@@ -114,7 +114,7 @@ describe('exactly one cluster forms', () => {
     ['Compose, split', { hosts: 5, join: first(5), site: [0, 3] }],
     [
       'Kubernetes, with three voters and an agent on every node',
-      { hosts: 8, join: first(3), launch: (index) => ({ canVote: index < 3 }) },
+      { hosts: 8, join: first(3), launch: (index) => ({ hasVoterRole: index < 3 }) },
     ],
     [
       'seeds that are second addresses of the hosts',
@@ -156,8 +156,8 @@ describe('exactly one cluster forms', () => {
 
 describe('no cluster forms, and status says why', () => {
   const noVotingSeed = 'a new cluster needs a seed that may vote, and there is none';
-  const memberSeed = (index: number) => ({ canVote: index > 0 });
-  const gossipSeed = (index: number) => ({ canVote: index > 0, isGossipOnly: index === 0 });
+  const memberSeed = (index: number) => ({ hasVoterRole: index > 0 });
+  const gossipSeed = (index: number) => ({ hasVoterRole: index > 0, isGossipOnly: index === 0 });
   const site = [4, 5, 6];
 
   test.each<[string, Deployment, string]>([

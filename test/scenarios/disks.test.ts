@@ -6,7 +6,7 @@ import { atRest } from '../simulator/script/setups.ts';
 
 // The voter still works, but may stop at any moment.
 test('a voter with a full disk does not count toward `can lose`', () => {
-  const { cluster, all } = atRest(4, (i) => ({ maxVoters: 3, canVote: i <= 3 }));
+  const { cluster, all } = atRest(4, (i) => ({ maxVoters: 3, hasVoterRole: i <= 3 }));
   expect(all.map((agent) => agent.canLose())).toStrictEqual([1, 1, 1, 1]);
   all[2].command({ kind: 'set-full-disk', isFull: true });
   cluster.pass(5_000);

@@ -5,7 +5,7 @@ import type { PeriodicJobsDependencies } from '../../src/jobs/periodic-jobs.ts';
 import { PeriodicJobs } from '../../src/jobs/periodic-jobs.ts';
 import type { MonitorHandle } from '../../src/monitor/monitor-handle.ts';
 import { overridesFor } from '../../src/services/agent/add-services.ts';
-import { Services } from '../../src/services/agent/own-services.ts';
+import { OwnServices } from '../../src/services/agent/own-services.ts';
 
 export function fakeLayers(
   context: Omit<PeriodicJobsDependencies, 'compareClock' | 'isReleasingJob'>,
@@ -17,7 +17,7 @@ export function fakeLayers(
     isReleasingJob: () => false,
   });
   const {
-    services = new Services(context),
+    services = new OwnServices(context),
     reports = { servicesOf: () => null, hasService: () => false },
   } = overrides;
   return {

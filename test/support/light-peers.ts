@@ -16,7 +16,7 @@ import {
   type MemberDelta,
   tagKey,
 } from '../../src/membership/index.ts';
-import { Envelopes, Key, Ring } from '../../src/network/encryption/index.ts';
+import { Key, Keyring, PacketCipher } from '../../src/network/encryption/index.ts';
 import { Counters } from '../../src/network/transport/counters.ts';
 import { EncryptedTransport, type Transport } from '../../src/network/transport/index.ts';
 import { UdpSocket } from '../../src/network/transport/udp.ts';
@@ -63,9 +63,9 @@ export class LightPeers {
   static async start(options: LightPeersOptions): Promise<LightPeers> {
     const { count, key = Key.LOOPBACK, clusterName = 'default', peer } = options;
     const peers = new LightPeers(clusterName);
-    const ring = Ring.of(key, null);
+    const keyring = Keyring.of(key, null);
     try {
-      for (let i = 0; i < count; i++) await peers.#add(peer?.(i) ?? {}, ring);
+      for (let i = 0; i < count; i++) await peers.#add(peer?.(i) ?? {}, keyring);
     } catch (error) {
       await peers.close();
       throw error;
@@ -108,12 +108,12 @@ export class LightPeers {
     await Promise.all(this.#peers.map(({ socket }) => socket.close()));
   }
 
-  async #add(options: LightPeerOptions, ring: Ring): Promise<void> {
+  async #add(options: LightPeerOptions, keyring: Keyring): Promise<void> {
     const { name = `peer-${this.#peers.length}`, ip = '127.0.0.1', port = 0 } = options;
     const socket = new UdpSocket(ip, port, new Counters());
     await socket.bind();
     const self = newMember(name, formatAddress(ip, socket.port), options);
-    const peer = new Peer(self, socket, ring, (from) => this.#ignored.has(from));
+    const peer = new Peer(self, socket, keyring, (from) => this.#ignored.has(from));
     peer.listen((from, envelope) => this.#answer(peer, from, envelope));
     this.#peers.push(peer);
     this.#byIncarnation.set(keyOf(self.incarnation), peer);
@@ -165,7 +165,7 @@ class Peer {
   constructor(
     self: LocalMember,
     socket: UdpSocket,
-    ring: Ring,
+    keyring: Keyring,
     isIgnored: (from: Address) => boolean,
   ) {
     this.self = self;
@@ -183,8 +183,8 @@ class Peer {
       close: () => void socket.close(),
     };
     this.#transport = new EncryptedTransport(udpOnly, {
-      envelopes: new Envelopes(),
-      ring: () => ring,
+      cipher: new PacketCipher(),
+      keyring: () => keyring,
       nowMs: now,
       onUnopened: () => {},
       onRefusal: () => {},
@@ -268,7 +268,7 @@ function newMember(
     version: 1,
     zone,
     software: VERSION,
-    canVote: false,
+    hasVoterRole: false,
     isWitness: false,
     isGossipOnly: true,
     isDiskFull: false,

@@ -7,7 +7,7 @@ import * as fc from 'fast-check';
 import { encodeState } from '../../src/agent/state/state-file.ts';
 import { BLOCK_BYTES, emptyLog, encodeRecord } from '../../src/agent/state/state-log.ts';
 import { hashOfData } from '../../src/base/pure/hash.ts';
-import { Envelopes, Key } from '../../src/network/encryption/index.ts';
+import { Key, PacketCipher } from '../../src/network/encryption/index.ts';
 import { encode } from '../../src/network/wire/index.ts';
 import {
   type Address,
@@ -35,7 +35,7 @@ interface StoredPacket {
   readonly envelope: Envelope;
 }
 
-interface StoredEnvelope {
+interface StoredCiphertext {
   readonly what: string;
   readonly hex: string;
 }
@@ -56,7 +56,7 @@ export const stored = {
   packets: () => linesOf<StoredPacket>('packets.ndjson'),
   peerMessages: () =>
     linesOf<{ channel: string; request: unknown; answer: unknown }>('peer-messages.ndjson'),
-  envelopes: () => linesOf<StoredEnvelope>('envelopes.ndjson'),
+  ciphertexts: () => linesOf<StoredCiphertext>('ciphertexts.ndjson'),
   /** The states that were written to the state file, in order. */
   states: () => linesOf<DurableState>('states.ndjson'),
   stateFile: () => readFileSync(pathOf('state-file.txt'), 'latin1'),
@@ -67,7 +67,7 @@ export function recordMissingFixtures(): void {
   for (const [kind, message] of Object.entries(messagesByKind)) {
     if (!kinds.has(kind)) append('packets.ndjson', examplesOf(message).map(packetOf));
   }
-  if (stored.envelopes().length === 0) append('envelopes.ndjson', encryptExamples());
+  if (stored.ciphertexts().length === 0) append('ciphertexts.ndjson', encryptExamples());
   if (stored.states().length === 0) {
     append('states.ndjson', exampleStates());
     writeFileSync(pathOf('state-file.txt'), stateFileOf(stored.states()));
@@ -134,21 +134,21 @@ function traitsOf(value: unknown, path: string): string[] {
   ]);
 }
 
-// Envelopes.
+// Ciphertexts.
 
 export const KEY = Key.parse(Buffer.alloc(32, 'fixture').toString('base64'))!;
 export const PLAINTEXT = Buffer.from('a packet');
 export const RECEIVER_WINDOW = 'receiver';
 
-export function envelopesWithWindow(window: string): Envelopes {
-  return new Envelopes({
+export function cipherWithWindow(window: string): PacketCipher {
+  return new PacketCipher({
     wallClockMs: () => 1_800_000_000_000,
     drawReplayWindowId: () => Buffer.from(window),
   });
 }
 
-export function encryptExamples(): StoredEnvelope[] {
-  const sender = envelopesWithWindow('a sender');
+export function encryptExamples(): StoredCiphertext[] {
+  const sender = cipherWithWindow('a sender');
   const replayWindow = RECEIVER_WINDOW;
   const channels = ['core', 'keys', 'reads', 'probes', 'clock', 'alerts', 'windows'] as const;
   const all = new Map<string, Uint8Array>();
@@ -156,7 +156,7 @@ export function encryptExamples(): StoredEnvelope[] {
     all.set(channel, sender.encrypt(PLAINTEXT, KEY, { kind: 'datagram', replayWindow }, channel));
   }
   const question = sender.encrypt(PLAINTEXT, KEY, { kind: 'question', replayWindow });
-  const receiver = envelopesWithWindow(RECEIVER_WINDOW);
+  const receiver = cipherWithWindow(RECEIVER_WINDOW);
   all.set('request', question);
   all.set('answer', receiver.encrypt(PLAINTEXT, KEY, { kind: 'answer', question }));
   return [...all].map(([what, bytes]) => ({ what, hex: Buffer.from(bytes).toString('hex') }));

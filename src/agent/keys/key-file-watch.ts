@@ -6,7 +6,7 @@ import { stat } from 'node:fs/promises';
 import { OperationalError } from '../../base/errors.ts';
 import type { AgentContext, Problem } from '../context.ts';
 import type { Logger } from '../log/log.ts';
-import { readRing } from '../state/ring-file.ts';
+import { readKeyring } from '../state/ring-file.ts';
 import type { KeyManager } from './key-manager.ts';
 
 const POLL_INTERVAL_MS = 2000;
@@ -45,9 +45,9 @@ export class KeyFileWatch {
   async #read(): Promise<void> {
     const { path, manager } = this.#deps;
     try {
-      const ring = readRing(path);
-      if (ring === null) return this.#report(`there is no key file ${path}`);
-      await manager.replace(ring.withoutExpired(Date.now()));
+      const keyring = readKeyring(path);
+      if (keyring === null) return this.#report(`there is no key file ${path}`);
+      await manager.replace(keyring.withoutExpired(Date.now()));
       this.#problem = null;
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown;

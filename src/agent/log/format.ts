@@ -31,7 +31,7 @@ export function readableLine(json: string, isColored: boolean): string {
 }
 
 /** Escapes C1 control characters. JSON.stringify doesn't, and some terminals act on them. */
-export function harmlessLine(json: string): string {
+export function sanitizedLine(json: string): string {
   return `${escapeText(json.trimEnd())}\n`;
 }
 

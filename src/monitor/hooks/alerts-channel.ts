@@ -7,13 +7,13 @@ import {
   type Checked,
   finite,
   flag,
+  integer,
   list,
   object,
   oneOf,
   orNull,
   type Schema,
   text,
-  whole,
 } from '../../base/schema.ts';
 import { EVENT_TYPES } from '../../event-types.ts';
 import { name, sentence } from '../problems/problem-schemas.ts';
@@ -24,7 +24,7 @@ const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
 const HOOK_EVENTS = EVENT_TYPES.filter((type) => type !== 'lost');
 const event = object(
   {
-    id: whole(),
+    id: integer(),
     occurredAt: text(24, TIME),
     type: oneOf(HOOK_EVENTS),
     member: name,
@@ -42,12 +42,12 @@ const event = object(
     previousHolder: name,
     host: orNull(name),
     unheldMs: finite,
-    exitCode: whole(),
-    sessionNumber: whole(),
-    token: orNull(whole()),
-    slot: whole(),
-    version: whole(),
-    epoch: whole(),
+    exitCode: integer(),
+    sessionNumber: integer(),
+    token: orNull(integer()),
+    slot: integer(),
+    version: integer(),
+    epoch: integer(),
   } satisfies OptionalEventSchemas,
 );
 

@@ -9,7 +9,7 @@ const REMEMBERED_COUNT = 64;
 /** Allows for reordering. A packet further than this behind its sender's newest is rejected. */
 export const OVERTAKEN_US = 10_000_000;
 
-export class SeenNumbers {
+export class ReplayFilter {
   readonly #newest = new Float64Array(REMEMBERED_COUNT);
   #smallestAt = 0;
 

@@ -1,15 +1,15 @@
-// The key ring holds every key that we accept. We encrypt with the first one. Having several lets a
+// The keyring holds every key that we accept. We encrypt with the first one. Having several lets a
 // cluster change its key without all hosts switching at the same instant.
 //
 // The text format, used both in the state directory and for key files, has one line per key:
 //
 //   BASE64 since=2026-12-21T04:16:00.000Z drop=2026-12-22T04:16:00.000Z shared
 //
-// Rings are immutable, so every change returns a new one.
+// Keyrings are immutable, so every change returns a new one.
 
 import { Key, keyIdText } from './cluster-key.ts';
 
-export interface RingKey {
+export interface KeyringEntry {
   readonly id: number;
   readonly key: Key;
   /** When the key was added, in wall-clock time, or null if we don't know. */
@@ -29,31 +29,31 @@ export const KEPT_MS = 24 * 60 * 60 * 1000;
 /** How long we accept an offered key that the cluster hasn't chosen. A rotation takes seconds. */
 const OFFERED_MS = 10 * 60 * 1000;
 
-type RingText =
-  | { readonly kind: 'ring'; readonly ring: Ring }
+type KeyringText =
+  | { readonly kind: 'keyring'; readonly keyring: Keyring }
   | { readonly kind: 'unreadable'; readonly reason: string };
 
-export class Ring {
-  readonly all: readonly RingKey[];
+export class Keyring {
+  readonly all: readonly KeyringEntry[];
 
-  constructor(all: readonly RingKey[]) {
+  constructor(all: readonly KeyringEntry[]) {
     this.all = all;
   }
 
-  static of(key: Key, sinceMs: number | null): Ring {
-    return new Ring([{ id: key.id, key, sinceMs, dropAtMs: null, isShared: false }]);
+  static of(key: Key, sinceMs: number | null): Keyring {
+    return new Keyring([{ id: key.id, key, sinceMs, dropAtMs: null, isShared: false }]);
   }
 
   /**
    * A key that a member has generated for a rotation. It expires unless the cluster chooses it,
    * because an attacker with a leaked key can make offers too.
    */
-  static offer(key: Key, nowMs: number): RingKey {
+  static offer(key: Key, nowMs: number): KeyringEntry {
     return { id: key.id, key, sinceMs: nowMs, dropAtMs: nowMs + OFFERED_MS, isShared: true };
   }
 
-  static parse(text: string): RingText {
-    const all: RingKey[] = [];
+  static parse(text: string): KeyringText {
+    const all: KeyringEntry[] = [];
     for (const [i, line] of text.split('\n').entries()) {
       const [word = '', ...notes] = line.trim().split(/\s+/);
       if (word === '' || word.startsWith('#')) continue;
@@ -78,7 +78,7 @@ export class Ring {
     if (all.length > KEYS_MAX) {
       return unreadable(`it has ${all.length} keys, and ${KEYS_MAX} is the maximum`);
     }
-    return { kind: 'ring', ring: new Ring(all) };
+    return { kind: 'keyring', keyring: new Keyring(all) };
   }
 
   print(): string {
@@ -92,25 +92,25 @@ export class Ring {
     return `${lines.join('\n')}\n`;
   }
 
-  get first(): RingKey {
+  get first(): KeyringEntry {
     return this.all[0]!;
   }
 
-  get(id: number): RingKey | undefined {
+  get(id: number): KeyringEntry | undefined {
     return this.all.find((held) => held.id === id);
   }
 
   /**
-   * Adds a key. One that was copied by hand replaces an existing key with the same id. A full ring
+   * Adds a key. One that was copied by hand replaces an existing key with the same id. A full keyring
    * makes room by dropping the key that expires soonest, or returns null if none expires.
    */
-  add(held: RingKey): Ring | null {
+  add(held: KeyringEntry): Keyring | null {
     const existing = this.get(held.id);
     if (existing !== undefined) {
       if (held.isShared) return this;
-      return new Ring(this.all.map((other) => (other === existing ? held : other)));
+      return new Keyring(this.all.map((other) => (other === existing ? held : other)));
     }
-    if (this.all.length < KEYS_MAX) return new Ring([...this.all, held]);
+    if (this.all.length < KEYS_MAX) return new Keyring([...this.all, held]);
 
     const [oldest] = this.all
       .slice(1)
@@ -124,13 +124,13 @@ export class Ring {
    * key that was copied by hand is how operators respond to a leak, so in that case every other key
    * that came over the network is dropped at once.
    */
-  use(id: number, nowMs: number): Ring {
+  use(id: number, nowMs: number): Keyring {
     const next = this.get(id);
     if (next === undefined || next === this.first) return this;
     const others = this.all.filter(
       (held) => held !== next && (held === this.first || next.isShared || !held.isShared),
     );
-    return new Ring([
+    return new Keyring([
       { ...next, dropAtMs: null },
       ...others.map((held) =>
         held === this.first ? { ...held, dropAtMs: nowMs + KEPT_MS } : held,
@@ -139,12 +139,12 @@ export class Ring {
   }
 
   /** The first key cannot be dropped. */
-  drop(id: number): Ring {
-    return new Ring(this.all.filter((held) => held === this.first || held.id !== id));
+  drop(id: number): Keyring {
+    return new Keyring(this.all.filter((held) => held === this.first || held.id !== id));
   }
 
   /** Keys that members have offered, but that the cluster hasn't chosen. */
-  get offered(): readonly RingKey[] {
+  get offered(): readonly KeyringEntry[] {
     return this.all
       .slice(1)
       .filter(
@@ -152,16 +152,16 @@ export class Ring {
       );
   }
 
-  /** The key ring without expired keys. */
-  withoutExpired(nowMs: number): Ring {
+  /** The keyring without expired keys. */
+  withoutExpired(nowMs: number): Keyring {
     const left = this.all.filter(
       (held) => held === this.first || held.dropAtMs === null || held.dropAtMs > nowMs,
     );
-    return left.length === this.all.length ? this : new Ring(left);
+    return left.length === this.all.length ? this : new Keyring(left);
   }
 }
 
-function unreadable(reason: string): RingText {
+function unreadable(reason: string): KeyringText {
   return { kind: 'unreadable', reason };
 }
 

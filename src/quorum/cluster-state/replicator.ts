@@ -12,7 +12,7 @@ import { heartbeatMs, type Timings } from '../../base/pure/timings.ts';
 import type { Budget } from '../../membership/index.ts';
 import { majorityOf } from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
-import type { ClusterMember, ClusterMembers, RoundTrip } from '../members/index.ts';
+import type { ClusterMember, ClusterMembers, RetryTimeout } from '../members/index.ts';
 import { EXCHANGE_DATAGRAMS, type Step } from '../step.ts';
 import type { Adoption, Replica } from './replica.ts';
 
@@ -28,7 +28,7 @@ export class ClusterStateReplicator {
   readonly #self: LocalNode;
   readonly #members: ClusterMembers;
   readonly #replica: Replica;
-  readonly #roundTrip: RoundTrip;
+  readonly #retryTimeout: RetryTimeout;
   readonly #budget: Budget;
   readonly #heartbeatMs: number;
   readonly #baseIntervalMs: number;
@@ -40,7 +40,7 @@ export class ClusterStateReplicator {
     self: LocalNode,
     members: ClusterMembers,
     replica: Replica,
-    roundTrip: RoundTrip,
+    retryTimeout: RetryTimeout,
     budget: Budget,
     timings: Timings,
     random: Random,
@@ -48,7 +48,7 @@ export class ClusterStateReplicator {
     this.#self = self;
     this.#members = members;
     this.#replica = replica;
-    this.#roundTrip = roundTrip;
+    this.#retryTimeout = retryTimeout;
     this.#budget = budget;
     this.#heartbeatMs = heartbeatMs(timings);
     this.#baseIntervalMs = timings.baseIntervalMs;
@@ -117,7 +117,7 @@ export class ClusterStateReplicator {
       const wasJustSent =
         this.#replica.adoptions.length > 0 ||
         now - member.changesSentAt <
-          this.#roundTrip.timeoutMs(RESEND_AFTER_INTERVALS * this.#baseIntervalMs);
+          this.#retryTimeout.timeoutMs(RESEND_AFTER_INTERVALS * this.#baseIntervalMs);
       if (!this.#replica.isVoter || wasJustSent) return;
       // Every voter sees that this member is behind, and long changes take a TCP connection each.
       const isOurTurn = this.#random.chance(RESENDERS / this.#replica.voterIds.length);
@@ -129,7 +129,7 @@ export class ClusterStateReplicator {
     if (theirs <= (this.#replica.newest?.version ?? 0)) return;
     // Usually the changes are already on their way, so wait a moment before requesting them.
     this.#behindSince ??= now;
-    const waitMs = this.#roundTrip.timeoutMs(SYNC_AFTER_INTERVALS * this.#baseIntervalMs);
+    const waitMs = this.#retryTimeout.timeoutMs(SYNC_AFTER_INTERVALS * this.#baseIntervalMs);
     if (now - this.#behindSince < waitMs) return;
     const isStuck = now - this.#behindSince >= this.#heartbeatMs + waitMs;
     if (!isStuck && !this.#budget.trySpend(EXCHANGE_DATAGRAMS, now)) return;

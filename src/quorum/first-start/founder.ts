@@ -9,7 +9,7 @@ import type { Heartbeats } from '../lease/index.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import type { FirstStartWait } from '../view.ts';
-import type { Vote } from '../vote/index.ts';
+import type { Acceptor } from '../vote/index.ts';
 import { type FounderFacts, type FounderVerdict, founderVerdict, mayDisown } from './verdicts.ts';
 
 /** A cluster forms in milliseconds. After this many times T_fail, we say that it hasn't. */
@@ -18,7 +18,7 @@ const STALLED_FACTOR = 3;
 export class Founder {
   readonly #self: LocalNode;
   readonly #list: MemberList;
-  readonly #vote: Vote;
+  readonly #acceptor: Acceptor;
   readonly #heartbeats: Heartbeats;
   /** The founders that have made us a promise, and so can no longer walk away. */
   readonly #promisedBy = new Set<NodeId>();
@@ -28,10 +28,10 @@ export class Founder {
   #incompleteSince: MonotonicMs | null = null;
   #isDisowned = false;
 
-  constructor(self: LocalNode, list: MemberList, vote: Vote, heartbeats: Heartbeats) {
+  constructor(self: LocalNode, list: MemberList, acceptor: Acceptor, heartbeats: Heartbeats) {
     this.#self = self;
     this.#list = list;
-    this.#vote = vote;
+    this.#acceptor = acceptor;
     this.#heartbeats = heartbeats;
   }
 
@@ -76,7 +76,7 @@ export class Founder {
     if (!this.#isActive || this.#founders.length === 1) return null;
     const missing = this.missing(now).map(({ name }) => name);
     if (missing.length > 0) {
-      return this.#vote.hasPromised ? { kind: 'founders-missing', missing } : null;
+      return this.#acceptor.hasPromised ? { kind: 'founders-missing', missing } : null;
     }
     // A founder with a hung disk still gossips, but never promises.
     const isStalled = now - (this.#since ?? now) >= STALLED_FACTOR * this.#list.timings.failMs;
@@ -96,7 +96,7 @@ export class Founder {
   #facts({ now, bootMs }: Step): FounderFacts {
     const incompleteMs = now - (this.#incompleteSince ?? now);
     return {
-      hasPromised: this.#vote.hasPromised,
+      hasPromised: this.#acceptor.hasPromised,
       haveAllPromised: this.#founders.every(({ id }) => this.#promisedBy.has(id)),
       haveAllJoined: this.#heartbeats.countAcks(now, bootMs)?.acking === this.#founders.length,
       isFounderOverdue: incompleteMs >= this.#list.timings.failMs,

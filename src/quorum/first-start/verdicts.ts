@@ -75,13 +75,13 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   if (seeds.length === 0) return { kind: 'no-voting-seed' };
 
   // 3. If most seeds aren't here as new hosts, they may be running a cluster out of our reach.
-  const candidates = [self, ...facts.newHosts].filter(({ info }) => info.meta.canVote);
+  const candidates = [self, ...facts.newHosts].filter(({ info }) => info.meta.hasVoterRole);
   const anchors = anchorsOf(hasSeveralEntries(behindJoin) ? onePerEntry(seeds) : seeds, maxVoters);
   const shortfall = shortfallOf(seeds, candidates) ?? shortfallOf(anchors, candidates);
   if (shortfall !== null) return shortfall;
 
   // 4. Only founders commit. Any other candidate remains free to found a second cluster.
-  const founders = self.info.meta.canVote ? chooseFounders(facts, candidates, anchors) : [];
+  const founders = self.info.meta.hasVoterRole ? chooseFounders(facts, candidates, anchors) : [];
   if (founders.length < FOUNDERS_MIN || shortfallOf(anchors, founders) !== null) {
     const needed = Math.max(FOUNDERS_MIN, founders.length + 2);
     return { kind: 'hosts-missing', present: candidates.map(nameOf), needed };
@@ -103,7 +103,7 @@ function isAt({ info, incarnation }: Host, { addresses, answeredBy }: Seed): boo
 /** An address may have passed from one host to another. If in doubt, the seed counts. */
 function isKnownNeverToVote(seed: Seed, hosts: readonly Host[]): boolean {
   const there = hosts.filter((host) => isAt(host, seed));
-  return there.length > 0 && there.every(({ info }) => !info.meta.canVote);
+  return there.length > 0 && there.every(({ info }) => !info.meta.hasVoterRole);
 }
 
 /**

@@ -9,9 +9,9 @@ import type { Replica } from '../cluster-state/index.ts';
 import { NO_SESSION, openSessionOf } from '../cluster-state-types.ts';
 import type { ClusterMember, ClusterMembers } from '../members/index.ts';
 import type { Ack, Envelope, Heartbeat } from '../message.ts';
-import type { Routes } from '../routing/index.ts';
+import type { PeerRouter } from '../routing/index.ts';
 import type { Step } from '../step.ts';
-import type { Vote, VoteCheck } from '../vote/index.ts';
+import type { Acceptor, VoteCheck } from '../vote/index.ts';
 
 /** From a heartbeat's header: the sender's clock in ticks, and its cluster state version. */
 export type HeartbeatHeader = Pick<Envelope, 'counter' | 'stateVersion'>;
@@ -20,9 +20,9 @@ interface Dependencies {
   readonly members: ClusterMembers;
   readonly replica: Replica;
   readonly timings: Timings;
-  readonly vote: Vote;
+  readonly acceptor: Acceptor;
   readonly voteCheck: VoteCheck;
-  readonly routes: Routes;
+  readonly router: PeerRouter;
   /** Renews the member's lock requests (R8). Returns false if our copy doesn't match the hash. */
   readonly renewRequests: (member: ClusterMember, hash: number, now: MonotonicMs) => boolean;
 }
@@ -49,7 +49,7 @@ export class HeartbeatResponder {
     nextHeartbeatInMs: number,
     step: Step,
   ): boolean {
-    const { members, voteCheck, routes, renewRequests } = this.#deps;
+    const { members, voteCheck, router, renewRequests } = this.#deps;
     if (members.holdsId(member)) voteCheck.recordWriteCount(member, heartbeat.writeCount);
     const hasNews = this.recordHeartbeat(member, heartbeat, header, step.now);
     const knowsRequests = renewRequests(member, heartbeat.requestsHash, step.now);
@@ -60,7 +60,7 @@ export class HeartbeatResponder {
       { isDirect: from !== null, nextHeartbeatInMs, knowsRequests },
       step.now,
     );
-    if (ack !== null) routes.sendToMember(member.id, ack, step, from ?? member.info.address);
+    if (ack !== null) router.sendToMember(member.id, ack, step, from ?? member.info.address);
     return hasNews;
   }
 
@@ -70,7 +70,7 @@ export class HeartbeatResponder {
    */
   recordHeartbeat(
     member: ClusterMember,
-    { mayGetVote, isStable, wantsSession, session }: Heartbeat,
+    { isVoterCandidate, isStable, wantsSession, session }: Heartbeat,
     { counter, stateVersion }: HeartbeatHeader,
     now: MonotonicMs,
   ): boolean {
@@ -83,7 +83,7 @@ export class HeartbeatResponder {
     const isOver = session === NO_SESSION && number <= stateVersion && number > member.endedSession;
     if (isOver) member.endedSession = number;
     const hasNews = isOver || (wantsSession && !member.wantsSession);
-    member.candidacy = { mayGetVote, isStable };
+    member.candidacy = { isVoterCandidate, isStable };
     member.wantsSession = wantsSession;
     return hasNews;
   }
@@ -96,12 +96,12 @@ export class HeartbeatResponder {
     details: Pick<Ack, 'isDirect' | 'nextHeartbeatInMs' | 'knowsRequests'>,
     now: MonotonicMs,
   ): Ack | null {
-    const { members, vote, replica } = this.#deps;
+    const { members, acceptor, replica } = this.#deps;
     const { id, incarnation, info } = member;
     // Another process has taken over this member's id (R6). If we stay silent, the old process
     // stops supporting leases and loses its own.
     if (member.hasSession && !members.holdsId(member)) return null;
-    const acknowledged = vote.acknowledge(
+    const acknowledged = acceptor.acknowledge(
       { id, incarnation, featureLevel: info.meta.featureLevel },
       session,
       counter,
@@ -113,7 +113,9 @@ export class HeartbeatResponder {
     // take, so we tell it (R13).
     const predecessor = member.hasSession ? null : openSessionOf(replica.clusterState, id);
     const waitLeftMs =
-      predecessor === null ? vote.blanketWaitLeftMs(now) : vote.promiseLeftMs(predecessor, now);
+      predecessor === null
+        ? acceptor.blanketWaitLeftMs(now)
+        : acceptor.promiseLeftMs(predecessor, now);
     return { kind: 'ack', ...acknowledged, ...details, waitLeftMs, stateHash: replica.hash };
   }
 
@@ -131,6 +133,6 @@ export class HeartbeatResponder {
       { isDirect: false, nextHeartbeatInMs: 0, knowsRequests: true },
       step.now,
     );
-    if (ack !== null) this.#deps.routes.sendViaRelays(member.id, ack, step);
+    if (ack !== null) this.#deps.router.sendViaRelays(member.id, ack, step);
   }
 }

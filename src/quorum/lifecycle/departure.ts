@@ -97,7 +97,7 @@ function soleVoterRefusal(
   const hasSuccessor =
     clusterState.maxVoters > 1 &&
     members.others.some(
-      ({ info, candidacy }) => info.meta.canVote && candidacy?.mayGetVote !== false,
+      ({ info, candidacy }) => info.meta.hasVoterRole && candidacy?.isVoterCandidate !== false,
     );
   if (hasSuccessor) return null;
   return wouldLoseQuorum(

@@ -126,19 +126,21 @@ export class ClusterMembers {
    * Without one it may be stale, and with a failover delay its verdicts come late (R13).
    */
   isOverdue(member: ClusterMember, now: MonotonicMs): boolean {
-    const { id, clusterState, state, hasMajority } = this.#self;
+    const { id, clusterState, state, hasBaseLease } = this.#self;
     // Two non-voters only hear of each other by gossip, which is slow enough to look like silence.
     // So they trust the cluster state even with a failover delay.
     const isTrusted =
       clusterState?.failoverDelay.longestMs === 0 ||
-      (hasMajority && !isVoter(clusterState, id) && !isVoter(clusterState, member.id));
+      (hasBaseLease && !isVoter(clusterState, id) && !isVoter(clusterState, member.id));
     if (member === this.#own || (state.isQuorate && isTrusted)) return false;
-    return now - Math.max(member.freshAt, this.#listeningSince) >= OVERDUE_FACTOR * this.#failMs;
+    return (
+      now - Math.max(member.knownAliveAt, this.#listeningSince) >= OVERDUE_FACTOR * this.#failMs
+    );
   }
 
   /** Whether it has shown a sign of life since we last started, resumed or lost our lease. */
   wasHeardSinceListening(member: ClusterMember): boolean {
-    return member.freshAt > this.#listeningSince;
+    return member.knownAliveAt > this.#listeningSince;
   }
 
   /** R13: how much longer some silent member may be using its lease. 0 without a failover delay. */
@@ -147,14 +149,14 @@ export class ClusterMembers {
     if (extraMs === 0) return 0;
     // We lose our majority before the voters become overdue, so then we need a shorter limit.
     const isSilent = (member: ClusterMember): boolean =>
-      this.#self.hasMajority
+      this.#self.hasBaseLease
         ? this.isOverdue(member, now)
-        : now - member.freshAt >= this.#leaseMs / 2;
+        : now - member.knownAliveAt >= this.#leaseMs / 2;
     const silent = [...this.others, ...this.#duplicates].filter(
       (member) => member.hasSession && isSilent(member),
     );
     const remainingMs = silent.map(
-      ({ freshAt }) => Math.max(freshAt, this.#startedAt) + this.#failMs + extraMs - now,
+      ({ knownAliveAt }) => Math.max(knownAliveAt, this.#startedAt) + this.#failMs + extraMs - now,
     );
     return Math.ceil(Math.max(0, ...remainingMs));
   }
@@ -247,7 +249,7 @@ export class ClusterMembers {
     // After a full shutdown, the new process's disk may vouch that the old one ended cleanly.
     const hasEndedCleanly = endedSession >= (current.session?.number ?? 0);
     if (hasEndedCleanly && !this.#wasAliveSinceStart(current)) return true;
-    return now - Math.max(current.freshAt, this.#startedAt) >= this.#failMs;
+    return now - Math.max(current.knownAliveAt, this.#startedAt) >= this.#failMs;
   }
 
   /**
@@ -268,13 +270,13 @@ export class ClusterMembers {
     if (current === undefined || !this.#wasAliveSinceStart(current)) return 'unclear';
     // Learning of a session is no proof that its process still runs, and a restarted voter that is
     // taken for a copy gives up its state directory for good.
-    const heardAt = this.#list.get(current.incarnation)?.freshAt ?? LONG_AGO;
+    const heardAt = this.#list.get(current.incarnation)?.sentAtByCounter ?? LONG_AGO;
     return now - heardAt < this.#failMs ? 'in-use' : 'unclear';
   }
 
   /** Gossip also reports signs of life from before we started, which don't count here. */
-  #wasAliveSinceStart({ freshAt }: ClusterMember): boolean {
-    return freshAt >= this.#startedAt;
+  #wasAliveSinceStart({ knownAliveAt }: ClusterMember): boolean {
+    return knownAliveAt >= this.#startedAt;
   }
 
   /** Promotes a duplicate whose id has become free, unless this packet is an old one. */
@@ -341,7 +343,7 @@ export class ClusterMembers {
    */
   #unlistIfNeverHeard({ incarnation }: Session): void {
     const listed = this.#list.get(incarnation);
-    if (listed !== undefined && listed.freshAt < this.#startedAt) this.#list.remove(listed);
+    if (listed !== undefined && listed.sentAtByCounter < this.#startedAt) this.#list.remove(listed);
   }
 
   #applySession(session: Session, step: Step): void {
@@ -353,7 +355,7 @@ export class ClusterMembers {
     const isBack =
       member !== undefined &&
       listed !== undefined &&
-      step.now - Math.min(listed.freshAt, listed.directAt) < this.#leaseMs;
+      step.now - Math.min(listed.sentAtByCounter, listed.directAt) < this.#leaseMs;
     if (end === 'silent' && isBack) this.#backAtVerdict.add(id);
     else this.#backAtVerdict.delete(id);
 
@@ -393,7 +395,7 @@ export class ClusterMembers {
   /** Removes processes without a session that nobody has heard lately. */
   sweep(now: MonotonicMs): void {
     for (const member of [...this.others, ...this.#duplicates]) {
-      if (!member.hasSession && now - member.freshAt > 2 * this.#failMs) this.#remove(member);
+      if (!member.hasSession && now - member.knownAliveAt > 2 * this.#failMs) this.#remove(member);
     }
   }
 

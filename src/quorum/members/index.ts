@@ -2,5 +2,5 @@
 
 export { ClusterMember } from './cluster-member.ts';
 export { ClusterMembers, hasChanged } from './cluster-members.ts';
-export { RoundTrip } from './round-trip.ts';
+export { RetryTimeout } from './round-trip.ts';
 export { voterAllowance } from './voter-allowance.ts';

@@ -20,7 +20,7 @@ const MARGIN_FACTOR = 1.25;
  */
 const TIMEOUT_HEARTBEATS_MAX = 1.25;
 
-export class RoundTrip {
+export class RetryTimeout {
   readonly #timings: Timings;
   /** The round trip to the slowest voter of the fastest majority. 0 until it is measured. */
   #majorityMs = 0;

@@ -10,7 +10,7 @@ export function failoverDelayOf(
   now: MonotonicMs,
   bootMs: number,
 ): FailoverDelayView | null {
-  const { self, replica, vote, heartbeats, nextChange, timings } = components;
+  const { self, replica, acceptor, heartbeats, nextChange, timings } = components;
   const { clusterState } = replica;
   if (clusterState === null) return null;
   const majorityMs = heartbeats.remainingMs(now, bootMs);
@@ -29,7 +29,7 @@ export function failoverDelayOf(
     isCutOff: leaseLeftMs > 0 && majorityMs <= 0,
     silent: showsSilent ? silentHosts(clusterState, components, waitMs, now) : [],
     reconfigDelayLeftMs:
-      clusterState.voters.length === 1 ? 0 : Math.max(waitMs, vote.reconfigDelayLeftMs(now)),
+      clusterState.voters.length === 1 ? 0 : Math.max(waitMs, acceptor.reconfigDelayLeftMs(now)),
     recoversInMs: nextChange.waitsAfterRecoveryMs(now),
   };
 }
@@ -40,11 +40,11 @@ export function failoverDelayOf(
  */
 function majorityWaitMs(
   clusterState: ClusterState,
-  { self, members, vote }: ClusterComponents,
+  { self, members, acceptor }: ClusterComponents,
   now: MonotonicMs,
 ): number {
   const waits = clusterState.voters.flatMap(({ id }) => {
-    if (id === self.id) return vote.blanketWaitLeftMs(now);
+    if (id === self.id) return acceptor.blanketWaitLeftMs(now);
     const voter = members.get(id);
     return voter === undefined || members.isOverdue(voter, now) ? [] : voter.waitsUntil - now;
   });
@@ -65,7 +65,7 @@ function silentHosts(
   return clusterState.sessions.flatMap(({ id, incarnation, name, end }) => {
     const member = members.ofIncarnation(incarnation);
     if (end !== null || (member !== undefined && !members.isOverdue(member, now))) return [];
-    const silentSince = Math.max(member?.freshAt ?? LONG_AGO, self.beganAt);
+    const silentSince = Math.max(member?.knownAliveAt ?? LONG_AGO, self.beganAt);
     const endsAt = silentSince + timings.failMs + extraWaitOf(clusterState);
     return { name, endsInMs: id === self.id ? waitMs : Math.max(waitMs, endsAt - now) };
   });

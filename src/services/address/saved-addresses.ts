@@ -23,5 +23,5 @@ export function savedAddresses(service: string): VirtualAddress[] {
   return readText(pathOf(service))
     .split('\n')
     .map(readAddress)
-    .flatMap((result) => (result.kind === 'wrong' ? [] : [result.value]));
+    .flatMap((result) => (result.kind === 'invalid' ? [] : [result.value]));
 }

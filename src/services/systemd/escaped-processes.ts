@@ -33,7 +33,7 @@ export function markOf(service: string): number {
  */
 const SCANS_MAX = 5;
 
-export class Strays {
+export class EscapedProcesses {
   readonly #service: string;
   #scanCount = 0;
 

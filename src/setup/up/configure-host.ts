@@ -1,7 +1,13 @@
 // Writes the key and the settings file, and starts the agent with them.
 
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
-import { makeKeyFile, ringPath, STATE_DIR, shortSeed, USUAL_KEY_FILE } from '../../agent/index.ts';
+import {
+  keyringPath,
+  makeKeyFile,
+  STATE_DIR,
+  shortSeed,
+  USUAL_KEY_FILE,
+} from '../../agent/index.ts';
 import { errnoOf } from '../../base/errors.ts';
 import { replaceFile } from '../../base/text-file.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
@@ -28,7 +34,7 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
   // The agent runs as another user, and has to be able to read the settings.
   process.umask(0o022);
   const isNewKey =
-    existing.ring === null || (key !== null && existing.ring.get(key.id) === undefined);
+    existing.keyring === null || (key !== null && existing.keyring.get(key.id) === undefined);
 
   if (!existsSync(SETTINGS_FILE)) writeSettings('');
   const before = readFileSync(SETTINGS_FILE, 'utf8');
@@ -50,12 +56,12 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
 
   if (isNewKey) {
     await systemctl('stop', 'quorate.service');
-    for (const path of [ringPath(STATE_DIR), USUAL_KEY_FILE]) rmSync(path, { force: true });
+    for (const path of [keyringPath(STATE_DIR), USUAL_KEY_FILE]) rmSync(path, { force: true });
     makeKeyFile(USUAL_KEY_FILE, key ?? undefined);
   } else if (!existsSync(USUAL_KEY_FILE) && !entries.has('key-file')) {
     // A backup of /etc/quorate is useless if the key is only in the state directory. The
     // loopback key is public, and the agent would trust it if it came from this file.
-    const secret = existing.ring.all.find(({ id }) => id !== Key.LOOPBACK.id);
+    const secret = existing.keyring.all.find(({ id }) => id !== Key.LOOPBACK.id);
     if (secret !== undefined) makeKeyFile(USUAL_KEY_FILE, secret.key);
   }
   if (settings !== before) writeSettings(settings);

@@ -1,13 +1,19 @@
 // What this host already has before `quorate up` changes anything: perhaps a key, perhaps a
 // cluster.
 
-import { loadState, readRing, ringPath, STATE_DIR, USUAL_KEY_FILE } from '../../agent/index.ts';
+import {
+  keyringPath,
+  loadState,
+  readKeyring,
+  STATE_DIR,
+  USUAL_KEY_FILE,
+} from '../../agent/index.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
-import { type Key, keyIdText, type Ring } from '../../network/encryption/index.ts';
+import { type Key, type Keyring, keyIdText } from '../../network/encryption/index.ts';
 import type { Session } from '../../quorum/index.ts';
 
 export interface ExistingState {
-  readonly ring: Ring | null;
+  readonly keyring: Keyring | null;
   /** Null if this host has only ever waited for others, and so is free to join any cluster. */
   readonly clusterId: string | null;
   /** That cluster's members as this host last knew them, including itself. */
@@ -21,18 +27,19 @@ export function readExistingState(): ExistingState {
   const sessions = loaded.kind === 'state' ? (loaded.state.clusterState?.sessions ?? []) : [];
   const isMember = loaded.kind === 'state' && sessions.length > 0;
   return {
-    ring: readRing(ringPath(STATE_DIR)) ?? readRing(USUAL_KEY_FILE),
+    keyring: readKeyring(keyringPath(STATE_DIR)) ?? readKeyring(USUAL_KEY_FILE),
     clusterId: isMember ? loaded.state.clusterId : null,
     members: sessions.filter(({ end }) => end !== 'left'),
   };
 }
 
 /** Joining with a different key would cut this host off from the cluster that it belongs to. */
-export function refuseOtherCluster({ ring, clusterId }: ExistingState, key: Key | null): void {
-  if (key === null || clusterId === null || ring === null || ring.get(key.id) !== undefined) return;
+export function refuseOtherCluster({ keyring, clusterId }: ExistingState, key: Key | null): void {
+  if (key === null || clusterId === null || keyring === null || keyring.get(key.id) !== undefined)
+    return;
   throw new Failure(
     EXIT.failure,
-    `up: this host is already in a cluster, which has the key ${keyIdText(ring.first.id)}, and not ${keyIdText(key.id)}`,
+    `up: this host is already in a cluster, which has the key ${keyIdText(keyring.first.id)}, and not ${keyIdText(key.id)}`,
     LEAVE_FIRST_HINT,
   );
 }

@@ -1,6 +1,6 @@
 // Asks for the cluster's key, and builds the command that passes it on to the next host.
 
-import { readRing, ringPath, STATE_DIR, USUAL_KEY_FILE } from '../../agent/index.ts';
+import { keyringPath, readKeyring, STATE_DIR, USUAL_KEY_FILE } from '../../agent/index.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 import { escapeText, type Io } from '../../cli/output.ts';
 import { Key } from '../../network/encryption/index.ts';
@@ -42,6 +42,7 @@ function parseKey(text: string): Key {
  * rotated it.
  */
 export function joinCommand(host: string): string {
-  const key = (readRing(ringPath(STATE_DIR)) ?? readRing(USUAL_KEY_FILE))?.first.key.reveal() ?? '';
+  const key =
+    (readKeyring(keyringPath(STATE_DIR)) ?? readKeyring(USUAL_KEY_FILE))?.first.key.reveal() ?? '';
   return `quorate up ${host} <<<${key}`;
 }

@@ -19,7 +19,7 @@ import type {
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
-import { type Wish, wishOf } from './wishes.ts';
+import { type ExpectedEffect, expectedEffectOf } from './wishes.ts';
 
 export class Answers implements Checker {
   readonly rule = 'I12-true-answers';
@@ -54,19 +54,19 @@ export class Answers implements Checker {
     const { clusterId } = node;
     if (clusterId === null) return;
     const history = this.#historyOf(clusterId);
-    const wish = wishOf(command, {
+    const expected = expectedEffectOf(command, {
       id: node.id,
       idOf: (name) => history.idOf(name, versionOf(host)),
     });
-    if (wish === null) return;
-    const witnesses = wish.needsCurrentClusterState
+    if (expected === null) return;
+    const witnesses = expected.needsCurrentClusterState
       ? this.#world.hosts.filter(({ process }) => process?.node.clusterId === clusterId)
       : [host];
     const fromVersion = Math.max(...witnesses.map(versionOf));
     const issued = {
       host,
       command,
-      wish,
+      expected,
       fromVersion,
       lastVersion: Number.POSITIVE_INFINITY,
       refusal: null,
@@ -99,7 +99,7 @@ export class Answers implements Checker {
 interface IssuedCommand {
   readonly host: Host;
   readonly command: Command;
-  readonly wish: Wish;
+  readonly expected: ExpectedEffect;
   /** Older cluster states say nothing about this command. */
   readonly fromVersion: number;
   /** The last version that this command may cause. Infinite until an answer rules out later ones. */
@@ -135,7 +135,7 @@ class History {
   /** `version` is the version of the cluster state that the agent held when it answered. */
   addAnswer(issued: IssuedCommand, result: CommandResult, version: number): string | null {
     if (result.kind === 'done') {
-      if (issued.wish.isCompareAndSet) issued.lastVersion = version;
+      if (issued.expected.isCompareAndSet) issued.lastVersion = version;
       this.#claims.push({ issued, version });
       return this.#falseClaim();
     }
@@ -160,11 +160,11 @@ class History {
     const due = this.#claims.filter(({ version }) => version <= this.#newestVersion);
     this.#claims = this.#claims.filter((claim) => !due.includes(claim));
     for (const { issued, version } of due) {
-      const { host, command, wish, fromVersion } = issued;
+      const { host, command, expected, fromVersion } = issued;
       const clusterStates = [...this.#clusterStates.values()].filter(
         (clusterState) => clusterState.version >= fromVersion && clusterState.version <= version,
       );
-      if (!clusterStates.some(wish.isConfirmedBy))
+      if (!clusterStates.some(expected.isConfirmedBy))
         return `${host.name} says that ${JSON.stringify(command)} is done, and no cluster state from ${fromVersion} to ${version} shows it`;
     }
     return null;
@@ -176,7 +176,7 @@ class History {
     const after = this.#clusterStates.get(version);
     if (before === undefined || after === undefined) return null;
     const causes = this.commands.filter(
-      ({ wish, fromVersion }) => version > fromVersion && wish.explains(before, after),
+      ({ expected, fromVersion }) => version > fromVersion && expected.explains(before, after),
     );
     if (causes.some(({ lastVersion }) => version <= lastVersion)) return null;
     const refused = causes.find(({ refusal }) => refusal !== null);

@@ -3,7 +3,7 @@
 
 import type { ClusterState, Command, NodeId } from '../../../src/quorum/index.ts';
 
-export interface Wish {
+export interface ExpectedEffect {
   /** Whether this cluster state justifies the answer `done`. */
   readonly isConfirmedBy: (clusterState: ClusterState) => boolean;
   /** Whether this transition makes the change, in a way that the voters wouldn't unprompted. */
@@ -21,12 +21,15 @@ interface Agent {
 }
 
 /** Null if the command doesn't change the cluster state. */
-export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null {
+export function expectedEffectOf(
+  command: Command,
+  { id: self, idOf }: Agent,
+): ExpectedEffect | null {
   switch (command.kind) {
     case 'entry':
-      return entryWish(command);
+      return entryEffect(command);
     case 'failover-delay':
-      return failoverDelayWish(command);
+      return failoverDelayEffect(command);
     case 'use-key': {
       const isConfirmedBy = ({ keyId }: ClusterState): boolean => keyId === command.keyId;
       return {
@@ -41,7 +44,7 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
       };
     case 'forget': {
       const id = idOf(command.name);
-      return id === undefined ? null : forgetWish(id);
+      return id === undefined ? null : forgetEffect(id);
     }
     case 'voters': {
       const id = idOf(command.add ?? command.remove ?? '');
@@ -59,7 +62,7 @@ export function wishOf(command: Command, { id: self, idOf }: Agent): Wish | null
   }
 }
 
-function entryWish({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>): Wish {
+function entryEffect({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>): ExpectedEffect {
   const isOrder = entry.namespace === 'stopped' || entry.namespace === 'drained';
   const isConfirmedBy = ({ entries }: ClusterState): boolean => {
     const found = entries.find(
@@ -75,7 +78,10 @@ function entryWish({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>):
   };
 }
 
-function failoverDelayWish({ ms, forMs }: Extract<Command, { kind: 'failover-delay' }>): Wish {
+function failoverDelayEffect({
+  ms,
+  forMs,
+}: Extract<Command, { kind: 'failover-delay' }>): ExpectedEffect {
   const isConfirmedBy = ({ failoverDelay }: ClusterState): boolean =>
     failoverDelay.ms === ms && (failoverDelay.untilS === 0) === (forMs === null);
   const explains = ({ failoverDelay: old }: ClusterState, after: ClusterState): boolean => {
@@ -85,7 +91,7 @@ function failoverDelayWish({ ms, forMs }: Extract<Command, { kind: 'failover-del
   return { isConfirmedBy, explains, isCompareAndSet: true };
 }
 
-function forgetWish(id: NodeId): Wish {
+function forgetEffect(id: NodeId): ExpectedEffect {
   const isConfirmedBy = (clusterState: ClusterState): boolean =>
     !isVoter(clusterState, id) && !clusterState.sessions.some((session) => session.id === id);
   const explains = (before: ClusterState, after: ClusterState): boolean => {
@@ -100,7 +106,7 @@ function forgetWish(id: NodeId): Wish {
 }
 
 /** Unprompted, the voters only replace a member that has no session. */
-function losesVote(id: NodeId): Wish['explains'] {
+function losesVote(id: NodeId): ExpectedEffect['explains'] {
   return (before, after) =>
     isVoter(before, id) &&
     !isVoter(after, id) &&

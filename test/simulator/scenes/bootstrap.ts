@@ -231,7 +231,7 @@ export const failoverDelayClusters: Scene = {
     const member = 3;
     const backMs = 80_000;
     sim.world.brokenAssumption = 'recover-is-told-the-truth';
-    sim.bootstrapped(3, (index) => ({ canVote: index !== member }));
+    sim.bootstrapped(3, (index) => ({ hasVoterRole: index !== member }));
     for (const host of sim.world.hosts) host.isWantedUp = true;
     for (const index of range(1, 4)) switchOff(sim, 10_000, 50_000, sim.host(index));
     recover(sim, 30_000, sim.host(recovered));

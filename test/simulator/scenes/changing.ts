@@ -58,7 +58,7 @@ export const slowDisk: Scene = {
   untilMs: 60_000,
   play(sim) {
     const { world } = sim;
-    sim.bootstrapped(3, (index) => (index === 5 ? { canVote: false } : {}));
+    sim.bootstrapped(3, (index) => (index === 5 ? { hasVoterRole: false } : {}));
     const slow = sim.host(5);
     sim.at(5000, () => {
       slow.disk.hold = (makeDurable, report) => {

@@ -60,7 +60,7 @@ export const failoverDelayWorstCase: Scene = {
     const { world, random } = sim;
     world.isWorst = true;
     world.rateOf = (index) => (index === SLOW ? 0.99 : 1.01);
-    sim.bootstrapped(3, (index) => ({ canVote: index !== SLOW }));
+    sim.bootstrapped(3, (index) => ({ hasVoterRole: index !== SLOW }));
     setFailoverDelay(sim, SET_MS, 120_000);
     const cutOff = (): void =>
       sim.injectFault(CUT_MS, sim.untilMs, { kind: 'partition', side: [SLOW], otherSide: VOTERS });

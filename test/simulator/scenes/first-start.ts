@@ -96,7 +96,7 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
   const names = seeds.map((index) => `seed-${index + 1}.sim:7946`);
   sim.addHosts((index) => ({
     seeds: form === 'one name' ? [ALL_SEEDS] : names,
-    canVote: index !== nonVoter,
+    hasVoterRole: index !== nonVoter,
   }));
   sim.faults.push(
     `${seeds.length} seeds as ${form}, max-voters ${world.maxVoters}` +

@@ -36,7 +36,7 @@ export const gossipWithMajority: Scene = {
   nodes: NODES,
   untilMs: 60_000,
   play(sim) {
-    sim.bootstrapped(VOTERS, (index) => ({ canVote: index < VOTERS }));
+    sim.bootstrapped(VOTERS, (index) => ({ hasVoterRole: index < VOTERS }));
     setValueWhileCutOff(sim);
     sim.expectMemberState(55_000, OTHERS, range(0, NODES), 'alive');
   },
@@ -49,7 +49,7 @@ export const gossipWithoutMajority: Scene = {
   nodes: NODES,
   untilMs: 60_000,
   play(sim) {
-    sim.bootstrapped(VOTERS, (index) => ({ canVote: index < VOTERS }));
+    sim.bootstrapped(VOTERS, (index) => ({ hasVoterRole: index < VOTERS }));
     for (const voter of range(0, VOTERS)) sim.at(20_000, () => sim.host(voter).crash());
     setValueWhileCutOff(sim);
     sim.expectMemberState(55_000, OTHERS, range(0, VOTERS), 'suspect');

@@ -75,7 +75,7 @@ export const unknownSession: Scene = {
       );
     };
 
-    sim.bootstrapped(host, (index) => ({ canVote: index !== host }));
+    sim.bootstrapped(host, (index) => ({ hasVoterRole: index !== host }));
     sim.injectFault(BEGIN_MS, BEGIN_MS + 500, { kind: 'stop', host });
     sim.at(BEGIN_MS, () =>
       once(

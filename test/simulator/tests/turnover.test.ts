@@ -45,7 +45,9 @@ describe('after a day of turnover', () => {
 
   /** A member and a gossip-only member come and go, and then ten minutes pass. */
   function passWithVisitors(): void {
-    const visitors = [false, true].map((isGossipOnly) => add({ canVote: false, isGossipOnly }));
+    const visitors = [false, true].map((isGossipOnly) =>
+      add({ hasVoterRole: false, isGossipOnly }),
+    );
     for (const host of visitors) host.start();
     pass(20_000);
     for (const host of visitors) end(host);

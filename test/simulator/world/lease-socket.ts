@@ -5,7 +5,7 @@
 import type { LeaseConnection, LeaseRegistry } from '../../../src/agent/leases/registry.ts';
 import type { LeaseMessageJson } from '../../../src/api-types.ts';
 import type { Period } from '../../../src/jobs/period.ts';
-import { type Clocks, momentOf } from '../../../src/run/deadline.ts';
+import { type Clocks, instantOf } from '../../../src/run/deadline.ts';
 import type { HolderInput, LinkEffect, RenewalResult } from '../../../src/run/lease-holder.ts';
 import type { GrantedLease } from '../../../src/run/workload-supervisor.ts';
 import type { Child, ClientDependencies } from './client.ts';
@@ -69,7 +69,7 @@ export class LeaseSocket {
     after: Host['after'],
     onResult: (result: RenewalResult) => void,
   ): void {
-    const sentAt = momentOf(clocksOf(this.#deps.host));
+    const sentAt = instantOf(clocksOf(this.#deps.host));
     let isSettled = false;
     const settle = (result: RenewalResult): void => {
       if (isSettled) return;

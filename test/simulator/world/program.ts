@@ -7,7 +7,7 @@
 // next turn.
 
 import type { LeaseHeldJson } from '../../../src/api-types.ts';
-import { type Moment, momentOf } from '../../../src/run/deadline.ts';
+import { type Instant, instantOf } from '../../../src/run/deadline.ts';
 import { type HolderEffect, type HolderInput, LeaseHolder } from '../../../src/run/lease-holder.ts';
 import type { Child, ClientDependencies } from './client.ts';
 import { clocksOf, LeaseSocket } from './lease-socket.ts';
@@ -143,8 +143,8 @@ class Attempt {
     if (this.#work === null) this.#socket.connectSoon();
   }
 
-  get #now(): Moment {
-    return momentOf(clocksOf(this.#deps.host));
+  get #now(): Instant {
+    return instantOf(clocksOf(this.#deps.host));
   }
 
   /** A timer that fires even while the event loop is blocked. */
