@@ -1,7 +1,7 @@
 // Parses option values with the same readers as the settings. Errors name the command and the
 // option.
 
-import { invalid, ok, type ParseResult } from '../base/read.ts';
+import { invalid, ok, type ParseResult } from '../base/parse-result.ts';
 import { readDurationMs, shortDuration } from '../base/time.ts';
 import { EXIT, Failure } from './failure.ts';
 import type { CommandLine } from './parse.ts';

@@ -1,7 +1,7 @@
 // Rewrites the errors of yargs so that they say what to type instead.
 
 import { nearest } from '../base/nearest.ts';
-import { readChoice } from '../base/read.ts';
+import { readChoice } from '../base/parse-result.ts';
 import { EXIT, Failure } from './failure.ts';
 
 /** What the selected command accepts. */

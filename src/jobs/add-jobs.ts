@@ -4,7 +4,7 @@
 import type { Components } from '../agent/components.ts';
 import type { LockRecord } from '../agent/events/lock-history.ts';
 import type { AgentHandle } from '../agent/index.ts';
-import type { Notifier } from '../base/signal.ts';
+import type { Notifier } from '../base/notifier.ts';
 import { ClockComparison } from './clock-comparison.ts';
 import { PeriodicJobs } from './periodic-jobs.ts';
 

@@ -5,7 +5,7 @@
 // its own queue. A shared one could deadlock, because a program may hold on to one lock until it
 // gets another.
 
-import type { ObtainOptions } from './lock-requests.ts';
+import type { ObtainOptions } from './lock-manager.ts';
 
 type OnWait = ObtainOptions['onWait'];
 

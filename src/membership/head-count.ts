@@ -2,7 +2,7 @@
 //
 // Suppose a balancer is cut off from a thousand hosts. It would suspect them one by one, drop healthy
 // servers for a minute, and never conclude that the fault is its own. So every suspicion raises that
-// question, and a random sample answers it (sample.ts).
+// question, and a random sample answers it (probe-sample.ts).
 //
 // The fleet is every host in our list, except those that said goodbye, and those that we have
 // suspected for a minute while we were in the majority. So a fleet can shrink, but a minority can't
@@ -17,7 +17,7 @@ import type { LocalMember } from './local-member.ts';
 import type { Member } from './member.ts';
 import type { MemberList } from './member-list.ts';
 import type { Answer, GossipStep } from './messages.ts';
-import { ProbeSample } from './sample.ts';
+import { ProbeSample } from './probe-sample.ts';
 
 /** `unknown`: our list is still settling, so the hosts that it lacks or suspects may be fine. */
 export type Side = 'majority' | 'minority' | 'unknown';

@@ -6,7 +6,7 @@ import { stat } from 'node:fs/promises';
 import { OperationalError } from '../../base/errors.ts';
 import type { AgentContext, Problem } from '../context.ts';
 import type { Logger } from '../log/log.ts';
-import { readKeyring } from '../state/ring-file.ts';
+import { readKeyring } from '../state/keyring-file.ts';
 import type { KeyManager } from './key-manager.ts';
 
 const POLL_INTERVAL_MS = 2000;

@@ -10,7 +10,7 @@ import {
   parseKeyId,
 } from '../../network/encryption/index.ts';
 import type { Logger } from '../log/log.ts';
-import { writeKeyring } from '../state/ring-file.ts';
+import { writeKeyring } from '../state/keyring-file.ts';
 
 export interface KeyManagerDependencies {
   /** Null if changes only last until the agent exits. */

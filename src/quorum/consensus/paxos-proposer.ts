@@ -1,5 +1,5 @@
 // One ballot of a Paxos proposer (R5): it collects promises, picks a value and counts acceptances.
-// paxos.ts sends the messages, and the acceptor is in vote/vote.ts.
+// paxos.ts sends the messages, and the acceptor is in vote/acceptor.ts.
 //
 // Suppose voters A and B accept "give the lock to A", and the proposer crashes before telling
 // anyone. The value is decided, although nobody knows it. If C now proposed "give the lock to C"

@@ -1,5 +1,5 @@
 // The voter's side of a heartbeat (R3): records what it says about its sender, and sends back an
-// acknowledgement. Whether that acknowledgement supports a lease is up to vote/vote.ts. The
+// acknowledgement. Whether that acknowledgement supports a lease is up to vote/acceptor.ts. The
 // sender's side is in heartbeats.ts.
 
 import type { Address } from '../../base/pure/ids.ts';

@@ -2,5 +2,5 @@
 
 export { ClusterMember } from './cluster-member.ts';
 export { ClusterMembers, hasChanged } from './cluster-members.ts';
-export { RetryTimeout } from './round-trip.ts';
+export { RetryTimeout } from './retry-timeout.ts';
 export { voterAllowance } from './voter-allowance.ts';

@@ -1,3 +1,3 @@
 // Gets a message to a member, directly or by way of another member.
 
-export { PeerRouter } from './routes.ts';
+export { PeerRouter } from './peer-router.ts';

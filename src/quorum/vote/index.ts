@@ -1,5 +1,5 @@
 // What this voter promises to lease holders and to proposers (R2, R5), and whether it may vote
 // (R6).
 
-export { Acceptor } from './vote.ts';
+export { Acceptor } from './acceptor.ts';
 export { VoteCheck } from './vote-check.ts';

@@ -19,7 +19,7 @@ import type {
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
-import { type ExpectedEffect, expectedEffectOf } from './wishes.ts';
+import { type ExpectedEffect, expectedEffectOf } from './expected-effects.ts';
 
 export class Answers implements Checker {
   readonly rule = 'I12-true-answers';

@@ -11,7 +11,7 @@ import {
   type ObtainResult,
   reportLockName,
   unavailable,
-} from '../lock-requests.ts';
+} from '../lock-manager.ts';
 import type { JobProblem } from '../schedule.ts';
 
 export const LEASE_MS = 3000;

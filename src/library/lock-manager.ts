@@ -1,6 +1,6 @@
 // Implements `cluster.locks` and `cluster.schedule` on top of a `LockSource`.
 //
-// The source only obtains locks: from the agent (host-locks.ts), or from memory in
+// The source only obtains locks: from the agent (agent-lock-source.ts), or from memory in
 // `quorate/testing`. Everything a program can observe about its callback lives here, so tests get
 // the same behavior as production.
 //

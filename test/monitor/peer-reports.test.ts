@@ -2,7 +2,7 @@
 // and invalid ones must be dropped.
 
 import { expect, test } from 'vitest';
-import { PeerReports } from '../../src/monitor/problems/reports.ts';
+import { PeerReports } from '../../src/monitor/problems/peer-reports.ts';
 import { TAG_LIMITS, tagKey } from '../../src/quorum/index.ts';
 import { OwnServices } from '../../src/services/agent/own-services.ts';
 import { ServiceReports } from '../../src/services/agent/service-reports.ts';

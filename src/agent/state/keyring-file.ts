@@ -1,5 +1,5 @@
 // Reads and writes key files: the keyring in the state directory, and files that are copied
-// between hosts. Both have the same format (network/encryption/ring.ts), and files that every user
+// between hosts. Both have the same format (network/encryption/keyring.ts), and files that every user
 // can read are rejected. keys/choose-keys.ts decides which file is used.
 
 import { closeSync, fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs';

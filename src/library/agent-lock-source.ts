@@ -16,7 +16,6 @@ import { LeaseClient } from '../run/lease-client.ts';
 import { isHeld } from '../run/lease-holder.ts';
 import { type Abortable, LockError, type LocksSnapshot } from './cluster.ts';
 import { HeldLock } from './held-lock.ts';
-import { waitInQueue } from './lock-queue.ts';
 import {
   type LockSource,
   type ObtainOptions,
@@ -24,7 +23,8 @@ import {
   reportLockName,
   type UnavailableResult,
   unavailable,
-} from './lock-requests.ts';
+} from './lock-manager.ts';
+import { waitInQueue } from './lock-queue.ts';
 import { permitsFor } from './permits.ts';
 import { processGuard } from './process-guard.ts';
 import type { JobProblem } from './schedule.ts';
