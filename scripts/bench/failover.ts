@@ -15,7 +15,6 @@ import {
 } from './failover-clusters.ts';
 import { isInstalled } from './peer-processes.ts';
 
-const ROUNDS = 5;
 const SAMPLE_EVERY_MS = 5;
 /** Time for every host to queue up for the lock. */
 const SETTLE_MS = 1500;
@@ -26,7 +25,7 @@ const STRAIN_S = 60;
 const BUSY_LOOPS_PER_CORE = 4;
 
 const NOTES = `
-keepalived moves an address, and its columns name its interval in seconds. The others move a lock.
+keepalived moves an address. The others move a lock.
 etcdctl never stops its command, so once there are two holders, both stay. A client that watches its
 session does better. "Leader fails" is a power failure of a holder that is also etcd's leader.
 In the other faults, etcd's leader is on another host.
@@ -34,9 +33,24 @@ The times include injecting the fault. For quorate's planned move, that means st
 `;
 
 interface Contender {
-  readonly name: string;
+  readonly product: string;
+  readonly setting: string;
   readonly open: () => Promise<FailoverCluster>;
 }
+
+// Each product runs with its default, and with a setting for faster failover.
+export const QUORATE: readonly Contender[] = [
+  { product: 'quorate', setting: 'default', open: () => quorateCluster('lan') },
+  { product: 'quorate', setting: 'fast (locks only)', open: () => quorateCluster('fast') },
+];
+export const ETCD: readonly Contender[] = [
+  { product: 'etcdctl', setting: 'default', open: () => etcdCluster(10) },
+  { product: 'etcdctl', setting: '3 s TTL', open: () => etcdCluster(3) },
+];
+export const KEEPALIVED: readonly Contender[] = [
+  { product: 'keepalived', setting: 'default', open: () => keepalivedCluster(1) },
+  { product: 'keepalived', setting: '0.4 s interval', open: () => keepalivedCluster(0.4) },
+];
 
 interface Fault {
   readonly name: string;
@@ -46,16 +60,24 @@ interface Fault {
   readonly inject: (cluster: FailoverCluster, holder: number) => Promise<unknown>;
 }
 
-const FAULTS: readonly Fault[] = [
-  { name: 'power failure', watchS: 15, inject: ({ net }, holder) => net.replace(holder) },
-  {
+export const FAULTS = {
+  powerFailure: {
+    name: 'power failure',
+    watchS: 15,
+    inject: ({ net }, holder) => net.replace(holder),
+  },
+  leaderFailure: {
     name: 'leader fails',
     watchS: 15,
     hitsEtcdLeader: true,
     inject: ({ net }, holder) => net.replace(holder),
   },
-  { name: 'pulled cable', watchS: 15, inject: ({ net }, holder) => net.unplug(holder) },
-  {
+  pulledCable: {
+    name: 'pulled cable',
+    watchS: 15,
+    inject: ({ net }, holder) => net.unplug(holder),
+  },
+  partition: {
     // Unlike with a pulled cable, the holder's link stays up.
     name: 'partition',
     watchS: 15,
@@ -65,10 +87,25 @@ const FAULTS: readonly Fault[] = [
         HOSTS.filter((host) => host !== holder),
       ),
   },
-  { name: 'planned move', watchS: 2, inject: (cluster, holder) => cluster.moveFrom(holder) },
-];
+  plannedMove: {
+    name: 'planned move',
+    watchS: 2,
+    inject: (cluster, holder) => cluster.moveFrom(holder),
+  },
+} satisfies Record<string, Fault>;
 
-interface Observation {
+/** This one doesn't apply to keepalived. */
+export const PROGRAM_CRASH: Fault = {
+  name: 'program crash',
+  watchS: 2,
+  inject: async (cluster, holder) => cluster.crashProgram!(holder),
+};
+
+export interface Trial extends Contender {
+  readonly fault: Fault;
+}
+
+export interface Observation {
   /** Until a host began to hold the lock or address. Infinity if none did. */
   takeoverS: number;
   takeoverCount: number;
@@ -76,36 +113,20 @@ interface Observation {
   sharedS: number;
 }
 
-export async function compareFailover(): Promise<void> {
+export async function compareFailover(roundCount: number): Promise<void> {
   const obstacle = netlabObstacle();
   if (obstacle !== null) {
     process.stderr.write(`failover needs network namespaces, but ${obstacle}\n`);
     return;
   }
-  // Every cluster registers a few handlers that clean up after it.
-  process.setMaxListeners(100);
-  const contenders: Contender[] = [
-    { name: 'quorate fast', open: () => quorateCluster('fast') },
-    { name: 'quorate lan', open: () => quorateCluster('lan') },
-  ];
-  // Each peer runs with its default, and with a setting that matches one of our profiles.
-  if (isInstalled('etcd')) {
-    for (const ttlS of [3, 10])
-      contenders.push({ name: `etcdctl TTL ${ttlS}`, open: () => etcdCluster(ttlS) });
-  }
-  if (isInstalled('keepalived')) {
-    for (const intervalS of [0.4, 1])
-      contenders.push({
-        name: `keepalived ${intervalS}`,
-        open: () => keepalivedCluster(intervalS),
-      });
-  }
-  const names = contenders.map(({ name }) => name);
+  const lockServices = [...QUORATE, ...(isInstalled('etcd') ? ETCD : [])];
+  const contenders = [...lockServices, ...(isInstalled('keepalived') ? KEEPALIVED : [])];
 
-  printRow(`seconds: median (worst) of ${ROUNDS}`, names);
-  for (const fault of FAULTS) await measureFault(contenders, fault);
+  printHeader(`seconds: median (worst) of ${roundCount}`, contenders);
+  for (const fault of Object.values(FAULTS)) await measureFault(contenders, fault, roundCount);
+  await measureFault(lockServices, PROGRAM_CRASH, roundCount);
   process.stdout.write('\n');
-  printRow(`in ${STRAIN_S} s without a failure`, names);
+  printHeader(`in ${STRAIN_S} s without a failure`, contenders);
   for (const percent of [10, 30])
     await measureStrain(contenders, `${percent} % loss`, (clusters) =>
       losePackets(clusters, percent),
@@ -114,21 +135,38 @@ export async function compareFailover(): Promise<void> {
   process.stdout.write(NOTES);
 }
 
-async function measureFault(contenders: readonly Contender[], fault: Fault): Promise<void> {
+export function trialsOf(fault: Fault, contenders: readonly Contender[]): Trial[] {
+  return contenders.map((contender) => ({ ...contender, fault }));
+}
+
+/** Runs the trials side by side, and returns each one's observations. */
+export async function runTrials(
+  trials: readonly Trial[],
+  roundCount: number,
+): Promise<Observation[][]> {
   const rounds: Observation[][] = [];
   const injectAndWatch = async (cluster: FailoverCluster, i: number): Promise<Observation> => {
+    const { fault } = trials[i]!;
     const holder = holdersOf(cluster)[0]!;
     await cluster.placeLeader?.(fault.hitsEtcdLeader ? holder : (holder % HOSTS.length) + 1);
     await pause(i * STAGGER_MS);
     const [seen] = await Promise.all([watch(cluster, fault.watchS), fault.inject(cluster, holder)]);
     return seen;
   };
-  while (rounds.length < ROUNDS)
-    rounds.push(await withClusters(contenders, (all) => Promise.all(all.map(injectAndWatch))));
+  while (rounds.length < roundCount)
+    rounds.push(await withClusters(trials, (all) => Promise.all(all.map(injectAndWatch))));
+  return trials.map((_, i) => rounds.map((round) => round[i]!));
+}
 
+async function measureFault(
+  contenders: readonly Contender[],
+  fault: Fault,
+  roundCount: number,
+): Promise<void> {
+  const results = await runTrials(trialsOf(fault, contenders), roundCount);
   const print = (label: string, figure: keyof Observation): void => {
-    const cells = contenders.map((_, i) => {
-      const samples = rounds.map((round) => round[i]![figure]);
+    const cells = results.map((observations) => {
+      const samples = observations.map((seen) => seen[figure]);
       return `${median(samples).toFixed(2)} (${Math.max(...samples).toFixed(2)})`;
     });
     printRow(`${fault.name}: ${label}`, cells);
@@ -185,6 +223,8 @@ async function withClusters<T>(
   contenders: readonly Contender[],
   use: (clusters: readonly FailoverCluster[]) => Promise<T>,
 ): Promise<T> {
+  // Every cluster registers a few handlers that clean up after it.
+  process.setMaxListeners(100);
   const opened = await Promise.allSettled(contenders.map(({ open }) => open()));
   const clusters = opened.flatMap((result) =>
     result.status === 'fulfilled' ? [result.value] : [],
@@ -228,6 +268,17 @@ function holdersOf(cluster: FailoverCluster): number[] {
   return HOSTS.filter((host) => cluster.isHolder(host));
 }
 
+function printHeader(title: string, contenders: readonly Contender[]): void {
+  printRow(
+    '',
+    contenders.map(({ product }) => product),
+  );
+  printRow(
+    title,
+    contenders.map(({ setting }) => setting),
+  );
+}
+
 function printRow(label: string, cells: readonly string[]): void {
-  process.stdout.write(`${label.padEnd(40)}${cells.map((cell) => cell.padStart(16)).join('')}\n`);
+  process.stdout.write(`${label.padEnd(40)}${cells.map((cell) => cell.padStart(18)).join('')}\n`);
 }

@@ -5,7 +5,7 @@ import { once } from 'node:events';
 import { Fleet } from '../../test/support/agents.ts';
 
 /** If the program is missing, this also tells the user what the table will lack. */
-export function isInstalled(program: 'etcd' | 'keepalived' | 'serf'): boolean {
+export function isInstalled(program: 'etcd' | 'etcdctl' | 'keepalived' | 'serf'): boolean {
   if (spawnSync(program, ['--version']).error === undefined) return true;
   process.stderr.write(`install ${program} to compare with it\n`);
   return false;
