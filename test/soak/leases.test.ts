@@ -207,5 +207,5 @@ const write = (path: string, text: string): string => `cat >${path} <<'END'\n${t
 const file = (name: string, key: string, value: string): string =>
   write(
     `/etc/quorate/services/${name}.toml`,
-    `${key} = ${JSON.stringify(value)}\nstop-time = "1s"`,
+    `${key} = ${JSON.stringify(value)}\ngrace = "1s"`,
   );

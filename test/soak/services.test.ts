@@ -106,7 +106,7 @@ describeMachines('services on three machines', () => {
   ): Promise<void> {
     const files = names.map((name) => {
       const all = lines.length > 0 ? lines : [`run = "exec /mnt/share/record ${name}"`];
-      return `cat >/etc/quorate/services/${name}.toml <<'END'\n${all.join('\n')}\nstop-time = "1s"\nEND`;
+      return `cat >/etc/quorate/services/${name}.toml <<'END'\n${all.join('\n')}\ngrace = "1s"\nEND`;
     });
     await Promise.all(on.map((machine) => machine.run(files.join('\n'))));
   }
