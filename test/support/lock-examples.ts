@@ -87,6 +87,7 @@ const SLOW_QUERY = `() => busy('jobs', lock.signal, ${SLOW_MS}).then(() => ({ ro
 const EVERY_SECOND = "'* * * * * *'";
 
 export const LOCK_EXAMPLES: readonly LockExample[] = [
+  nodeExample(exampleOf('README', 'connect()'), ['invoicing']),
   nodeExample(exampleOf('library', '// main.js'), ['jobs'], {
     'work(lock, db)': `work(lock, { query: ${SLOW_QUERY} })`,
   }),
