@@ -1,5 +1,5 @@
-// What the budget must not cost a small cluster. The figures come from the simulator, so they can be
-// compared with those of another commit.
+// What the budget must not cost a small cluster. The figures come from the simulator, so they can
+// be compared with those of another commit.
 
 import { median } from '../../test/simulator/membership/figures.ts';
 import { range } from '../../test/simulator/scenes/simulation.ts';

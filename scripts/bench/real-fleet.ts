@@ -167,8 +167,9 @@ class Subnet {
   }
 
   /**
-   * Datagrams that wait for ARP fill the sender's socket buffer, and can crowd out lease heartbeats.
-   * A peer that is merely silent doesn't cause that, so the dead lose their addresses too.
+   * Datagrams that wait for ARP fill the sender's socket buffer, and can crowd out lease
+   * heartbeats. A peer that is merely silent doesn't cause that, so the dead lose their addresses
+   * too.
    */
   async killThird(): Promise<void> {
     await this.#fleet.settled(this.#voters);

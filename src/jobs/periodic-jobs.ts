@@ -165,7 +165,8 @@ export class PeriodicJobs {
     const key = `${lock} ${token}`;
     this.#writing.set(key, then);
     const entry = periodEntry(lock, period, token);
-    // Otherwise a request with a short period could make us forget a weekly job before its week ends.
+    // Otherwise a request with a short period could make us forget a weekly job before its week
+    // ends.
     const untilS = Math.max(entry.untilS, this.#lastOf(lock)?.untilS ?? 0);
     this.#deps.command({ kind: 'entry', entry: { ...entry, untilS } }, () => {
       const next = this.#writing.get(key);

@@ -48,7 +48,9 @@ type OnTrouble = ObtainOptions['onTrouble'];
 type Attempt =
   | ObtainResult
   | { readonly kind: 'retry'; readonly afterMs: number }
-  /** The agent has started since we chose the path, and this user must use another of its sockets. */
+  /**
+   * The agent has started since we chose the path, and this user must use another of its sockets.
+   */
   | { readonly kind: 'wrong-socket' };
 
 /** Follows a request through all of its attempts, to tell the program why it is waiting. */

@@ -11,7 +11,8 @@
 //
 // The reverse matters too. If a planned stop aborted the signal at once, a payment that finishes a
 // moment later would look like a failure, and its caller would repeat it. So the callback of
-// `request()` gets the first half of `graceMs` to finish undisturbed, and the second half to give up.
+// `request()` gets the first half of `graceMs` to finish undisturbed, and the second half to give
+// up.
 
 import { setMaxListeners } from 'node:events';
 import { inspect } from 'node:util';
@@ -413,7 +414,9 @@ export class LockManager implements Locks {
     return hasStarted;
   }
 
-  /** Not `async`: one more frame would push the program's own line out of an error's stack trace. */
+  /**
+   * Not `async`: one more frame would push the program's own line out of an error's stack trace.
+   */
   #run<T>(work: Work<T>): Promise<T> {
     return this.#obtain(work.name, work.options, work.waitSignal).then((result) =>
       result.kind === 'obtained'
@@ -525,7 +528,9 @@ export function reportLockName(name: string, problem: JobProblem): string {
   return `:${problem}:${name}`;
 }
 
-/** Aborts the lock's signal `finishMs` after `stop` aborts, until the returned function is called. */
+/**
+ * Aborts the lock's signal `finishMs` after `stop` aborts, until the returned function is called.
+ */
 function abortWith(stop: AbortSignal, obtained: ObtainedLock, finishMs = 0): () => void {
   let timer: NodeJS.Timeout | undefined;
   const end = (): void => obtained.abort(stoppedError(obtained.name));

@@ -1,13 +1,14 @@
 // The quorum check of a host without a lease: do we reach more than half of the fleet?
 //
-// Suppose a balancer is cut off from a thousand hosts. It would suspect them one by one, drop healthy
-// servers for a minute, and never conclude that the fault is its own. So every suspicion raises that
-// question, and a random sample answers it (probe-sample.ts).
+// Suppose a balancer is cut off from a thousand hosts. It would suspect them one by one, drop
+// healthy servers for a minute, and never conclude that the fault is its own. So every suspicion
+// raises that question, and a random sample answers it (probe-sample.ts).
 //
 // The fleet is every host in our list, except those that said goodbye, and those that we have
 // suspected for a minute while we were in the majority. So a fleet can shrink, but a minority can't
 // shrink it until it is a majority. A new host takes the place of a missing one, or a rollout would
-// look like a partition. Lists differ, so the result is an opinion. Nothing exclusive may rely on it.
+// look like a partition. Lists differ, so the result is an opinion. Nothing exclusive may rely on
+// it.
 
 import { LONG_AGO, type MonotonicMs } from '../base/pure/monotonic.ts';
 import type { Random } from '../base/pure/random.ts';

@@ -18,7 +18,9 @@ import {
 import { root } from '../support/source-copy.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
-/** The manual once advised this. It releases the lock while the work goes on, and we must notice. */
+/**
+ * The manual once advised this. It releases the lock while the work goes on, and we must notice.
+ */
 const CONTROL = nodeExample(
   `import { connect } from 'quorate';
   const work = () => busy('control', new AbortController().signal, 0);
@@ -44,7 +46,9 @@ test('no example has two workers when the holder is cut off', {
   expect(await overlapsAfter(cutOff)).toEqual(CONTROL.locks);
 });
 
-/** Moves all work from n1 to n2 with this fault, and returns the locks that had too many workers. */
+/**
+ * Moves all work from n1 to n2 with this fault, and returns the locks that had too many workers.
+ */
 async function overlapsAfter(fault: (holder: AgentProcess) => Promise<unknown>): Promise<string[]> {
   const lab = newLab({ hasStateInMemory: true });
   const n1 = await lab.start();

@@ -37,7 +37,8 @@ function merge(heartbeats: readonly Heartbeat[]): readonly Member[] {
   const list = new MemberList(plainIncarnation(0), PROFILES.lan);
   for (const host of HOSTS)
     list.add(new Member(idOf(host), plainIncarnation(host), infoOf(host), 0, asMonotonic(0)));
-  // A member's first direct packet replaces whatever others have said about it, so that comes first.
+  // A member's first direct packet replaces whatever others have said about it, so that comes
+  // first.
   const greetings = HOSTS.map((host): Heartbeat => ({ host, counter: 1, route: 'direct' }));
 
   for (const [i, { host, counter, route }] of [...greetings, ...heartbeats].entries()) {

@@ -24,7 +24,9 @@ const SHORT_SCENE_MS_MAX = 600_000;
 
 /** Schedules per story: enough for all those with one deviation, and some with two. */
 const SCHEDULES = 400;
-/** Enough for all those with two deviations, or finding a planted fault would be a matter of luck. */
+/**
+ * Enough for all those with two deviations, or finding a planted fault would be a matter of luck.
+ */
 const PLANTED_SCHEDULES = 5000;
 
 /** Scenes that simulate a day or more, at about ten seconds each. Two are scaled down here. */

@@ -1,5 +1,6 @@
 // A thousand real agents don't fit on one machine, so these peers fill the list of the few that do.
-// Each is a gossip-only member with its own UDP socket, and uses the real wire format and encryption.
+// Each is a gossip-only member with its own UDP socket, and uses the real wire format and
+// encryption.
 //
 // They only answer. They never push, probe or spread news, and they tell no agent about another. So
 // an agent among them gets less traffic than in a real fleet, and less help with finding the dead.

@@ -164,7 +164,9 @@ export function encryptExamples(): StoredCiphertext[] {
 
 // The state file.
 
-/** A promise, an accepted change, and a new cluster state. Together they use every kind of patch. */
+/**
+ * A promise, an accepted change, and a new cluster state. Together they use every kind of patch.
+ */
 function exampleStates(): DurableState[] {
   const clusterState = clusterStateOfVoters([1, 2, 3], {
     version: 9,

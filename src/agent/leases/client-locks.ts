@@ -24,7 +24,8 @@ export class ClientLocks {
     if (client.lock === null || client.requestNumber !== null) return null;
     if (!client.mayHold() || this.whyClosed(client) !== null) return null;
 
-    // The core checks the number of slots at once, so that refusal arrives before `command` returns.
+    // The core checks the number of slots at once, so that refusal arrives before `command`
+    // returns.
     let clash: string | null = null;
     this.#requestCount += 1;
     const number = this.#requestCount + (client.reportsEnd ? 0 : PROGRAM_REQUESTS);

@@ -14,7 +14,9 @@ import type { DiskTrouble } from '../state/store.ts';
  */
 const RESET_FILE = '/var/log/quorate-reset';
 
-/** The package touches this file when it has installed a new version (host/usr/lib/quorate/setup). */
+/**
+ * The package touches this file when it has installed a new version (host/usr/lib/quorate/setup).
+ */
 const UPGRADE_FILE = '/run/quorate-upgraded';
 
 export interface HostFacts {

@@ -1,6 +1,6 @@
 // Reads and writes key files: the keyring in the state directory, and files that are copied
-// between hosts. Both have the same format (network/encryption/keyring.ts), and files that every user
-// can read are rejected. keys/choose-keys.ts decides which file is used.
+// between hosts. Both have the same format (network/encryption/keyring.ts), and files that every
+// user can read are rejected. keys/choose-keys.ts decides which file is used.
 
 import { closeSync, fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';

@@ -101,8 +101,8 @@ export class Keyring {
   }
 
   /**
-   * Adds a key. One that was copied by hand replaces an existing key with the same id. A full keyring
-   * makes room by dropping the key that expires soonest, or returns null if none expires.
+   * Adds a key. One that was copied by hand replaces an existing key with the same id. A full
+   * keyring makes room by dropping the key that expires soonest, or returns null if none expires.
    */
   add(held: KeyringEntry): Keyring | null {
     const existing = this.get(held.id);

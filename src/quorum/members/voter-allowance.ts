@@ -9,15 +9,16 @@ import type { Allowance } from '../../membership/index.ts';
 /** Per heartbeat interval. Jitter makes regular heartbeats slightly more frequent than that. */
 const REGULAR_ROUNDS = 1.05;
 /**
- * A process that has lost its lease has nothing left to save, and hurrying would only keep the voters
- * from recovering.
+ * A process that has lost its lease has nothing left to save, and hurrying would only keep the
+ * voters from recovering.
  */
 const SPARE_ROUNDS = { withLease: 1.95, withoutLease: 0.2 };
 /** Retries save leases, so they only shrink once health has fallen below this. */
 const SPARE_HEALTH_MIN = 1 / 4;
 /**
- * A few hosts can afford to try every route at once, which costs a voter the square of their number.
- * They get this many more rounds, divided by that square: 16 for five hosts, and 1 for twenty.
+ * A few hosts can afford to try every route at once, which costs a voter the square of their
+ * number. They get this many more rounds, divided by that square: 16 for five hosts, and 1 for
+ * twenty.
  */
 const SHARED_ROUNDS = 400;
 /** Every lease depends on those of the voters, so theirs stop shrinking at this many hosts. */

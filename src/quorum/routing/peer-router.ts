@@ -6,8 +6,8 @@
 // messages that are late or duplicated.
 //
 // A forwarded heartbeat costs the voters three times as much as a direct one, and when they are
-// merely busy, every host wants one forwarded. So we look for a **bridge** among the members that we
-// still hear, and stay with one that works. Asking blindly takes a budget with room to spare
+// merely busy, every host wants one forwarded. So we look for a **bridge** among the members that
+// we still hear, and stay with one that works. Asking blindly takes a budget with room to spare
 // (R14).
 
 import type { Address, NodeId } from '../../base/pure/ids.ts';
@@ -42,7 +42,9 @@ type Inner = Relayed['inner'];
 export class PeerRouter {
   /** No majority acknowledges us directly, so our messages to the voters are forwarded as well. */
   isNeeded = false;
-  /** For each voter, the bridge that forwards its acks, and when we sent the last acked heartbeat. */
+  /**
+   * For each voter, the bridge that forwards its acks, and when we sent the last acked heartbeat.
+   */
   readonly #bridges = new Map<NodeId, { readonly by: Address; readonly sentAt: number }>();
   /** The members that we still heard when we sent the last heartbeat. */
   #audible: readonly ClusterMember[] = [];
@@ -88,7 +90,10 @@ export class PeerRouter {
     this.#ask([...bridges, ...this.#guess(null, step.now)], null, inner, step);
   }
 
-  /** Call this for every heartbeat. `isOverdue`: no majority has answered the last one, by any route. */
+  /**
+   * Call this for every heartbeat. `isOverdue`: no majority has answered the last one, by any
+   * route.
+   */
   relayHeartbeat(heartbeat: Heartbeat, isOverdue: boolean, step: Step): void {
     const { now } = step;
     const { leaseMs } = this.#timings;
@@ -233,7 +238,9 @@ export class PeerRouter {
     );
   }
 
-  /** If most voters don't answer us either, they may be busy, so we have to pay for troubling them. */
+  /**
+   * If most voters don't answer us either, they may be busy, so we have to pay for troubling them.
+   */
   #votersToForwardTo(now: MonotonicMs): NodeId[] {
     const since = now - this.#timings.leaseMs / 2;
     return this.#replica.voterIds.filter((id) => {

@@ -102,13 +102,18 @@ interface IssuedCommand {
   readonly expected: ExpectedEffect;
   /** Older cluster states say nothing about this command. */
   readonly fromVersion: number;
-  /** The last version that this command may cause. Infinite until an answer rules out later ones. */
+  /**
+   * The last version that this command may cause. Infinite until an answer rules out later ones.
+   */
   lastVersion: number;
   /** The code of a definite refusal. */
   refusal: string | null;
 }
 
-/** The commands and the decided cluster states of one cluster. cluster-states.ts checks that all disks agree. */
+/**
+ * The commands and the decided cluster states of one cluster. cluster-states.ts checks that all
+ * disks agree.
+ */
 class History {
   readonly commands: IssuedCommand[] = [];
   readonly #clusterStates = new Map<number, ClusterState>();
@@ -139,7 +144,8 @@ class History {
       this.#claims.push({ issued, version });
       return this.#falseClaim();
     }
-    // These two say that the change may still happen: no majority answered, or a leave was cut short.
+    // These two say that the change may still happen: no majority answered, or a leave was cut
+    // short.
     if (
       result.code === 'not-confirmed' ||
       (result.code === 'leaving' && issued.command.kind === 'leave')

@@ -162,9 +162,9 @@ export class ClusterStates implements Checker {
 }
 
 /**
- * Whether the `next` voters can succeed the `previous` ones. In general, every majority of one must overlap
- * every majority of the other. A lone voter is the exception: it decided the next epoch itself, so
- * it has stopped acknowledging under the old one.
+ * Whether the `next` voters can succeed the `previous` ones. In general, every majority of one must
+ * overlap every majority of the other. A lone voter is the exception: it decided the next epoch
+ * itself, so it has stopped acknowledging under the old one.
  */
 function mayFollow(previous: readonly string[], next: readonly string[]): boolean {
   if (previous.length === 1 && next.includes(previous[0]!)) return true;

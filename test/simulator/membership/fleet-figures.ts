@@ -1,4 +1,5 @@
-// What a large fleet makes of a partition or a mass failure. The tests and the benchmark share this.
+// What a large fleet makes of a partition or a mass failure. The tests and the benchmark share
+// this.
 
 import type { GossipCluster } from './cluster.ts';
 import type { GossipHost } from './host.ts';

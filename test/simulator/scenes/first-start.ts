@@ -200,8 +200,8 @@ class Faults {
   }
 
   /**
-   * For long enough that the host misses its fellow founders. Some of them may then become reachable
-   * by TCP only, so that it catches up through a snapshot, on a slow disk.
+   * For long enough that the host misses its fellow founders. Some of them may then become
+   * reachable by TCP only, so that it catches up through a snapshot, on a slow disk.
    */
   #isolate(host: number): void {
     const sim = this.#sim;

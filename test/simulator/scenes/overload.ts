@@ -1,5 +1,5 @@
-// Hosts that are short of CPU suffer a fault that hits many of them at once. They stay slow after it
-// has ended, so a cluster whose own retries keep it busy never becomes whole again (L6).
+// Hosts that are short of CPU suffer a fault that hits many of them at once. They stay slow after
+// it has ended, so a cluster whose own retries keep it busy never becomes whole again (L6).
 
 import type { FaultAction } from '../world/faults.ts';
 import { seedOf } from '../world/world.ts';

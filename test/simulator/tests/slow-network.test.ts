@@ -42,8 +42,8 @@ test.each([300, 600])('a delay of %i ms at most doubles the traffic with locks',
   expect(countDatagrams(delayMs, HOSTS)).toBeLessThanOrEqual(2 * countDatagrams(0, HOSTS));
 });
 
-// This network is at the limit of what a lease of 3 s can bear: a round trip takes 1.2 s, and one in
-// five is lost. Whether a given run has a fence is luck, so we count over many.
+// This network is at the limit of what a lease of 3 s can bear: a round trip takes 1.2 s, and one
+// in five is lost. Whether a given run has a fence is luck, so we count over many.
 test('with a delay of 600 ms and 10 % loss, a host is fenced less than once in ten minutes', () => {
   const RUNS = 20;
   let fenceCount = 0;

@@ -1,6 +1,6 @@
 // The Unix socket between a lease holder and its agent's registry. It carries lines, requests and
-// answers, and decides nothing. Requests can overtake each other, and an agent that has exited never
-// answers.
+// answers, and decides nothing. Requests can overtake each other, and an agent that has exited
+// never answers.
 
 import type { LeaseConnection, LeaseRegistry } from '../../../src/agent/leases/registry.ts';
 import type { LeaseMessageJson } from '../../../src/api-types.ts';
