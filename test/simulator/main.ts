@@ -5,7 +5,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
 import { buildPage, buildSimulation } from '../../scripts/simulator-page/build.ts';
-import { chosen, program, UsageError, whole } from '../support/flags.ts';
+import { chosen, integerFlag, program, UsageError } from '../support/flags.ts';
 import { coverage, playSchedule, readSchedule, STORIES } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
 import { describeViolation, narration, run, type Settings, settingsText } from './run.ts';
@@ -84,7 +84,7 @@ else {
     return arg === '--page' ? [`--page=${PAGE}`] : [arg];
   });
   await program('sim', HELP, { args, options: OPTIONS }, async ({ values }) => {
-    const workers = new Workers(whole('workers', values.workers ?? '2', 1, 64));
+    const workers = new Workers(integerFlag('workers', values.workers ?? '2', 1, 64));
     try {
       return (await play(values, workers)) ? 0 : 1;
     } finally {
@@ -100,14 +100,14 @@ type Flags = {
 };
 
 async function play(given: Flags, workers: Workers): Promise<boolean> {
-  const seed = whole('seed', given.seed ?? '1', 0, 4_294_967_295);
-  const nodes = given.nodes === undefined ? null : whole('nodes', given.nodes, 1, NODES_MAX);
-  const runs = given.runs === undefined ? null : whole('runs', given.runs, 1, RUNS_MAX);
+  const seed = integerFlag('seed', given.seed ?? '1', 0, 4_294_967_295);
+  const nodes = given.nodes === undefined ? null : integerFlag('nodes', given.nodes, 1, NODES_MAX);
+  const runs = given.runs === undefined ? null : integerFlag('runs', given.runs, 1, RUNS_MAX);
   if (given.suite === true) {
     const budget =
       given.seconds === undefined
         ? { seed, runs: runs ?? SUITE_RUNS, seconds: Number.POSITIVE_INFINITY }
-        : { seed, runs: RUNS_MAX, seconds: whole('seconds', given.seconds, 1, 86_400) };
+        : { seed, runs: RUNS_MAX, seconds: integerFlag('seconds', given.seconds, 1, 86_400) };
     return runSuite(chosen('suite', given.parts, PARTS), budget, workers, print);
   }
   if (given.page !== undefined) {
@@ -154,7 +154,7 @@ async function exploreStories(
 ): Promise<boolean> {
   const names = chooseNames('explore', stories, STORIES);
   if (given.schedule !== undefined) return playStory(names[0]!, seed, given.schedule);
-  const schedulesMax = whole('schedules', given.schedules ?? '1000', 1, RUNS_MAX);
+  const schedulesMax = integerFlag('schedules', given.schedules ?? '1000', 1, RUNS_MAX);
   const results = await Promise.all(
     names.map(async (name) => {
       if (given.mutate !== undefined) {

@@ -32,7 +32,7 @@ export async function program<const C extends ParseArgsConfig>(
   }
 }
 
-export function whole(flag: string, given: string, min: number, max: number): number {
+export function integerFlag(flag: string, given: string, min: number, max: number): number {
   const value = Number(given);
   if (!/^\d+$/.test(given) || value < min || value > max) {
     throw new UsageError(`--${flag}=${given}: not a whole number from ${min} to ${max}`);
