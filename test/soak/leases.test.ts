@@ -205,7 +205,4 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
 
 const write = (path: string, text: string): string => `cat >${path} <<'END'\n${text}\nEND`;
 const file = (name: string, key: string, value: string): string =>
-  write(
-    `/etc/quorate/services/${name}.toml`,
-    `${key} = ${JSON.stringify(value)}\ngrace = "1s"`,
-  );
+  write(`/etc/quorate/services/${name}.toml`, `${key} = ${JSON.stringify(value)}\ngrace = "1s"`);
