@@ -44,7 +44,7 @@ describe.each([
     lateMax: 0,
   },
 ])('if the only bridge is $who', ({ side, bridge, lateMax }) => {
-  test('a host finds it in time, and stays with it', () => {
+  test('a host finds it in time, and stays with it', { tags: 'slow' }, () => {
     expect(cutOff(1, side, bridge)).toEqual({ fenced: [], helpers: [bridge] });
   });
 

@@ -181,6 +181,7 @@ test.each([
   [7, 3],
 ])(
   '%i voters soon decide again after %i of them accepted the end of two sessions whose hosts are back',
+  { tags: 'slow' },
   (count, accepting) => {
     const { cluster, all } = atRest(count + 2, { maxVoters: count, diskMs: 2 });
     const voters = all.slice(0, count);
