@@ -4,12 +4,12 @@
 // for everything after it.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import type { ClusterEventJson, EventJson, EventTypeJson } from '../api-types.ts';
+import type { ClusterEventJson, EventJson, EventTypeJson as EventType } from '../api-types.ts';
 import { type Client, isTemporary } from '../client/http-client.ts';
 
 const RECONNECT_MS = 100;
 
-export interface EventsFilter<Type extends EventTypeJson = EventTypeJson> {
+export interface EventsFilter<Type extends EventType = EventType> {
   /**
    * Start after the event with this id, such as the `eventId` from `members()`. Pass 0 to start
    * with the oldest event of the agent's current run. By default, only new events are delivered.
@@ -21,14 +21,14 @@ export interface EventsFilter<Type extends EventTypeJson = EventTypeJson> {
 }
 
 /** A cluster event. Its fields depend on `type`; `quorate help api` describes them all. */
-export type ClusterEvent<Type extends EventTypeJson = EventTypeJson> = ClusterEventJson & {
+export type ClusterEvent<Type extends EventType = EventType> = ClusterEventJson & {
   readonly type: Type;
 };
 
 type Source = Pick<Client, 'members' | 'events'>;
 
 /** Streams events until `signal` aborts. */
-export function followEvents<Type extends EventTypeJson>(
+export function followEvents<Type extends EventType>(
   source: Source,
   { since, types }: EventsFilter<Type>,
   signal: AbortSignal,
@@ -38,7 +38,7 @@ export function followEvents<Type extends EventTypeJson>(
   // fails if no agent is running.
   const start = source.members({}, signal).then(({ eventId }) => since ?? eventId);
   start.catch(() => {});
-  return streamEvents(source, start, new Set<EventTypeJson>(types), signal) as AsyncGenerator<
+  return streamEvents(source, start, new Set<EventType>(types), signal) as AsyncGenerator<
     ClusterEvent<Type | 'lost'>,
     void,
     undefined
@@ -48,7 +48,7 @@ export function followEvents<Type extends EventTypeJson>(
 async function* streamEvents(
   source: Source,
   start: Promise<number>,
-  types: ReadonlySet<EventTypeJson>,
+  types: ReadonlySet<EventType>,
   signal: AbortSignal,
 ): AsyncGenerator<EventJson, void, undefined> {
   let since = await start.catch((error) => {

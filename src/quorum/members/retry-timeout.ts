@@ -24,15 +24,15 @@ export class RetryTimeout {
   readonly #timings: Timings;
   /** The round trip to the slowest voter of the fastest majority. 0 until it is measured. */
   #majorityMs = 0;
-  #latestMs = 0;
+  #latestRoundTripMs = 0;
 
   constructor(timings: Timings) {
     this.#timings = timings;
   }
 
   /** Not smoothed, because a queue builds up and drains within a few heartbeats. */
-  get latestMs(): number {
-    return this.#latestMs;
+  get latestRoundTripMs(): number {
+    return this.#latestRoundTripMs;
   }
 
   /** How long to wait for an answer. `minMs` is the caller's timeout on a fast network. */
@@ -55,6 +55,8 @@ export class RetryTimeout {
         .slice(0, needed)
         .at(-1) ?? 0;
     this.#majorityMs = ofMajority(answering.flatMap(({ roundTripMs }) => roundTripMs ?? []));
-    this.#latestMs = ofMajority(answering.flatMap(({ lastRoundTripMs }) => lastRoundTripMs ?? []));
+    this.#latestRoundTripMs = ofMajority(
+      answering.flatMap(({ lastRoundTripMs }) => lastRoundTripMs ?? []),
+    );
   }
 }

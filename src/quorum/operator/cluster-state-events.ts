@@ -85,7 +85,7 @@ function newEntries(
   );
 }
 
-/** The reason for a `cluster-state-changed` event. Empty if other events say it all. */
+/** The reason for a `cluster-state-changed` event. Locks and sessions have their own events. */
 export function describeChange({ clusterState, before }: Adoption): string {
   if (before === null) return 'the first version that this host has seen';
   if (clusterState.version === before.version) {
