@@ -97,7 +97,7 @@ class Subnet {
       this.#peerIps.map((ip) => `addr add ${ip}/32 dev eth0`),
     );
 
-    const key = Key.draw().reveal();
+    const key = Key.generate().reveal();
     const keyFile = this.#fleet.path('key');
     writeFileSync(keyFile, key, { mode: 0o600 });
     const bindOf = (host: number): string => `${this.#net.addressOf(host)}:${PORT}`;

@@ -33,14 +33,14 @@ export interface Store {
 export interface Workloads {
   /**
    * Stops them all, and calls `ended(true)` once they are dead. If that takes a second longer than
-   * `deadMs`, it calls `ended(false)` first.
+   * `stopMs`, it calls `ended(false)` first.
    */
   stop(request: StopRequest, ended: (areDead: boolean) => void): void;
 }
 
 export type StopRequest = Pick<
   Extract<Effect, { kind: 'stop-workloads' }>,
-  'sessionNumber' | 'deadMs'
+  'sessionNumber' | 'stopMs'
 >;
 
 /** Resolves names. Results are not cached. */

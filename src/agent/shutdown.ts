@@ -72,7 +72,7 @@ export class Shutdown {
 
     const { name, sessionNumber, timings } = driver.node;
     emit({ type: 'fenced', member: name, sessionNumber, reason: message });
-    leases.stop({ sessionNumber, deadMs: timings.stopMs }, () => {
+    leases.stop({ sessionNumber, stopMs: timings.stopMs }, () => {
       void lifetime.end({ code: 1, message, hint: '' });
     });
   }

@@ -18,7 +18,7 @@ export function invalid(reason: string, hint: string): ParseError {
   return { kind: 'invalid', reason, hint };
 }
 
-export function readChoice<T extends string>(
+export function parseChoice<T extends string>(
   given: unknown,
   choices: readonly T[],
 ): ParseResult<T> {

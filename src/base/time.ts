@@ -9,7 +9,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
 };
 
 /** A bare number means seconds. Returns null if the text is not a duration. */
-export function readDurationMs(text: string): number | null {
+export function parseDurationMs(text: string): number | null {
   const match = /^(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h|d)?$/.exec(text);
   if (match === null) return null;
   return Number(match[1]) * (UNIT_MS[match[2] ?? 's'] ?? 0);

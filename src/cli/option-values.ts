@@ -2,7 +2,7 @@
 // option.
 
 import { invalid, ok, type ParseResult } from '../base/parse-result.ts';
-import { readDurationMs, shortDuration } from '../base/time.ts';
+import { parseDurationMs, shortDuration } from '../base/time.ts';
 import { EXIT, Failure } from './failure.ts';
 import type { CommandLine } from './parse.ts';
 
@@ -10,10 +10,10 @@ import type { CommandLine } from './parse.ts';
 export function optionOf<Line extends CommandLine, T>(
   args: Line,
   flag: keyof Line & string,
-  readValue: (text: string) => ParseResult<T>,
+  parseValue: (text: string) => ParseResult<T>,
 ): T | null {
   const text = Object(args)[flag];
-  return typeof text === 'string' ? unwrapOption(args, readValue(text), `--${flag}: `) : null;
+  return typeof text === 'string' ? unwrapOption(args, parseValue(text), `--${flag}: `) : null;
 }
 
 /** Returns null if the option is not set. A bare number means seconds. */
@@ -26,7 +26,7 @@ export function durationOf<Line extends CommandLine>(
   }: { readonly min?: number; readonly max?: number } = {},
 ): number | null {
   return optionOf(args, flag, (text) => {
-    const ms = readDurationMs(text);
+    const ms = parseDurationMs(text);
     if (ms === null) return invalid(`'${text}' is not a time`, 'for example 500ms, 10s, 24h');
     return ms >= min && ms <= max
       ? ok(ms)

@@ -1,7 +1,7 @@
 // Rewrites the errors of yargs so that they say what to type instead.
 
 import { nearest } from '../base/nearest.ts';
-import { readChoice } from '../base/parse-result.ts';
+import { parseChoice } from '../base/parse-result.ts';
 import { EXIT, Failure } from './failure.ts';
 
 /** What the selected command accepts. */
@@ -93,7 +93,7 @@ function invalidChoiceError(
   { command, options, choices }: Syntax,
 ): Failure {
   const label = options.includes(name) ? `--${name}` : name;
-  const result = readChoice(given, choices[name] ?? []);
+  const result = parseChoice(given, choices[name] ?? []);
   return given !== '' && result.kind === 'invalid'
     ? usageError(`${label} ${result.reason}`, result.hint)
     : usageError(`${label} needs a value`, `for the options: ${command} --help`);

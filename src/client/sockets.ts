@@ -11,7 +11,7 @@ import { basename, dirname } from 'node:path';
 const DIRECTORY_IN_TMP = /^\/tmp\/quorate-(\d+)(?:\/quorate-locks)?$/;
 
 /** The default paths, in the order that agents and clients try them. */
-export function usualSockets(
+export function defaultSockets(
   env: Readonly<Record<string, string | undefined>>,
   uid: number,
 ): readonly string[] {
@@ -27,7 +27,7 @@ export function usualSockets(
  * The local agent's socket: `QUORATE_SOCKET`, or the first default path that exists and is safe.
  */
 export function findSocket(env: Readonly<Record<string, string | undefined>>, uid: number): string {
-  const usual = usualSockets(env, uid);
+  const usual = defaultSockets(env, uid);
   return (
     env.QUORATE_SOCKET || (usual.find((path) => existsSync(path) && isTrusted(path)) ?? usual[0]!)
   );

@@ -10,7 +10,7 @@ import { durationOf, unwrapOption } from '../cli/option-values.ts';
 import { jsonLine } from '../cli/output.ts';
 import type { Args } from '../cli/parse.ts';
 import { findOwnSocket, findSocket } from '../client/sockets.ts';
-import { readTagAssignments } from '../settings/tag-settings.ts';
+import { parseTagAssignments } from '../settings/tag-settings.ts';
 
 export const command = 'tag [tags..]';
 export const describe = "List, set or remove this host's tags";
@@ -38,7 +38,7 @@ type TagArgs = Args<typeof builder>;
 
 export async function handler(args: TagArgs): Promise<number> {
   const { io, remove } = args;
-  const tags = unwrapOption(args, readTagAssignments(args.tags ?? []));
+  const tags = unwrapOption(args, parseTagAssignments(args.tags ?? []));
   const ttlMs = durationOf(args, 'ttl', TAG_TTL_MS);
   if (ttlMs !== null && tags.length === 0) {
     throw new Failure(

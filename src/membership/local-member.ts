@@ -2,7 +2,7 @@
 
 import type { Incarnation } from '../base/pure/hash.ts';
 import { incarnationOf, type NodeId, type RunNonce } from '../base/pure/ids.ts';
-import { asMonotonic, type MonotonicMs, TICK_MS } from '../base/pure/monotonic.ts';
+import { asMonotonic, COUNTER_TICK_MS, type MonotonicMs } from '../base/pure/monotonic.ts';
 import type { MemberInfo } from './messages.ts';
 import { validateValues } from './value-limits.ts';
 import { type ValueChanges, Values } from './values.ts';
@@ -54,14 +54,14 @@ export class LocalMember {
    * packets, so a receiver can also read it as our clock and recognize a delayed packet.
    */
   counterAt(now: MonotonicMs): number {
-    const ticks = Math.floor((now - this.beganAt) / TICK_MS) + 1;
+    const ticks = Math.floor((now - this.beganAt) / COUNTER_TICK_MS) + 1;
     this.#counter = Math.max(this.#counter, ticks);
     return this.#counter;
   }
 
   /** When our counter reached this value. */
   timeOf(counter: number): MonotonicMs {
-    return asMonotonic(this.beganAt + TICK_MS * (counter - 1));
+    return asMonotonic(this.beganAt + COUNTER_TICK_MS * (counter - 1));
   }
 
   /** Applies all of the changes, or none. Returns the reason if other members would refuse them. */

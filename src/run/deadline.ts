@@ -45,7 +45,7 @@ export function msBetween(since: Instant, now: Instant): number {
   return Math.max(now.hrMs - since.hrMs, now.bootMs - since.bootMs);
 }
 
-export function elapsedMs(since: Instant, clocks: Clocks): number {
+export function msSince(since: Instant, clocks: Clocks): number {
   return msBetween(since, instantOf(clocks));
 }
 

@@ -17,7 +17,7 @@ import {
   withSettings,
 } from '../cli/settings/index.ts';
 import { SETTINGS_WITH_HOOKS } from '../monitor/hooks/hook-settings.ts';
-import { readServiceFile, serviceFileOf, serviceNames } from '../services/service-file.ts';
+import { readServiceFile, serviceFilePath, serviceNames } from '../services/service-file.ts';
 import { SETTINGS_FILE } from '../settings/agent-options.ts';
 
 export const command = 'config';
@@ -68,21 +68,21 @@ export const builder = (yargs: Argv) =>
 export const handler = async (): Promise<number> => EXIT.usage;
 
 /** Unless the user names a file, reads the one that the next restart of the agent would read. */
-function nextOptions(args: SettingArgs, io: Io, usualFile: string) {
-  const QUORATE_CONFIG = io.env.QUORATE_CONFIG || (existsSync(usualFile) ? usualFile : '');
+function nextOptions(args: SettingArgs, io: Io, defaultFile: string) {
+  const QUORATE_CONFIG = io.env.QUORATE_CONFIG || (existsSync(defaultFile) ? defaultFile : '');
   return readAgentOptions(args, { ...io.env, QUORATE_CONFIG }, SETTINGS_WITH_HOOKS);
 }
 
 export function checkSettings(
   args: SettingArgs,
   io: Io,
-  usualFile = SETTINGS_FILE,
-  serviceFiles = serviceNames().map(serviceFileOf),
+  defaultFile = SETTINGS_FILE,
+  serviceFiles = serviceNames().map(serviceFilePath),
 ): number {
-  const { configFile } = nextOptions(args, io, usualFile);
+  const { configFile } = nextOptions(args, io, defaultFile);
   // A service with a broken file keeps running on its last good definition, but only until the
   // next restart. So a check of this host's own settings includes its services.
-  if (configFile === usualFile) {
+  if (configFile === defaultFile) {
     for (const file of serviceFiles.filter(isReadable)) readServiceFile(file);
   }
   for (const warning of environmentWarnings(io.env, SETTINGS_WITH_HOOKS))

@@ -9,7 +9,7 @@ import { EXIT, Failure } from '../cli/failure.ts';
 import type { Args } from '../cli/parse.ts';
 import { withProgress } from '../cli/progress.ts';
 import { readConfigFile } from '../cli/settings/config-file.ts';
-import { readSeed } from '../settings/addresses.ts';
+import { parseSeed } from '../settings/addresses.ts';
 import { ROLES, SETTINGS_FILE } from '../settings/agent-options.ts';
 import { parseEndpoint } from '../settings/endpoint.ts';
 import { SETTINGS } from '../settings/table.ts';
@@ -71,7 +71,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
 }
 
 function seedOf(text: string): string {
-  const read = readSeed(text);
+  const read = parseSeed(text);
   if (read.kind === 'invalid') throw new Failure(EXIT.usage, `up: ${read.reason}`, read.hint);
   return shortSeed(read.value);
 }

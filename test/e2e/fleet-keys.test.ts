@@ -8,8 +8,8 @@ import { Key, keyIdText } from '../../src/network/encryption/index.ts';
 import type { AgentProcess, Fleet } from '../support/agents.ts';
 import { newLab } from '../support/lab.ts';
 
-const OLD = Key.draw();
-const NEW = Key.draw();
+const OLD = Key.generate();
+const NEW = Key.generate();
 const idOf = ({ id }: Key): string => keyIdText(id);
 const keyFileOf = (lab: Fleet, name: string): string => `${lab.directory}/${name}.key`;
 
@@ -133,7 +133,7 @@ test('an agent keeps its keys while the file is damaged or missing, and says so'
 test('key commands that a restart would undo are refused, and name the file', async () => {
   const lab = newLab();
   const g1 = await boot(lab, 'g1', [OLD, NEW]);
-  const another = writeKeys(lab, 'another', [Key.draw()]);
+  const another = writeKeys(lab, 'another', [Key.generate()]);
   for (const words of [['add', another], ['use', idOf(NEW)], ['drop', idOf(NEW)], ['rotate']])
     expect(await g1.run('key', ...words)).toMatchObject({
       code: 1,

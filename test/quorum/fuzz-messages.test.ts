@@ -124,8 +124,8 @@ const someMove: fc.Arbitrary<Move> = fc.oneof(
     arbitrary: fc
       .tuple(someAddress, someEnvelope, fc.nat(1000))
       .map(
-        ([from, envelope, exchange]) =>
-          ({ kind: 'input', input: { kind: 'asked', exchange, from, envelope } }) as const,
+        ([from, envelope, requestId]) =>
+          ({ kind: 'input', input: { kind: 'asked', requestId, from, envelope } }) as const,
       ),
   },
   { weight: 4, arbitrary: someEnvelope.map((envelope) => ({ kind: 'answer', envelope }) as const) },
@@ -207,7 +207,7 @@ describe('a single node', () => {
               if (effect.kind === 'send' || effect.kind === 'exchange' || effect.kind === 'reply') {
                 expect(decode(encodeFrame(effect.envelope)).unreadable).toEqual([]);
               }
-              if (effect.kind === 'exchange') exchanges.push(effect.exchange);
+              if (effect.kind === 'exchange') exchanges.push(effect.requestId);
               if (effect.kind === 'stop-workloads') stops.push(effect.sessionNumber);
               if (effect.kind === 'persist') {
                 tickets.push(effect.ticket);
@@ -242,9 +242,9 @@ describe('a single node', () => {
           for (const move of moves) {
             if (move.kind === 'input') step(move.input);
             else if (move.kind === 'answer') {
-              const exchange = exchanges.shift();
-              if (exchange !== undefined) {
-                step({ kind: 'answered', exchange, envelope: move.envelope });
+              const requestId = exchanges.shift();
+              if (requestId !== undefined) {
+                step({ kind: 'answered', requestId, envelope: move.envelope });
               }
             } else if (move.kind === 'dead') {
               const sessionNumber = stops.shift();

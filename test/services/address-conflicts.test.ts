@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { validateNotMemberAddress } from '../../src/services/address/address-conflicts.ts';
-import type { VirtualAddress } from '../../src/services/address/parse-address.ts';
+import type { FloatingAddress } from '../../src/services/address/parse-address.ts';
 import { memberJson } from '../support/cli.ts';
 
 test.each([
@@ -15,6 +15,6 @@ test.each([
   ['a failed host', { state: 'failed', isReachable: false }, true],
   ['a host that has left', { state: 'left', isReachable: false }, false],
 ] as const)('whether %s keeps its address', (_, row, keepsIt) => {
-  const addresses = [{ ip: '10.0.0.1' } as VirtualAddress];
+  const addresses = [{ ip: '10.0.0.1' } as FloatingAddress];
   expect(validateNotMemberAddress(addresses, [memberJson(row)]) !== null).toBe(keepsIt);
 });

@@ -4,7 +4,7 @@ import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { expect, test, vi } from 'vitest';
 import type { ChildHooks } from '../../src/run/group.ts';
 import {
-  type AddressManager,
+  type FloatingAddresses,
   untilExpired,
   withAddresses,
 } from '../../src/services/address/floating-ip.ts';
@@ -21,7 +21,7 @@ function startWithSlowAddress() {
     fail = reject;
   });
   const address = { added, isDropped: false, drop: () => fail(new Error('the service has ended')) };
-  const manager = { hold: () => address } as unknown as AddressManager;
+  const manager = { hold: () => address } as unknown as FloatingAddresses;
   const hooks = { onEnd: vi.fn(), onFailure: vi.fn() };
   const events = { onStarted: vi.fn(), onFailed: vi.fn() };
   const addresses = [{ ip: '10.0.0.100', cidr: '10.0.0.100/24', device: 'eth0' }];

@@ -26,8 +26,8 @@ export class PendingStops {
     return Math.min(...onTime.map(({ dueAt }) => dueAt));
   }
 
-  add(now: MonotonicMs, deadMs: number, ended: (areDead: boolean) => void): void {
-    this.#stops.push({ dueAt: now + deadMs + REPORT_GRACE_MS, ended, isOverdue: false });
+  add(now: MonotonicMs, stopMs: number, ended: (areDead: boolean) => void): void {
+    this.#stops.push({ dueAt: now + stopMs + REPORT_GRACE_MS, ended, isOverdue: false });
   }
 
   /** Returns the answers that are due, for the caller to deliver. */

@@ -14,7 +14,7 @@ const KEYRING_FILE = 'key';
 /** The state directory of the agent that systemd starts. */
 export const STATE_DIR = '/var/lib/quorate';
 /** The default location of the first key. */
-export const USUAL_KEY_FILE = '/etc/quorate/key';
+export const DEFAULT_KEY_FILE = '/etc/quorate/key';
 
 const FILE_BYTES_MAX = 64 * 1024;
 
@@ -81,7 +81,7 @@ export async function writeKeyring(stateDir: string, keyring: Keyring): Promise<
  * Creates a key file that only this user can read, and returns the key's id. The file holds nothing
  * but the key, so that `quorate up HOST <FILE` works. Throws `key-unusable`.
  */
-export function makeKeyFile(path: string, key = Key.draw()): string {
+export function makeKeyFile(path: string, key = Key.generate()): string {
   try {
     // The directory stays world-readable, because the settings file may live there too.
     makeDirectories(dirname(resolve(path)), 0o755);

@@ -13,4 +13,4 @@ export function asMonotonic(ms: number): MonotonicMs {
 }
 
 /** The unit of heartbeat counters, which count the time since their process started. */
-export const TICK_MS = 10;
+export const COUNTER_TICK_MS = 10;

@@ -26,7 +26,7 @@ export class Key {
       .readUIntBE(0, KEY_ID_BYTES);
   }
 
-  static draw(): Key {
+  static generate(): Key {
     for (;;) {
       const key = new Key(randomBytes(KEY_BYTES));
       if (key.id !== NO_KEY) return key;

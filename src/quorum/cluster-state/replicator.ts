@@ -13,7 +13,7 @@ import type { Budget } from '../../membership/index.ts';
 import { majorityOf } from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { ClusterMember, ClusterMembers, RetryTimeout } from '../members/index.ts';
-import { EXCHANGE_DATAGRAMS, type Step } from '../step.ts';
+import { type Step, TCP_REQUEST_COST } from '../step.ts';
 import type { Adoption, Replica } from './replica.ts';
 
 /** A change is pushed to the voters and this many members. The rest get it after a heartbeat. */
@@ -81,7 +81,7 @@ export class ClusterStateReplicator {
     const { clusterId, info } = this.#self;
     if (clusterId !== null)
       step.request(
-        { kind: 'sync', at: target },
+        { kind: 'sync', address: target },
         { kind: 'sync', clusterId, address: info.address, stateHash: this.#replica.hash },
       );
   }
@@ -132,7 +132,7 @@ export class ClusterStateReplicator {
     const waitMs = this.#retryTimeout.timeoutMs(SYNC_AFTER_INTERVALS * this.#baseIntervalMs);
     if (now - this.#behindSince < waitMs) return;
     const isStuck = now - this.#behindSince >= this.#heartbeatMs + waitMs;
-    if (!isStuck && !this.#budget.trySpend(EXCHANGE_DATAGRAMS, now)) return;
+    if (!isStuck && !this.#budget.trySpend(TCP_REQUEST_COST, now)) return;
     this.#behindSince = now;
     this.requestSync(from, step);
   }

@@ -11,7 +11,7 @@ import type { ClusterMember, ClusterMembers } from '../members/index.ts';
 import type { Ack, Envelope, Heartbeat } from '../message.ts';
 import type { PeerRouter } from '../routing/index.ts';
 import type { Step } from '../step.ts';
-import type { Acceptor, VoteCheck } from '../vote/index.ts';
+import type { Acceptor, VoteChecker } from '../vote/index.ts';
 
 /** From a heartbeat's header: the sender's clock in ticks, and its cluster state version. */
 export type HeartbeatHeader = Pick<Envelope, 'counter' | 'stateVersion'>;
@@ -21,7 +21,7 @@ interface Dependencies {
   readonly replica: Replica;
   readonly timings: Timings;
   readonly acceptor: Acceptor;
-  readonly voteCheck: VoteCheck;
+  readonly voteChecker: VoteChecker;
   readonly router: PeerRouter;
   /** Renews the member's lock requests (R8). Returns false if our copy doesn't match the hash. */
   readonly renewRequests: (member: ClusterMember, hash: number, now: MonotonicMs) => boolean;
@@ -49,11 +49,11 @@ export class HeartbeatResponder {
     nextHeartbeatInMs: number,
     step: Step,
   ): boolean {
-    const { members, voteCheck, router, renewRequests } = this.#deps;
-    if (members.holdsId(member)) voteCheck.recordWriteCount(member, heartbeat.writeCount);
+    const { members, voteChecker, router, renewRequests } = this.#deps;
+    if (members.holdsId(member)) voteChecker.recordWriteCount(member, heartbeat.writeCount);
     const hasNews = this.recordHeartbeat(member, heartbeat, header, step.now);
     const knowsRequests = renewRequests(member, heartbeat.requestsHash, step.now);
-    const ack = this.buildAck(
+    const ack = this.acknowledge(
       member,
       heartbeat,
       header,
@@ -89,7 +89,7 @@ export class HeartbeatResponder {
   }
 
   /** Makes the promise and builds the acknowledgement. Returns null if we may not answer. */
-  buildAck(
+  acknowledge(
     member: ClusterMember,
     { session }: Heartbeat,
     { counter }: HeartbeatHeader,
@@ -126,7 +126,7 @@ export class HeartbeatResponder {
     header: HeartbeatHeader,
     step: Step,
   ): void {
-    const ack = this.buildAck(
+    const ack = this.acknowledge(
       member,
       heartbeat,
       header,

@@ -44,7 +44,7 @@ export function replaceByStop(leave: Departure, stop: Departure, step: Step): De
     'this agent was stopped before it could give its vote back: ' +
     'it has not left, and the cluster still counts its vote';
   if (leave.ticket !== null) {
-    step.answer(leave.ticket, { kind: 'refused', code: 'leaving', message });
+    step.completeCommand(leave.ticket, { kind: 'refused', code: 'leaving', message });
   }
   return { ...stop, phase: leave.phase };
 }

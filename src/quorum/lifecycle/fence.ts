@@ -70,7 +70,7 @@ export class Fence {
 
   stopWorkloads({ stopMs }: Timings, step: Step): void {
     this.dyingSession = this.#self.sessionNumber;
-    step.do({ kind: 'stop-workloads', sessionNumber: this.dyingSession, deadMs: stopMs });
+    step.addEffect({ kind: 'stop-workloads', sessionNumber: this.dyingSession, stopMs });
   }
 
   /** Emits `fenced`, which starts the hooks, at most once per fence. */

@@ -86,7 +86,7 @@ export class CommandHandler {
 
   execute(ticket: number, command: Command, timings: Timings, step: Step): void {
     const result = this.#execute(ticket, command, timings, step);
-    if (result !== null) step.answer(ticket, result);
+    if (result !== null) step.completeCommand(ticket, result);
   }
 
   get nextAt(): MonotonicMs {
@@ -98,7 +98,7 @@ export class CommandHandler {
     if (this.#pending.length === 0) return;
     this.#pending = this.#pending.filter(({ ticket, result, until, timeoutResult }) => {
       const answer = result(step.now) ?? (step.now >= until ? timeoutResult : null);
-      if (answer !== null) step.answer(ticket, answer);
+      if (answer !== null) step.completeCommand(ticket, answer);
       return answer === null;
     });
   }
@@ -346,7 +346,7 @@ export class CommandHandler {
       if (request !== null && isSettled(request, clusterState)) {
         if (!isOverruled(request, clusterState)) return DONE;
         if (entryOf(clusterState, entry.namespace, entry.name) !== null) return OVERRULED;
-        // Removing any other entry voids a request to create one (`entriesRemovedAt`), so we retry.
+        // Removing any other entry voids a request to create one (`lastRemovalVersion`), so we retry.
         request = null;
       }
       if (isConfirmed()) {

@@ -13,7 +13,7 @@ export function failoverDelayOf(
   const { self, replica, acceptor, heartbeats, nextChange, timings } = components;
   const { clusterState } = replica;
   if (clusterState === null) return null;
-  const majorityMs = heartbeats.remainingMs(now, bootMs);
+  const majorityMs = heartbeats.baseLeaseLeftMs(now, bootMs);
   const leaseLeftMs =
     self.state.isQuorate && self.session !== null
       ? Math.max(0, majorityMs + clusterState.failoverDelay.ms)

@@ -105,7 +105,7 @@ export class Acceptor {
    * The latest `supportedAt` among the promises that we have pruned. We assume it for every process
    * that we don't know, since a longer failover delay would make it matter again (R13).
    */
-  #forgottenAt: number = LONG_AGO;
+  #prunedSupportedAt: number = LONG_AGO;
   /** Our Paxos promises, which are written to disk. */
   #acceptorState: AcceptorState;
   /** The last end that we refused. It only applies while its version is undecided. */
@@ -205,7 +205,7 @@ export class Acceptor {
   promiseLeftMs({ incarnation }: Pick<Session, 'incarnation'>, now: MonotonicMs): number {
     const promise = this.#leasePromises.get(keyOf(incarnation));
     const heardAt = promise?.heardAt ?? LONG_AGO;
-    const supportedAt = promise?.supportedAt ?? this.#forgottenAt;
+    const supportedAt = promise?.supportedAt ?? this.#prunedSupportedAt;
     return Math.max(
       // We wait for everybody after a restart, a new vote, or a change of the failover delay.
       this.blanketWaitLeftMs(now),
@@ -241,10 +241,10 @@ export class Acceptor {
     for (const [key, { heardAt, supportedAt }] of this.#leasePromises) {
       if (now - heardAt <= 2 * this.#silenceMs) continue;
       this.#leasePromises.delete(key);
-      this.#forgottenAt = Math.max(this.#forgottenAt, supportedAt);
+      this.#prunedSupportedAt = Math.max(this.#prunedSupportedAt, supportedAt);
     }
 
-    const promise = { counter: 0, heardAt: LONG_AGO, supportedAt: this.#forgottenAt };
+    const promise = { counter: 0, heardAt: LONG_AGO, supportedAt: this.#prunedSupportedAt };
     this.#leasePromises.set(keyOf(incarnation), promise);
     return promise;
   }

@@ -11,7 +11,7 @@
 import { isIP } from 'node:net';
 import { ipv6StateOf } from '../../base/ipv6-state.ts';
 import { PROFILES } from '../../base/pure/timings.ts';
-import type { VirtualAddress } from './parse-address.ts';
+import type { FloatingAddress } from './parse-address.ts';
 
 /** An address that outlasts this isn't one of ours. */
 export const LIFETIME_MS_MAX = PROFILES.wan.failMs;
@@ -27,7 +27,7 @@ interface Renewal {
 
 /** Adds the address, or extends its lifetime. */
 export function renewalOf(
-  address: VirtualAddress,
+  address: FloatingAddress,
   { seconds, sharesSubnet, isUsable }: Renewal,
 ): string[] {
   const { ip, cidr, device } = address;
@@ -46,17 +46,17 @@ export function renewalOf(
 }
 
 /** An IPv6 route is left to expire, because another service may need it too. */
-export function removalOf(address: VirtualAddress, sharesSubnet: boolean): string {
+export function removalOf(address: FloatingAddress, sharesSubnet: boolean): string {
   return `address delete ${targetOf(address, sharesSubnet)}`;
 }
 
-function targetOf({ ip, cidr, device }: VirtualAddress, sharesSubnet: boolean): string {
+function targetOf({ ip, cidr, device }: FloatingAddress, sharesSubnet: boolean): string {
   if (isIP(ip) === 6) return `${ip}/128 dev ${device}`;
   return `${sharesSubnet ? `${ip}/32` : cidr} dev ${device}`;
 }
 
 /** Nothing can use an IPv6 address until duplicate address detection has passed. */
-export function isUsableNow({ ip, device }: VirtualAddress): boolean {
+export function isUsableNow({ ip, device }: FloatingAddress): boolean {
   return isIP(ip) === 4 || ipv6StateOf(ip, device)?.isTentative === false;
 }
 

@@ -7,21 +7,21 @@
 import { join } from 'node:path';
 import { readText, replaceFile } from '../../base/text-file.ts';
 import { RUN_DIR } from '../systemd/paths.ts';
-import { readAddress, type VirtualAddress } from './parse-address.ts';
+import { type FloatingAddress, parseAddress } from './parse-address.ts';
 
 const pathOf = (service: string): string => join(RUN_DIR, service, 'addresses');
 
 /** Call this before adding any of them. */
-export function saveAddresses(service: string, addresses: readonly VirtualAddress[]): void {
+export function saveAddresses(service: string, addresses: readonly FloatingAddress[]): void {
   const lines = new Set(addresses.map(({ cidr, device }) => `${cidr}@${device}`));
   const text = [...lines].join('\n');
   if (text !== readText(pathOf(service))) replaceFile(pathOf(service), text);
 }
 
 /** The addresses of the service's latest turn on this host. They may be gone by now. */
-export function savedAddresses(service: string): VirtualAddress[] {
+export function savedAddresses(service: string): FloatingAddress[] {
   return readText(pathOf(service))
     .split('\n')
-    .map(readAddress)
+    .map(parseAddress)
     .flatMap((result) => (result.kind === 'invalid' ? [] : [result.value]));
 }

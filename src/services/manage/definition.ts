@@ -7,7 +7,7 @@
 // them out again in printable ASCII, one line per setting.
 
 import { createHash } from 'node:crypto';
-import { KEYS, readService, type ServiceFile } from '../service-file.ts';
+import { KEYS, parseService, type ServiceFile } from '../service-file.ts';
 
 export interface Definition {
   /** The keys and values, as in the file. */
@@ -28,7 +28,7 @@ export function definitionOf(
   const entries = new Map(
     Object.entries(settings).map(([key, value]) => [key, { value, line: 1 }]),
   );
-  const file = readService(name, entries, (_, { reason, hint }) => fail(reason, hint));
+  const file = parseService(name, entries, (_, { reason, hint }) => fail(reason, hint));
   const text = KEYS.filter((key) => entries.has(key))
     .map((key) => `${key} = ${tomlValue(settings[key])}\n`)
     .join('');

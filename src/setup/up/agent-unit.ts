@@ -4,7 +4,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { EXIT, Failure } from '../../cli/failure.ts';
 
-export async function systemctl(
+export async function controlUnit(
   verb: 'enable' | 'start' | 'stop' | 'restart',
   unit: string,
 ): Promise<void> {

@@ -2,11 +2,11 @@
 
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import {
+  DEFAULT_KEY_FILE,
   keyringPath,
   makeKeyFile,
   STATE_DIR,
   shortSeed,
-  USUAL_KEY_FILE,
 } from '../../agent/index.ts';
 import { errnoOf } from '../../base/errors.ts';
 import { replaceFile } from '../../base/text-file.ts';
@@ -17,7 +17,7 @@ import { Key } from '../../network/encryption/index.ts';
 import { LIMITS } from '../../quorum/message.ts';
 import type { Role } from '../../settings/agent-options.ts';
 import { SETTINGS_FILE } from '../../settings/agent-options.ts';
-import { systemctl } from './agent-unit.ts';
+import { controlUnit } from './agent-unit.ts';
 import type { ExistingState } from './existing-state.ts';
 import { ownAddress } from './own-addresses.ts';
 
@@ -55,19 +55,19 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
   }
 
   if (isNewKey) {
-    await systemctl('stop', 'quorate.service');
-    for (const path of [keyringPath(STATE_DIR), USUAL_KEY_FILE]) rmSync(path, { force: true });
-    makeKeyFile(USUAL_KEY_FILE, key ?? undefined);
-  } else if (!existsSync(USUAL_KEY_FILE) && !entries.has('key-file')) {
+    await controlUnit('stop', 'quorate.service');
+    for (const path of [keyringPath(STATE_DIR), DEFAULT_KEY_FILE]) rmSync(path, { force: true });
+    makeKeyFile(DEFAULT_KEY_FILE, key ?? undefined);
+  } else if (!existsSync(DEFAULT_KEY_FILE) && !entries.has('key-file')) {
     // A backup of /etc/quorate is useless if the key is only in the state directory. The
     // loopback key is public, and the agent would trust it if it came from this file.
     const secret = existing.keyring.all.find(({ id }) => id !== Key.LOOPBACK.id);
-    if (secret !== undefined) makeKeyFile(USUAL_KEY_FILE, secret.key);
+    if (secret !== undefined) makeKeyFile(DEFAULT_KEY_FILE, secret.key);
   }
   if (settings !== before) writeSettings(settings);
 
-  await systemctl('enable', 'quorate.service');
-  await systemctl(needsRestart ? 'restart' : 'start', 'quorate.service');
+  await controlUnit('enable', 'quorate.service');
+  await controlUnit(needsRestart ? 'restart' : 'start', 'quorate.service');
 }
 
 export function seedsOf(members: readonly { readonly address: string }[]): string[] {

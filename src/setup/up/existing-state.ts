@@ -2,11 +2,11 @@
 // cluster.
 
 import {
+  DEFAULT_KEY_FILE,
   keyringPath,
   loadState,
   readKeyring,
   STATE_DIR,
-  USUAL_KEY_FILE,
 } from '../../agent/index.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 import { type Key, type Keyring, keyIdText } from '../../network/encryption/index.ts';
@@ -20,14 +20,14 @@ export interface ExistingState {
   readonly members: readonly Session[];
 }
 
-export const LEAVE_FIRST_HINT = `if it should leave that cluster: quorate leave && systemctl stop quorate && rm -r ${STATE_DIR} ${USUAL_KEY_FILE}. Then repeat this command`;
+export const LEAVE_FIRST_HINT = `if it should leave that cluster: quorate leave && systemctl stop quorate && rm -r ${STATE_DIR} ${DEFAULT_KEY_FILE}. Then repeat this command`;
 
 export function readExistingState(): ExistingState {
   const loaded = loadState(STATE_DIR);
   const sessions = loaded.kind === 'state' ? (loaded.state.clusterState?.sessions ?? []) : [];
   const isMember = loaded.kind === 'state' && sessions.length > 0;
   return {
-    keyring: readKeyring(keyringPath(STATE_DIR)) ?? readKeyring(USUAL_KEY_FILE),
+    keyring: readKeyring(keyringPath(STATE_DIR)) ?? readKeyring(DEFAULT_KEY_FILE),
     clusterId: isMember ? loaded.state.clusterId : null,
     members: sessions.filter(({ end }) => end !== 'left'),
   };

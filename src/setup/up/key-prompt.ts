@@ -1,6 +1,6 @@
 // Asks for the cluster's key, and builds the command that passes it on to the next host.
 
-import { keyringPath, readKeyring, STATE_DIR, USUAL_KEY_FILE } from '../../agent/index.ts';
+import { DEFAULT_KEY_FILE, keyringPath, readKeyring, STATE_DIR } from '../../agent/index.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 import { escapeText, type Io } from '../../cli/output.ts';
 import { Key } from '../../network/encryption/index.ts';
@@ -43,6 +43,7 @@ function parseKey(text: string): Key {
  */
 export function joinCommand(host: string): string {
   const key =
-    (readKeyring(keyringPath(STATE_DIR)) ?? readKeyring(USUAL_KEY_FILE))?.first.key.reveal() ?? '';
+    (readKeyring(keyringPath(STATE_DIR)) ?? readKeyring(DEFAULT_KEY_FILE))?.first.key.reveal() ??
+    '';
   return `quorate up ${host} <<<${key}`;
 }

@@ -57,7 +57,7 @@ describe('a key file', () => {
 });
 
 describe('a keyring', () => {
-  const [old, next] = [Key.draw(), Key.draw()];
+  const [old, next] = [Key.generate(), Key.generate()];
   const heldOf = (key: Key, isShared: boolean): KeyringEntry => ({
     id: key.id,
     key,
@@ -95,7 +95,7 @@ describe('a keyring', () => {
 
   test('that is full drops the oldest replaced key', () => {
     let keyring = both;
-    const used = Array.from({ length: KEYS_MAX }, () => Key.draw());
+    const used = Array.from({ length: KEYS_MAX }, () => Key.generate());
     for (const [i, key] of used.entries())
       keyring = keyring.add(heldOf(key, true))!.use(key.id, 3000 + i);
     expect(keyring.all).toHaveLength(KEYS_MAX);
@@ -103,7 +103,7 @@ describe('a keyring', () => {
     expect(keyring.get(old.id)).toBeUndefined();
 
     let full = Keyring.of(old, 1000);
-    while (full.all.length < KEYS_MAX) full = full.add(heldOf(Key.draw(), false))!;
+    while (full.all.length < KEYS_MAX) full = full.add(heldOf(Key.generate(), false))!;
     expect(full.add(heldOf(next, false))).toBeNull();
   });
 
@@ -116,6 +116,6 @@ describe('a keyring', () => {
 
 test('key ids can be parsed', () => {
   for (const id of [0, 1, 0xa1b2c3, 0xffffff]) expect(parseKeyId(keyIdText(id))).toBe(id);
-  for (const text of ['', 'a1b2c', 'a1b2c3d', 'xyzxyz', Key.draw().reveal()])
+  for (const text of ['', 'a1b2c', 'a1b2c3d', 'xyzxyz', Key.generate().reveal()])
     expect(parseKeyId(text)).toBeNull();
 });

@@ -14,7 +14,7 @@ import {
   type ReplayWindowId,
 } from '../../../src/network/encryption/index.ts';
 
-const key = Key.draw();
+const key = Key.generate();
 const keyring = Keyring.of(key, 0);
 const packet = Buffer.from('a packet with the name host-1 and the address 10.77.0.1');
 const DATAGRAM = { kind: 'datagram' } as const;
@@ -116,7 +116,7 @@ describe('rejected packets', () => {
     ],
     [
       'the version before the key',
-      new PacketCipher().encrypt(packet, Key.draw(), DATAGRAM).fill(PROTOCOL_VERSION + 1, 1, 2),
+      new PacketCipher().encrypt(packet, Key.generate(), DATAGRAM).fill(PROTOCOL_VERSION + 1, 1, 2),
       'unsupported-version',
     ],
     [
@@ -126,7 +126,7 @@ describe('rejected packets', () => {
     ],
     [
       'one with another key',
-      new PacketCipher().encrypt(packet, Key.draw(), DATAGRAM),
+      new PacketCipher().encrypt(packet, Key.generate(), DATAGRAM),
       'unknown-key',
     ],
     ['a header without a packet', encrypted.subarray(0, CIPHER_OVERHEAD_BYTES), 'too-short'],
