@@ -5,8 +5,8 @@ import { EXIT, type Failure, failureOf } from '../cli/failure.ts';
 import { escapeText, type Io } from '../cli/output.ts';
 import { type CommandLine, parse } from '../cli/parse.ts';
 import { remindOfSocket } from '../cli/same-agent.ts';
+import { COMMANDS, loadCommands } from './commands.ts';
 import { namesFor } from './help/complete-names.ts';
-import { COMMANDS, loadCommands } from './list.ts';
 
 export { internalError } from '../cli/crash.ts';
 export { type Io, processIo } from '../cli/output.ts';

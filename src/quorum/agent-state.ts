@@ -12,7 +12,7 @@ import type { AgentStateJson } from '../api-types.ts';
 import { assert } from '../base/pure/assert.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';
 import type { ExitReason } from './effect.ts';
-import type { FenceReason, FenceView } from './view.ts';
+import type { FenceReason, FenceView } from './view-types.ts';
 
 export type State =
   /** The agent has no cluster. */

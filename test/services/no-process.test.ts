@@ -7,7 +7,7 @@ import {
   type FloatingAddresses,
   untilExpired,
   withAddresses,
-} from '../../src/services/address/floating-ip.ts';
+} from '../../src/services/address/floating-addresses.ts';
 import { NoProcess } from '../../src/services/address/no-process.ts';
 
 vi.mock('node:os', async (original) => ({

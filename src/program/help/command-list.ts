@@ -2,7 +2,7 @@
 
 import { wrapText } from '../../cli/layout.ts';
 import { manualPages } from '../../cli/manual.ts';
-import { COMMAND_GROUPS, COMMANDS, loadCommands } from '../list.ts';
+import { COMMAND_GROUPS, COMMANDS, loadCommands } from '../commands.ts';
 
 const COLUMNS = 80;
 const INTRODUCTION =

@@ -8,7 +8,7 @@ import { isVoter, type Voter } from '../cluster-state-types.ts';
 import type { Heartbeats } from '../lease/index.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
-import type { FirstStartWait } from '../view.ts';
+import type { FirstStartWait } from '../view-types.ts';
 import type { Acceptor } from '../vote/index.ts';
 import { type FounderFacts, type FounderVerdict, founderVerdict, mayDisown } from './verdicts.ts';
 

@@ -8,7 +8,7 @@ import type { Member, MemberList } from '../../membership/index.ts';
 import type { Voter } from '../cluster-state-types.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { NodeOptions } from '../options.ts';
-import type { FirstStartWait } from '../view.ts';
+import type { FirstStartWait } from '../view-types.ts';
 import { type NewHostVerdict, newHostVerdict, type Seed } from './verdicts.ts';
 
 /** The key of the value that a host gossips while it is on its way to an established cluster. */

@@ -19,7 +19,7 @@ import { type Incarnation, sameIncarnation } from '../../base/pure/hash.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
 import { FOUNDERS_MIN } from '../cluster-state-types.ts';
 import type { MemberInfo } from '../message.ts';
-import type { FirstStartWait, SeedName } from '../view.ts';
+import type { FirstStartWait, SeedName } from '../view-types.ts';
 import { fromEmptiestZone, isSeparate } from '../voter-placement.ts';
 
 // ── Before there is a cluster ──

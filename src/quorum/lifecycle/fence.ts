@@ -18,7 +18,7 @@ import { nameOf } from '../cluster-state-types.ts';
 import { instant } from '../lease/index.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
-import type { FenceReason } from '../view.ts';
+import type { FenceReason } from '../view-types.ts';
 import type { CurrentCluster } from './components.ts';
 
 export class Fence {

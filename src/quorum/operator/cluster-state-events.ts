@@ -15,7 +15,7 @@ import {
 } from '../cluster-state-types.ts';
 import type { ClusterComponents } from '../lifecycle/index.ts';
 import type { Step } from '../step.ts';
-import type { LeaderView } from '../view.ts';
+import type { LeaderView } from '../view-types.ts';
 
 /** The most hosts that one event lists by name. */
 const NAMED_MAX = 8;

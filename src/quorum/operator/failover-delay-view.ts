@@ -3,7 +3,7 @@
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import { type ClusterState, extraWaitOf, majorityOf } from '../cluster-state-types.ts';
 import type { ClusterComponents } from '../lifecycle/index.ts';
-import type { FailoverDelayView } from '../view.ts';
+import type { FailoverDelayView } from '../view-types.ts';
 
 export function failoverDelayOf(
   components: ClusterComponents,

@@ -2,4 +2,4 @@
 // (R6).
 
 export { Acceptor } from './acceptor.ts';
-export { VoteChecker } from './vote-check.ts';
+export { VoteChecker } from './vote-checker.ts';

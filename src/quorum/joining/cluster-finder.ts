@@ -23,7 +23,7 @@ import type { LocalNode } from '../local-node.ts';
 import type { Envelope, Join, Message, Refused, Welcome } from '../message.ts';
 import type { NodeOptions } from '../options.ts';
 import { type Step, TCP_REQUEST_COST, TCP_REQUEST_TIMEOUT_MS, type TcpRequest } from '../step.ts';
-import type { JoiningView } from '../view.ts';
+import type { JoiningView } from '../view-types.ts';
 import { AddressBook } from './address-book.ts';
 import { OtherClusters } from './other-clusters.ts';
 

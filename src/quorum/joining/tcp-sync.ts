@@ -8,7 +8,7 @@ import type { ClusterComponents, Lifecycle } from '../lifecycle/index.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { Envelope, Refused } from '../message.ts';
 import type { IoState, Step } from '../step.ts';
-import type { ClusterFinder } from './find-cluster.ts';
+import type { ClusterFinder } from './cluster-finder.ts';
 
 export class TcpSync {
   readonly #self: LocalNode;
