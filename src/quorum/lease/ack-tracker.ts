@@ -1,4 +1,4 @@
-// Decides whether this process still holds its lease (R3).
+// Works out from the voters' acks how much of this process's lease is left (R3).
 //
 // The obvious design restarts a timer whenever an ack arrives. That is unsafe. Suppose host A is
 // paused for ten seconds with acks waiting in its socket buffer. Meanwhile the voters declare A

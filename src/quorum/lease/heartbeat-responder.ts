@@ -79,9 +79,11 @@ export class HeartbeatResponder {
     if (counter > member.heartbeat.counter) member.heartbeat = { counter, at: now };
 
     // A process that has seen its session in the cluster state, yet names none, has given it up.
-    const { number = NO_SESSION } = member.session ?? {};
-    const isOver = session === NO_SESSION && number <= stateVersion && number > member.endedSession;
-    if (isOver) member.endedSession = number;
+    // A session's number is the version of the cluster state that opened it.
+    const sessionNumber = member.session?.number ?? NO_SESSION;
+    const hasSeenSession = stateVersion >= sessionNumber;
+    const isOver = hasSeenSession && session === NO_SESSION && sessionNumber > member.endedSession;
+    if (isOver) member.endedSession = sessionNumber;
     const hasNews = isOver || (wantsSession && !member.wantsSession);
     member.candidacy = { isVoterCandidate, isStable };
     member.wantsSession = wantsSession;

@@ -84,8 +84,11 @@ export class Fence {
 
   /** Emits `fence-done`, but never ahead of `fenced`: the commands may be faster than the disk. */
   emitDone(step: Step): void {
-    this.#isDonePending = this.#pendingMessage !== null;
-    if (this.#isDonePending) return;
+    if (this.#pendingMessage !== null) {
+      this.#isDonePending = true;
+      return;
+    }
+    this.#isDonePending = false;
     const { info, sessionNumber } = this.#self;
     const reason = 'everything that ran under the lease has ended';
     step.emit({ type: 'fence-done', member: info.name, sessionNumber, reason });

@@ -346,7 +346,8 @@ export class CommandHandler {
       if (request !== null && isSettled(request, clusterState)) {
         if (!isOverruled(request, clusterState)) return DONE;
         if (entryOf(clusterState, entry.namespace, entry.name) !== null) return OVERRULED;
-        // Removing any other entry voids a request to create one (`lastRemovalVersion`), so we retry.
+        // Removing any other entry voids a request to create one (`lastRemovalVersion`), so we
+        // retry.
         request = null;
       }
       if (isConfirmed()) {

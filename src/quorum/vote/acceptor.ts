@@ -189,7 +189,7 @@ export class Acceptor {
       promise.heardAt = now;
     }
 
-    // The session may have been opened by a version that hasn't reached us yet.
+    // A session's number is the version that opened it, which may not have reached us yet.
     const mayBeOpen = session > newest.version || (isOpen && openSession.number === session);
     // Unless we have a session and a majority hears us, a process on a copy of our disk could take
     // over our vote, and it wouldn't know about this promise (R3).
