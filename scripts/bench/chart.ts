@@ -41,12 +41,8 @@ export async function measureAndDrawChart(roundCount: number): Promise<void> {
     title: 'Seconds: shorter is better',
     subtitle: `Medians of ${roundCount} runs, with all hosts on ${machine}. Each panel has its own scale.`,
     columns: [
-      [await powerFailure(roundCount), await partition(roundCount)],
-      [
-        await programCrash(roundCount),
-        await plannedMove(roundCount),
-        await crashDetection(roundCount),
-      ],
+      [await partition(roundCount), await crashDetection(roundCount)],
+      [await powerFailure(roundCount), await programCrash(roundCount)],
     ],
   });
   writeFileSync(join(import.meta.dirname, '..', '..', CHART_PATH), svg);
@@ -54,15 +50,13 @@ export async function measureAndDrawChart(roundCount: number): Promise<void> {
 }
 
 async function powerFailure(roundCount: number): Promise<Panel> {
-  const etcdLeaders = ETCD.map((etcd) => ({ ...etcd, setting: `${etcd.setting}, leader fails` }));
-  const trials = [
-    ...trialsOf(FAULTS.powerFailure, [...QUORATE, ...ETCD]),
-    ...trialsOf(FAULTS.leaderFailure, etcdLeaders),
-    ...trialsOf(FAULTS.powerFailure, KEEPALIVED),
-  ];
+  const trials = trialsOf(FAULTS.powerFailure, CONTENDERS);
   return {
     title: 'Takeover after a power failure',
-    notes: ['Three hosts. keepalived moves an address, the others a lock.'],
+    notes: [
+      'Three hosts. keepalived moves an address, the others a lock.',
+      "The host that fails is not etcd's leader, which would take longer.",
+    ],
     bars: await failoverBars(trials, 'takeoverS', roundCount),
   };
 }
@@ -87,14 +81,6 @@ async function programCrash(roundCount: number): Promise<Panel> {
       'keepalived holds no lock, and was not measured.',
     ],
     bars: await failoverBars(trials, 'takeoverS', roundCount),
-  };
-}
-
-async function plannedMove(roundCount: number): Promise<Panel> {
-  return {
-    title: 'Time with no holder, in a planned move',
-    notes: [],
-    bars: await failoverBars(trialsOf(FAULTS.plannedMove, CONTENDERS), 'unheldS', roundCount),
   };
 }
 

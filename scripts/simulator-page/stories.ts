@@ -171,7 +171,7 @@ export const RULES: readonly Rule[] = [
   {
     name: 'old-answers',
     rule: 'R3',
-    title: 'A lease begins with the question',
+    title: 'A late reply renews no lease',
     mutants: ['receipt-stamps'],
     hosts: 5,
     acts: [

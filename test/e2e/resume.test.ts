@@ -1,4 +1,4 @@
-// Follows the README on the same three hosts: first agents that are started by hand, and then the
+// Follows the manual on the same three hosts: first agents that are started by hand, and then the
 // package and `quorate up`. Each test continues where the previous one ended.
 //
 // @module-tag slow
@@ -10,7 +10,7 @@ import { describeMachines, type Machine, sharedMachines } from '../support/machi
 import { exampleOf } from '../support/markdown.ts';
 
 const COPY = { areCopies: true };
-const README = readFileSync(new URL('../../README.md', import.meta.url), 'utf8');
+const MANUAL = readFileSync(new URL('../../src/manual/start.md', import.meta.url), 'utf8');
 const JOIN = 'join = ["10.77.0.1", "10.77.0.2", "10.77.0.3"]';
 
 const statusOf = async (host: Machine): Promise<StatusJson> =>
@@ -21,11 +21,11 @@ describeMachines(
   () => {
     const machines = sharedMachines(3, COPY);
     const [m1, m2, m3] = machines.all as [Machine, Machine, Machine];
-    const [, program] = /to three of them as `(.+?)`/.exec(README)!;
+    const [, program] = /to three hosts as `(.+?)`/.exec(MANUAL)!;
     let clusterId: string | null;
 
     beforeAll(async () => {
-      const example = exampleOf('README', '--key-file').replaceAll('10.0.0.', '10.77.0.');
+      const example = exampleOf('start', '--key-file').replaceAll('10.0.0.', '10.77.0.');
       const [newKey, agent] = example.split('\n');
       // The others can't reach the network of m2's default route.
       await m2.run(`ip link add wan type veth peer name isp && ip link set wan up && ip link set isp up &&
