@@ -49,6 +49,8 @@ describeMachines(
       const { reason } = JSON.parse(report).kernelFence;
       if (reason.startsWith('the kernel refuses')) skip(`the kernel fence (${reason})`);
       await m2.run(addService);
+      // The service can only return to m1 if the leader hears it, and the database host won't.
+      await m2.waitFor('quorate status -q --leader || ! quorate move leader m2');
 
       const reconnectDatabase = await machines.net.loseOneWay([1], [3]);
       const reconnectCluster = await machines.net.loseOneWay([1], [2]);
