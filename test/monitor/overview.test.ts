@@ -106,3 +106,18 @@ test('with thousands of hosts, the overview counts all, but lists this one and t
   expect(hosts.slice(-2)).toMatchObject([{ name: 'lost', role: 'gossip' }, { name: 'n1' }]);
   expect(status.members).toMatchObject({ alive: 3001, suspect: 1 });
 });
+
+test('services that failed on different hosts are not merged into one problem', async () => {
+  const problems = Object.entries({ mail: 'n1', web: 'n2' }).map(([subject, host]) => ({
+    code: 'service-failing',
+    host: null,
+    subject,
+    message: `${subject} failed on ${host}`,
+    hint: '',
+  }));
+  const handle = { problems: () => problems };
+  const { requestJson } = await serve(fakeAgent({ view: leasedView(heldLease()), handle }));
+  expect(await requestJson('GET /v1/overview')).toMatchObject({
+    problems: [{ message: 'mail failed on n1' }, { message: 'web failed on n2' }],
+  });
+});
