@@ -46,14 +46,14 @@ interface Dependencies extends Pick<AgentContext, 'view'> {
 export class ClockComparison {
   /** The names of the peers that didn't answer our last request, longest ago first. */
   readonly unanswered = new Set<string>();
-  readonly #dependencies: Dependencies;
+  readonly #deps: Dependencies;
   /** Relative to our monotonic clock, so that we notice at once when our wall clock jumps. */
   readonly #offsets = new Map<string, { readonly aheadMs: number; readonly atMs: number }>();
   #roundAtMs = Number.NEGATIVE_INFINITY;
   #lastQueried: string | null = null;
 
   constructor(dependencies: Dependencies) {
-    this.#dependencies = dependencies;
+    this.#deps = dependencies;
     const { messages, view } = dependencies;
     messages.respond(CLOCK_CHANNEL, (_, reply) =>
       reply({ by: view().id, timeMs: this.#wallClockMs() }),
@@ -62,8 +62,8 @@ export class ClockComparison {
 
   /** Call this every few seconds. */
   poll(): void {
-    const nowMs = this.#dependencies.clock.nowMs();
-    const peers = peersOf(this.#dependencies);
+    const nowMs = this.#deps.clock.nowMs();
+    const peers = peersOf(this.#deps);
     const byName = new Map(peers.map((peer) => [peer.name, peer]));
     for (const name of this.unanswered) if (!byName.has(name)) this.unanswered.delete(name);
     for (const [name, { atMs }] of this.#offsets)
@@ -80,17 +80,16 @@ export class ClockComparison {
    * have too few comparisons, and have asked for more.
    */
   compare(offMs: number): ComparedClock | 'unknown' | null {
-    const peers = peersOf(this.#dependencies);
+    const peers = peersOf(this.#deps);
     if (!this.#lacksComparisons(peers, 2)) return this.#differingClock(offMs);
-    if (this.#dependencies.clock.nowMs() - this.#roundAtMs > ROUND_GAP_MS_MIN) this.#round(peers);
+    if (this.#deps.clock.nowMs() - this.#roundAtMs > ROUND_GAP_MS_MIN) this.#round(peers);
     return 'unknown';
   }
 
   /** Our clock is wrong if it differs from most others. */
   problems(): readonly Problem[] {
     // With a single comparison, the other clock may be the wrong one.
-    if (this.#recentComparisons().length < Math.min(2, peersOf(this.#dependencies).length))
-      return [];
+    if (this.#recentComparisons().length < Math.min(2, peersOf(this.#deps).length)) return [];
     const other = this.#differingClock(CLOCK_OFF_MS);
     if (other === null) return [];
     const { name, aheadMs } = other;
@@ -115,7 +114,7 @@ export class ClockComparison {
 
   /** Each agent starts after its own name, which spreads the requests evenly. */
   #round(peers: readonly MemberView[]): void {
-    const { view, clock } = this.#dependencies;
+    const { view, clock } = this.#deps;
     this.#roundAtMs = clock.nowMs();
     const last = this.#lastQueried ?? view().name;
     const answering = peers.filter(({ name }) => !this.unanswered.has(name));
@@ -130,7 +129,7 @@ export class ClockComparison {
   }
 
   #requestTime({ id, name, address }: MemberView): void {
-    const { messages, clock, view } = this.#dependencies;
+    const { messages, clock, view } = this.#deps;
     const sentMs = clock.nowMs();
     messages.request(CLOCK_CHANNEL, address, { by: view().id }, TIMEOUT_MS, (answer) => {
       this.unanswered.delete(name);
@@ -153,14 +152,14 @@ export class ClockComparison {
   }
 
   #recentComparisons(): readonly ComparedClock[] {
-    const nowMs = this.#dependencies.clock.nowMs();
+    const nowMs = this.#deps.clock.nowMs();
     return [...this.#offsets]
       .filter(([, { atMs }]) => nowMs - atMs < VALID_MS)
       .map(([name, { aheadMs }]) => ({ name, aheadMs: nowMs + aheadMs - this.#wallClockMs() }));
   }
 
   #wallClockMs(): number {
-    const { clock } = this.#dependencies;
+    const { clock } = this.#deps;
     return clock.wallClockMs(clock.nowMs());
   }
 }

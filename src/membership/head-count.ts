@@ -143,7 +143,7 @@ export class HeadCount {
     if (this.#isOutnumberedInList(now)) {
       // That settles it, but most of those that we still list as alive may be out of reach too.
       if (this.#outnumberedBy !== 'list')
-        for (const member of this.#list.all) if (member.isLive) this.#detector.probe(member);
+        for (const member of this.#list.all) if (member.isLive) this.#detector.queueProbe(member);
       this.#outnumberedBy = 'list';
       this.#sample = null;
       this.#unexplainedCount = 0;
@@ -218,7 +218,7 @@ export class HeadCount {
 
   #probeMissing(count: number): void {
     for (let left = Math.min(count, this.#list.missing.size); left > 0; left--)
-      this.#detector.probe(this.#list.nextMissing()!);
+      this.#detector.queueProbe(this.#list.nextMissing()!);
   }
 }
 

@@ -34,7 +34,7 @@ test('the overview merges the services of all hosts with the locks', async () =>
   });
   agent.services.report([
     serviceJson({ name: 'web', state: 'waiting' }),
-    serviceJson({ name: 'mail', state: 'pausing', reason: 'no disk' }),
+    serviceJson({ name: 'mail', state: 'backing-off', reason: 'no disk' }),
   ]);
   const { requestJson: read } = await serve(agent);
   const { work } = await read('GET /v1/overview');

@@ -11,7 +11,7 @@ import { serviceJson } from '../support/services.ts';
 
 const failing: Partial<ServiceJson> = {
   name: 'mail',
-  state: 'pausing',
+  state: 'backing-off',
   reason: 'it exited with code 127',
   failures: 9,
   lastFailure: {
@@ -57,7 +57,7 @@ test('reported durations keep running, and 15 seconds without a report is a prob
   await requestJson('PUT /v1/services', { services: [serviceJson({ ...failing, forMs: 1_000 })] });
   nowMs += 15_000;
   expect((await requestJson('GET /v1/services')).services).toMatchObject([
-    { state: 'pausing', forMs: 16_000, retryInMs: 25_000 },
+    { state: 'backing-off', forMs: 16_000, retryInMs: 25_000 },
   ]);
   nowMs += 1;
   const hosts = () => [{ host: 'n1', isDrained: false, services: agent.services.list() }];

@@ -1,7 +1,7 @@
 // Asks the core for the locks of this agent's clients, and gives them back (R8). It's up to the
 // caller to know that a client's work has ended before it releases the lock.
 
-import { PROGRAM_REQUESTS } from '../../quorum/index.ts';
+import { FIRST_PROGRAM_REQUEST } from '../../quorum/index.ts';
 import type { AgentContext } from '../context.ts';
 import type { NodeSnapshot } from './node-snapshot.ts';
 import type { LeaseEnd, RegisteredClient } from './registered-client.ts';
@@ -28,7 +28,7 @@ export class ClientLocks {
     // returns.
     let clash: string | null = null;
     this.#requestCount += 1;
-    const number = this.#requestCount + (client.reportsEnd ? 0 : PROGRAM_REQUESTS);
+    const number = this.#requestCount + (client.reportsEnd ? 0 : FIRST_PROGRAM_REQUEST);
     client.requestNumber = number;
     const { name: lock, slots, priority } = client.lock;
     this.#deps.command({ kind: 'request-lock', number, lock, slots, priority }, (result) => {

@@ -32,14 +32,14 @@ export class PeerReports {
   /** `quorate leave NAME` was run on another host. */
   onForgotten: (name: string) => void = () => {};
   readonly values: JsonValues;
-  readonly #dependencies: GossipDependencies;
+  readonly #deps: GossipDependencies;
   readonly #received = new WeakSet<Entry>();
   #problemEntryCount = 0;
   #isReceiveDue = false;
   #forgotten: readonly string[] = [];
 
   constructor(dependencies: GossipDependencies) {
-    this.#dependencies = dependencies;
+    this.#deps = dependencies;
     this.values = new JsonValues(dependencies);
   }
 
@@ -71,7 +71,7 @@ export class PeerReports {
   scheduleReceive(): void {
     if (this.#isReceiveDue) return;
     this.#isReceiveDue = true;
-    this.#dependencies.after(COALESCE_MS, () => {
+    this.#deps.after(COALESCE_MS, () => {
       this.#isReceiveDue = false;
       this.#receive();
     });
@@ -79,7 +79,7 @@ export class PeerReports {
 
   /** The problems of other hosts. */
   problems(): readonly (SharedProblem & { readonly host: string })[] {
-    return peersOf(this.#dependencies).flatMap(({ name, values, hasSession }) => {
+    return peersOf(this.#deps).flatMap(({ name, values, hasSession }) => {
       const problems = this.values.parse(values.entry(PROBLEMS_KEY), parseProblems) ?? [];
       return problems
         .filter((problem) => !(hasSession && kindOf(problem).isEndedByJoining))
@@ -88,7 +88,7 @@ export class PeerReports {
   }
 
   #receive(): void {
-    const peers = peersOf(this.#dependencies);
+    const peers = peersOf(this.#deps);
     const entriesOf = (key: string): Entry[] =>
       peers.flatMap(({ values }) => values.entry(key) ?? []);
     const forgotten = entriesOf(FORGOTTEN_KEY).filter((entry) => !this.#received.has(entry));
