@@ -109,7 +109,7 @@ export class HeadCount {
   }
 
   /** The failure detector has begun or ceased to suspect this member. */
-  observeVerdict(member: Member, now: MonotonicMs): void {
+  observeSuspicionChange(member: Member, now: MonotonicMs): void {
     if (member.suspectSince === null) {
       this.#sample?.observeReturn();
       if (this.#outnumberedBy === null && now >= this.#settledAt) return;

@@ -6,7 +6,7 @@ import { COMMAND_GROUPS, COMMANDS, loadCommands } from '../commands.ts';
 
 const COLUMNS = 80;
 const INTRODUCTION =
-  'Keeps a list of the live hosts in a cluster, by gossip. On top of that, it provides locks, and services that run on exactly one host.';
+  'Keeps a list of the live hosts in a cluster, by gossip. On top of that, it provides locks, and services that run on one host at a time.';
 
 export async function commandList(): Promise<string> {
   const width = Math.max(...COMMANDS.map(({ length }) => length));

@@ -9,7 +9,7 @@ export function manPage(
   return [
     `.TH QUORATE 1 "" "quorate ${VERSION}"`,
     '.SH NAME',
-    'quorate \\- cluster membership by gossip, and services that run on exactly one host',
+    'quorate \\- cluster membership by gossip, and services that run on one host at a time',
     '.SH SYNOPSIS',
     '.B quorate',
     '.I COMMAND',
