@@ -234,3 +234,23 @@ describe('a nonce', () => {
       expect(used).not.toContain(nonceOf(after.encrypt(packet, key, DATAGRAM)));
   });
 });
+
+test('a key that was replaced by another with the same id is no longer used', () => {
+  const byId = new Map<number, Key>();
+  let real = Key.generate();
+  while (!byId.has(real.id)) {
+    byId.set(real.id, real);
+    real = Key.generate();
+  }
+  const planted = byId.get(real.id)!;
+  const [host, attacker] = [new PacketCipher(), new PacketCipher()];
+  const send = (from: PacketCipher, used: Key, to: PacketCipher, held: Key): string => {
+    const bytes = from.encrypt(packet, used, { kind: 'datagram', replayWindow: to.replayWindow });
+    return to.decrypt(bytes, Keyring.of(held, 0), DATAGRAM).kind;
+  };
+  expect(send(attacker, planted, host, planted)).toBe('opened');
+  expect(send(host, planted, attacker, planted)).toBe('opened');
+
+  expect(send(attacker, planted, host, real)).toBe('refused');
+  expect(send(host, real, attacker, planted)).toBe('refused');
+});
