@@ -1,9 +1,10 @@
 // Owns the keyring of a running agent. Every change is written to disk before it takes effect, so
-// that a restart doesn't lose a key that is in use. Only `useClusterKey` survives a failed write.
+// that a restart doesn't lose a key that is in use. Only `follow` survives a failed write.
 
 import { OperationalError } from '../../base/errors.ts';
 import {
   KEYS_MAX,
+  type Key,
   Keyring,
   type KeyringEntry,
   keyIdText,
@@ -17,6 +18,7 @@ export interface KeyManagerDependencies {
   readonly stateDir: string | null;
   readonly keyring: Keyring;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
+  readonly onChange: () => void;
 }
 
 export class KeyManager {
@@ -35,8 +37,8 @@ export class KeyManager {
   }
 
   /** Throws `key-refused` if this agent does not have the key. */
-  require(id: number): void {
-    requireKey(this.#keyring, id);
+  require(id: number): KeyringEntry {
+    return requireKey(this.#keyring, id);
   }
 
   /** Removes expired keys. If the write fails, the next call tries again. */
@@ -49,13 +51,21 @@ export class KeyManager {
   }
 
   async add(held: KeyringEntry): Promise<void> {
+    await this.#update((keyring) => withKey(keyring, held), 'added');
+  }
+
+  /** Stores a key for a rotation. It's only as trustworthy as the key that it came `under`. */
+  async receive(key: Key, under: Key): Promise<void> {
     await this.#update((keyring) => {
-      const next = keyring.add(held);
-      if (next !== null) return next;
-      throw keyRefusedError(
-        `this agent already accepts ${keyring.all.length} keys, and ${KEYS_MAX} is the maximum`,
-        'remove a key that you no longer need: quorate key drop ID',
-      );
+      if (keyring.pending !== undefined) {
+        const id = keyIdText(keyring.pending.id);
+        throw keyRefusedError(
+          `the key ${id} was added by hand, and that change has to end before a rotation`,
+          `finish it as in: quorate help security. Or, on each host: quorate key drop ${id}`,
+        );
+      }
+      if (keyring.first.key !== under) return keyring;
+      return withKey(keyring, Keyring.offer(key, Date.now()));
     }, 'added');
   }
 
@@ -70,10 +80,8 @@ export class KeyManager {
    * Switches to the key that the cluster has chosen, even if the keyring can't be saved. After a
    * restart, the cluster state tells us about the choice again.
    */
-  async useClusterKey(id: number): Promise<void> {
-    await this.#update((keyring) => keyring.use(id, Date.now()), 'the cluster state names it', {
-      mustBeWritten: false,
-    });
+  async follow(next: (keyring: Keyring) => Keyring): Promise<void> {
+    await this.#update(next, 'the cluster state names it', { mustBeWritten: false });
   }
 
   async drop(id: number): Promise<void> {
@@ -125,6 +133,7 @@ export class KeyManager {
           },
           'key-changed',
         );
+        this.#deps.onChange();
       });
     this.#lastUpdate = change;
     return change;
@@ -145,11 +154,20 @@ export function keyRefusedError(message: string, hint: string): OperationalError
   return new OperationalError('key-refused', message, hint);
 }
 
+function withKey(keyring: Keyring, held: KeyringEntry): Keyring {
+  const next = keyring.add(held);
+  if (next !== null) return next;
+  throw keyRefusedError(
+    `this agent already accepts ${keyring.all.length} keys, and ${KEYS_MAX} is the maximum`,
+    'remove a key that you no longer need: quorate key drop ID',
+  );
+}
+
 function requireKey(keyring: Keyring, id: number): KeyringEntry {
   const held = keyring.get(id);
   if (held !== undefined) return held;
   throw keyRefusedError(
     `this agent does not have the key ${keyIdText(id)}`,
-    'list its keys: quorate key; add one: quorate key add FILE',
+    'list its keys: quorate key',
   );
 }

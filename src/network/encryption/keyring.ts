@@ -121,21 +121,16 @@ export class Keyring {
 
   /**
    * Switches encryption to this key. The previous one is still accepted for a day. Switching to a
-   * key that was copied by hand is how operators respond to a leak, so in that case every other key
-   * that came over the network is dropped at once.
+   * key that was copied by hand is how operators respond to a leak, so in that case the previous
+   * one is no longer shared, and all others are dropped at once.
    */
   use(id: number, nowMs: number): Keyring {
     const next = this.get(id);
     if (next === undefined || next === this.first) return this;
-    const others = this.all.filter(
-      (held) => held !== next && (held === this.first || next.isShared || !held.isShared),
-    );
-    return new Keyring([
-      { ...next, dropAtMs: null },
-      ...others.map((held) =>
-        held === this.first ? { ...held, dropAtMs: nowMs + KEPT_MS } : held,
-      ),
-    ]);
+    const first = { ...next, dropAtMs: null };
+    const previous = { ...this.first, dropAtMs: nowMs + KEPT_MS };
+    if (!next.isShared) return new Keyring([first, { ...previous, isShared: false }]);
+    return new Keyring([first, previous, ...this.drop(id).all.slice(1)]);
   }
 
   /** The first key cannot be dropped. */
@@ -150,6 +145,17 @@ export class Keyring {
       .filter(
         ({ isShared, sinceMs, dropAtMs }) => isShared && dropAtMs! <= (sinceMs ?? 0) + OFFERED_MS,
       );
+  }
+
+  /** Keys that we used to encrypt with, and accept until they expire. */
+  get retired(): readonly KeyringEntry[] {
+    const { offered } = this;
+    return this.all.slice(1).filter((held) => held.dropAtMs !== null && !offered.includes(held));
+  }
+
+  /** A key that an operator has added, but not yet switched to. */
+  get pending(): KeyringEntry | undefined {
+    return this.all.slice(1).find(({ dropAtMs }) => dropAtMs === null);
   }
 
   /** The keyring without expired keys. */

@@ -1,0 +1,51 @@
+// What can go wrong in a key change. We can't tell a forgotten host from an intruder that is being
+// locked out, so no hint says to copy a key. The manual covers both cases.
+
+import { shortListOf } from '../../base/pure/text.ts';
+import { keyIdText } from '../../network/encryption/index.ts';
+import type { Problem } from '../context.ts';
+import type { ExpiringKey } from './member-keys.ts';
+
+export function missingKeyProblem(id: number): Problem {
+  return {
+    code: 'key-missing',
+    message: `the cluster encrypts with the key ${keyIdText(id)}, which this host does not have`,
+    hint:
+      'after a rotation, it fetches the key by itself. ' +
+      'Otherwise it was left out, perhaps on purpose: quorate help security',
+  };
+}
+
+/** An intruder can change the cluster state for as long as one host accepts its key. */
+export function unusedKeyProblem(id: number, ownId: number): Problem {
+  return {
+    code: 'key-missing',
+    message: `a member has told the cluster to use the key ${keyIdText(id)}, which no host uses`,
+    hint: `choose this host's key again: quorate key use ${keyIdText(ownId)}`,
+  };
+}
+
+export function unexpectedKeyProblem(id: number): Problem {
+  return {
+    code: 'key-unexpected',
+    message:
+      `a member offered the key ${keyIdText(id)}, which the cluster has not chosen. ` +
+      'This agent accepts it for ten minutes',
+    hint:
+      'if nobody ran `quorate key rotate` on any host, somebody else knows your key: ' +
+      `quorate key drop ${keyIdText(id)}; quorate help security`,
+  };
+}
+
+export function expiringKeyProblem({ id, host, users }: ExpiringKey): Problem {
+  return {
+    code: 'key-expiring',
+    subject: keyIdText(id),
+    message:
+      `${shortListOf(users)} still ${users.length === 1 ? 'encrypts' : 'encrypt'} with the key ` +
+      `${keyIdText(id)}, which ${host} will stop accepting within a day`,
+    hint:
+      'finish the key change before then: quorate help security. To cut off whoever has ' +
+      `only that key, run this on every other host: quorate key drop ${keyIdText(id)}`,
+  };
+}
