@@ -4,65 +4,84 @@
 // costs a connection. So only the oldest goes to the agent, and the rest wait here. Each lock has
 // its own queue. A shared one could deadlock, because a program may hold on to one lock until it
 // gets another.
+//
+// In a long queue, the oldest request is always about to time out. If each one started over, none
+// would last until its grant. So when the oldest is canceled, the next takes its place at the agent.
 
-import type { ObtainOptions } from './lock-manager.ts';
+import type { ObtainOptions, ObtainResult } from './lock-manager.ts';
 
 type OnWait = ObtainOptions['onWait'];
 
-export interface QueuePlace {
-  /** Tells all requests in the queue why they wait. */
-  readonly notify: OnWait;
-  /** Leaves the queue. It's safe to call this more than once. */
-  readonly leave: () => void;
+interface QueuedRequest {
+  /** Requests with the same terms can take each other's place. Null if this one is unique. */
+  readonly terms: string | null;
+  readonly onWait: OnWait;
+  readonly waitSignal: AbortSignal;
+  /** Asks the agent. `notify` tells all requests in the queue why they wait. */
+  readonly obtain: (notify: OnWait, signal: AbortSignal) => Promise<ObtainResult>;
 }
 
-interface Request {
-  readonly onWait: OnWait;
-  begin(): void;
+interface Waiter extends QueuedRequest {
+  readonly settle: (result: Promise<ObtainResult>) => void;
 }
 
 interface Queue {
   /** Oldest first. */
-  readonly requests: Set<Request>;
+  readonly waiters: Set<Waiter>;
   lastNotice: Parameters<OnWait> | null;
+  /** Withdraws what we have asked of the agent. */
+  withdrawal: AbortController;
 }
 
 const queues = new Map<string, Queue>();
 
-/** Resolves when all earlier requests with the same key have left, or when `waitSignal` aborts. */
-export async function waitInQueue(
-  key: string,
-  onWait: OnWait,
-  waitSignal: AbortSignal,
-): Promise<QueuePlace> {
-  const queue: Queue = queues.get(key) ?? { requests: new Set(), lastNotice: null };
-  queues.set(key, queue);
-  const request: Request = { onWait, begin: () => {} };
-  const isFirst = queue.requests.size === 0;
-  queue.requests.add(request);
-
-  if (!isFirst && !waitSignal.aborted) {
-    if (queue.lastNotice !== null) onWait(...queue.lastNotice);
-    await new Promise<void>((resolve) => {
-      request.begin = () => {
-        waitSignal.removeEventListener('abort', request.begin);
-        resolve();
-      };
-      waitSignal.addEventListener('abort', request.begin);
-    });
-  }
-
-  return {
-    notify: (...notice) => {
-      queue.lastNotice = notice;
-      for (const queued of queue.requests) queued.onWait(...notice);
-    },
-    leave: () => {
-      const [first] = queue.requests;
-      if (!queue.requests.delete(request)) return;
-      const [next] = queue.requests;
-      if (next === undefined) queues.delete(key);
-      else if (first === request) next.begin();
-    },
+/** Resolves with the agent's decision, after all earlier requests with the same key. */
+export function waitInQueue(key: string, request: QueuedRequest): Promise<ObtainResult> {
+  const { onWait, waitSignal } = request;
+  const queue: Queue = queues.get(key) ?? {
+    waiters: new Set(),
+    lastNotice: null,
+    withdrawal: new AbortController(),
   };
+
+  return new Promise((resolve) => {
+    waitSignal.throwIfAborted();
+    const onAbort = (): void => cancel(queue, waiter);
+    const waiter: Waiter = {
+      ...request,
+      settle: (result) => {
+        waitSignal.removeEventListener('abort', onAbort);
+        queue.waiters.delete(waiter);
+        resolve(result);
+      },
+    };
+    waitSignal.addEventListener('abort', onAbort);
+    queue.waiters.add(waiter);
+    if (queue.lastNotice !== null) onWait(...queue.lastNotice);
+    if (!queues.has(key)) void serve(key, queue);
+  });
+}
+
+async function serve(key: string, queue: Queue): Promise<void> {
+  const notify: OnWait = (...notice) => {
+    queue.lastNotice = notice;
+    for (const { onWait } of queue.waiters) onWait(...notice);
+  };
+  queues.set(key, queue);
+  for (const { obtain } of queue.waiters) {
+    queue.withdrawal = new AbortController();
+    const result = obtain(notify, queue.withdrawal.signal);
+    await result.catch(() => {});
+    const [oldest] = queue.waiters;
+    oldest!.settle(result);
+  }
+  queues.delete(key);
+}
+
+function cancel(queue: Queue, waiter: Waiter): void {
+  const [oldest, next] = queue.waiters;
+  const { terms, waitSignal } = waiter;
+  const hasSuccessor = terms !== null && terms === next?.terms;
+  if (waiter === oldest && !hasSuccessor) queue.withdrawal.abort(waitSignal.reason);
+  else waiter.settle(Promise.reject(waitSignal.reason));
 }
