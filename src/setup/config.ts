@@ -1,6 +1,6 @@
-// `quorate config check` validates the flags, environment and settings file, without touching the
-// state directory. `quorate config show` lists the settings that an agent would start with and
-// where each one comes from, or those of the running agent with --running.
+// `quorate config check` validates the flags, environment and settings file, and that the agent's
+// user can read its files. `quorate config show` lists the settings that an agent would start with
+// and where each one comes from, or those of the running agent with --running.
 
 import { accessSync, constants, existsSync } from 'node:fs';
 import type { Argv } from 'yargs';
@@ -16,6 +16,7 @@ import {
   type SettingArgs,
   withSettings,
 } from '../cli/settings/index.ts';
+import { checkAgentFiles } from '../monitor/commands/agent-files.ts';
 import { SETTINGS_WITH_HOOKS } from '../monitor/hooks/hook-settings.ts';
 import { readServiceFile, serviceFilePath, serviceNames } from '../services/service-file.ts';
 import { SETTINGS_FILE } from '../settings/agent-options.ts';
@@ -28,7 +29,7 @@ export const commands = [
     command: 'check',
     describe: 'Validate the settings for `quorate agent`',
     builder: (yargs: Argv) => withSettings(yargs, SETTINGS_WITH_HOOKS),
-    handler: async (args) => checkSettings(args, args.io),
+    handler: (args) => checkSettings(args, args.io),
   }),
   defineCommand({
     command: 'show',
@@ -73,18 +74,19 @@ function nextOptions(args: SettingArgs, io: Io, defaultFile: string) {
   return readAgentOptions(args, { ...io.env, QUORATE_CONFIG }, SETTINGS_WITH_HOOKS);
 }
 
-export function checkSettings(
+export async function checkSettings(
   args: SettingArgs,
   io: Io,
   defaultFile = SETTINGS_FILE,
   serviceFiles = serviceNames().map(serviceFilePath),
-): number {
+): Promise<number> {
   const { configFile } = nextOptions(args, io, defaultFile);
   // A service with a broken file keeps running on its last good definition, but only until the
   // next restart. So a check of this host's own settings includes its services.
   if (configFile === defaultFile) {
     for (const file of serviceFiles.filter(isReadable)) readServiceFile(file);
   }
+  if (configFile !== null) await checkAgentFiles(io, configFile);
   for (const warning of environmentWarnings(io.env, SETTINGS_WITH_HOOKS))
     io.err.write(`${escapeText(warning)}\n`);
   io.err.write(

@@ -1,0 +1,104 @@
+// Checks that the agent that systemd starts can read its settings and its key.
+//
+// Suppose root gives the settings file mode 0600 on every host. The agents have already read it,
+// and root's commands still can, so all looks well until a power failure, after which no agent
+// starts. So `config check` and `doctor` try the files as the user of the agent's unit. Going by
+// their modes instead would overlook ACLs.
+
+import { spawnSync } from 'node:child_process';
+import { existsSync, realpathSync } from 'node:fs';
+import { dirname, resolve } from 'node:path';
+import { DEFAULT_KEY_FILE, keyringPath, readKeyring, STATE_DIR } from '../../agent/index.ts';
+import { shellWord } from '../../base/shell-word.ts';
+import { EXIT, Failure } from '../../cli/failure.ts';
+import type { Io } from '../../cli/output.ts';
+import { readConfigFile } from '../../cli/settings/config-file.ts';
+import { environmentName } from '../../cli/settings/gather-settings.ts';
+import { type Account, accountOf } from '../../services/health/unit-account.ts';
+import { propertiesOf } from '../../services/systemd/systemd.ts';
+
+const UNIT = 'quorate.service';
+const PROPERTIES = ['ActiveState', 'ExecStart', 'Environment', 'EnvironmentFiles'] as const;
+/** The unit hands these over to its user before each start. */
+const REPAIRED_AT_START = [DEFAULT_KEY_FILE, keyringPath(STATE_DIR)];
+
+type Unit = Record<(typeof PROPERTIES)[number], string>;
+
+/**
+ * Throws a Failure or an OperationalError about the first file that the agent can't use. Does
+ * nothing if there is no unit, or if `onlyFor` isn't its settings file.
+ */
+export async function checkAgentFiles(io: Io, onlyFor?: string): Promise<void> {
+  const unit = (await propertiesOf([UNIT], PROPERTIES))?.[0];
+  if (unit === undefined) return;
+  const settingsFile = unitSetting(unit, 'config');
+  if (settingsFile === undefined || !existsSync(settingsFile)) return;
+  if (onlyFor !== undefined && resolve(onlyFor) !== settingsFile) return;
+  if (io.uid !== 0) {
+    io.err.write('to also check that the agent can read its settings and its key, use sudo\n');
+    return;
+  }
+
+  const account = await accountOf(UNIT);
+  if (typeof account === 'string') return;
+  requireReadable(account, 'settings file', settingsFile);
+
+  const keyFile = keyFileOf(unit, settingsFile);
+  if (keyFile === null || !existsSync(keyFile)) return;
+  if (unit.ActiveState !== 'active' && REPAIRED_AT_START.includes(keyFile)) return;
+  requireReadable(account, 'key file', keyFile);
+  // The agent also refuses a key that everybody can read.
+  readKeyring(keyFile);
+}
+
+/** A setting from the unit's command line or environment, which override the settings file. */
+function unitSetting({ ExecStart, Environment }: Unit, name: string): string | undefined {
+  const flag = new RegExp(` --${name}[ =](\\S+)`);
+  const variable = new RegExp(`\\b${environmentName(name)}=(\\S+)`);
+  return (flag.exec(ExecStart) ?? variable.exec(Environment))?.[1];
+}
+
+/** The file that agent/keys/choose-keys.ts will read, or null if we can't tell. */
+function keyFileOf(unit: Unit, settingsFile: string): string | null {
+  if (unit.EnvironmentFiles !== '') return null;
+  const { entries } = readConfigFile(settingsFile);
+  const setting = (name: string): string | undefined =>
+    unitSetting(unit, name) ?? entries.get(name)?.value?.toString();
+  const keyring = keyringPath(setting('state-dir') ?? STATE_DIR);
+  if (setting('role') !== 'gossip' && existsSync(keyring)) return keyring;
+  return setting('key-file') ?? DEFAULT_KEY_FILE;
+}
+
+function requireReadable(account: Account, what: string, path: string): void {
+  if (!isDenied(account, '-r', path)) return;
+  throw new Failure(
+    EXIT.config,
+    `the agent runs as the user ${account.name}, who can't read the ${what} ${path}`,
+    repairCommand(account, path),
+  );
+}
+
+/** Grants access to the file and to each closed directory on the way, even through a link. */
+function repairCommand(account: Account, path: string): string {
+  const directories = new Set([path, realpathSync(path)].flatMap(directoriesAbove));
+  const closed = [...directories].filter((directory) => isDenied(account, '-x', '.', directory));
+  // The number would do, but it differs between hosts, and they may all need this command.
+  const entry = spawnSync('getent', ['group', account.gids[0]!], { encoding: 'utf8' }).stdout;
+  const group = entry?.split(':')[0] || account.gids[0];
+  const grant = (target: string, mode: string): string =>
+    `chgrp ${group} ${shellWord(target)} && chmod ${mode} ${shellWord(target)}`;
+  return [...closed.map((directory) => grant(directory, 'g+x')), grant(path, 'g+r')].join(' && ');
+}
+
+function directoriesAbove(path: string): string[] {
+  const parent = dirname(path);
+  return parent === path ? [] : [...directoriesAbove(parent), parent];
+}
+
+/** Root enters `cwd`, so a relative path doesn't depend on the directories above it. */
+function isDenied({ uid, gids }: Account, test: '-r' | '-x', path: string, cwd = '/'): boolean {
+  const user = [`--reuid=${uid}`, `--regid=${gids[0]}`, `--groups=${gids.join(',')}`];
+  const { status, stderr } = spawnSync('setpriv', [...user, 'test', test, path], { cwd });
+  // If setpriv itself has failed, we have learned nothing.
+  return status === 1 && stderr.length === 0;
+}

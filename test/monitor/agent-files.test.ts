@@ -1,0 +1,71 @@
+// `config check` and `doctor` on a host whose agent runs as `nobody`. Only systemd is fake.
+// @module-tag other-users
+
+import { execSync } from 'node:child_process';
+import { chmodSync, writeFileSync } from 'node:fs';
+import { expect, test } from 'vitest';
+import { makeKeyFile } from '../../src/agent/index.ts';
+import { run } from '../support/cli.ts';
+import { fakePrograms } from '../support/fake-programs.ts';
+import { temporaryDir } from '../support/temporary.ts';
+
+function host({ role = 'voter', flags = '', user = 'nobody' } = {}) {
+  const dir = temporaryDir();
+  const shell = (command: string) => execSync(command, { cwd: dir });
+  const settings = `${dir}/etc/quorate.toml`;
+  for (const path of ['etc/key', 'state/key']) makeKeyFile(`${dir}/${path}`);
+  writeFileSync(settings, `role = "${role}"\njoin = "10.0.0.1"\nkey-file = "${dir}/etc/key"\n`);
+  shell('chmod 755 . etc state; chmod 644 etc/quorate.toml; chown nobody */key');
+  writeFileSync(
+    `${dir}/quorate.service`,
+    [
+      'LoadState=loaded',
+      `User=${user}`,
+      `ExecStart={ argv[]=/usr/bin/quorate agent --config ${settings} ${flags} ; }`,
+      `Environment=QUORATE_STATE_DIR=${dir}/state`,
+    ].join('\n'),
+  );
+  fakePrograms({ systemctl: `grep -E "^($(echo "\${3#*=}" | tr , '|'))=" ${dir}/quorate.service` });
+  return { dir, settings, shell, check: () => run(['config', 'check', '--config', settings]) };
+}
+
+test.each([
+  ['voter', 'chmod 600 etc/quorate.toml', 'etc/quorate.toml'],
+  ['voter', 'chmod 700 . etc', 'etc/quorate.toml'],
+  ['voter', 'chown root state/key', 'state/key'],
+  ['voter', 'chmod 644 state/key', 'state/key'],
+  ['voter', 'rm state/key; chown root etc/key', 'etc/key'],
+  ['gossip', 'chown root etc/key', 'etc/key'],
+  ['gossip', 'mkdir -m 700 vault; mv etc/key vault; ln -s ../vault/key etc', 'etc/key'],
+])('with the role %s, the hint repairs `%s`', async (role, mistake, file) => {
+  const { dir, shell, check } = host({ role });
+  shell(mistake);
+  const { code, err } = await check();
+  expect(code).toBe(78);
+  expect(err).toContain(`file ${dir}/${file}`);
+  shell(err.split('→')[1]!);
+  expect(await check()).toMatchObject({ code: 0 });
+});
+
+test.each([
+  ['the keyring has replaced it', {}],
+  ['systemd passes it on', { role: 'gossip', flags: '--key-file /run/credentials/q/key' }],
+  ['the agent runs as root', { role: 'gossip', user: '' }],
+])('a key file may be private to root if %s', async (_, options) => {
+  const { shell, check } = host(options);
+  shell('chown root etc/key');
+  expect(await check()).toMatchObject({ code: 0 });
+});
+
+test('without the unit, the settings file may be private to root', async () => {
+  const { shell, check } = host();
+  shell('chmod 600 etc/quorate.toml; rm quorate.service');
+  expect(await check()).toMatchObject({ code: 0 });
+});
+
+test('doctor names the file that keeps the agent from starting', async () => {
+  const { dir, settings } = host();
+  chmodSync(settings, 0o600);
+  const env = { SYSTEMD_UNIT_PATH: dir, QUORATE_SOCKET: '/run/quorate/missing.sock' };
+  expect((await run('doctor', { env })).err).toContain(`can't read the settings file ${settings}`);
+});
