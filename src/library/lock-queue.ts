@@ -6,7 +6,7 @@
 // gets another.
 //
 // In a long queue, the oldest request is always about to time out. If each one started over, none
-// would last until its grant. So when the oldest is canceled, the next takes its place at the agent.
+// would last until its grant. So if the oldest is canceled, the next takes its place at the agent.
 
 import type { ObtainOptions, ObtainResult } from './lock-manager.ts';
 
