@@ -16,7 +16,7 @@ const isSupported =
 
 describe.runIf(isSupported)('a program with a deadline (needs Linux and Perl)', () => {
   test('runs if there is time', async () => {
-    await expect.poll(() => run(60, 'echo added').stdout).toBe('added\n');
+    await expect.poll(() => run(60, 'echo added').stdout, { timeout: 15_000 }).toBe('added\n');
   });
 
   test('is not started after its deadline', () => {

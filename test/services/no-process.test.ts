@@ -9,6 +9,7 @@ import {
   withAddresses,
 } from '../../src/services/address/floating-addresses.ts';
 import { NoProcess } from '../../src/services/address/no-process.ts';
+import { until } from '../support/until.ts';
 
 vi.mock('node:os', async (original) => ({
   ...(await original<object>()),
@@ -51,16 +52,16 @@ test("a turn doesn't end while an earlier supervisor's address is still there", 
     .mockReturnValue({ eth0: [{ address: '192.0.2.7' } as NetworkInterfaceInfo] });
   const onExpired = vi.fn();
   void untilExpired(inherited, performance.now()).then(onExpired);
-  await vi.waitFor(() => expect(onEth0.mock.calls.length).toBeGreaterThan(2));
+  await until(() => onEth0.mock.calls.length > 2);
   expect(onExpired).not.toHaveBeenCalled();
   onEth0.mockReturnValue({});
-  await vi.waitFor(() => expect(onExpired).toHaveBeenCalled());
+  await until(() => onExpired.mock.calls.length > 0);
 });
 
 test('an address that fails to come up ends the service like an exit', async () => {
   const { group, fail, hooks, events } = startWithSlowAddress();
   fail(new Error('eth0 is gone'));
-  await vi.waitFor(() => expect(hooks.onEnd).toHaveBeenCalledOnce());
+  await until(() => hooks.onEnd.mock.calls.length === 1);
   expect(events.onFailed).toHaveBeenCalledWith('eth0 is gone');
   expect(hooks.onFailure).not.toHaveBeenCalled();
   expect(group.isGone()).toBe(false);
