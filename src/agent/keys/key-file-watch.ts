@@ -70,7 +70,7 @@ export class KeyFileWatch {
     // Rotation is routine, and leaves every key file behind.
     if (leftover === undefined || keyring.first.isShared) return null;
     return {
-      code: 'key-file-differs',
+      code: 'key-leftover',
       message:
         `${path} contains the key ${keyIdText(leftover.id)}, which this agent doesn't accept. ` +
         'It would trust that key if it lost its state directory',

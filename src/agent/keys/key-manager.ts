@@ -65,7 +65,10 @@ export class KeyManager {
         );
       }
       if (keyring.first.key !== under) return keyring;
-      return withKey(keyring, Keyring.offer(key, Date.now()));
+      // Any key that we accept is enough to ask us for the new one, so a leaked one has to go.
+      const { replacedByHand } = keyring;
+      const trusted = replacedByHand === undefined ? keyring : keyring.drop(replacedByHand.id);
+      return withKey(trusted, Keyring.offer(key, Date.now()));
     }, 'added');
   }
 

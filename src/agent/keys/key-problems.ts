@@ -37,6 +37,15 @@ export function unexpectedKeyProblem(id: number): Problem {
   };
 }
 
+export function undroppedKeyProblem(id: number): Problem {
+  return {
+    code: 'key-leftover',
+    subject: keyIdText(id),
+    message: `the key ${keyIdText(id)} has been replaced, but this agent still accepts it`,
+    hint: `once your hosts have all switched, run this on each: quorate key drop ${keyIdText(id)}`,
+  };
+}
+
 export function expiringKeyProblem({ id, host, users }: ExpiringKey): Problem {
   return {
     code: 'key-expiring',
@@ -46,6 +55,6 @@ export function expiringKeyProblem({ id, host, users }: ExpiringKey): Problem {
       `${keyIdText(id)}, which ${host} will stop accepting within a day`,
     hint:
       'finish the key change before then: quorate help security. To cut off whoever has ' +
-      `only that key, run this on every other host: quorate key drop ${keyIdText(id)}`,
+      `only that key, run this on each of your hosts: quorate key drop ${keyIdText(id)}`,
   };
 }

@@ -153,6 +153,11 @@ export class Keyring {
     return this.all.slice(1).filter((held) => held.dropAtMs !== null && !offered.includes(held));
   }
 
+  /** The key that an operator has replaced by hand, but not yet dropped. It may have leaked. */
+  get replacedByHand(): KeyringEntry | undefined {
+    return this.first.isShared ? undefined : this.retired[0];
+  }
+
   /** A key that an operator has added, but not yet switched to. */
   get pending(): KeyringEntry | undefined {
     return this.all.slice(1).find(({ dropAtMs }) => dropAtMs === null);
