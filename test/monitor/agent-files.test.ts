@@ -69,3 +69,10 @@ test('doctor names the file that keeps the agent from starting', async () => {
   const env = { SYSTEMD_UNIT_PATH: dir, QUORATE_SOCKET: '/run/quorate/missing.sock' };
   expect((await run('doctor', { env })).err).toContain(`can't read the settings file ${settings}`);
 });
+
+test("doctor does not blame a settings file that belongs to the agent's user", async () => {
+  const { dir, shell } = host();
+  shell('chown nobody etc/quorate.toml');
+  const env = { SYSTEMD_UNIT_PATH: dir, QUORATE_SOCKET: '/run/quorate/missing.sock' };
+  expect((await run('doctor', { env })).err).toContain('no agent can be reached');
+});

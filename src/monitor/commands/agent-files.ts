@@ -6,7 +6,7 @@
 // their modes instead would overlook ACLs.
 
 import { spawnSync } from 'node:child_process';
-import { existsSync, realpathSync } from 'node:fs';
+import { existsSync, realpathSync, statSync } from 'node:fs';
 import { dirname, resolve } from 'node:path';
 import { DEFAULT_KEY_FILE, keyringPath, readKeyring, STATE_DIR } from '../../agent/index.ts';
 import { shellWord } from '../../base/shell-word.ts';
@@ -61,6 +61,8 @@ function unitSetting({ ExecStart, Environment }: Unit, name: string): string | u
 /** The file that agent/keys/choose-keys.ts will read, or null if we can't tell. */
 function keyFileOf(unit: Unit, settingsFile: string): string | null {
   if (unit.EnvironmentFiles !== '') return null;
+  // Root would reject a file that belongs to the agent's user, as a credential may.
+  if (statSync(settingsFile).uid !== 0) return null;
   const { entries } = readConfigFile(settingsFile);
   const setting = (name: string): string | undefined =>
     unitSetting(unit, name) ?? entries.get(name)?.value?.toString();
