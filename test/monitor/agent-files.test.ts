@@ -57,6 +57,19 @@ test.each([
   expect(await check()).toMatchObject({ code: 0 });
 });
 
+test("the hint doesn't follow a link that the agent's user could have made", async () => {
+  const { shell, check } = host();
+  shell('chown nobody state; install -m 600 /dev/null shadow; ln -sf ../shadow state/key');
+  shell((await check()).err.split('→')[1]!);
+  expect(String(shell('stat -c %u:%g:%a shadow'))).toBe('0:0:600\n');
+});
+
+test("the hint doesn't take a directory away from another group", async () => {
+  const { dir, shell, check } = host();
+  shell('chgrp 42 etc; chmod 710 etc');
+  expect((await check()).err).toContain(`→ move the file out of ${dir}/etc,`);
+});
+
 test('without the unit, the settings file may be private to root', async () => {
   const { shell, check } = host();
   shell('chmod 600 etc/quorate.toml; rm quorate.service');

@@ -76,14 +76,21 @@ function requireReadable(account: Account, what: string, path: string): void {
   throw new Failure(
     EXIT.config,
     `the agent runs as the user ${account.name}, who can't read the ${what} ${path}`,
-    repairCommand(account, path),
+    repairHint(account, path),
   );
 }
 
-/** Grants access to the file and to each closed directory on the way, even through a link. */
-function repairCommand(account: Account, path: string): string {
+/**
+ * Root will paste this, so it must do no harm. The agent's user could have linked its keyring to
+ * any file, and others may depend on the group of a directory such as /etc/ssl/private.
+ */
+function repairHint(account: Account, path: string): string {
+  if (String(statSync(dirname(path)).uid) === account.uid)
+    return `chown --no-dereference ${account.name} ${shellWord(path)}`;
   const directories = new Set([path, realpathSync(path)].flatMap(directoriesAbove));
   const closed = [...directories].filter((directory) => isDenied(account, '-x', '.', directory));
+  const shared = closed.find((directory) => statSync(directory).gid !== 0);
+  if (shared !== undefined) return `move the file out of ${shared}, or let that user enter it`;
   // The number would do, but it differs between hosts, and they may all need this command.
   const entry = spawnSync('getent', ['group', account.gids[0]!], { encoding: 'utf8' }).stdout;
   const group = entry?.split(':')[0] || account.gids[0];
