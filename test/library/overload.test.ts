@@ -91,6 +91,13 @@ test('requests without a timeout get their turn while the overload lasts', async
   expect(granted).toEqual(expect.arrayContaining(patient));
 });
 
+test('`acquire` takes the place of a `request` that was canceled', async () => {
+  const locks = connectedLocks();
+  locks.request('billing', { signal: timeout(GRANT_STEPS - 2) }, () => {}).catch(() => {});
+  const second = locks.acquire('billing', { signal: timeout(GRANT_STEPS + 2) });
+  await Promise.all([second.then((lock) => lock.release()), pass(2 * GRANT_STEPS)]);
+});
+
 test('a request does not inherit the options of one that was canceled', async () => {
   const locks = connectedLocks();
   locks.request('billing', { graceMs: 1, signal: timeout(1) }, () => {}).catch(() => {});
