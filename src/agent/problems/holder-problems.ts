@@ -16,8 +16,8 @@ export function holderProblems(holders: readonly ProgramHolder[], leaseMs: numbe
     .filter(({ silentMs }) => silentMs >= SILENT_LEASES_MAX * leaseMs)
     .map(({ lock, process, silentMs }) => {
       const pid = pidOf(process);
-      const who = pid === null ? 'a program in a container' : `process ${pid}`;
-      const remedy = pid === null ? 'restart its container' : `kill -9 ${pid}`;
+      const who = pid === null ? 'a program' : `process ${pid}`;
+      const remedy = pid === null ? 'restart that program, or its container' : `kill -9 ${pid}`;
       return {
         code: 'holder-unresponsive',
         subject: lock,
