@@ -12,10 +12,10 @@ import { temporaryDir } from '../support/temporary.ts';
 function host({ role = 'voter', flags = '', user = 'nobody' } = {}) {
   const dir = temporaryDir();
   const shell = (command: string) => execSync(command, { cwd: dir });
-  const settings = `${dir}/etc/quorate.toml`;
-  for (const path of ['etc/key', 'state/key']) makeKeyFile(`${dir}/${path}`);
-  writeFileSync(settings, `role = "${role}"\njoin = "10.0.0.1"\nkey-file = "${dir}/etc/key"\n`);
-  shell('chmod 755 . etc state; chmod 644 etc/quorate.toml; chown nobody */key');
+  const settings = `${dir}/quorate/quorate.toml`;
+  for (const path of ['quorate/key', 'state/key']) makeKeyFile(`${dir}/${path}`);
+  writeFileSync(settings, `role = "${role}"\njoin = "10.0.0.1"\nkey-file = "${dir}/quorate/key"\n`);
+  shell('chmod 755 . quorate state; chmod 644 quorate/quorate.toml; chown nobody */key');
   writeFileSync(
     `${dir}/quorate.service`,
     [
@@ -30,13 +30,12 @@ function host({ role = 'voter', flags = '', user = 'nobody' } = {}) {
 }
 
 test.each([
-  ['voter', 'chmod 600 etc/quorate.toml', 'etc/quorate.toml'],
-  ['voter', 'chmod 700 . etc', 'etc/quorate.toml'],
+  ['voter', 'chmod 600 quorate/quorate.toml', 'quorate/quorate.toml'],
+  ['voter', 'chmod 700 quorate', 'quorate/quorate.toml'],
   ['voter', 'chown root state/key', 'state/key'],
   ['voter', 'chmod 644 state/key', 'state/key'],
-  ['voter', 'rm state/key; chown root etc/key', 'etc/key'],
-  ['gossip', 'chown root etc/key', 'etc/key'],
-  ['gossip', 'mkdir -m 700 vault; mv etc/key vault; ln -s ../vault/key etc', 'etc/key'],
+  ['voter', 'rm state/key; chown root quorate/key', 'quorate/key'],
+  ['gossip', 'chown root quorate/key', 'quorate/key'],
 ])('with the role %s, the hint repairs `%s`', async (role, mistake, file) => {
   const { dir, shell, check } = host({ role });
   shell(mistake);
@@ -53,7 +52,7 @@ test.each([
   ['the agent runs as root', { role: 'gossip', user: '' }],
 ])('a key file may be private to root if %s', async (_, options) => {
   const { shell, check } = host(options);
-  shell('chown root etc/key');
+  shell('chown root quorate/key');
   expect(await check()).toMatchObject({ code: 0 });
 });
 
@@ -64,15 +63,24 @@ test("the hint doesn't follow a link that the agent's user could have made", asy
   expect(String(shell('stat -c %u:%g:%a shadow'))).toBe('0:0:600\n');
 });
 
-test("the hint doesn't take a directory away from another group", async () => {
-  const { dir, shell, check } = host();
-  shell('chgrp 42 etc; chmod 710 etc');
-  expect((await check()).err).toContain(`→ move the file out of ${dir}/etc,`);
+test("the hint doesn't open a directory that isn't ours", async () => {
+  const { dir, shell, check } = host({ role: 'gossip' });
+  shell('mkdir -m 700 vault; mv quorate/key vault; ln -s ../vault/key quorate');
+  expect((await check()).err).toContain(`→ move the file out of ${dir}/vault,`);
+});
+
+test.each([
+  ['rm quorate/key', 'there is no key file'],
+  ['rm quorate/key; mkfifo -m 644 quorate/key', 'is not a regular file'],
+])('a key file is refused after `%s`', async (mistake, message) => {
+  const { shell, check } = host({ role: 'gossip' });
+  shell(mistake);
+  expect((await check()).err).toContain(message);
 });
 
 test('without the unit, the settings file may be private to root', async () => {
   const { shell, check } = host();
-  shell('chmod 600 etc/quorate.toml; rm quorate.service');
+  shell('chmod 600 quorate/quorate.toml; rm quorate.service');
   expect(await check()).toMatchObject({ code: 0 });
 });
 
@@ -85,7 +93,7 @@ test('doctor names the file that keeps the agent from starting', async () => {
 
 test("doctor does not blame a settings file that belongs to the agent's user", async () => {
   const { dir, shell } = host();
-  shell('chown nobody etc/quorate.toml');
+  shell('chown nobody quorate/quorate.toml');
   const env = { SYSTEMD_UNIT_PATH: dir, QUORATE_SOCKET: '/run/quorate/missing.sock' };
   expect((await run('doctor', { env })).err).toContain('no agent can be reached');
 });

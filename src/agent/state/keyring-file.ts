@@ -2,7 +2,7 @@
 // between hosts. Both have the same format (network/encryption/keyring.ts), and files that every
 // user can read are rejected. keys/choose-keys.ts decides which file is used.
 
-import { closeSync, fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs';
+import { closeSync, constants, fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
 import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
 import { Key, Keyring, keyIdText } from '../../network/encryption/index.ts';
@@ -26,7 +26,8 @@ export function keyringPath(stateDir: string): string {
 export function readKeyring(path: string): Keyring | null {
   let file: number;
   try {
-    file = openSync(path, 'r');
+    // Opening a FIFO would block forever.
+    file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   } catch (thrown) {
     if (errnoOf(thrown) === 'ENOENT') return null;
     throw unusableKeyError(

@@ -7,7 +7,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { existsSync, realpathSync, statSync } from 'node:fs';
-import { dirname, resolve } from 'node:path';
+import { basename, dirname, resolve } from 'node:path';
 import { DEFAULT_KEY_FILE, keyringPath, readKeyring, STATE_DIR } from '../../agent/index.ts';
 import { shellWord } from '../../base/shell-word.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
@@ -44,7 +44,16 @@ export async function checkAgentFiles(io: Io, onlyFor?: string): Promise<void> {
   requireReadable(account, 'settings file', settingsFile);
 
   const keyFile = keyFileOf(unit, settingsFile);
-  if (keyFile === null || !existsSync(keyFile)) return;
+  // systemd only provides a credential while the unit runs, and `quorate up` creates the default.
+  if (keyFile === null || keyFile.startsWith('/run/credentials/')) return;
+  if (!existsSync(keyFile)) {
+    if (keyFile === DEFAULT_KEY_FILE) return;
+    throw new Failure(
+      EXIT.config,
+      `there is no key file ${keyFile}`,
+      'correct the setting key-file',
+    );
+  }
   if (unit.ActiveState !== 'active' && REPAIRED_AT_START.includes(keyFile)) return;
   requireReadable(account, 'key file', keyFile);
   // The agent also refuses a key that everybody can read.
@@ -82,15 +91,15 @@ function requireReadable(account: Account, what: string, path: string): void {
 
 /**
  * Root will paste this, so it must do no harm. The agent's user could have linked its keyring to
- * any file, and others may depend on the group of a directory such as /etc/ssl/private.
+ * any file, and a directory such as /root or /etc/ssl/private isn't ours to hand over.
  */
 function repairHint(account: Account, path: string): string {
   if (String(statSync(dirname(path)).uid) === account.uid)
     return `chown --no-dereference ${account.name} ${shellWord(path)}`;
   const directories = new Set([path, realpathSync(path)].flatMap(directoriesAbove));
   const closed = [...directories].filter((directory) => isDenied(account, '-x', '.', directory));
-  const shared = closed.find((directory) => statSync(directory).gid !== 0);
-  if (shared !== undefined) return `move the file out of ${shared}, or let that user enter it`;
+  const shared = closed.find((directory) => basename(directory) !== 'quorate');
+  if (shared !== undefined) return `move the file out of ${shared}, which that user can't enter`;
   // The number would do, but it differs between hosts, and they may all need this command.
   const entry = spawnSync('getent', ['group', account.gids[0]!], { encoding: 'utf8' }).stdout;
   const group = entry?.split(':')[0] || account.gids[0];
