@@ -25,7 +25,8 @@ export async function promptForKey(io: Io, seed: string, hasKey: boolean): Promi
 }
 
 function parseKey(text: string): Key {
-  const key = Key.parse(text.trim());
+  // In a copy of an agent's keyring, notes follow the key.
+  const key = Key.parse(text.split(/\s/)[0]!);
   // Don't echo the input: it may be most of a key.
   if (key === null) {
     throw new Failure(
