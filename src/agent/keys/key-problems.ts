@@ -37,12 +37,16 @@ export function unexpectedKeyProblem(id: number): Problem {
   };
 }
 
-export function undroppedKeyProblem(id: number): Problem {
+export function extraKeyProblem(id: number, hosts: readonly string[]): Problem {
   return {
-    code: 'key-leftover',
+    code: 'key-change-unfinished',
     subject: keyIdText(id),
-    message: `the key ${keyIdText(id)} has been replaced, but this agent still accepts it`,
-    hint: `once your hosts have all switched, run this on each: quorate key drop ${keyIdText(id)}`,
+    message:
+      `a key change isn't finished: ${shortListOf(hosts)} also ` +
+      `${hosts.length === 1 ? 'accepts' : 'accept'} the key ${keyIdText(id)}`,
+    hint:
+      'go on until each host has only the new key. The last step is `quorate key drop`, ' +
+      'or a new key file for a gossip-only host: quorate help security',
   };
 }
 
