@@ -45,8 +45,8 @@ export function extraKeyProblem(id: number, hosts: readonly string[]): Problem {
       `a key change isn't finished: ${shortListOf(hosts)} also ` +
       `${hosts.length === 1 ? 'accepts' : 'accept'} the key ${keyIdText(id)}`,
     hint:
-      'go on until each host has only the new key. The last step is `quorate key drop`, ' +
-      'or a new key file for a gossip-only host: quorate help security',
+      'go on with `quorate key use NEW`, and then `quorate key drop OLD` on each host. ' +
+      'A gossip-only host needs the next key file instead: quorate help security',
   };
 }
 
