@@ -19,7 +19,7 @@ const REWORD_MS = 55_000;
 /** Its code may be one that this version doesn't know. */
 type SharedProblem = Omit<HostProblemJson, 'host'>;
 
-const sentence = text(SENTENCE_LENGTH_MAX);
+export const sentence = text(SENTENCE_LENGTH_MAX);
 const parseProblem = object(
   { code: text(40, /^[a-z][a-z-]*$/), message: sentence, hint: sentence },
   { subject: sentence, count: integer(0, LIMITS.membersMax) },
