@@ -80,8 +80,33 @@ tests:
         exp_alerts:
           - exp_labels: {severity: critical, service: web}
             exp_annotations:
-              summary: "web is not running."
+              summary: "web is not running, or is failing its check."
               description: "On any host, run: quorate status web"
+
+  - name: a service starts and then fails its check, while another has a lesser problem
+    interval: 1m
+    input_series:
+      - series: quorate_service_state{service="web",state="starting",host="a"}
+        values: 1 stale
+      - series: quorate_problem{code="service-unhealthy",subject="web"}
+        values: _ 1x5
+      - series: quorate_problem{code="service-file",subject="db"}
+        values: 1 1 stale
+    alert_rule_test:
+      - alertname: QuorateServiceDown
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, service: web}
+            exp_annotations:
+              summary: "web is not running, or is failing its check."
+              description: "On any host, run: quorate status web"
+      - alertname: QuorateProblem
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: warning, code: service-unhealthy, subject: web}
+            exp_annotations:
+              summary: "The cluster has the problem service-unhealthy (web)."
+              description: "On any host, run: quorate status"
 
   - name: a running service has no spare host
     interval: 1m
