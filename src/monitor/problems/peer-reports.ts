@@ -16,13 +16,17 @@ const SENTENCE_LENGTH_MAX = 600;
 /** Messages contain numbers, such as "down for 6m". A new wording alone waits this long. */
 const REWORD_MS = 55_000;
 
-/** Its code may be one that this version doesn't know. */
-type SharedProblem = Omit<HostProblemJson, 'host'>;
+/** Its code may be one that this version doesn't know. `token` identifies a job's failed run. */
+export type SharedProblem = Omit<HostProblemJson, 'host'> & { readonly token?: number };
 
 export const sentence = text(SENTENCE_LENGTH_MAX);
 const parseProblem = object(
   { code: text(40, /^[a-z][a-z-]*$/), message: sentence, hint: sentence },
-  { subject: sentence, count: integer(0, LIMITS.membersMax) },
+  {
+    subject: sentence,
+    count: integer(0, LIMITS.membersMax),
+    token: integer(0, Number.MAX_SAFE_INTEGER),
+  },
 );
 const parseProblems = list(parseProblem, COUNT_MAX);
 
@@ -68,7 +72,7 @@ export class PeerReports {
 }
 
 function identityOf(problems: readonly SharedProblem[]): string {
-  return JSON.stringify(problems.map(({ code, subject }) => [code, subject]));
+  return JSON.stringify(problems.map(({ code, subject, token }) => [code, subject, token]));
 }
 
 function truncateTexts(problem: SharedProblem): unknown {
