@@ -2,6 +2,7 @@
 
 import { expect, test } from 'vitest';
 import type { PeerReads } from '../../src/agent/index.ts';
+import type { HostProblemJson } from '../../src/api-types.ts';
 import type { OverviewJson } from '../../src/monitor/monitor-types.ts';
 import type { MemberView } from '../../src/quorum/index.ts';
 import { serve } from '../support/api-server.ts';
@@ -71,9 +72,10 @@ test('the overview groups problems, and survives a malformed answer from another
   );
   expect(await read('GET /v1/overview')).toMatchObject({
     tone: 'warning',
-    title: 'There are 2 problems',
+    title: 'There are 3 problems',
     problems: [
-      { message: 'n8 has been down for 7 minutes; also n9', hint: 'quorate leave n8' },
+      { message: 'n8 has been down for 7 minutes', hint: 'quorate leave n8' },
+      { message: 'n9 has been down for 12 minutes', hint: 'quorate leave n9' },
       { message: 'n1 and n2: the disk is full', hint: 'df -h' },
     ],
     work: [],
@@ -120,4 +122,30 @@ test('services that failed on different hosts are not merged into one problem', 
   expect(await requestJson('GET /v1/overview')).toMatchObject({
     problems: [{ message: 'mail failed on n1' }, { message: 'web failed on n2' }],
   });
+});
+
+async function problemLines(problems: readonly Omit<HostProblemJson, 'hint'>[]): Promise<string[]> {
+  const handle = { problems: () => problems.map((problem) => ({ ...problem, hint: '' })) };
+  const { client } = await serve(fakeAgent({ view: leasedView(heldLease()), handle }));
+  const overview: OverviewJson = JSON.parse((await client.request('GET', '/v1/overview')).body);
+  return overview.problems.map(({ message }) => message);
+}
+
+test("a merged problem doesn't attribute one host's details to another", async () => {
+  const lines = await problemLines([
+    { code: 'clock-wrong', host: 'n1', message: 'the clock is 5 s ahead' },
+    { code: 'clock-wrong', host: 'n2', message: 'the clock is 90 s ahead' },
+    { code: 'clock-wrong', host: 'n3', message: 'the clock is 7 s behind' },
+  ]);
+  expect(lines).toEqual(['n1: the clock is 5 s ahead; similar problems on n2 and n3']);
+});
+
+test('fifty failing services share one line, wherever they failed', async () => {
+  const problems = Array.from({ length: 50 }, (_, i) => ({
+    code: 'service-failing',
+    host: null,
+    subject: `s${i}`,
+    message: `s${i} failed on n${i}`,
+  }));
+  expect(await problemLines(problems)).toEqual(['s0 failed on n0; similar problems with s1 … s49']);
 });

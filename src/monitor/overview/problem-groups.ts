@@ -1,5 +1,4 @@
-// A fault that fifty hosts or services share would fill the screen, so problems are merged by code
-// and subject.
+// A fault that fifty hosts or services share would fill the screen, so we merge their problems.
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { ProblemGroupJson } from '../monitor-types.ts';
@@ -14,6 +13,8 @@ export function groupProblems(
   problems: readonly HostProblemJson[],
   self: string | null,
 ): ProblemGroupJson[] {
+  // Ranked problems, such as work that isn't running, then cluster-wide ones, then the rest.
+  const rankOf = (problem: HostProblemJson) => kindOf(problem).rank ?? (problem.host ? 3 : 2);
   const sorted = problems.toSorted((a, b) => rankOf(a) - rankOf(b));
   return [...new Set(sorted.map(({ code }) => code))].flatMap((code) => {
     const ofCode = sorted.filter((problem) => problem.code === code);
@@ -26,23 +27,14 @@ export function groupProblems(
 
 /** "a and b: the clock is 5 s off" is false if b's is 90 s off, so b is only called similar. */
 function lineOf(group: readonly HostProblemJson[], self: string | null): ProblemGroupJson {
-  const { message, hint, subject } = group[0]!;
+  const { host, message, hint, subject } = group[0]!;
   const names = (field: 'host' | 'subject', problems = group): string =>
     formatNames([...new Set(problems.flatMap((problem) => problem[field] ?? []))]);
   const same = group.filter((problem) => problem.message === message);
   const similar = group.filter((problem) => problem.message !== message);
   const others = group.filter((problem) => problem.subject !== subject);
-  const [hosts, on, about] = [
-    names('host', same),
-    names('host', similar),
-    names('subject', others),
-  ];
-  const where = hosts === '' || names('host') === self ? '' : `${hosts}: `;
-  const rest = `${about && ` for ${about}`}${on && ` on ${on}`}`;
-  return { message: `${where}${message}${rest && `; similar${rest}`}`, hint };
-}
-
-/** Ranked problems, such as work that isn't running, then cluster-wide ones, then the rest. */
-function rankOf(problem: HostProblemJson): number {
-  return kindOf(problem).rank ?? (problem.host === null ? 2 : 3);
+  const where = host === null || names('host') === self ? '' : `${names('host', same)}: `;
+  const [about, on] = [names('subject', others), names('host', similar)];
+  const rest = `${about && ` with ${about}`}${on && ` on ${on}`}`;
+  return { message: `${where}${message}${rest && `; similar problems${rest}`}`, hint };
 }
