@@ -96,7 +96,8 @@ function showHead(): void {
   setText(byId('cluster'), cluster === undefined ? '' : `Cluster ${cluster}`);
   setText(select('title'), `${cluster ?? 'quorate'}: ${title}`);
   const cutOff = `${name} seems to be cut off from most of the fleet. The hosts that it suspects may be fine.`;
-  setText(byId('cut-off'), memberList.isCutOff && !isStale ? cutOff : '');
+  const isFenced = overview?.status.state.startsWith('fence');
+  setText(byId('cut-off'), memberList.isCutOff && !isStale && !isFenced ? cutOff : '');
   showProblems(problems);
 }
 
