@@ -122,6 +122,11 @@ export class AgentStateMachine {
     return this.#isFenced;
   }
 
+  /** After a fence or a start, what the agent learns may have happened long ago. */
+  get isCatchingUp(): boolean {
+    return this.#isFenced || this.is('joining');
+  }
+
   /** When the agent began to leave the cluster for good. Null unless that is still in progress. */
   get leavingSince(): MonotonicMs | null {
     const { departure } = this;

@@ -2,10 +2,10 @@
 // such as "h3 took over s2 … s6 from h1", and an event removes the earlier lines that it
 // supersedes.
 
-import type { LoggedEvent } from '../../agent/index.ts';
+import { type LoggedEvent, runOf } from '../../agent/index.ts';
 import { isInternalLock, type ToneJson } from '../../api-types.ts';
 import { listOf } from '../../base/pure/text.ts';
-import { eventType, subjectOf } from '../../event-types.ts';
+import { eventType, isLate, subjectOf } from '../../event-types.ts';
 import type { IncidentJson } from '../monitor-types.ts';
 
 /** Similar events within this time are merged. */
@@ -59,35 +59,33 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
     }
     return wasFound;
   };
-  const add = (
-    atMs: number,
-    kind: string,
-    tone: ToneJson,
-    subject: string,
-    text: Group['text'],
-    unheldMs = 0,
-  ): void => {
+  const add = (subject: string, line: Omit<Group, 'subjects'>): void => {
+    const { atMs, kind, unheldMs } = line;
     let group = groups.findLast(
       (other) =>
         other.kind === kind && other.subjects.size > 0 && atMs - other.atMs <= GROUP_WINDOW_MS,
     );
     if (group === undefined) {
-      group = { atMs, kind, tone, subjects: new Set(), text, unheldMs: 0 };
+      group = { ...line, subjects: new Set() };
       groups.push(group);
     }
     group.subjects.add(subject);
     group.unheldMs = Math.max(group.unheldMs, unheldMs);
   };
 
-  for (const event of events) {
+  for (const [i, event] of events.entries()) {
     const { type, member, lock = '' } = event;
     const { tone, text } = eventType(type);
-    if (tone === null || isInternalLock(lock)) continue;
     const atMs = Date.parse(event.occurredAt);
+    // A crash leaves no event, so the timeline would pass over it.
+    if (i > 0 && runOf(event.id) !== runOf(events[i - 1]!.id))
+      add('', { atMs, kind: 'restart', tone: '', text: () => 'this agent restarted', unheldMs: 0 });
+    if (tone === null || isInternalLock(lock)) continue;
     const addToTimeline = (shownTone: ToneJson = tone, unheldMs = 0, kind: string = type): void => {
       const describe: Group['text'] = (subjects, isPlural) =>
-        text(subjects, { ...event, isPlural });
-      add(atMs, `${kind} ${describe('…', false)}`, shownTone, subjectOf(event), describe, unheldMs);
+        text(subjects, { ...event, isPlural }) + (isLate(event) ? ' while this host was away' : '');
+      const key = `${kind} ${describe('…', false)}`;
+      add(subjectOf(event), { atMs, kind: key, tone: shownTone, text: describe, unheldMs });
     };
     switch (type) {
       case 'lock-acquired': {

@@ -46,9 +46,9 @@ export function emitLockEvents(
     token,
     member: nameOf(clusterState, id),
     isSelf: id === self.id,
-    // The event gets the current time, although this may have happened long ago.
-    ...(self.state.isFenced && {
-      reason: `${self.info.name} was fenced, and only learned of this now`,
+    // The event gets the current time, although this may have happened long ago. See `isLate`.
+    ...(self.state.isCatchingUp && {
+      reason: `${self.info.name} was away, and only learned of this now`,
     }),
   });
   if (before === null) return;
