@@ -28,7 +28,8 @@ test('the overview merges the services of all hosts with the locks', async () =>
         lockView('billing', { holders: [holderView('n3')], waiting: ['n1'] }),
         lockView('backup', { begunS: 1 }),
       ],
-      entries: () => [entryAbout('period', 'backup', { value: '1', sinceS: 1 })],
+      entries: (namespace) =>
+        namespace === 'period' ? [entryAbout('period', 'backup', { value: '1', sinceS: 1 })] : [],
     },
     handle: { reports: { ...fakeAgent().reports, servicesOf } },
   });

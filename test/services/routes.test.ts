@@ -61,7 +61,7 @@ test('reported durations keep running, and 15 seconds without a report is a prob
   ]);
   nowMs += 1;
   const hosts = () => [{ host: 'n1', isDrained: false, services: agent.services.list() }];
-  const problems = () => serviceProblems({ hosts: hosts(), services: [] }, true);
+  const problems = () => serviceProblems({ hosts: hosts(), services: [], down: [] }, true);
   expect(problems()).toMatchObject([
     { host: 'n1', message: expect.stringContaining('its supervisor is not responding') },
   ]);

@@ -5,6 +5,7 @@ import type { PeriodicJobsDependencies } from '../../src/jobs/periodic-jobs.ts';
 import { PeriodicJobs } from '../../src/jobs/periodic-jobs.ts';
 import type { MonitorHandle } from '../../src/monitor/monitor-handle.ts';
 import { overridesFor } from '../../src/services/agent/add-services.ts';
+import { Outages } from '../../src/services/agent/outages.ts';
 import { OwnServices } from '../../src/services/agent/own-services.ts';
 
 export function fakeLayers(
@@ -18,7 +19,7 @@ export function fakeLayers(
   });
   const {
     services = new OwnServices(context),
-    reports = { servicesOf: () => null, hasService: () => false },
+    reports = { servicesOf: () => null, outages: new Outages(), hasService: () => false },
   } = overrides;
   return {
     jobs,

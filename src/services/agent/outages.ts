@@ -1,0 +1,31 @@
+// A service that is starting may be in the middle of an ordinary move, or may have been down for an
+// hour. Its state doesn't say which. If every new attempt ended the problem, an outage whose cause
+// keeps changing would never become an alert. So once a service is down, it stays down until it
+// runs or an operator stops it.
+
+import type { ClusterServiceJson } from '../service-types.ts';
+
+/** How long an ordinary start or move may take. Longer than a stop with the default `grace`. */
+export const SLOW_MS = 15_000;
+
+export class Outages {
+  /** For each service that should be running but isn't, the time from which it counts as down. */
+  #downAtMs = new Map<string, number>();
+
+  /** Records the current states, and returns the names of the services that are down. */
+  observe(services: readonly ClusterServiceJson[], nowMs: number): readonly string[] {
+    const earlier = this.#downAtMs;
+    this.#downAtMs = new Map();
+    for (const { name, state, forMs } of services) {
+      if (state === 'running' || state === 'stopped') continue;
+      const leftMs = state === 'failing' || state === 'unknown' ? 0 : SLOW_MS - (forMs ?? 0);
+      this.#downAtMs.set(name, Math.min(nowMs + leftMs, earlier.get(name) ?? Infinity));
+    }
+    return [...this.#downAtMs].flatMap(([name, atMs]) => (atMs <= nowMs ? name : []));
+  }
+}
+
+/** What to do about a service that no host reports. */
+export function noHostHint(name: string): string {
+  return `start quorate-services on a host with its file, or retire it: quorate services remove ${name}`;
+}
