@@ -132,7 +132,8 @@ export class ApiFuzzer {
         required || (name === 'name' ? query.get('for') === 'lock' : random.chance(0.3));
       if (place !== 'query' || !isWanted) continue;
       // In a URL everything is text, so a hostile value may well be a valid string.
-      const isHostile = (schema.type !== 'string' || 'enum' in schema) && random.chance(0.05);
+      const item = schema.items ?? schema;
+      const isHostile = (item.type !== 'string' || 'enum' in item) && random.chance(0.05);
       const value = isHostile ? this.#pick(ODD_VALUES) : this.#value(schema, name, operation);
       if (isHostile && this.#violation(schema, value) !== null) isMalformed = true;
       query.set(name, String(value));
