@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { overdueJobs } from '../../src/jobs/overdue-jobs.ts';
+import { overdueJobs } from '../../src/jobs/job-problems.ts';
 import { asMonotonic } from '../../src/quorum/index.ts';
 import { entryAbout } from '../support/cluster-states.ts';
 import { fakeView, holderView, lockView } from '../support/fake-view.ts';
