@@ -14,7 +14,7 @@ import type { MemberView } from '../quorum/index.ts';
 
 declare module '../agent/problems/problem-codes.ts' {
   interface ProblemCodesByLayer {
-    jobs: 'clock-wrong' | 'job-overdue';
+    jobs: 'clock-wrong' | 'job-failed' | 'job-overdue';
   }
 }
 

@@ -15,14 +15,18 @@
 //   seconds, during which the others are told that `already-run` is provisional.
 // - If the holder fails after its entry was decided, nobody can tell whether the work started, so
 //   the job is not run again in this period.
+//
+// The same entry records how the run ended (last-run.ts).
 
 import type { AgentContext } from '../agent/context.ts';
 import type { Clock } from '../agent/driver-interfaces.ts';
 import type { StartGate } from '../agent/leases/start-gate.ts';
 import type { LeaseNotHeldJson } from '../api-types.ts';
 import { rfc3339 } from '../base/time.ts';
-import { type ClusterEntry, type EntryChange, NAMESPACES, withEntry } from '../quorum/index.ts';
+import { NAMESPACES, withEntry } from '../quorum/index.ts';
 import type { ClockComparison } from './clock-comparison.ts';
+import { exitText } from './job-problems.ts';
+import { entryFor, isFailing, type LastRun, lastRunOf, lastRuns } from './last-run.ts';
 import { beginningOf, hasBegun, type Period } from './period.ts';
 
 export interface PeriodicJobsDependencies
@@ -51,7 +55,7 @@ const RELEASE_POLL_MS = 20;
  * had asked, which they do every two seconds, nobody would report the interrupted run.
  */
 const LINGER_AFTER_CRASH_MS = 3000;
-const DAY_S = 86_400;
+const RESULT_RETRY_MS = 1000;
 /** The largest time that a Date can hold. */
 const DATE_MS_MAX = 8.64e15;
 
@@ -59,8 +63,8 @@ export class PeriodicJobs {
   readonly #deps: PeriodicJobsDependencies;
   /** The entries still being written, keyed by lock and token, each with its continuation. */
   readonly #writing = new Map<string, () => void>();
-  /** For each lock, the entry that was there when this host acquired it. */
-  readonly #before = new Map<string, ClusterEntry | undefined>();
+  /** For each lock, the run that was the last when this host acquired it. */
+  readonly #before = new Map<string, LastRun | undefined>();
 
   #lastCrashAtMs = Number.NEGATIVE_INFINITY;
 
@@ -81,13 +85,14 @@ export class PeriodicJobs {
       tryPass: (token) => whyClosed(token) === null && this.#tryStart(lock, period, token),
       isCommitted: (token) => this.#isStarting(lock, token),
       undo: (token, release) => this.#giveBack(lock, period, token, release),
+      finish: (token, exitCode, release) => this.#finish(lock, token, exitCode, release),
       grantFields: () => ({ lastPeriodAt: this.#previousRunOf(lock) }),
       onEnded: (turn, exitCode) => {
         if (exitCode === null) this.#lastCrashAtMs = this.#deps.clock.nowMs();
         const result =
           exitCode === null
             ? { reason: 'its program exited or hung' }
-            : { exitCode, reason: `it exited with code ${exitCode}` };
+            : { exitCode, reason: exitText(exitCode) };
         const type = exitCode === 0 ? 'job-done' : 'job-failed';
         emit({ type, member: view().name, lock, ...turn, ...result });
       },
@@ -96,15 +101,14 @@ export class PeriodicJobs {
 
   /** When the last period of each job began, by the name of its lock. */
   lastPeriods(): ReadonlyMap<string, string> {
-    const entries = this.#deps.view().entries('period');
-    return new Map(
-      entries.map((entry) => [entry.name, rfc3339(1000 * beginningOf(periodOf(entry)))]),
-    );
+    const runs = lastRuns(this.#deps.view());
+    return new Map(runs.map(({ job, period }) => [job, rfc3339(1000 * beginningOf(period))]));
   }
 
   /** The host that lost the lock may be down, so it falls to the others to report its job. */
   onLockLost(member: string, lock: string, slot: number, token: number): void {
-    if (!this.#isLastRun(lock, token)) return;
+    const last = this.#lastOf(lock);
+    if (last?.token !== token || last.result !== 'interrupted') return;
     const reason = 'its host failed or was cut off';
     this.#deps.emit({ type: 'job-failed', member, lock, slot, token, reason });
   }
@@ -118,8 +122,39 @@ export class PeriodicJobs {
     if (last?.token === token) return true;
     if (this.#writing.has(`${lock} ${token}`)) return false;
     this.#before.set(lock, last);
-    this.#write(lock, period, token, () => {});
+    this.#write(this.#newRun(lock, period, token), () => {});
     return false;
+  }
+
+  #newRun(job: string, period: Period, token: number): LastRun {
+    const { clock, view } = this.#deps;
+    const last = this.#lastOf(job);
+    return {
+      job,
+      period,
+      token,
+      host: view().name,
+      startedAtS: Math.floor(clock.wallClockMs(clock.nowMs()) / 1000),
+      result: 'running',
+      followsFailure: last !== undefined && isFailing(last),
+    };
+  }
+
+  /**
+   * Records the result, and then calls `release`. With a failover delay, a job can end while there
+   * is no majority, so we keep trying until the run has a result or its lock is lost.
+   */
+  #finish(lock: string, token: number, exitCode: number | null, release: () => void): void {
+    const run = this.#lastOf(lock);
+    if (run?.token !== token || run.result !== 'running') {
+      release();
+      return;
+    }
+    this.#write({ ...run, result: exitCode ?? 'unknown' }, () => {
+      const retry = (): void => this.#finish(lock, token, exitCode, release);
+      if (this.#lastOf(lock)?.result === 'running') this.#deps.after(RESULT_RETRY_MS, retry);
+      else release();
+    });
   }
 
   /**
@@ -128,12 +163,11 @@ export class PeriodicJobs {
    */
   #giveBack(lock: string, period: Period, token: number, release: () => void): void {
     const key = `${lock} ${token}`;
-    const before = this.#before.get(lock);
-    const restored =
-      before === undefined
-        ? { ...period, startS: Math.max(0, period.startS - 1) }
-        : periodOf(before);
-    const write = (): void => this.#write(lock, restored, token, release);
+    const before: LastRun = this.#before.get(lock) ?? {
+      ...this.#newRun(lock, { ...period, startS: Math.max(0, period.startS - 1) }, token),
+      result: 'unknown',
+    };
+    const write = (): void => this.#write({ ...before, token }, release);
     if (this.#writing.has(key)) this.#writing.set(key, write);
     else write();
   }
@@ -158,16 +192,18 @@ export class PeriodicJobs {
    */
   #previousRunOf(lock: string): string | null {
     const last = this.#before.get(lock);
-    return last === undefined ? null : timeOf(1000 * beginningOf(periodOf(last)));
+    return last === undefined ? null : timeOf(1000 * beginningOf(last.period));
   }
 
-  #write(lock: string, period: Period, token: number, then: () => void): void {
-    const key = `${lock} ${token}`;
+  #write(run: LastRun, then: () => void): void {
+    const key = `${run.job} ${run.token}`;
     this.#writing.set(key, then);
-    const entry = periodEntry(lock, period, token);
+    const entry = entryFor(run);
+    const entries = this.#deps.view().entries('period');
+    const current = entries.find(({ name }) => name === run.job);
     // Otherwise a request with a short period could make us forget a weekly job before its week
     // ends.
-    const untilS = Math.max(entry.untilS, this.#lastOf(lock)?.untilS ?? 0);
+    const untilS = Math.max(entry.untilS, current?.untilS ?? 0);
     this.#deps.command({ kind: 'entry', entry: { ...entry, untilS } }, () => {
       const next = this.#writing.get(key);
       this.#writing.delete(key);
@@ -180,12 +216,7 @@ export class PeriodicJobs {
    * make the job miss this period.
    */
   #isStarting(lock: string, token: number): boolean {
-    return this.#isLastRun(lock, token) || this.#writing.has(`${lock} ${token}`);
-  }
-
-  /** Whether the job's most recent run had this token. */
-  #isLastRun(lock: string, token: number): boolean {
-    return this.#lastOf(lock)?.token === token;
+    return this.#lastOf(lock)?.token === token || this.#writing.has(`${lock} ${token}`);
   }
 
   /**
@@ -202,12 +233,12 @@ export class PeriodicJobs {
     const toleranceMs = Math.max(CLOCK_TOLERANCE_MS_MIN, 1000 * period.lengthS);
     const last = this.#lastOf(lock);
     if (token !== null && this.#isStarting(lock, token)) return null;
-    if (last !== undefined && hasBegun(periodOf(last), period, nowMs / 1000)) {
+    if (last !== undefined && hasBegun(last.period, period, nowMs / 1000)) {
       const holder = this.#starterOf(lock, last, GIVE_BACK_MS);
       if (holder !== null) {
         return { reason: `${holder} is starting the job with the lock ${lock}`, cause: 'deciding' };
       }
-      const beganMs = 1000 * beginningOf(periodOf(last));
+      const beganMs = 1000 * beginningOf(last.period);
       // Most clocks must have been wrong back then. Without this message, nobody would notice that
       // the job has stopped running.
       if (beganMs > nowMs + toleranceMs) {
@@ -229,7 +260,7 @@ export class PeriodicJobs {
     // If the cluster state has no room to remember the job, it could run twice (R9).
     const hasRoom =
       last !== undefined ||
-      withEntry(view().entries('period'), periodEntry(lock, period, 0), 0) !== null;
+      withEntry(view().entries('period'), entryFor(this.#newRun(lock, period, 0)), 0) !== null;
     if (!hasRoom) {
       return {
         reason: `the cluster remembers ${NAMESPACES.period.countMax} periodic jobs at most. To make room: quorate locks forget NAME`,
@@ -290,7 +321,7 @@ export class PeriodicJobs {
   }
 
   /** The host that holds the lock for this period, if it has had it for less than `withinMs`. */
-  #starterOf(lock: string, last: ClusterEntry, withinMs: number): string | null {
+  #starterOf(lock: string, last: LastRun, withinMs: number): string | null {
     const nowMs = this.#deps.clock.nowMs();
     const locks = this.#deps.view().locks(nowMs);
     const holders = locks.find(({ name }) => name === lock)?.holders ?? [];
@@ -300,32 +331,9 @@ export class PeriodicJobs {
     return starter?.name ?? null;
   }
 
-  #lastOf(lock: string): ClusterEntry | undefined {
-    return this.#deps
-      .view()
-      .entries('period')
-      .find(({ name }) => name === lock);
+  #lastOf(lock: string): LastRun | undefined {
+    return lastRunOf(this.#deps.view(), lock);
   }
-}
-
-/**
- * The entry expires one extra period and one day after its period ends. That covers a clock that is
- * ahead by a period, and days that begin at different local times.
- */
-function periodEntry(name: string, { startS, lengthS }: Period, token: number): EntryChange {
-  return {
-    namespace: 'period',
-    name,
-    value: `${lengthS}`,
-    by: '',
-    token,
-    sinceS: startS,
-    untilS: startS + 2 * lengthS + DAY_S,
-  };
-}
-
-function periodOf({ sinceS, value }: ClusterEntry): Period {
-  return { startS: sinceS, lengthS: Number(value) };
 }
 
 function timeOf(unixMs: number): string {

@@ -7,7 +7,8 @@ import type { NodeSnapshot } from './node-snapshot.ts';
 import type { LeaseEnd, RegisteredClient } from './registered-client.ts';
 import type { Explanation } from './why-waiting.ts';
 
-type ReleaseOptions = Pick<LeaseEnd, 'goesLast' | 'hasNeverStarted'>;
+/** `exitCode` is absent unless the client has reported the end of its work. */
+type ReleaseOptions = Omit<LeaseEnd, 'client'>;
 
 export class ClientLocks {
   readonly #deps: Pick<AgentContext, 'command'>;
@@ -51,7 +52,7 @@ export class ClientLocks {
    */
   detachRequest(
     client: RegisteredClient,
-    { goesLast = false, hasNeverStarted = false }: ReleaseOptions,
+    { goesLast = false, hasNeverStarted = false, exitCode }: ReleaseOptions,
   ): () => void {
     const { requestNumber: number, lock } = client;
     if (number === null) return () => {};
@@ -60,11 +61,12 @@ export class ClientLocks {
       this.#deps.command({ kind: 'release-lock', number, goesLast }, () => {});
     const token = this.#snapshot.tokenOf(client);
     const wasNeverGranted = client.phase === 'waiting' && client.token !== token;
-    const mustUndo = (hasNeverStarted || wasNeverGranted) && this.isCommitted(client);
+    const gate = this.isCommitted(client) ? lock!.gate : null;
 
     client.requestNumber = null;
-    if (!mustUndo) return release;
-    return () => lock!.gate!.undo(token!, release);
+    if (gate === null) return release;
+    if (hasNeverStarted || wasNeverGranted) return () => gate.undo(token!, release);
+    return exitCode === undefined ? release : () => gate.finish(token!, exitCode, release);
   }
 
   whyClosed(client: RegisteredClient): Explanation | null {

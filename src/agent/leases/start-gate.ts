@@ -17,6 +17,8 @@ export interface StartGate {
   isCommitted(token: number): boolean;
   /** The work won't start after all. Calls `release` once another host could start it. */
   undo(token: number, release: () => void): void;
+  /** The client has reported the end of its work. Calls `release` once that is on record. */
+  finish(token: number, exitCode: number | null, release: () => void): void;
   /** What the grant should say in addition. */
   grantFields(): Partial<LeaseHeldJson>;
   /** `exitCode` is null if the work's program has exited or hung without reporting one. */

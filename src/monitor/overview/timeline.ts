@@ -5,7 +5,7 @@
 import { type LoggedEvent, runOf } from '../../agent/index.ts';
 import { isInternalLock, type ToneJson } from '../../api-types.ts';
 import { listOf } from '../../base/pure/text.ts';
-import { eventType, isLate, subjectOf } from '../../event-types.ts';
+import { eventType, subjectOf } from '../../event-types.ts';
 import type { IncidentJson } from '../monitor-types.ts';
 
 /** Similar events within this time are merged. */
@@ -83,7 +83,7 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
     if (tone === null || isInternalLock(lock)) continue;
     const addToTimeline = (shownTone: ToneJson = tone, unheldMs = 0, kind: string = type): void => {
       const describe: Group['text'] = (subjects, isPlural) =>
-        text(subjects, { ...event, isPlural }) + (isLate(event) ? ' while this host was away' : '');
+        text(subjects, { ...event, isPlural }) + (event.isLate ? ' while this host was away' : '');
       const key = `${kind} ${describe('…', false)}`;
       add(subjectOf(event), { atMs, kind: key, tone: shownTone, text: describe, unheldMs });
     };

@@ -16,17 +16,13 @@ const SENTENCE_LENGTH_MAX = 600;
 /** Messages contain numbers, such as "down for 6m". A new wording alone waits this long. */
 const REWORD_MS = 55_000;
 
-/** Its code may be one that this version doesn't know. `token` identifies a job's failed run. */
-export type SharedProblem = Omit<HostProblemJson, 'host'> & { readonly token?: number };
+/** Its code may be one that this version doesn't know. */
+export type SharedProblem = Omit<HostProblemJson, 'host'>;
 
 export const sentence = text(SENTENCE_LENGTH_MAX);
 const parseProblem = object(
   { code: text(40, /^[a-z][a-z-]*$/), message: sentence, hint: sentence },
-  {
-    subject: sentence,
-    count: integer(0, LIMITS.membersMax),
-    token: integer(0, Number.MAX_SAFE_INTEGER),
-  },
+  { subject: sentence, count: integer(0, LIMITS.membersMax) },
 );
 const parseProblems = list(parseProblem, COUNT_MAX);
 
@@ -72,7 +68,7 @@ export class PeerReports {
 }
 
 function identityOf(problems: readonly SharedProblem[]): string {
-  return JSON.stringify(problems.map(({ code, subject, token }) => [code, subject, token]));
+  return JSON.stringify(problems.map(({ code, subject }) => [code, subject]));
 }
 
 function truncateTexts(problem: SharedProblem): unknown {

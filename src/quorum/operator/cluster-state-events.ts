@@ -46,8 +46,9 @@ export function emitLockEvents(
     token,
     member: nameOf(clusterState, id),
     isSelf: id === self.id,
-    // The event gets the current time, although this may have happened long ago. See `isLate`.
+    // The event gets the current time, although this may have happened long ago.
     ...(self.state.isCatchingUp && {
+      isLate: true,
       reason: `${self.info.name} was away, and only learned of this now`,
     }),
   });

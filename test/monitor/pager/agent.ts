@@ -1,8 +1,9 @@
-// One run of an agent. It stands in for the core: it builds a view from what this host can hear,
+// One run of an agent. In place of the core, it builds a view from what this host can hear,
 // and emits the events that quorum/operator would. The real monitor runs on top of it.
 
 import type { startShortCommand } from '../../../src/agent/checks/short-command.ts';
 import type { NewEvent } from '../../../src/agent/events/event-log.ts';
+import { entryFor } from '../../../src/jobs/last-run.ts';
 import { asMonotonic, type MemberView, type NodeView, Values } from '../../../src/quorum/index.ts';
 import { fakeView, holderView, lockView, memberView } from '../../support/fake-view.ts';
 import type { Cluster, ClusterState, Host } from './cluster.ts';
@@ -91,9 +92,7 @@ export class Agent {
   };
 
   emit = (event: NewEvent): void => {
-    const logged = { ...event, id: this.host.events.length, occurredAt: new Date().toISOString() };
-    this.host.events.push(logged);
-    this.monitor.handleEvent(logged);
+    this.monitor.handleEvent({ ...event, id: 0, occurredAt: new Date().toISOString() });
   };
 
   setValues(changes: Parameters<Values['with']>[0]): void {
@@ -164,7 +163,7 @@ export class Agent {
       const isLost = number !== session || end !== null;
       const event = { member: host.name, lock, slot: 1, token, reason: '' };
       this.emit({ ...event, type: isLost ? 'lock-lost' : 'lock-released' });
-      if (isLost && token === after.lastRunToken)
+      if (isLost && token === after.lastRun?.token && after.lastRun.result === 'running')
         this.emit({ ...event, type: 'job-failed', reason: 'its host failed or was cut off' });
     }
     for (const [lock, { host, token }] of Object.entries(after.locks)) {
@@ -175,7 +174,7 @@ export class Agent {
 
   #buildView(): NodeView {
     const { name, lease, knownState } = this.host;
-    const { sessions, lastRunToken: token } = knownState;
+    const { sessions, lastRun } = knownState;
     const holders = Object.entries(knownState.locks);
     const locks = holders.map(([lock, { host, token }]) =>
       lockView(lock, { holders: [holderView(host.name, { token, isSelf: host === this.host })] }),
@@ -203,8 +202,8 @@ export class Agent {
       held: () => held,
       entries: (namespace) => {
         if (namespace === 'service') return [{ ...entry, namespace, name: 'web' }];
-        if (namespace !== 'period' || token === null) return [];
-        return [{ ...entry, namespace, name: 'backup', token }];
+        if (namespace !== 'period' || lastRun === null) return [];
+        return [{ ...entry, ...entryFor(lastRun) }];
       },
     });
   }

@@ -37,7 +37,6 @@ export function startMonitor(agent: Agent) {
   const problems = new Problems({
     ...context,
     lockHistory: { unheldMs: () => 0 },
-    earlier: [...host.events],
     reports: new PeerReports(context),
     alerts: new Alerts({ ...context, hooks }),
     problems: () => [

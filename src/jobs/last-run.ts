@@ -1,0 +1,77 @@
+// What the cluster state remembers about a job's last run (R9).
+//
+// A result that only its own host knew would vanish with that host, and the failure would pass for
+// repaired. So the holder records that it is `running` before the work starts, and the result
+// before it releases the lock. A run whose lock has gone without a result was interrupted. Every
+// host can see that for itself, however many versions it has missed.
+
+import type { ClusterEntry, EntryChange, NodeView } from '../quorum/index.ts';
+import type { Period } from './period.ts';
+
+const DAY_S = 86_400;
+
+export interface LastRun {
+  readonly job: string;
+  readonly period: Period;
+  readonly host: string;
+  readonly token: number;
+  /** In Unix time, by the clock of its host. */
+  readonly startedAtS: number;
+  /** A number is an exit code. `unknown` means that the client ended without giving one. */
+  readonly result: number | 'running' | 'interrupted' | 'unknown';
+  /** Whether the job was failing when this run started. */
+  readonly followsFailure: boolean;
+}
+
+type View = Pick<NodeView, 'entries' | 'holdersOf'>;
+
+export function lastRuns(view: View): LastRun[] {
+  return view.entries('period').map((entry) => decode(entry, view));
+}
+
+export function lastRunOf(view: View, job: string): LastRun | undefined {
+  const entry = view.entries('period').find(({ name }) => name === job);
+  return entry && decode(entry, view);
+}
+
+/** Only a success ends a failure. */
+export function isFailing({ result, followsFailure }: LastRun): boolean {
+  return result === 'running' || result === 'unknown' ? followsFailure : result !== 0;
+}
+
+/**
+ * The entry expires one extra period and one day after its period ends. That covers a clock that is
+ * ahead by a period, and days that begin at different local times.
+ */
+export function entryFor(run: LastRun): EntryChange & { readonly value: string } {
+  const { startS, lengthS } = run.period;
+  return {
+    namespace: 'period',
+    name: run.job,
+    value: [lengthS, run.startedAtS, run.result, Number(run.followsFailure)].join(' '),
+    by: run.host,
+    token: run.token,
+    sinceS: startS,
+    untilS: startS + 2 * lengthS + DAY_S,
+  };
+}
+
+function decode(entry: ClusterEntry, view: View): LastRun {
+  const [lengthS, startedAtS, result = '', followsFailure] = entry.value.split(' ');
+  return {
+    job: entry.name,
+    period: { startS: entry.sinceS, lengthS: Number(lengthS) },
+    host: entry.by,
+    token: entry.token,
+    startedAtS: Number(startedAtS) || entry.sinceS,
+    result: resultOf(result, entry, view),
+    followsFailure: followsFailure === '1',
+  };
+}
+
+function resultOf(word: string, { name, token }: ClusterEntry, view: View): LastRun['result'] {
+  if (/^\d{1,3}$/.test(word)) return Number(word);
+  if (word !== 'running') return word === 'interrupted' ? word : 'unknown';
+  const isHeld = view.holdersOf(name).holders.some((holder) => holder.token === token);
+  return isHeld ? 'running' : 'interrupted';
+}
