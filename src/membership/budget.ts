@@ -23,11 +23,14 @@ export interface Allowance {
 
 export class Budget {
   readonly #allowance: () => Allowance;
+  readonly #debtMax: number;
   /** What was left when we last spent something, and the allowance at that time. */
   #last = { at: LONG_AGO, balance: 0, perSecond: 1, burst: 0 };
 
-  constructor(allowance: () => Allowance) {
+  /** Any debt beyond `debtMax` is forgiven. */
+  constructor(allowance: () => Allowance, debtMax = Number.POSITIVE_INFINITY) {
     this.#allowance = allowance;
+    this.#debtMax = debtMax;
   }
 
   /** When the budget is no longer overdrawn. */
@@ -44,7 +47,7 @@ export class Budget {
     const { at, balance, perSecond } = this.#last;
     const allowance = this.#allowance();
     const saved = Math.min(balance + (perSecond * (now - at)) / 1000, allowance.burst);
-    this.#last = { at: now, balance: saved - datagrams, ...allowance };
+    this.#last = { at: now, balance: Math.max(saved - datagrams, -this.#debtMax), ...allowance };
   }
 
   /** When at least half of the budget is left. */

@@ -326,7 +326,7 @@ export class ClusterFinder {
       ...this.#random.sample(silent, TARGETS_MAX),
       ...this.#random.sample(stopped, this.#self.state.isQuorate ? 1 : STOPPED_TARGETS_MAX),
     ];
-    const isAffordable = this.#membership.trySpendOnCalls(targets.length, step.now);
+    const isAffordable = this.#membership.trySpendOnSearch(targets.length, step.now);
     this.#introductions.call(isAffordable ? targets : this.#random.sample(targets, 1), step);
     // Among thousands of gossip-only members, we might not come across a joinable one by chance.
     const joinable =
