@@ -1,0 +1,120 @@
+// Who is still absent from a running roll call, and whom we call in the next turn.
+
+import type { Incarnation } from '../base/pure/hash.ts';
+import type { Random } from '../base/pure/random.ts';
+import type { Member } from './member.ts';
+import type { MemberList } from './member-list.ts';
+import { LIST_LIMITS, type ShortId, shortIdOf } from './messages.ts';
+import { Rotation } from './rotation.ts';
+
+/**
+ * How many of us try each absent member. With random picks, three leave it out in one turn of
+ * twenty, which is the least loss that phi.ts assumes. If we all tried, we would swamp a slow host.
+ */
+export const TRIES_PER_ABSENT = 3;
+/** Per turn, to absent members and again to present ones. The former may have to wait for ARP. */
+const CALLS_MAX = 8;
+/** In this many turns, we ask our peers about every absent member. */
+const TURNS_PER_SWEEP = 2;
+
+export interface PlannedCall {
+  readonly to: Incarnation;
+  readonly wanted: readonly ShortId[];
+}
+
+export class Attendance {
+  readonly #random: Random;
+  /** Those that had not departed when we began. Whoever joins later is left to the probes. */
+  readonly #members = new Map<ShortId, Incarnation>();
+  readonly #present: ShortId[] = [];
+  readonly #absent = new Rotation<ShortId>();
+  // The absent again, from the most promising to the least.
+  readonly #heard = new Rotation<ShortId>();
+  readonly #live = new Rotation<ShortId>();
+  readonly #suspects = new Rotation<ShortId>();
+  /** How many share the work with us. Only members that take part pass on each other's ids. */
+  #helperCount = 0;
+  #betterInformed: Incarnation | null = null;
+  #turns = 0;
+  #quietTurns = 0;
+
+  constructor(list: MemberList, random: Random) {
+    this.#random = random;
+    for (const position of random.permutation(list.size)) {
+      const member = list.at(position)!;
+      if (member.departed !== null) continue;
+      const id = shortIdOf(member);
+      this.#members.set(id, member.incarnation);
+      this.#absent.add(id);
+      (member.isLive ? this.#live : this.#suspects).add(id);
+    }
+  }
+
+  get isComplete(): boolean {
+    return this.#absent.size === 0;
+  }
+
+  /** How many turns have begun since we last found somebody. */
+  get quietTurns(): number {
+    return this.#quietTurns;
+  }
+
+  get absent(): Incarnation[] {
+    return [...this.#absent].map((id) => this.#members.get(id)!);
+  }
+
+  /** Returns the member if it was absent until now. */
+  markPresent(id: ShortId, source: 'itself' | 'peer'): Incarnation | undefined {
+    if (!this.#absent.delete(id)) return undefined;
+    for (const ids of [this.#heard, this.#live, this.#suspects]) ids.delete(id);
+    this.#present.push(id);
+    if (source === 'peer') this.#helperCount += 1;
+    this.#quietTurns = 0;
+    return this.#members.get(id);
+  }
+
+  /** Three hosts among a thousand dead ones would hardly find each other by chance. */
+  observePacket(sender: Member): void {
+    const id = shortIdOf(sender);
+    if (this.#absent.has(id)) this.#heard.add(id);
+  }
+
+  /** This may be the only host that reaches the other half of the fleet. */
+  observeLongerRoll(caller: Member): void {
+    this.#betterInformed = caller.incarnation;
+  }
+
+  nextTurn(): PlannedCall[] {
+    this.#turns += 1;
+    this.#quietTurns += 1;
+    return [
+      ...this.#nextAbsent().map((id) => ({ to: this.#members.get(id)!, wanted: [] })),
+      ...this.#nextPeers().map((to) => ({
+        to,
+        wanted: this.#absent.next(LIST_LIMITS.shortIdsMax),
+      })),
+    ];
+  }
+
+  #nextAbsent(): ShortId[] {
+    // At first nearly everybody is absent, and a few calls are enough to get the rolls growing.
+    const limit = Math.min(Math.ceil(this.#turns / 2) * this.#quietTurns + 1, CALLS_MAX);
+    const ids = new Set(this.#heard.next(limit - 1));
+    for (const id of ids) this.#heard.delete(id);
+    for (const candidates of [this.#live, this.#suspects]) {
+      const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#helperCount);
+      const count = Math.min(Math.floor(share + this.#random.unit()), limit - ids.size);
+      for (const id of candidates.next(count)) ids.add(id);
+    }
+    return [...ids];
+  }
+
+  #nextPeers(): Incarnation[] {
+    const count = Math.ceil(this.#absent.size / LIST_LIMITS.shortIdsMax / TURNS_PER_SWEEP);
+    const ids = this.#random.sample(this.#present, Math.min(count, CALLS_MAX));
+    const peers = ids.map((id) => this.#members.get(id)!);
+    if (this.#betterInformed !== null) peers[0] = this.#betterInformed;
+    this.#betterInformed = null;
+    return peers;
+  }
+}
