@@ -16,6 +16,11 @@ export const TRIES_PER_ABSENT = 3;
 const CALLS_MAX = 8;
 /** In this many turns, we ask our peers about every absent member. */
 const TURNS_PER_SWEEP = 2;
+/**
+ * We give up after this many turns that find nobody. A turn in which no peer shows us its roll
+ * proves little, because the network may be lossy or everybody busy, so it takes more of those.
+ */
+const QUIET_TURNS = { withRoll: 6, total: 17 };
 
 export interface PlannedCall {
   readonly to: Incarnation;
@@ -36,7 +41,9 @@ export class Attendance {
   #helperCount = 0;
   #betterInformed: Incarnation | null = null;
   #turns = 0;
-  #quietTurns = 0;
+  /** Since we last found somebody. */
+  #quietTurns = { withRoll: 0, total: 0 };
+  #lastTurnWithRoll = 0;
 
   constructor(list: MemberList, random: Random) {
     this.#random = random;
@@ -50,17 +57,19 @@ export class Attendance {
     }
   }
 
-  get isComplete(): boolean {
-    return this.#absent.size === 0;
-  }
-
-  /** How many turns have begun since we last found somebody. */
-  get quietTurns(): number {
-    return this.#quietTurns;
+  get isQuiet(): boolean {
+    const { withRoll, total } = this.#quietTurns;
+    return withRoll >= QUIET_TURNS.withRoll || total >= QUIET_TURNS.total;
   }
 
   get absent(): Incarnation[] {
     return [...this.#absent].map((id) => this.#members.get(id)!);
+  }
+
+  /** Call this before marking those on the roll as present. */
+  observeRoll(): void {
+    if (this.#lastTurnWithRoll < this.#turns) this.#quietTurns.withRoll += 1;
+    this.#lastTurnWithRoll = this.#turns;
   }
 
   /** Returns the member if it was absent until now. */
@@ -69,7 +78,7 @@ export class Attendance {
     for (const ids of [this.#heard, this.#live, this.#suspects]) ids.delete(id);
     this.#present.push(id);
     if (source === 'peer') this.#helperCount += 1;
-    this.#quietTurns = 0;
+    this.#quietTurns = { withRoll: 0, total: 0 };
     return this.#members.get(id);
   }
 
@@ -86,7 +95,7 @@ export class Attendance {
 
   nextTurn(): PlannedCall[] {
     this.#turns += 1;
-    this.#quietTurns += 1;
+    this.#quietTurns.total += 1;
     return [
       ...this.#nextAbsent().map((id) => ({ to: this.#members.get(id)!, wanted: [] })),
       ...this.#nextPeers().map((to) => ({
@@ -98,8 +107,8 @@ export class Attendance {
 
   #nextAbsent(): ShortId[] {
     // At first nearly everybody is absent, and a few calls are enough to get the rolls growing.
-    const limit = Math.min(Math.ceil(this.#turns / 2) * this.#quietTurns + 1, CALLS_MAX);
-    const ids = new Set(this.#heard.next(limit - 1));
+    const limit = Math.min(Math.ceil(this.#turns / 2) * this.#quietTurns.total + 1, CALLS_MAX);
+    const ids = new Set(this.#heard.next(limit / 2));
     for (const id of ids) this.#heard.delete(id);
     for (const candidates of [this.#live, this.#suspects]) {
       const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#helperCount);
@@ -110,7 +119,7 @@ export class Attendance {
   }
 
   #nextPeers(): Incarnation[] {
-    const count = Math.ceil(this.#absent.size / LIST_LIMITS.shortIdsMax / TURNS_PER_SWEEP);
+    const count = 1 + Math.floor(this.#absent.size / LIST_LIMITS.shortIdsMax / TURNS_PER_SWEEP);
     const ids = this.#random.sample(this.#present, Math.min(count, CALLS_MAX));
     const peers = ids.map((id) => this.#members.get(id)!);
     if (this.#betterInformed !== null) peers[0] = this.#betterInformed;
