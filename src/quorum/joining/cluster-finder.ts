@@ -327,13 +327,13 @@ export class ClusterFinder {
       ...this.#random.sample(stopped, this.#self.state.isQuorate ? 1 : STOPPED_TARGETS_MAX),
     ];
     const isAffordable = this.#membership.trySpendOnSearch(targets.length, step.now);
-    this.#introductions.call(isAffordable ? targets : this.#random.sample(targets, 1), step);
+    this.#introductions.ask(isAffordable ? targets : this.#random.sample(targets, 1), step);
     // Among thousands of gossip-only members, we might not come across a joinable one by chance.
     const joinable =
       components === null
         ? this.#list.outside(0).filter((member) => member.departed === null && !member.isReplaced)
         : [];
-    this.#introductions.call(
+    this.#introductions.ask(
       this.#random.sample(joinable, 1).map(({ info }) => info.address),
       step,
     );

@@ -1,18 +1,18 @@
 // The addresses of gossip-only members that we have dropped from the list.
 //
 // Such a member has no disk, so it knows no address but those of its seeds. Suppose a partition
-// outlasts the list's memory, and the seeds are gone. Unless one side keeps calling the other, the
+// outlasts the list's memory, and the seeds are gone. Unless one side keeps trying the other, the
 // two would never meet again.
 
 import type { Address } from '../base/pure/ids.ts';
 import type { Member } from './member.ts';
+import { Rotation } from './rotation.ts';
 
 /** One answer is enough to reunite two groups, so we don't need to remember everybody. */
 const ADDRESSES_MAX = 32;
 
-export class LostMembers {
-  /** In the order in which we call them. */
-  readonly #addresses = new Set<Address>();
+export class FormerAddresses {
+  readonly #addresses = new Rotation<Address>();
 
   get size(): number {
     return this.#addresses.size;
@@ -32,10 +32,6 @@ export class LostMembers {
 
   /** Returns each address in turn. */
   next(): Address | undefined {
-    const [address] = this.#addresses;
-    if (address === undefined) return undefined;
-    this.#addresses.delete(address);
-    this.#addresses.add(address);
-    return address;
+    return this.#addresses.next(1)[0];
   }
 }
