@@ -1,53 +1,96 @@
-// How soon each of a thousand gossip-only hosts knows which side it is on.
+// How soon every list of a gossip-only fleet is right when many hosts fail. Each figure is the worst
+// of three seeds, except that fleets above 1,000 hosts run once.
 
 import { GossipCluster } from '../../test/simulator/membership/cluster.ts';
-import {
-  cutOff,
-  massFailure,
-  observeUntil,
-} from '../../test/simulator/membership/fleet-figures.ts';
+import { convergenceMs } from '../../test/simulator/membership/figures.ts';
+import { bridgedHalves, cutOff, DATAGRAM_MS, heal, massFailure, moveThreeFarAway, observeUntil, split, suspicionsWithinSides, warmFleet } from '../../test/simulator/membership/fleet-figures.ts';
 import { say } from './say.ts';
 
-const HOSTS = 1000;
-const HUGE_HOSTS = 10_000;
-const DEAD = 200;
-const DATAGRAM_MS = 0.2;
-const WARM_UP_MS = 5000;
+const SEEDS = [1, 2, 3];
 const LOSS_MS = 30_000;
 
-export function simulatedFleet(): void {
-  for (const count of [1, 40, 333]) {
-    const seen = cutOff(warmFleet(), count);
-    const mistaken = [...seen.cutOff].filter(({ number }) => number >= count);
-    say(`${count} of ${HOSTS} cut off: the last one knows`, seen.ms / 1000, 's');
-    say('  in the majority, yet cut off', mistaken.length, 'hosts');
+type Figure = readonly [label: string, value: number, unit: string];
+
+export function simulatedFleet(sizes: readonly number[]): void {
+  for (const size of sizes) {
+    if (size > 1000) {
+      sayWorst((seed) => fifthDies(warmFleet(size, { seed, start: 'compact' })), [1]);
+      continue;
+    }
+    sayWorst((seed) => fifthDies(warmFleet(size, { seed })));
+    for (const share of [1 / 3, 1 / 2])
+      sayWorst((seed) => partition(warmFleet(size, { seed }), Math.floor(share * size)));
+    for (const count of [1, 3, 10, 20, 40].filter((count) => 2 * count < size))
+      sayWorst((seed) => smallMinority(size, count, seed));
+    sayWorst((seed) => loss(warmFleet(size, { seed })));
   }
-
-  const lossy = warmFleet();
-  lossy.network.lossOf = () => 0.3;
-  const duringLoss = observeUntil(lossy, () => false, LOSS_MS);
-  say(`${HOSTS} at 30 % loss: cut off`, duringLoss.cutOff.size, 'hosts');
-
-  const failure = massFailure(warmFleet(), DEAD);
-  say(`${DEAD} of ${HOSTS} die: every list is right`, failure.ms / 1000, 's');
-  say('  peak at one host', failure.peakRate, 'datagrams/s');
-  say('  cut off', failure.cutOff.size, 'hosts');
-
-  for (const runningCount of [1, 200]) {
-    const minority = new GossipCluster(HUGE_HOSTS, { runningCount });
-    minority.network.datagramMs = DATAGRAM_MS;
-    const { ms } = cutOff(minority, runningCount);
-    say(
-      `${runningCount} of ${HUGE_HOSTS} cut off (only they run): the last one knows`,
-      ms / 1000,
-      's',
-    );
-  }
+  for (const scene of [bridge, distantHosts, massStart]) sayWorst(scene);
 }
 
-function warmFleet(): GossipCluster {
-  const cluster = new GossipCluster(HOSTS);
+function sayWorst(measure: (seed: number) => Figure[], seeds = SEEDS): void {
+  const runs = seeds.map(measure);
+  for (const [i, [label, , unit]] of runs[0]!.entries())
+    say(label, Math.max(...runs.map((figures) => figures[i]![1])), unit);
+}
+
+function fifthDies(cluster: GossipCluster): Figure[] {
+  const size = cluster.hosts.length;
+  const { ms, peakSent, peakReceived, cutOff } = massFailure(cluster, Math.floor(size / 5));
+  return [
+    [`a fifth of ${size} die: every list is right`, ms / 1000, 's'],
+    ['  peak, sent by the average host', peakSent, 'datagrams/s'],
+    ['  peak, received by the busiest host', peakReceived, 'datagrams/s'],
+    ['  false suspicions', cluster.suspicions.length, ''],
+    ['  cut off', cutOff.size, 'hosts'],
+  ];
+}
+
+function partition(cluster: GossipCluster, count: number): Figure[] {
+  const { ms, cutOff } = split(cluster, count);
+  cluster.run(5000);
+  return [
+    [`${count} of ${cluster.hosts.length} are split off: every list is right`, ms / 1000, 's'],
+    ['  cut off', cutOff.size, 'hosts'],
+    ['  after the repair', heal(cluster).ms / 1000, 's'],
+    ['  false suspicions', suspicionsWithinSides(cluster, count).length, ''],
+  ];
+}
+
+/** Only the minority runs, and it has no seed through which its hosts could find each other. */
+function smallMinority(size: number, runningCount: number, seed: number): Figure[] {
+  const cluster = new GossipCluster(size, { runningCount, seed });
+  for (const { membership } of cluster.running) membership.seeds = [];
+  const { ms } = cutOff(cluster, runningCount);
+  return [
+    [`${runningCount} of ${size} are cut off: the last one knows`, ms / 1000, 's'],
+    ['  every list is right', (ms + split(cluster, runningCount).ms) / 1000, 's'],
+  ];
+}
+
+function loss(cluster: GossipCluster): Figure[] {
+  cluster.network.lossOf = () => 0.3;
+  const { cutOff } = observeUntil(cluster, () => false, LOSS_MS);
+  return [
+    [`${cluster.hosts.length} at 30 % loss: cut off`, cutOff.size, 'hosts'],
+    ['  false suspicions', cluster.suspicions.length, ''],
+  ];
+}
+
+function bridge(seed: number): Figure[] {
+  const { cutOff } = bridgedHalves(warmFleet(40, { seed }), 1);
+  return [['halves of 40 meet through one host: cut off', cutOff.size, 'hosts']];
+}
+
+function distantHosts(seed: number): Figure[] {
+  const cluster = warmFleet(60, { seed });
+  moveThreeFarAway(cluster);
+  cluster.suspicions.length = 0;
+  massFailure(cluster, 12);
+  return [['12 of 60 die beside distant hosts: false suspicions', cluster.suspicions.length, '']];
+}
+
+function massStart(seed: number): Figure[] {
+  const cluster = new GossipCluster(100, { seed, start: 'cold' });
   cluster.network.datagramMs = DATAGRAM_MS;
-  cluster.run(WARM_UP_MS);
-  return cluster;
+  return [['100 start at once: every list is complete', convergenceMs(cluster) / 1000, 's']];
 }

@@ -1,5 +1,9 @@
 // Gossip survives peers that give invalid answers, and members that swap addresses.
 
+import fc from 'fast-check';
+import { shortIdOf } from '../../src/membership/index.ts';
+import { messagesByKind } from '../support/arbitraries.ts';
+import { massFailure, warmFleet } from '../simulator/membership/fleet-figures.ts';
 import { describe, expect, test } from 'vitest';
 import { type Envelope, genesis, nodeId } from '../../src/quorum/index.ts';
 import { CLUSTER, envelopeOf, SimulatedCluster } from '../simulator/script/cluster.ts';
@@ -43,6 +47,35 @@ describe('gossip', () => {
     expect(all[0].node.timings.profile).toBe('lan');
     expect(all[0].memberSummary()).toBe('n1:alive n2:alive');
   });
+});
+
+test('whatever calls and rolls arrive, every list ends up right and the calls stop', () => {
+  const someHost = fc.nat(6);
+  const somePacket = fc.record({
+    from: someHost,
+    to: someHost,
+    message: fc.oneof(messagesByKind.call, messagesByKind.roll),
+    named: fc.array(fc.nat(7)),
+    pauseMs: fc.nat(1000),
+  });
+  const property = fc.property(fc.array(somePacket, { minLength: 10 }), (packets) => {
+    const cluster = warmFleet(8);
+    massFailure(cluster, 1);
+    for (const { from, to, message, named, pauseMs } of packets) {
+      const [sender, receiver] = [cluster.host(from), cluster.host(to)];
+      const ids = named.map((number) => shortIdOf(cluster.host(number).self));
+      const forged = message.kind === 'roll' ? { ...message, present: [...ids, ...message.present] } : message;
+      const header = sender.header(cluster.nowMs);
+      cluster.act(receiver, (step) => receiver.membership.receive(sender.address, header, forged, step));
+      cluster.run(pauseMs);
+    }
+    cluster.run(30_000);
+    cluster.network.onSend = ({ message }) => expect(message.kind).not.toBe('call');
+    cluster.run(1000);
+    for (const { suspects } of cluster.running)
+      expect([...suspects].map(({ info }) => info.name)).toEqual(['host-7']);
+  });
+  fc.assert(property, { numRuns: 30 });
 });
 
 describe('crashed members', () => {

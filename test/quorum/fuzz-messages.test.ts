@@ -23,6 +23,7 @@ import {
   Outbox,
   runNonce,
 } from '../../src/quorum/index.ts';
+import { shortIdOf } from '../../src/membership/index.ts';
 import { messagesByKind, someAddress, someInfo } from '../support/arbitraries.ts';
 import { envelopesOf, nearMessages } from '../support/near-messages.ts';
 import { CLUSTER, helloFrom } from '../support/raw-peer.ts';
@@ -33,6 +34,7 @@ const ids = ['01', '02', '03', '04'].map((text) => nodeId(text.repeat(16)));
 const someIncarnation: fc.Arbitrary<Incarnation> = fc
   .tuple(fc.constantFrom(...ids), fc.constantFrom(NONCE, runNonce('cd'.repeat(16))))
   .map(([id, nonce]) => incarnationOf(id, nonce));
+const someShortIds = fc.array(someIncarnation.map((incarnation) => shortIdOf({ incarnation })));
 
 // Few ids and incarnations, mostly valid ones, so that packets get past the first checks.
 const someMessage: fc.Arbitrary<Message> = fc.oneof(
@@ -49,6 +51,8 @@ const someMessage: fc.Arbitrary<Message> = fc.oneof(
     .tuple(fc.constantFrom(...ids), someInfo, fc.nat(4))
     .map(([id, info, over]) => ({ ...helloFrom(id, NONCE, info), over })),
   messagesByKind.sync.map((sync) => ({ ...sync, clusterId: CLUSTER })),
+  fc.tuple(messagesByKind.call, someShortIds).map(([call, wanted]) => ({ ...call, wanted })),
+  fc.tuple(messagesByKind.roll, someShortIds).map(([roll, present]) => ({ ...roll, present })),
   messagesByKind.join,
   messagesByKind.welcome,
   messagesByKind.refused,

@@ -1,11 +1,13 @@
 // What a large fleet makes of a partition or a mass failure. The tests and the benchmark share
 // this.
 
-import type { GossipCluster } from './cluster.ts';
+import { GossipCluster, type GossipClusterOptions, type Suspicion } from './cluster.ts';
 import type { GossipHost } from './host.ts';
 
-const POLL_MS = 250;
+const POLL_MS = 100;
 const GIVE_UP_MS = 60_000;
+/** What a datagram costs a host with a whole core. */
+export const DATAGRAM_MS = 0.2;
 
 export interface Observation {
   /** Until the condition held for all hosts at once, or infinity. */
@@ -15,7 +17,16 @@ export interface Observation {
   /** Those that had suspects, and yet felt sure that they were in the majority. */
   readonly confident: ReadonlySet<GossipHost>;
   /** The most datagrams that reached one host within a second. */
-  readonly peakRate: number;
+  readonly peakReceived: number;
+  /** What the average host sent in the busiest second. */
+  readonly peakSent: number;
+}
+
+export function warmFleet(count: number, options: GossipClusterOptions = {}): GossipCluster {
+  const cluster = new GossipCluster(count, options);
+  cluster.network.datagramMs = DATAGRAM_MS;
+  cluster.run(5000);
+  return cluster;
 }
 
 export function observeUntil(
@@ -23,16 +34,20 @@ export function observeUntil(
   holds: (host: GossipHost) => boolean,
   limitMs = GIVE_UP_MS,
 ): Observation {
-  const { running } = cluster;
-  const seen = { cutOff: new Set<GossipHost>(), confident: new Set<GossipHost>(), peakRate: 0 };
+  const { running, network } = cluster;
+  const seen = { cutOff: new Set<GossipHost>(), confident: new Set<GossipHost>(), peakReceived: 0, peakSent: 0 };
   for (let ms = 0; ms < limitMs; ms += POLL_MS) {
     if (running.every(holds)) return { ms, ...seen };
-    if (ms % 1000 === 0) for (const host of running) host.receivedCount = 0;
+    if (ms % 1000 === 0) {
+      network.sentCount = 0;
+      for (const host of running) host.receivedCount = 0;
+    }
     cluster.run(POLL_MS);
+    seen.peakSent = Math.max(seen.peakSent, network.sentCount / running.length);
     for (const host of running) {
       if (host.side === 'minority') seen.cutOff.add(host);
       if (host.side === 'majority' && host.suspects.size > 0) seen.confident.add(host);
-      seen.peakRate = Math.max(seen.peakRate, host.receivedCount);
+      seen.peakReceived = Math.max(seen.peakReceived, host.receivedCount);
     }
   }
   return { ms: Number.POSITIVE_INFINITY, ...seen };
@@ -44,12 +59,46 @@ export function cutOff(cluster: GossipCluster, count: number): Observation {
   return observeUntil(cluster, ({ number, side }) => number >= count || side === 'minority');
 }
 
+/** The same, but also waits until every list is right. The cut may affect only one direction. */
+export function split(cluster: GossipCluster, count: number, fault: 'cut' | 'deaf' | 'mute' = 'cut'): Observation {
+  const [few, many] = [cluster.hosts.slice(0, count), cluster.hosts.slice(count)];
+  cluster.network.lossOf = (from, to) => {
+    if (from < count === to < count) return 0;
+    return Number(fault !== (from < count ? 'deaf' : 'mute'));
+  };
+  return observeUntil(cluster, (host) =>
+    host.number < count ? host.side === 'minority' && suspectsOnly(host, many) : suspectsOnly(host, few),
+  );
+}
+
+export function heal(cluster: GossipCluster): Observation {
+  cluster.network.lossOf = () => 0;
+  return observeUntil(cluster, ({ suspects }) => suspects.size === 0);
+}
+
 /** Crashes the last `count` hosts, and waits until every list is right. */
 export function massFailure(cluster: GossipCluster, count: number): Observation {
-  const dead = cluster.hosts.slice(-count);
-  for (const host of dead) cluster.crash(host);
-  return observeUntil(
-    cluster,
-    (host) => host.suspects.size === count && dead.every((other) => host.isSuspicious(other)),
-  );
+  for (const host of cluster.running.slice(-count)) cluster.crash(host);
+  const dead = cluster.hosts.filter(({ isRunning }) => !isRunning);
+  return observeUntil(cluster, (host) => suspectsOnly(host, dead));
+}
+
+/** For 20 seconds, odd and even hosts only meet through the first `count`. */
+export function bridgedHalves(cluster: GossipCluster, count: number): Observation {
+  cluster.network.lossOf = (from, to) => Number(from >= count && to >= count && from % 2 !== to % 2);
+  return observeUntil(cluster, () => false, 20_000);
+}
+
+export function moveThreeFarAway(cluster: GossipCluster): void {
+  for (const [number, ms] of [300, 600, 1500].entries()) cluster.network.distancesMs.set(number, ms);
+  cluster.run(30_000);
+}
+
+/** Suspicions within the first `count` hosts, or within the rest. */
+export function suspicionsWithinSides({ suspicions }: GossipCluster, count: number): Suspicion[] {
+  return suspicions.filter(({ by, of }) => by < count === of < count);
+}
+
+function suspectsOnly(host: GossipHost, others: readonly GossipHost[]): boolean {
+  return host.suspects.size === others.length && others.every((other) => host.isSuspicious(other));
 }

@@ -1,0 +1,224 @@
+// Attacks on the roll call. Times are until the last list is right.
+
+import { describe, expect, test } from 'vitest';
+import { GossipCluster } from '../simulator/membership/cluster.ts';
+import { bridgedHalves, cutOff, heal, massFailure, moveThreeFarAway, observeUntil, split, suspicionsWithinSides, warmFleet } from '../simulator/membership/fleet-figures.ts';
+import type { Packet } from '../simulator/membership/network.ts';
+
+const SLOW = { tags: 'slow' };
+const SEEDS = [1, 2, 3];
+
+/** Suspicions that involve none of the first `sickCount` hosts. */
+function amongHealthy({ suspicions }: GossipCluster, sickCount: number) {
+  return suspicions.filter(({ by, of }) => by >= sickCount && of >= sickCount);
+}
+
+/** Collects the packets of this kind that are sent from now on. */
+function record(cluster: GossipCluster, kind: Packet['message']['kind']): Packet[] {
+  const packets: Packet[] = [];
+  cluster.network.onSend = (packet) => {
+    if (packet.message.kind === kind) packets.push(packet);
+  };
+  return packets;
+}
+
+describe('when many hosts die', () => {
+  test('a fifth of 100 are suspect within 5 s, and the calls stop', () => {
+    const cluster = warmFleet(100);
+    expect(massFailure(cluster, 20).ms).toBeLessThanOrEqual(5000);
+    cluster.run(1000);
+    const calls = record(cluster, 'call');
+    cluster.run(20_000);
+    expect([calls.length, cluster.suspicions.length]).toEqual([0, 0]);
+  });
+
+  test('so are a fifth of 1,000, with few datagrams left waiting for ARP', SLOW, () => {
+    const cluster = warmFleet(1000);
+    const toDead = cluster.hosts.map(() => 0);
+    cluster.network.onSend = ({ from, to }) => {
+      if (!to.isRunning) toDead[from.number]! += 1;
+    };
+    const { ms, peakSent, cutOff } = massFailure(cluster, 200);
+    expect(ms).toBeLessThanOrEqual(5000);
+    expect(peakSent).toBeLessThanOrEqual(60);
+    // The socket has room for about 500.
+    expect(Math.max(...toDead)).toBeLessThan(100);
+    expect([cutOff.size, cluster.suspicions.length]).toEqual([0, 0]);
+  });
+
+  test('one crash needs no roll call', () => {
+    const cluster = warmFleet(50);
+    const calls = record(cluster, 'call');
+    expect(massFailure(cluster, 1).ms).toBeLessThan(8000);
+    expect(calls.length).toBe(0);
+  });
+
+  // The slowest case, because the probes may back up only when they have nearly finished.
+  test.for(SEEDS)('five are suspect within 6.5 s (seed %i)', SLOW, (seed) => {
+    expect(massFailure(warmFleet(100, { seed }), 5).ms).toBeLessThanOrEqual(6500);
+  });
+
+  test('those that die during a roll call are found too', SLOW, () => {
+    const cluster = warmFleet(100);
+    for (let wave = 0; wave < 9; wave++) {
+      for (const host of cluster.running.slice(-3)) cluster.crash(host);
+      cluster.run(700);
+    }
+    expect(massFailure(cluster, 3).ms).toBeLessThanOrEqual(6500);
+    expect(cluster.suspicions).toEqual([]);
+  });
+
+  test('a deaf and a starved host hold nobody up', SLOW, () => {
+    const cluster = warmFleet(100);
+    cluster.network.lossOf = (_, to) => Number(to === 0);
+    cluster.starve(cluster.host(1), 900);
+    cluster.run(20_000);
+    const dead = cluster.hosts.slice(80);
+    for (const host of dead) cluster.crash(host);
+    const { ms } = observeUntil(cluster, (host) => host.number < 2 || dead.every((other) => host.isSuspicious(other)));
+    expect(ms).toBeLessThanOrEqual(5500);
+    expect(amongHealthy(cluster, 2)).toEqual([]);
+  });
+
+  test('ten deaf hosts that recover meanwhile mislead nobody', SLOW, () => {
+    const cluster = warmFleet(100);
+    const hearsAtMs = cluster.nowMs + 7500;
+    cluster.network.lossOf = (_, to) => Number(to < 10 && cluster.nowMs < hearsAtMs);
+    cluster.run(5000);
+    const { ms, cutOff } = massFailure(cluster, 33);
+    expect(ms).toBeLessThanOrEqual(6000);
+    expect([...cutOff].filter(({ number }) => number >= 10)).toHaveLength(0);
+    expect(amongHealthy(cluster, 10)).toEqual([]);
+  });
+
+  test('30 % loss that sets in at the same time only slows it down', SLOW, () => {
+    const cluster = warmFleet(100);
+    cluster.network.lossOf = () => 0.3;
+    const { ms, cutOff } = massFailure(cluster, 33);
+    expect(ms).toBeLessThanOrEqual(7500);
+    expect([cutOff.size, cluster.suspicions.length]).toEqual([0, 0]);
+  });
+
+  test('a tenth of the links may be one-way', SLOW, () => {
+    const cluster = warmFleet(100);
+    const isBroken = Array.from({ length: 100 * 100 }, () => cluster.random.chance(0.1));
+    cluster.network.lossOf = (from, to) => Number(isBroken[100 * from + to]);
+    cluster.run(20_000);
+    cluster.suspicions.length = 0;
+    expect(massFailure(cluster, 20).ms).toBeLessThanOrEqual(6000);
+    // Probes alone make about as many mistakes on such a network.
+    expect(cluster.suspicions.length).toBeLessThanOrEqual(2);
+  });
+
+  test.for(SEEDS)('hosts that are up to 1.5 s away stay live (seed %i)', (seed) => {
+    const cluster = warmFleet(60, { seed });
+    moveThreeFarAway(cluster);
+    cluster.suspicions.length = 0;
+    // The farthest host itself takes a second for each turn.
+    expect(massFailure(cluster, 12).ms).toBeLessThan(15_000);
+    expect(cluster.suspicions).toEqual([]);
+  });
+
+  test("rolls that the network has held back don't keep the dead alive", () => {
+    const cluster = warmFleet(60);
+    const rolls = record(cluster, 'roll');
+    massFailure(cluster, 12);
+    cluster.run(10_000);
+    const heldBack = rolls.filter(({ from, to }) => from.number < 36 && to.number < 36);
+    const dead = cluster.running.slice(36);
+    for (const host of dead) cluster.crash(host);
+    cluster.run(2500);
+    for (const { from, to, header, message } of heldBack.slice(-20))
+      cluster.act(to, (step) => to.membership.receive(from.address, header, message, step));
+    expect(observeUntil(cluster, ({ suspects }) => suspects.size === 24).ms).toBeLessThan(3000);
+  });
+});
+
+describe('in a partition', () => {
+  test.for([
+    { fault: 'cut', count: 33, limitMs: 5000 },
+    { fault: 'cut', count: 50, limitMs: 5000 },
+    { fault: 'deaf', count: 10, limitMs: 5000 },
+    { fault: 'mute', count: 10, limitMs: 6500 },
+  ] as const)('$count of 100 are $fault, and both sides know within $limitMs ms', SLOW, ({ fault, count, limitMs }) => {
+    const cluster = warmFleet(100);
+    const { ms, cutOff } = split(cluster, count, fault);
+    expect(ms).toBeLessThanOrEqual(limitMs);
+    expect(cutOff.size).toBe(count === 50 ? 100 : count);
+    cluster.run(10_000);
+    expect(heal(cluster).ms).toBeLessThanOrEqual(2500);
+    expect(suspicionsWithinSides(cluster, count)).toEqual([]);
+  });
+
+  test.for([1, 2, 3, 4, 6])('that heals after %i s, nobody suspects their own side', SLOW, (seconds) => {
+    const cluster = warmFleet(100);
+    cluster.network.lossOf = (from, to) => Number(from < 33 !== to < 33);
+    cluster.run(1000 * seconds);
+    expect(heal(cluster).ms).toBeLessThanOrEqual(5000);
+    cluster.run(5000);
+    expect(suspicionsWithinSides(cluster, 33)).toEqual([]);
+  });
+
+  test('hosts with a fiftieth of a core suspect only the other side', () => {
+    const cluster = warmFleet(60);
+    cluster.network.datagramMs = 10;
+    cluster.run(5000);
+    expect(split(cluster, 20).ms).toBeLessThan(8000);
+    expect(suspicionsWithinSides(cluster, 20)).toEqual([]);
+  });
+
+  test.for([3, 5, 20])('%i of 1,000 know within 7 s, and find each other', (runningCount) => {
+    const cluster = new GossipCluster(1000, { runningCount });
+    // They would meet through the seeds, which a real minority seldom has.
+    for (const { membership } of cluster.running) membership.seeds = [];
+    expect(cutOff(cluster, runningCount).ms).toBeLessThanOrEqual(7000);
+    expect(split(cluster, runningCount).ms).toBeLessThanOrEqual(30_000);
+  });
+
+  test.for(SEEDS)('halves that meet through one host are not cut off (seed %i)', (seed) => {
+    const cluster = warmFleet(40, { seed });
+    expect(bridgedHalves(cluster, 1).cutOff.size).toBe(0);
+    // A doubt seldom reaches the one host that could dispel it.
+    expect(cluster.suspicions.length).toBeLessThan(60);
+  });
+
+  test('nor are halves that meet through ten', SLOW, () => {
+    const cluster = warmFleet(100);
+    expect(bridgedHalves(cluster, 10).cutOff.size).toBe(0);
+    expect(cluster.suspicions.length).toBeLessThan(80);
+  });
+
+  test('a host that is cut off halfway through a roll call trusts none of it', () => {
+    const cluster = warmFleet(60);
+    for (const host of cluster.hosts.slice(48)) cluster.crash(host);
+    cluster.run(3000);
+    const { ms, confident } = cutOff(cluster, 1);
+    expect(ms).toBeLessThanOrEqual(6000);
+    expect(confident.has(cluster.host(0))).toBe(false);
+  });
+});
+
+describe('one sick host', () => {
+  test.for([3000, 6000])("that is away for %i ms at a time doesn't keep the fleet in roll calls", (awayMs) => {
+    const cluster = warmFleet(40);
+    const isAway = () => cluster.nowMs % 10_000 < awayMs;
+    cluster.network.lossOf = (from, to) => Number((from === 9 || to === 9) && isAway());
+    cluster.run(60_000);
+    const calls = record(cluster, 'call');
+    cluster.run(120_000);
+    expect(new Set(calls.map(({ from }) => from.number))).toEqual(new Set([9]));
+    expect(heal(cluster).ms).toBeLessThan(8000);
+    expect(massFailure(cluster, 12).ms).toBeLessThanOrEqual(5500);
+  });
+
+  test('is not swamped with calls when it is the only one absent', SLOW, () => {
+    const cluster = warmFleet(200);
+    split(cluster, 60);
+    const slow = cluster.host(199);
+    cluster.stall(slow, 20_000);
+    cluster.run(10_000);
+    const calls = record(cluster, 'call');
+    heal(cluster);
+    expect(calls.filter(({ to }) => to === slow).length).toBeLessThan(200);
+  });
+});
