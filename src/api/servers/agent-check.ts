@@ -38,7 +38,10 @@ export class AgentCheck {
     this.#agent = agent;
     this.#server = createServer((socket) => this.#answer(socket));
     this.#server.maxConnections = CONNECTIONS_MAX;
-    this.#unsubscribe = agent.events.subscribe(() => this.#trackHeldLocks());
+    this.#unsubscribe = agent.events.subscribe(({ type }) => {
+      // Going through our locks for each host of a mass failure could take as long as the lease.
+      if (!type.startsWith('member-')) this.#trackHeldLocks();
+    });
   }
 
   async listen(bind: Bind): Promise<Address> {
@@ -99,7 +102,7 @@ export class AgentCheck {
   }
 
   /**
-   * Records when this host acquired each lock. It runs on every event, so that TAKE_OVER_MS counts
+   * Records when this host acquired each lock. It also runs on events, so that TAKE_OVER_MS counts
    * from the takeover rather than from the first check.
    */
   #trackHeldLocks(): void {
