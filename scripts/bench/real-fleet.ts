@@ -1,19 +1,24 @@
 // What the simulator can't show about a fleet: real agents among a thousand light peers, on one
-// subnet with real ARP, and then sixty real agents beside sixty of serf.
+// subnet with real ARP.
+//
+// A datagram to a host that doesn't answer ARP stays in the sender's socket buffer for three
+// seconds. Once that buffer is full, lease heartbeats have to wait too.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { setTimeout as pause } from 'node:timers/promises';
+import { AGENT_LOST } from '../../src/commands/members/follow.ts';
 import { Key } from '../../src/network/encryption/index.ts';
 import { type AgentProcess, Fleet, Running } from '../../test/support/agents.ts';
 import { watchEvents } from '../../test/support/event-watch.ts';
-import { command, Netlab, netlabObstacle } from '../../test/support/netlab/index.ts';
+import { command, Netlab } from '../../test/support/netlab/index.ts';
 import { type Build, fleetOptions } from './builds.ts';
 import type { LightHostRequest } from './light-host/main.ts';
 import { withNeighborReport } from './neighbor-table.ts';
-import { crashAndPartition } from './real-members.ts';
+import { canCreateHosts } from './real-members.ts';
 import { say } from './say.ts';
+import { unsentBytes } from './usage.ts';
 
 const PORT = 7946;
 const VOTER_HOSTS = [1, 2, 3];
@@ -26,37 +31,30 @@ const LIGHT_HOST = 6;
 const WEB_SERVER_COUNT = 20;
 /** Keeps the cost of the start out of the figures. */
 const SETTLE_MS = 5000;
-/** How long each fault lasts. The kernel can take 53 s to give up on a neighbor that it knew. */
-const FAULT_MS = 60_000;
+/** How long we keep watching once the lists are right, since agents go on probing their suspects. */
+const AFTERMATH_MS = 10_000;
+const SAMPLE_MS = 20;
+const WAIT_MS_MAX = 120_000;
 
-export interface FleetSizes {
-  readonly peerCount: number;
-  readonly agentCount: number;
-}
-
-export const FLEET_SIZES: FleetSizes = { peerCount: 1000, agentCount: 60 };
-
-export async function realFleet(
-  builds: readonly Build[],
-  { peerCount, agentCount } = FLEET_SIZES,
-): Promise<void> {
-  const obstacle = netlabObstacle();
-  if (obstacle !== null) {
-    process.stderr.write(`real agents can't be measured here: ${obstacle}\n`);
-    return;
-  }
-  await withNeighborReport(Math.max(LIGHT_HOST * peerCount, 2 * agentCount ** 2), async () => {
+export async function realFleet(builds: readonly Build[], peerCount: number): Promise<void> {
+  if (!canCreateHosts()) return;
+  const wmemMax = readFileSync('/proc/sys/net/core/wmem_max', 'utf8').trim();
+  process.stdout.write(
+    `send buffers: wmem_max is ${wmemMax} (on most hosts 212992, which gives an agent 416 KiB)\n`,
+  );
+  await withNeighborReport(LIGHT_HOST * peerCount, async () => {
     for (const build of builds) {
       const subnet = new Subnet(build, peerCount, await Netlab.open(LIGHT_HOST));
       try {
         await subnet.start();
+        await subnet.startClients();
         await subnet.cutOffBalancers();
-        await subnet.killThird();
+        await subnet.killPeers('a fifth die', (i) => i % 5 === 4);
+        await subnet.killPeers('all die', () => true);
       } finally {
         await subnet.close();
       }
     }
-    await crashAndPartition(agentCount);
   });
 }
 
@@ -69,6 +67,13 @@ class Subnet {
   readonly #lightHost: ChildProcess;
   #voters: readonly AgentProcess[] = [];
   #balancers: readonly AgentProcess[] = [];
+  /** The balancers' files, and the commands that maintain them. */
+  #files: readonly { name: string; path: string; writer: Running }[] = [];
+  #watchers: readonly Running[] = [];
+  /** The light peers that each agent suspects. */
+  readonly #suspects = new Map<AgentProcess, ReadonlySet<string>>();
+  #fenceCount = 0;
+  readonly #deadIps = new Set<string>();
 
   constructor(build: Build, peerCount: number, net: Netlab) {
     this.#build = build;
@@ -135,86 +140,100 @@ class Subnet {
     await this.#fleet.close();
   }
 
-  /** Each balancer is cut off alone, and doesn't come back. */
-  async cutOffBalancers(): Promise<void> {
-    const files = this.#balancers.map(({ name, socketPath }, i) => {
+  async startClients(): Promise<void> {
+    const members = (host: number, { socketPath }: AgentProcess, ...flags: string[]): Running =>
+      new Running(['members', '--socket', socketPath, '--format', '{ip}', ...flags], {
+        build: this.#build.executable,
+        via: this.#net.onHost(host),
+      });
+    this.#watchers = this.#voters.map((voter, i) => members(VOTER_HOSTS[i]!, voter, '--watch'));
+    this.#files = this.#balancers.map((balancer, i) => {
       const path = this.#fleet.path('servers');
-      const writer = new Running(
-        ['members', '--socket', socketPath, '--tag', 'web', '--format', '{ip}', '--write', path],
-        { build: this.#build.executable, via: this.#net.onHost(BALANCERS[i]!.host) },
-      );
-      return { name, path, writer, linesMin: WEB_SERVER_COUNT };
+      const writer = members(BALANCERS[i]!.host, balancer, '--tag', 'web', '--write', path);
+      return { name: balancer.name, path, writer };
     });
+    for (const agent of [...this.#voters, ...this.#balancers]) await this.#follow(agent);
     await this.#fleet.waitFor('both files list every web server', () =>
-      files.every(({ path }) => countLines(path) === WEB_SERVER_COUNT),
+      this.#files.every(({ path }) => countLines(path) === WEB_SERVER_COUNT),
     );
     await pause(SETTLE_MS);
-
-    await this.#net.split([...VOTER_HOSTS, LIGHT_HOST], ...BALANCERS.map(({ host }) => [host]));
-    await sampleDuringFault(100, async () => {
-      for (const file of files) file.linesMin = Math.min(file.linesMin, countLines(file.path));
-    });
-    // A file that nobody maintains would keep its lines too.
-    const crashed = [...this.#balancers, ...files.map(({ writer }) => writer)].find(
-      ({ hasEnded }) => hasEnded,
-    );
-    if (crashed !== undefined) throw new Error(`a balancer has crashed: ${crashed.stderr}`);
-    for (const { name, writer, linesMin } of files) {
-      this.#say(`cut-off balancer, --role ${name}: lines kept`, linesMin, `of ${WEB_SERVER_COUNT}`);
-      await writer.signal('SIGKILL');
-    }
-    for (const balancer of this.#balancers) await balancer.kill();
   }
 
-  /**
-   * Datagrams that wait for ARP fill the sender's socket buffer, and can crowd out lease
-   * heartbeats. A peer that is merely silent doesn't cause that, so the dead lose their addresses
-   * too.
-   */
-  async killThird(): Promise<void> {
-    await this.#fleet.settled(this.#voters);
-    const fenced = new Set<string>();
-    const since = new Date().toISOString();
-    for (const voter of this.#voters)
-      await watchEvents(voter, {
-        push({ host, event }) {
-          if (event.type === 'fenced' && event.occurredAt >= since) fenced.add(host);
-        },
-      });
+  #follow(agent: AgentProcess): Promise<void> {
+    const suspects = new Set<string>();
+    this.#suspects.set(agent, suspects);
+    return watchEvents(agent, {
+      push: ({ event: { type, member = '' } }) => {
+        if (type === 'fenced' && this.#voters.includes(agent)) this.#fenceCount += 1;
+        if (type === 'member-suspect' && member.startsWith('peer-')) suspects.add(member);
+        if (type === 'member-alive') suspects.delete(member);
+      },
+    });
+  }
 
-    const indexes = [...this.#peerIps.keys()].filter((i) => i % 3 === 2);
-    const deadIps = new Set(indexes.map((i) => this.#peerIps[i]!));
+  /** Each balancer is cut off alone, and then comes back. */
+  async cutOffBalancers(): Promise<void> {
+    const files = this.#files.map((file) => ({ ...file, linesMin: WEB_SERVER_COUNT }));
+    const sampler = setInterval(() => {
+      for (const file of files) file.linesMin = Math.min(file.linesMin, countLines(file.path));
+    }, SAMPLE_MS);
+    try {
+      await this.#net.split([...VOTER_HOSTS, LIGHT_HOST], ...BALANCERS.map(({ host }) => [host]));
+      await this.#observe('balancers cut off', this.#balancers, 0);
+      await this.#net.heal();
+      await this.#observe('balancers back', this.#balancers, this.#peerIps.length);
+    } finally {
+      clearInterval(sampler);
+    }
+    for (const { name, linesMin } of files)
+      this.#say(`balancer with --role ${name}: lines kept`, linesMin, `of ${WEB_SERVER_COUNT}`);
+  }
+
+  /** A peer that is merely silent would still answer ARP, so the dead lose their addresses too. */
+  async killPeers(scene: string, isChosen: (index: number) => boolean): Promise<void> {
+    const indexes = [...this.#peerIps.keys()].filter(isChosen);
+    const ips = indexes.map((i) => this.#peerIps[i]!).filter((ip) => !this.#deadIps.has(ip));
+    for (const ip of ips) this.#deadIps.add(ip);
     this.#request({ kind: 'silence', indexes });
     await this.#ip(
       LIGHT_HOST,
-      [...deadIps].map((ip) => `addr del ${ip}/32 dev eth0`),
+      ips.map((ip) => `addr del ${ip}/32 dev eth0`),
     );
+    await this.#observe(scene, this.#voters, this.#peerIps.length - this.#deadIps.size);
+  }
 
-    let neighborsMax = 0;
-    const unresolved = new Set<string>();
-    await sampleDuringFault(2000, async () => {
-      for (const host of VOTER_HOSTS) {
-        const neighbors: { dst: string; state: string[] }[] = JSON.parse(
-          await this.#ip(host, ['neigh show']),
-        );
-        neighborsMax = Math.max(neighborsMax, neighbors.length);
-        for (const { dst, state } of neighbors)
-          if (deadIps.has(dst) && (state.includes('FAILED') || state.includes('INCOMPLETE')))
-            unresolved.add(dst);
-      }
-    });
+  /** Reports what happens until these agents list this many light peers as alive, and soon after. */
+  async #observe(scene: string, agents: readonly AgentProcess[], peerCount: number): Promise<void> {
+    const fromMs = performance.now();
+    const before = { fenceCount: this.#fenceCount, dropCount: this.#dropCount };
+    // The kernel would otherwise keep sending to the neighbors that it knows, for up to 53 s.
+    for (let host = 1; host < LIGHT_HOST; host++) await this.#ip(host, ['neigh flush dev eth0']);
+    const all = [...this.#voters, ...this.#balancers];
+    const isRight = (agent: AgentProcess): boolean =>
+      this.#peerIps.length - this.#suspects.get(agent)!.size === peerCount;
+    let unsentBytesMax = 0;
+    const sampler = setInterval(() => {
+      unsentBytesMax = Math.max(unsentBytesMax, ...all.map(({ pid }) => unsentBytes(pid)));
+    }, SAMPLE_MS);
+    try {
+      await this.#fleet.waitFor('the lists are right', () => agents.every(isRight), WAIT_MS_MAX);
+      this.#say(`${scene}: the lists are right`, (performance.now() - fromMs) / 1000, 's');
+      await pause(AFTERMATH_MS);
+    } finally {
+      clearInterval(sampler);
+    }
 
-    this.#say('a third die: voters that lose their lease', fenced.size, `of ${VOTER_HOSTS.length}`);
-    const statuses = await Promise.all(this.#voters.map((voter) => voter.status()));
-    const aliveMax = Math.max(...statuses.map(({ members }) => members.alive));
-    const noticedCount = VOTER_HOSTS.length + this.#peerIps.length - aliveMax;
-    this.#say('a third die: noticed by the slowest voter', noticedCount, `of ${deadIps.size}`);
-    this.#say(
-      'a third die: addresses seen not to answer ARP',
-      unresolved.size,
-      `of ${deadIps.size}`,
-    );
-    this.#say('a third die: most neighbors at one voter', neighborsMax, '');
+    // A file that nobody maintains would keep its lines too.
+    const clients = [...this.#watchers, ...this.#files.map(({ writer }) => writer)];
+    const crashed = clients.find(({ hasEnded }) => hasEnded);
+    if (crashed !== undefined) throw new Error(`a client has crashed: ${crashed.stderr}`);
+    this.#say(`${scene}: the fullest send buffer`, unsentBytesMax / 1024, 'KiB');
+    this.#say(`${scene}: leases that voters lost`, this.#fenceCount - before.fenceCount, '');
+    this.#say(`${scene}: clients of watch dropped`, this.#dropCount - before.dropCount, '');
+  }
+
+  get #dropCount(): number {
+    return this.#watchers.reduce((sum, { stderr }) => sum + stderr.split(AGENT_LOST).length - 1, 0);
   }
 
   #request(request: LightHostRequest): void {
@@ -227,14 +246,6 @@ class Subnet {
 
   #say(what: string, value: number, unit: string): void {
     say(`${this.#peerIps.length} light (${this.#build.column}), ${what}`, value, unit);
-  }
-}
-
-async function sampleDuringFault(intervalMs: number, sample: () => Promise<void>): Promise<void> {
-  const endMs = performance.now() + FAULT_MS;
-  while (performance.now() < endMs) {
-    await pause(intervalMs);
-    await sample();
   }
 }
 

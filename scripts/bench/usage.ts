@@ -16,12 +16,22 @@ export function cpuMs(pids: readonly number[]): number {
   return totalNs / 1e6;
 }
 
-/** The mean per process. `VmRSS` is resident memory, and `RssAnon` the part that isn't shared. */
-export function memoryMb(pids: readonly number[], field: 'VmRSS' | 'RssAnon'): number {
+/**
+ * The mean per process. `VmRSS` is resident memory, `VmHWM` its peak, and `RssAnon` the part that
+ * isn't shared.
+ */
+export function memoryMb(pids: readonly number[], field: 'VmRSS' | 'VmHWM' | 'RssAnon'): number {
   let totalKb = 0;
   for (const pid of pids) {
     const status = readFileSync(`/proc/${pid}/status`, 'utf8');
     totalKb += Number(new RegExp(`^${field}:\\s+(\\d+)`, 'm').exec(status)![1]);
   }
   return totalKb / 1024 / pids.length;
+}
+
+/** What waits in the send buffers of all UDP sockets in this process's network namespace. */
+export function unsentBytes(pid: number): number {
+  const sockets = readFileSync(`/proc/${pid}/net/udp`, 'utf8').trim().split('\n').slice(1);
+  // The fifth column is tx_queue:rx_queue.
+  return sockets.reduce((sum, line) => sum + Number.parseInt(line.trim().split(/ +/)[4]!, 16), 0);
 }
