@@ -3,7 +3,18 @@
 
 import { GossipCluster } from '../../test/simulator/membership/cluster.ts';
 import { convergenceMs } from '../../test/simulator/membership/figures.ts';
-import { bridgedHalves, cutOff, DATAGRAM_MS, heal, massFailure, moveThreeFarAway, observeUntil, split, suspicionsWithinSides, warmFleet } from '../../test/simulator/membership/fleet-figures.ts';
+import {
+  bridgedHalves,
+  cutOff,
+  DATAGRAM_MS,
+  heal,
+  massFailure,
+  moveThreeFarAway,
+  observeUntil,
+  split,
+  suspicionsWithinSides,
+  warmFleet,
+} from '../../test/simulator/membership/fleet-figures.ts';
 import { say } from './say.ts';
 
 const SEEDS = [1, 2, 3];

@@ -1,13 +1,13 @@
 // Gossip survives peers that give invalid answers, and members that swap addresses.
 
 import fc from 'fast-check';
-import { shortIdOf } from '../../src/membership/index.ts';
-import { messagesByKind } from '../support/arbitraries.ts';
-import { massFailure, warmFleet } from '../simulator/membership/fleet-figures.ts';
 import { describe, expect, test } from 'vitest';
+import { shortIdOf } from '../../src/membership/index.ts';
 import { type Envelope, genesis, nodeId } from '../../src/quorum/index.ts';
+import { massFailure, warmFleet } from '../simulator/membership/fleet-figures.ts';
 import { CLUSTER, envelopeOf, SimulatedCluster } from '../simulator/script/cluster.ts';
 import { atRest } from '../simulator/script/setups.ts';
+import { messagesByKind } from '../support/arbitraries.ts';
 
 const INCARNATION = { lo: 0xffff0001, hi: 0xffff0001 };
 
@@ -64,9 +64,12 @@ test('whatever calls and rolls arrive, every list ends up right and the calls st
     for (const { from, to, message, named, pauseMs } of packets) {
       const [sender, receiver] = [cluster.host(from), cluster.host(to)];
       const ids = named.map((number) => shortIdOf(cluster.host(number).self));
-      const forged = message.kind === 'roll' ? { ...message, present: [...ids, ...message.present] } : message;
+      const forged =
+        message.kind === 'roll' ? { ...message, present: [...ids, ...message.present] } : message;
       const header = sender.header(cluster.nowMs);
-      cluster.act(receiver, (step) => receiver.membership.receive(sender.address, header, forged, step));
+      cluster.act(receiver, (step) =>
+        receiver.membership.receive(sender.address, header, forged, step),
+      );
       cluster.run(pauseMs);
     }
     cluster.run(30_000);

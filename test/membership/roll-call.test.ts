@@ -2,7 +2,17 @@
 
 import { describe, expect, test } from 'vitest';
 import { GossipCluster } from '../simulator/membership/cluster.ts';
-import { bridgedHalves, cutOff, heal, massFailure, moveThreeFarAway, observeUntil, split, suspicionsWithinSides, warmFleet } from '../simulator/membership/fleet-figures.ts';
+import {
+  bridgedHalves,
+  cutOff,
+  heal,
+  massFailure,
+  moveThreeFarAway,
+  observeUntil,
+  split,
+  suspicionsWithinSides,
+  warmFleet,
+} from '../simulator/membership/fleet-figures.ts';
 import type { Packet } from '../simulator/membership/network.ts';
 
 const SLOW = { tags: 'slow' };
@@ -75,7 +85,10 @@ describe('when many hosts die', () => {
     cluster.run(20_000);
     const dead = cluster.hosts.slice(80);
     for (const host of dead) cluster.crash(host);
-    const { ms } = observeUntil(cluster, (host) => host.number < 2 || dead.every((other) => host.isSuspicious(other)));
+    const { ms } = observeUntil(
+      cluster,
+      (host) => host.number < 2 || dead.every((other) => host.isSuspicious(other)),
+    );
     expect(ms).toBeLessThanOrEqual(5500);
     expect(amongHealthy(cluster, 2)).toEqual([]);
   });
@@ -140,24 +153,32 @@ describe('in a partition', () => {
     { fault: 'cut', count: 50, limitMs: 5000 },
     { fault: 'deaf', count: 10, limitMs: 5000 },
     { fault: 'mute', count: 10, limitMs: 6500 },
-  ] as const)('$count of 100 are $fault, and both sides know within $limitMs ms', SLOW, ({ fault, count, limitMs }) => {
-    const cluster = warmFleet(100);
-    const { ms, cutOff } = split(cluster, count, fault);
-    expect(ms).toBeLessThanOrEqual(limitMs);
-    expect(cutOff.size).toBe(count === 50 ? 100 : count);
-    cluster.run(10_000);
-    expect(heal(cluster).ms).toBeLessThanOrEqual(2500);
-    expect(suspicionsWithinSides(cluster, count)).toEqual([]);
-  });
+  ] as const)(
+    '$count of 100 are $fault, and both sides know within $limitMs ms',
+    SLOW,
+    ({ fault, count, limitMs }) => {
+      const cluster = warmFleet(100);
+      const { ms, cutOff } = split(cluster, count, fault);
+      expect(ms).toBeLessThanOrEqual(limitMs);
+      expect(cutOff.size).toBe(count === 50 ? 100 : count);
+      cluster.run(10_000);
+      expect(heal(cluster).ms).toBeLessThanOrEqual(2500);
+      expect(suspicionsWithinSides(cluster, count)).toEqual([]);
+    },
+  );
 
-  test.for([1, 2, 3, 4, 6])('that heals after %i s, nobody suspects their own side', SLOW, (seconds) => {
-    const cluster = warmFleet(100);
-    cluster.network.lossOf = (from, to) => Number(from < 33 !== to < 33);
-    cluster.run(1000 * seconds);
-    expect(heal(cluster).ms).toBeLessThanOrEqual(5000);
-    cluster.run(5000);
-    expect(suspicionsWithinSides(cluster, 33)).toEqual([]);
-  });
+  test.for([1, 2, 3, 4, 6])(
+    'that heals after %i s, nobody suspects their own side',
+    SLOW,
+    (seconds) => {
+      const cluster = warmFleet(100);
+      cluster.network.lossOf = (from, to) => Number(from < 33 !== to < 33);
+      cluster.run(1000 * seconds);
+      expect(heal(cluster).ms).toBeLessThanOrEqual(5000);
+      cluster.run(5000);
+      expect(suspicionsWithinSides(cluster, 33)).toEqual([]);
+    },
+  );
 
   test('hosts with a fiftieth of a core suspect only the other side', () => {
     const cluster = warmFleet(60);
@@ -188,28 +209,37 @@ describe('in a partition', () => {
     expect(cluster.suspicions.length).toBeLessThan(80);
   });
 
-  test('a host that is cut off halfway through a roll call trusts none of it', () => {
-    const cluster = warmFleet(60);
-    for (const host of cluster.hosts.slice(48)) cluster.crash(host);
-    cluster.run(3000);
-    const { ms, confident } = cutOff(cluster, 1);
-    expect(ms).toBeLessThanOrEqual(6000);
-    expect(confident.has(cluster.host(0))).toBe(false);
+  test('a host that is cut off halfway through a roll call trusts none of it', SLOW, () => {
+    for (let afterMs = 1800; afterMs <= 2600; afterMs += 100) {
+      const cluster = warmFleet(60);
+      const observer = cluster.host(0);
+      for (const host of cluster.hosts.slice(48)) cluster.crash(host);
+      cluster.run(afterMs);
+      cluster.network.lossOf = (from, to) => Number(from === 0 || to === 0);
+      cluster.timeUntil((host) => host !== observer || cluster.suspicions.some(({ by }) => by === 0));
+      expect(observer.side).not.toBe('majority');
+      const { ms, confident } = cutOff(cluster, 1);
+      expect(ms).toBeLessThanOrEqual(5000);
+      expect(confident.has(observer)).toBe(false);
+    }
   });
 });
 
 describe('one sick host', () => {
-  test.for([3000, 6000])("that is away for %i ms at a time doesn't keep the fleet in roll calls", (awayMs) => {
-    const cluster = warmFleet(40);
-    const isAway = () => cluster.nowMs % 10_000 < awayMs;
-    cluster.network.lossOf = (from, to) => Number((from === 9 || to === 9) && isAway());
-    cluster.run(60_000);
-    const calls = record(cluster, 'call');
-    cluster.run(120_000);
-    expect(new Set(calls.map(({ from }) => from.number))).toEqual(new Set([9]));
-    expect(heal(cluster).ms).toBeLessThan(8000);
-    expect(massFailure(cluster, 12).ms).toBeLessThanOrEqual(5500);
-  });
+  test.for([4500, 7000])(
+    "that is away for %i ms at a time doesn't keep the fleet in roll calls",
+    (awayMs) => {
+      const cluster = warmFleet(40);
+      const isAway = () => cluster.nowMs % 10_000 < awayMs;
+      cluster.network.lossOf = (from, to) => Number((from === 9 || to === 9) && isAway());
+      cluster.run(60_000);
+      const calls = record(cluster, 'call');
+      cluster.run(120_000);
+      expect(new Set(calls.map(({ from }) => from.number))).toEqual(new Set([9]));
+      expect(heal(cluster).ms).toBeLessThan(8000);
+      expect(massFailure(cluster, 12).ms).toBeLessThanOrEqual(5500);
+    },
+  );
 
   test('is not swamped with calls when it is the only one absent', SLOW, () => {
     const cluster = warmFleet(200);

@@ -5,6 +5,7 @@
 
 import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { shortIdOf } from '../../src/membership/index.ts';
 import { decode, encodeFrame } from '../../src/network/wire/index.ts';
 import {
   asMonotonic,
@@ -23,7 +24,6 @@ import {
   Outbox,
   runNonce,
 } from '../../src/quorum/index.ts';
-import { shortIdOf } from '../../src/membership/index.ts';
 import { messagesByKind, someAddress, someInfo } from '../support/arbitraries.ts';
 import { envelopesOf, nearMessages } from '../support/near-messages.ts';
 import { CLUSTER, helloFrom } from '../support/raw-peer.ts';

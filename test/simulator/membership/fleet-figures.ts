@@ -35,7 +35,12 @@ export function observeUntil(
   limitMs = GIVE_UP_MS,
 ): Observation {
   const { running, network } = cluster;
-  const seen = { cutOff: new Set<GossipHost>(), confident: new Set<GossipHost>(), peakReceived: 0, peakSent: 0 };
+  const seen = {
+    cutOff: new Set<GossipHost>(),
+    confident: new Set<GossipHost>(),
+    peakReceived: 0,
+    peakSent: 0,
+  };
   for (let ms = 0; ms < limitMs; ms += POLL_MS) {
     if (running.every(holds)) return { ms, ...seen };
     if (ms % 1000 === 0) {
@@ -60,14 +65,20 @@ export function cutOff(cluster: GossipCluster, count: number): Observation {
 }
 
 /** The same, but also waits until every list is right. The cut may affect only one direction. */
-export function split(cluster: GossipCluster, count: number, fault: 'cut' | 'deaf' | 'mute' = 'cut'): Observation {
+export function split(
+  cluster: GossipCluster,
+  count: number,
+  fault: 'cut' | 'deaf' | 'mute' = 'cut',
+): Observation {
   const [few, many] = [cluster.hosts.slice(0, count), cluster.hosts.slice(count)];
   cluster.network.lossOf = (from, to) => {
     if (from < count === to < count) return 0;
     return Number(fault !== (from < count ? 'deaf' : 'mute'));
   };
   return observeUntil(cluster, (host) =>
-    host.number < count ? host.side === 'minority' && suspectsOnly(host, many) : suspectsOnly(host, few),
+    host.number < count
+      ? host.side === 'minority' && suspectsOnly(host, many)
+      : suspectsOnly(host, few),
   );
 }
 
@@ -85,12 +96,14 @@ export function massFailure(cluster: GossipCluster, count: number): Observation 
 
 /** For 20 seconds, odd and even hosts only meet through the first `count`. */
 export function bridgedHalves(cluster: GossipCluster, count: number): Observation {
-  cluster.network.lossOf = (from, to) => Number(from >= count && to >= count && from % 2 !== to % 2);
+  cluster.network.lossOf = (from, to) =>
+    Number(from >= count && to >= count && from % 2 !== to % 2);
   return observeUntil(cluster, () => false, 20_000);
 }
 
 export function moveThreeFarAway(cluster: GossipCluster): void {
-  for (const [number, ms] of [300, 600, 1500].entries()) cluster.network.distancesMs.set(number, ms);
+  for (const [number, ms] of [300, 600, 1500].entries())
+    cluster.network.distancesMs.set(number, ms);
   cluster.run(30_000);
 }
 
