@@ -216,7 +216,9 @@ describe('in a partition', () => {
       for (const host of cluster.hosts.slice(48)) cluster.crash(host);
       cluster.run(afterMs);
       cluster.network.lossOf = (from, to) => Number(from === 0 || to === 0);
-      cluster.timeUntil((host) => host !== observer || cluster.suspicions.some(({ by }) => by === 0));
+      cluster.timeUntil(
+        (host) => host !== observer || cluster.suspicions.some(({ by }) => by === 0),
+      );
       expect(observer.side).not.toBe('majority');
       const { ms, confident } = cutOff(cluster, 1);
       expect(ms).toBeLessThanOrEqual(5000);
