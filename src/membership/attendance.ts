@@ -107,9 +107,11 @@ export class Attendance {
 
   #nextAbsent(): ShortId[] {
     // At first nearly everybody is absent, and a few calls are enough to get the rolls growing.
-    const limit = Math.min(Math.ceil(this.#turns / 2) * this.#quietTurns.total + 1, CALLS_MAX);
+    const rampedUp = Math.ceil(this.#turns / 2) * this.#quietTurns.total + 1;
+    const limit = Math.min(rampedUp, 2 + Math.floor(this.#members.size / 75), CALLS_MAX);
     const ids = new Set(this.#heard.next(limit / 2));
     for (const id of ids) this.#heard.delete(id);
+    if (this.isQuiet) return [...ids];
     for (const candidates of [this.#live, this.#suspects]) {
       const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#helperCount);
       const count = Math.min(Math.floor(share + this.#random.unit()), limit - ids.size);
