@@ -14,6 +14,8 @@ import { Rotation } from './rotation.ts';
 export const TRIES_PER_ABSENT = 3;
 /** Per turn, to absent members and again to present ones. The former may have to wait for ARP. */
 const CALLS_MAX = 8;
+/** A shorter list needs fewer calls to absent members, which spares hosts with little CPU. */
+const ABSENT_CALLS = { base: 2, perMember: 1 / 75 };
 /** In this many turns, we ask our peers about every absent member. */
 const TURNS_PER_SWEEP = 2;
 /**
@@ -108,9 +110,11 @@ export class Attendance {
   #nextAbsent(): ShortId[] {
     // At first nearly everybody is absent, and a few calls are enough to get the rolls growing.
     const rampedUp = Math.ceil(this.#turns / 2) * this.#quietTurns.total + 1;
-    const limit = Math.min(rampedUp, 2 + Math.floor(this.#members.size / 75), CALLS_MAX);
+    const needed = ABSENT_CALLS.base + Math.floor(ABSENT_CALLS.perMember * this.#members.size);
+    const limit = Math.min(rampedUp, needed, CALLS_MAX);
     const ids = new Set(this.#heard.next(limit / 2));
     for (const id of ids) this.#heard.delete(id);
+    // All have had their calls, and we are only waiting for distant ones.
     if (this.isQuiet) return [...ids];
     for (const candidates of [this.#live, this.#suspects]) {
       const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#helperCount);
