@@ -4,7 +4,7 @@ import type { Incarnation } from '../base/pure/hash.ts';
 import type { Random } from '../base/pure/random.ts';
 import type { Member } from './member.ts';
 import type { MemberList } from './member-list.ts';
-import { LIST_LIMITS, type ShortId, shortIdOf } from './messages.ts';
+import { LIST_LIMITS, type Roll, type ShortId, shortIdOf } from './messages.ts';
 import { Rotation } from './rotation.ts';
 
 /**
@@ -39,8 +39,8 @@ export class Attendance {
   readonly #heard = new Rotation<ShortId>();
   readonly #live = new Rotation<ShortId>();
   readonly #suspects = new Rotation<ShortId>();
-  /** How many share the work with us. Only members that take part pass on each other's ids. */
-  #helperCount = 0;
+  /** A sample of how many of the present share the work with us. */
+  readonly #answers = { total: 0, takingPart: 0 };
   #betterInformed: Incarnation | null = null;
   #turns = 0;
   /** Since we last found somebody. */
@@ -69,17 +69,19 @@ export class Attendance {
   }
 
   /** Call this before marking those on the roll as present. */
-  observeRoll(): void {
+  observeRoll({ isTakingPart }: Roll): void {
+    this.#answers.total += 1;
+    if (!isTakingPart) return;
+    this.#answers.takingPart += 1;
     if (this.#lastTurnWithRoll < this.#turns) this.#quietTurns.withRoll += 1;
     this.#lastTurnWithRoll = this.#turns;
   }
 
   /** Returns the member if it was absent until now. */
-  markPresent(id: ShortId, source: 'itself' | 'peer'): Incarnation | undefined {
+  markPresent(id: ShortId): Incarnation | undefined {
     if (!this.#absent.delete(id)) return undefined;
     for (const ids of [this.#heard, this.#live, this.#suspects]) ids.delete(id);
     this.#present.push(id);
-    if (source === 'peer') this.#helperCount += 1;
     this.#quietTurns = { withRoll: 0, total: 0 };
     return this.#members.get(id);
   }
@@ -116,8 +118,10 @@ export class Attendance {
     for (const id of ids) this.#heard.delete(id);
     // All have had their calls, and we are only waiting for distant ones.
     if (this.isQuiet) return [...ids];
+    const { total, takingPart } = this.#answers;
+    const callerCount = 1 + (this.#present.length * takingPart) / Math.max(1, total);
     for (const candidates of [this.#live, this.#suspects]) {
-      const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#helperCount);
+      const share = (TRIES_PER_ABSENT * candidates.size) / callerCount;
       const count = Math.min(Math.floor(share + this.#random.unit()), limit - ids.size);
       for (const id of candidates.next(count)) ids.add(id);
     }

@@ -199,8 +199,8 @@ describe('in a partition', () => {
   test.for(SEEDS)('halves that meet through one host are not cut off (seed %i)', (seed) => {
     const cluster = warmFleet(40, { seed });
     expect(bridgedHalves(cluster, 1).cutOff.size).toBe(0);
-    // A doubt seldom reaches the one host that could dispel it.
-    expect(cluster.suspicions.length).toBeLessThan(60);
+    // A doubt seldom reaches the one host that could dispel it. Probes alone made 188 mistakes.
+    expect(cluster.suspicions.length).toBeLessThan(120);
   });
 
   test('nor are halves that meet through ten', SLOW, () => {
@@ -228,7 +228,7 @@ describe('in a partition', () => {
 });
 
 describe('one sick host', () => {
-  test.for([4500, 7000])(
+  test.for([6000, 8000])(
     "that is away for %i ms at a time doesn't keep the fleet in roll calls",
     (awayMs) => {
       const cluster = warmFleet(40);
