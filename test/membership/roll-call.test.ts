@@ -147,6 +147,14 @@ describe('when many hosts die', () => {
   });
 });
 
+// Peers once declined calls that reached them late, so the starter had to call everybody itself.
+test('when round trips jump to half a second, a crash is still noticed', SLOW, () => {
+  const cluster = warmFleet(100);
+  cluster.network.latencyMs = 250;
+  cluster.run(15_000);
+  expect(massFailure(cluster, 1).ms).toBeLessThan(25_000);
+});
+
 describe('in a partition', () => {
   test.for([
     { fault: 'cut', count: 33, limitMs: 5000 },
@@ -242,6 +250,18 @@ describe('one sick host', () => {
       expect(massFailure(cluster, 12).ms).toBeLessThanOrEqual(5500);
     },
   );
+
+  test("doesn't mislead new hosts, which join its roll calls when nobody else does", SLOW, () => {
+    const cluster = warmFleet(200);
+    for (let flap = 0; flap < 4; flap++) {
+      if (flap === 2) for (let i = 0; i < 3; i++) cluster.start();
+      cluster.run(10_000);
+      cluster.network.lossOf = (from, to) => Number(from === 9 || to === 9);
+      cluster.run(8000);
+      expect(heal(cluster).ms).toBeLessThan(30_000);
+    }
+    expect(cluster.suspicions.filter(({ by, of }) => by !== 9 && of !== 9)).toEqual([]);
+  });
 
   test('is not swamped with calls when it is the only one absent', SLOW, () => {
     const cluster = warmFleet(200);
