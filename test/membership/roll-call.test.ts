@@ -123,9 +123,11 @@ describe('when many hosts die', () => {
     expect(cluster.suspicions.length).toBeLessThanOrEqual(2);
   });
 
-  test.for(SEEDS)('hosts that are up to 1.5 s away stay live (seed %i)', (seed) => {
+  test.for(SEEDS)('hosts that are up to 1.5 s away stay live (seed %i)', SLOW, (seed) => {
     const cluster = warmFleet(60, { seed });
     moveThreeFarAway(cluster);
+    // A first probe of a host only waits a second, with or without a roll call, so we let all meet.
+    cluster.run(300_000);
     cluster.suspicions.length = 0;
     // The farthest host itself takes a second for each turn.
     expect(massFailure(cluster, 12).ms).toBeLessThan(15_000);
