@@ -24,11 +24,11 @@ test('answering a backlog of heartbeats does not start a storm', () => {
     world.run(untilMs);
     return count;
   };
-  const before = countDatagrams(8000, 10_000);
-  // Everybody is suspect by then, and the roll call that clears them takes three seconds.
-  const after = countDatagrams(30_000, 32_000);
+  const after = countDatagrams(28_000, 30_000);
+  // The young cluster sent less before the fault than it does at rest, so we compare with later.
+  const atRest = countDatagrams(50_000, 52_000);
 
   expect(world.violation).toBeNull();
-  expect(after).toBeLessThan(1.5 * before);
+  expect(after).toBeLessThan(1.5 * atRest);
   expect(world.hosts.filter(({ isQuorate }) => isQuorate)).toHaveLength(HOSTS);
 });
