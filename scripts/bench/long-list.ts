@@ -1,4 +1,4 @@
-// What a mass failure costs one real agent whose list is longer than any fleet that we can simulate.
+// What a mass failure costs one real agent whose list is longer than any fleet that we simulate.
 // Light peers spread no news, so the agent has to notice the failure by itself.
 
 import { setTimeout as pause } from 'node:timers/promises';

@@ -31,7 +31,7 @@ const LIGHT_HOST = 6;
 const WEB_SERVER_COUNT = 20;
 /** Keeps the cost of the start out of the figures. */
 const SETTLE_MS = 5000;
-/** How long we keep watching once the lists are right, since agents go on probing their suspects. */
+/** How long we keep watching once the lists are right, since agents go on probing suspects. */
 const AFTERMATH_MS = 10_000;
 const SAMPLE_MS = 20;
 const WAIT_MS_MAX = 120_000;
@@ -202,7 +202,7 @@ class Subnet {
     await this.#observe(scene, this.#voters, this.#peerIps.length - this.#deadIps.size);
   }
 
-  /** Reports what happens until these agents list this many light peers as alive, and soon after. */
+  /** What happens until these agents list this many light peers as alive, and soon after. */
   async #observe(scene: string, agents: readonly AgentProcess[], peerCount: number): Promise<void> {
     const fromMs = performance.now();
     const before = { fenceCount: this.#fenceCount, dropCount: this.#dropCount };

@@ -1,5 +1,5 @@
-// How soon every list of a gossip-only fleet is right when many hosts fail. Each figure is the worst
-// of three seeds, except that fleets above 1,000 hosts run once.
+// How soon every list of a gossip-only fleet is right when many hosts fail. Each figure is the
+// worst of three seeds, except that fleets above 1,000 hosts run once.
 
 import { GossipCluster } from '../../test/simulator/membership/cluster.ts';
 import { convergenceMs } from '../../test/simulator/membership/figures.ts';

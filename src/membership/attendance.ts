@@ -9,12 +9,12 @@ import { Rotation } from './rotation.ts';
 
 /**
  * How many of us try each absent member. With random picks, three leave it out in one turn of
- * twenty, which is the least loss that phi.ts assumes. If we all tried, we would swamp a slow host.
+ * twenty. If we all tried, we would swamp a slow host.
  */
 export const TRIES_PER_ABSENT = 3;
 /** Per turn, to absent members and again to present ones. The former may have to wait for ARP. */
 const CALLS_MAX = 8;
-/** A shorter list needs fewer calls to absent members, which spares hosts with little CPU. */
+/** Late answers must not make hosts with little CPU call more, so a short list gets few. */
 const ABSENT_CALLS = { base: 2, perMember: 1 / 75 };
 /** In this many turns, we ask our peers about every absent member. */
 const TURNS_PER_SWEEP = 2;

@@ -1,5 +1,5 @@
-// Which roll calls a host joins, and what it takes from a roll. Random runs seldom reach these rules,
-// so we hand the packets to host 0 ourselves.
+// Which roll calls a host joins, and what it takes from a roll. Random runs seldom reach these
+// rules, so we hand the packets to host 0 ourselves.
 
 import { expect, test } from 'vitest';
 import { type GossipMessage, shortIdOf } from '../../src/membership/index.ts';
