@@ -45,6 +45,7 @@ export class Attendance {
   #turns = 0;
   /** Since we last found somebody. */
   #quietTurns = { withRoll: 0, total: 0 };
+  #lastAnsweredTurn = 0;
   #lastTurnWithRoll = 0;
 
   constructor(list: MemberList, random: Random) {
@@ -64,12 +65,29 @@ export class Attendance {
     return withRoll >= QUIET_TURNS.withRoll || total >= QUIET_TURNS.total;
   }
 
+  /**
+   * We are still too few to call everybody even once during the quiet turns. Such a minority keeps
+   * coming across another of its hosts, which must not keep it from learning that it's cut off.
+   */
+  get isTooFew(): boolean {
+    const callsMax = (1 + this.#present.length) * CALLS_MAX * QUIET_TURNS.withRoll;
+    return this.#turns >= QUIET_TURNS.total && callsMax < this.#live.size;
+  }
+
+  /** Our peers answer, but most don't take part, so the absent may only be out of our own reach. */
+  get isDeclined(): boolean {
+    const { takingPart, total } = this.#answers;
+    const areAnswering = this.#turns - this.#lastAnsweredTurn < QUIET_TURNS.withRoll;
+    return areAnswering && 2 * takingPart < total;
+  }
+
   get absent(): Incarnation[] {
     return [...this.#absent].map((id) => this.#members.get(id)!);
   }
 
   /** Call this before marking those on the roll as present. */
   observeRoll({ isTakingPart }: Roll): void {
+    this.#lastAnsweredTurn = this.#turns;
     this.#answers.total += 1;
     if (!isTakingPart) return;
     this.#answers.takingPart += 1;

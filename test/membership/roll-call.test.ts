@@ -15,7 +15,7 @@ import {
 } from '../simulator/membership/fleet-figures.ts';
 import type { Packet } from '../simulator/membership/network.ts';
 
-const SLOW = { tags: 'slow' };
+const SLOW = { tags: 'slow', timeout: 600_000 };
 const SEEDS = [1, 2, 3];
 
 /** Suspicions that involve none of the first `sickCount` hosts. */
@@ -198,11 +198,11 @@ describe('in a partition', () => {
     expect(suspicionsWithinSides(cluster, 20)).toEqual([]);
   });
 
-  test.for([3, 5, 20])('%i of 1,000 know within 7 s, and find each other', (runningCount) => {
+  test.for([3, 5, 10, 20])('%i of 1,000 know within 6 s, and find each other', (runningCount) => {
     const cluster = new GossipCluster(1000, { runningCount });
     // They would meet through the seeds, which a real minority seldom has.
     for (const { membership } of cluster.running) membership.seeds = [];
-    expect(cutOff(cluster, runningCount).ms).toBeLessThanOrEqual(7000);
+    expect(cutOff(cluster, runningCount).ms).toBeLessThanOrEqual(6000);
     expect(split(cluster, runningCount).ms).toBeLessThanOrEqual(30_000);
   });
 
@@ -264,6 +264,32 @@ describe('one sick host', () => {
     }
     expect(cluster.suspicions.filter(({ by, of }) => by !== 9 && of !== 9)).toEqual([]);
   });
+
+  test('that reaches most of the fleet only through peers is not cut off', SLOW, () => {
+    const cluster = warmFleet(45);
+    cluster.network.lossOf = (from, to) => Number(Math.min(from, to) === 0 && from + to >= 15);
+    expect(observeUntil(cluster, () => false, 300_000).cutOff.size).toBe(0);
+    // Some doubts reach no peer that could dispel them. One wrong roll call would add all 30.
+    expect(cluster.suspicions.length).toBeLessThan(30);
+  });
+
+  test(
+    'whose roll calls are declined still finds the dead, and notices its next outage',
+    SLOW,
+    () => {
+      const cluster = warmFleet(100);
+      for (let flap = 0; flap < 4; flap++) {
+        expect(cutOff(cluster, 1).ms).toBeLessThan(10_000);
+        heal(cluster);
+        cluster.run(10_000);
+      }
+      // It misses the roll call of the others.
+      const backAtMs = cluster.nowMs + 8000;
+      cluster.stall(cluster.host(0), 8000);
+      cluster.network.lossOf = (_, to) => Number(to === 0 && cluster.nowMs < backAtMs);
+      expect(massFailure(cluster, 20).ms).toBeLessThan(35_000);
+    },
+  );
 
   test('is not swamped with calls when it is the only one absent', SLOW, () => {
     const cluster = warmFleet(200);
