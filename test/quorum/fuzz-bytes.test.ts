@@ -106,7 +106,10 @@ describe('random bytes', () => {
   });
 
   test('with the key cause no exception', () => {
+    // The invariants assume that whoever has the key is honest (assumption 5).
     cluster.switchOff({
+      'I1-failed-means-over': 'a forged counter from the future makes real heartbeats look old',
+      'I5-one-leader': 'the same forgery gets a leader declared failed',
       'I4-I6-I8-leases-stand-on-acks':
         "the ack of a forged heartbeat from the future hides the real ones in the checker's ledger",
     });
