@@ -106,7 +106,9 @@ describe('random bytes', () => {
   });
 
   test('with the key cause no exception', () => {
-    // The invariants assume that whoever has the key is honest (assumption 5).
+    // The invariants assume that whoever has the key is honest (assumption 5). A voter only renews
+    // its promise for a higher counter (`Acceptor.acknowledge`), so that duplicates can't keep a
+    // dead session open. After a forged one, its acks for real heartbeats promise nothing.
     cluster.switchOff({
       'I1-failed-means-over': 'a forged counter from the future makes real heartbeats look old',
       'I5-one-leader': 'the same forgery gets a leader declared failed',
