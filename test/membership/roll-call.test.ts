@@ -273,6 +273,16 @@ describe('one sick host', () => {
     expect(cluster.suspicions.length).toBeLessThan(30);
   });
 
+  test.for([1, 2, 3])('that has many broken links still settles after a crash (%i)', (seed) => {
+    const cluster = warmFleet(12, { seed });
+    const [sick, dead] = [cluster.host(0), cluster.host(1)];
+    cluster.network.lossOf = (from, to) => Number(Math.min(from, to) === 0 && from + to >= 6);
+    cluster.run(60_000);
+    cluster.crash(dead);
+    const hasSettled = () => sick.view(dead)?.isLive === false && sick.side === 'majority';
+    expect(observeUntil(cluster, hasSettled).ms).toBeLessThan(15_000);
+  });
+
   test(
     'whose roll calls are declined still finds the dead, and notices its next outage',
     SLOW,
