@@ -219,6 +219,16 @@ describe('in a partition', () => {
     expect(cluster.suspicions.length).toBeLessThan(80);
   });
 
+  test.for([5, 10, 13])('half of 16 never trust a list that lacks the other half (%i)', (seed) => {
+    const cluster = warmFleet(16, { seed });
+    cluster.network.lossOf = (from, to) => Number(from < 8 !== to < 8);
+    for (let ms = 0; ms < 10_000; ms += 20) {
+      cluster.run(20);
+      for (const { side, suspects } of cluster.hosts)
+        if (suspects.size > 2) expect(side).not.toBe('majority');
+    }
+  });
+
   test('a host that is cut off halfway through a roll call trusts none of it', SLOW, () => {
     for (let afterMs = 1800; afterMs <= 2600; afterMs += 100) {
       const cluster = warmFleet(60);
