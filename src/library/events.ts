@@ -20,7 +20,7 @@ export interface EventsFilter<Type extends EventType = EventType> {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** A cluster event. Its fields depend on `type`; `quorate help api` describes them all. */
+/** A cluster event. Its fields depend on `type`; `quorate help reference` describes them. */
 export type ClusterEvent<Type extends EventType = EventType> = ClusterEventJson & {
   readonly type: Type;
 };

@@ -1,13 +1,15 @@
-// `quorate help TOPIC`: prints a page of the manual, or a command's help. A bare `quorate help` is
-// in help/command-list.ts.
+// `quorate help WORD`: prints a page of the manual, a command's help, or what the manual says about
+// the word. A bare `quorate help` is in help/command-list.ts.
 
 import type { Argv } from 'yargs';
 import { nearest } from '../base/nearest.ts';
 import { EXIT, Failure } from '../cli/failure.ts';
 import { manualPages } from '../cli/manual.ts';
 import { type Args, type CommandModule, defineCommand, parse } from '../cli/parse.ts';
+import { lookUp } from './help/look-up.ts';
 import { manPage } from './help/man-page.ts';
 import { renderPage } from './help/render-page.ts';
+import { sectionsOf } from './help/sections.ts';
 
 type LoadCommands = (names: readonly string[]) => Promise<CommandModule[]>;
 
@@ -20,40 +22,29 @@ export function helpCommand(
   loadCommands: LoadCommands,
 ): CommandModule {
   return defineCommand({
-    command: 'help [topic]',
-    describe: 'Show a page of the manual',
+    command: 'help [words..]',
+    describe: 'Look up a word, or show a page of the manual',
     builder,
     handler: (args) => printHelp(args, commands, loadCommands),
   });
 }
 
-/** Subjects that people look for, and the page that covers each. */
-const PAGE_ABOUT = new Map([
-  ['gossip', 'members'],
-  ['membership', 'members'],
-  ['tags', 'members'],
-  ['join', 'start'],
-  ['seeds', 'voters'],
-  ['quorum', 'voters'],
-  ['lock', 'run'],
-  ['jobs', 'run'],
-  ['leader', 'run'],
-  ['fencing', 'partitions'],
-  ['hooks', 'alerts'],
-  ['metrics', 'monitor'],
-]);
-
 const builder = (yargs: Argv) =>
   yargs
-    .positional('topic', { type: 'string', describe: 'A page of the manual, or a command' })
-
-    .example('quorate help services', '');
+    .positional('words', {
+      type: 'string',
+      array: true,
+      describe: 'A page, command, term, code, metric, event, field or setting',
+    })
+    .example('quorate help services', '')
+    .example('quorate help no-majority', '');
 
 async function printHelp(
-  { io, topic = '' }: Args<typeof builder>,
+  { io, words = [] }: Args<typeof builder>,
   commands: readonly string[],
   loadCommands: LoadCommands,
 ): Promise<number> {
+  const topic = words.join(' ');
   const helpOf = async (name: string): Promise<string> =>
     `${parse([name, '--help'], await loadCommands([name]), io).output}\n`;
 
@@ -67,13 +58,25 @@ async function printHelp(
   }
 
   const pages = manualPages();
-  // People type `upgrade` for the page `upgrades`.
-  const page = pages.get(topic) ?? pages.get(`${topic}s`) ?? pages.get(PAGE_ABOUT.get(topic) ?? '');
-  if (page === undefined && !commands.includes(topic)) {
-    const suggestion = nearest(topic, [...pages.keys(), ...commands]);
-    const hint = `${suggestion === null ? '' : `did you mean: quorate help ${suggestion}? `}topics: ${[...pages.keys()].join(', ')}`;
-    throw new Failure(EXIT.usage, `there is no command or page '${topic}'`, hint);
-  }
-  io.out.write(page === undefined ? await helpOf(topic) : renderPage(page));
+  const page = pages.get(topic);
+  if (page !== undefined) io.out.write(renderPage(page));
+  else if (commands.includes(topic)) io.out.write(await helpOf(topic));
+  else io.out.write(explain(topic, pages, commands));
   return EXIT.done;
+}
+
+function explain(
+  word: string,
+  pages: ReadonlyMap<string, string>,
+  commands: readonly string[],
+): string {
+  const sections = sectionsOf(pages);
+  const text = lookUp(word, sections);
+  if (text !== null) return text;
+
+  const names = sections.flatMap(({ entries }) => entries.flatMap((entry) => entry.names));
+  const suggestion = nearest(word, [...pages.keys(), ...commands, ...names]);
+  const guess = suggestion === null ? '' : `did you mean: quorate help ${suggestion}? `;
+  const hint = `${guess}topics: ${[...pages.keys()].join(', ')}`;
+  throw new Failure(EXIT.usage, `the manual does not mention '${word}'`, hint);
 }

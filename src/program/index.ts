@@ -28,7 +28,9 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
     // Load only the command being run, to keep startup fast.
     const [name = ''] = argv;
     const commands = await loadCommands(COMMANDS.includes(name) ? [name] : COMMANDS);
-    const parsed = parse(argv, commands, io);
+    // In `quorate help --join`, the option is the word to look up.
+    const words = name === 'help' ? argv.map((word) => word.replace(/^-+(?=\w)/, '')) : argv;
+    const parsed = parse(words, commands, io);
     args = parsed.args;
     if (parsed.output !== '') io.out.write(`${parsed.output}\n`);
     if (argv[0] === COMPLETE) {

@@ -22,6 +22,7 @@ export async function commandList(): Promise<string> {
     'To try it out:        quorate agent --dev',
     "A command's options:  quorate COMMAND --help",
     'The manual:           quorate help TOPIC',
+    'What a word means:    quorate help WORD',
     '',
     ...wrapText([...manualPages().keys()].join(', '), COLUMNS, 'Topics: '),
   );

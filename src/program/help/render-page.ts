@@ -1,8 +1,11 @@
-// A terminal can't follow the manual's links, so we show the command that opens each linked page.
+// Adapts the manual's Markdown to a terminal, which can't follow links or wrap a table's cells.
+// A link becomes the command that opens its page, and a table of definitions becomes a list.
 
 import { wrapWords } from '../../cli/layout.ts';
+import { type Entry, entriesOf } from './sections.ts';
 
 const COLUMNS = 80;
+export const INDENT = '    ';
 const LINK_TO_PAGE = /\[([^\]]+)\]\(([\w-]+)\.md(?:#[\w-]+)?\)/g;
 const LINK_WITHIN_PAGE = /\[([^\]]+)\]\(#[\w-]+\)/g;
 const LIST_MARKER = /^(?:-|\d+\.) /;
@@ -13,16 +16,25 @@ const WORD = /(?:`[^`\n]*`|\S)+/g;
 
 export function renderPage(markdown: string): string {
   return markdown.replace(PARAGRAPH, (paragraph) => {
-    const rendered = paragraph
-      .replace(LINK_TO_PAGE, '$1 (`quorate help $2`)')
-      .replace(LINK_WITHIN_PAGE, '"$1"');
+    const entries = entriesOf(paragraph);
+    if (entries.length > 0) return entries.map((entry) => renderEntry(entry)).join('\n');
     const isTable = paragraph.startsWith('|');
-    return rendered === paragraph || isTable ? rendered : rewrap(rendered);
+    if (isTable || renderLinks(paragraph) === paragraph) return renderLinks(paragraph);
+    const marker = LIST_MARKER.exec(paragraph)?.[0] ?? '';
+    return renderText(paragraph.slice(marker.length), marker);
   });
 }
 
-function rewrap(paragraph: string): string {
-  const marker = LIST_MARKER.exec(paragraph)?.[0] ?? '';
-  const words = paragraph.slice(marker.length).match(WORD) ?? [];
-  return wrapWords(words, COLUMNS, marker).join('\n');
+export function renderEntry({ title, details }: Entry, origin = ''): string {
+  const heading = renderText(`${title} ${origin}`, '');
+  return [heading, ...details.map((detail) => renderText(detail, INDENT))].join('\n');
+}
+
+/** The first line starts with `label`, and the rest are indented to match. */
+export function renderText(text: string, label: string): string {
+  return wrapWords(renderLinks(text).match(WORD) ?? [], COLUMNS, label).join('\n');
+}
+
+function renderLinks(text: string): string {
+  return text.replace(LINK_TO_PAGE, '$1 (`quorate help $2`)').replace(LINK_WITHIN_PAGE, '"$1"');
 }

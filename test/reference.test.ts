@@ -1,0 +1,101 @@
+// Keeps the manual's reference complete. Where the program has no table of its own, because a name
+// is only a type or an argument, we find the names in its source.
+
+import { readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import { MEMBER_STATES } from '../src/api-types.ts';
+import { EXIT } from '../src/cli/failure.ts';
+import { manualPages } from '../src/cli/manual.ts';
+import { EVENT_TYPES } from '../src/event-types.ts';
+import { lookUp } from '../src/program/help/look-up.ts';
+import { sectionsOf } from '../src/program/help/sections.ts';
+import { SERVICE_STATES } from '../src/services/service-types.ts';
+import { commandReference } from './support/command-reference.ts';
+import { readPage } from './support/markdown.ts';
+
+const src = join(import.meta.dirname, '..', 'src');
+const read = (file: string): string => readFileSync(join(src, file), 'utf8');
+const reference = readPage(read('manual/reference.md'));
+const { schemas } = JSON.parse(read('api/openapi.json')).components;
+const sources = readdirSync(src, { recursive: true, encoding: 'utf8' })
+  .filter((file) => file.endsWith('.ts'))
+  .map(read);
+
+/** The first group of each match. */
+function find(pattern: RegExp, texts: readonly string[] = sources): string[] {
+  const found = texts.flatMap((text) => [...text.matchAll(pattern)].map((match) => match[1]!));
+  if (found.length === 0) throw new Error(`the source no longer has ${pattern}`);
+  return found;
+}
+
+const stringsIn = (texts: readonly string[]): string[] => find(/'([^']+)'/g, texts);
+const fieldsOf = (type: string): string[] => Object.keys(schemas[type].properties);
+/** `header` is a pattern for the first cell of the tables. */
+const listed = (header: string): string[] =>
+  reference.column(`(?:${header})`).flatMap((cell) => cell.split(', '));
+
+/** The lists of upper-case titles in the files that match. */
+function tableHeaders(file: RegExp): string[][] {
+  const lists = /\[([^[\]]*'[A-Z][A-Z ]+',?\s*)\]/g;
+  const files = sources.filter((text) => file.test(text));
+  return find(lists, files).map((list) => stringsIn([list]));
+}
+
+describe('the reference', () => {
+  test.each(
+    Object.entries({
+      Problem: stringsIn(find(/interface ProblemCodesByLayer \{([^}]+)\}/g)),
+      Event: EVENT_TYPES,
+      Metric: find(/\b(?:gauge|counter|histogram)\(\s*'(\w+)',/g),
+      'Exit code': Object.values(EXIT).map(String),
+      'Member state': MEMBER_STATES,
+      'Agent state': schemas.AgentStateJson.enum,
+      'Service state': [...SERVICE_STATES, ...schemas.ClusterServiceJson.properties.state.enum],
+      'Ineligible reason': schemas.IneligibleReasonJson.enum,
+      'Member field': [...fieldsOf('MemberJson'), 'drainedAt'],
+      'List field': fieldsOf('MembersJson'),
+    }),
+  )('has exactly the names that the program has: %s', (header, names) => {
+    expect(listed(header).sort()).toEqual([...new Set(names)].sort());
+  });
+
+  const types = 'Status Quorum Lease ClusterState Fence HostProblem Lock LockHolder'.split(' ');
+  const events: { properties: object }[] = schemas.ClusterEventJson.anyOf;
+  test.each(
+    Object.entries({
+      '\\w+ field': [
+        ...types.flatMap((type) => fieldsOf(`${type}Json`)),
+        ...events.flatMap(({ properties }) => Object.keys(properties)),
+      ],
+      Column: tableHeaders(/cli\/layout\.ts|: Table\b/).flat(),
+      'Log message|Event|Problem': find(
+        /logger\.(?:info|warn|error|fatal)\([^;]*?'([a-z-]+)',?\s*\)/g,
+      ),
+      Error: find(/new HttpError\(\s*\d+,\s*'([a-z-]+)'/g),
+    }),
+  )('has at least the names that we can find: %s', (header, names) => {
+    const known = listed(header);
+    expect(names.filter((name) => !known.includes(name))).toEqual([]);
+  });
+
+  test('has the columns of every piped table, in order', () => {
+    const documented = reference.rows('Piped command').map(([, columns]) => columns);
+    const printed = tableHeaders(/\btable\(\s*io,/).map((header) => header.join(', '));
+    expect(documented.sort()).toEqual(printed.sort());
+  });
+
+  test('has a meaning and a remedy for each problem', () => {
+    for (const row of reference.rows('Problem')) expect(row.filter(Boolean)).toHaveLength(3);
+  });
+
+  test('has every command and option (to regenerate them, pass --update)', async () => {
+    await expect(commandReference()).toMatchFileSnapshot(join(src, 'manual/commands.md'));
+  });
+
+  test('has nothing that `quorate help` does not find', () => {
+    const sections = sectionsOf(manualPages()).filter(({ page }) => page === 'reference');
+    for (const name of listed('[A-Z][a-z ]+'))
+      expect(lookUp(name, sections), name).toContain('(reference:');
+  });
+});
