@@ -1,5 +1,5 @@
-// How new hosts become exactly one cluster (R11). The numbers in the comments are the sentences of
-// that rule. Everything here is a function of its facts, which new-host.ts and founder.ts gather.
+// How new hosts become exactly one cluster (R11). Everything here is a function of its facts, which
+// new-host.ts and founder.ts gather.
 //
 // Six new hosts start with the seeds A, B and C, while a firewall separates A, B and D from C, E
 // and F. If each side created a cluster, both would run every service. So the first voters, or
@@ -63,24 +63,24 @@ export type NewHostVerdict =
 /** Whether a host without a cluster may create one, or else what it is waiting for. */
 export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   const { self, maxVoters, behindJoin, withCluster } = facts;
-  // 3. We should join that cluster instead. After a recovery, most seeds may be on their way to it
+  // We should join that cluster instead. After a recovery, most seeds may be on their way to it
   // at once, and a partition at that moment would otherwise let them found a second one.
   if (facts.isRejoining) return { kind: 'rejoining' };
   if (withCluster.length > 0) return { kind: 'cluster-heard', hosts: withCluster.map(nameOf) };
   if (maxVoters < FOUNDERS_MIN) return { kind: 'too-few-voters', maxVoters };
   if (behindJoin === null) return { kind: 'looking-up' };
 
-  // 1. A host that never votes can't be a founder, so it can't be the one that two attempts share.
+  // A host that never votes can't be a founder, so it can't be the one that two attempts share.
   const seeds = behindJoin.filter((seed) => !isKnownNeverToVote(seed, [self, ...facts.listed]));
   if (seeds.length === 0) return { kind: 'no-voting-seed' };
 
-  // 3. If most seeds aren't here as new hosts, they may be running a cluster out of our reach.
+  // If most seeds aren't here as new hosts, they may be running a cluster out of our reach.
   const candidates = [self, ...facts.newHosts].filter(({ info }) => info.meta.hasVoterRole);
   const anchors = anchorsOf(hasSeveralEntries(behindJoin) ? onePerEntry(seeds) : seeds, maxVoters);
   const shortfall = shortfallOf(seeds, candidates) ?? shortfallOf(anchors, candidates);
   if (shortfall !== null) return shortfall;
 
-  // 4. Only founders commit. Any other candidate remains free to found a second cluster.
+  // Only founders commit. Any other candidate remains free to found a second cluster.
   const founders = self.info.meta.hasVoterRole ? chooseFounders(facts, candidates, anchors) : [];
   if (founders.length < FOUNDERS_MIN || shortfallOf(anchors, founders) !== null) {
     const needed = Math.max(FOUNDERS_MIN, founders.length + 2);
@@ -92,7 +92,7 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   return { kind: 'create', founders, turn };
 }
 
-/** 2. A host with several addresses, or behind NAT, may advertise another one than its seed has. */
+/** A host with several addresses, or behind NAT, may advertise another one than its seed has. */
 function isAt({ info, incarnation }: Host, { addresses, answeredBy }: Seed): boolean {
   return (
     addresses.includes(info.address) ||
@@ -209,18 +209,20 @@ export type FounderVerdict =
 
 export function founderVerdict(facts: FounderFacts): FounderVerdict {
   const { hasPromised, isFounderOverdue } = facts;
-  // 6 and 8.
+  // The cluster can never form, so even a founder that has promised is free to go.
   if (facts.isDissolved || facts.isDisowned) return 'give-up';
+  // It can't form without our promise, so we leave nothing running behind us.
   if (isFounderOverdue && !hasPromised) return 'give-up';
-  // 5.
+  // Any rival cluster shares a founder with ours, and that founder has now committed to us.
   if (facts.haveAllPromised) return 'form';
   // Asking for promises commits us, so we wait until everyone seems to be here.
   if (facts.haveAllJoined) return 'canvass';
+  // We can't walk away from our promise, because the cluster may have formed without our knowing.
   return isFounderOverdue ? 'dissolve' : 'wait';
 }
 
 /**
- * 7. Whether a founder that leaves now knows that the cluster can never form. It then says so from
+ * Whether a founder that leaves now knows that the cluster can never form. It then says so from
  * now on, because a founder that has promised might otherwise wait forever for a majority that has
  * moved on. One that has promised, and leaves for a working cluster, doesn't know: its own may have
  * formed as well.
