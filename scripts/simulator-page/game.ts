@@ -9,11 +9,11 @@ import type { Host } from '../../test/simulator/world/host.ts';
 import { seedOf, World } from '../../test/simulator/world/world.ts';
 import type {
   Act,
+  ClusterHistory,
   Failure,
   Frame,
   HostFrame,
   Line,
-  LiveHistory,
   Packet,
   Span,
   TimedAct,
@@ -28,7 +28,7 @@ const FRAME_MS = 50;
 const SLOW_MS = 4000;
 const RESTART_MS = 500;
 
-export class Game implements LiveHistory {
+export class Game implements ClusterHistory {
   readonly timings;
   readonly names: readonly string[];
   readonly frames: Frame[] = [];

@@ -1,4 +1,4 @@
-// What the page displays: the history of a simulation (game.ts) or of a real outage (outage.ts).
+// What the page displays: the history of a simulation (game.ts).
 
 export interface ClusterHistory {
   /** Everything else refers to a host by its index in this list. */
@@ -15,10 +15,6 @@ export interface ClusterHistory {
   readonly packets: readonly Packet[];
   /** Formats a time for the reader. */
   readonly clock: (atMs: number) => string;
-}
-
-/** A history that is still being simulated, so the reader can change its course. */
-export interface LiveHistory extends ClusterHistory {
   readonly acts: readonly TimedAct[];
   run(untilMs: number): void;
   act(act: Act): void;
@@ -26,7 +22,7 @@ export interface LiveHistory extends ClusterHistory {
 
 /** The exports of game.ts, which the page loads from text so that it can patch it first. */
 export interface GameModule {
-  readonly Game: new (hosts: number, acts: readonly TimedAct[], isWorst: boolean) => LiveHistory;
+  readonly Game: new (hosts: number, acts: readonly TimedAct[], isWorst: boolean) => ClusterHistory;
 }
 
 /** A cable between two hosts. The lower index comes first. */

@@ -1,5 +1,4 @@
-// The page's script. It displays a history, which comes either from the simulation (game.ts) or
-// from files of real events (outage.ts).
+// The page's script. It displays the history of the simulation (game.ts).
 
 import { byId, make, select, setText } from '../../src/monitor/page/dom.ts';
 import type {
@@ -10,11 +9,9 @@ import type {
   GameModule,
   HostFrame,
   Line,
-  LiveHistory,
   Packet,
   TimedAct,
 } from './history.ts';
-import { outageOf } from './outage.ts';
 import { type Patch, patched } from './patch.ts';
 import type { Question, Rule } from './stories.ts';
 
@@ -48,7 +45,6 @@ const NEXT_STORY_LABELS: Readonly<Record<string, string>> = {
 };
 
 const slider = select<HTMLInputElement>('#lanes input');
-const filePicker = select<HTMLInputElement>('[type=file]');
 const reducedMotion = matchMedia('(prefers-reduced-motion: reduce)');
 /** The height of the network drawing, on a scale where its width is 100. */
 const netHeight = () => (innerWidth < 640 ? 95 : 72);
@@ -56,11 +52,9 @@ const speed = () => Number(byId<HTMLSelectElement>('speed').value);
 const seconds = (ms: number) => `${(Math.max(0, ms) / 1000).toFixed(1)} s`;
 
 const simulations = new Map<string | null, GameModule>();
-/** Null while an outage is on display. */
-let story: PlayedStory | null = null;
+let story: PlayedStory;
 let nextStep = 0;
 let lastStepMs = 0;
-/** The history on display: a Game or an outage. */
 let shown: ClusterHistory;
 let viewMs = 0;
 let isRunning = true;
@@ -101,13 +95,9 @@ function loadSimulation(removedRule: string | null): GameModule {
 function newGame(
   { removedRule, hosts, rule }: PlayedStory,
   acts: readonly TimedAct[],
-): LiveHistory {
+): ClusterHistory {
   const { Game } = loadSimulation(removedRule);
   return new Game(hosts, acts, rule !== null);
-}
-
-function isLive(history: ClusterHistory): history is LiveHistory {
-  return 'act' in history;
 }
 
 function questionNamed(name: string): Question {
@@ -152,7 +142,6 @@ function start(next: PlayedStory): void {
 
 /** Shows the story's next step, if the line that it's waiting for has appeared. */
 function step(): void {
-  if (story === null || !isLive(shown)) return;
   const next = story.steps[nextStep];
   if (next === undefined) return;
   const { when } = next;
@@ -176,7 +165,6 @@ function step(): void {
 }
 
 function continueWith(name: string): void {
-  if (story === null) return;
   if (name === 'safe' && story.rule !== null) beginRule(story.rule, true);
   else if (name === 'free') beginQuestion({ ...questionNamed(name), hosts: story.hosts });
   else beginQuestion(questionNamed(name));
@@ -197,7 +185,6 @@ function say(text: string, buttons: readonly HTMLElement[] = [], quote = ''): vo
 
 /** Acting in the past discards the future, and branches off a new history. */
 function act(what: Act): void {
-  if (story === null || !isLive(shown)) return;
   let game = shown;
   if (game.acts.some(({ atMs }) => atMs > viewMs) || viewMs < game.nowMs) {
     game = newGame(
@@ -309,8 +296,6 @@ function show(history: ClusterHistory): void {
     return host;
   });
   byId('stage').append(...hostButtons);
-  byId('stage').hidden = names.length > 9;
-  byId('acts').hidden = !isLive(shown);
 }
 
 /** The latest frame at or before this time. */
@@ -342,12 +327,7 @@ function showHosts(frame: Frame): void {
     );
     if (String(wanted) !== [...chips.children].map(({ className }) => className).join())
       chips.replaceChildren(...wanted.map((chip, at) => make('div', chip, runs[at]!)));
-    const lease =
-      leaseLeftMs === 0
-        ? 'no lease'
-        : leaseLeftMs > WINDOW_MS
-          ? ''
-          : `lease ${seconds(leaseLeftMs)}`;
+    const lease = leaseLeftMs === 0 ? 'no lease' : `lease ${seconds(leaseLeftMs)}`;
     const wait = { alive: '', suspect: `others wait ${seconds(waitMs)}`, failed: 'failed' }[seen];
     setText(
       select('small', host),
@@ -378,13 +358,7 @@ function showNet({ cut }: Frame): void {
   byId('packets').replaceChildren(...dots);
 }
 
-/** The headline. For an outage, it's the most recent event. */
 function showHead(frame: Frame): void {
-  if (story === null) {
-    const { tone, text, atMs } =
-      shown.lines.findLast((line) => line.atMs <= viewMs) ?? shown.lines[0]!;
-    return setHead(tone, text, new Date(atMs).toLocaleString());
-  }
   const { names } = shown;
   const namesOf = (test: (host: HostFrame) => boolean) =>
     names.filter((_, i) => test(frame.hosts[i]!)).join(' and ');
@@ -452,7 +426,7 @@ function showLanes(): void {
   drawing.setAttribute('height', String(names.length * height + 16));
   drawing.replaceChildren(
     ...names.flatMap((name, i) => [
-      draw('text', { y: i * height + 17 }, name.slice(0, 6)),
+      draw('text', { y: i * height + 17 }, name),
       bar('track', i, left, left + width),
     ]),
     ...bars,
@@ -508,7 +482,7 @@ function tick(nowMs: number): void {
   drawnMs = nowMs;
   while (isRunning && viewMs < untilMs) {
     viewMs = Math.min(untilMs, viewMs + STEP_CHECK_MS);
-    if (viewMs > shown.nowMs && isLive(shown)) shown.run(viewMs);
+    if (viewMs > shown.nowMs) shown.run(viewMs);
     step();
   }
   if (viewMs > shown.nowMs) seek(shown.nowMs);
@@ -530,22 +504,6 @@ function showActs(frame: Frame): void {
 }
 
 // ── startup ──
-
-async function openFiles(files: Iterable<File>): Promise<void> {
-  const outage = outageOf(await Promise.all([...files].map((file) => file.text())));
-  if (outage === null)
-    return say('These files contain no events. Write them with: quorate events --json --since 2h');
-  story = null;
-  for (const item of byId('lessons').children) item.ariaCurrent = 'false';
-  show(outage);
-  seek(
-    (outage.lines.find(({ tone }) => tone === 'alarm' || tone === 'warning') ?? outage.lines[0]!)
-      .atMs,
-  );
-  say(
-    `${outage.lines.length} events on ${outage.names.length} hosts. Click an event to see the hosts at that time.`,
-  );
-}
 
 byId('lessons').append(
   ...QUESTIONS.flatMap((item) =>
@@ -575,11 +533,5 @@ byId('run').addEventListener('click', () => {
 });
 slider.addEventListener('input', () => seek(slider.valueAsNumber));
 byId('stage').addEventListener('pointerdown', startCut);
-filePicker.addEventListener('change', () => openFiles(filePicker.files ?? []));
-addEventListener('dragover', (event) => event.preventDefault());
-addEventListener('drop', (event) => {
-  event.preventDefault();
-  openFiles(event.dataTransfer?.files ?? []);
-});
 beginQuestion(questionNamed('free'));
 requestAnimationFrame(tick);
