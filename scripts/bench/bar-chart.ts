@@ -4,7 +4,7 @@
 interface Chart {
   readonly title: string;
   readonly subtitle: string;
-  readonly columns: readonly [left: readonly Panel[], right: readonly Panel[]];
+  readonly rows: readonly (readonly [left: Panel, right: Panel])[];
 }
 
 export interface Panel {
@@ -16,7 +16,7 @@ export interface Panel {
 
 export interface Bar {
   readonly product: string;
-  readonly setting: string;
+  readonly detail: string;
   readonly seconds: number;
 }
 
@@ -25,9 +25,9 @@ const WIDTH = 860;
 const MARGIN = 20;
 const HEADER_HEIGHT = 66;
 const COLUMN_WIDTH = 420;
-const LABEL_WIDTH = 185;
-const BAR_WIDTH_MAX = 160;
-const LINE_HEIGHT = 18;
+const LABEL_WIDTH = 115;
+const BAR_WIDTH_MAX = 220;
+const LINE_HEIGHT = 20;
 
 const STYLE = `
 svg { --paper: #fff; --line: #d1d9e0; --ink: #1f2328; --muted: #59636e; --ours: #0969da }
@@ -42,24 +42,30 @@ text { font: 13px Helvetica, Arial, sans-serif; fill: var(--ink) }
 .peer { fill: #8c959f }
 `;
 
-export function barChart({ title, subtitle, columns }: Chart): string {
-  const columnLines = columns.map((panels) => panels.flatMap(panelLines));
-  const lineCount = Math.max(...columnLines.map((lines) => lines.length));
+export function barChart({ title, subtitle, rows }: Chart): string {
+  const placed: string[] = [];
+  let lineCount = 0;
+  for (const row of rows) {
+    const panels = row.map(panelLines);
+    placed.push(...panels.flatMap((lines, column) => placeLines(lines, column, lineCount)));
+    lineCount += Math.max(...panels.map(({ length }) => length));
+  }
   const height = HEADER_HEIGHT + (lineCount - 1) * LINE_HEIGHT;
   return `<svg xmlns="http://www.w3.org/2000/svg" width="${WIDTH}" height="${height}" viewBox="0 0 ${WIDTH} ${height}">
 <title>${escapeXml(title)}</title>
 <style>${STYLE}</style>
 <rect class="paper" x="0.5" y="0.5" width="${WIDTH - 1}" height="${height - 1}" rx="8"/>
 <text x="${MARGIN}" y="30"><tspan class="title">${escapeXml(title)}</tspan><tspan class="note" dx="12">${escapeXml(subtitle)}</tspan></text>
-${columnLines.flatMap(placeLines).join('\n')}
+${placed.join('\n')}
 </svg>
 `;
 }
 
-function placeLines(lines: readonly string[], column: number): string[] {
+function placeLines(lines: readonly string[], column: number, firstLine: number): string[] {
   const x = MARGIN + column * COLUMN_WIDTH;
   return lines.map(
-    (line, i) => `<g transform="translate(${x} ${HEADER_HEIGHT + i * LINE_HEIGHT})">${line}</g>`,
+    (line, i) =>
+      `<g transform="translate(${x} ${HEADER_HEIGHT + (firstLine + i) * LINE_HEIGHT})">${line}</g>`,
   );
 }
 
@@ -74,11 +80,11 @@ function panelLines({ title, notes, bars }: Panel): string[] {
   ];
 }
 
-function barLine({ product, setting, seconds }: Bar, longestS: number): string {
+function barLine({ product, detail, seconds }: Bar, longestS: number): string {
   const width = Math.max(1, Math.round((BAR_WIDTH_MAX * seconds) / longestS));
   const value = seconds === 0 ? '0' : seconds.toFixed(seconds < 1 ? 2 : 1);
   return [
-    `<text>${escapeXml(product)} <tspan class="note">${escapeXml(setting)}</tspan></text>`,
+    `<text>${escapeXml(product)} <tspan class="note">${escapeXml(detail)}</tspan></text>`,
     `<rect class="${product === 'quorate' ? 'ours' : 'peer'}" x="${LABEL_WIDTH}" y="-10" width="${width}" height="12"/>`,
     `<text x="${LABEL_WIDTH + width + 6}">${value} s</text>`,
   ].join('');

@@ -1,5 +1,6 @@
 // Measures and draws the README's chart. People read a chart without the text around it, so every
-// setting and caveat that a fair comparison needs is one of its labels.
+// setting and caveat that a fair comparison needs is one of its labels. It shows each product's
+// defaults. The other figures that we print are for "Failover times" in the manual's migrate.md.
 
 import { writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
@@ -20,13 +21,13 @@ import {
   trialsOf,
 } from './failover.ts';
 import { isInstalled } from './peer-processes.ts';
-import { timeCrashDetection } from './real-members.ts';
+import { type Timing, timeCrashDetection, timePartitions } from './real-members.ts';
 import { rounded } from './say.ts';
 
 const CHART_PATH = 'scripts/pictures/timings.svg';
 const PEER_PROGRAMS = ['etcd', 'etcdctl', 'keepalived', 'serf'] as const;
 const CONTENDERS = [...QUORATE, ...ETCD, ...KEEPALIVED];
-const MEMBER_COUNT = 5;
+const HOST_COUNTS = { crash: 5, partition: 70 };
 
 export async function measureAndDrawChart(roundCount: number): Promise<void> {
   const missing = PEER_PROGRAMS.filter((program) => !isInstalled(program));
@@ -39,14 +40,49 @@ export async function measureAndDrawChart(roundCount: number): Promise<void> {
   const machine = `one ${availableParallelism()}-core ${process.arch} machine`;
   const svg = barChart({
     title: 'Seconds: shorter is better',
-    subtitle: `Medians of ${roundCount} runs, with all hosts on ${machine}. Each panel has its own scale.`,
-    columns: [
-      [await partition(roundCount), await crashDetection(roundCount)],
-      [await powerFailure(roundCount), await programCrash(roundCount)],
+    subtitle: `Default settings, medians of ${roundCount} runs, all hosts on ${machine}. Each panel has its own scale.`,
+    rows: [
+      [await crashDetection(roundCount), await partitionDetection(roundCount)],
+      [await twoHolders(roundCount), await powerFailure(roundCount)],
     ],
   });
   writeFileSync(join(import.meta.dirname, '..', '..', CHART_PATH), svg);
   process.stdout.write(`wrote ${CHART_PATH}\n`);
+  await measureFailover(trialsOf(PROGRAM_CRASH, [...QUORATE, ...ETCD]), 'takeoverS', roundCount);
+}
+
+async function crashDetection(roundCount: number): Promise<Panel> {
+  return {
+    title: `One of ${HOST_COUNTS.crash} hosts crashes: until every list shows it`,
+    notes: [
+      "“suspect” is one agent's opinion, and “failed” a verdict.",
+      "serf suspects earlier too, but doesn't report that.",
+    ],
+    bars: listBars('crash', await timeCrashDetection(HOST_COUNTS.crash, roundCount)),
+  };
+}
+
+async function partitionDetection(roundCount: number): Promise<Panel> {
+  return {
+    title: `A third of ${HOST_COUNTS.partition} hosts is cut off: until the rest know`,
+    notes: [
+      "Until the majority's last list is right.",
+      "quorate's agents only gossip here, so they reach no verdict.",
+    ],
+    bars: listBars('partition', await timePartitions(HOST_COUNTS.partition, roundCount)),
+  };
+}
+
+async function twoHolders(roundCount: number): Promise<Panel> {
+  const trials = trialsOf(FAULTS.partition, CONTENDERS);
+  return {
+    title: `Time with two holders, in a ${FAULTS.partition.watchS} s partition`,
+    notes: [
+      'etcdctl never stops its command.',
+      'An etcd client that watches its session overlaps less.',
+    ],
+    bars: defaultsOf(await measureFailover(trials, 'sharedS', roundCount)),
+  };
 }
 
 async function powerFailure(roundCount: number): Promise<Panel> {
@@ -55,48 +91,24 @@ async function powerFailure(roundCount: number): Promise<Panel> {
     title: 'Takeover after a power failure',
     notes: [
       'Three hosts. keepalived moves an address, the others a lock.',
-      "The host that fails is not etcd's leader, which would take longer.",
+      "All can be tuned to be faster. etcd's own leader stays up.",
     ],
-    bars: await failoverBars(trials, 'takeoverS', roundCount),
+    bars: defaultsOf(await measureFailover(trials, 'takeoverS', roundCount)),
   };
 }
 
-async function partition(roundCount: number): Promise<Panel> {
-  return {
-    title: `Time with two holders, in a ${FAULTS.partition.watchS} s partition`,
-    notes: [
-      'etcdctl never stops its command.',
-      'An etcd client that watches its session overlaps less.',
-    ],
-    bars: await failoverBars(trialsOf(FAULTS.partition, CONTENDERS), 'sharedS', roundCount),
-  };
+function listBars(fault: string, timings: readonly Timing[]): Bar[] {
+  return timings.map(({ product, state, samplesS }) => {
+    printSamples(`${fault}: ${product}, ${state}`, samplesS);
+    return { product, detail: `“${state}”`, seconds: median(samplesS) };
+  });
 }
 
-async function programCrash(roundCount: number): Promise<Panel> {
-  const trials = trialsOf(PROGRAM_CRASH, [...QUORATE, ...ETCD]);
-  return {
-    title: "Takeover after the lock holder's program crashes",
-    notes: [
-      'A quorate service, unlike a lock, first restarts on the same host.',
-      'keepalived holds no lock, and was not measured.',
-    ],
-    bars: await failoverBars(trials, 'takeoverS', roundCount),
-  };
+function defaultsOf(bars: readonly Bar[]): Bar[] {
+  return bars.filter(({ detail }) => detail === 'default').map((bar) => ({ ...bar, detail: '' }));
 }
 
-async function crashDetection(roundCount: number): Promise<Panel> {
-  const results = await timeCrashDetection(MEMBER_COUNT, roundCount);
-  return {
-    title: `Time until every member sees a crash (${MEMBER_COUNT} hosts)`,
-    notes: ['quorate lists it as “suspect”. serf only reports its verdict, “failed”.'],
-    bars: results.map(({ product, samplesS }) => {
-      printSamples(`crash detection: ${product}`, samplesS);
-      return { product, setting: 'default', seconds: median(samplesS) };
-    }),
-  };
-}
-
-async function failoverBars(
+async function measureFailover(
   trials: readonly Trial[],
   figure: keyof Observation,
   roundCount: number,
@@ -112,7 +124,7 @@ async function failoverBars(
     const seconds = median(samplesS);
     if (!Number.isFinite(seconds))
       throw new Error(`${label}: no host took over within ${fault.watchS} s. Is the machine busy?`);
-    return { product, setting, seconds };
+    return { product, detail: setting, seconds };
   });
 }
 
