@@ -34,7 +34,8 @@ function paragraphsAbout(command: string): string[] {
 }
 
 function helpOf(command: string): string {
-  return parsed([...command.split(' '), '--help']).output;
+  // Without a word after it, yargs takes the command `help` for a request to list all commands.
+  return parsed([...command.split(' '), 'word', '--help']).output;
 }
 
 function rowsOf(help: string): string[] {

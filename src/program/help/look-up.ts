@@ -93,8 +93,9 @@ function mentions(spellings: readonly string[], sections: readonly Section[]): s
 /** Each row of a table and each line of code counts as one. Prose explains more, so it's first. */
 function sentencesOf({ markdown }: Section): string[] {
   const codeOrRow = /^```[\s\S]*?\n```$|^\|.*$/gm;
+  const tableHeader = /^\|.*\n\|[-| ]+$/gm;
   const prose = markdown.replace(codeOrRow, '').split(/(?<=\D\.)\s+|\n\n+|^- /m);
-  const lines = (markdown.match(codeOrRow) ?? [])
+  const lines = (markdown.replace(tableHeader, '').match(codeOrRow) ?? [])
     .flatMap((part) => part.split('\n'))
     .filter((line) => !line.startsWith('```'))
     .map((line) => line.replace(/^\| *(.*?) *\|(.*)\|$/, '$1:$2'));
