@@ -2,7 +2,7 @@
 // it, or else those that mention it.
 
 import { INDENT, renderEntry, renderPage, renderText } from './render-page.ts';
-import type { Entry, Section } from './sections.ts';
+import type { ManualEntry, Section } from './sections.ts';
 
 /** About a screenful. */
 const MENTIONS_MAX = 6;
@@ -59,7 +59,7 @@ function definitions(key: string, sections: readonly Section[]): string[] {
   );
 }
 
-function defines({ kind, names }: Entry, key: string): boolean {
+function defines({ kind, names }: ManualEntry, key: string): boolean {
   return names.some((name) => keyOf(name) === key || keyOf(`${kind} ${name}`) === key);
 }
 

@@ -2,7 +2,7 @@
 // A link becomes the command that opens its page, and a table of definitions becomes a list.
 
 import { wrapWords } from '../../cli/layout.ts';
-import { type Entry, entriesOf } from './sections.ts';
+import { entriesOf, type ManualEntry } from './sections.ts';
 
 const COLUMNS = 80;
 export const INDENT = '    ';
@@ -25,7 +25,7 @@ export function renderPage(markdown: string): string {
   });
 }
 
-export function renderEntry({ title, details }: Entry, origin = ''): string {
+export function renderEntry({ title, details }: ManualEntry, origin = ''): string {
   const heading = renderText(`${title} ${origin}`, '');
   return [heading, ...details.map((detail) => renderText(detail, INDENT))].join('\n');
 }

@@ -6,11 +6,11 @@ export interface Section {
   readonly title: string;
   /** Up to the next heading of any level. */
   readonly markdown: string;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly ManualEntry[];
 }
 
 /** A row of a table of definitions. */
-export interface Entry {
+export interface ManualEntry {
   /** The first column's header, such as `Exit code`. */
   readonly kind: string;
   readonly title: string;
@@ -36,7 +36,7 @@ export function sectionsOf(pages: ReadonlyMap<string, string>): Section[] {
 }
 
 /** Empty unless the paragraph is a table of definitions. */
-export function entriesOf(paragraph: string): Entry[] {
+export function entriesOf(paragraph: string): ManualEntry[] {
   if (!paragraph.startsWith('|')) return [];
   const [[kind = '', ...headers] = [], _rule, ...rows] = paragraph.split('\n').map(cellsOf);
   if (!headers.some((header) => DEFINING_HEADERS.includes(header))) return [];
