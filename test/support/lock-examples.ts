@@ -72,6 +72,7 @@ const ALL_BLOCKS = readdirSync(new URL('../../src/manual', import.meta.url))
   .filter((file) => file.endsWith('.md'))
   .map((file) => file.slice(0, -'.md'.length))
   .filter((topic) => topic !== 'README') // The index has no examples, unlike the project's README.
+  .filter((topic) => topic !== 'commands') // It only has usage lines, which can't be run.
   .concat('README')
   .flatMap((topic) => examplesOf(topic));
 
