@@ -8,8 +8,12 @@ import { MEMBER_STATES } from '../src/api-types.ts';
 import { EXIT } from '../src/cli/failure.ts';
 import { manualPages } from '../src/cli/manual.ts';
 import { EVENT_TYPES } from '../src/event-types.ts';
+import { REFUSED_REASONS } from '../src/network/encryption/index.ts';
+import { TRANSPORT_ERROR_REASONS } from '../src/network/transport/index.ts';
+import { UNREADABLE_REASONS } from '../src/network/wire/index.ts';
 import { lookUp } from '../src/program/help/look-up.ts';
 import { sectionsOf } from '../src/program/help/sections.ts';
+import { DROP_REASONS } from '../src/quorum/index.ts';
 import { SERVICE_STATES } from '../src/services/service-types.ts';
 import { commandReference } from './support/command-reference.ts';
 import { readPage } from './support/markdown.ts';
@@ -21,6 +25,9 @@ const { schemas } = JSON.parse(read('api/openapi.json')).components;
 const sources = readdirSync(src, { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.ts'))
   .map(read);
+
+/** A placeholder in comments, and a private message from the launcher. */
+const UNLISTED = ['QUORATE_X', 'QUORATE_NODE_OPTIONS'];
 
 /** The first group of each match. */
 function find(pattern: RegExp, texts: readonly string[] = sources): string[] {
@@ -48,6 +55,14 @@ describe('the reference', () => {
       Problem: stringsIn(find(/interface ProblemCodesByLayer \{([^}]+)\}/g)),
       Event: EVENT_TYPES,
       Metric: find(/\b(?:gauge|counter|histogram)\(\s*'(\w+)',/g),
+      'Transport error': TRANSPORT_ERROR_REASONS,
+      'Unreadable|Unsent': [
+        ...REFUSED_REASONS,
+        ...UNREADABLE_REASONS,
+        ...find(/'([a-z-]+)'[,\]]/g, [read('monitor/metrics/agent-metrics.ts')]),
+      ],
+      Refused: DROP_REASONS,
+      'Variable|Warning': find(/\b(QUORATE_[A-Z_]+)/g).filter((name) => !UNLISTED.includes(name)),
       'Exit code': Object.values(EXIT).map(String),
       'Member state': MEMBER_STATES,
       'Agent state': schemas.AgentStateJson.enum,
@@ -60,23 +75,31 @@ describe('the reference', () => {
     expect(listed(header).sort()).toEqual([...new Set(names)].sort());
   });
 
-  const types = 'Status Quorum Lease ClusterState Fence HostProblem Lock LockHolder'.split(' ');
+  const types = 'Status Quorum Lease ClusterState Fence HostProblem Host Work Job Lock LockHolder';
   const events: { properties: object }[] = schemas.ClusterEventJson.anyOf;
   test.each(
     Object.entries({
       '\\w+ field': [
-        ...types.flatMap((type) => fieldsOf(`${type}Json`)),
+        ...types.split(' ').flatMap((type) => fieldsOf(`${type}Json`)),
         ...events.flatMap(({ properties }) => Object.keys(properties)),
       ],
       Column: tableHeaders(/cli\/layout\.ts|: Table\b/).flat(),
       'Log message|Event|Problem': find(
         /logger\.(?:info|warn|error|fatal)\([^;]*?'([a-z-]+)',?\s*\)/g,
       ),
-      Error: find(/new HttpError\(\s*\d+,\s*'([a-z-]+)'/g),
+      Error: [
+        ...find(/new HttpError\(\s*\d+,\s*'([a-z-]+)'/g),
+        ...stringsIn(find(/type RefusedCommandCode =([^;]+);/g)),
+      ],
     }),
   )('has at least the names that we can find: %s', (header, names) => {
     const known = listed(header);
     expect(names.filter((name) => !known.includes(name))).toEqual([]);
+  });
+
+  test('has no log message or HTTP error that is gone from the source', () => {
+    const isInSource = (name: string) => sources.some((text) => text.includes(`'${name}'`));
+    expect(listed('Log message|Error').filter((name) => !isInSource(name))).toEqual([]);
   });
 
   test('has the columns of every piped table, in order', () => {
