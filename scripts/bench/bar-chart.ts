@@ -25,7 +25,7 @@ const WIDTH = 860;
 const MARGIN = 20;
 const HEADER_HEIGHT = 66;
 const COLUMN_WIDTH = 420;
-const LABEL_WIDTH = 115;
+const LABEL_WIDTH = 125;
 const BAR_WIDTH_MAX = 220;
 const LINE_HEIGHT = 20;
 

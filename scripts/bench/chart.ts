@@ -40,7 +40,7 @@ export async function measureAndDrawChart(roundCount: number): Promise<void> {
   const machine = `one ${availableParallelism()}-core ${process.arch} machine`;
   const svg = barChart({
     title: 'Seconds: shorter is better',
-    subtitle: `Default settings, medians of ${roundCount} runs, all hosts on ${machine}. Each panel has its own scale.`,
+    subtitle: `Defaults, medians of ${roundCount} runs, all hosts on ${machine}. Each panel has its own scale.`,
     rows: [
       [await crashDetection(roundCount), await partitionDetection(roundCount)],
       [await twoHolders(roundCount), await powerFailure(roundCount)],
