@@ -332,10 +332,10 @@ describeMachines('services on three machines', () => {
     await m1.run('ip address add fd77::1/64 dev eth0 nodad');
     await m3.run('ip address add fd55::3/64 dev eth0 nodad');
     onTestFinished(() => onAll('ip -6 address flush dev eth0 to fd00::/8'));
-    const saveRoute =
-      'ip -6 route show fd55::/64 >>/mnt/share/route; echo saved >>/mnt/share/route';
+    // Another host may run the service first, so each keeps its own file.
+    const saveRoute = 'ip -6 route show fd55::/64 >>/run/route; echo saved >>/run/route';
     await addOnFirst('gateway', 'fd55::100/64', `run = "${saveRoute}; exec sleep infinity"`);
-    expect(await m1.waitFor('grep -B 1 -m 1 saved /mnt/share/route')).toContain('src fd55::100');
+    expect(await m1.waitFor('grep -B 1 -m 1 saved /run/route')).toContain('src fd55::100');
     await m1.waitFor('ping -c 1 -W 1 fd55::3');
     // This one never gets past duplicate address detection, and must leave the route alone.
     await addServices(['duplicate'], [m1], 'address = "fd55::3/64@eth0"');
