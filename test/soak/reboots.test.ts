@@ -59,8 +59,8 @@ describeMachines('hosts with unattended-upgrades', () => {
       Number(await host.run('systemctl show --value --property=NRestarts reboot-in-turn'));
     const rebooted: Machine[] = [];
     while (rebooted.length < all.length) {
-      await vi.waitUntil(async () => (await hostsThatAreOff()).length > 0, LONG_WAIT);
-      const [host] = (await hostsThatAreOff()) as [Machine];
+      // Don't ask twice: a shutdown may kill one of our commands, and let the next one through.
+      const host = await vi.waitUntil(async () => (await hostsThatAreOff())[0], LONG_WAIT);
       for (const other of all.filter((machine) => machine !== host)) {
         const before = await attemptsOf(other);
         await vi.waitUntil(async () => (await attemptsOf(other)) >= before + 2, LONG_WAIT);
