@@ -219,7 +219,7 @@ describe('in a partition', () => {
     expect(cluster.suspicions.length).toBeLessThan(80);
   });
 
-  test.for([5, 10, 13])('half of 16 never trust a list that lacks the other half (%i)', (seed) => {
+  test.for([5, 10, 13])('half of 16 do not trust a list that lacks three or more (%i)', (seed) => {
     const cluster = warmFleet(16, { seed });
     cluster.network.lossOf = (from, to) => Number(from < 8 !== to < 8);
     for (let ms = 0; ms < 10_000; ms += 20) {
