@@ -67,6 +67,8 @@ describe('the reference', () => {
       'Member state': MEMBER_STATES,
       'Agent state': schemas.AgentStateJson.enum,
       'Service state': [...SERVICE_STATES, ...schemas.ClusterServiceJson.properties.state.enum],
+      'Job state': [...schemas.JobJson.properties.state.enum, 'done'],
+      'Connection error': stringsIn(find(/type UnreachableCode =([^;]+);/g)),
       'Ineligible reason': schemas.IneligibleReasonJson.enum,
       'Member field': [...fieldsOf('MemberJson'), 'drainedAt'],
       'List field': fieldsOf('MembersJson'),
@@ -89,7 +91,7 @@ describe('the reference', () => {
       ),
       Error: [
         ...find(/new HttpError\(\s*\d+,\s*'([a-z-]+)'/g),
-        ...stringsIn(find(/type RefusedCommandCode =([^;]+);/g)),
+        ...stringsIn(find(/(?:type RefusedCommandCode|const CONFLICT_CODES)([^;]+);/g)),
       ],
     }),
   )('has at least the names that we can find: %s', (header, names) => {
@@ -121,4 +123,11 @@ describe('the reference', () => {
     for (const name of listed('[A-Z][a-z ]+'))
       expect(lookUp(name, sections), name).toContain('(reference:');
   });
+});
+
+test('`quorate help` finds every field of the HTTP API', { tags: ['slow'] }, () => {
+  const sections = sectionsOf(manualPages());
+  const objects = Object.keys(schemas).filter((type) => 'properties' in schemas[type]);
+  const fields = new Set(objects.flatMap(fieldsOf));
+  expect([...fields].filter((field) => lookUp(field, sections) === null)).toEqual([]);
 });
