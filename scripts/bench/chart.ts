@@ -40,7 +40,7 @@ export async function measureAndDrawChart(roundCount: number): Promise<void> {
   const machine = `one ${availableParallelism()}-core ${process.arch} machine`;
   const svg = barChart({
     title: 'Seconds: shorter is better',
-    subtitle: `Defaults, medians of ${roundCount} runs, all hosts on ${machine}. Each panel has its own scale.`,
+    subtitle: `Default timings, medians of ${roundCount} runs, all on ${machine}. Each panel has its own scale.`,
     rows: [
       [await crashDetection(roundCount), await partitionDetection(roundCount)],
       [await twoHolders(roundCount), await powerFailure(roundCount)],
@@ -55,8 +55,8 @@ async function crashDetection(roundCount: number): Promise<Panel> {
   return {
     title: `One of ${HOST_COUNTS.crash} hosts crashes: until every list shows it`,
     notes: [
-      "“suspect” is one agent's opinion, and “failed” a verdict.",
-      "serf suspects earlier too, but doesn't report that.",
+      '“suspect” is an opinion, timed among gossip-only agents.',
+      "“failed” is a verdict. serf doesn't report its earlier suspicion.",
     ],
     bars: listBars('crash', await timeCrashDetection(HOST_COUNTS.crash, roundCount)),
   };
