@@ -2,7 +2,7 @@
 // it, or else those that mention it.
 
 import { INDENT, renderEntry, renderPage, renderText } from './render-page.ts';
-import type { ManualEntry, Section } from './sections.ts';
+import { cellsOf, type ManualEntry, type Section } from './sections.ts';
 
 /** About a screenful. */
 const MENTIONS_MAX = 6;
@@ -98,8 +98,13 @@ function sentencesOf({ markdown }: Section): string[] {
   const lines = (markdown.replace(tableHeader, '').match(codeOrRow) ?? [])
     .flatMap((part) => part.split('\n'))
     .filter((line) => !line.startsWith('```'))
-    .map((line) => line.replace(/^\| *(.*?) *\|(.*)\|$/, '$1:$2'));
+    .map((line) => (line.startsWith('|') ? sentenceOfRow(line) : line));
   return [...prose, ...lines].filter((sentence) => /\w/.test(sentence));
+}
+
+function sentenceOfRow(row: string): string {
+  const [subject, ...details] = cellsOf(row).filter((cell) => cell !== '');
+  return `${subject}: ${details.join('; ')}`;
 }
 
 function headingOf({ page, title }: Section): string {

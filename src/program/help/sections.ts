@@ -50,7 +50,7 @@ export function entriesOf(paragraph: string): ManualEntry[] {
   }));
 }
 
-function cellsOf(line: string): string[] {
+export function cellsOf(line: string): string[] {
   return line
     .split('|')
     .slice(1, -1)
