@@ -7,6 +7,10 @@ export function isAlive(pid: number | string): boolean {
   return /\) [^ZX] [^)]*$/.test(readText(`/proc/${pid}/stat`));
 }
 
+export function isSleeping(pid: number): boolean {
+  return /\) S [^)]*$/.test(readText(`/proc/${pid}/stat`));
+}
+
 export function childrenOf(pid: number | undefined): number[] {
   return readText(`/proc/${pid}/task/${pid}/children`).split(' ').filter(Boolean).map(Number);
 }
