@@ -1,0 +1,43 @@
+// A request that waits for a hung agent uses up part of every deadline in its stream. Just after
+// such an agent had recovered, `watch()` used to report it as fenced again, and its worker dropped
+// the shards that it had just got back.
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { expect, test } from 'vitest';
+import { membersJson } from '../../src/api/responses/views.ts';
+import type { MembersJson } from '../../src/api-types.ts';
+import { watchMembers } from '../../src/client/watch-members.ts';
+import { fakeAgent } from '../support/fake-agent.ts';
+
+const HANG_MS = 100;
+
+/** Returns the number of the request that led to the first list. */
+async function firstAcceptedRequest(slowCount: number): Promise<number | undefined> {
+  const list: MembersJson = { ...membersJson(fakeAgent(), {}), isStarting: false };
+  let requestCount = 0;
+  const source: Parameters<typeof watchMembers>[0] = {
+    async *memberLines(_filter, signal) {
+      requestCount += 1;
+      const isSlow = requestCount <= slowCount;
+      if (isSlow) await pause(HANG_MS);
+      yield { ...list, revision: requestCount };
+      yield { validForMs: isSlow ? 3 * HANG_MS : 60_000 };
+      await pause(60_000, null, { signal }).catch(() => {});
+    },
+  };
+  for await (const { revision } of watchMembers(source, {}, new AbortController().signal))
+    return revision;
+  return undefined;
+}
+
+test('a stream that opens promptly is used', async () => {
+  expect(await firstAcceptedRequest(0)).toBe(1);
+});
+
+test('a stream that was slow to open is replaced before any of its lists is shown', async () => {
+  expect(await firstAcceptedRequest(1)).toBe(2);
+});
+
+test('an agent that is always slow still gets its list through', async () => {
+  expect(await firstAcceptedRequest(Number.POSITIVE_INFINITY)).toBeGreaterThan(1);
+});
