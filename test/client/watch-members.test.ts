@@ -11,8 +11,8 @@ import { fakeAgent } from '../support/fake-agent.ts';
 
 const HANG_MS = 100;
 
-/** Returns the number of the request that led to the first list. */
-async function firstAcceptedRequest(slowCount: number): Promise<number | undefined> {
+/** Yields, for each list, the number of the request that led to it. The first few are slow. */
+async function* requestsShown(slowCount: number): AsyncGenerator<number> {
   const list: MembersJson = { ...membersJson(fakeAgent(), {}), isStarting: false };
   let requestCount = 0;
   const source: Parameters<typeof watchMembers>[0] = {
@@ -26,18 +26,26 @@ async function firstAcceptedRequest(slowCount: number): Promise<number | undefin
     },
   };
   for await (const { revision } of watchMembers(source, {}, new AbortController().signal))
-    return revision;
+    yield revision;
+}
+
+async function firstRequestShown(slowCount: number, from = 1): Promise<number | undefined> {
+  for await (const number of requestsShown(slowCount)) if (number >= from) return number;
   return undefined;
 }
 
 test('a stream that opens promptly is used', async () => {
-  expect(await firstAcceptedRequest(0)).toBe(1);
+  expect(await firstRequestShown(0)).toBe(1);
 });
 
 test('a stream that was slow to open is replaced before any of its lists is shown', async () => {
-  expect(await firstAcceptedRequest(1)).toBe(2);
+  expect(await firstRequestShown(1)).toBe(2);
 });
 
 test('an agent that is always slow still gets its list through', async () => {
-  expect(await firstAcceptedRequest(Number.POSITIVE_INFINITY)).toBeGreaterThan(1);
+  expect(await firstRequestShown(Number.POSITIVE_INFINITY)).toBeGreaterThan(1);
+});
+
+test('after we have put up with a slow stream, the next slow one is replaced again', async () => {
+  expect(await firstRequestShown(3, 3)).toBe(4);
 });
