@@ -21,3 +21,13 @@ test('a huge expense delays the detection of a crash by only a few seconds', () 
     expect(membership.trySpendOnSearch(10_000, asMonotonic(cluster.nowMs))).toBe(true);
   expect(crashMs(cluster)).toBeLessThan(5000);
 });
+
+test('an agent whose answers take twice the healthy time gets half its allowance', () => {
+  const searchCount = (roundTripMs: number): number => {
+    const { membership } = new GossipCluster(5).host(0);
+    membership.busiestRoundTripMs = roundTripMs;
+    const times = Array.from({ length: 6000 }, (_, i) => asMonotonic(10 * i));
+    return times.filter((now) => membership.trySpendOnSearch(4, now)).length;
+  };
+  expect(searchCount(100) / searchCount(50)).toBeCloseTo(0.5, 1);
+});
