@@ -56,7 +56,8 @@ async function cutOffHolder(runs: ServiceRuns): Promise<void> {
 describeMachines('exactly one instance', () => {
   const nomad = commandNow(['which', 'nomad']).stdout.trim();
 
-  // Debian doesn't package Nomad, so it has to be on the PATH.
+  // Debian doesn't package Nomad, so it has to be on the PATH. Version 1.6 works, whereas 1.9 may
+  // be unable to set up its cgroups inside a test machine.
   test.skipIf(nomad === '')('in Nomad', async () => {
     const machines = await newMachines(3);
     const runs = new ServiceRuns(machines);
