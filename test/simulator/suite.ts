@@ -155,6 +155,7 @@ async function playRandomSeeds(
     'programs',
     'bootstrap',
     'recovering',
+    'neighbors',
     'unknown-session',
     'ordinary',
     'overload',

@@ -34,6 +34,18 @@ export function runNonce(text: string): RunNonce {
   return text as RunNonce;
 }
 
+/** How many of an id's last digits survive when its host goes over to another cluster. */
+const INHERITED_DIGITS = 8;
+
+/** A new id, by which the hosts that have yet to follow can tell this one from a namesake (R11). */
+export function idAfterRejoin(former: NodeId, random: string): NodeId {
+  return nodeId(random.slice(0, -INHERITED_DIGITS) + former.slice(-INHERITED_DIGITS));
+}
+
+export function hasRejoinedAs(former: NodeId, id: NodeId): boolean {
+  return id.endsWith(former.slice(-INHERITED_DIGITS));
+}
+
 // A cluster id has three parts (R11):
 //
 //   11 digits   the cluster's very first version, which is the time of its creation

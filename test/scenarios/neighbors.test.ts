@@ -1,0 +1,144 @@
+// A cluster meets an older one with the same key, and only gives up its state if that one would
+// have all of its hosts (R11). The scene `neighbors` does the same amid random faults.
+
+import { expect, test } from 'vitest';
+import { joiningProblems } from '../../src/agent/problems/joining-problems.ts';
+import { LIMITS, newClusterId } from '../../src/quorum/index.ts';
+import { Simulation } from '../simulator/scenes/index.ts';
+import {
+  type SimulatedAgent,
+  type SimulatedAgentOptions,
+  SimulatedCluster,
+} from '../simulator/script/cluster.ts';
+import { playOn } from '../simulator/script/holders.ts';
+import { quorate } from '../simulator/script/setups.ts';
+import { seedOf, World } from '../simulator/world/world.ts';
+
+const STAGING = newClusterId(1000, 'aaaaaaa');
+const PROD = newClusterId(2000, 'bbbbbbb');
+
+/** Staging is older. They meet when one of prod's seeds begins to resolve to a host of staging. */
+function neighbors(
+  ofStaging: Partial<SimulatedAgentOptions> = {},
+  ofLastInProd: Partial<SimulatedAgentOptions> = {},
+) {
+  const cluster = new SimulatedCluster();
+  cluster.world.brokenAssumption = 'one-key-one-cluster';
+  cluster.switchOff({ 'I11-one-cluster': 'the clusters may stay apart' });
+  const staging = cluster.addAgents(3, (i) => ({
+    name: `staging-${i}`,
+    cluster: STAGING,
+    featureLevel: 2,
+    ...ofStaging,
+  }));
+  const prod = cluster.addAgents(3, (i) => ({
+    name: `prod-${i}`,
+    cluster: PROD,
+    featureLevel: 2,
+    seeds: ['10.0.0.4:7946', 'reused:7946'],
+    ...(i === 3 && ofLastInProd),
+  }));
+  cluster.pass(10_000);
+  staging[0].command({
+    kind: 'entry',
+    entry: { namespace: 'level', name: 'feature', value: '2', by: '' },
+  });
+  cluster.pass(1000);
+  const meet = (): void => {
+    cluster.names.set('reused:7946', [staging[0].address]);
+    playOn(cluster, prod, 45_000, { featureLevel: 2 });
+  };
+  return { cluster, staging, prod, meet };
+}
+
+function expectQuorateIn(clusterId: string, agents: readonly SimulatedAgent[]): void {
+  for (const agent of agents)
+    expect([agent.node.clusterId, quorate(agent)]).toStrictEqual([clusterId, true]);
+}
+
+function adviceOf({ node, host }: SimulatedAgent): string {
+  const now = host.clock.nowMs();
+  return JSON.stringify(joiningProblems(node, node.diagnosis(now), now));
+}
+
+test('the younger cluster joins an older one that has a place for all of its hosts', () => {
+  const { prod, meet } = neighbors();
+  meet();
+  expectQuorateIn(STAGING, prod);
+});
+
+test('a cluster with another name is left alone', () => {
+  const { prod, meet } = neighbors({ clusterName: 'staging' });
+  meet();
+  expectQuorateIn(PROD, prod);
+});
+
+test.each([
+  ['is too old', { featureLevel: 1 }, 'until prod-3 runs a newer version'],
+  ['has a name that is taken', { name: 'staging-2' }, 'each has a host named staging-2'],
+])('the whole cluster stays if one of its hosts %s', (_why, options, advice) => {
+  const { prod, meet } = neighbors({}, options);
+  meet();
+  expectQuorateIn(PROD, prod);
+  for (const agent of prod) expect(adviceOf(agent)).toContain(advice);
+});
+
+test('a cluster stays until it can reach the other over TCP', () => {
+  const { cluster, staging, prod, meet } = neighbors();
+  for (const agent of staging) cluster.closedToTcp.add(agent.address);
+  meet();
+  expectQuorateIn(PROD, prod);
+  expect(adviceOf(prod[0])).toContain('without TCP');
+  cluster.closedToTcp.clear();
+  meet();
+  expectQuorateIn(STAGING, prod);
+});
+
+test('a host of the older cluster can restart beside one that stays', () => {
+  const { cluster, staging, meet } = neighbors({}, { featureLevel: 1 });
+  meet();
+  staging[0].crash();
+  const restarted = cluster.restart(staging[0], { featureLevel: 2 });
+  cluster.pass(10_000);
+  expectQuorateIn(STAGING, [restarted]);
+});
+
+test('a cluster stays if the other is full', ({ onTestFinished }) => {
+  const { prod, meet } = neighbors();
+  const { membersMax } = LIMITS;
+  onTestFinished(() => void Object.assign(LIMITS, { membersMax }));
+  Object.assign(LIMITS, { membersMax: 5 });
+  meet();
+  expectQuorateIn(PROD, prod);
+  expect(adviceOf(prod[0])).toContain('the other one is full');
+});
+
+test('hosts that were started with another profile adopt that of their new cluster', () => {
+  const { cluster, staging, prod } = neighbors();
+  cluster.names.set('reused:7946', [staging[0].address]);
+  playOn(cluster, prod, 45_000, { featureLevel: 2, profile: 'wan' });
+  expectQuorateIn(STAGING, prod);
+  expect(prod.map(({ node }) => node.timings.profile)).toStrictEqual(['lan', 'lan', 'lan']);
+});
+
+// The last host used to take its former fellow for a namesake, and stayed behind for good.
+test('a host that was down during the merge follows the others, although one has moved', () => {
+  const world = new World({ seed: 1, profile: 'lan' });
+  const sim = new Simulation(world, 4, 60_000);
+  world.brokenAssumption = 'one-key-one-cluster';
+  sim.addHosts((index) => ({ isFounder: index === 0, seeds: [seedOf('n1')] }));
+  world.bootstrapTogether(world.hosts.slice(0, 1));
+  const older = world.bootstrappedTogether;
+  world.bootstrapTogether(world.hosts.slice(1));
+  sim.startHosts(1000);
+  sim.isolate(0, 20_000, 0);
+  sim.command(10_000, 0, {
+    kind: 'entry',
+    entry: { namespace: 'level', name: 'age', value: '9', by: '' },
+  });
+  sim.injectFault(12_000, 45_000, { kind: 'power-loss', host: 3 });
+  sim.injectFault(13_000, 14_000, { kind: 'crash', host: 2, isMoved: true });
+  world.run(sim.untilMs);
+  expect(world.violation).toBeNull();
+  expect(sim.host(3).process?.node.clusterId).toBe(older);
+});
