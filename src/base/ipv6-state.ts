@@ -4,12 +4,9 @@ import { SocketAddress } from 'node:net';
 import { readText } from './text-file.ts';
 
 /** From linux/if_addr.h. */
-const IFA_F_DEPRECATED = 0x20;
 const IFA_F_TENTATIVE = 0x40;
 
 export interface Ipv6State {
-  /** It still receives packets, but the kernel avoids it as a source address. */
-  readonly isDeprecated: boolean;
   /** Duplicate address detection hasn't passed, so nothing can bind to it. */
   readonly isTentative: boolean;
 }
@@ -22,10 +19,7 @@ export function ipv6StateOf(ip: string, device: string): Ipv6State | null {
     const address = hex.replace(/.{4}(?!$)/g, '$&:');
     if (new SocketAddress({ address, family: 'ipv6' }).address !== ip) continue;
     const flags = Number.parseInt(flagsHex, 16);
-    return {
-      isDeprecated: (flags & IFA_F_DEPRECATED) !== 0,
-      isTentative: (flags & IFA_F_TENTATIVE) !== 0,
-    };
+    return { isTentative: (flags & IFA_F_TENTATIVE) !== 0 };
   }
   return null;
 }

@@ -10,11 +10,8 @@
 
 import { isIP } from 'node:net';
 import { ipv6StateOf } from '../../base/ipv6-state.ts';
-import { PROFILES } from '../../base/pure/timings.ts';
 import type { FloatingAddress } from './parse-address.ts';
 
-/** An address that outlasts this isn't one of ours. */
-export const LIFETIME_MS_MAX = PROFILES.wan.failMs;
 /** Higher than the defaults of the kernel, NetworkManager and systemd-networkd. */
 const ROUTE_METRIC = 2048;
 
@@ -58,15 +55,4 @@ function targetOf({ ip, cidr, device }: FloatingAddress, sharesSubnet: boolean):
 /** Nothing can use an IPv6 address until duplicate address detection has passed. */
 export function isUsableNow({ ip, device }: FloatingAddress): boolean {
   return isIP(ip) === 4 || ipv6StateOf(ip, device)?.isTentative === false;
-}
-
-/**
- * The addresses in the output of `ip -o address show` that belong to the host rather than to a
- * service. Only the lifetime tells them apart, since those from DHCP aren't permanent either.
- */
-export function ownAddressesIn(output: string): string[] {
-  const listed = [...output.matchAll(/ inet6? ([^\s/]+).* valid_lft (?:forever|(\d+)sec)/g)];
-  return listed
-    .filter(([, , seconds]) => seconds === undefined || 1000 * Number(seconds) > LIFETIME_MS_MAX)
-    .map(([, ip]) => ip!);
 }
