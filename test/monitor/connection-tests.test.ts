@@ -36,3 +36,25 @@ test('an agent tests connections for others at a limited rate, and only to the r
   // Three small and three large datagrams each time.
   expect(sentCount).toBe(16 * 6);
 });
+
+test('a path that passes all datagrams but no full TCP segment counts as losing large packets', async () => {
+  const peers = new FakePeers('n1', 'n2');
+  peers.messagesOf('n2').respond(PROBES_CHANNEL, (_, reply) => reply({ small: 3, large: 3 }));
+  const messages = peers.messagesOf('n1');
+  const request = messages.request.bind(messages);
+  messages.request = (channel, to, message, timeoutMs, done) => {
+    if (JSON.stringify(message).length > 1400) done('no answer', 'slow');
+    else request(channel, to, message, timeoutMs, done);
+  };
+  const tests = new ConnectionTests({
+    stateDir: '',
+    resolver: new HostResolver(),
+    nowMs: () => 0,
+    drawId: () => 'id',
+    address: () => peers.member('n1').address,
+    members: () => [peers.member('n2')],
+    transport: { receiveProbes: () => {}, sendProbe: () => {} },
+    messages,
+  });
+  expect((await tests.path('n2')).there).toMatchObject({ small: 3, large: 0 });
+});
