@@ -2,7 +2,6 @@
 //
 // @module-tag slow
 // @module-tag ipv6
-// @module-tag ndptool
 
 import { expect, test } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
@@ -17,7 +16,10 @@ const LOSE_ANNOUNCEMENTS = `nft 'add table ip6 loss
 describeMachines(
   'an IPv6 address',
   () => {
-    test('is announced again for a neighbor that missed it', async () => {
+    test.each([
+      ['host', 0],
+      ['router', 1],
+    ])('is announced again by a %s, for a neighbor that missed it', async (kind, forwarding) => {
       const [host, neighbor] = (await newMachines(2, COPY)).all as [Machine, Machine];
       // The neighbor still has the previous holder's MAC address, and has no reason to ask again.
       await neighbor.run(`set -e
@@ -27,11 +29,13 @@ describeMachines(
       await host.run(`set -e
         printf '%s\\n' 'max-voters = 1' 'profile = "wan"' >>/etc/quorate/quorate.toml
         systemctl enable --now quorate
+        echo ${forwarding} >/proc/sys/net/ipv6/conf/eth0/forwarding
         ip address add fd77::1/64 dev eth0 nodad
         echo 'address = "fd77::100/64@eth0"' >/etc/quorate/services/six.toml`);
 
       const mac = await host.run('cat /sys/class/net/eth0/address');
-      await neighbor.waitFor(`ip neighbor show fd77::100 | grep ${mac}`);
+      const entry = await neighbor.waitFor(`ip neighbor show fd77::100 | grep ${mac}`);
+      expect(entry.includes('router')).toBe(kind === 'router');
       expect(await neighbor.run('nft list table ip6 loss')).toContain('counter packets 2 ');
     });
   },
