@@ -24,10 +24,16 @@ function startWithSlowAddress() {
   const address = { added, isDropped: false, drop: () => fail(new Error('the service has ended')) };
   const manager = { hold: () => address } as unknown as FloatingAddresses;
   const hooks = { onEnd: vi.fn(), onFailure: vi.fn() };
-  const events = { onStarted: vi.fn(), onFailed: vi.fn() };
+  const events = { onStarted: vi.fn(), onFailed: vi.fn(), onLost: vi.fn() };
   const addresses = [{ ip: '10.0.0.100', cidr: '10.0.0.100/24', device: 'eth0' }];
   const group = withAddresses(
-    { addresses, manager, conflictCheck: Promise.resolve(), onShared: () => {} },
+    {
+      addresses,
+      manager,
+      conflictCheck: Promise.resolve(),
+      onLost: events.onLost,
+      onShared: () => {},
+    },
     hooks as unknown as ChildHooks,
     (inner) => new NoProcess(inner, events),
   );
@@ -63,6 +69,7 @@ test('an address that fails to come up ends the service like an exit', async () 
   fail(new Error('eth0 is gone'));
   await until(() => hooks.onEnd.mock.calls.length === 1);
   expect(events.onFailed).toHaveBeenCalledWith('eth0 is gone');
+  expect(events.onLost).toHaveBeenCalledBefore(events.onFailed);
   expect(hooks.onFailure).not.toHaveBeenCalled();
   expect(group.isGone()).toBe(false);
 });
