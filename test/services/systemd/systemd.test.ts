@@ -2,6 +2,7 @@
 
 import { type ChildProcess, execFile } from 'node:child_process';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { timeSpanMs } from '../../../src/services/systemd/queued-start.ts';
 import { outputOfRun } from '../../../src/services/systemd/systemd.ts';
 
 vi.mock('node:child_process', () => ({ execFile: vi.fn() }));
@@ -18,4 +19,13 @@ test('a journalctl that survives SIGKILL is given up on', async () => {
   await vi.advanceTimersByTimeAsync(10_000);
   expect(onLines).toHaveBeenCalledWith([]);
   expect(kill).toHaveBeenCalledWith('SIGKILL');
+});
+
+test.each([
+  ['1min 30s', 90_000],
+  ['1.500000s', 1500],
+  ['infinity', Number.POSITIVE_INFINITY],
+  ['', Number.POSITIVE_INFINITY],
+])('a timeout of "%s" lasts %d ms', (text, ms) => {
+  expect(timeSpanMs(text)).toBe(ms);
 });

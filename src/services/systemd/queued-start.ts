@@ -1,0 +1,43 @@
+// Limits how long a unit's start may wait for other units.
+//
+// Suppose nginx is ordered after a mount that hangs on host A. systemd only starts the clock for
+// `TimeoutStartSec=` once it's nginx's turn, so A would keep the lock forever, while B and C could
+// run the service. So we apply the same timeout to the wait.
+
+import { setTimeout as pause } from 'node:timers/promises';
+import { outputOf, propertiesOf } from './systemd.ts';
+
+const POLL_INTERVAL_MS = 1000;
+const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, min: 60_000, h: 3_600_000 };
+
+/** Resolves with a reason once the start has waited for too long. Rejects if `signal` aborts. */
+export async function untilQueuedTooLong(unit: string, signal: AbortSignal): Promise<string> {
+  const queuedAtMs = performance.now();
+  while (true) {
+    await pause(POLL_INTERVAL_MS, undefined, { signal });
+    const timeout = (await propertiesOf([unit], ['TimeoutStartUSec']))?.[0]?.TimeoutStartUSec ?? '';
+    if (performance.now() - queuedAtMs < timeSpanMs(timeout)) continue;
+
+    const jobs = await listJobs();
+    signal.throwIfAborted();
+    if (!jobs.some((job) => job.unit === unit && job.isWaiting)) continue;
+    const running = jobs.filter((job) => !job.isWaiting).map((job) => job.unit);
+    return `its start timed out after ${timeout}, while systemd was waiting for ${running.join(', ') || 'another unit'}`;
+  }
+}
+
+/** Reads a span such as `1min 30s`. A day or more counts as `infinity`, and so does no answer. */
+export function timeSpanMs(text: string): number {
+  return text.split(' ').reduce((sumMs, part) => {
+    const [, count = 1, unit = ''] = /^([\d.]+)(\D+)$/.exec(part) ?? [];
+    return sumMs + Number(count) * (UNITS_MS[unit] ?? Number.POSITIVE_INFINITY);
+  }, 0);
+}
+
+async function listJobs(): Promise<{ readonly unit: string; readonly isWaiting: boolean }[]> {
+  const text = await outputOf('systemctl', ['list-jobs', '--full', '--no-legend']);
+  return [...(text ?? '').matchAll(/^ *\d+ +(\S+) +\S+ +(\S+)/gm)].map(([, unit, state]) => ({
+    unit: unit!,
+    isWaiting: state === 'waiting',
+  }));
+}
