@@ -1,0 +1,70 @@
+// Notices when a service's program is running without its unit.
+//
+// `certbot --nginx` finds nginx stopped on host B, which is waiting, and starts it directly. All
+// looks well until A fails, and B's unit can't bind port 80. Such a copy writes the unit's PID
+// file, which sets it apart from other uses of the same program. It isn't ours, so we only warn.
+
+import { readFile } from 'node:fs/promises';
+import { basename } from 'node:path';
+import { outputOf, propertiesOf } from './systemd.ts';
+
+const POLL_INTERVAL_MS = 10_000;
+/** The kernel truncates the name of a process. */
+const NAME_LENGTH_MAX = 15;
+
+export class OutsideCopies {
+  readonly #onFound: (warning: string) => void;
+  readonly #byUnit = new Map<string, { readonly program: string; readonly pid: number }>();
+  #pollAtMs = 0;
+
+  constructor(onFound: (warning: string) => void) {
+    this.#onFound = onFound;
+  }
+
+  /** Empty if there is no copy. */
+  warningAbout(unit: string): string {
+    const copy = this.#byUnit.get(unit);
+    if (copy === undefined) return '';
+    return `${copy.program} (PID ${copy.pid}) is running outside ${unit}: stop it, or the unit may not start`;
+  }
+
+  /** Call this often. It limits its own rate. */
+  async poll(units: readonly string[]): Promise<void> {
+    if (performance.now() < this.#pollAtMs) return;
+    this.#pollAtMs = Number.POSITIVE_INFINITY;
+    const found = await propertiesOf(units, ['Id', 'PIDFile', 'ExecStart']);
+    for (const { Id, PIDFile, ExecStart } of found ?? []) {
+      await this.#check(Id, basename(/ path=(\S+)/.exec(ExecStart)?.[1] ?? ''), PIDFile);
+    }
+    this.#pollAtMs = performance.now() + POLL_INTERVAL_MS;
+  }
+
+  async #check(unit: string, program: string, pidFile: string): Promise<void> {
+    // systemd deletes the file after a failed start, so we follow a known copy by its PID.
+    const known = this.#byUnit.get(unit);
+    if (known !== undefined && (await isRunningOutside(unit, program, known.pid))) return;
+    this.#byUnit.delete(unit);
+
+    const pid = pidFile === '' ? null : await readPid(pidFile);
+    if (pid === null || !(await isRunningOutside(unit, program, pid))) return;
+    this.#byUnit.set(unit, { program, pid });
+    this.#onFound(this.warningAbout(unit));
+  }
+}
+
+/** The file may be on a hung mount, or its owner may have made it a FIFO or a link to a device. */
+async function readPid(path: string): Promise<number | null> {
+  const text = await outputOf('dd', [`if=${path}`, 'iflag=nofollow,nonblock', 'count=1']);
+  return Number.parseInt(text ?? '', 10) || null;
+}
+
+/** A stale PID file may name any process, so the program has to match. */
+async function isRunningOutside(unit: string, program: string, pid: number): Promise<boolean> {
+  try {
+    const name = await readFile(`/proc/${pid}/comm`, 'utf8');
+    const cgroups = await readFile(`/proc/${pid}/cgroup`, 'utf8');
+    return name.trimEnd() === program.slice(0, NAME_LENGTH_MAX) && !cgroups.includes(`/${unit}`);
+  } catch {
+    return false;
+  }
+}
