@@ -252,6 +252,10 @@ export class Machine {
     return join(this.#setUp().cgroup, this.name);
   }
 
+  get isOn(): boolean {
+    return this.#system !== null;
+  }
+
   /** systemd's process id, as seen from the test. */
   get pid(): number {
     if (this.#system === null) throw new Error(`${this.name} is off`);
