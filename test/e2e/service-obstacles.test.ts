@@ -1,4 +1,7 @@
 // Things on a host that get in a service's way, with the real systemd.
+//
+// @module-tag arping
+// @module-tag curl
 
 import { beforeAll, expect, test } from 'vitest';
 import type { ServiceJson, ServicesJson } from '../../src/services/service-types.ts';
