@@ -8,6 +8,7 @@ const COLUMNS = 80;
 export const INDENT = '    ';
 const LINK_TO_PAGE = /\[([^\]]+)\]\(([\w-]+)\.md(?:#[\w-]+)?\)/g;
 const LINK_WITHIN_PAGE = /\[([^\]]+)\]\(#[\w-]+\)/g;
+const LINK_TO_WEB = /\[([^\]]+)\]\(https:[^)]+\)/g;
 const LIST_MARKER = /^(?:-|\d+\.) /;
 /** A paragraph, a list item or a table: consecutive lines, up to the next list marker. */
 const PARAGRAPH = /.+(?:\n(?!- |\d+\. ).+)*/g;
@@ -36,5 +37,8 @@ export function renderText(text: string, label: string): string {
 }
 
 function renderLinks(text: string): string {
-  return text.replace(LINK_TO_PAGE, '$1 (`quorate help $2`)').replace(LINK_WITHIN_PAGE, '"$1"');
+  return text
+    .replace(LINK_TO_PAGE, '$1 (`quorate help $2`)')
+    .replace(LINK_WITHIN_PAGE, '"$1"')
+    .replace(LINK_TO_WEB, '$1');
 }
