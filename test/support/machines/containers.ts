@@ -1,6 +1,6 @@
 // Machines with Docker or Podman. They can't pull images, so we build a stand-in for Uptime Kuma.
 
-import { writeFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Machine, Machines, MachinesOptions } from './index.ts';
 
@@ -60,4 +60,26 @@ export async function installEngine(
   const image = `tar --create --dereference --hard-dereference ${files} /mnt/share/server.py --transform s,mnt/share,app, 2>/dev/null |
   ${engine} import --change 'CMD ["/usr/bin/python3", "/app/server.py"]' - docker.io/${IMAGE}`;
   await machine.run(`set -e\n${SET_UP[engine]}\n${image}`);
+}
+
+/**
+ * Builds the image `quorate` from the last stage of our Dockerfile. Its base image and the earlier
+ * stages need the internet, so the machine's own files and the installed package stand in for them.
+ */
+export async function buildAgentImage(machines: Machines, machine: Machine): Promise<void> {
+  const dockerfile = readFileSync(join(import.meta.dirname, '../../../Dockerfile'), 'utf8');
+  const lastStage = dockerfile.slice(dockerfile.lastIndexOf('\nFROM '));
+  writeFileSync(join(machines.share, 'Dockerfile'), lastStage);
+  const programs = '/bin/sh /usr/bin/{cat,date,env,flock,sleep}';
+  await machine.run(`set -e
+${SET_UP.docker}
+cd $(mktemp --directory)
+mkdir -p base build/build/empty
+cp --parents --dereference ${programs} $(ldd ${programs} /usr/lib/quorate/node | grep -o '[[:space:]]/lib[^ :]* ' | sort -u) base
+install -D /usr/lib/quorate/node node/usr/local/bin/node
+install -D /usr/lib/quorate/quorate.cjs build/build/dist/quorate.cjs
+for image in base node build; do tar --create --directory $image . | docker import - $image; done
+docker tag base debian:trixie-slim
+DOCKER_BUILDKIT=1 docker build --tag quorate /mnt/share
+docker builder prune --all --force`);
 }
