@@ -18,6 +18,7 @@ jobs:
           node-version: 24
       - run: >-
           sudo apt-get update && sudo apt-get install --yes
-          createrepo-c debian-archive-keyring debootstrap iputils-arping libndp-tools nftables qemu-user-static rpm
+          conntrack createrepo-c debian-archive-keyring debootstrap dnsmasq-base
+          iputils-arping libndp-tools nftables qemu-user-static rpm
       # The tests need root to boot Debian machines in namespaces.
       - run: sudo env "PATH=$PATH" npm run soak

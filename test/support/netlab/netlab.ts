@@ -51,6 +51,7 @@ export function netlabObstacle(): string | null {
 export class Netlab {
   readonly hostCount: number;
   readonly #prefix: string;
+  readonly #containers: number[] = [];
   #drops: Drop[] = [];
   #noises: Noise[] = [];
   readonly #abandon = (): void => removeNow(this.#names());
@@ -90,6 +91,20 @@ export class Netlab {
    */
   onHost(host: number): Argv {
     return ['nsenter', `--net=/run/netns/${this.#nameOf(host)}`];
+  }
+
+  /** Adds a namespace whose eth0 leads to this host's docker0. Returns its number for `onHost`. */
+  async addContainer(host: number): Promise<number> {
+    const container = this.hostCount + this.#containers.length + 1;
+    this.#containers.push(container);
+    const name = this.#nameOf(container);
+    await command(['ip', 'netns', 'add', name]);
+    await command(
+      ['ip', '-n', this.#nameOf(host), '-batch', '-'],
+      `link add docker0 up type veth peer name eth0 netns ${name}\n`,
+    );
+    await command(['ip', '-n', name, '-batch', '-'], 'link set lo up\nlink set eth0 up\n');
+    return container;
   }
 
   /** Partitions the groups from each other. Links within a group stay up. */
@@ -300,7 +315,10 @@ export class Netlab {
   }
 
   #names(): string[] {
-    return [...this.#hosts().map((host) => this.#nameOf(host)), this.#switchName()];
+    return [
+      ...[...this.#hosts(), ...this.#containers].map((host) => this.#nameOf(host)),
+      this.#switchName(),
+    ];
   }
 }
 

@@ -1,0 +1,51 @@
+// Starts a site's agents, and judges the cluster that they form.
+
+import { isIPv6 } from 'node:net';
+import { expect, vi } from 'vitest';
+import type { Host, Settings } from './host.ts';
+
+export async function startAll(hosts: readonly Host[], settings?: Settings): Promise<void> {
+  await Promise.all(hosts.map((host) => host.start(settings)));
+}
+
+export async function startCluster(hosts: readonly Host[], settings?: Settings): Promise<void> {
+  await startAll(hosts, settings);
+  await untilHealthy(hosts);
+}
+
+/**
+ * Waits until each host lists exactly these hosts as alive, at their right addresses. Unless it only
+ * gossips, it also needs a lease from all voters, of which there are at least three.
+ */
+export async function untilHealthy(hosts: readonly Host[]): Promise<void> {
+  const wanted = hosts.map(({ name, ip }) => `${name} ${isIPv6(ip) ? `[${ip}]` : ip}:7946`).sort();
+  const check = async (host: Host): Promise<void> => {
+    const alive = (await host.agent.members()).filter(({ state }) => state === 'alive');
+    const { state, quorum, problems } = await host.agent.status();
+    const context = [host.name, ...problems.map(({ message }) => message)].join(': ');
+    expect(alive.map(({ name, address }) => `${name} ${address}`).sort(), context).toEqual(wanted);
+    if (state === 'gossip-only') return;
+    expect(state, context).toBe('quorate');
+    expect(quorum?.acking, context).toBe(Math.max(3, quorum?.voters ?? 0));
+  };
+  await vi.waitFor(() => Promise.all(hosts.map(check)), { timeout: 90_000, interval: 500 });
+}
+
+/** Fails if one of these hosts is fenced, suspected, restarted or readdressed during `fault`. */
+export async function expectUndisturbed(
+  hosts: readonly Host[],
+  fault: () => Promise<unknown>,
+): Promise<void> {
+  const count = () =>
+    hosts.map((host) => ({
+      name: host.name,
+      fences: host.countLogged('fenced'),
+      starts: host.countLogged('starting'),
+      moves: host.countLogged('address-changed'),
+      suspicions: hosts.map(({ name }) => host.countLogged('member-suspect', name)),
+    }));
+  const before = count();
+  await fault();
+  expect(count()).toEqual(before);
+  expect(hosts.filter(({ agent }) => agent.hasEnded).map(({ name }) => name)).toEqual([]);
+}

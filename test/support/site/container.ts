@@ -1,0 +1,52 @@
+// A container behind NAT, wired as by `docker run -p 7946:7946 -p 7946:7946/udp`. It stands in for
+// its host: the agent has the host's name, and the others reach it at the host's address.
+
+import type { Lift } from '../netlab/index.ts';
+import { Host } from './host.ts';
+
+interface ContainerOptions {
+  /** Default: both. */
+  readonly published?: readonly ('tcp' | 'udp')[];
+  /** Whether NAT changes the source port of outgoing packets. */
+  readonly hasRandomPorts?: boolean;
+}
+
+export class Container extends Host {
+  readonly #host: Host;
+  readonly #published: readonly string[];
+  readonly #forwardings: Lift[] = [];
+
+  private constructor(host: Host, number: number, published: readonly string[]) {
+    super(host.lab, number);
+    this.name = host.name;
+    this.ip = host.ip;
+    this.#host = host;
+    this.#published = published;
+  }
+
+  static async on(host: Host, options: ContainerOptions = {}): Promise<Container> {
+    const { published = ['tcp', 'udp'], hasRandomPorts = false } = options;
+    const container = new Container(host, await host.lab.net.addContainer(host.number), published);
+    await host.run('ip address add 172.17.0.1/16 dev docker0');
+    await host.masquerade('ip saddr 172.17.0.0/16', hasRandomPorts ? 'random' : '');
+    await container.#attach('172.17.0.2');
+    return container;
+  }
+
+  /** Like a new container with the same volume, which gets another internal address. */
+  async replace(): Promise<void> {
+    await this.agent.stop();
+    await this.#attach('172.17.0.3');
+    await this.start();
+  }
+
+  async #attach(internalIp: string): Promise<void> {
+    await this.loseAddress();
+    await this.run(`ip address add ${internalIp}/16 dev eth0; ip route add default via 172.17.0.1`);
+    for (const lift of this.#forwardings.splice(0)) await lift();
+    for (const protocol of this.#published) {
+      const match = `ip daddr ${this.ip} ${protocol} dport 7946`;
+      this.#forwardings.push(await this.#host.forward(match, internalIp));
+    }
+  }
+}

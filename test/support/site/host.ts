@@ -1,0 +1,175 @@
+// One host of a site: its network, its name resolution and its agent.
+
+import { rmSync, writeFileSync } from 'node:fs';
+import { vi } from 'vitest';
+import type { EventTypeJson } from '../../../src/api-types.ts';
+import type { AgentProcess, Fleet } from '../agents.ts';
+import { command, type Lift, type Netlab } from '../netlab/index.ts';
+
+export const ROUTER_IP = '10.77.0.254';
+
+interface Lab {
+  readonly net: Netlab;
+  readonly fleet: Fleet;
+  readonly keyFile: string;
+}
+
+/** The agent's flags without their dashes, such as `{ role: 'member' }`. */
+export type Settings = Readonly<Record<string, string>>;
+
+export class Host {
+  readonly lab: Lab;
+  readonly number: number;
+  readonly stateDir: string;
+  /** Where the other hosts can reach it, so the address that it ought to advertise. */
+  ip: string;
+
+  // A test may change these before it starts the agent.
+  name: string;
+  etcHosts = ['127.0.0.1 localhost'];
+  nameServers = [ROUTER_IP];
+  /** A command prefix for the agent, such as `env` or `prlimit`. It must keep the process id. */
+  via: readonly string[] = [];
+
+  #settings: Settings;
+  readonly #runs: AgentProcess[] = [];
+  #tableCount = 0;
+
+  constructor(lab: Lab, number: number) {
+    this.lab = lab;
+    this.number = number;
+    this.name = `h${number}`;
+    this.ip = lab.net.addressOf(number);
+    this.stateDir = lab.fleet.newStateDir(this.name);
+    this.#settings = { join: '10.77.0.1,10.77.0.2,10.77.0.3', 'key-file': lab.keyFile };
+  }
+
+  /** The agent that was started last. */
+  get agent(): AgentProcess {
+    const agent = this.#runs.at(-1);
+    if (agent === undefined) throw new Error(`${this.name} has never started an agent`);
+    return agent;
+  }
+
+  /** Starts the agent, and waits until it answers. Its settings and state survive a restart. */
+  async start(settings: Settings = {}): Promise<void> {
+    this.launch(settings);
+    await this.lab.fleet.answers(this.agent);
+  }
+
+  /** Like `start`, but doesn't wait, so the agent may fail. */
+  launch(settings: Settings = {}): void {
+    this.#settings = { ...this.#settings, ...settings };
+    const flags = Object.entries(this.#settings).map(([flag, value]) => `--${flag}=${value}`);
+    const via = [...this.#inside(), ...this.via];
+    const { name, stateDir } = this;
+    this.#runs.push(this.lab.fleet.launch({ name, stateDir, flags, via, bind: '' }));
+  }
+
+  wipe(): void {
+    rmSync(this.stateDir, { recursive: true });
+  }
+
+  /** Everything that `quorate WORDS…` prints on this host, whatever its exit code. */
+  async quorate(...words: readonly string[]): Promise<string> {
+    const via = [...this.#inside(), 'env', `QUORATE_SOCKET=${this.agent.socketPath}`];
+    const { stdout, stderr } = await this.lab.fleet.run(words, via);
+    return stdout + stderr;
+  }
+
+  /** The problems and hints of `quorate status`. This is cheaper to poll than the command. */
+  async problems(): Promise<string> {
+    // The socket is briefly gone while an agent starts over.
+    const { problems } = await vi.waitFor(() => this.agent.status(), { timeout: 60_000 });
+    return problems.map(({ message, hint }) => `${message}\n${hint}\n`).join('');
+  }
+
+  /** Waits for the agent to exit, and returns what it has printed. */
+  async lastWords(): Promise<string> {
+    const { stdout, stderr } = await this.lab.fleet.endOf(this.agent);
+    return stdout + stderr;
+  }
+
+  /** How often this host has logged a message, optionally about one member, across restarts. */
+  countLogged(message: EventTypeJson | 'starting' | 'address-changed', member?: string): number {
+    return this.#runs
+      .flatMap(({ stdout }) => stdout.split('\n'))
+      .filter((line) => line.includes(`"msg":"${message}"`))
+      .filter((line) => member === undefined || line.includes(`"member":"${member}"`)).length;
+  }
+
+  /** Runs a shell script in this host's network. It shares the real machine's files. */
+  run(script: string): Promise<string> {
+    return command([...this.lab.net.onHost(this.number), 'sh', '-ec', script]);
+  }
+
+  /** Takes away the IPv4 address of eth0. */
+  async loseAddress(): Promise<void> {
+    await this.run('ip -4 address flush dev eth0');
+  }
+
+  /** Gives eth0 this address instead, and announces it with ARP, as a DHCP client would. */
+  async moveTo(ip: string): Promise<void> {
+    this.ip = ip;
+    await this.loseAddress();
+    await this.run(`echo 1 >/proc/sys/net/ipv4/conf/eth0/arp_notify
+      ip link set eth0 down
+      ip address add ${ip}/24 dev eth0
+      ip link set eth0 up`);
+  }
+
+  /** Adds an interface that no other host can reach, such as docker0. */
+  async addDeadEnd(device: string, cidr: string): Promise<void> {
+    await this.run(`ip link add ${device}-peer type veth peer name ${device}
+      ip link set ${device}-peer addrgenmode none up
+      ip link set ${device} up
+      ip address add ${cidr} dev ${device}`);
+  }
+
+  /** Adds a second network with the default route, which doesn't lead to the other hosts. */
+  async addUplink(): Promise<void> {
+    await this.addDeadEnd('wan0', `192.168.${this.number}.2/24`);
+    await this.run(`ip route add default via 192.168.${this.number}.1`);
+  }
+
+  /** Drops incoming packets that match this nftables expression. */
+  drop(match: string): Promise<Lift> {
+    return this.#addRule('filter hook input priority 0', `${match} drop`);
+  }
+
+  /** Forwards matching packets to another address. */
+  forward(match: string, to: string): Promise<Lift> {
+    return this.#addRule('nat hook prerouting priority -100', `${match} dnat ip to ${to}`);
+  }
+
+  /** Routes packets, and replaces the sender of those that match with this host. */
+  async masquerade(match: string, flags = ''): Promise<void> {
+    await this.run('echo 1 >/proc/sys/net/ipv4/ip_forward');
+    await this.#addRule('nat hook postrouting priority 100', `${match} masquerade ${flags}`);
+  }
+
+  async #addRule(chainType: string, rule: string): Promise<Lift> {
+    const table = `table inet t${this.#tableCount++}`;
+    await this.run(`nft '${table} { chain c { type ${chainType}; ${rule}; }; }'`);
+    return async () => {
+      await this.run(`nft delete ${table}`);
+    };
+  }
+
+  /** A command prefix that gives a process this host's network and name resolution. */
+  #inside(): string[] {
+    const files = {
+      hosts: this.etcHosts,
+      'resolv.conf': this.nameServers.map((ip) => `nameserver ${ip}`),
+      // Otherwise, lookups may go to the real machine's systemd-resolved.
+      'nsswitch.conf': ['hosts: files dns'],
+    };
+    const mounts = Object.entries(files).map(([name, lines]) => {
+      const path = this.lab.fleet.path(name);
+      writeFileSync(path, `${lines.join('\n')}\n`);
+      return `mount --bind '${path}' /etc/${name}`;
+    });
+    const script = [...mounts, 'exec "$@"'].join('\n');
+    return [...this.lab.net.onHost(this.number), 'unshare', '--mount', 'sh', '-ec', script, 'sh'];
+  }
+}
