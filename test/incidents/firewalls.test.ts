@@ -1,0 +1,132 @@
+// Networks that let only some packets through.
+//
+// @module-tag hosts
+
+import { setTimeout as sleep } from 'node:timers/promises';
+import { expect, onTestFinished } from 'vitest';
+import { requestLock } from '../support/request-lock.ts';
+import { type Host, newSite, startCluster, untilHealthy } from '../support/site/index.ts';
+import { until } from '../support/until.ts';
+import { incident } from './incident.ts';
+
+incident(
+  {
+    situation: "A new host's firewall allows only TCP",
+    sources: ['hashicorp/consul#5195', 'prometheus/alertmanager#1550'],
+    fails: '`status` says',
+    message: 'UDP is blocked, although TCP works',
+  },
+  async ({ untilSaid }) => {
+    const { seeds, h4 } = await newSite(4);
+    await startCluster(seeds);
+
+    await h4.drop('udp dport 7946');
+    for (const host of seeds) await host.drop(`ip saddr ${h4.ip} udp dport 7946`);
+    await h4.start();
+    await untilSaid(() => h4.problems());
+  },
+);
+
+incident(
+  {
+    situation: "A new host's firewall allows only UDP",
+    sources: ['hashicorp/consul#2811'],
+    fails: '`status` says',
+    message: 'allow TCP to the agent on …',
+  },
+  async ({ untilSaid }) => {
+    const { seeds, h4 } = await newSite(4);
+    await startCluster(seeds);
+
+    await h4.drop('tcp dport 7946');
+    for (const host of seeds) await host.drop(`ip saddr ${h4.ip} tcp dport 7946`);
+    await h4.start();
+    await untilSaid(() => h4.problems());
+  },
+);
+
+incident(
+  {
+    situation: "A new host's firewall allows only outgoing connections",
+    sources: ['hashicorp/consul#1765'],
+    fails: "It joins, but the others can't connect to it. `status` says",
+    message: 'TCP is blocked, although UDP works',
+  },
+  async ({ untilSaid }) => {
+    const { seeds, h1, h4 } = await newSite(4);
+    await startCluster(seeds);
+
+    // Both sides send UDP from port 7946, so the firewall takes the others' packets for replies.
+    await h4.drop('iifname eth0 ct state new');
+    await h4.start();
+    await h4.agent.untilState('quorate');
+    await untilSaid(() => h1.problems());
+  },
+);
+
+incident(
+  {
+    situation: 'A host with 64 locks fails on a network with an MTU of 1,280',
+    sources: ['hashicorp/memberlist#94'],
+    survives: 'All of its locks move.',
+  },
+  async () => {
+    const { hosts, h2, h3 } = await newSite(3);
+    for (const host of hosts) {
+      await host.run('ip link set eth0 mtu 1280');
+      await dropLargerThan(host, 1280);
+    }
+    await startCluster(hosts);
+    await takeLocks(h3);
+
+    await Promise.all([takeLocks(h2), h3.agent.kill()]);
+  },
+);
+
+incident(
+  {
+    situation: 'An overlay network silently drops packets of more than 1,450 bytes',
+    sources: ['kubernetes/kubeadm#1353'],
+    fails: "With 64 locks, a new host can't join until you lower the MTU. `doctor` says",
+    message: 'MTU … large ones do not',
+  },
+  async ({ untilSaid }) => {
+    const { hosts, seeds, h3, h4 } = await newSite(4);
+    for (const host of hosts) await dropLargerThan(host, 1450);
+    await startCluster(seeds);
+    // The cluster state outgrows one TCP segment.
+    await takeLocks(h3);
+
+    await h4.start();
+    await untilSaid(() => h4.quorate('doctor'));
+    expect((await h4.agent.status()).state).not.toBe('quorate');
+
+    for (const host of hosts) await host.run('ip link set eth0 mtu 1280');
+    await untilHealthy(hosts);
+  },
+);
+
+async function dropLargerThan(host: Host, bytes: number): Promise<void> {
+  // A virtual interface would otherwise pass on many TCP segments as one packet.
+  await host.run('ip link set eth0 gso_max_segs 1');
+  await host.drop(`iifname eth0 meta length > ${bytes}`);
+}
+
+/** Requests 64 locks, and waits until this host has them all. */
+async function takeLocks({ agent }: Host): Promise<void> {
+  let count = 0;
+  for (let i = 0; i < 64; i++) {
+    const { since, leave } = requestLock(agent, `shard.${i}`);
+    onTestFinished(leave);
+    since.then(
+      () => count++,
+      () => {},
+    );
+    // One at a time, so that each change is small.
+    await sleep(150);
+  }
+  await until(
+    () => count === 64,
+    () => `${agent.name} has 64 locks, not ${count}`,
+  );
+}
