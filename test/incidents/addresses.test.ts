@@ -164,23 +164,19 @@ incident(
   },
   async () => {
     const { hosts } = await newSite(3);
-    const temporary = 'ip -6 -oneline address show temporary -tentative';
     for (const host of hosts) {
+      host.ip = `2001:db8::${host.number}`;
       // They normally last for days.
       await host.run(`cd /proc/sys/net/ipv6/conf/eth0
         echo 2 >use_tempaddr; echo 0 >max_desync_factor
         echo 25 >temp_prefered_lft; echo 50 >temp_valid_lft
-        ip address add 2001:db8::${host.number}/64 dev eth0 mngtmpaddr`);
+        ip address add ${host.ip}/64 dev eth0 mngtmpaddr`);
     }
-    for (const host of hosts) await until(async () => (await host.run(temporary)) !== '');
-    await startAll(hosts, { join: '2001:db8::1,2001:db8::2,2001:db8::3' });
-    for (const { agent } of hosts) await agent.untilState('quorate');
+    for (const host of hosts)
+      await until(async () => /^(?!.*tentative).*temporary/s.test(await host.run('ip -6 address')));
+    await startCluster(hosts, { join: hosts.map(({ ip }) => ip).join(',') });
 
-    // Two generations of addresses expire.
-    await sleep(80_000);
-    for (const { agent } of hosts)
-      await agent.until('hears all voters', ({ quorum }) => quorum?.acking === 3);
-    expect(hosts.map((host) => host.countLogged('fenced'))).toEqual([0, 0, 0]);
+    await expectUndisturbed(hosts, () => sleep(60_000));
   },
 );
 
@@ -188,7 +184,7 @@ incident(
   {
     situation: 'A host has 1,000 network interfaces',
     sources: ['acassen/keepalived#2709'],
-    survives: 'Its agent uses less than three times the CPU of another.',
+    survives: 'Its agent uses less than twice the CPU of another.',
   },
   async () => {
     const { hosts, h2, h3 } = await newSite(3);
@@ -205,6 +201,6 @@ incident(
         await Promise.all([h2.agent.status(), h3.agent.status(), sleep(10_000)]);
     });
     const ratio = (cpuMs([h3.agent.pid]) - beforeMs) / (cpuMs([h2.agent.pid]) - peerBeforeMs);
-    expect(ratio).toBeLessThan(3);
+    expect(ratio).toBeLessThan(2);
   },
 );

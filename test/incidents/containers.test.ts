@@ -35,12 +35,13 @@ incident(
     situation: 'Containers publish their port, but none sets `--advertise`',
     sources: ['hashicorp/consul#1212'],
     fails: 'No cluster forms. `status` says',
-    message: '… advertises 172.17.0.2:7946',
+    message: "… advertises 172.17.0.2:7946, where it doesn't answer, but its packets come from …",
   },
-  async ({ untilSaid }) => {
+  async ({ keepsSaying, untilSaid }) => {
     const { hosts } = await newSite(3);
     const containers = await Promise.all(hosts.map((host) => Container.on(host)));
     await startAll(containers);
+    await keepsSaying(() => containers[0]!.problems());
     for (const container of containers) {
       await untilSaid(() => container.problems());
       expect((await container.agent.status()).state).not.toBe('quorate');
@@ -53,15 +54,16 @@ incident(
     situation: 'A gossip-only container joins without `--advertise`',
     sources: ['hashicorp/consul#1212'],
     fails: "The others can't reach it. Their `status` says",
-    message: 'h4 advertises 172.17.0.2:7946',
+    message:
+      "h4 advertises 172.17.0.2:7946, where it doesn't answer, but its packets come from 10.77.0.4",
   },
-  async ({ untilSaid }) => {
+  async ({ keepsSaying }) => {
     const { seeds, h1, h4 } = await newSite(4);
     await startCluster(seeds);
 
     const container = await Container.on(h4);
     await container.start({ role: 'gossip' });
-    await untilSaid(() => h1.problems());
+    await keepsSaying(() => h1.problems());
   },
 );
 
@@ -70,14 +72,15 @@ incident(
     situation: 'A witness is behind NAT, with no forwarded port',
     sources: ['hashicorp/consul#1465'],
     fails: "The others can't reach it. Their `status` says",
-    message: 'h3 advertises 172.17.0.2:7946',
+    message:
+      "h3 advertises 172.17.0.2:7946, where it doesn't answer, but its packets come from 10.77.0.3",
   },
-  async ({ untilSaid }) => {
+  async ({ keepsSaying }) => {
     const { h1, h2, h3 } = await newSite(3);
     const witness = await Container.on(h3, { published: [] });
     await startAll([h1, h2], { join: h1.ip });
     await witness.start({ join: h1.ip, role: 'witness' });
-    await untilSaid(() => h1.problems());
+    await keepsSaying(() => h1.problems());
   },
 );
 
@@ -86,18 +89,20 @@ incident(
     situation: 'A container is replaced, and its host keeps forwarding UDP to the old one',
     sources: ['moby/moby#8795', 'hashicorp/consul#352'],
     fails: 'It is unreachable until you delete the entries. `status` and `doctor` say',
-    message: 'conntrack',
+    message: 'NAT there has a stale conntrack entry',
   },
-  async ({ untilSaid }) => {
+  async ({ keepsSaying, untilSaid }) => {
     const { hosts, h3 } = await newSite(3);
     const [c1, c2, c3] = await startContainers(hosts);
 
     // The peers keep sending, so the host's entries for the old container never expire.
     await c3.replace();
-    await untilSaid(() => c1.problems());
+    await keepsSaying(() => c1.problems());
     await untilSaid(() => c1.quorate('doctor'));
 
-    await h3.run('conntrack -D -p udp');
+    const remedy = 'conntrack -D -p udp --dport 7946';
+    expect(await c1.problems()).toContain(`run this on ${h3.ip}: ${remedy}`);
+    await h3.run(remedy);
     await untilHealthy([c1, c2, c3]);
   },
 );
@@ -107,17 +112,17 @@ incident(
     situation: 'The containers of two voters out of three are replaced in that way',
     sources: ['moby/moby#8795', 'hashicorp/consul#352'],
     fails: 'The third is fenced. `status` says',
-    message: 'conntrack',
+    message: 'NAT there has a stale conntrack entry',
   },
-  async ({ untilSaid }) => {
+  async ({ keepsSaying, untilSaid }) => {
     const { hosts } = await newSite(3);
     const [c1, c2, c3] = await startContainers(hosts);
 
     await c2.replace();
-    await sleep(20_000);
+    await untilSaid(() => c1.problems());
     await c3.replace();
     await c1.agent.untilState('fenced');
-    await untilSaid(() => c1.problems());
+    await keepsSaying(() => c1.problems());
   },
 );
 

@@ -106,15 +106,16 @@ incident(
   {
     situation: 'Seeds have both A and AAAA records, but the firewalls only allow IPv4',
     sources: ['hashicorp/consul#529', 'grafana/tempo#1544'],
-    fails: '`status` says',
-    message: 'h2 advertises [2001:db8::2]:7946',
+    survives: 'The agents move to IPv4.',
   },
-  async ({ untilSaid }) => {
-    const { hosts, h1 } = await newDualStackSite();
-    for (const host of hosts)
+  async () => {
+    const { hosts, net } = await newDualStackSite();
+    for (const host of hosts) {
       await host.drop('meta nfproto ipv6 meta l4proto { tcp, udp } th dport 7946');
+      host.ip = net.addressOf(host.number);
+    }
     await startAll(hosts, { join: SEED_NAMES });
-    await untilSaid(() => h1.problems());
+    await untilHealthy(hosts);
   },
 );
 

@@ -16,14 +16,14 @@ incident(
     fails: '`status` says',
     message: 'UDP is blocked, although TCP works',
   },
-  async ({ untilSaid }) => {
+  async ({ keepsSaying }) => {
     const { seeds, h4 } = await newSite(4);
     await startCluster(seeds);
 
     await h4.drop('udp dport 7946');
     for (const host of seeds) await host.drop(`ip saddr ${h4.ip} udp dport 7946`);
     await h4.start();
-    await untilSaid(() => h4.problems());
+    await keepsSaying(() => h4.problems());
   },
 );
 
@@ -34,14 +34,14 @@ incident(
     fails: '`status` says',
     message: 'allow TCP to the agent on …',
   },
-  async ({ untilSaid }) => {
+  async ({ keepsSaying }) => {
     const { seeds, h4 } = await newSite(4);
     await startCluster(seeds);
 
     await h4.drop('tcp dport 7946');
     for (const host of seeds) await host.drop(`ip saddr ${h4.ip} tcp dport 7946`);
     await h4.start();
-    await untilSaid(() => h4.problems());
+    await keepsSaying(() => h4.problems());
   },
 );
 
@@ -52,7 +52,7 @@ incident(
     fails: "It joins, but the others can't connect to it. `status` says",
     message: 'TCP is blocked, although UDP works',
   },
-  async ({ untilSaid }) => {
+  async ({ keepsSaying }) => {
     const { seeds, h1, h4 } = await newSite(4);
     await startCluster(seeds);
 
@@ -60,7 +60,7 @@ incident(
     await h4.drop('iifname eth0 ct state new');
     await h4.start();
     await h4.agent.untilState('quorate');
-    await untilSaid(() => h1.problems());
+    await keepsSaying(() => h1.problems());
   },
 );
 
@@ -87,8 +87,9 @@ incident(
   {
     situation: 'An overlay network silently drops packets of more than 1,450 bytes',
     sources: ['kubernetes/kubeadm#1353'],
-    fails: "With 64 locks, a new host can't join until you lower the MTU. `doctor` says",
-    message: 'MTU … large ones do not',
+    fails:
+      "With 64 locks, a new host can't join until you lower the MTU. `status` suspects it, and `doctor` says",
+    message: 'small packets arrive …, large ones do not … reduce the MTU',
   },
   async ({ untilSaid }) => {
     const { hosts, seeds, h3, h4 } = await newSite(4);
@@ -99,6 +100,7 @@ incident(
 
     await h4.start();
     await untilSaid(() => h4.quorate('doctor'));
+    await until(async () => (await h4.problems()).includes('MTU black hole'));
     expect((await h4.agent.status()).state).not.toBe('quorate');
 
     for (const host of hosts) await host.run('ip link set eth0 mtu 1280');

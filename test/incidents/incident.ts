@@ -16,11 +16,13 @@
 //
 // test/incidents.test.ts reads the first argument from the source, so use only literals in it.
 
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { until } from '../support/until.ts';
 
 /** Some problems are only reported once they have lasted for a minute. */
 const MESSAGE_WAIT_MS = 120_000;
+const LASTING_MS = 20_000;
 
 export type Incident = {
   readonly situation: string;
@@ -36,6 +38,8 @@ export type Incident = {
 interface Checks {
   /** Polls until the text has the incident's message. A story with a message has to call this. */
   untilSaid(read: () => string | Promise<string>): Promise<void>;
+  /** Calls `untilSaid` twice, with a pause, since a healthy agent may say the same while it joins. */
+  keepsSaying(read: () => string | Promise<string>): Promise<void>;
 }
 
 export function incident(
@@ -44,20 +48,26 @@ export function incident(
 ): void {
   test(situation, async () => {
     let seen: string | undefined;
+    const untilSaid: Checks['untilSaid'] = async (read) => {
+      if (message === undefined) throw new Error('this incident declares no message');
+      let text = '';
+      await until(
+        async () => {
+          text = await read();
+          // Commands wrap their output.
+          return patternOf(message).test(text.replace(/\s+/g, ' '));
+        },
+        () => `quorate says "${message}". It says:\n${text}`,
+        MESSAGE_WAIT_MS,
+      );
+      seen = message;
+    };
     await story({
-      async untilSaid(read) {
-        if (message === undefined) throw new Error('this incident declares no message');
-        let text = '';
-        await until(
-          async () => {
-            text = await read();
-            // Commands wrap their output.
-            return patternOf(message).test(text.replace(/\s+/g, ' '));
-          },
-          () => `quorate says "${message}". It says:\n${text}`,
-          MESSAGE_WAIT_MS,
-        );
-        seen = message;
+      untilSaid,
+      async keepsSaying(read) {
+        await untilSaid(read);
+        await sleep(LASTING_MS);
+        await untilSaid(read);
       },
     });
     expect(seen, 'the story has to check its message with untilSaid').toBe(message);
@@ -65,5 +75,5 @@ export function incident(
 }
 
 function patternOf(message: string): RegExp {
-  return new RegExp(message.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replaceAll('…', '.*'));
+  return new RegExp(message.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&').replace(/ ?… ?/g, '.*'));
 }

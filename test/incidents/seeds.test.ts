@@ -75,7 +75,7 @@ incident(
     fails: 'The member is fenced. `status` says',
     message: '… came back with an empty state directory',
   },
-  async ({ untilSaid }) => {
+  async ({ keepsSaying }) => {
     const { seeds, h4 } = await newClusterWithMembers();
     await Promise.all(seeds.map(({ agent }) => agent.kill()));
     for (const host of seeds) {
@@ -85,7 +85,7 @@ incident(
     }
 
     await h4.agent.untilState('fenced');
-    await untilSaid(() => h4.problems());
+    await keepsSaying(() => h4.problems());
   },
 );
 
@@ -97,7 +97,7 @@ incident(
     fails: 'The member is fenced. `status` says',
     message: '… belongs to another cluster with the same key',
   },
-  async ({ untilSaid }) => {
+  async ({ keepsSaying }) => {
     const { net, seeds, h4 } = await newClusterWithMembers();
     await Promise.all(seeds.map(({ agent }) => agent.kill()));
     const heal = await net.split([1, 2, 3], [4, 5]);
@@ -105,21 +105,45 @@ incident(
     await startCluster(seeds);
     await heal();
 
-    await untilSaid(() => h4.problems());
+    await keepsSaying(() => h4.problems());
     await h4.agent.untilState('fenced');
   },
 );
 
 incident(
   {
-    situation: 'The only seed is a load balancer',
-    sources: ['hashicorp/consul#2461', 'hashicorp/consul#3256'],
+    situation:
+      "A new cluster's only seed is a load balancer, which happens to send each host to itself",
+    sources: ['hashicorp/consul#3256'],
+    fails: 'No cluster forms until you list the hosts. `status` says',
+    message: '10.77.0.254:7946: is this agent itself … name them: --join HOST',
+  },
+  async ({ keepsSaying, untilSaid }) => {
+    const { hosts, router, h1 } = await newSite(3);
+    for (const host of hosts) {
+      const lift = await router.balance([host]);
+      await host.start({ join: router.ip });
+      await untilSaid(() => host.problems());
+      await lift();
+    }
+    await router.balance(hosts);
+    await keepsSaying(() => h1.problems());
+
+    for (const { agent } of hosts) await agent.stop();
+    await startCluster(hosts, { join: hosts.map(({ ip }) => ip).join(',') });
+  },
+);
+
+incident(
+  {
+    situation: 'Hosts join through a load balancer',
+    sources: ['hashicorp/consul#2461'],
     survives: true,
   },
   async () => {
     const { hosts, seeds, router, h4, h5 } = await newSite(5);
     await router.balance(seeds);
-    await startCluster(seeds, { join: router.ip });
+    await startCluster(seeds);
 
     await h4.start({ join: router.ip, role: 'member' });
     await h5.start({ join: router.ip, role: 'gossip' });
@@ -129,21 +153,20 @@ incident(
 
 incident(
   {
-    situation: 'The only seed is a load balancer that forwards only TCP',
+    situation: 'Hosts join through a load balancer that forwards only TCP',
     sources: ['hashicorp/consul#2461'],
     fails: "A member joins, but a gossip-only agent can't. Its `status` says",
     message: 'no other member answers',
   },
-  async ({ untilSaid }) => {
+  async ({ keepsSaying }) => {
     const { seeds, router, h4, h5 } = await newSite(5);
     await router.balance(seeds, 'tcp');
     await startCluster(seeds);
 
     await h4.start({ join: router.ip, role: 'member' });
     await h5.start({ join: router.ip, role: 'gossip' });
-    await sleep(20_000);
     await untilHealthy([...seeds, h4]);
-    await untilSaid(() => h5.problems());
+    await keepsSaying(() => h5.problems());
   },
 );
 

@@ -1,6 +1,7 @@
 // A site's name server and load balancer.
 
 import { existsSync, writeFileSync } from 'node:fs';
+import type { Lift } from '../netlab/index.ts';
 import { Host } from './host.ts';
 
 export class Router extends Host {
@@ -17,11 +18,11 @@ export class Router extends Host {
   }
 
   /** Forwards each new connection on port 7946 to a random one of these hosts. */
-  async balance(hosts: readonly Host[], protocols = 'tcp, udp'): Promise<void> {
-    await this.forward(
+  async balance(hosts: readonly Host[], protocols = 'tcp, udp'): Promise<Lift> {
+    await this.masquerade('ct status dnat');
+    return await this.forward(
       `ip daddr ${this.ip} meta l4proto { ${protocols} } th dport 7946`,
       `numgen random mod ${hosts.length} map { ${hosts.map(({ ip }, i) => `${i}: ${ip}`)} }`,
     );
-    await this.masquerade('ct status dnat');
   }
 }
