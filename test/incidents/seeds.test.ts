@@ -156,7 +156,7 @@ incident(
     situation: 'Hosts join through a load balancer that forwards only TCP',
     sources: ['hashicorp/consul#2461'],
     fails: "A member joins, but a gossip-only agent can't. Its `status` says",
-    message: 'no other member answers',
+    message: 'no other member answers … a gossip-only agent cannot join over TCP',
   },
   async ({ keepsSaying }) => {
     const { seeds, router, h4, h5 } = await newSite(5);
