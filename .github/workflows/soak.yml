@@ -19,6 +19,6 @@ jobs:
       - run: >-
           sudo apt-get update && sudo apt-get install --yes
           conntrack createrepo-c debian-archive-keyring debootstrap dnsmasq-base
-          iputils-arping libndp-tools nftables qemu-user-static rpm
+          iputils-arping nftables qemu-user-static rpm
       # The tests need root to boot Debian machines in namespaces.
       - run: sudo env "PATH=$PATH" npm run soak
