@@ -16,6 +16,7 @@ import { seedOf, World } from '../simulator/world/world.ts';
 
 const STAGING = newClusterId(1000, 'aaaaaaa');
 const PROD = newClusterId(2000, 'bbbbbbb');
+const MEMBER = { hasVoterRole: false, featureLevel: 2 };
 
 /** Staging is older. They meet when one of prod's seeds begins to resolve to a host of staging. */
 function neighbors(
@@ -44,8 +45,8 @@ function neighbors(
     entry: { namespace: 'level', name: 'feature', value: '2', by: '' },
   });
   cluster.pass(1000);
-  const meet = (): void => {
-    cluster.names.set('reused:7946', [staging[0].address]);
+  const meet = (heir = staging[0]): void => {
+    cluster.names.set('reused:7946', [heir.address]);
     playOn(cluster, prod, 45_000, { featureLevel: 2 });
   };
   return { cluster, staging, prod, meet };
@@ -101,6 +102,42 @@ test('a host of the older cluster can restart beside one that stays', () => {
   const restarted = cluster.restart(staging[0], { featureLevel: 2 });
   cluster.pass(10_000);
   expectQuorateIn(STAGING, [restarted]);
+});
+
+test('a namesake that is only rebooting keeps the clusters apart', () => {
+  const { cluster, staging, prod, meet } = neighbors();
+  const namesake = cluster.join('prod-3', staging[0], MEMBER);
+  cluster.pass(3000);
+  namesake.command({ kind: 'stop' });
+  meet();
+  expectQuorateIn(PROD, prod);
+});
+
+test('a cluster stays if a firewall only lets the reused address through', () => {
+  const { cluster, staging, prod, meet } = neighbors();
+  cluster.cut(staging, prod);
+  meet(cluster.join('heir', staging[0], MEMBER));
+  expectQuorateIn(PROD, prod);
+  expect(adviceOf(prod[0])).toContain('voters are out of reach');
+});
+
+test('a failover delay still works beside a cluster that stays', () => {
+  const { cluster, staging, meet } = neighbors({}, { featureLevel: 1 });
+  staging[0].command({ kind: 'failover-delay', ms: 60_000, forMs: null });
+  meet();
+  for (const agent of staging.slice(1)) agent.crash();
+  cluster.pass(15_000);
+  expectQuorateIn(STAGING, [staging[0]]);
+});
+
+test('a host does not fall back into the cluster that it has left, although that answers first', () => {
+  const { cluster, staging, prod, meet } = neighbors();
+  const isStaging = (at: string): boolean => staging.some(({ address }) => address === at);
+  cluster.delayMs = (from, to) => (isStaging(from) === isStaging(to) ? 1 : 20);
+  // The other two can't follow yet.
+  cluster.cut(staging, prod.slice(1));
+  meet();
+  expect(cluster.eventTimes(prod[0], 'exits')).toHaveLength(1);
 });
 
 test('a cluster stays if the other is full', ({ onTestFinished }) => {

@@ -13,6 +13,7 @@ import {
   type ClusterState,
   featureLevelOf,
   isVoter,
+  majorityOf,
   type Session,
 } from '../cluster-state-types.ts';
 import type { NodeContext } from '../lifecycle/index.ts';
@@ -22,11 +23,17 @@ import type { MergeObstacle } from '../view-types.ts';
 
 type Host = Pick<Session, 'id' | 'name' | 'address' | 'meta'>;
 
+/** A cluster has a place for all of our hosts. */
+interface Offer {
+  readonly by: ClusterId;
+  readonly state: ClusterState;
+  readonly until: MonotonicMs;
+}
+
 export class Admission {
   readonly #clusterName: string;
   readonly #context: NodeContext;
-  /** The cluster that last agreed to have us, and until when we rely on that. */
-  #granted: { readonly by: ClusterId; readonly until: MonotonicMs } | null = null;
+  #offer: Offer | null = null;
   #askAt: MonotonicMs = LONG_AGO;
 
   constructor(clusterName: string, context: NodeContext) {
@@ -35,42 +42,65 @@ export class Admission {
   }
 
   isGrantedBy(cluster: ClusterId, now: MonotonicMs): boolean {
-    return this.#granted?.by === cluster && now < this.#granted.until;
+    const offer = this.#offer;
+    return offer?.by === cluster && now < offer.until && this.#hearsMajority(offer.state, now);
   }
 
-  /** Every answer carries a whole cluster state, so we slow down once there is an obstacle. */
   ask(address: Address, step: Step): void {
     if (step.now < this.#askAt) return;
     const { self, list } = this.#context;
-    const { baseIntervalMs, failMs } = list.timings;
-    this.#askAt = asMonotonic(step.now + (self.mergeObstacle === null ? baseIntervalMs : failMs));
+    this.#askAt = asMonotonic(step.now + list.timings.baseIntervalMs);
     step.request(
       { kind: 'admission', address },
       { kind: 'join', clusterName: this.#clusterName, info: self.info, disowned: [] },
     );
   }
 
-  onAnswer(address: Address, answer: Welcome | Refused, step: Step): void {
+  onAnswer(answer: Welcome | Refused, step: Step): void {
     const { self, list, introductions } = this.#context;
-    this.#granted = null;
+    const previous = this.#offer;
+    this.#offer = null;
     if (answer.kind === 'refused') {
       if (answer.reason === 'full') self.mergeObstacle = { kind: 'full' };
       if (answer.reason === 'outdated')
         self.mergeObstacle = { kind: 'outdated', host: self.info.name };
       return;
     }
-    if (answer.clusterState === null || self.clusterState === null) return;
+    const { clusterId: by, clusterState: state } = answer;
+    if (state === null || self.clusterState === null) return;
+    // A cluster state can be large, so we don't ask again while we have a recent one.
+    this.#askAt = asMonotonic(step.now + list.timings.failMs);
+
     const own = { id: self.id, ...self.info };
     const others = hostsOf(self.clusterState).filter(({ id }) => id !== self.id);
-    self.mergeObstacle = obstacleTo(answer.clusterState, [own, ...others]);
+    self.mergeObstacle = obstacleTo(state, [own, ...others]);
     if (self.mergeObstacle !== null) return;
-    this.#granted = { by: answer.clusterId, until: asMonotonic(step.now + list.timings.failMs) };
-    // Both clusters may be running the same services, so don't wait for its next regular hello.
-    introductions.ask([address], step);
+    this.#offer = { by, state, until: this.#askAt };
+    const addresses = votersOf(state).map(({ address }) => address);
+    introductions.ask(addresses, step);
+    const haveHadTime = previous?.by === by && step.now >= previous.until;
+    if (haveHadTime && !this.#hearsMajority(state, step.now))
+      self.mergeObstacle = { kind: 'voters-unheard' };
   }
 
   onNoAnswer(reason: string): void {
-    this.#context.self.mergeObstacle = { kind: 'unanswered', reason };
+    this.#context.self.mergeObstacle ??= { kind: 'unanswered', reason };
+  }
+
+  /** Call this when no other cluster is heard anymore. */
+  forget(): void {
+    this.#offer = null;
+    this.#context.self.mergeObstacle = null;
+  }
+
+  /** A firewall may only let the reused address through, and a session takes a majority (L1). */
+  #hearsMajority(state: ClusterState, now: MonotonicMs): boolean {
+    const { list } = this.#context;
+    const heard = votersOf(state).filter(({ incarnation }) => {
+      const member = list.get(incarnation);
+      return member !== undefined && list.isHeardDirectly(member, now);
+    });
+    return heard.length >= majorityOf(state.voters.length);
   }
 }
 
@@ -94,9 +124,11 @@ function isSameHost(ours: Host, theirs: Host | undefined): boolean {
   return ours.address === theirs.address || hasRejoinedAs(ours.id, theirs.id);
 }
 
-/** The hosts that are running, and the voters, which a cluster expects back. */
-function hostsOf(state: ClusterState): readonly Session[] {
-  return state.sessions.filter(
-    ({ id, end }) => end === null || end === 'fenced' || isVoter(state, id),
-  );
+/** A host that is down may only be rebooting, and a merge can't be undone. */
+function hostsOf({ sessions }: ClusterState): readonly Session[] {
+  return sessions.filter(({ end }) => end !== 'left');
+}
+
+function votersOf(state: ClusterState): readonly Session[] {
+  return state.sessions.filter(({ id }) => isVoter(state, id));
 }
