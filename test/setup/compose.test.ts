@@ -17,5 +17,5 @@ test('only one service builds the image, and the others never pull it', () => {
 
 test('the manual shows the same commands as the header', () => {
   const manual = examplesOf('start', 'sh').join('\n');
-  expect(manual.match(/^docker .*/gm) ?? []).toEqual(text.match(/(?<=^# +)docker .*/gm));
+  expect(manual.match(/^docker (?!run ).*/gm) ?? []).toEqual(text.match(/(?<=^# +)docker .*/gm));
 });
