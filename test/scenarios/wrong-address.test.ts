@@ -45,6 +45,15 @@ test.each([
   expect(verdictOf(n4)?.worksForOthers).toBe(false);
 });
 
+test('a host knows if its address is only wrong for some', () => {
+  const { cluster, others, n4 } = advertising(ELSEWHERE);
+  cluster.world.secondAddresses.set(ELSEWHERE, n4.address);
+  cluster.loses = ({ from, to, messages }) =>
+    from === others[0] && to === n4 && messages.some(({ kind }) => kind === 'push');
+  cluster.pass(30_000);
+  expect(verdictOf(n4)).toStrictEqual({ peer: others[0].address, worksForOthers: true });
+});
+
 test('packets from another port of the same host point to conntrack', () => {
   const { cluster, others } = advertising(address('10.0.0.4:8000'));
   cluster.pass(10_000);

@@ -27,8 +27,9 @@ function explain(name: string, address: Address, source: Address): Omit<Problem,
     return {
       message: `${symptom}, but its packets come from ${host}`,
       hint:
-        `start ${name} with ${setting('advertise', host)}. Behind NAT, also forward port ${port} ` +
-        "for UDP and TCP. In a container, use the host's network",
+        `if that address is its own and all hosts can reach it, start ${name} with ` +
+        `${setting('advertise', host)}. Behind NAT, also forward port ${port} for UDP and TCP. ` +
+        "In a container, use the host's network",
     };
   }
   // NAT keeps the port of an outgoing packet unless some other flow still occupies it.
