@@ -45,9 +45,9 @@ function neighbors(
     entry: { namespace: 'level', name: 'feature', value: '2', by: '' },
   });
   cluster.pass(1000);
-  const meet = (heir = staging[0]): void => {
+  const meet = (heir = staging[0], ms = 45_000): void => {
     cluster.names.set('reused:7946', [heir.address]);
-    playOn(cluster, prod, 45_000, { featureLevel: 2 });
+    playOn(cluster, prod, ms, { featureLevel: 2 });
   };
   return { cluster, staging, prod, meet };
 }
@@ -69,9 +69,14 @@ test('the younger cluster joins an older one that has a place for all of its hos
 });
 
 test('a cluster with another name is left alone', () => {
-  const { prod, meet } = neighbors({ clusterName: 'staging' });
+  const { cluster, prod, meet } = neighbors({ clusterName: 'staging' });
+  prod[0].command({ kind: 'failover-delay', ms: 60_000, forMs: null });
   meet();
   expectQuorateIn(PROD, prod);
+  // A rival with our own name would cut the failover delay short (R13).
+  for (const agent of prod.slice(1)) agent.crash();
+  cluster.pass(15_000);
+  expectQuorateIn(PROD, [prod[0]]);
 });
 
 test.each([
@@ -87,9 +92,9 @@ test.each([
 test('a cluster stays until it can reach the other over TCP', () => {
   const { cluster, staging, prod, meet } = neighbors();
   for (const agent of staging) cluster.closedToTcp.add(agent.address);
-  meet();
+  meet(staging[0], 75_000);
   expectQuorateIn(PROD, prod);
-  expect(adviceOf(prod[0])).toContain('without TCP');
+  expect(adviceOf(prod[0])).toContain('over TCP');
   cluster.closedToTcp.clear();
   meet();
   expectQuorateIn(STAGING, prod);
@@ -113,10 +118,32 @@ test('a namesake that is only rebooting keeps the clusters apart', () => {
   expectQuorateIn(PROD, prod);
 });
 
+test('a namesake that stays down only delays the merge', { tags: 'slow' }, () => {
+  const { staging, prod, meet } = neighbors({}, { name: 'staging-3' });
+  staging[2].crash();
+  meet(staging[0], 660_000);
+  expectQuorateIn(STAGING, prod);
+});
+
+test('the older cluster starts nothing beside the other just because TCP is late', () => {
+  const { cluster, staging, prod } = neighbors();
+  for (const agent of staging) {
+    agent.crash();
+    cluster.closedToTcp.add(agent.address);
+  }
+  const options = { featureLevel: 2, seeds: [prod[0].address] };
+  const restarted = staging.map((agent) => cluster.restart(agent, options));
+  cluster.pass(20_000);
+  expect(restarted.some(quorate)).toBe(false);
+  cluster.closedToTcp.clear();
+  playOn(cluster, prod, 10_000, { featureLevel: 2 });
+  expectQuorateIn(STAGING, [...restarted, ...prod]);
+});
+
 test('a cluster stays if a firewall only lets the reused address through', () => {
   const { cluster, staging, prod, meet } = neighbors();
   cluster.cut(staging, prod);
-  meet(cluster.join('heir', staging[0], MEMBER));
+  meet(cluster.join('heir', staging[0], MEMBER), 75_000);
   expectQuorateIn(PROD, prod);
   expect(adviceOf(prod[0])).toContain('voters are out of reach');
 });
@@ -141,13 +168,16 @@ test('a host does not fall back into the cluster that it has left, although that
 });
 
 test('a cluster stays if the other is full', ({ onTestFinished }) => {
-  const { prod, meet } = neighbors();
+  const { cluster, staging, prod, meet } = neighbors();
   const { membersMax } = LIMITS;
   onTestFinished(() => void Object.assign(LIMITS, { membersMax }));
   Object.assign(LIMITS, { membersMax: 5 });
   meet();
   expectQuorateIn(PROD, prod);
   expect(adviceOf(prod[0])).toContain('the other one is full');
+  const newcomer = cluster.join('newcomer', staging[0], MEMBER);
+  cluster.pass(3000);
+  expect(adviceOf(newcomer)).toContain('its member list is full');
 });
 
 test('hosts that were started with another profile adopt that of their new cluster', () => {

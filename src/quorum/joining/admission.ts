@@ -23,6 +23,13 @@ import type { MergeObstacle } from '../view-types.ts';
 
 type Host = Pick<Session, 'id' | 'name' | 'address' | 'meta'>;
 
+const PATIENCE_MS = {
+  /** Once we stay apart, the other cluster starts its services, so a brief outage mustn't count. */
+  network: 30_000,
+  /** A namesake that is down may be rebooting. If it stays down, our host has taken its place. */
+  namesake: 600_000,
+};
+
 /** A cluster has a place for all of our hosts. */
 interface Offer {
   readonly by: ClusterId;
@@ -35,6 +42,8 @@ export class Admission {
   readonly #context: NodeContext;
   #offer: Offer | null = null;
   #askAt: MonotonicMs = LONG_AGO;
+  /** Since when we have kept asking, without an obstacle among the hosts that are running. */
+  #waitingSince: MonotonicMs = LONG_AGO;
 
   constructor(clusterName: string, context: NodeContext) {
     this.#clusterName = clusterName;
@@ -49,6 +58,7 @@ export class Admission {
   ask(address: Address, step: Step): void {
     if (step.now < this.#askAt) return;
     const { self, list } = this.#context;
+    if (step.now - this.#askAt > list.timings.failMs) this.#waitingSince = step.now;
     this.#askAt = asMonotonic(step.now + list.timings.baseIntervalMs);
     step.request(
       { kind: 'admission', address },
@@ -58,7 +68,6 @@ export class Admission {
 
   onAnswer(answer: Welcome | Refused, step: Step): void {
     const { self, list, introductions } = this.#context;
-    const previous = this.#offer;
     this.#offer = null;
     if (answer.kind === 'refused') {
       if (answer.reason === 'full') self.mergeObstacle = { kind: 'full' };
@@ -73,24 +82,35 @@ export class Admission {
 
     const own = { id: self.id, ...self.info };
     const others = hostsOf(self.clusterState).filter(({ id }) => id !== self.id);
-    self.mergeObstacle = obstacleTo(state, [own, ...others]);
+    self.mergeObstacle = this.#findObstacle(state, [own, ...others], step.now);
     if (self.mergeObstacle !== null) return;
     this.#offer = { by, state, until: this.#askAt };
     const addresses = votersOf(state).map(({ address }) => address);
     introductions.ask(addresses, step);
-    const haveHadTime = previous?.by === by && step.now >= previous.until;
-    if (haveHadTime && !this.#hearsMajority(state, step.now))
-      self.mergeObstacle = { kind: 'voters-unheard' };
+    if (!this.#hearsMajority(state, step.now)) this.onUnreachable(step.now);
   }
 
-  onNoAnswer(reason: string): void {
-    this.#context.self.mergeObstacle ??= { kind: 'unanswered', reason };
+  onUnreachable(now: MonotonicMs): void {
+    if (now - this.#waitingSince >= PATIENCE_MS.network)
+      this.#context.self.mergeObstacle ??= { kind: 'unreachable' };
   }
 
   /** Call this when no other cluster is heard anymore. */
   forget(): void {
     this.#offer = null;
     this.#context.self.mergeObstacle = null;
+  }
+
+  #findObstacle(
+    state: ClusterState,
+    ours: readonly Host[],
+    now: MonotonicMs,
+  ): MergeObstacle | null {
+    const level = featureLevelOf(state.entries);
+    const running = state.sessions.filter(({ end }) => end === null);
+    if (obstacleTo(level, running, ours) !== null) this.#waitingSince = now;
+    const mayReturn = now - this.#waitingSince < PATIENCE_MS.namesake;
+    return mayReturn ? obstacleTo(level, hostsOf(state), ours) : null;
   }
 
   /** A firewall may only let the reused address through, and a session takes a majority (L1). */
@@ -105,12 +125,15 @@ export class Admission {
 }
 
 /** Why that cluster would give one of our hosts no session, or null if it would have them all. */
-function obstacleTo(theirs: ClusterState, ours: readonly Host[]): MergeObstacle | null {
-  const level = featureLevelOf(theirs.entries);
+function obstacleTo(
+  level: number,
+  theirs: readonly Host[],
+  ours: readonly Host[],
+): MergeObstacle | null {
   const outdated = ours.find(({ meta }) => meta.featureLevel < level);
   if (outdated !== undefined) return { kind: 'outdated', host: outdated.name };
 
-  const byName = new Map(hostsOf(theirs).map((host) => [host.name, host]));
+  const byName = new Map(theirs.map((host) => [host.name, host]));
   const newcomers = ours.filter((host) => !isSameHost(host, byName.get(host.name)));
   const namesake = newcomers.find(({ name }) => byName.has(name));
   if (namesake !== undefined) return { kind: 'name-taken', host: namesake.name };
@@ -124,7 +147,7 @@ function isSameHost(ours: Host, theirs: Host | undefined): boolean {
   return ours.address === theirs.address || hasRejoinedAs(ours.id, theirs.id);
 }
 
-/** A host that is down may only be rebooting, and a merge can't be undone. */
+/** Includes the hosts that are down. */
 function hostsOf({ sessions }: ClusterState): readonly Session[] {
   return sessions.filter(({ end }) => end !== 'left');
 }

@@ -66,7 +66,7 @@ export class TcpSync {
     const request = this.#io.close(requestId);
     if (request === null) return step.drop('answer-to-nothing');
     if (message.kind !== 'welcome' && message.kind !== 'refused') {
-      this.#joining.onNoAnswer(request, `answered with "${message.kind}"`);
+      this.#joining.onNoAnswer(request, `answered with "${message.kind}"`, step.now);
       return step.drop('answer-of-wrong-kind');
     }
     const { components } = this.#lifecycle;
@@ -82,10 +82,10 @@ export class TcpSync {
     this.#joining.onAnswer(request, message, sender, step);
   }
 
-  onNoAnswer(requestId: number, reason: string): void {
+  onNoAnswer(requestId: number, reason: string, { now }: Step): void {
     const request = this.#io.close(requestId);
     if (request === null) return;
-    this.#joining.onNoAnswer(request, reason);
+    this.#joining.onNoAnswer(request, reason, now);
   }
 }
 

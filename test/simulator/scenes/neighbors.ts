@@ -22,7 +22,7 @@ export const neighbors: Scene = {
     'a host gets the address of a dead member of another cluster with the same key, amid random ' +
     'faults; the clusters either merge completely, or both keep their state and their leases',
   nodes: 8,
-  untilMs: 100_000,
+  untilMs: 120_000,
   play(sim) {
     const { random, world } = sim;
     const obstacle = OBSTACLES[sim.seed % OBSTACLES.length]!;
