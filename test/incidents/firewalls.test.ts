@@ -5,7 +5,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
 import { requestLock } from '../support/request-lock.ts';
-import { type Host, newSite, startCluster, untilHealthy } from '../support/site/index.ts';
+import {
+  expectUndisturbed,
+  type Host,
+  newSite,
+  startCluster,
+  untilHealthy,
+} from '../support/site/index.ts';
 import { until } from '../support/until.ts';
 import { incident } from './incident.ts';
 
@@ -105,6 +111,26 @@ incident(
 
     for (const host of hosts) await host.run('ip link set eth0 mtu 1280');
     await untilHealthy(hosts);
+  },
+);
+
+incident(
+  {
+    situation: "Other traffic saturates a voter's link for 30 s",
+    sources: ['corosync/corosync#389'],
+    survives: true,
+  },
+  async () => {
+    const { hosts, h1, h3 } = await newSite(3);
+    await startCluster(hosts);
+
+    const listen = 'net.createServer((socket) => socket.resume()).listen(873)';
+    await h1.run(`'${process.execPath}' --eval '${listen}' >/dev/null 2>&1 &`);
+    await until(async () => (await h1.run('ss -ltn')).includes(':873'));
+    await h3.run('tc qdisc add dev eth0 root tbf rate 10mbit burst 32k latency 300ms');
+    const upload = `timeout 30 bash -c 'cat /dev/zero >/dev/tcp/${h1.ip}/873'`;
+    await expectUndisturbed(hosts, () => h3.run(`for i in $(seq 8); do ${upload} & done; wait`));
+    expect(await h3.run('tc -s qdisc show dev eth0')).toMatch(/overlimits [1-9]/);
   },
 );
 

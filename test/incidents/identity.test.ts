@@ -114,6 +114,24 @@ incident(
 
 incident(
   {
+    situation: 'A voter restarts under another name',
+    sources: ['hashicorp/consul#6381'],
+    survives: 'It still votes, and its old name is gone.',
+  },
+  async () => {
+    const { hosts, h1, h3 } = await newSite(3);
+    await startCluster(hosts);
+
+    await h3.agent.stop();
+    h3.name = 'db3';
+    await h3.start();
+    await untilHealthy(hosts);
+    expect(await h1.agent.members()).toHaveLength(3);
+  },
+);
+
+incident(
+  {
     situation: 'A voter is reinstalled, and returns with its old name at a new address',
     sources: ['hashicorp/consul#4741', 'hashicorp/memberlist#157'],
     survives: 'It votes again.',

@@ -201,3 +201,44 @@ async function newClusterWithMembers() {
   await untilHealthy(site.hosts);
   return site;
 }
+
+incident(
+  {
+    situation: "`--join` has the port of a seed's HTTP API",
+    sources: ['hashicorp/consul#1643'],
+    fails: "The host can't join. `status` says",
+    message: '10.77.0.1:7947: its answer cannot be read: is that an agent?',
+  },
+  async ({ keepsSaying }) => {
+    const { hosts, seeds, h1, h4 } = await newSite(4);
+    await startCluster(seeds, { http: '0.0.0.0:7947' });
+
+    await h4.start({ join: `${h1.ip}:7947` });
+    await keepsSaying(() => h4.problems());
+
+    await h4.agent.stop();
+    await h4.start({ join: h1.ip });
+    await untilHealthy(hosts);
+  },
+);
+
+incident(
+  {
+    situation: "A host restarts with another cluster's `--join` and key file",
+    sources: ['hashicorp/consul#4074'],
+    survives: 'It stays in its own cluster, and the two stay apart. `status` says',
+    message: "… contains the key …, which this agent doesn't accept",
+  },
+  async ({ keepsSaying }) => {
+    const { hosts, seeds, h3, newKeyFile } = await newSite(6);
+    const others = hosts.slice(3);
+    const settings = { join: others.map(({ ip }) => ip).join(), 'key-file': newKeyFile() };
+    await Promise.all([startCluster(seeds), startCluster(others, settings)]);
+
+    await h3.agent.stop();
+    await h3.start(settings);
+    await keepsSaying(() => h3.problems());
+    await untilHealthy(seeds);
+    await untilHealthy(others);
+  },
+);

@@ -170,3 +170,46 @@ describeMachines('a restart of the network', () => {
     },
   );
 });
+
+describeMachines('a changed interface', () => {
+  const web = new WebCluster();
+
+  incident(
+    {
+      situation: "The interface of a service's address has another name on a waiting host",
+      sources: ['acassen/keepalived#1036'],
+      fails: "That host can't take over. Beforehand, `status` says",
+      message: 'the service web cannot run here: there is no network interface eth0',
+    },
+    async ({ untilSaid }) => {
+      const [holder, waiting] = await web.untilReady();
+      const rename = (from: string, to: string): Promise<string> =>
+        waiting.run(`ip link set ${from} down && ip link set ${from} name ${to} up`);
+      await rename('eth0', 'ens3');
+      await untilSaid(() => holder.run('quorate status || true'));
+
+      await rename('ens3', 'eth0');
+      await web.untilReady();
+      await web.expectToMove(waiting);
+    },
+  );
+
+  incident(
+    {
+      situation: "The interface of a service's address becomes a port of a bridge",
+      sources: ['openshift/baremetal-runtimecfg#213'],
+      survives: 'The service can still move away and back.',
+    },
+    async () => {
+      const [holder, next] = await web.untilReady();
+      web.afterwards(`ip link delete br0; ${RESTORE_ADDRESS}`, [holder]);
+      await web.expectToStay(() =>
+        holder.run(`set -e
+          ip link add br0 up type bridge; ip link set eth0 master br0
+          ip address add ${OWN} dev br0; ip address delete ${OWN} dev eth0`),
+      );
+      await web.expectToMove(next);
+      await web.expectToMove(holder);
+    },
+  );
+});

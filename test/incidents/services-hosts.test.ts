@@ -179,6 +179,25 @@ os.system("systemctl stop nginx"); port = socket.create_server(("", 80)); signal
 
   incident(
     {
+      situation: "A service's check script hangs on one host",
+      sources: ['acassen/keepalived#535'],
+      survives: 'The script is killed, the service moves, and `status web` says',
+      message: 'its check failed 3 times in a row: it took longer than 5000 ms',
+    },
+    async ({ untilSaid }) => {
+      const [holder] = await web.untilReady();
+      const check = 'check = "if [ -e /run/hang ]; then sleep 999; else touch /run/passed; fi"';
+      await web.onAll(`sed -i 's#check = .*#${check}#' /etc/quorate/services/web.toml`);
+      web.afterwards('rm -f /run/hang /run/passed');
+      await holder.waitFor('mv /run/passed /run/hang');
+      await untilSaid(() => holder.run('quorate status web || true'));
+      expect((await web.untilServed()).name).not.toBe(holder.name);
+      await holder.run('! pgrep --full --exact "sleep 999"');
+    },
+  );
+
+  incident(
+    {
       situation: 'nginx waits for an unfinished request during a move',
       sources: ['ClusterLabs/pacemaker#887'],
       survives: 'It is killed once its `grace` is over.',
