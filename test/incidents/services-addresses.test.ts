@@ -213,3 +213,27 @@ describeMachines('a changed interface', () => {
     },
   );
 });
+
+describeMachines('a cloud', () => {
+  const web = new WebCluster();
+
+  incident(
+    {
+      situation: "A cloud's network doesn't deliver to a service's address",
+      sources: ['acassen/keepalived#2145'],
+      fails:
+        "Clients can't reach it, and `status` doesn't notice. On a waiting host, `doctor` says",
+      message:
+        '10.77.0.100 of the service web does not answer … in a cloud, the provider has to route it',
+    },
+    async ({ untilSaid }) => {
+      const [, waiting] = await web.untilReady();
+      await waiting.waitFor(`quorate doctor | grep '^ok.*web answers'`);
+      await web.onAll(`nft 'add table cloud
+        add chain cloud input { type filter hook input priority 0; }
+        add rule cloud input iifname eth0 ip daddr ${WEB_IP} drop'`);
+      expect(await web.ask()).toBeUndefined();
+      await untilSaid(() => waiting.run('quorate doctor || true'));
+    },
+  );
+});

@@ -1,0 +1,60 @@
+// Tests whether the network delivers to the addresses of services.
+//
+// Most clouds ignore announcements, so no client would ever reach such an address. The service's own
+// check can't notice that, because it runs on the host that has the address.
+
+import { once } from 'node:events';
+import { connect } from 'node:net';
+import type { StatusJson } from '../../api-types.ts';
+import { errnoOf } from '../../base/errors.ts';
+import { type Address, portOf } from '../../base/pure/ids.ts';
+import type { AgentClient } from '../../cli/find-agent.ts';
+import type { Finding } from './finding.ts';
+
+/** On a public address, a firewall may well hide the agent's port. */
+const WEB_PORTS = [80, 443];
+const TIMEOUT_MS = 3000;
+const HINT =
+  'in a cloud, the provider has to route it (quorate help recipes). ' +
+  'Otherwise, check the switch and the firewalls';
+
+export async function checkServiceAddresses(
+  agent: AgentClient,
+  self: StatusJson,
+): Promise<Finding[]> {
+  if (self.state !== 'quorate') return [];
+  const { services } = await agent.requestJson('GET', '/v1/cluster');
+  const ports = [portOf(self.address as Address), ...WEB_PORTS];
+  const findings = services.flatMap(({ name, state, host, addresses, canRunOn }) => {
+    if (state !== 'running' || host === null || canRunOn.length === 0) return [];
+    return addresses.map(async (address): Promise<Finding> => {
+      const ip = address.split('/')[0]!;
+      const found = (text: string, next = ''): Finding => ({
+        host,
+        subject: 'address',
+        text: `${ip} of the service ${name} ${text}`,
+        next,
+      });
+      // Only a host that could take over is sure to be on the right network.
+      if (!canRunOn.includes(self.name)) return found(`is not tested: run this on ${canRunOn[0]}`);
+      const answers = await Promise.all(ports.map((port) => isAnswered(ip, port)));
+      return answers.includes(true)
+        ? found(`answers ${self.name}`)
+        : found(`does not answer ${self.name} on any of the ports ${ports.join(', ')}`, HINT);
+    });
+  });
+  return Promise.all(findings);
+}
+
+/** A refusal also proves that packets get there. */
+async function isAnswered(host: string, port: number): Promise<boolean> {
+  const socket = connect({ host, port, signal: AbortSignal.timeout(TIMEOUT_MS) });
+  try {
+    await once(socket, 'connect');
+    return true;
+  } catch (error) {
+    return errnoOf(error) === 'ECONNREFUSED';
+  } finally {
+    socket.destroy();
+  }
+}
