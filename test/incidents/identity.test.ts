@@ -148,6 +148,27 @@ incident(
   },
 );
 
+incident(
+  {
+    situation:
+      "A dead host's address goes to a cluster that had the same key until a recent rotation",
+    sources: ['prometheus/alertmanager#2250'],
+    survives: "Both keep their state, but list each other's hosts. `status` says",
+    message: "both keep running, and can't merge … either cluster has switched to another key",
+  },
+  async ({ untilSaid }) => {
+    const { hosts, h5 } = await newSite(8);
+    const [older, newer] = await startTwoClusters(hosts, {});
+    await h5.quorate('key', 'rotate');
+    const { clusterId } = await h5.agent.status();
+
+    await reuseAddress(older, newer);
+    await untilSaid(() => newer.member.problems());
+    for (const { agent } of [...newer.voters, newer.member])
+      expect(await agent.status()).toMatchObject({ clusterId, state: 'quorate' });
+  },
+);
+
 interface Cluster {
   readonly voters: Host[];
   readonly member: Host;

@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest';
 import { joiningProblems } from '../../src/agent/problems/joining-problems.ts';
-import { LIMITS, newClusterId } from '../../src/quorum/index.ts';
+import { CURRENT_KEY, LIMITS, newClusterId } from '../../src/quorum/index.ts';
 import { Simulation } from '../simulator/scenes/index.ts';
 import {
   type SimulatedAgent,
@@ -118,10 +118,29 @@ test('a namesake that is only rebooting keeps the clusters apart', () => {
   expectQuorateIn(PROD, prod);
 });
 
-test('a namesake that stays down only delays the merge', { tags: 'slow' }, () => {
-  const { staging, prod, meet } = neighbors({}, { name: 'staging-3' });
-  staging[2].crash();
+test('a namesake counts until it has been down for ten minutes', { tags: 'slow' }, () => {
+  const { cluster, staging, prod, meet } = neighbors({}, { name: 'staging-3' });
   meet(staging[0], 660_000);
+  staging[2].crash();
+  meet(staging[0], 540_000);
+  expectQuorateIn(PROD, prod);
+  // Losing touch doesn't start the wait over.
+  cluster.cut(staging, prod);
+  cluster.pass(15_000);
+  cluster.heal();
+  meet(staging[0], 90_000);
+  expectQuorateIn(STAGING, prod);
+});
+
+test('a host that was reinstalled at its old address is no namesake', () => {
+  const { cluster, staging, prod, meet } = neighbors();
+  staging[2].crash();
+  cluster.cut(staging, staging);
+  prod.push(cluster.join('staging-3', prod[0], { ...MEMBER, address: staging[2].address }));
+  cluster.pass(3000);
+  expectQuorateIn(PROD, prod);
+  cluster.heal();
+  meet();
   expectQuorateIn(STAGING, prod);
 });
 
@@ -146,6 +165,15 @@ test('a cluster stays if a firewall only lets the reused address through', () =>
   meet(cluster.join('heir', staging[0], MEMBER), 75_000);
   expectQuorateIn(PROD, prod);
   expect(adviceOf(prod[0])).toContain('voters are out of reach');
+});
+
+test('a cluster stays if the other has switched to a new key, and still accepts the old one', () => {
+  const { staging, prod, meet } = neighbors();
+  for (const [key, agents] of Object.entries({ new: staging, old: prod }))
+    for (const agent of agents)
+      agent.command({ kind: 'set-values', changes: { [CURRENT_KEY]: key } });
+  meet();
+  expectQuorateIn(PROD, prod);
 });
 
 test('a failover delay still works beside a cluster that stays', () => {

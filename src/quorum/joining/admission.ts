@@ -23,6 +23,9 @@ import type { MergeObstacle } from '../view-types.ts';
 
 type Host = Pick<Session, 'id' | 'name' | 'address' | 'meta'>;
 
+/** The gossiped value in which an agent names the key that it encrypts with. */
+export const CURRENT_KEY = 'key';
+
 const PATIENCE_MS = {
   /** Once we stay apart, the other cluster starts its services, so a brief outage mustn't count. */
   network: 30_000,
@@ -42,7 +45,9 @@ export class Admission {
   readonly #context: NodeContext;
   #offer: Offer | null = null;
   #askAt: MonotonicMs = LONG_AGO;
-  /** Since when we have kept asking, without an obstacle among the hosts that are running. */
+  /** When we first saw that each namesake's session had ended. */
+  #downSince: ReadonlyMap<string, MonotonicMs> = new Map();
+  /** Since when we have kept asking. */
   #waitingSince: MonotonicMs = LONG_AGO;
 
   constructor(clusterName: string, context: NodeContext) {
@@ -101,44 +106,50 @@ export class Admission {
     this.#context.self.mergeObstacle = null;
   }
 
+  /** Why that cluster would give one of our hosts no session, or null if it would have them all. */
   #findObstacle(
-    state: ClusterState,
+    theirs: ClusterState,
     ours: readonly Host[],
     now: MonotonicMs,
   ): MergeObstacle | null {
-    const level = featureLevelOf(state.entries);
-    const running = state.sessions.filter(({ end }) => end === null);
-    if (obstacleTo(level, running, ours) !== null) this.#waitingSince = now;
-    const mayReturn = now - this.#waitingSince < PATIENCE_MS.namesake;
-    return mayReturn ? obstacleTo(level, hostsOf(state), ours) : null;
+    const level = featureLevelOf(theirs.entries);
+    const outdated = ours.find(({ meta }) => meta.featureLevel < level);
+    if (outdated !== undefined) return { kind: 'outdated', host: outdated.name };
+
+    const byName = new Map(hostsOf(theirs).map((host) => [host.name, host]));
+    const newcomers = ours.filter((host) => !isSameHost(host, byName.get(host.name)));
+    const namesakes = newcomers.flatMap(({ name }) => byName.get(name) ?? []);
+    this.#downSince = new Map(
+      namesakes
+        .filter(({ end }) => end !== null)
+        .map(keyOf)
+        .map((key) => [key, this.#downSince.get(key) ?? now]),
+    );
+    const namesake = namesakes.find(
+      (session) => now - (this.#downSince.get(keyOf(session)) ?? now) < PATIENCE_MS.namesake,
+    );
+    if (namesake !== undefined) return { kind: 'name-taken', host: namesake.name };
+
+    return byName.size + newcomers.length > LIMITS.membersMax ? { kind: 'full' } : null;
   }
 
-  /** A firewall may only let the reused address through, and a session takes a majority (L1). */
+  /**
+   * A session takes a majority (L1), but a firewall may only let the reused address through. And if
+   * either cluster has changed its key, we only hear each other until the old one is dropped.
+   */
   #hearsMajority(state: ClusterState, now: MonotonicMs): boolean {
-    const { list } = this.#context;
+    const { self, list } = this.#context;
     const heard = votersOf(state).filter(({ incarnation }) => {
       const member = list.get(incarnation);
-      return member !== undefined && list.isHeardDirectly(member, now);
+      if (member === undefined || !list.isHeardDirectly(member, now)) return false;
+      return member.values.get(CURRENT_KEY) === self.values.get(CURRENT_KEY);
     });
     return heard.length >= majorityOf(state.voters.length);
   }
 }
 
-/** Why that cluster would give one of our hosts no session, or null if it would have them all. */
-function obstacleTo(
-  level: number,
-  theirs: readonly Host[],
-  ours: readonly Host[],
-): MergeObstacle | null {
-  const outdated = ours.find(({ meta }) => meta.featureLevel < level);
-  if (outdated !== undefined) return { kind: 'outdated', host: outdated.name };
-
-  const byName = new Map(theirs.map((host) => [host.name, host]));
-  const newcomers = ours.filter((host) => !isSameHost(host, byName.get(host.name)));
-  const namesake = newcomers.find(({ name }) => byName.has(name));
-  if (namesake !== undefined) return { kind: 'name-taken', host: namesake.name };
-
-  return byName.size + newcomers.length > LIMITS.membersMax ? { kind: 'full' } : null;
+function keyOf({ id, number }: Session): string {
+  return `${id} ${number}`;
 }
 
 /** Both clusters list a host that was reinstalled, or that has gone ahead of us. */
