@@ -27,9 +27,9 @@ function explain(name: string, address: Address, source: Address): Omit<Problem,
     return {
       message: `${symptom}, but its packets come from ${host}`,
       hint:
-        `if that address is its own and all hosts can reach it, start ${name} with ` +
+        `if that address is permanent and all hosts can reach it, start ${name} with ` +
         `${setting('advertise', host)}. Behind NAT, also forward port ${port} for UDP and TCP. ` +
-        "In a container, use the host's network",
+        "In a container, use the host's network. If the advertised address is right, check its firewall",
     };
   }
   // NAT keeps the port of an outgoing packet unless some other flow still occupies it.
