@@ -28,6 +28,8 @@ describeMachines('the profile', () => {
     await up(all, 'quorate up');
     for (const host of all) await writeFile(host, '/etc/quorate/services/web.toml', SERVICE);
     await runs.started('web');
+    await first.run(`sed -i 's/"lan"/"wan"/' /etc/quorate/quorate.toml; systemctl restart quorate`);
+    await first.waitFor('quorate status | grep "ignores --profile wan"');
     const oldToken = await token();
 
     for (const step of ['systemctl disable --now', 'profile = "wan"'])
