@@ -4,11 +4,13 @@
 // check can't notice that, because it runs on the host that has the address.
 
 import { once } from 'node:events';
-import { connect } from 'node:net';
+import { BlockList, connect, isIP } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import type { StatusJson } from '../../api-types.ts';
 import { errnoOf } from '../../base/errors.ts';
 import { type Address, portOf } from '../../base/pure/ids.ts';
 import type { AgentClient } from '../../cli/find-agent.ts';
+import { isLinkLocalHost } from '../../settings/endpoint.ts';
 import type { Finding } from './finding.ts';
 
 /** On a public address, a firewall may well hide the agent's port. */
@@ -27,16 +29,15 @@ export async function checkServiceAddresses(
   const ports = [portOf(self.address as Address), ...WEB_PORTS];
   const findings = services.flatMap(({ name, state, host, addresses, canRunOn }) => {
     if (state !== 'running' || host === null || canRunOn.length === 0) return [];
-    return addresses.map(async (address): Promise<Finding> => {
-      const ip = address.split('/')[0]!;
+    return addresses.map(async (ip): Promise<Finding> => {
       const found = (text: string, next = ''): Finding => ({
         host,
         subject: 'address',
         text: `${ip} of the service ${name} ${text}`,
         next,
       });
-      // Only a host that could take over is sure to be on the right network.
       if (!canRunOn.includes(self.name)) return found(`is not tested: run this on ${canRunOn[0]}`);
+      if (!isInOwnSubnet(ip)) return found(`is not tested: ${self.name} is not in its subnet`);
       const answers = await Promise.all(ports.map((port) => isAnswered(ip, port)));
       return answers.includes(true)
         ? found(`answers ${self.name}`)
@@ -44,6 +45,17 @@ export async function checkServiceAddresses(
     });
   });
   return Promise.all(findings);
+}
+
+/** A waiting gateway often has no address of its own on the outer network. */
+function isInOwnSubnet(ip: string): boolean {
+  const familyOf = (host: string) => (isIP(host) === 6 ? 'ipv6' : 'ipv4');
+  const subnets = new BlockList();
+  for (const { address, cidr } of Object.values(networkInterfaces()).flatMap((all) => all ?? [])) {
+    if (cidr !== null && !isLinkLocalHost(address))
+      subnets.addSubnet(address, Number(cidr.split('/')[1]), familyOf(address));
+  }
+  return subnets.check(ip, familyOf(ip));
 }
 
 /** A refusal also proves that packets get there. */
