@@ -37,11 +37,11 @@ export async function checkServiceAddresses(
         next,
       });
       if (!canRunOn.includes(self.name)) return found(`is not tested: run this on ${canRunOn[0]}`);
-      if (!isInOwnSubnet(ip)) return found(`is not tested: ${self.name} is not in its subnet`);
       const answers = await Promise.all(ports.map((port) => isAnswered(ip, port)));
-      return answers.includes(true)
-        ? found(`answers ${self.name}`)
-        : found(`does not answer ${self.name} on any of the ports ${ports.join(', ')}`, HINT);
+      if (answers.includes(true)) return found(`answers ${self.name}`);
+      return isInOwnSubnet(ip)
+        ? found(`does not answer ${self.name} on any of the ports ${ports.join(', ')}`, HINT)
+        : found(`does not answer ${self.name}, which is in another subnet: try it from a client`);
     });
   });
   return Promise.all(findings);
