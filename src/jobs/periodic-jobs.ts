@@ -76,15 +76,21 @@ export class PeriodicJobs {
    * What the lease registry consults for a client that wants to run the job in this period. If the
    * job is new, it waits while the cluster remembers `jobsMax` others.
    */
-  gateFor(lock: string, period: Period, jobsMax = Number.POSITIVE_INFINITY): StartGate {
+  gateFor(
+    lock: string,
+    period: Period,
+    nextByS = 0,
+    jobsMax = Number.POSITIVE_INFINITY,
+  ): StartGate {
     const { emit, view } = this.#deps;
     const whyClosed: StartGate['whyClosed'] = (token) =>
       this.#whyOverQuota(lock, period, token, jobsMax) ?? this.#whyNot(lock, period, token);
+    const runWith = (token: number): LastRun => ({ ...this.#newRun(lock, period, token), nextByS });
     return {
       whyClosed,
-      tryPass: (token) => whyClosed(token) === null && this.#tryStart(lock, period, token),
+      tryPass: (token) => whyClosed(token) === null && this.#tryStart(runWith(token)),
       isCommitted: (token) => this.#isStarting(lock, token),
-      undo: (token, release) => this.#giveBack(lock, period, token, release),
+      undo: (token, release) => this.#giveBack(runWith(token), release),
       finish: (token, exitCode, release) => this.#finish(lock, token, exitCode, release),
       grantFields: () => ({ lastPeriodAt: this.#previousRunOf(lock) }),
       onEnded: (turn, exitCode) => {
@@ -117,12 +123,13 @@ export class PeriodicJobs {
    * Starts writing the period if necessary, and returns whether the work may begin. The caller
    * holds the lock with this token, and should try again whenever the cluster state changes.
    */
-  #tryStart(lock: string, period: Period, token: number): boolean {
+  #tryStart(run: LastRun): boolean {
+    const { job: lock, token } = run;
     const last = this.#lastOf(lock);
     if (last?.token === token) return true;
     if (this.#writing.has(`${lock} ${token}`)) return false;
     this.#before.set(lock, last);
-    this.#write(this.#newRun(lock, period, token), () => {});
+    this.#write(run, () => {});
     return false;
   }
 
@@ -135,6 +142,7 @@ export class PeriodicJobs {
       token,
       host: view().name,
       startedAtS: Math.floor(clock.wallClockMs(clock.nowMs()) / 1000),
+      nextByS: 0,
       result: 'running',
       followsFailure: last !== undefined && isFailing(last),
     };
@@ -161,10 +169,12 @@ export class PeriodicJobs {
    * Returns a period whose work will never start with this token. Calls `release` once another host
    * could start it, or once the write has failed.
    */
-  #giveBack(lock: string, period: Period, token: number, release: () => void): void {
+  #giveBack(run: LastRun, release: () => void): void {
+    const { job: lock, period, token } = run;
     const key = `${lock} ${token}`;
     const before: LastRun = this.#before.get(lock) ?? {
-      ...this.#newRun(lock, { ...period, startS: Math.max(0, period.startS - 1) }, token),
+      ...run,
+      period: { ...period, startS: Math.max(0, period.startS - 1) },
       result: 'unknown',
     };
     const write = (): void => this.#write({ ...before, token }, release);

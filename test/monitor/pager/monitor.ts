@@ -17,7 +17,11 @@ const NO_MAJORITY: Problem = { code: 'no-majority', message: 'no majority', hint
 
 export function startMonitor(agent: Agent) {
   const { cluster, host, after, emit } = agent;
-  const clock = { nowMs: () => asMonotonic(cluster.nowMs), bootMs: () => cluster.nowMs };
+  const clock = {
+    nowMs: () => asMonotonic(cluster.nowMs),
+    wallClockMs: () => 0,
+    bootMs: () => cluster.nowMs,
+  };
   const command: AgentContext['command'] = (given) => {
     if (given.kind === 'set-values') agent.setValues(given.changes);
   };
