@@ -13,20 +13,26 @@ export function groupProblems(
   problems: readonly HostProblemJson[],
   self: string | null,
 ): ProblemGroupJson[] {
+  return groupsOf(problems).map((group) => lineOf(group, self));
+}
+
+/** The problems that share a line. */
+export function groupsOf<Problem extends HostProblemJson>(
+  problems: readonly Problem[],
+): Problem[][] {
   // Ranked problems, such as work that isn't running, then cluster-wide ones, then the rest.
   const rankOf = (problem: HostProblemJson) => kindOf(problem).rank ?? (problem.host ? 3 : 2);
   const sorted = problems.toSorted((a, b) => rankOf(a) - rankOf(b));
   return [...new Set(sorted.map(({ code }) => code))].flatMap((code) => {
     const ofCode = sorted.filter((problem) => problem.code === code);
     const subjects = [...new Set(ofCode.map(({ subject }) => subject))];
-    if (subjects.length > SUBJECTS_MAX) return lineOf(ofCode, self);
-    const groups = subjects.map((name) => ofCode.filter(({ subject }) => subject === name));
-    return groups.map((group) => lineOf(group, self));
+    if (subjects.length > SUBJECTS_MAX) return [ofCode];
+    return subjects.map((name) => ofCode.filter(({ subject }) => subject === name));
   });
 }
 
 /** "a and b: the clock is 5 s off" is false if b's is 90 s off, so b is only called similar. */
-function lineOf(group: readonly HostProblemJson[], self: string | null): ProblemGroupJson {
+export function lineOf(group: readonly HostProblemJson[], self: string | null): ProblemGroupJson {
   const { host, message, hint, subject } = group[0]!;
   const names = (field: 'host' | 'subject', problems = group): string =>
     formatNames([...new Set(problems.flatMap((problem) => problem[field] ?? []))]);

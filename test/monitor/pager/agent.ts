@@ -54,6 +54,7 @@ export class Agent {
     const before = host.knownState;
     if (cluster.majority().includes(host)) host.knownState = cluster.state;
     const isLeaseChanged = this.#lease !== host.lease;
+    const isLate = this.#lease === null;
     this.#lease = host.lease;
     if (isLeaseChanged || before !== host.knownState) this.view = this.#buildView();
 
@@ -65,7 +66,7 @@ export class Agent {
       const type = this.#updateRow(other);
       if (type !== null && other !== host) this.emit({ type, member: other.name, reason: '' });
     }
-    if (before !== host.knownState) this.#emitLockEvents(before, host.knownState);
+    if (before !== host.knownState) this.#emitLockEvents(before, host.knownState, isLate);
     if (isLeaseChanged) {
       this.hasHadLease = true;
       this.emit({
@@ -107,8 +108,9 @@ export class Agent {
       this.commandCount += 1;
       this.after(this.cluster.mail.takesMs, () => {
         this.commandCount -= 1;
-        const works = command === 'mail' && this.cluster.canSend(this.host);
-        if (works) this.cluster.deliver(this.host, JSON.parse(stdin));
+        const isSent = command === 'mail' && this.cluster.canSend(this.host);
+        const works = isSent && !this.cluster.mail.failsAfterSending;
+        if (isSent) this.cluster.deliver(this.host, JSON.parse(stdin));
         const reason = works ? '' : 'it exited with code 7';
         resolve({ kind: works ? 'done' : 'failed', reason, output: '', isOutputCut: false });
       });
@@ -156,12 +158,12 @@ export class Agent {
     return nowMs - session.sinceMs < LISTED_MS.withSession ? session.end : null;
   }
 
-  #emitLockEvents(before: ClusterState, after: ClusterState): void {
+  #emitLockEvents(before: ClusterState, after: ClusterState, isLate: boolean): void {
     for (const [lock, { host, session, token }] of Object.entries(before.locks)) {
       if (after.locks[lock]?.token === token) continue;
       const { number, end } = after.sessions[host.name]!;
       const isLost = number !== session || end !== null;
-      const event = { member: host.name, lock, slot: 1, token, reason: '' };
+      const event = { member: host.name, lock, slot: 1, token, reason: '', isLate };
       this.emit({ ...event, type: isLost ? 'lock-lost' : 'lock-released' });
       if (isLost && token === after.lastRun?.token && after.lastRun.result === 'running')
         this.emit({ ...event, type: 'job-failed', reason: 'its host failed or was cut off' });
@@ -202,6 +204,8 @@ export class Agent {
       held: () => held,
       entries: (namespace) => {
         if (namespace === 'service') return [{ ...entry, namespace, name: 'web' }];
+        if (namespace === 'stopped' || namespace === 'drained')
+          return knownState[namespace].map((name) => ({ ...entry, namespace, name }));
         if (namespace !== 'period' || lastRun === null) return [];
         return [{ ...entry, ...entryFor(lastRun) }];
       },

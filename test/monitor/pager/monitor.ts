@@ -5,6 +5,7 @@ import type { LoggedEvent } from '../../../src/agent/events/event-log.ts';
 import { Alerts } from '../../../src/monitor/hooks/alerts.ts';
 import type { HookOptions } from '../../../src/monitor/hooks/hook-settings.ts';
 import { Hooks } from '../../../src/monitor/hooks/hooks.ts';
+import type { Results } from '../../../src/monitor/hooks/result-file.ts';
 import { PeerReports } from '../../../src/monitor/problems/peer-reports.ts';
 import { Problems } from '../../../src/monitor/problems/problems.ts';
 import { asMonotonic } from '../../../src/quorum/index.ts';
@@ -19,7 +20,7 @@ export function startMonitor(agent: Agent) {
   const { cluster, host, after, emit } = agent;
   const clock = {
     nowMs: () => asMonotonic(cluster.nowMs),
-    wallClockMs: () => 0,
+    wallClockMs: () => Date.now(),
     bootMs: () => cluster.nowMs,
   };
   const command: AgentContext['command'] = (given) => {
@@ -38,11 +39,18 @@ export function startMonitor(agent: Agent) {
     socketPath: () => '',
     start: agent.startCommand,
   });
+  const file = {
+    found: { results: host.hookFile.results, ageMs: cluster.nowMs - host.hookFile.touchedAtMs },
+    save(results: Results): void {
+      host.hookFile = { results, touchedAtMs: cluster.nowMs };
+    },
+    touch: () => file.save(host.hookFile.results),
+  };
   const problems = new Problems({
     ...context,
     lockHistory: { unheldMs: () => 0 },
     reports: new PeerReports(context),
-    alerts: new Alerts({ ...context, hooks }),
+    alerts: new Alerts({ ...context, hooks, file }),
     problems: () => [
       ...(host.lease === null ? [NO_MAJORITY] : []),
       ...(host.isDiskFull ? [DISK_FULL] : []),

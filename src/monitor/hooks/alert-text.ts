@@ -1,0 +1,105 @@
+// The text of an alert. It has to make sense to somebody who only reads it the next morning.
+
+import { exactDuration, rfc3339 } from '../../base/time.ts';
+import { allClearText } from '../overview/paused.ts';
+import { groupsOf, lineOf } from '../overview/problem-groups.ts';
+import { formatNames } from '../overview/timeline.ts';
+import type { Dated, Situation, Span } from './alert-content.ts';
+
+const LINES_MAX = 10;
+const MINUTE_MS = 60_000;
+
+export interface Alert {
+  readonly self: string;
+  readonly open: readonly Dated[];
+  readonly earlier: readonly Dated[];
+  readonly isAllClear: boolean;
+  /** When our agent was down, if no host that we hear remembers the hook's earlier messages. */
+  readonly downtime: Span | null;
+  /** Why the reader may get this message more than once, or ''. */
+  readonly remark: string;
+}
+
+/** The first line suits an email's subject. */
+export function alertText(alert: Alert, situation: Situation): string {
+  const { self, isAllClear, remark } = alert;
+  const { paused, nowMs } = situation;
+  const open = linesOf(alert.open);
+  const earlier = earlierLines(alert, nowMs);
+  const state = stateText(alert, situation, open);
+  return [
+    open.length === 0 && earlier.length > 0 ? `${state}. ${earlier.shift()}` : state,
+    ...bullets(
+      open.map(({ message, hint, sinceMs, isRecurring }) => {
+        const since = `${isRecurring ? 'On and off since' : 'Since'} ${timeText(sinceMs, nowMs)}`;
+        return `${since}: ${message.replace(/\.$/, '')}. Next: ${hint}`;
+      }),
+    ),
+    ...bullets(earlier),
+    ...(isAllClear || paused === '' ? [] : [`Also, ${paused}.`]),
+    ...(remark === '' ? [] : [remark]),
+    `Seen from ${self} at ${new Date().toISOString().slice(0, 19).replace('T', ' ')} UTC`,
+  ]
+    .map((line) => line.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]+/gu, ' '))
+    .join('\n');
+}
+
+function stateText(
+  { self, isAllClear }: Alert,
+  { hasMajority, silent, services, paused }: Situation,
+  [first, ...others]: readonly { readonly message: string }[],
+): string {
+  if (!hasMajority) {
+    const work = services.length > 0 ? formatNames(services) : 'anything';
+    return `${self} has no majority, and can't tell whether any host runs ${work}`;
+  }
+  if (first !== undefined)
+    return others.length === 0 ? first.message : `${first.message} (and ${others.length} more)`;
+  if (isAllClear) return allClearText(paused);
+  return silent.length > 0 ? `No answer from ${formatNames(silent)}` : 'Recovering';
+}
+
+/** What has lasted comes first, so that the subject names the outage and not its last failover. */
+function earlierLines({ self, earlier, downtime }: Alert, nowMs: number): string[] {
+  const message = `${self} was down, and then found no agent with this hook that had kept running`;
+  const lines = [...(downtime === null ? [] : [{ ...downtime, message }]), ...linesOf(earlier)];
+  const isBrief = ({ sinceMs, untilMs }: Span) => untilMs - sinceMs < MINUTE_MS;
+  return lines
+    .sort((a, b) => Number(isBrief(a)) - Number(isBrief(b)))
+    .map((line) => `Earlier, ${spanText(line, nowMs)}: ${line.message}`);
+}
+
+/** A line about several problems spans them all. */
+function linesOf(problems: readonly Dated[]) {
+  return groupsOf(problems.map(({ problem, ...span }) => ({ ...problem, ...span }))).map(
+    (group) => ({
+      ...lineOf(group, null),
+      sinceMs: Math.min(...group.map(({ sinceMs }) => sinceMs)),
+      untilMs: Math.max(...group.map(({ untilMs }) => untilMs)),
+      isRecurring: group.some(
+        ({ isRecurring, sinceMs, untilMs }) =>
+          isRecurring || sinceMs > group[0]!.untilMs || untilMs < group[0]!.sinceMs,
+      ),
+    }),
+  );
+}
+
+function spanText({ sinceMs, untilMs, isRecurring }: Span, nowMs: number): string {
+  const ms = untilMs - sinceMs;
+  if (ms < 1000) return `at ${timeText(sinceMs, nowMs)}`;
+  const duration = exactDuration(ms < MINUTE_MS ? ms : MINUTE_MS * Math.round(ms / MINUTE_MS));
+  return `${isRecurring ? 'on and off ' : ''}for ${duration} from ${timeText(sinceMs, nowMs)}`;
+}
+
+/** `08:04 UTC`, after the date unless that is today's. */
+function timeText(atMs: number, nowMs: number): string {
+  const [day, time] = rfc3339(Date.now() - (nowMs - atMs))
+    .slice(0, 16)
+    .split('T');
+  return rfc3339(Date.now()).startsWith(day!) ? `${time} UTC` : `${day} ${time} UTC`;
+}
+
+function bullets(lines: readonly string[]): string[] {
+  const rest = lines.length > LINES_MAX ? [`and ${lines.length - LINES_MAX} more`] : [];
+  return [...lines.slice(0, LINES_MAX), ...rest].map((line) => `- ${line}`);
+}

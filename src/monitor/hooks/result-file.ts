@@ -1,0 +1,46 @@
+// Keeps the result of each alert hook's last run in the state directory. Otherwise a voter would
+// have to test its hooks after every restart, and a rolling restart would fill the inbox.
+//
+// This is best effort, because a lost result only costs one more test.
+
+import { readFileSync, statSync } from 'node:fs';
+import { utimes } from 'node:fs/promises';
+import { join } from 'node:path';
+import { replaceDurably, SYSTEM_FILES } from '../../agent/state/store.ts';
+import { type Checked, list, object, orNull, text } from '../../base/schema.ts';
+import { sentence } from '../problems/peer-reports.ts';
+
+/** `hook` is a hash, because a command may contain a secret. */
+const schema = list(object({ hook: text(8), failure: orNull(sentence) }), 1000);
+export type Results = Checked<typeof schema>;
+
+export class ResultFile {
+  /** What the previous agent left, and how long ago it last touched the file. */
+  readonly found: { readonly results: Results; readonly ageMs: number } = { results: [], ageMs: 0 };
+  readonly #path: string | null;
+  #writing = Promise.resolve();
+
+  constructor(stateDir: string | null) {
+    this.#path = stateDir === null ? null : join(stateDir, 'hooks.json');
+    if (this.#path === null) return;
+    try {
+      const results = schema(JSON.parse(readFileSync(this.#path, 'utf8'))) ?? [];
+      this.found = { results, ageMs: Math.max(0, Date.now() - statSync(this.#path).mtimeMs) };
+    } catch {}
+  }
+
+  save(results: Results): void {
+    this.#write((path) => replaceDurably(SYSTEM_FILES, path, `${JSON.stringify(results)}\n`));
+  }
+
+  /** After a power failure of all hosts, nothing else can tell when it began. */
+  touch(): void {
+    this.#write((path) => utimes(path, new Date(), new Date()));
+  }
+
+  /** One at a time, so that a disk that hangs can't take all of Node's threads. */
+  #write(action: (path: string) => Promise<void>): void {
+    const path = this.#path;
+    if (path !== null) this.#writing = this.#writing.then(() => action(path)).catch(() => {});
+  }
+}
