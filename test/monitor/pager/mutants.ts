@@ -1,0 +1,48 @@
+// Ways to break the alerts, which show that their tests can fail. With PAGER_MUTANT=NAME, vitest
+// loads the source with that edit. test/soak/pager-mutants.test.ts tries them all.
+
+import type { Plugin } from 'vitest/config';
+
+type Edit = readonly [file: string, find: string, replace: string];
+
+export const MUTANTS: Readonly<Record<string, Edit>> = {
+  'all-clear ignores problems': ['alerts', 'problems.length > 0 || !hasMajority', '!hasMajority'],
+  'all-clear ignores silent hosts': ['alerts', ' || given.silent.length > 0', ''],
+  'all-clear after 1 s': ['alerts', 'AFTER_MS = 60_000', 'AFTER_MS = 1000'],
+  'no reminder': ['alerts', 'ageMs >= REPEAT_MS &&', 'false &&'],
+  'a failed command counts as sent': ['alerts', 'if (!this.works) return;', ''],
+  'hosts take no turns': ['alerts', 'turn * TURN_MS', '0'],
+  'retry without a pause': ['retries', 'first: 30_000', 'first: 0'],
+  'a corrected hook forgets': ['alerts', 'new Episodes(episodes)', 'new Episodes([])'],
+  'the end of a problem is no news': ['alerts', 'stillOpen.size < last.open.length', 'false'],
+  'the subject always says All is well': [
+    'alert-text',
+    'if (first !== undefined)',
+    'return allClearText(paused); if (false)',
+  ],
+  'Recovering reads All is well': ['alert-text', 'if (isAllClear) return', 'return'],
+  'the text has no list': ['alert-text', 'open.map(', '[].map('],
+  'retries never slow down': ['retries', 'this.#count + 1', '1'],
+  'every host retries as often': ['retries', ' * 2 ** turn', ''],
+  'news waits for the next retry': ['alerts', 'turn === 0 &&', 'false &&'],
+  'voters never test a hook': ['alerts', 'given.isVoter && !this.works', 'false'],
+  'a restart tests the hook again': ['alerts', 'restored?.failure === null', 'false'],
+  'a restart forgets a failure': ['alerts', 'restored?.failure ?? null', 'null'],
+  'a mail outage is blamed on hosts': ['alerts', 'RECOVERY_MS = 3 * 60_000', 'RECOVERY_MS = 0'],
+  'a restart forgets when it began': ['episodes', 'stillOpen.get(key) ?? nowMs', 'nowMs'],
+  'two outages read like one': ['episodes', 'isRecurring: true', 'isRecurring: false'],
+  'a new agent goes first': ['receipts', ' || a.startedAtMs - b.startedAtMs', ''],
+  'all-clear hides what is stopped': ['alert-text', 'allClearText(paused)', "'All is well'"],
+};
+
+export const pathOf = ([file]: Edit): string => `src/monitor/hooks/${file}.ts`;
+
+export function pagerMutant(name = process.env.PAGER_MUTANT ?? ''): Plugin {
+  const edit = MUTANTS[name];
+  return {
+    name: 'pager-mutant',
+    enforce: 'pre',
+    transform: (code, path) =>
+      edit !== undefined && path.endsWith(pathOf(edit)) ? code.replace(edit[1], edit[2]) : null,
+  };
+}
