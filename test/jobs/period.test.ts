@@ -1,7 +1,7 @@
 // The periods of `quorate run --every`, for jobs that cron starts at local times on several hosts.
 
 import { afterEach, expect, test, vi } from 'vitest';
-import { hasBegun, periodAt } from '../../src/jobs/period.ts';
+import { beginningOf, deadlineAfter, hasBegun, periodAt } from '../../src/jobs/period.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -55,4 +55,25 @@ test('a job that runs twice a day, or each hour, is never skipped when the clock
     Array.from({ length: 24 }, (_, hour) => new Date(Date.UTC(2026, 0, day, hour))),
   );
   expect(runsOf(3600, hours)).toEqual(hours);
+});
+
+test.each(['Europe/Berlin', 'America/Santiago', 'America/Havana', 'Australia/Sydney'])(
+  'a period begins with its first second in %s, even when the clocks change',
+  (zone) => {
+    for (const day of daysIn(zone)) {
+      for (let hour = 0; hour < 24; hour++) {
+        for (const lengthS of [7200, 86_400]) {
+          const period = periodAt(Date.UTC(2026, 0, day, hour) / 1000, lengthS);
+          expect(periodAt(beginningOf(period), lengthS)).toEqual(period);
+          expect(periodAt(beginningOf(period) - 1, lengthS).startS).toBeLessThan(period.startS);
+        }
+      }
+    }
+  },
+);
+
+test('a short deadline is not moved back in the hour that repeats', () => {
+  vi.stubEnv('TZ', 'Europe/Berlin');
+  const atS = Date.parse('2026-10-25T02:30+01:00') / 1000;
+  expect(deadlineAfter(atS, 60, 600)).toBe(atS + 600);
 });
