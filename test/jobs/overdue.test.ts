@@ -53,6 +53,14 @@ test('status shows an overdue job in its headline, and first in its list', async
   expect(await quorate('status')).toMatch(/backup overdue n1 1d ago archive/);
 });
 
+test("the page's row says that a job is overdue, and when it really started", async () => {
+  const { api } = await afterMissedBackup();
+  const overview = () => api.requestJson('GET', '/v1/overview');
+  await until(async () => (await overview()).work[0]?.state === 'done', 'its lock is free');
+  const { work, jobs } = await overview();
+  expect(work).toMatchObject([{ note: 'overdue: last started', forMs: jobs[0]!.ageMs }]);
+});
+
 test('status NAME says how to retire an overdue job', async () => {
   const { quorate } = await afterMissedBackup();
   expect(await quorate('status backup')).toMatch(/backup is overdue.*quorate locks forget backup/);
@@ -64,7 +72,7 @@ test.each([`run --lock backup ${DAILY} -- /bin/true`, 'stop backup', 'locks forg
     const { quorate, problems } = await afterMissedBackup();
     expect(await problems()).toEqual(['job-overdue backup']);
     await quorate(line);
-    await expect.poll(problems).toEqual([]);
+    await until(async () => (await problems()).length === 0, 'the problem has ended');
   },
 );
 
