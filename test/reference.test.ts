@@ -8,6 +8,7 @@ import { MEMBER_STATES } from '../src/api-types.ts';
 import { EXIT } from '../src/cli/failure.ts';
 import { manualPages } from '../src/cli/manual.ts';
 import { EVENT_TYPES } from '../src/event-types.ts';
+import { STATS } from '../src/membership/index.ts';
 import { REFUSED_REASONS } from '../src/network/encryption/index.ts';
 import { TRANSPORT_ERROR_REASONS } from '../src/network/transport/index.ts';
 import { UNREADABLE_REASONS } from '../src/network/wire/index.ts';
@@ -54,7 +55,10 @@ describe('the reference', () => {
     Object.entries({
       Problem: stringsIn(find(/interface ProblemCodesByLayer \{([^}]+)\}/g)),
       Event: EVENT_TYPES,
-      Metric: find(/\b(?:gauge|counter|histogram)\(\s*'(\w+)',/g),
+      Metric: [
+        ...STATS.map(([name]) => `quorate_${name}_total`),
+        ...find(/\b(?:gauge|counter|histogram)\(\s*'(\w+)',/g),
+      ],
       'Transport error': TRANSPORT_ERROR_REASONS,
       'Unreadable|Unsent': [
         ...REFUSED_REASONS,

@@ -4,6 +4,7 @@ import type { Incarnation } from '../base/pure/hash.ts';
 import { incarnationOf, type NodeId, type RunNonce } from '../base/pure/ids.ts';
 import { asMonotonic, COUNTER_TICK_MS, type MonotonicMs } from '../base/pure/monotonic.ts';
 import type { MemberInfo } from './messages.ts';
+import { Stats } from './stats.ts';
 import { validateValues } from './value-limits.ts';
 import { type ValueChanges, Values } from './values.ts';
 
@@ -16,6 +17,7 @@ export class LocalMember {
    */
   readonly incarnation: Incarnation;
   readonly beganAt: MonotonicMs;
+  readonly stats = new Stats();
   /** The host's load average per core, in percent. It rides along with every heartbeat. */
   load = 0;
   #info: MemberInfo;

@@ -3,6 +3,7 @@
 import { Histogram } from '../../src/base/histogram.ts';
 import type { PeriodicJobsDependencies } from '../../src/jobs/periodic-jobs.ts';
 import { PeriodicJobs } from '../../src/jobs/periodic-jobs.ts';
+import { Stats } from '../../src/membership/index.ts';
 import type { MonitorHandle } from '../../src/monitor/monitor-handle.ts';
 import { overridesFor } from '../../src/services/agent/add-services.ts';
 import { Outages } from '../../src/services/agent/outages.ts';
@@ -36,6 +37,10 @@ export function fakeLayers(
       disk: async () => ({ dir: '/var/lib/quorate', writeMs: 3, problem: null }),
     },
     metrics: () => ({
+      events: new Map(),
+      lastFenceMs: 0,
+      membership: { stats: new Stats(), health: 1 },
+      traffic: { packets: { sent: 0, received: 0 }, bytes: { sent: 0, received: 0 } },
       transportErrors: new Map([['udp-send-failed', 17]]),
       unreadable: new Map(),
       refused: context.view().dropCounts,

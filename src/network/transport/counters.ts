@@ -1,5 +1,5 @@
-// Counts network errors, since throwing them would help nobody. A name is made up of fixed words
-// and OS error codes, never of received bytes, so the maps can't grow without bound.
+// Counts traffic, and also network errors, since throwing them would help nobody. A name is made up
+// of fixed words and OS error codes, never of received bytes, so the maps can't grow without bound.
 
 import { errnoOf } from '../../base/errors.ts';
 
@@ -22,7 +22,13 @@ export type TransportErrorReason = (typeof TRANSPORT_ERROR_REASONS)[number];
 
 type SocketOperation = 'udp-receive' | 'udp-send' | 'tcp-accept' | 'tcp-in';
 
+type Direction = 'sent' | 'received';
+
+/** A packet is a datagram, or a request or answer over TCP. */
+export type Traffic = Readonly<Record<'packets' | 'bytes', Readonly<Record<Direction, number>>>>;
+
 export class Counters {
+  readonly traffic = { packets: { sent: 0, received: 0 }, bytes: { sent: 0, received: 0 } };
   readonly #all = new Map<string, number>();
   readonly #byReason = new Map<TransportErrorReason, number>();
 
@@ -39,6 +45,11 @@ export class Counters {
   count(reason: TransportErrorReason): void {
     increment(this.#all, reason);
     increment(this.#byReason, reason);
+  }
+
+  countPacket(direction: Direction, bytes: Uint8Array): void {
+    this.traffic.packets[direction] += 1;
+    this.traffic.bytes[direction] += bytes.length;
   }
 
   countFailure(operation: SocketOperation, error: Error): void {
