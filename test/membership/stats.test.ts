@@ -29,3 +29,22 @@ test('every probe of a dead host is missed, including the retries', () => {
   // The last one may still be under way.
   expect(stats.get('probes') - stats.get('missed_probes')).toBeOneOf([0, 1]);
 });
+
+test('a suspicion records the missed probes, and who else had doubts', () => {
+  const cluster = new GossipCluster(3);
+  cluster.run(10_000);
+  cluster.crash(cluster.host(2));
+  cluster.run(10_000);
+  const suspicion = cluster.host(0).view(cluster.host(2))?.lastSuspicion;
+  expect(suspicion).toMatchObject({ cause: 'missed-probes', doubtedBy: ['host-1'] });
+  expect(suspicion?.missedProbes).toBeGreaterThanOrEqual(5);
+});
+
+test('a suspicion records that it came from a roll call', () => {
+  const cluster = new GossipCluster(60, { runningCount: 30 });
+  cluster.run(20_000);
+  const suspicions = [...cluster.host(0).suspects].map(({ lastSuspicion }) => lastSuspicion);
+  expect(suspicions).toContainEqual(
+    expect.objectContaining({ cause: 'roll-call', missedProbes: 0 }),
+  );
+});
