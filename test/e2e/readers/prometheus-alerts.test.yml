@@ -252,3 +252,146 @@ tests:
             exp_annotations:
               summary: "a can't read some packets: unknown-key."
               description: "Look for a host with another key or version: journalctl -u quorate"
+
+  - name: a fence between two scrapes alerts for ten minutes, whatever the host's clock says
+    interval: 1m
+    input_series:
+      - series: quorate_last_fence_time_seconds{job="quorate",instance="a"}
+        values: 0x20 9000x20
+      - series: process_start_time_seconds{job="quorate",instance="a"}
+        values: 1000x41
+    alert_rule_test:
+      - {alertname: QuorateHostFenced, eval_time: 20m}
+      - alertname: QuorateHostFenced
+        eval_time: 21m
+        exp_alerts: &fenced
+          - exp_labels: {severity: warning, job: quorate, instance: a}
+            exp_annotations:
+              summary: "a was fenced at 1970-01-01 02:30:00 +0000 UTC."
+              description: "On that host, run: quorate events --since 1d"
+      - {alertname: QuorateHostFenced, eval_time: 30m, exp_alerts: *fenced}
+      - {alertname: QuorateHostFenced, eval_time: 32m}
+
+  - name: a second fence
+    interval: 1m
+    input_series:
+      - series: quorate_last_fence_time_seconds{job="quorate",instance="a"}
+        values: 2000x20 9000
+      - series: process_start_time_seconds{job="quorate",instance="a"}
+        values: 1000x21
+    alert_rule_test:
+      - {alertname: QuorateHostFenced, eval_time: 20m}
+      - {alertname: QuorateHostFenced, eval_time: 21m, exp_alerts: *fenced}
+
+  - name: a fence before the first scrape ever
+    interval: 1m
+    input_series:
+      - series: quorate_last_fence_time_seconds{job="quorate",instance="a"}
+        values: _ 9000x20
+      - series: process_start_time_seconds{job="quorate",instance="a"}
+        values: _ 8998x20
+    alert_rule_test:
+      - {alertname: QuorateHostFenced, eval_time: 1m, exp_alerts: *fenced}
+      - {alertname: QuorateHostFenced, eval_time: 12m}
+
+  - name: a fence, and a restart before the next scrape
+    interval: 1m
+    input_series:
+      - series: quorate_last_fence_time_seconds{job="quorate",instance="a"}
+        values: 2000x20 9000
+      - series: process_start_time_seconds{job="quorate",instance="a"}
+        values: 1000x20 9002
+    alert_rule_test:
+      - {alertname: QuorateHostFenced, eval_time: 21m, exp_alerts: *fenced}
+
+  - name: a fence, and a restart under a new address
+    interval: 1m
+    input_series:
+      - series: quorate_last_fence_time_seconds{job="quorate",instance="a"}
+        values: _ 9000
+      - series: process_start_time_seconds{job="quorate",instance="a"}
+        values: _ 9002
+    alert_rule_test:
+      - {alertname: QuorateHostFenced, eval_time: 1m, exp_alerts: *fenced}
+
+  - name: a fence and a restart while the host can't be scraped for half an hour
+    interval: 1m
+    input_series:
+      - series: quorate_last_fence_time_seconds{job="quorate",instance="a"}
+        values: 0x5 stale _x29 9000x20
+      - series: process_start_time_seconds{job="quorate",instance="a"}
+        values: 1000x5 stale _x29 10700x20
+    alert_rule_test:
+      - {alertname: QuorateHostFenced, eval_time: 36m, exp_alerts: *fenced}
+      - {alertname: QuorateHostFenced, eval_time: 45m, exp_alerts: *fenced}
+      - {alertname: QuorateHostFenced, eval_time: 47m}
+
+  - name: a fence while the host can't be scraped for three hours
+    interval: 1m
+    input_series:
+      - series: quorate_last_fence_time_seconds{job="quorate",instance="a"}
+        values: 0x5 stale _x179 9000
+      - series: process_start_time_seconds{job="quorate",instance="a"}
+        values: 1000x5 stale _x179 1000
+    alert_rule_test:
+      - {alertname: QuorateHostFenced, eval_time: 186m, exp_alerts: *fenced}
+
+  - name: a fence keeps alerting when scrapes fail
+    interval: 1m
+    input_series:
+      - series: quorate_last_fence_time_seconds{job="quorate",instance="a"}
+        values: 0 9000 stale
+      - series: process_start_time_seconds{job="quorate",instance="a"}
+        values: 1000 1000 stale
+    alert_rule_test:
+      - {alertname: QuorateHostFenced, eval_time: 9m, exp_alerts: *fenced}
+
+  - name: a first start and a restart are not fences
+    interval: 1m
+    input_series:
+      - series: quorate_last_fence_time_seconds{job="quorate",instance="a"}
+        values: _ 0x15 stale 0x5
+      - series: process_start_time_seconds{job="quorate",instance="a"}
+        values: _ 1000x15 stale 2000x5
+    alert_rule_test:
+      - {alertname: QuorateHostFenced, eval_time: 1m}
+      - {alertname: QuorateHostFenced, eval_time: 18m}
+
+  - name: an old fence is no news after a restart, a gap, or the loss of the history
+    interval: 1m
+    input_series:
+      - series: quorate_last_fence_time_seconds{job="quorate",instance="a"}
+        values: 9000x20 stale _x19 9000x5 0x5
+      - series: process_start_time_seconds{job="quorate",instance="a"}
+        values: 1000x20 stale _x19 9500x5 9900x5
+    alert_rule_test:
+      - {alertname: QuorateHostFenced, eval_time: 41m}
+      - {alertname: QuorateHostFenced, eval_time: 48m}
+
+  - name: an old fence is no news after a restart under a new address
+    interval: 1m
+    input_series:
+      - series: quorate_last_fence_time_seconds{job="quorate",instance="a"}
+        values: _ 9000
+      - series: process_start_time_seconds{job="quorate",instance="a"}
+        values: _ 20000
+    alert_rule_test:
+      - {alertname: QuorateHostFenced, eval_time: 1m}
+
+  - name: a host is declared failed, unlike hosts that restart in turn
+    interval: 1m
+    input_series:
+      - series: quorate_events_total{job="quorate",instance="a",type="member-failed"}
+        values: 0 0 1
+      - series: quorate_events_total{job="quorate-2",instance="b",type="member-failed"}
+        values: 3 0 0
+      - series: quorate_events_total{job="quorate-2",instance="b",type="member-stopped"}
+        values: 0 1 2
+    alert_rule_test:
+      - alertname: QuorateHostFailed
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: quorate}
+            exp_annotations:
+              summary: "A host of quorate was declared failed in the last 10 minutes."
+              description: "On any host, run: quorate events --since 1h"
