@@ -30,6 +30,11 @@ export class Fence {
   #pendingMessage: string | null = null;
   /** Whether `fence-done` is waiting for that event. */
   #isDonePending = false;
+  /**
+   * A host that leaves may ask the voters to end its session (departure.ts). Its work has stopped by
+   * then, and `fenced` would page somebody for a planned change.
+   */
+  #hasLeft = false;
 
   constructor(self: LocalNode, cluster: Readonly<CurrentCluster>) {
     this.#self = self;
@@ -62,6 +67,8 @@ export class Fence {
     members.listenFrom(step.now);
     this.stopWorkloads(timings, step);
 
+    this.#hasLeft = state.departure?.kind === 'left' && this.#self.session === null;
+    if (this.#hasLeft) return members.emitOwnEnd('left', step);
     this.#pendingMessage = message;
     // If the disk has failed, there is no point in waiting, and lifecycle.ts emits the event
     // itself.
@@ -84,6 +91,7 @@ export class Fence {
 
   /** Emits `fence-done`, but never ahead of `fenced`: the commands may be faster than the disk. */
   emitDone(step: Step): void {
+    if (this.#hasLeft) return;
     if (this.#pendingMessage !== null) {
       this.#isDonePending = true;
       return;

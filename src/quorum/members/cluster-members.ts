@@ -438,9 +438,8 @@ export class ClusterMembers {
 
   /** Reports our own stop or leave, since we'll have exited before the cluster state shows it. */
   emitOwnEnd(how: 'stopped' | 'left', step: Step): void {
-    const { session } = this.#self;
-    if (session === null) return;
-    const { id, name, address, number: sessionNumber } = session;
+    const { id, info, sessionNumber } = this.#self;
+    const { name, address } = info;
     step.emit({
       type: `member-${how}`,
       member: name,

@@ -1,0 +1,35 @@
+// The Prometheus rules alert on every `fenced` event, so planned work must not cause one.
+
+import { expect, test } from 'vitest';
+import type { SimulatedCluster } from '../simulator/script/cluster.ts';
+import { atRest } from '../simulator/script/setups.ts';
+
+const alarms = (cluster: SimulatedCluster): string[] =>
+  cluster.transcript(0, (what) => what.startsWith('fence'));
+
+test.for([1, 3, 4])('%i hosts are drained and restarted in turn without an alarm', (count) => {
+  const { cluster, all } = atRest(count);
+  for (const agent of all) {
+    const entry = { namespace: 'drained', name: agent.node.name, value: '', by: 'anna' } as const;
+    agent.command({ kind: 'entry', entry });
+    cluster.pass(2000);
+    agent.command({ kind: 'stop' });
+    cluster.pass(2000);
+    // Without this event, the next process would take the stop for a crash.
+    expect(cluster.eventTimes(agent, `member-stopped ${agent.node.name}`)).toHaveLength(1);
+    cluster.restart(agent);
+    cluster.pass(10_000);
+  }
+  expect(alarms(cluster)).toEqual([]);
+});
+
+test.for(['oldest', 'newest'])('all hosts leave without an alarm, the %s first', (first) => {
+  const { cluster, all } = atRest(4);
+  for (const agent of first === 'oldest' ? all : all.toReversed()) {
+    agent.command({ kind: 'leave' });
+    cluster.pass(60_000);
+    expect(agent.exit?.reason).toBe('left');
+    expect(cluster.eventTimes(agent, `member-left ${agent.node.name}`)).toHaveLength(1);
+  }
+  expect(alarms(cluster)).toEqual([]);
+});
