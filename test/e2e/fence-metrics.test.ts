@@ -1,5 +1,7 @@
 // The trace that a fence leaves in the metrics and the log of real agents.
 
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { AgentProcess } from '../support/agents.ts';
 import { newLab } from '../support/lab.ts';
@@ -14,7 +16,7 @@ async function read(agent: AgentProcess, series: string): Promise<number> {
 
 test('a stall leaves a trace on both sides, and the fence survives a restart', async () => {
   const lab = newLab();
-  const [peer, stalled] = await lab.cluster(2, () => ['--log-level', 'debug']);
+  const [peer, stalled] = await lab.cluster(2);
   const stalledAtS = Date.now() / 1000;
   stalled.send('SIGSTOP');
   await lab.waitFor(
@@ -36,6 +38,20 @@ test('a stall leaves a trace on both sides, and the fence survives a restart', a
   expect(await read(restarted, FENCES)).toBe(0);
   expect(await read(restarted, LAST_FENCE)).toBeGreaterThan(stalledAtS);
   expect(await read(restarted, LAST_FENCE)).toBeLessThan(Date.now() / 1000);
+});
+
+test.for([
+  ['stop', false],
+  ['kill', true],
+] as const)('after a %s, the next process reports a fence: %s', async ([end, isFence]) => {
+  const lab = newLab();
+  const [agent] = await lab.cluster(1);
+  await lab.waitFor('the event is stored', () =>
+    readFileSync(join(agent.stateDir, 'incidents.ndjson'), 'utf8').includes('"quorate"'),
+  );
+  await agent[end]();
+  const endedAtS = Date.now() / 1000;
+  expect((await read(await lab.restart(agent), LAST_FENCE)) > endedAtS).toBe(isFence);
 });
 
 test('the debug log says why a host became suspect', async () => {

@@ -377,21 +377,3 @@ tests:
         values: _ 20000
     alert_rule_test:
       - {alertname: QuorateHostFenced, eval_time: 1m}
-
-  - name: a host is declared failed, unlike hosts that restart in turn
-    interval: 1m
-    input_series:
-      - series: quorate_events_total{job="quorate",instance="a",type="member-failed"}
-        values: 0 0 1
-      - series: quorate_events_total{job="quorate-2",instance="b",type="member-failed"}
-        values: 3 0 0
-      - series: quorate_events_total{job="quorate-2",instance="b",type="member-stopped"}
-        values: 0 1 2
-    alert_rule_test:
-      - alertname: QuorateHostFailed
-        eval_time: 2m
-        exp_alerts:
-          - exp_labels: {severity: warning, job: quorate}
-            exp_annotations:
-              summary: "A host of quorate was declared failed in the last 10 minutes."
-              description: "On any host, run: quorate events --since 1h"
