@@ -4,6 +4,7 @@
 export const STATS = [
   ['probes', 'Probes that this agent has sent, including the push of each gossip round.'],
   ['missed_probes', 'Probes that were not answered in time.'],
+  ['roll_calls', 'Roll calls that this agent has started or joined.'],
 ] as const;
 
 type StatName = (typeof STATS)[number][0];
