@@ -46,6 +46,17 @@ test('a full disk, refused settings and an unused profile are problems', () => {
   ]);
 });
 
+test('a disk that refuses writes is a problem', () => {
+  const problems = hostProblems({
+    disk: { directory: '/var/lib/quorate', trouble: 'unwritable' },
+    hasReloadFailed: false,
+    profile: { configured: 'lan', used: 'lan' },
+  });
+  expect(problems).toMatchObject([
+    { code: 'disk-unresponsive', message: expect.stringContaining('is read-only or failing') },
+  ]);
+});
+
 test('an upgrade is a problem until the agent has been restarted', () => {
   const path = join(scratchDirectory(), 'upgraded');
   const ofOldAgent = watchUpgrades(path);

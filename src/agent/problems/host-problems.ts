@@ -38,11 +38,12 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
         'but a later one may stop this agent',
       hint: `free some space: df -h ${directory}`,
     });
-  if (trouble === 'silent')
+  if (trouble === 'silent' || trouble === 'unwritable')
     problems.push({
       code: 'disk-unresponsive',
       message:
-        `the disk holding the state directory ${directory} is not responding, ` +
+        `the disk holding the state directory ${directory} ` +
+        `${trouble === 'silent' ? 'is not responding' : 'is read-only or failing'}, ` +
         'so this agent cannot vote: if another host fails, its services may not start elsewhere',
       hint: `check this disk: journalctl -k. If it does not recover, restart this host`,
     });
