@@ -12,7 +12,7 @@ test('a voter with a full disk does not count toward `can lose`', () => {
   cluster.pass(5_000);
   expect(all.map((agent) => agent.canLose())).toStrictEqual([0, 0, 0, 0]);
   expect(all[3].problemLines()).toStrictEqual([
-    'no-fault-tolerance: 3 of 3 voters answer, and 2 are needed, but the disk of n3 is full or not responding: if one more fails, all work under a lease may stop → repair it: `quorate status` on that host names the directory',
+    'no-fault-tolerance: 3 of 3 voters answer, and 2 are needed, but n3 may be unable to vote: if another fails, work may stop and not fail over → keep the other voters running, and see why with quorate status on n3',
   ]);
   all[2].command({ kind: 'set-full-disk', isFull: false });
   cluster.pass(5_000);

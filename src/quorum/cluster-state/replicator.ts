@@ -15,6 +15,7 @@ import type { LocalNode } from '../local-node.ts';
 import type { ClusterMember, ClusterMembers, RetryTimeout } from '../members/index.ts';
 import { type Step, TCP_REQUEST_COST } from '../step.ts';
 import type { Adoption, Replica } from './replica.ts';
+import { VoterProgress } from './voter-progress.ts';
 
 /** A change is pushed to the voters and this many members. The rest get it after a heartbeat. */
 const RECEIVERS_MAX = 256;
@@ -25,6 +26,7 @@ const SYNC_AFTER_INTERVALS = 1 / 2;
 const RESENDERS = 2;
 
 export class ClusterStateReplicator {
+  readonly progress: VoterProgress;
   readonly #self: LocalNode;
   readonly #members: ClusterMembers;
   readonly #replica: Replica;
@@ -45,6 +47,7 @@ export class ClusterStateReplicator {
     timings: Timings,
     random: Random,
   ) {
+    this.progress = new VoterProgress(members, replica, timings);
     this.#self = self;
     this.#members = members;
     this.#replica = replica;
@@ -111,6 +114,7 @@ export class ClusterStateReplicator {
     else if (member.behindSince === null || theirs > member.stateVersion) member.behindSince = now;
     // Packets can overtake each other, but a process never goes back to an older version.
     member.stateVersion = Math.max(member.stateVersion, theirs);
+    this.progress.observe(member, now);
 
     if (theirs < this.#replica.version) {
       // A version that was decided in this step is pushed at the end of the step anyway.

@@ -98,7 +98,8 @@ export class Founder {
     return {
       hasPromised: this.#acceptor.hasPromised,
       haveAllPromised: this.#founders.every(({ id }) => this.#promisedBy.has(id)),
-      haveAllJoined: this.#heartbeats.countAcks(now, bootMs)?.acking === this.#founders.length,
+      haveAllJoined:
+        this.#heartbeats.countAcks(now, bootMs)?.acking.length === this.#founders.length,
       isFounderOverdue: incompleteMs >= this.#list.timings.failMs,
       isDissolved: this.#self.isDissolved,
       isDisowned: this.#isDisowned,

@@ -118,10 +118,12 @@ export class AckTracker {
     return sentAt === null ? Number.NEGATIVE_INFINITY : this.#leaseMs - msBetween(sentAt, now);
   }
 
-  /** How many of these voters have acknowledged a heartbeat that we sent within T_lease. */
-  freshCount(voters: readonly NodeId[], epoch: number, now: Instant): number {
-    const acks = this.#acksIn(voters, epoch);
-    return acks.filter(({ sent }) => msBetween(sent, now) <= this.#leaseMs).length;
+  /** Which of these voters have acknowledged a heartbeat that we sent within T_lease. */
+  freshVoters(voters: readonly NodeId[], epoch: number, now: Instant): NodeId[] {
+    return voters.filter((voter) => {
+      const ack = this.#ackOf(voter, epoch);
+      return ack !== undefined && msBetween(ack.sent, now) <= this.#leaseMs;
+    });
   }
 
   ackAgeMs(voter: NodeId, now: Instant): number | null {
