@@ -111,7 +111,16 @@ describe('a voter that stays behind', () => {
     expect([all[0], restarted].map(reportOf)).toEqual(['can lose 0, n3', 'can lose 0, n3']);
   });
 
-  test('is left out exactly once while another voter is replaced', () => {
+  test('is not named by a host that no longer hears it', () => {
+    const { cluster, all } = atRest(4, { maxVoters: 3 });
+    leaveBehind(cluster, [all[2]], all[0]);
+    cluster.pass(8000);
+    cluster.isolate(all[3]);
+    cluster.pass(6000);
+    expect(namedBy(all[3])).toEqual([]);
+  });
+
+  test('is left out exactly once while another voter is replaced', { tags: 'slow' }, () => {
     const { cluster, all } = atRest(6, { maxVoters: 5 });
     leaveBehind(cluster, [all[4]], all[0]);
     cluster.pass(8000);
@@ -164,7 +173,7 @@ describe('while locks keep changing hands, no healthy voter', () => {
     expect(seenWhileBusy(cluster, all[0], 5000, look)).toEqual([]);
   });
 
-  test('is named while hosts join and become voters, or restart in turn', () => {
+  test('is named while hosts join and become voters, or restart in turn', { tags: 'slow' }, () => {
     const { cluster, all } = atRest(3);
     const look = () => all.flatMap(namedBy);
     all.push(cluster.join('n4', all[0]), cluster.join('n5', all[0], { diskMs: 200 }));
