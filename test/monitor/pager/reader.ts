@@ -7,10 +7,10 @@ import { EPOCH_MS } from './cluster.ts';
 const MEANINGS: Readonly<Record<string, RegExp>> = {
   'agents-down': /found no agent with this hook/,
   'disk-full': /the disk is full/,
-  failover: /web was interrupted/,
+  failover: /was interrupted when/,
   'hook-failed': /the hook for alert .* failed/,
   'host-missing': /n\d is down|and came back/,
-  'job-failed': /backup (failed|was interrupted)/,
+  'job-failed': /backup failed/,
   'job-overdue': /backup is overdue/,
   'no-majority': /no majority/,
   'service-degraded': /web has recovered, but/,
