@@ -156,7 +156,6 @@ function newNode(clusterState: ClusterState | null): Node {
     software: '0.1.0',
     hasVoterRole: true,
     isWitness: false,
-    isDiskFull: false,
     isGossipOnly: false,
     featureLevel: 1,
   };

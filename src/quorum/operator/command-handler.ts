@@ -6,10 +6,10 @@
 // which says that the change may still happen.
 
 import { assertNever } from '../../base/pure/assert.ts';
-import type { NodeId } from '../../base/pure/ids.ts';
+import type { Address, NodeId } from '../../base/pure/ids.ts';
 import { asMonotonic, type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
 import type { Timings } from '../../base/pure/timings.ts';
-import type { Membership } from '../../membership/index.ts';
+import type { Membership, ValueChanges } from '../../membership/index.ts';
 import { withEntry } from '../cluster-state/index.ts';
 import {
   type ClusterState,
@@ -31,6 +31,7 @@ import type { LocalNode } from '../local-node.ts';
 import { type ChangeRequest, LIMITS } from '../message.ts';
 import type { Step } from '../step.ts';
 import { failoverDelayOf } from './failover-delay-view.ts';
+import { DISK_TROUBLE } from './member-views.ts';
 
 type LockCommand = Extract<Command, { readonly kind: 'request-lock' | 'release-lock' | 'yield' }>;
 
@@ -175,17 +176,15 @@ export class CommandHandler {
       case 'release-lock':
       case 'yield':
         return this.#handleLockCommand(ticket, command, components, step);
-      case 'set-values': {
-        const problem = this.#self.setValues(command.changes, step.now);
-        return problem === null ? DONE : refused('invalid', problem);
-      }
+      case 'set-values':
+        return this.#setValues(command.changes, step);
       case 'set-load':
         this.#self.load = Math.min(Math.max(Math.round(command.load) || 0, 0), LIMITS.loadMax);
         return DONE;
       case 'set-address':
-        return this.#changeInfo({ address: command.address });
+        return this.#changeAddress(command.address);
       case 'set-full-disk':
-        return this.#changeInfo({ isDiskFull: command.isFull });
+        return this.#setValues({ [DISK_TROUBLE]: command.isFull ? 'true' : null }, step);
       case 'forget':
         return this.#forget(ticket, command.name, components, step);
       case 'voters':
@@ -391,8 +390,13 @@ export class CommandHandler {
   }
 
   /** The change reaches the cluster state once the voters have heard of it. */
-  #changeInfo(change: Parameters<LocalNode['changeInfo']>[0]): CommandResult {
-    this.#self.changeInfo(change);
+  #setValues(changes: ValueChanges, step: Step): CommandResult {
+    const problem = this.#self.setValues(changes, step.now);
+    return problem === null ? DONE : refused('invalid', problem);
+  }
+
+  #changeAddress(address: Address): CommandResult {
+    this.#self.changeAddress(address);
     // If we're the only voter, it's up to us to propose it.
     const own = this.#lifecycle.components?.members.own;
     if (own) own.info = this.#self.info;
