@@ -95,3 +95,17 @@ test('a restarted agent sends nothing until it has written its state again', () 
   cluster.pass(200);
   expect(restarted.sentBytes).toBeGreaterThan(0);
 });
+
+test('each fence is reported before the next lease, even while the disk hangs', () => {
+  const { cluster, all } = atRest(4, { maxVoters: 3 });
+  const [n1, n2, n3, n4] = all;
+  n4.isDiskHeld = true;
+  for (let turn = 0; turn < 2; turn++) {
+    cluster.cut([n1, n2, n3], [n4]);
+    cluster.pass(6000);
+    cluster.heal();
+    cluster.pass(10_000);
+  }
+  const types = n4.events.map(({ type }) => type).filter((type) => /^(fenced|quorate)$/.test(type));
+  expect(types).toStrictEqual(['quorate', 'fenced', 'quorate', 'fenced', 'quorate']);
+});
