@@ -28,7 +28,7 @@ export const commands = [
         );
         printNotice(
           args.io,
-          `forgot the job ${name}; if it is still scheduled, it can run again in this period`,
+          `forgot the job ${name}; it can run again in this period, and is not watched until it does run`,
         );
       }
       return EXIT.done;
