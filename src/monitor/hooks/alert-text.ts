@@ -1,5 +1,6 @@
 // The text of an alert. It has to make sense to somebody who only reads it the next morning.
 
+import { hasCode } from '../../agent/problems/problem-codes.ts';
 import { exactDuration, rfc3339 } from '../../base/time.ts';
 import { allClearText } from '../overview/paused.ts';
 import { groupsOf, lineOf } from '../overview/problem-groups.ts';
@@ -7,6 +8,8 @@ import { formatNames } from '../overview/timeline.ts';
 import type { Dated, Situation, Span } from './alert-content.ts';
 
 const LINES_MAX = 10;
+/** More than in `status`, because the reader can't look up why each job or service has failed. */
+const SUBJECTS_MAX = 6;
 const MINUTE_MS = 60_000;
 
 export interface Alert {
@@ -25,7 +28,7 @@ export function alertText(alert: Alert, situation: Situation): string {
   const { self, isAllClear, remark } = alert;
   const { paused, nowMs } = situation;
   const open = linesOf(alert.open);
-  const earlier = earlierLines(alert, nowMs);
+  const earlier = earlierLines(alert, situation);
   const state = stateText(alert, situation, open);
   return [
     open.length === 0 && earlier.length > 0 ? `${state}. ${earlier.shift()}` : state,
@@ -60,8 +63,13 @@ function stateText(
 }
 
 /** What has lasted comes first, so that the subject names the outage and not its last failover. */
-function earlierLines({ self, earlier, downtime }: Alert, nowMs: number): string[] {
-  const message = `${self} was down, and then found no agent with this hook that had kept running`;
+function earlierLines(
+  { self, earlier, downtime }: Alert,
+  { hasMajority, nowMs }: Situation,
+): string[] {
+  const message = hasMajority
+    ? `every agent with this hook was down (the times are ${self}'s)`
+    : `the agent on ${self} was down`;
   const lines = [...(downtime === null ? [] : [{ ...downtime, message }]), ...linesOf(earlier)];
   const isBrief = ({ sinceMs, untilMs }: Span) => untilMs - sinceMs < MINUTE_MS;
   return lines
@@ -71,24 +79,29 @@ function earlierLines({ self, earlier, downtime }: Alert, nowMs: number): string
 
 /** A line about several problems spans them all. */
 function linesOf(problems: readonly Dated[]) {
-  return groupsOf(problems.map(({ problem, ...span }) => ({ ...problem, ...span }))).map(
-    (group) => ({
-      ...lineOf(group, null),
-      sinceMs: Math.min(...group.map(({ sinceMs }) => sinceMs)),
-      untilMs: Math.max(...group.map(({ untilMs }) => untilMs)),
-      isRecurring: group.some(
-        ({ isRecurring, sinceMs, untilMs }) =>
-          isRecurring || sinceMs > group[0]!.untilMs || untilMs < group[0]!.sinceMs,
-      ),
-    }),
-  );
+  const flat = problems.map(({ problem, ...span }) => ({ ...problem, ...span }));
+  return groupsOf(flat, SUBJECTS_MAX).map((group) => ({
+    ...lineOf(group, null),
+    // A host without a lease can't tell whether others ran the work in the meantime.
+    isUpperBound: hasCode(group[0]!, 'failover'),
+    sinceMs: Math.min(...group.map(({ sinceMs }) => sinceMs)),
+    untilMs: Math.max(...group.map(({ untilMs }) => untilMs)),
+    isRecurring: group.some(
+      ({ isRecurring, sinceMs, untilMs }) =>
+        isRecurring || sinceMs > group[0]!.untilMs || untilMs < group[0]!.sinceMs,
+    ),
+  }));
 }
 
-function spanText({ sinceMs, untilMs, isRecurring }: Span, nowMs: number): string {
+function spanText(
+  { sinceMs, untilMs, isRecurring, isUpperBound }: Span & { readonly isUpperBound?: boolean },
+  nowMs: number,
+): string {
   const ms = untilMs - sinceMs;
   if (ms < 1000) return `at ${timeText(sinceMs, nowMs)}`;
   const duration = exactDuration(ms < MINUTE_MS ? ms : MINUTE_MS * Math.round(ms / MINUTE_MS));
-  return `${isRecurring ? 'on and off ' : ''}for ${duration} from ${timeText(sinceMs, nowMs)}`;
+  const how = `${isRecurring ? 'on and off ' : ''}for${isUpperBound ? ' up to' : ''}`;
+  return `${how} ${duration} from ${timeText(sinceMs, nowMs)}`;
 }
 
 /** `08:04 UTC`, after the date unless that is today's. */

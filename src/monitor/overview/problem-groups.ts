@@ -13,12 +13,13 @@ export function groupProblems(
   problems: readonly HostProblemJson[],
   self: string | null,
 ): ProblemGroupJson[] {
-  return groupsOf(problems).map((group) => lineOf(group, self));
+  return groupsOf(problems, SUBJECTS_MAX).map((group) => lineOf(group, self));
 }
 
 /** The problems that share a line. */
 export function groupsOf<Problem extends HostProblemJson>(
   problems: readonly Problem[],
+  subjectsMax: number,
 ): Problem[][] {
   // Ranked problems, such as work that isn't running, then cluster-wide ones, then the rest.
   const rankOf = (problem: HostProblemJson) => kindOf(problem).rank ?? (problem.host ? 3 : 2);
@@ -26,7 +27,7 @@ export function groupsOf<Problem extends HostProblemJson>(
   return [...new Set(sorted.map(({ code }) => code))].flatMap((code) => {
     const ofCode = sorted.filter((problem) => problem.code === code);
     const subjects = [...new Set(ofCode.map(({ subject }) => subject))];
-    if (subjects.length > SUBJECTS_MAX) return [ofCode];
+    if (subjects.length > subjectsMax) return [ofCode];
     return subjects.map((name) => ofCode.filter(({ subject }) => subject === name));
   });
 }

@@ -54,7 +54,6 @@ export class Agent {
     const before = host.knownState;
     if (cluster.majority().includes(host)) host.knownState = cluster.state;
     const isLeaseChanged = this.#lease !== host.lease;
-    const isLate = this.#lease === null;
     this.#lease = host.lease;
     if (isLeaseChanged || before !== host.knownState) this.view = this.#buildView();
 
@@ -66,7 +65,7 @@ export class Agent {
       const type = this.#updateRow(other);
       if (type !== null && other !== host) this.emit({ type, member: other.name, reason: '' });
     }
-    if (before !== host.knownState) this.#emitLockEvents(before, host.knownState, isLate);
+    if (before !== host.knownState) this.#emitLockEvents(before, host.knownState);
     if (isLeaseChanged) {
       this.hasHadLease = true;
       this.emit({
@@ -158,12 +157,12 @@ export class Agent {
     return nowMs - session.sinceMs < LISTED_MS.withSession ? session.end : null;
   }
 
-  #emitLockEvents(before: ClusterState, after: ClusterState, isLate: boolean): void {
+  #emitLockEvents(before: ClusterState, after: ClusterState): void {
     for (const [lock, { host, session, token }] of Object.entries(before.locks)) {
       if (after.locks[lock]?.token === token) continue;
       const { number, end } = after.sessions[host.name]!;
       const isLost = number !== session || end !== null;
-      const event = { member: host.name, lock, slot: 1, token, reason: '', isLate };
+      const event = { member: host.name, lock, slot: 1, token, reason: '' };
       this.emit({ ...event, type: isLost ? 'lock-lost' : 'lock-released' });
       if (isLost && token === after.lastRun?.token && after.lastRun.result === 'running')
         this.emit({ ...event, type: 'job-failed', reason: 'its host failed or was cut off' });

@@ -5,7 +5,7 @@ import { EPOCH_MS } from './cluster.ts';
 
 /** What the words of a line mean, as a problem's code. */
 const MEANINGS: Readonly<Record<string, RegExp>> = {
-  'agents-down': /found no agent with this hook/,
+  'agents-down': /agent .* was down/,
   'disk-full': /the disk is full/,
   failover: /was interrupted when/,
   'hook-failed': /the hook for alert .* failed/,
@@ -26,7 +26,7 @@ const OPEN = new RegExp(
   'gm',
 );
 const EARLIER = new RegExp(
-  `Earlier, (at|(?<gaps>on and off )?for (?<duration>[\\dhms ]+) from) ${TIME}(?<words>.*)`,
+  `Earlier, (at|(?<gaps>on and off )?for (up to )?(?<duration>[\\dhms ]+) from) ${TIME}(?<words>.*)`,
   'g',
 );
 
