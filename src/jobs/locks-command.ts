@@ -20,15 +20,24 @@ export const commands = [
           demandOption: true,
           describe: 'Their locks',
         })
+        .option('failure', {
+          type: 'boolean',
+          describe: 'Only dismiss the failure of the last run, and keep watching the job',
+        })
         .example('quorate locks forget old-backup', ''),
     handler: async (args) => {
       for (const name of args.names) {
         await withAgent(args, args.io, (agent) =>
-          agent.requestJson('POST', '/v1/jobs/forget', { name }),
+          agent.requestJson('POST', '/v1/jobs/forget', {
+            name,
+            failureOnly: args.failure === true,
+          }),
         );
         printNotice(
           args.io,
-          `forgot the job ${name}; it can run again in this period, and is not watched until it does run`,
+          args.failure
+            ? `dismissed the last failure of ${name}`
+            : `forgot the job ${name}; it can run again in this period, and is not watched until it does run`,
         );
       }
       return EXIT.done;

@@ -147,3 +147,14 @@ test('the shipped Prometheus rules fire for an overdue job', { tags: 'promtool' 
   writeFileSync(path, JSON.stringify({ rule_files: [rules], tests: [scraped] }));
   expect(ran('promtool', ['test', 'rules', path])).toMatchObject({ status: 0 });
 });
+
+test("dismissing a failure as its hint says keeps the job's period and deadline", async () => {
+  const { api, backup, quorate, problems } = await setup();
+  await backup('--every 31d --next-within 32d', '/bin/false');
+  const { hint } = (await api.status()).problems.find(({ code }) => code === 'job-failed')!;
+  await quorate(hint.split('To dismiss this: quorate ')[1]!);
+  expect(await problems()).toEqual([]);
+  await quorate('run --lock backup --every 31d --if-free -- /bin/false');
+  setClockAhead(33 * 24);
+  expect(await problems()).toEqual(['job-overdue backup']);
+});
