@@ -53,7 +53,10 @@ test('a disk that refuses writes is a problem', () => {
     profile: { configured: 'lan', used: 'lan' },
   });
   expect(problems).toMatchObject([
-    { code: 'disk-unresponsive', message: expect.stringContaining('is read-only or failing') },
+    {
+      code: 'disk-unresponsive',
+      message: expect.stringContaining('is read-only or refuses writes'),
+    },
   ]);
 });
 

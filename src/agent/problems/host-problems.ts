@@ -43,9 +43,9 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
       code: 'disk-unresponsive',
       message:
         `the disk holding the state directory ${directory} ` +
-        `${trouble === 'silent' ? 'is not responding' : 'is read-only or failing'}, ` +
+        `${trouble === 'silent' ? 'is not responding' : 'is read-only or refuses writes'}, ` +
         'so this agent cannot vote: if another host fails, its services may not start elsewhere',
-      hint: `check this disk: journalctl -k. If it does not recover, restart this host`,
+      hint: `check the directory (ls -la ${directory}) and its disk (journalctl -k). If it does not recover, restart this host`,
     });
   // Otherwise a typo made today would go unnoticed until it keeps the agent from starting at the
   // next boot. The reason stays in the log: it may quote a password, and every host shows problems.
