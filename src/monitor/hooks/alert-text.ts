@@ -7,9 +7,9 @@ import { groupsOf, lineOf } from '../overview/problem-groups.ts';
 import { formatNames } from '../overview/timeline.ts';
 import type { Dated, Situation, Span } from './alert-content.ts';
 
-const LINES_MAX = 10;
+const LINES_MAX = 30;
 /** More than in `status`, because the reader can't look up why each job or service has failed. */
-const SUBJECTS_MAX = 6;
+const SUBJECTS_MAX = 20;
 const MINUTE_MS = 60_000;
 
 export interface Alert {
