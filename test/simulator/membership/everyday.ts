@@ -1,0 +1,169 @@
+// What a fleet does every day: deploys, failing checks, restarts and autoscaling. The tests and the
+// benchmark share these scenes.
+
+import type { GossipKind, ValueChanges } from '../../../src/membership/index.ts';
+import type { GossipCluster, GossipClusterOptions } from './cluster.ts';
+import { warmFleet } from './fleet-figures.ts';
+import type { GossipHost } from './host.ts';
+
+const POLL_MS = 100;
+const GIVE_UP_MS = 120_000;
+const SEED_COUNT = 3;
+/** About what a real agent publishes. */
+const VALUES = {
+  keys: '{"usable":[1234567],"retired":[],"extra":[]}',
+  'tag/web': '8080',
+  'tag/version': '1.4.0',
+};
+
+export interface Outcome {
+  /** From the last change until the last list was right, or infinity. */
+  readonly ms: number;
+  /** What the average host sent from the first change on, including the encryption's notices. */
+  readonly datagrams: number;
+  readonly messages: Partial<Record<GossipKind, number>>;
+}
+
+export const SCENES = {
+  'a fifth withdraw a tag': (day) =>
+    day.spread(day.some(1 / 5), 2000, (host) => day.set(host, { 'tag/web': null })),
+  'all change a tag': (day) => day.spread(day.cluster.running, 10_000, (host) => day.deploy(host)),
+  'all change a tag at once': (day) =>
+    day.spread(day.cluster.running, 0, (host) => day.deploy(host)),
+  'a fifth stop': (day) => day.spread(day.some(1 / 5), 2000, (host) => day.stop(host)),
+  'a fifth join': (day) => day.spread(day.some(1 / 5), 10_000, () => day.start()),
+  'a fifth restart': (day) => day.spread(day.some(1 / 5), 10_000, (host) => day.restart(host)),
+  'a fifth restart at new addresses': (day) =>
+    day.spread(day.some(1 / 5), 10_000, (host) => day.restart(host, 'elsewhere')),
+  'changes during a partition, after its repair'(day) {
+    const { network, hosts } = day.cluster;
+    const few = new Set(hosts.slice(-hosts.length / 3).map(({ number }) => number));
+    network.lossOf = (from, to) => Number(few.has(from) !== few.has(to));
+    day.after(7000, () => {
+      for (const host of day.some(1 / 10)) day.deploy(host);
+      for (const host of day.some(1 / 20)) {
+        day.stop(host);
+        day.start();
+      }
+    });
+    day.after(15_000, () => (network.lossOf = () => 0));
+  },
+  'a quarter move while others are paused'(day) {
+    const { cluster } = day;
+    const hosts = day.some(0.4);
+    for (const host of hosts.splice(0, cluster.hosts.length / 4)) {
+      cluster.crash(host);
+      day.start(host, 'elsewhere');
+    }
+    day.after(2600, () => day.spread(hosts, 0, (host) => cluster.stall(host, 30_000)));
+    day.after(32_600, () => {});
+  },
+} satisfies Record<string, (day: Day) => void>;
+
+export type Scene = keyof typeof SCENES;
+
+export function everydayFleet(count: number, options: GossipClusterOptions = {}): GossipCluster {
+  return warmFleet(count, { values: VALUES, ...options });
+}
+
+export function play(cluster: GossipCluster, scene: Scene): Outcome {
+  const { network } = cluster;
+  const count = cluster.running.length;
+  const messages: Outcome['messages'] = {};
+  network.sentCount = 0;
+  network.onSend = ({ message: { kind } }) => (messages[kind] = (messages[kind] ?? 0) + 1 / count);
+  const day = new Day(cluster);
+  SCENES[scene](day);
+  const ms = day.run() + timeUntilRight(cluster);
+  network.onSend = () => {};
+  return { ms, datagrams: network.sentCount / count, messages };
+}
+
+/** Until all lists at once show exactly the running processes as live, with their latest values. */
+export function timeUntilRight(cluster: GossipCluster): number {
+  const { running } = cluster;
+  const isWrong = (host: GossipHost): boolean =>
+    host.list.aliveCount !== running.length - 1 ||
+    running.some((other) => {
+      const row = host.view(other);
+      return other !== host && !(row?.isLive && row.values.version === other.self.values.version);
+    });
+  let wrong = [...running];
+  for (let ms = 0; ms < GIVE_UP_MS; ms += POLL_MS) {
+    // Reading all lists is slow, so we only do that when each has been right once.
+    while (wrong.length > 0 && !isWrong(wrong.at(-1)!)) wrong.pop();
+    if (wrong.length === 0) wrong = running.filter(isWrong);
+    if (wrong.length === 0) return ms;
+    cluster.run(POLL_MS);
+  }
+  return Number.POSITIVE_INFINITY;
+}
+
+class Day {
+  readonly cluster: GossipCluster;
+  readonly #plan: { readonly atMs: number; readonly job: () => void }[] = [];
+  #lastChangeMs = 0;
+
+  constructor(cluster: GossipCluster) {
+    this.cluster = cluster;
+  }
+
+  /** Carries out the plan, and returns how long ago the last change was. */
+  run(): number {
+    const { cluster } = this;
+    while (this.#plan.length > 0) {
+      const { atMs, job } = this.#plan.sort((a, b) => a.atMs - b.atMs).shift()!;
+      cluster.run(Math.max(0, atMs - cluster.nowMs));
+      job();
+    }
+    return cluster.nowMs - this.#lastChangeMs;
+  }
+
+  after(ms: number, change: () => void): void {
+    this.#lastChangeMs = Math.max(this.#lastChangeMs, this.cluster.nowMs + ms);
+    this.#schedule(ms, change);
+  }
+
+  spread(hosts: readonly GossipHost[], overMs: number, change: (host: GossipHost) => void): void {
+    for (const [i, host] of hosts.entries())
+      this.after((overMs * i) / hosts.length, () => change(host));
+  }
+
+  /** This share of the fleet, but no seeds. */
+  some(share: number): GossipHost[] {
+    const { random, running } = this.cluster;
+    return random.sample(running.slice(SEED_COUNT), Math.round(share * running.length));
+  }
+
+  set(host: GossipHost, changes: ValueChanges): void {
+    const problem = this.cluster.setValues(host, changes);
+    if (problem !== null) throw new Error(problem);
+  }
+
+  deploy(host: GossipHost): void {
+    this.set(host, { 'tag/version': `1.4.${host.self.values.version}` });
+  }
+
+  /** Like the agent, repeats its goodbye before it exits. */
+  stop(host: GossipHost): void {
+    const { cluster } = this;
+    const depart = () => cluster.act(host, (step) => host.membership.depart('stopped', step));
+    for (const ms of [0, 100, 200, 300]) this.#schedule(ms, depart);
+    this.#schedule(400, () => cluster.crash(host));
+  }
+
+  start(predecessor?: GossipHost, where?: 'elsewhere'): void {
+    const host = this.cluster.start(where === 'elsewhere' ? undefined : predecessor?.number);
+    Object.assign(host.self.info, { name: (predecessor ?? host).self.info.name });
+    this.set(host, VALUES);
+  }
+
+  restart(host: GossipHost, where?: 'elsewhere'): void {
+    this.stop(host);
+    this.after(2000, () => this.start(host, where));
+  }
+
+  #schedule(ms: number, job: () => void): void {
+    this.#plan.push({ atMs: this.cluster.nowMs + ms, job });
+  }
+}
