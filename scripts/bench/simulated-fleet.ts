@@ -70,7 +70,7 @@ function partition(cluster: GossipCluster, count: number): Figure[] {
 /** Only the minority runs, and it has no seed through which its hosts could find each other. */
 function smallMinority(size: number, runningCount: number, seed: number): Figure[] {
   const cluster = new GossipCluster(size, { runningCount, seed });
-  for (const { membership } of cluster.running) membership.seeds = [];
+  for (const { above } of cluster.running) above.seeds = () => [];
   const { ms } = cutOff(cluster, runningCount);
   return [
     [`${runningCount} of ${size} are cut off: the last one knows`, ms / 1000, 's'],

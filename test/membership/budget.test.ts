@@ -9,7 +9,7 @@ import { crashMs } from '../simulator/membership/figures.ts';
 // The answers to regular rounds once cost more than a slow network's allowance, and the debt grew.
 test('ten quiet minutes on a slow network do not delay the detection of a crash', () => {
   const cluster = new GossipCluster(5);
-  for (const { list } of cluster.hosts) list.timings = PROFILES.local;
+  for (const { above } of cluster.hosts) above.timings = () => PROFILES.local;
   cluster.network.latencyMs = 40;
   cluster.run(600_000);
   expect(crashMs(cluster)).toBeLessThan(3000);
@@ -24,8 +24,8 @@ test('a huge expense delays the detection of a crash by only a few seconds', () 
 
 test('an agent whose answers take twice the healthy time gets half its allowance', () => {
   const searchCount = (roundTripMs: number): number => {
-    const { membership } = new GossipCluster(5).host(0);
-    membership.busiestRoundTripMs = roundTripMs;
+    const { membership, above } = new GossipCluster(5).host(0);
+    above.busiestRoundTripMs = () => roundTripMs;
     const times = Array.from({ length: 6000 }, (_, i) => asMonotonic(10 * i));
     return times.filter((now) => membership.trySpendOnSearch(4, now)).length;
   };

@@ -34,7 +34,7 @@ function deliveries(...routes: Heartbeat['route'][]): fc.Arbitrary<[Heartbeat[],
 
 /** Merges one heartbeat per second into a new list. A heartbeat's load is equal to its counter. */
 function merge(heartbeats: readonly Heartbeat[]): readonly Member[] {
-  const list = new MemberList(plainIncarnation(0), PROFILES.lan);
+  const list = new MemberList(plainIncarnation(0), { timings: () => PROFILES.lan });
   for (const host of HOSTS)
     list.add(new Member(idOf(host), plainIncarnation(host), infoOf(host), 0, asMonotonic(0)));
   // A member's first direct packet replaces whatever others have said about it, so that comes

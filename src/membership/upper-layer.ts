@@ -1,0 +1,20 @@
+import type { Address } from '../base/pure/ids.ts';
+import type { MonotonicMs } from '../base/pure/monotonic.ts';
+import type { Timings } from '../base/pure/timings.ts';
+import type { Member } from './member.ts';
+
+/** Everything that the member list asks of the layer above. Any answer may change at any time. */
+export interface UpperLayer {
+  /** The cluster's timings, or our own until we have joined one. */
+  timings(): Timings;
+  /** Where to look for other members. */
+  seeds(): readonly Address[];
+  /** We were told to join somebody, so an empty list doesn't make us a fleet of one. */
+  expectsPeers(): boolean;
+  /** A lease proves that we reach a majority of the voters. */
+  hasLease(): boolean;
+  /** The round trip to the busiest hosts, which gossip seldom meets. */
+  busiestRoundTripMs(): number;
+  /** Whether to keep a member listed although it is no longer live. */
+  isPinned(member: Member, now: MonotonicMs): boolean;
+}
