@@ -66,6 +66,16 @@ export function everydayFleet(count: number, options: GossipClusterOptions = {})
   return warmFleet(count, { values: VALUES, ...options });
 }
 
+/**
+ * Like `bench real-everyday`: a datagram is cheap until everybody sends one at once. Each then
+ * takes over twice the usual CPU time, because the agents evict each other from the caches.
+ */
+export function onTwoCores(cluster: GossipCluster): GossipCluster {
+  cluster.network.sharedCores = 2;
+  cluster.network.datagramMs = 0.5;
+  return cluster;
+}
+
 export function play(cluster: GossipCluster, scene: Scene): Outcome {
   const { network } = cluster;
   const count = cluster.running.length;
