@@ -4,6 +4,7 @@
 import { describe, expect, test } from 'vitest';
 import { ownMessage } from '../simulator/checkers/checker.ts';
 import { range } from '../simulator/scenes/simulation.ts';
+import { atRest } from '../simulator/script/setups.ts';
 import { bareCluster } from '../simulator/tests/bare-cluster.ts';
 
 const HOSTS = 24;
@@ -81,4 +82,21 @@ test.for(range(1, 4))('late acks do not make a broken link pass for overload (se
   sim.injectFault(9520, 20_000, { kind: 'partition', side: [4], otherSide: range(0, 3) });
   world.run(15_000);
   expect(eventsOfType('fenced')).toEqual([]);
+});
+
+// The voters' changes can't reach a host behind a bridge, so it once had to fetch a snapshot. After
+// late acks it put that off for too long, and was fenced while acks of the new epoch kept arriving.
+test.for(['cut', 'cutOneWay'] as const)('a bridge passes on a change of the voters (%s)', (cut) => {
+  const { cluster, all } = atRest(6, (ordinal) => ({ maxVoters: 3, hasVoterRole: ordinal <= 4 }));
+  const loner = all[5]!;
+  const epoch = () => loner.state.clusterState!.epoch;
+  const epochBefore = epoch();
+  // Without TCP, no snapshot can come just in time.
+  cluster.hasStreams = false;
+  cluster[cut](all.slice(0, 4), [loner]);
+  cluster.pass(5000);
+  all[0].command({ kind: 'leave' });
+  cluster.pass(10_000);
+  expect(cluster.eventTimes(loner, 'fenced')).toEqual([]);
+  expect(epoch()).toBeGreaterThan(epochBefore);
 });

@@ -2,8 +2,8 @@
 //
 // The proposer pushes a decided change to the members, and if the voters have changed, each voter
 // also pushes it to the other voters. Those packets can be lost, so every packet carries its
-// sender's version. A voter that sees an older one resends the missing changes, and a member that
-// keeps seeing a newer one fetches a snapshot over TCP.
+// sender's version. A voter or a bridge that sees an older one resends the missing changes, and a
+// member that keeps seeing a newer one fetches a snapshot over TCP.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -116,18 +116,10 @@ export class ClusterStateReplicator {
     member.stateVersion = Math.max(member.stateVersion, theirs);
     this.progress.observe(member, now);
 
-    if (theirs < this.#replica.version) {
-      // A version that was decided in this step is pushed at the end of the step anyway.
-      const wasJustSent =
-        this.#replica.adoptions.length > 0 ||
-        now - member.changesSentAt <
-          this.#retryTimeout.timeoutMs(RESEND_AFTER_INTERVALS * this.#baseIntervalMs);
-      if (!this.#replica.isVoter || wasJustSent) return;
+    if (this.#replica.isVoter && this.#needsChanges(member, theirs, now)) {
       // Every voter sees that this member is behind, and long changes take a TCP connection each.
       const isOurTurn = this.#random.chance(RESENDERS / this.#replica.voterIds.length);
-      if (!isOurTurn && !this.#budget.trySpend(1, now)) return;
-      member.changesSentAt = now;
-      return step.send([member.info.address], this.#replica.deltasAfter(theirs));
+      if (isOurTurn || this.#budget.trySpend(1, now)) this.resendChanges(member, theirs, step);
     }
 
     if (theirs <= (this.#replica.newest?.version ?? 0)) return;
@@ -139,5 +131,19 @@ export class ClusterStateReplicator {
     if (!isStuck && !this.#budget.trySpend(TCP_REQUEST_COST, now)) return;
     this.#behindSince = now;
     this.requestSync(from, step);
+  }
+
+  /** Sends a member the changes after its version, unless they are already on their way. */
+  resendChanges(member: ClusterMember, theirs: number, step: Step): void {
+    if (!this.#needsChanges(member, theirs, step.now)) return;
+    member.changesSentAt = step.now;
+    step.send([member.info.address], this.#replica.deltasAfter(theirs));
+  }
+
+  #needsChanges(member: ClusterMember, theirs: number, now: MonotonicMs): boolean {
+    // A version that was decided in this step is pushed at the end of the step anyway.
+    if (theirs >= this.#replica.version || this.#replica.adoptions.length > 0) return false;
+    const waitMs = this.#retryTimeout.timeoutMs(RESEND_AFTER_INTERVALS * this.#baseIntervalMs);
+    return now - member.changesSentAt >= waitMs;
   }
 }
