@@ -4,7 +4,7 @@ import type { Incarnation } from '../base/pure/hash.ts';
 import type { Random } from '../base/pure/random.ts';
 import type { Member } from './member.ts';
 import type { MemberList } from './member-list.ts';
-import { LIST_LIMITS, type Roll, type ShortId, shortIdOf } from './messages.ts';
+import { LIST_LIMITS, type ShortId, shortIdOf } from './messages.ts';
 import { Rotation } from './rotation.ts';
 
 /**
@@ -39,13 +39,10 @@ export class Attendance {
   readonly #heard = new Rotation<ShortId>();
   readonly #live = new Rotation<ShortId>();
   readonly #suspects = new Rotation<ShortId>();
-  /** A sample of how many of the present share the work with us. */
-  readonly #answers = { total: 0, takingPart: 0 };
   #betterInformed: Incarnation | null = null;
   #turns = 0;
   /** Since we last found somebody. */
   #quietTurns = { withRoll: 0, total: 0 };
-  #lastAnsweredTurn = 0;
   #lastTurnWithRoll = 0;
 
   constructor(list: MemberList, random: Random) {
@@ -58,6 +55,10 @@ export class Attendance {
       this.#absent.add(id);
       (member.isLive ? this.#live : this.#suspects).add(id);
     }
+  }
+
+  get isComplete(): boolean {
+    return this.#absent.size === 0;
   }
 
   get isQuiet(): boolean {
@@ -74,23 +75,12 @@ export class Attendance {
     return this.#turns >= QUIET_TURNS.total && callsMax < this.#live.size;
   }
 
-  /** Our peers answer, but most don't take part, so the absent may only be out of our own reach. */
-  get isDeclined(): boolean {
-    const { takingPart, total } = this.#answers;
-    const areAnswering = this.#turns - this.#lastAnsweredTurn < QUIET_TURNS.withRoll;
-    return areAnswering && 2 * takingPart < total;
-  }
-
   get absent(): Incarnation[] {
     return [...this.#absent].map((id) => this.#members.get(id)!);
   }
 
   /** Call this before marking those on the roll as present. */
-  observeRoll({ isTakingPart }: Roll): void {
-    this.#lastAnsweredTurn = this.#turns;
-    this.#answers.total += 1;
-    if (!isTakingPart) return;
-    this.#answers.takingPart += 1;
+  observeRoll(): void {
     if (this.#lastTurnWithRoll < this.#turns) this.#quietTurns.withRoll += 1;
     this.#lastTurnWithRoll = this.#turns;
   }
@@ -136,10 +126,8 @@ export class Attendance {
     for (const id of ids) this.#heard.delete(id);
     // All have had their calls, and we are only waiting for distant ones.
     if (this.isQuiet) return [...ids];
-    const { total, takingPart } = this.#answers;
-    const callerCount = 1 + (this.#present.length * takingPart) / Math.max(1, total);
     for (const candidates of [this.#live, this.#suspects]) {
-      const share = (TRIES_PER_ABSENT * candidates.size) / callerCount;
+      const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#present.length);
       const count = Math.min(Math.floor(share + this.#random.unit()), limit - ids.size);
       for (const id of candidates.next(count)) ids.add(id);
     }

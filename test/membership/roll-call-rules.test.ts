@@ -21,44 +21,49 @@ function setUp() {
     );
   };
   /** Returns the host's answer. */
-  const call = (starter: number, ageMs = 0) => {
-    deliver({ kind: 'call', starter, ageMs, rollSize: 0, wanted: [] });
+  const call = (ageMs = 0) => {
+    deliver({ kind: 'call', ageMs, rollSize: 0, wanted: [] });
     return sent.find((message) => message.kind === 'roll')!;
   };
-  const startersJoined = () =>
-    sent.flatMap((message) => (message.kind === 'call' ? message.starter : []));
-  return { cluster, host, deliver, call, startersJoined };
+  const joinCount = () => host.membership.stats.get('roll_calls');
+  return { cluster, host, deliver, call, joinCount, sent };
 }
 
+// With a host absent, a roll call lasts three seconds.
 test('a newer roll call gets none of our old roll, and we join it when ours has ended', () => {
-  const { cluster, call, startersJoined } = setUp();
-  call(1);
+  const { cluster, call, joinCount } = setUp();
+  massFailure(cluster, 1);
+  call();
   cluster.run(2500);
-  expect(call(1, 2500).present).toHaveLength(5);
-  expect(call(2)).toMatchObject({ isTakingPart: false, present: [] });
+  expect(call(2500).present).toHaveLength(4);
+  expect(call()).toMatchObject({ isTakingPart: false, present: [] });
+  expect(joinCount()).toBe(1);
   cluster.run(1500);
-  expect(startersJoined()).toContain(2);
+  expect(joinCount()).toBe(2);
 });
 
 test('but not if that one is over by then', () => {
-  const { cluster, host, call, startersJoined } = setUp();
-  call(1);
+  const { cluster, host, call, joinCount } = setUp();
+  massFailure(cluster, 1);
+  call();
   cluster.run(2500);
-  call(2);
+  call();
+  // Calls that waited in its socket would look like yet another roll call.
+  const wakesAtMs = cluster.nowMs + 6200;
+  cluster.network.lossOf = (_, to) => Number(to === 0 && cluster.nowMs < wakesAtMs);
+  cluster.run(200);
   cluster.stall(host, 6000);
   cluster.run(10_000);
-  expect(startersJoined()).not.toContain(2);
+  expect(joinCount()).toBe(1);
 });
 
-test('a starter gets two roll calls in ten minutes', () => {
-  const { cluster, call } = setUp();
-  const joins = [1, 1, 1, 2].map((starter) => {
+test('we join every roll call, and stop calling once nobody is absent', () => {
+  const { cluster, call, sent } = setUp();
+  for (let i = 0; i < 5; i++) {
+    expect(call().isTakingPart).toBe(true);
     cluster.run(10_000);
-    return call(starter).isTakingPart;
-  });
-  expect(joins).toEqual([true, true, false, true]);
-  cluster.run(600_000);
-  expect(call(1).isTakingPart).toBe(true);
+    expect(sent.filter(({ kind }) => kind === 'call').length).toBeLessThan(12);
+  }
 });
 
 test.for([
@@ -70,7 +75,7 @@ test.for([
     const { cluster, host, call, deliver } = setUp();
     massFailure(cluster, 1);
     const suspect = cluster.host(4);
-    call(1);
+    call();
     const present = [shortIdOf(suspect.self)];
     deliver({ kind: 'roll', isTakingPart: true, ageMs, present, echo: host.self.counter });
     expect(host.isSuspicious(suspect)).toBe(staysSuspect);

@@ -247,23 +247,36 @@ describe('in a partition', () => {
   });
 });
 
-describe('one sick host', () => {
-  test.for([6000, 8000])(
-    "that is away for %i ms at a time doesn't keep the fleet in roll calls",
-    (awayMs) => {
-      const cluster = warmFleet(40);
-      const isAway = () => cluster.nowMs % 10_000 < awayMs;
-      cluster.network.lossOf = (from, to) => Number((from === 9 || to === 9) && isAway());
-      cluster.run(60_000);
-      const calls = record(cluster, 'call');
-      cluster.run(120_000);
-      expect(new Set(calls.map(({ from }) => from.number))).toEqual(new Set([9]));
-      expect(heal(cluster).ms).toBeLessThan(8000);
-      expect(massFailure(cluster, 12).ms).toBeLessThanOrEqual(5500);
-    },
-  );
+// Peers once stopped joining its roll calls, and it then needed minutes to get its lists right.
+test('a flapping rack always learns which side it is on, and holds up no tags', SLOW, () => {
+  const cluster = warmFleet(200);
+  for (let flap = 0; flap < 4; flap++) {
+    expect(cutOff(cluster, 10).ms).toBeLessThanOrEqual(6000);
+    cluster.run(1000);
+    expect(heal(cluster).ms).toBeLessThanOrEqual(3000);
+    for (const host of cluster.hosts.slice(160)) cluster.setValues(host, { flap: `${flap}` });
+    cluster.run(1000);
+  }
+  expect(amongHealthy(cluster, 10)).toEqual([]);
+});
 
-  test("doesn't mislead new hosts, which join its roll calls when nobody else does", SLOW, () => {
+describe('one sick host', () => {
+  test.for([6000, 8000])('that is away for %i ms at a time costs the others little', (awayMs) => {
+    const cluster = warmFleet(40);
+    const isAway = () => cluster.nowMs % 10_000 < awayMs;
+    cluster.network.lossOf = (from, to) => Number((from === 9 || to === 9) && isAway());
+    cluster.run(25_000);
+    const calls = record(cluster, 'call');
+    cluster.run(60_000);
+    // A roll call that runs its full length takes over 20 calls from each host.
+    expect(calls.filter(({ from }) => from.number !== 9).length / 39 / 6).toBeLessThan(12);
+    cluster.run(5000);
+    expect(heal(cluster).ms).toBeLessThan(3000);
+    // If its roll call went on although nobody is absent, these would stay on the roll meanwhile.
+    expect(massFailure(cluster, 12).ms).toBeLessThanOrEqual(5500);
+  });
+
+  test("doesn't mislead new hosts", SLOW, () => {
     const cluster = warmFleet(200);
     for (let flap = 0; flap < 4; flap++) {
       if (flap === 2) for (let i = 0; i < 3; i++) cluster.start();
@@ -294,7 +307,7 @@ describe('one sick host', () => {
   });
 
   test(
-    'whose roll calls are declined still finds the dead, and notices its next outage',
+    'that keeps starting roll calls still finds the dead, and notices its next outage',
     SLOW,
     () => {
       const cluster = warmFleet(100);
