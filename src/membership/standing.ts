@@ -3,7 +3,7 @@
 import { type MonotonicMs, NEVER } from '../base/pure/monotonic.ts';
 import type { MemberInfo } from './messages.ts';
 
-/** From any state, a sign of life leads back to `trusted`, and a roll call may lead to `suspect`. */
+/** From any state, a sign of life leads to `trusted`, and a roll call may lead to `suspect`. */
 export type State =
   /** Nothing is in question. */
   | 'trusted'

@@ -2,6 +2,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { GossipCluster } from '../simulator/membership/cluster.ts';
+import { timeUntilRight } from '../simulator/membership/everyday.ts';
 import {
   bridgedHalves,
   cutOff,
@@ -255,6 +256,7 @@ test('a flapping rack always learns which side it is on, and holds up no tags', 
     cluster.run(1000);
     expect(heal(cluster).ms).toBeLessThanOrEqual(3000);
     for (const host of cluster.hosts.slice(160)) cluster.setValues(host, { flap: `${flap}` });
+    expect(timeUntilRight(cluster)).toBeLessThanOrEqual(3000);
     cluster.run(1000);
   }
   expect(amongHealthy(cluster, 10)).toEqual([]);

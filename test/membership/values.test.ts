@@ -67,7 +67,7 @@ test.each<[string, [string, string][]]>([
     version: delta.version,
     isDoubted: false,
   };
-  const members = [{ id, info, clusterHash, entry, delta }];
+  const members = [{ identity: { id, info }, clusterHash, entry, delta }];
   cluster.act(owner, (step) =>
     step.send([receiver.address], { kind: 'member-deltas', isNews: true, members }),
   );

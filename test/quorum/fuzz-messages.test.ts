@@ -53,6 +53,7 @@ const someMessage: fc.Arbitrary<Message> = fc.oneof(
   messagesByKind.sync.map((sync) => ({ ...sync, clusterId: CLUSTER })),
   fc.tuple(messagesByKind.call, someShortIds).map(([call, wanted]) => ({ ...call, wanted })),
   fc.tuple(messagesByKind.roll, someShortIds).map(([roll, present]) => ({ ...roll, present })),
+  messagesByKind.compare,
   messagesByKind.join,
   messagesByKind.welcome,
   messagesByKind.refused,

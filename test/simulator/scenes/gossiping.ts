@@ -1,6 +1,7 @@
 // Scenes that only gossip can get right. Members without a vote send their heartbeats to the voters
 // alone, and the cluster state knows nothing about values.
 
+import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, range, type Simulation } from './simulation.ts';
 
@@ -54,5 +55,49 @@ export const gossipWithoutMajority: Scene = {
     setValueWhileCutOff(sim);
     sim.expectMemberState(55_000, OTHERS, range(0, VOTERS), 'suspect');
     sim.expectMemberState(55_000, OTHERS, OTHERS, 'fenced');
+  },
+};
+
+/** Too many for one digest, and too many to probe one by one. */
+const FLEET = 80;
+
+function startFleet(sim: Simulation): void {
+  const seeds = range(0, 3).map(nameOf).map(seedOf);
+  sim.addHosts(() => ({ isGossipOnly: true, hasVoterRole: false, seeds }));
+  sim.startHosts(2000);
+}
+
+export const missedNews: Scene = {
+  name: 'missed-news',
+  story: 'five of 80 gossip-only hosts miss twenty changes, and have them all two seconds later',
+  nodes: FLEET,
+  untilMs: 14_000,
+  play(sim) {
+    startFleet(sim);
+    const owners = range(10, 30);
+    for (const owner of owners)
+      sim.command(10_000, owner, { kind: 'set-values', changes: { color: 'green' } });
+    for (const host of range(5, 10).map((index) => sim.host(index))) {
+      sim.isolate(10_000, 10_800, host.index);
+      const colorOf = (owner: number) =>
+        host.process?.node.member(nameOf(owner), host.clock.nowMs())?.values.get('color');
+      sim.expectTrue(12_800, `${host.name} has every change`, () =>
+        owners.every((owner) => colorOf(owner) === 'green'),
+      );
+    }
+  },
+};
+
+export const deadRack: Scene = {
+  name: 'dead-rack',
+  story: '35 of 80 gossip-only hosts die at once, and every list is right six seconds later',
+  nodes: FLEET,
+  untilMs: 17_000,
+  play(sim) {
+    startFleet(sim);
+    const [survivors, dead] = [range(0, 45), range(45, FLEET)];
+    for (const host of dead) sim.at(10_000, () => sim.host(host).crash());
+    sim.expectMemberState(16_000, survivors, dead, 'suspect');
+    sim.expectMemberState(16_000, survivors, survivors, 'alive');
   },
 };

@@ -121,7 +121,12 @@ describe('after a day of turnover', () => {
 
   test('no collection in memory has grown with the number of hosts that are gone', () => {
     const sizeMax = world.hosts.filter(mayBeListed).length + UNLISTED_MAX;
-    const limits: Record<string, number> = { 'AckTracker.#sent': 256, 'RateLimit.#askedAt': 1024 };
+    const limits: Record<string, number> = {
+      'AckTracker.#sent': 256,
+      'RateLimit.#askedAt': 1024,
+      'Backoff.#attempts': 4096,
+      'Forgotten.#droppedAt': 4096,
+    };
     const large = [...reachableFrom(veteran)].flatMap(([value, place]) => {
       const isCollection = value instanceof Map || value instanceof Set || Array.isArray(value);
       const size = isCollection ? [...value].length : 0;

@@ -1,0 +1,62 @@
+// How soon every list is right after ordinary changes, and what that costs. `npm run bench --
+// everyday` plays the same scenes with 1,000 hosts.
+
+import { describe, expect, test } from 'vitest';
+import { everydayFleet, onTwoCores, play } from '../simulator/membership/everyday.ts';
+import { crashMs, median } from '../simulator/membership/figures.ts';
+
+const SLOW = { tags: 'slow' };
+
+test.for([
+  ['a fifth withdraw a tag', 300, 2000],
+  ['all change a tag', 200, 2000],
+  ['a fifth stop', 200, 4000],
+  ['a fifth join', 200, 4000],
+  ['a fifth restart', 200, 4000],
+  ['a fifth restart at new addresses', 200, 4000],
+] as const)('%s: all of %i lists are right within %i ms', SLOW, ([scene, count, limitMs]) => {
+  const cluster = everydayFleet(count);
+  expect(play(cluster, scene).ms).toBeLessThanOrEqual(limitMs);
+  expect(cluster.suspicions).toEqual([]);
+});
+
+test('changes during a partition are in every list 5 s after its repair', SLOW, () => {
+  const { ms } = play(everydayFleet(200), 'changes during a partition, after its repair');
+  expect(ms).toBeLessThanOrEqual(5000);
+});
+
+// Nobody remembered having dropped these, so they caused roll calls for minutes.
+test('old processes do not circulate, even if their successors have moved', SLOW, () => {
+  const { ms } = play(everydayFleet(100), 'a quarter move while others are paused');
+  expect(ms).toBeLessThan(20_000);
+});
+
+describe('when 70 agents on two cores all change a tag at once', () => {
+  // Half-empty packets used up the CPU, late answers became doubts, and those became roll calls.
+  test('the changes share packets, and nobody is taken for dead', () => {
+    const cluster = onTwoCores(everydayFleet(70));
+    const { ms, datagrams, messages } = play(cluster, 'all change a tag at once');
+    expect(ms).toBeLessThanOrEqual(5000);
+    expect(datagrams).toBeLessThanOrEqual(100);
+    expect([messages.call, cluster.suspicions]).toEqual([undefined, []]);
+  });
+
+  test('agents whose own timers are late give their peers more time', SLOW, () => {
+    const cluster = onTwoCores(everydayFleet(70));
+    cluster.network.datagramMs *= 1.4;
+    expect(play(cluster, 'all change a tag at once').datagrams).toBeLessThanOrEqual(150);
+  });
+});
+
+// In a fleet, a member's round trips are minutes old. They once stretched every attempt.
+test('a host that was slow a minute ago is suspected almost as soon as any other', SLOW, () => {
+  const times = [1, 2, 3, 4, 5].map((seed) => {
+    const cluster = everydayFleet(50, { seed });
+    cluster.network.latencyMs = 300;
+    cluster.run(20_000);
+    cluster.network.latencyMs = 0;
+    cluster.run(20_000);
+    return crashMs(cluster);
+  });
+  expect(median(times)).toBeLessThan(6500);
+});
