@@ -128,7 +128,12 @@ describe('a voter that stays behind', () => {
     const seen = seenWhileBusy(cluster, all[1], 20_000, () => [
       `${all[0].voters().join(' ')}: ${reportOf(all[0])}`,
     ]);
-    expect(seen).toEqual(['n1 n2 n3 n5: can lose 0, n5', 'n1 n2 n3 n5 n6: can lose 1, n5']);
+    // For a moment, the new voter has yet to answer, and rightly doesn't count.
+    expect(seen.filter((line) => !line.endsWith('n6: can lose 0, n5'))).toEqual([
+      'n1 n2 n3 n5: can lose 0, n5',
+      'n1 n2 n3 n5 n6: can lose 1, n5',
+    ]);
+    expect(reportOf(all[0])).toBe('can lose 1, n5');
   });
 });
 
