@@ -108,12 +108,10 @@ export class Attendance {
   nextTurn(): PlannedCall[] {
     this.#turns += 1;
     this.#quietTurns.total += 1;
+    const { shortIdsMax } = LIST_LIMITS;
     return [
       ...this.#nextAbsent().map((id) => ({ to: this.#members.get(id)!, wanted: [] })),
-      ...this.#nextPeers().map((to) => ({
-        to,
-        wanted: this.#absent.next(LIST_LIMITS.shortIdsMax),
-      })),
+      ...this.#nextPeers().map((to) => ({ to, wanted: this.#absent.next(shortIdsMax) })),
     ];
   }
 

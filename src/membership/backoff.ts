@@ -20,4 +20,8 @@ export class Backoff {
     this.#attempts.set(key, { count: count + 1, nextAt: now + waitMs });
     return true;
   }
+
+  reset(key: number): void {
+    this.#attempts.delete(key);
+  }
 }

@@ -50,13 +50,9 @@ export class Budget {
     this.#last = { at: now, balance: Math.max(saved - datagrams, -this.#debtMax), ...allowance };
   }
 
-  /** When at least half of the budget is left. */
-  get spareAt(): MonotonicMs {
-    return this.#reachesAt(this.#last.burst / 2);
-  }
-
+  /** At least half of the budget is left. */
   hasSpare(now: MonotonicMs): boolean {
-    return now >= this.spareAt;
+    return now >= this.#reachesAt(this.#last.burst / 2);
   }
 
   /** Pays for something optional, unless that could hold up what matters more. */

@@ -2,7 +2,7 @@
 
 import { shortKeyOf } from '../base/pure/hash.ts';
 import type { Address } from '../base/pure/ids.ts';
-import type { MonotonicMs } from '../base/pure/monotonic.ts';
+import { COUNTER_TICK_MS } from '../base/pure/monotonic.ts';
 import type { Member } from './member.ts';
 import type { DigestEntry } from './messages.ts';
 import { Rotation } from './rotation.ts';
@@ -20,23 +20,29 @@ export class Forgotten {
    * outlasts the list's memory and the seeds are gone, one side has to keep trying the other.
    */
   readonly addresses = new Rotation<Address>();
-  readonly #droppedAt = new Map<number, MonotonicMs>();
+  /** The counter that each process would have had when we gave up on it. */
+  readonly #counters = new Map<number, number>();
 
-  add({ incarnation, info, departed }: Member, hasSuccessor: boolean, now: MonotonicMs): void {
-    this.#droppedAt.set(shortKeyOf(incarnation), now);
-    const [oldest] = this.#droppedAt.keys();
-    if (this.#droppedAt.size > PROCESSES_MAX) this.#droppedAt.delete(oldest!);
-    if (hasSuccessor || !info.meta.isGossipOnly || departed === 'left') return;
+  add({ incarnation, counter, sentAtByAge, suspectSince }: Member): void {
+    const silentMs = Math.max(0, (suspectSince ?? sentAtByAge) - sentAtByAge);
+    this.#counters.set(shortKeyOf(incarnation), counter + silentMs / COUNTER_TICK_MS);
+    const [oldest] = this.#counters.keys();
+    if (this.#counters.size > PROCESSES_MAX) this.#counters.delete(oldest!);
+  }
+
+  keepTrying({ info, departed }: Member): void {
+    if (!info.meta.isGossipOnly || departed === 'left') return;
     this.addresses.add(info.address);
     if (this.addresses.size > ADDRESSES_MAX) this.addresses.delete(this.addresses.next(1)[0]!);
   }
 
   /**
    * Suppose B is paused while A restarts, and then offers us A's old process. If we took it back,
-   * our peers would fetch it before we forget it again, and it could circulate for an hour. So it
-   * takes a heartbeat from after we dropped the process, or would have if we had known it.
+   * our peers would fetch it before we forget it again, and it could circulate for an hour. The
+   * age alone won't tell, because B also finds A's last packets in its socket when it wakes.
    */
-  isOutdated({ incarnation, ageMs }: DigestEntry, now: MonotonicMs): boolean {
-    return now - ageMs < (this.#droppedAt.get(shortKeyOf(incarnation)) ?? now - FORGET_AFTER_MS);
+  isOutdated({ incarnation, counter, ageMs }: DigestEntry): boolean {
+    const lastCounter = this.#counters.get(shortKeyOf(incarnation)) ?? -1;
+    return counter <= lastCounter || ageMs > FORGET_AFTER_MS;
   }
 }

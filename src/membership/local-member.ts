@@ -82,7 +82,7 @@ export class LocalMember {
     if (version > this.#values.version) this.#values = this.#values.rewrittenAfter(version);
   }
 
-  // Every delta carries the member's info and cluster, so a new version spreads these too.
+  // Deltas carry the member's cluster and any new info, so a new version spreads these too.
 
   protected setInfo(info: MemberInfo): void {
     this.#info = info;

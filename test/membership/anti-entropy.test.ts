@@ -7,7 +7,7 @@ import { bucketOf, checksumOf } from '../../src/membership/checksums.ts';
 import { type GossipMessage, LIST_LIMITS, tagKey } from '../../src/membership/index.ts';
 import { GossipCluster } from '../simulator/membership/cluster.ts';
 import { timeUntilRight } from '../simulator/membership/everyday.ts';
-import { massFailure, warmFleet } from '../simulator/membership/fleet-figures.ts';
+import { massFailure, split, warmFleet } from '../simulator/membership/fleet-figures.ts';
 import type { GossipHost } from '../simulator/membership/host.ts';
 
 const MINUTE_MS = 60_000;
@@ -53,6 +53,51 @@ test('a dismissal reaches every list, although no checksum shows it', { tags: 's
   massFailure(cluster, 1);
   cluster.act(operator, (step) => operator.membership.dismiss(operator.view(dead)!, step));
   expect(cluster.timeUntil((host) => host.view(dead)?.departed === 'left')).toBeLessThan(1000);
+});
+
+test('hosts that were cut off learn that a suspect has said goodbye', { tags: 'slow' }, () => {
+  const cluster = warmFleet(250);
+  const leaver = cluster.host(99);
+  split(cluster, 5);
+  cluster.stop(leaver);
+  cluster.run(1000);
+  cluster.network.lossOf = () => 0;
+  expect(cluster.timeUntil((host) => host.view(leaver)?.departed === 'stopped')).toBeLessThan(3500);
+});
+
+// Its last packets had waited in the sleeper's socket, so their heartbeats seemed new.
+test.for([1, 2, 3])('a paused host brings back no process that we have dropped (%i)', (seed) => {
+  const cluster = warmFleet(30, { seed });
+  const [sleeper, old] = [cluster.host(3), cluster.host(4)];
+  cluster.stall(sleeper, 40_000);
+  cluster.run(5000);
+  cluster.start(4);
+  cluster.run(34_000);
+  for (let ms = 0; ms < 5000; ms += 50) {
+    cluster.run(50);
+    expect(cluster.hosts.slice(5).filter((host) => host.view(old)).length).toBe(0);
+  }
+});
+
+test('the same difference is worth a comparison again once it has been made up', () => {
+  const cluster = warmFleet(4);
+  const [host, peer, flapper] = [cluster.host(0), cluster.host(1), cluster.host(3)];
+  const checksum = host.list.checksums.byBucket(host.self).reduce((a, b) => a ^ b) >>> 0;
+  let count = 0;
+  cluster.network.onSend = ({ from, message }) =>
+    (count += Number(from === host && message.kind === 'compare'));
+  for (let flap = 0; flap < 40; flap++) {
+    cluster.stall(flapper, 15_000);
+    cluster.run(14_000);
+    count = 0;
+    const push = { kind: 'push', entries: [], checksum } as const;
+    cluster.act(host, (step) =>
+      host.membership.receive(peer.address, peer.header(step.now), push, step),
+    );
+    cluster.run(900);
+    expect(count > 0, `flap ${flap}`).toBe(host.isSuspicious(flapper));
+    cluster.run(5000);
+  }
 });
 
 describe('lists that can never agree', () => {

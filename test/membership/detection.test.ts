@@ -118,3 +118,14 @@ test('changing a tag does not reset the phi of a silent member', () => {
   cluster.run(100);
   expect(observer.membership.phiOf(silent, asMonotonic(cluster.nowMs))).toBeGreaterThan(before);
 });
+
+// Late timers once stretched every timeout for as long as the quota applied.
+test('hosts that a CPU quota keeps freezing notice a crash as soon as others', () => {
+  const times = [1, 2, 3, 4, 5, 6, 7].map((seed) => {
+    const cluster = new GossipCluster(5, { seed });
+    for (const host of cluster.hosts) cluster.starve(host, 80, 20);
+    cluster.run(40_000);
+    return crashMs(cluster);
+  });
+  expect(median(times)).toBeLessThan(3700);
+});

@@ -1,7 +1,11 @@
 // How soon every list is right after ordinary changes, and what that costs. `npm run bench --
 // everyday` plays the same scenes with 1,000 hosts.
 
+import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { tagKey } from '../../src/membership/index.ts';
+import { encode, PACKET_BYTES_MAX } from '../../src/network/wire/index.ts';
+import { GossipCluster } from '../simulator/membership/cluster.ts';
 import { everydayFleet, onTwoCores, play } from '../simulator/membership/everyday.ts';
 import { crashMs, median } from '../simulator/membership/figures.ts';
 
@@ -49,14 +53,49 @@ describe('when 70 agents on two cores all change a tag at once', () => {
 });
 
 // In a fleet, a member's round trips are minutes old. They once stretched every attempt.
-test('a host that was slow a minute ago is suspected almost as soon as any other', SLOW, () => {
-  const times = [1, 2, 3, 4, 5].map((seed) => {
-    const cluster = everydayFleet(50, { seed });
-    cluster.network.latencyMs = 300;
-    cluster.run(20_000);
-    cluster.network.latencyMs = 0;
-    cluster.run(20_000);
-    return crashMs(cluster);
+test(
+  'a host that was once slow for a moment is suspected almost as soon as any other',
+  SLOW,
+  () => {
+    const times = [1, 2, 3, 4, 5].map((seed) => {
+      const cluster = everydayFleet(100, { seed });
+      cluster.network.latencyMs = 300;
+      cluster.run(4000);
+      cluster.network.latencyMs = 0;
+      cluster.run(20_000);
+      return crashMs(cluster);
+    });
+    expect(median(times)).toBeLessThan(7500);
+  },
+);
+
+test('but one that is always slow is given its time', SLOW, () => {
+  const cluster = everydayFleet(20);
+  cluster.starve(cluster.host(4), 2500);
+  cluster.run(120_000);
+  cluster.suspicions.length = 0;
+  cluster.run(600_000);
+  expect(cluster.suspicions.length).toBeLessThan(25);
+});
+
+// The list has to work where TCP is blocked.
+test('however tightly deltas are packed, they fit in a datagram', () => {
+  const sizes: number[] = [];
+  const property = fc.property(fc.nat(8), fc.nat(60), fc.nat(40), (count, bytes, bits) => {
+    const cluster = new GossipCluster(33);
+    const tags = Array.from({ length: count }, (_, i) => [tagKey(`t${i}`), 'x'.repeat(bytes)]);
+    for (const host of cluster.hosts) {
+      host.self.overrule(2 ** bits);
+      cluster.setValues(host, Object.fromEntries(tags));
+    }
+    cluster.start();
+    cluster.network.onSend = ({ header, message }) => {
+      if (message.kind !== 'member-deltas' || message.members.length === 1) return;
+      const envelope = { ...header, clusterHash: 2 ** 31, stateVersion: 2 ** 41, message };
+      sizes.push(encode([envelope]).length);
+    };
+    cluster.run(700);
   });
-  expect(median(times)).toBeLessThan(6500);
+  fc.assert(property, { numRuns: 10 });
+  expect(sizes.filter((size) => size > PACKET_BYTES_MAX)).toEqual([]);
 });

@@ -125,7 +125,7 @@ describe('after a day of turnover', () => {
       'AckTracker.#sent': 256,
       'RateLimit.#askedAt': 1024,
       'Backoff.#attempts': 4096,
-      'Forgotten.#droppedAt': 4096,
+      'Forgotten.#counters': 4096,
     };
     const large = [...reachableFrom(veteran)].flatMap(([value, place]) => {
       const isCollection = value instanceof Map || value instanceof Set || Array.isArray(value);

@@ -1,7 +1,18 @@
 import type { Address } from '../base/pure/ids.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';
+import type { Random } from '../base/pure/random.ts';
 import type { Timings } from '../base/pure/timings.ts';
+import type { LocalMember } from './local-member.ts';
 import type { Member } from './member.ts';
+import type { MemberList } from './member-list.ts';
+
+export interface MembershipOptions {
+  readonly clusterName: string;
+  readonly self: LocalMember;
+  readonly list: MemberList;
+  readonly random: Random;
+  readonly above: UpperLayer;
+}
 
 /** Everything that the member list asks of the layer above. Any answer may change at any time. */
 export interface UpperLayer {
