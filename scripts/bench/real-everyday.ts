@@ -91,7 +91,10 @@ class Site {
       for (const { updated } of hosts) updated.clear();
       const value = `1.4.${release}`;
       const suspicionCount = this.#suspicionCount;
-      await Promise.all(hosts.map(({ agent }) => agent.put('/v1/tags/version', { value })));
+      // An agent that is short of CPU may not read the request in time.
+      const trySet = async ({ agent }: Host) =>
+        (await agent.put('/v1/tags/version', { value })).status === 200;
+      await Promise.all(hosts.map((host) => until(() => trySet(host), 'the tag is set')));
       const isDone = () => hosts.every(({ updated }) => updated.size === hosts.length - 1);
       await until(isDone, 'every agent has heard from every other', WAIT_MS_MAX);
       if (this.#suspicionCount === suspicionCount) return;

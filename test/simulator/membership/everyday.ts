@@ -89,11 +89,13 @@ export function play(cluster: GossipCluster, scene: Scene): Outcome {
   return { ms, datagrams: network.sentCount / count, messages };
 }
 
-/** Until all lists at once show exactly the running processes as live, with their latest values. */
+/** Until all lists at once show exactly the running processes as live, and lack no change. */
 export function timeUntilRight(cluster: GossipCluster): number {
   const { running } = cluster;
+  const stopped = cluster.hosts.filter(({ self }) => self.values.get('departed') !== undefined);
   const isWrong = (host: GossipHost): boolean =>
     host.list.aliveCount !== running.length - 1 ||
+    stopped.some((other) => host.view(other)?.departed === null) ||
     running.some((other) => {
       const row = host.view(other);
       return other !== host && !(row?.isLive && row.values.version === other.self.values.version);
