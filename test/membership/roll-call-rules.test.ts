@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { type GossipMessage, shortIdOf } from '../../src/membership/index.ts';
 import { GossipCluster } from '../simulator/membership/cluster.ts';
-import { massFailure } from '../simulator/membership/fleet-figures.ts';
+import { cutOff, massFailure } from '../simulator/membership/fleet-figures.ts';
 
 function setUp() {
   const cluster = new GossipCluster(5);
@@ -22,7 +22,7 @@ function setUp() {
   };
   /** Returns the host's answer. */
   const call = (ageMs = 0) => {
-    deliver({ kind: 'call', ageMs, rollSize: 0, wanted: [] });
+    deliver({ kind: 'call', id: cluster.random.uint32(), ageMs, rollSize: 0, wanted: [] });
     return sent.find((message) => message.kind === 'roll')!;
   };
   const joinCount = () => host.membership.stats.get('roll_calls');
@@ -81,3 +81,17 @@ test.for([
     expect(host.isSuspicious(suspect)).toBe(staysSuspect);
   },
 );
+
+// Calls that had waited in their sockets looked new, so the starved hosts kept restarting it.
+test('a roll call does not echo between starved hosts and the rest', () => {
+  const cluster = new GossipCluster(30);
+  for (const host of cluster.hosts.slice(20, 23)) {
+    cluster.starve(host, 5000);
+    cluster.run(770);
+  }
+  cluster.run(60_000);
+  cutOff(cluster, 1);
+  cluster.network.lossOf = () => 0;
+  cluster.run(90_000);
+  expect(cluster.host(10).membership.stats.get('roll_calls')).toBeLessThanOrEqual(6);
+});
