@@ -17,6 +17,9 @@ function cutOff(seed: number, side: readonly number[], bridge: number) {
   const otherSide = range(0, HOSTS).filter((host) => host !== bridge && !side.includes(host));
   const cutMs = sim.random.between(6000, 7000);
   sim.injectFault(cutMs, cutMs + 10_000, { kind: 'bridge', bridge: [bridge], side, otherSide });
+  world.run(cutMs + 3500);
+  // A heartbeat whose own timer is late counts as overdue, and also goes to one other member.
+  world.lateMs = () => 0;
   world.run(cutMs + 5000);
 
   const asked = new Set<string>();
