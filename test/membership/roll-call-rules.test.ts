@@ -21,8 +21,8 @@ function setUp() {
     );
   };
   /** Returns the host's answer. */
-  const call = (ageMs = 0) => {
-    deliver({ kind: 'call', id: cluster.random.uint32(), ageMs, rollSize: 0, wanted: [] });
+  const call = (ageMs = 0, id = cluster.random.uint32()) => {
+    deliver({ kind: 'call', id, ageMs, rollSize: 0, wanted: [] });
     return sent.find((message) => message.kind === 'roll')!;
   };
   const joinCount = () => host.membership.stats.get('roll_calls');
@@ -54,6 +54,15 @@ test('but not if that one is over by then', () => {
   cluster.run(200);
   cluster.stall(host, 6000);
   cluster.run(10_000);
+  expect(joinCount()).toBe(1);
+});
+
+// It would otherwise have to call everybody itself, give up too soon, and suspect healthy hosts.
+test('a host that has slept through a roll call still gets our roll', () => {
+  const { cluster, call, joinCount } = setUp();
+  call(0, 7);
+  cluster.run(5000);
+  expect(call(0, 7)).toMatchObject({ isTakingPart: true });
   expect(joinCount()).toBe(1);
 });
 
