@@ -7,6 +7,7 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest';
+import { isGossip } from '../../src/membership/index.ts';
 import { ELSEWHERE } from '../simulator/script/cluster.ts';
 import { request, watchHolders } from '../simulator/script/holders.ts';
 import { atRest } from '../simulator/script/setups.ts';
@@ -36,3 +37,21 @@ test.each([
     expect(seen.most).toBe(1);
   },
 );
+
+// The row once showed whichever had been heard last, so the host seemed to fail again and again.
+test('a failed process and its copy that both keep sending do not take turns in the list', () => {
+  const { cluster, all, seeds } = atRest(5, { maxVoters: 3 });
+  const [, , , observer, original] = all;
+  original.pause();
+  cluster.pass(20_000);
+  // Neither gets a session, and they don't meet.
+  cluster.loses = ({ from, to, messages }) =>
+    from?.node.name === 'n5' && (to?.node.name === 'n5' || !messages.every(isGossip));
+  original.resume();
+  cluster.restart(original, { seeds, address: ELSEWHERE });
+  cluster.pass(3000);
+  for (let i = 0; i < 50; i++) {
+    cluster.pass(100);
+    expect(observer.node.member('n5', observer.nowMs())?.address).toBe(ELSEWHERE);
+  }
+});
