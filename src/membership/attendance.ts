@@ -21,8 +21,9 @@ const TURNS_PER_SWEEP = 2;
 /**
  * We give up after this many turns that find nobody. A turn in which no peer shows us its roll
  * proves little, because the network may be lossy or everybody busy, so it takes more of those.
+ * If all are present, we let slow hosts work off our calls, or the first probes would swamp them.
  */
-const QUIET_TURNS = { withRoll: 6, total: 17 };
+const QUIET_TURNS = { withRoll: 6, total: 17, allPresent: 3 };
 
 export interface PlannedCall {
   readonly to: Incarnation;
@@ -58,21 +59,21 @@ export class Attendance {
   }
 
   get isComplete(): boolean {
-    return this.#absent.size === 0;
+    return this.#absent.size === 0 && this.#quietTurns.total >= QUIET_TURNS.allPresent;
   }
 
-  get isQuiet(): boolean {
+  get #isQuiet(): boolean {
     const { withRoll, total } = this.#quietTurns;
     return withRoll >= QUIET_TURNS.withRoll || total >= QUIET_TURNS.total;
   }
 
   /**
-   * We are still too few to call everybody even once during the quiet turns. Such a minority keeps
+   * We find nobody new, or are too few to call everybody in the quiet turns. Such a minority keeps
    * coming across another of its hosts, which must not keep it from learning that it's cut off.
    */
-  get isTooFew(): boolean {
+  get isExhausted(): boolean {
     const callsMax = (1 + this.#present.length) * CALLS_MAX * QUIET_TURNS.withRoll;
-    return this.#turns >= QUIET_TURNS.total && callsMax < this.#live.size;
+    return this.#isQuiet || (this.#turns >= QUIET_TURNS.total && callsMax < this.#live.size);
   }
 
   get absent(): Incarnation[] {
@@ -108,6 +109,7 @@ export class Attendance {
   nextTurn(): PlannedCall[] {
     this.#turns += 1;
     this.#quietTurns.total += 1;
+    if (this.#absent.size === 0) return [];
     const { shortIdsMax } = LIST_LIMITS;
     return [
       ...this.#nextAbsent().map((id) => ({ to: this.#members.get(id)!, wanted: [] })),
@@ -123,7 +125,7 @@ export class Attendance {
     const ids = new Set(this.#heard.next(limit / 2));
     for (const id of ids) this.#heard.delete(id);
     // All have had their calls, and we are only waiting for distant ones.
-    if (this.isQuiet) return [...ids];
+    if (this.#isQuiet) return [...ids];
     for (const candidates of [this.#live, this.#suspects]) {
       const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#present.length);
       const count = Math.min(Math.floor(share + this.#random.unit()), limit - ids.size);

@@ -248,6 +248,18 @@ describe('in a partition', () => {
   });
 });
 
+// A roll call once ended while they were still working off its calls. They missed the first probes,
+// so everybody probed them, which kept them behind for most of a minute.
+test('slow hosts are not swamped after an outage', SLOW, () => {
+  const cluster = warmFleet(150);
+  for (const host of cluster.hosts.slice(-15)) host.datagramMs = 10;
+  cluster.network.lossOf = () => 1;
+  cluster.run(10_000);
+  expect(heal(cluster).ms).toBeLessThanOrEqual(5000);
+  cluster.run(4000);
+  expect(Math.max(...cluster.hosts.map(({ waitingCount }) => waitingCount))).toBeLessThan(10);
+});
+
 // Peers once stopped joining its roll calls, and it then needed minutes to get its lists right.
 test('a flapping rack always learns which side it is on, and holds up no tags', SLOW, () => {
   const cluster = warmFleet(200);
