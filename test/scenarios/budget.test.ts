@@ -70,7 +70,7 @@ test('in a ring of zones, hosts that need a bridge still act as one', { tags: 's
 });
 
 // A host once forgot whom it could hear after each ack, so a few lost packets cost it its lease.
-test.for(range(1, 6))('a bridge survives 10 %% loss (seed %i)', { tags: 'slow' }, (seed) => {
+test.for(range(1, 6))('a bridge survives packet loss (seed %i)', { tags: 'slow' }, (seed) => {
   const { sim, world, eventsOfType } = bareCluster(seed, 20, 3);
   world.run(7000);
   sim.begin({ kind: 'partition', side: range(15, 20), otherSide: range(0, 3) });
