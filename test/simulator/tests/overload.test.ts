@@ -3,8 +3,10 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest';
+import { median } from '../membership/figures.ts';
 import { measureOutage } from '../overload.ts';
 import { run } from '../run.ts';
+import { range } from '../scenes/simulation.ts';
 
 const FLEET = { hosts: 50, datagramMs: 2 };
 
@@ -16,6 +18,13 @@ test('after an outage of 8 s, they are whole within 10 s, and never swamp a vote
   const { wholeMs, peakRatio } = measureOutage({ ...FLEET, outageMs: 8000, seed: 1 });
   expect(wholeMs).toBeLessThanOrEqual(10_000);
   expect(peakRatio).toBeLessThanOrEqual(4);
+});
+
+// Requests for each other's changed values once used up the budget for probing the suspects.
+test('fourteen hosts on one core are whole about two seconds after such an outage', () => {
+  const outage = { hosts: 14, datagramMs: 4, outageMs: 8000 };
+  const timesMs = range(1, 12).map((seed) => measureOutage({ ...outage, seed }).wholeMs);
+  expect(median(timesMs)).toBeLessThanOrEqual(2250);
 });
 
 test.for([71_006, 72_219])(
