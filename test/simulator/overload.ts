@@ -11,6 +11,8 @@ export interface Outage {
   /** The CPU time to send or handle a datagram. A whole core needs about 0.2 ms. */
   readonly datagramMs: number;
   readonly outageMs: number;
+  /** All hosts lose their power instead of their network. */
+  readonly isPowerLoss?: boolean;
   readonly seed: number;
 }
 
@@ -49,9 +51,11 @@ export function measureOutage(outage: Outage): OutageFigures {
   const calmRate = arrivalsMs.flat().length / voters / (CALM_MS / 1000);
 
   const all = range(0, hosts);
-  const heal = sim.begin({ kind: 'one-way', from: all, to: all });
+  const repairs = outage.isPowerLoss
+    ? all.map((host) => sim.begin({ kind: 'power-loss', host }))
+    : [sim.begin({ kind: 'one-way', from: all, to: all })];
   world.run(world.nowMs + outageMs);
-  heal();
+  for (const repair of repairs) repair();
   const healedMs = world.nowMs;
   const wholeMs = timeUntilWhole(world, STABLE_MS);
   const peakRate = Math.max(...arrivalsMs.map((timesMs) => busiestSecond(timesMs, healedMs)));
