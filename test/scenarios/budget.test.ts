@@ -1,7 +1,7 @@
 // R14: on a tight budget, a host still finds the one bridge that works before its lease ends (L1),
 // and then stays with it.
 
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { ownMessage } from '../simulator/checkers/checker.ts';
 import { range } from '../simulator/scenes/simulation.ts';
 import { atRest } from '../simulator/script/setups.ts';
@@ -17,6 +17,11 @@ function cutOff(seed: number, side: readonly number[], bridge: number) {
   const otherSide = range(0, HOSTS).filter((host) => host !== bridge && !side.includes(host));
   const cutMs = sim.random.between(6000, 7000);
   sim.injectFault(cutMs, cutMs + 10_000, { kind: 'bridge', bridge: [bridge], side, otherSide });
+  world.run(cutMs);
+  let isHeardEarly = false;
+  world.links.onSent = (from, to) => {
+    isHeardEarly ||= from === bridge && to === LONER && world.nowMs < cutMs + 1500;
+  };
   world.run(cutMs + 3500);
   // A heartbeat whose own timer is late counts as overdue, and also goes to one other member.
   world.lateMs = () => 0;
@@ -32,31 +37,28 @@ function cutOff(seed: number, side: readonly number[], bridge: number) {
   world.run(cutMs + 8000);
   expect(world.violation).toBeNull();
   return {
+    isHeardEarly,
     fenced: eventsOfType('fenced').map(({ member }) => member),
     helpers: world.hosts.filter(({ address }) => asked.has(address)).map(({ index }) => index),
   };
 }
 
-describe.each([
-  { who: 'a voter', side: [LONER], bridge: 3, lateMax: 0 },
-  // A host only hears such a bridge when gossip happens to connect them, which can be too late.
-  { who: 'an ordinary member', side: [LONER], bridge: 12, lateMax: 1 },
-  {
-    who: 'one of the three voters that it hears',
-    side: [0, 1, 20, 21, 22, LONER],
-    bridge: 3,
-    lateMax: 0,
-  },
-])('if the only bridge is $who', ({ side, bridge, lateMax }) => {
-  test('a host finds it in time, and stays with it', { tags: 'slow' }, () => {
-    expect(cutOff(1, side, bridge)).toEqual({ fenced: [], helpers: [bridge] });
-  });
+test.for([
+  { who: 'a voter', side: [LONER] },
+  { who: 'one of the three voters that it hears', side: [0, 1, 20, 21, 22, LONER] },
+])('a host finds its only bridge in time if that is $who', { tags: 'slow' }, ({ side }) => {
+  for (const seed of range(1, 8))
+    expect(cutOff(seed, side, 3)).toMatchObject({ fenced: [], helpers: [3] });
+});
 
-  test(`with six more seeds, it is late at most ${lateMax} times`, { tags: 'slow' }, () => {
-    const runs = range(2, 8).map((seed) => cutOff(seed, side, bridge));
-    for (const { helpers } of runs) expect(helpers).toEqual([bridge]);
-    expect(runs.flatMap(({ fenced }) => fenced).length).toBeLessThanOrEqual(lateMax);
-  });
+// A host that hears nobody takes it for an outage, and it only hears such a bridge when gossip
+// happens to connect them. In about one run of ten, its lease is all but over by then.
+test('it finds an ordinary member too, and in time if it hears it early', { tags: 'slow' }, () => {
+  const runs = range(1, 11).map((seed) => cutOff(seed, [LONER], 12));
+  for (const { helpers } of runs) expect(helpers).toEqual([12]);
+  const early = runs.filter(({ isHeardEarly }) => isHeardEarly);
+  expect(early.length).toBeGreaterThan(0);
+  expect(early.flatMap(({ fenced }) => fenced)).toEqual([]);
 });
 
 // Bridges once paid for everything that they forwarded while they needed a bridge themselves.
