@@ -9,7 +9,7 @@ import { EXIT } from '../src/cli/failure.ts';
 import { manualPages } from '../src/cli/manual.ts';
 import { EVENT_TYPES } from '../src/event-types.ts';
 import { STATS } from '../src/membership/index.ts';
-import { REFUSED_REASONS } from '../src/network/encryption/index.ts';
+import { UNOPENED_REASONS } from '../src/network/encryption/index.ts';
 import { TRANSPORT_ERROR_REASONS } from '../src/network/transport/index.ts';
 import { UNREADABLE_REASONS } from '../src/network/wire/index.ts';
 import { lookUp } from '../src/program/help/look-up.ts';
@@ -61,11 +61,11 @@ describe('the reference', () => {
       ],
       'Transport error': TRANSPORT_ERROR_REASONS,
       'Unreadable|Unsent': [
-        ...REFUSED_REASONS,
+        ...UNOPENED_REASONS,
         ...UNREADABLE_REASONS,
         ...find(/'([a-z-]+)'[,\]]/g, [read('monitor/metrics/agent-metrics.ts')]),
       ],
-      Refused: DROP_REASONS,
+      Ignored: DROP_REASONS,
       'Variable|Warning': find(/\b(QUORATE_[A-Z_]+)/g).filter((name) => !UNLISTED.includes(name)),
       'Exit code': Object.values(EXIT).map(String),
       'Member state': MEMBER_STATES,

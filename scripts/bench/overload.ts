@@ -79,7 +79,7 @@ async function secondsUntilWhole(build: Build, count: number): Promise<number> {
 async function isWhole({ hosts }: Hosts): Promise<boolean> {
   for (const { agent } of hosts) {
     const status = await agent.status().catch(() => null);
-    if (status?.state !== 'quorate' || status.members.alive !== hosts.length) return false;
+    if (status?.state !== 'quorate' || status.memberCounts.alive !== hosts.length) return false;
   }
   return true;
 }

@@ -120,7 +120,10 @@ class Subnet {
     const agents = [...this.#voters, ...this.#balancers];
     // Light peers tell no agent about another, so the agents have to meet before the crowd arrives.
     for (const agent of agents)
-      await agent.until('lists the other agents', ({ members }) => members.alive === agents.length);
+      await agent.until(
+        'lists the other agents',
+        ({ memberCounts }) => memberCounts.alive === agents.length,
+      );
     const stride = Math.floor(this.#peerIps.length / WEB_SERVER_COUNT);
     const peers = this.#peerIps.map((ip, i) => {
       const isWebServer = i % stride === 0 && i < stride * WEB_SERVER_COUNT;
@@ -130,7 +133,7 @@ class Subnet {
     for (const agent of agents)
       await agent.until(
         'lists every host',
-        ({ members }) => members.alive === agents.length + peers.length,
+        ({ memberCounts }) => memberCounts.alive === agents.length + peers.length,
       );
   }
 

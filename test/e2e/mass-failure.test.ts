@@ -16,7 +16,10 @@ const PEER_COUNT = 1000;
 async function startWebServers(agents: readonly AgentProcess[]): Promise<LightPeers> {
   // Light peers tell no agent about another, so the agents have to meet before the crowd arrives.
   for (const agent of agents)
-    await agent.until('lists the other agents', ({ members }) => members.alive === agents.length);
+    await agent.until(
+      'lists the other agents',
+      ({ memberCounts }) => memberCounts.alive === agents.length,
+    );
   const peers = await LightPeers.start({
     count: PEER_COUNT,
     peer: () => ({ tags: { web: '80' } }),
@@ -26,7 +29,7 @@ async function startWebServers(agents: readonly AgentProcess[]): Promise<LightPe
   for (const agent of agents)
     await agent.until(
       'lists every peer',
-      ({ members }) => members.alive === agents.length + PEER_COUNT,
+      ({ memberCounts }) => memberCounts.alive === agents.length + PEER_COUNT,
     );
   return peers;
 }
@@ -94,7 +97,7 @@ test('a balancer keeps its file while it is cut off from a thousand hosts, and a
   for (const balancer of balancers)
     await balancer.until(
       'is cut off from every peer',
-      ({ isCutOff, members }) => isCutOff && members.suspect >= PEER_COUNT,
+      ({ isCutOff, memberCounts }) => isCutOff && memberCounts.suspect >= PEER_COUNT,
     );
   voter.send('SIGCONT');
   peers.ignore([]);

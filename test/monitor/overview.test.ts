@@ -107,7 +107,7 @@ test('with thousands of hosts, the overview counts all, but lists this one and t
   );
   expect(hosts).toHaveLength(1000);
   expect(hosts.slice(-2)).toMatchObject([{ name: 'lost', role: 'gossip' }, { name: 'n1' }]);
-  expect(status.members).toMatchObject({ alive: 3001, suspect: 1 });
+  expect(status.memberCounts).toMatchObject({ alive: 3001, suspect: 1 });
 });
 
 test('services that failed on different hosts are not merged into one problem', async () => {

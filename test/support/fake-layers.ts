@@ -43,7 +43,7 @@ export function fakeLayers(
       traffic: { packets: { sent: 0, received: 0 }, bytes: { sent: 0, received: 0 } },
       transportErrors: new Map([['udp-send-failed', 17]]),
       unreadable: new Map(),
-      refused: context.view().dropCounts,
+      ignored: context.view().dropCounts,
       unsent: new Map(),
       droppedLogLineCount: 0,
       eventLoopDelaySeconds: new Histogram([0.5]),

@@ -6,7 +6,7 @@ import type { Problem } from '../context.ts';
 
 export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): Problem[] {
   if (failoverDelay === null || failoverDelay.longestMs === 0) return [];
-  const { isCutOff, isHeardByMajority, leaseLeftMs, silent, recoversInMs } = failoverDelay;
+  const { isLivingOffDelay, isHeardByMajority, leaseLeftMs, silent, recoversInMs } = failoverDelay;
   const problems: Problem[] = silent.map(({ name, endsInMs }) => ({
     code: 'host-unresponsive',
     subject: name,
@@ -18,7 +18,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
       'A shorter failover delay cannot end this wait, ' +
       'because that host would never learn of the change',
   }));
-  if (isCutOff && isHeardByMajority)
+  if (isLivingOffDelay && isHeardByMajority)
     problems.push({
       code: 'no-majority',
       message:
@@ -28,7 +28,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
         'after a crash or a power failure of these voters, wait: ' +
         'services start again when their last sessions have ended',
     });
-  else if (isCutOff)
+  else if (isLivingOffDelay)
     problems.push({
       code: 'no-majority',
       message:

@@ -211,7 +211,7 @@ function allHosts({ hosts }: OverviewJson): HostJson[] {
       shown: state,
       role: isGossipOnly ? 'gossip' : '',
       runs: [],
-      isLoaded: false,
+      hasExcessWork: false,
     };
   });
 }
@@ -299,17 +299,17 @@ function createTile(id: string): HTMLElement {
 }
 
 function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement {
-  const { id, name, shown, role, runs, isLoaded, address, counter, load, phi } = host;
+  const { id, name, shown, role, runs, hasExcessWork, address, counter, load, phi } = host;
   const tile = tiles.get(id) ?? createTile(id);
   tiles.set(id, tile);
-  tile.className = `tile ${shown}${isLoaded ? ' loaded' : ''}`;
+  tile.className = `tile ${shown}${hasExcessWork ? ' loaded' : ''}`;
   const isUp = shown === 'alive' || shown === 'suspect';
   const self = name === status.name ? 'this host' : '';
   const texts = {
     name,
     state: [shown === 'alive' ? '' : shown, isUp ? role : '', self].filter(Boolean).join(', '),
     address,
-    loads: isLoaded ? `runs ${runs.length} of ${work.length}` : '',
+    loads: hasExcessWork ? `runs ${runs.length} of ${work.length}` : '',
     runs: isUp ? shortList(runs) : downtimeText(host),
     drained: badgeText(host),
     tags: shortList(tagWords(host)),

@@ -26,7 +26,7 @@ export function failoverDelayOf(
     isHeardByMajority,
     failoverMs: timings.failMs + extraWaitOf(clusterState),
     leaseLeftMs,
-    isCutOff: leaseLeftMs > 0 && majorityMs <= 0,
+    isLivingOffDelay: leaseLeftMs > 0 && majorityMs <= 0,
     silent: showsSilent ? silentHosts(clusterState, components, waitMs, now) : [],
     reconfigDelayLeftMs:
       clusterState.voters.length === 1 ? 0 : Math.max(waitMs, acceptor.reconfigDelayLeftMs(now)),

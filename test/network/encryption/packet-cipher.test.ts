@@ -49,10 +49,10 @@ describe('an encrypted packet', () => {
     const bytes = datagramFor(receiver);
     for (let at = 0; at < bytes.length; at++)
       expect(receiver.decrypt(altered(bytes, at), keyring, DATAGRAM).kind, `byte ${at}`).toBe(
-        'refused',
+        'unopened',
       );
     for (let length = 0; length < bytes.length; length++)
-      expect(receiver.decrypt(bytes.subarray(0, length), keyring, DATAGRAM).kind).toBe('refused');
+      expect(receiver.decrypt(bytes.subarray(0, length), keyring, DATAGRAM).kind).toBe('unopened');
     expect(receiver.decrypt(bytes, keyring, DATAGRAM).kind).toBe('opened');
   });
 
@@ -97,7 +97,7 @@ test('random bytes never throw', () => {
     fc.property(heads, fc.uint8Array({ maxLength: 200 }), (head, rest) => {
       const bytes = Uint8Array.from([...head, ...rest]);
       for (const use of [DATAGRAM, QUESTION, { kind: 'answer', question } as const]) {
-        expect(receiver.decrypt(bytes, keyring, use).kind).toBe('refused');
+        expect(receiver.decrypt(bytes, keyring, use).kind).toBe('unopened');
       }
     }),
     { numRuns: 2000 },
@@ -251,6 +251,6 @@ test('a key that was replaced by another with the same id is no longer used', ()
   expect(send(attacker, planted, host, planted)).toBe('opened');
   expect(send(host, planted, attacker, planted)).toBe('opened');
 
-  expect(send(attacker, planted, host, real)).toBe('refused');
-  expect(send(host, real, attacker, planted)).toBe('refused');
+  expect(send(attacker, planted, host, real)).toBe('unopened');
+  expect(send(host, real, attacker, planted)).toBe('unopened');
 });
