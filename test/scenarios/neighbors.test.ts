@@ -68,6 +68,15 @@ test('the younger cluster joins an older one that has a place for all of its hos
   expectQuorateIn(STAGING, prod);
 });
 
+// An agent once forgot the other cluster only if somebody asked for its status in between.
+test('hosts that have joined us and then fail are not taken for their old cluster', () => {
+  const { cluster, staging, prod, meet } = neighbors();
+  meet();
+  cluster.cut(staging, prod);
+  cluster.pass(15_000);
+  for (const agent of staging) expect(adviceOf(agent)).not.toContain('other-cluster');
+});
+
 test('a cluster with another name is left alone', () => {
   const { cluster, prod, meet } = neighbors({ clusterName: 'staging' });
   prod[0].command({ kind: 'failover-delay', ms: 60_000, forMs: null });
