@@ -253,6 +253,16 @@ tests:
               summary: "a can't read some packets: unknown-key."
               description: "Look for a host with another key or version: journalctl -u quorate"
 
+  - name: a newer agent's messages and channels are no reason for an alert
+    interval: 1m
+    input_series:
+      - series: quorate_unreadable_total{instance="a",reason="unknown-kind"}
+        values: 0+60x30
+      - series: quorate_unreadable_total{instance="a",reason="unknown-protocol"}
+        values: 0+60x30
+    alert_rule_test:
+      - {alertname: QuoratePacketsUnreadable, eval_time: 30m}
+
   - name: a fence between two scrapes alerts for ten minutes, whatever the host's clock says
     interval: 1m
     input_series:
