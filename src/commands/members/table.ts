@@ -136,7 +136,8 @@ function servicesCell({ ineligibleReason }: MemberJson): Cell {
     ineligibleReason === 'ended' ||
     ineligibleReason === 'gossip-only' ||
     ineligibleReason === 'witness';
-  return { text: NO_SERVICES_LABELS[ineligibleReason], color: isExpected ? 'dim' : 'yellow' };
+  const text = NO_SERVICES_LABELS[ineligibleReason] ?? `no: ${ineligibleReason}`;
+  return { text, color: isExpected ? 'dim' : 'yellow' };
 }
 
 /** Each tag as `NAME=VALUE`, or only its name if it has no value. */

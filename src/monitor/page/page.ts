@@ -188,10 +188,14 @@ function phiText(phi: number): string {
 
 /** For example, `2 suspect, 40 alive`. */
 function statesText(hosts: readonly HostJson[]): string {
-  return WORST_FIRST.flatMap((state) => {
-    const count = hosts.filter(({ shown }) => shown === state).length;
-    return count === 0 ? [] : `${count} ${state}`;
-  }).join(', ');
+  // A tab that stays open during an upgrade may meet new states.
+  const states = new Set([...WORST_FIRST, ...hosts.map(({ shown }) => shown)]);
+  return [...states]
+    .flatMap((state) => {
+      const count = hosts.filter(({ shown }) => shown === state).length;
+      return count === 0 ? [] : `${count} ${state}`;
+    })
+    .join(', ');
 }
 
 function countText(hosts: readonly HostJson[]): string {
