@@ -128,8 +128,8 @@ function showVoters({ id: self, clusterState }: StatusJson): void {
 }
 
 function showWork({ status, work, hosts }: OverviewJson): void {
-  byId('work').parentElement!.hidden = !knowsVoters(status);
-  const isKnown = status.state === 'quorate' || work.length === 0;
+  byId('work').parentElement!.hidden = work.length === 0;
+  const isKnown = status.state === 'quorate';
   setText(byId('work-head'), isKnown ? 'What runs where' : 'What ran where, as last known');
   const isLong = work.length > WORK_ROWS_MAX;
   const isPlain = ({ note }: WorkJson) => note === '';
@@ -143,8 +143,6 @@ function showWork({ status, work, hosts }: OverviewJson): void {
   ];
 
   byId('work').className = isLong ? 'long' : '';
-  byId('work').hidden = rows.length === 0;
-  byId('no-work').hidden = rows.length > 0;
   select('#work tbody').replaceChildren(...rows);
 }
 
