@@ -2,6 +2,7 @@
 // option, would reach a different agent or none.
 
 import { shellWord } from '../base/shell-word.ts';
+import { isFoundByDefault } from './find-agent.ts';
 import { escapeText, type Io } from './output.ts';
 import type { CommandLine } from './parse.ts';
 
@@ -14,7 +15,7 @@ export function withSocket({ socket }: Pick<CommandLine, 'socket'>, command: str
  * Follows hints that were written without knowing the command line, such as the agent's. It's meant
  * for a person who is about to type, so it only appears on a terminal.
  */
-export function remindOfSocket({ socket }: CommandLine, { err }: Io): void {
-  if (socket === undefined || !err.isTerminal) return;
+export function remindOfSocket({ socket }: CommandLine, { err, env, uid }: Io): void {
+  if (socket === undefined || !err.isTerminal || isFoundByDefault(socket, env, uid)) return;
   err.write(`(commands for this agent need --socket ${escapeText(shellWord(socket))})\n`);
 }
