@@ -16,6 +16,7 @@ import { lookUp } from '../src/program/help/look-up.ts';
 import { sectionsOf } from '../src/program/help/sections.ts';
 import { DROP_REASONS } from '../src/quorum/index.ts';
 import { SERVICE_STATES } from '../src/services/service-types.ts';
+import { run } from './support/cli.ts';
 import { commandReference } from './support/command-reference.ts';
 import { readPage } from './support/markdown.ts';
 
@@ -67,6 +68,7 @@ describe('the reference', () => {
       ],
       Ignored: DROP_REASONS,
       'Variable|Warning': find(/\b(QUORATE_[A-Z_]+)/g).filter((name) => !UNLISTED.includes(name)),
+      Condition: find(/'one of: (.+)'/g, [read('commands/wait.ts')])[0]!.split(', '),
       'Exit code': Object.values(EXIT).map(String),
       'Member state': MEMBER_STATES,
       'Agent state': schemas.AgentStateJson.enum,
@@ -90,9 +92,6 @@ describe('the reference', () => {
         ...events.flatMap(({ properties }) => Object.keys(properties)),
       ],
       Column: tableHeaders(/cli\/layout\.ts|: Table\b/).flat(),
-      'Log message|Event|Problem': find(
-        /logger\.(?:info|warn|error|fatal)\([^;]*?'([a-z-]+)',?\s*\)/g,
-      ),
       Error: [
         ...find(/new HttpError\(\s*\d+,\s*'([a-z-]+)'/g),
         ...stringsIn(find(/(?:type RefusedCommandCode|const CONFLICT_CODES)([^;]+);/g)),
@@ -127,6 +126,27 @@ describe('the reference', () => {
     for (const name of listed('[A-Z][a-z ]+'))
       expect(lookUp(name, sections), name).toContain('(reference:');
   });
+});
+
+test('`quorate help` explains every message that the agent logs', async () => {
+  const messages = [
+    ...find(/logger\.\w+\([^;]*?'([^']+)',?\s*\)/g),
+    // These reach the logger in a variable.
+    ...find(/'(peer-message-[a-z-]+)'/g),
+    ...EVENT_TYPES,
+  ];
+  for (const message of new Set(messages)) {
+    const { out } = await run(['help', message]);
+    expect(out.replace(/\s+/g, ' '), message).toMatch(
+      /\(reference: (Other log messages|Event types|Problem codes)\)/,
+    );
+  }
+});
+
+test('no entry points above or below itself, because `quorate help` prints it alone', () => {
+  const entries = sectionsOf(manualPages()).flatMap((section) => section.entries);
+  const texts = entries.flatMap(({ details }) => details);
+  expect(texts.filter((text) => /\b(above|below)([.,)]|$)/.test(text))).toEqual([]);
 });
 
 test('`quorate help` finds every field of the HTTP API', { tags: ['slow'] }, () => {
