@@ -24,9 +24,14 @@ export const builder = (yargs: Argv) =>
     })
     .option('ttl', {
       type: 'string',
+      placeholder: 'TIME',
       describe: 'Remove the tags after this time, unless they are set again',
     })
-    .option('remove', { type: 'string', describe: 'Remove the tag with this name' })
+    .option('remove', {
+      type: 'string',
+      placeholder: 'NAME',
+      describe: 'Remove the tag with this name',
+    })
     .option('json', { type: 'boolean', describe: 'Print the list as JSON' })
     .example('quorate tag', 'List the tags')
     .example('quorate tag version=1.4.2', 'Kept until you remove it')

@@ -34,7 +34,7 @@ const builder = (yargs: Argv) =>
     .positional('words', {
       type: 'string',
       array: true,
-      describe: 'A page, command, term, code, metric, event, field or setting',
+      describe: 'A page, command, term, code, metric, event, log message, field or setting',
     })
     .example('quorate help services', '')
     .example('quorate help no-majority', '');

@@ -31,7 +31,12 @@ export const builder = (yargs: Argv) =>
       type: 'string',
       describe: 'A host that is already in the cluster. Omit it on the first host',
     })
-    .option('role', { type: 'string', choices: ROLES, describe: SETTINGS.role.describe })
+    .option('role', {
+      type: 'string',
+      placeholder: 'ROLE',
+      choices: ROLES,
+      describe: SETTINGS.role.describe,
+    })
     .example('quorate up', 'On the first host')
     .example('quorate up 10.0.0.1 <<<KEY', 'On each of the others');
 

@@ -7,6 +7,7 @@ test.each([
   ['mem', ['members']],
   ['members --st', ['--state']],
   ['members --state ', ['alive', 'suspect', 'failed', 'left', 'stopped']],
+  ['members --help --st', ['--state']],
   ['key ', ['rotate', 'new', 'add', 'use', 'drop']],
 ])('quorate %s', async (line, words) => {
   vi.stubEnv('SHELL', '/bin/bash');

@@ -9,7 +9,7 @@ const INTRODUCTION = `# Commands and their options
 This page is generated from each command's \`--help\`. They all take \`--socket\`,
 the path of [the agent's Unix socket](security.md#the-unix-sockets).`;
 
-const COMMON_OPTIONS = ['--socket', '-h, --help'];
+const COMMON_OPTIONS = ['--socket PATH', '-h, --help'];
 
 export function commandReference(): string {
   return `${[INTRODUCTION, ...COMMANDS.flatMap(paragraphsAbout)].join('\n\n')}\n`;

@@ -13,16 +13,22 @@ export { environmentWarnings, type SettingArgs } from './gather-settings.ts';
 
 /** Declares every setting as a command-line option. */
 export function withSettings(yargs: Argv, table: SettingsTable) {
-  for (const { name, kind, describe, choices, isHidden = false } of optionsOf(table)) {
+  for (const { name, placeholder, kind, describe, choices, isHidden = false } of optionsOf(table)) {
     const text = choices === undefined ? describe : `${describe}. One of: ${choices.join(', ')}`;
-    yargs.option(
-      name,
-      kind === 'flag'
-        ? { type: 'boolean', describe: text, hidden: isHidden }
-        : { type: 'string', array: kind === 'list', choices, describe: text, hidden: isHidden },
-    );
+    yargs.option(name, {
+      type: kind === 'flag' ? 'boolean' : 'string',
+      array: kind === 'list',
+      placeholder,
+      choices,
+      describe: text,
+      hidden: isHidden,
+    });
   }
-  return yargs.option('config', { type: 'string', describe: 'Settings file (TOML)' });
+  return yargs.option('config', {
+    type: 'string',
+    placeholder: 'FILE',
+    describe: 'Settings file (TOML)',
+  });
 }
 
 /**

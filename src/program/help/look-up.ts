@@ -33,7 +33,7 @@ function normalize(text: string): string {
 
 /** Drops what surrounds a name: a route's method, and a value, labels or arguments. */
 function keyOf(name: string): string {
-  return normalize(name.replace(/^[A-Z]+ (?=\/)|[={(?].*/g, ''));
+  return normalize(name.replace(/^[A-Z]+ (?=\/)|(?<=^--\S+) .*|[={(?].*/g, ''));
 }
 
 /** The word as it was typed, followed by the forms that the manual may have instead. */
