@@ -3,6 +3,11 @@ on:
   schedule:
     - cron: '17 2 * * 0'
   workflow_dispatch:
+  workflow_call:
+    inputs:
+      file:
+        description: The only test to run
+        type: string
 permissions:
   contents: read
 jobs:
@@ -21,4 +26,4 @@ jobs:
           conntrack createrepo-c debian-archive-keyring debootstrap dnsmasq-base
           iputils-arping nftables qemu-user-static rpm
       # The tests need root to boot Debian machines in namespaces.
-      - run: sudo env "PATH=$PATH" npm run soak
+      - run: sudo env "PATH=$PATH" CI=true npm run soak -- ${{ inputs.file }}

@@ -77,7 +77,8 @@ test('the library holds a lock, and passes on new events and states', async () =
   const user = await program(
     newer.socketPath,
     `(async () => {
-      for await (const { members } of cluster.watch()) say('list: ' + members[0]?.state);
+      for await (const { members, isQuorate } of cluster.watch())
+        say('list: ' + members[0]?.state + ' ' + isQuorate);
     })();
     for await (const { type } of cluster.events({ since: 0 })) if (type === '${NEW_WORD}') break;
     await locks.request('a', { ifAvailable: true }, async (lock) => {
@@ -88,7 +89,7 @@ test('the library holds a lock, and passes on new events and states', async () =
   await user.waitForOutput('lost: ');
   await user.waitForOutput('list: ');
   const lines = new Set(user.output().trim().split('\n'));
-  expect(lines).toEqual(new Set([`list: ${NEW_WORD}`, 'lost: false']));
+  expect(lines).toEqual(new Set([`list: ${NEW_WORD} true`, 'lost: false']));
 });
 
 test('the page counts a state that it does not know', { tags: ['chromium', 'slow'] }, async () => {
