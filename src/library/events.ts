@@ -5,6 +5,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import type { ClusterEventJson, EventJson, EventTypeJson as EventType } from '../api-types.ts';
+import { anySignal, type Signals } from '../client/any-signal.ts';
 import { type Client, isTemporary } from '../client/http-client.ts';
 
 const RECONNECT_MS = 100;
@@ -27,44 +28,49 @@ export type ClusterEvent<Type extends EventType = EventType> = ClusterEventJson 
 
 type Source = Pick<Client, 'members' | 'events'>;
 
-/** Streams events until `signal` aborts. */
+/** Streams events until `signal` or `closing` aborts. */
 export function followEvents<Type extends EventType>(
   source: Source,
-  { since, types }: EventsFilter<Type>,
-  signal: AbortSignal,
+  { since, types, signal }: EventsFilter<Type>,
+  closing: AbortSignal,
 ): AsyncGenerator<ClusterEvent<Type | 'lost'>, void, undefined> {
   // A generator does nothing until it is first read, so we fix the starting point here. Otherwise
   // the caller would miss whatever happens before its loop begins. This is also the request that
   // fails if no agent is running.
-  const start = source.members({}, signal).then(({ eventId }) => since ?? eventId);
-  start.catch(() => {});
-  return streamEvents(source, start, new Set<EventType>(types), signal) as AsyncGenerator<
-    ClusterEvent<Type | 'lost'>,
-    void,
-    undefined
-  >;
+  const starting = anySignal(closing, signal);
+  const start = source.members({}, starting.signal).then(({ eventId }) => since ?? eventId);
+  start.then(starting.unlink, starting.unlink);
+  return streamEvents(source, start, new Set<EventType>(types), [
+    closing,
+    signal,
+  ]) as AsyncGenerator<ClusterEvent<Type | 'lost'>, void, undefined>;
 }
 
 async function* streamEvents(
   source: Source,
   start: Promise<number>,
   types: ReadonlySet<EventType>,
-  signal: AbortSignal,
+  signals: Signals,
 ): AsyncGenerator<EventJson, void, undefined> {
-  let since = await start.catch((error) => {
-    if (!signal.aborted) throw error;
-    return 0;
-  });
-  while (!signal.aborted) {
-    try {
-      // We filter here rather than in the agent, so that `since` advances past unwanted events too.
-      for await (const event of source.events({ since, signal })) {
-        since = event.id;
-        if (types.size === 0 || types.has(event.type) || event.type === 'lost') yield event;
+  const { signal, unlink } = anySignal(...signals);
+  try {
+    let since = await start.catch((error) => {
+      if (!signal.aborted) throw error;
+      return 0;
+    });
+    while (!signal.aborted) {
+      try {
+        // We filter here rather than in the agent, so that `since` advances past unwanted events too.
+        for await (const event of source.events({ since, signal })) {
+          since = event.id;
+          if (types.size === 0 || types.has(event.type) || event.type === 'lost') yield event;
+        }
+      } catch (error) {
+        if (!isTemporary(error)) throw error;
       }
-    } catch (error) {
-      if (!isTemporary(error)) throw error;
+      await pause(RECONNECT_MS, null, { signal }).catch(() => {});
     }
-    await pause(RECONNECT_MS, null, { signal }).catch(() => {});
+  } finally {
+    unlink();
   }
 }
