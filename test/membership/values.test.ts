@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { asMonotonic } from '../../src/base/pure/monotonic.ts';
 import { TAG_LIMITS, tagKey, VALUE_LIMITS, Values } from '../../src/membership/index.ts';
+import { decode, encode } from '../../src/network/wire/index.ts';
 import { GossipCluster } from '../simulator/membership/cluster.ts';
 import { median, tagMs } from '../simulator/membership/figures.ts';
 
@@ -74,6 +75,20 @@ test.each<[string, [string, string][]]>([
   cluster.run(1000);
   expect(receiver.refusals).toContain('invalid-values');
   expect(receiver.view(owner)?.values).toBe(before);
+});
+
+test('a value that is years old keeps its age on the wire', () => {
+  const ageMs = 2000 * 86_400_000;
+  const cluster = new GossipCluster(2);
+  const received: unknown[] = [];
+  cluster.network.onSend = ({ header, message }) => {
+    if (message.kind === 'member-deltas')
+      received.push(decode(encode([{ ...header, stateVersion: 0, message }])).envelopes[0]);
+  };
+  cluster.host(0).self.setValues({ web: '80' }, asMonotonic(-ageMs));
+  cluster.run(4000);
+  const changed = [{ key: 'web', ageMs: expect.closeTo(ageMs, -4) }];
+  expect(received[0]).toMatchObject({ message: { members: [{ delta: { changed } }] } });
 });
 
 test('a copy is always a state that the owner had, in whatever order deltas arrive', () => {
