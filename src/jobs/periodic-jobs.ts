@@ -128,9 +128,17 @@ export class PeriodicJobs {
     const last = this.#lastOf(lock);
     if (last?.token === token) return true;
     if (this.#writing.has(`${lock} ${token}`)) return false;
+    this.#forgetExpiredJobs();
     this.#before.set(lock, last);
     this.#write(run, () => {});
     return false;
+  }
+
+  /** A program that generates its jobs' names would otherwise make `#before` grow forever. */
+  #forgetExpiredJobs(): void {
+    const entries = this.#deps.view().entries('period');
+    const known = new Set(entries.map(({ name }) => name));
+    for (const lock of this.#before.keys()) if (!known.has(lock)) this.#before.delete(lock);
   }
 
   #newRun(job: string, period: Period, token: number): LastRun {

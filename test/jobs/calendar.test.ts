@@ -13,6 +13,7 @@ import { runOptionsOf } from '../../src/run/run-command.ts';
 import { parsed, run } from '../support/cli.ts';
 import { fakeView } from '../support/fake-view.ts';
 import { examplesOf, shellWords } from '../support/markdown.ts';
+import { reachableFrom } from '../support/reachable.ts';
 
 const MINUTE_MS = 60_000;
 const HOUR_MS = 60 * MINUTE_MS;
@@ -42,14 +43,13 @@ afterEach(() => {
   vi.unstubAllEnvs();
 });
 
-/** Puts each start through an agent's gate, and returns what went wrong. */
-function faultsOf(starts: readonly Start[], reportWithinMs: number): string[] {
+/** An agent's jobs, in a cluster that only remembers the latest entry. */
+function newJobs(wallClockMs: () => number) {
   let entries: ClusterEntry[] = [];
-  let nowMs = 0;
   const view = fakeView([], { entries: (namespace) => (namespace === 'period' ? entries : []) });
   const jobs = new PeriodicJobs({
     view: () => view,
-    clock: { nowMs: () => asMonotonic(0), wallClockMs: () => nowMs },
+    clock: { nowMs: () => asMonotonic(0), wallClockMs },
     command: (command) => {
       if (command.kind === 'entry') entries = [command.entry as ClusterEntry];
     },
@@ -58,6 +58,13 @@ function faultsOf(starts: readonly Start[], reportWithinMs: number): string[] {
     compareClock: () => null,
     isReleasingJob: () => false,
   });
+  return { jobs, view };
+}
+
+/** Puts each start through an agent's gate, and returns what went wrong. */
+function faultsOf(starts: readonly Start[], reportWithinMs: number): string[] {
+  let nowMs = 0;
+  const { jobs, view } = newJobs(() => nowMs);
   const isOverdueIn = (ms: number): boolean => overdueJobs(view, nowMs + ms).length > 0;
 
   expect(starts.length).toBeGreaterThanOrEqual(120);
@@ -222,3 +229,11 @@ describe.each(schedules)(
     );
   },
 );
+
+test('an agent forgets a job that the cluster has forgotten', () => {
+  const { jobs } = newJobs(Date.now);
+  for (const [i, name] of ['first', 'second', 'third'].entries())
+    jobs.gateFor(name, periodAt(FROM_MS / 1000, 60)).tryPass(i + 1);
+  expect(reachableFrom(jobs).get('third')).toBeDefined();
+  expect(reachableFrom(jobs).get('first')).toBeUndefined();
+});
