@@ -128,8 +128,8 @@ function showVoters({ id: self, clusterState }: StatusJson): void {
 }
 
 function showWork({ status, work, hosts }: OverviewJson): void {
-  byId('work').parentElement!.hidden = !knowsVoters(status);
-  const isKnown = status.state === 'quorate' || work.length === 0;
+  byId('work').parentElement!.hidden = work.length === 0;
+  const isKnown = status.state === 'quorate';
   setText(byId('work-head'), isKnown ? 'What runs where' : 'What ran where, as last known');
   const isLong = work.length > WORK_ROWS_MAX;
   const isPlain = ({ note }: WorkJson) => note === '';
@@ -143,8 +143,6 @@ function showWork({ status, work, hosts }: OverviewJson): void {
   ];
 
   byId('work').className = isLong ? 'long' : '';
-  byId('work').hidden = rows.length === 0;
-  byId('no-work').hidden = rows.length > 0;
   select('#work tbody').replaceChildren(...rows);
 }
 
@@ -211,7 +209,7 @@ function allHosts({ hosts }: OverviewJson): HostJson[] {
       shown: state,
       role: isGossipOnly ? 'gossip' : '',
       runs: [],
-      isLoaded: false,
+      hasExcessWork: false,
     };
   });
 }
@@ -299,17 +297,17 @@ function createTile(id: string): HTMLElement {
 }
 
 function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement {
-  const { id, name, shown, role, runs, isLoaded, address, counter, load, phi } = host;
+  const { id, name, shown, role, runs, hasExcessWork, address, counter, load, phi } = host;
   const tile = tiles.get(id) ?? createTile(id);
   tiles.set(id, tile);
-  tile.className = `tile ${shown}${isLoaded ? ' loaded' : ''}`;
+  tile.className = `tile ${shown}${hasExcessWork ? ' loaded' : ''}`;
   const isUp = shown === 'alive' || shown === 'suspect';
   const self = name === status.name ? 'this host' : '';
   const texts = {
     name,
     state: [shown === 'alive' ? '' : shown, isUp ? role : '', self].filter(Boolean).join(', '),
     address,
-    loads: isLoaded ? `runs ${runs.length} of ${work.length}` : '',
+    loads: hasExcessWork ? `runs ${runs.length} of ${work.length}` : '',
     runs: isUp ? shortList(runs) : downtimeText(host),
     drained: badgeText(host),
     tags: shortList(tagWords(host)),
