@@ -1,0 +1,7 @@
+// Schedules a job for every other second, and prints the time of each run that it gets.
+
+import { connect } from '../../../src/library/index.ts';
+
+connect().schedule('tick', '*/2 * * * * *', ({ tick }) => {
+  process.stdout.write(`${tick.toISOString()}\n`);
+});
