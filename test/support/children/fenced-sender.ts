@@ -1,7 +1,7 @@
 // Usage: fenced-sender CGROUP
 //
-// Sends packets from a fenced cgroup, renews its lease for a moment, and lets it run out. Prints when
-// the first packet was dropped and the last one was sent, relative to the end of the lease.
+// Sends packets from a fenced cgroup, renews its lease for a moment, and lets it run out. Prints
+// when the first packet was dropped and the last one was sent, relative to the end of the lease.
 
 import { createSocket } from 'node:dgram';
 import { writeFileSync } from 'node:fs';

@@ -1,0 +1,27 @@
+// A long-lived program for leaks.test.ts. For each HTTP request on port 8080, it uses every part of
+// the library once, with names that it has never used before.
+
+import { createServer } from 'node:http';
+import { connect } from '../../../src/library/index.ts';
+
+/** Enough for the test's first round to fill the agent's history of locks. */
+const LOCK_COUNT = 25;
+
+const cluster = connect();
+const { signal } = new AbortController();
+let nameCount = 0;
+const newName = (): string => `name${nameCount++}`;
+
+async function useLibrary(): Promise<void> {
+  const lock = (name: string, i: number) =>
+    cluster.locks.request(name, { signal, ifAvailable: i % 2 === 0 }, () => {});
+  await Promise.all(Array.from({ length: LOCK_COUNT }, newName).map(lock));
+  const tag = await cluster.tag(newName(), 'value', { signal });
+  await tag.remove();
+  for await (const _ of cluster.watch({ signal, tag: newName() })) break;
+  for await (const _ of cluster.events({ signal, since: 0 })) break;
+  await cluster.status({ signal });
+}
+
+cluster.schedule('tick', 1000, () => {});
+createServer((_, response) => void useLibrary().then(() => response.end())).listen(8080);
