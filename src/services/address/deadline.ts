@@ -31,7 +31,7 @@ const SCRIPT = `
   exec @command or die "$command[0]: $!\\n";
 `;
 
-/** How to have `perl` run `command` until `deadlineS`, on the clock of `os.uptime()`. */
+/** How to have `perl` run `command` until `deadlineS`, on the clock of /proc/uptime. */
 export function untilDeadline(deadlineS: number, command: readonly string[]): PerlInvocation {
   const args = [String(SETITIMER[process.arch]), String(deadlineS), ...command];
   return perlInvocation('quorate-timer', SCRIPT, args);
