@@ -37,4 +37,6 @@ for (let atMs = -LEASE_MS; atMs < 100; await pause(1)) {
   if (error === null) lastSentMs = atMs;
   else firstDroppedMs ??= performance.now() - endMs;
 }
-process.stdout.write(JSON.stringify({ firstDroppedMs, lastSentMs }), () => process.exit());
+process.stdout.write(JSON.stringify({ ...fence.state, firstDroppedMs, lastSentMs }), () =>
+  process.exit(),
+);
