@@ -42,6 +42,14 @@ test('everybody can read the services of a host, but only admins read their outp
   });
 });
 
+// The package may put off the agent's restart, and the supervisor can be restarted before that.
+test('a newer supervisor can report a state and a field that this agent does not know', async () => {
+  const { requestJson } = await serveFrozen();
+  const web = { ...serviceJson(), state: 'reloading' };
+  await requestJson('PUT /v1/services', { services: [{ ...web, added: 1 }] });
+  expect((await requestJson('GET /v1/services')).services).toEqual([web]);
+});
+
 test('the report comes back with the state of the kernel fence', async () => {
   const { requestJson } = await serveFrozen();
   const report = { services: [], kernelFence: { isActive: false, reason: 'there is no perl' } };
@@ -105,7 +113,7 @@ test('a report can contain 256 failing services, whose long output is truncated'
 test.each([
   ['no list', {}],
   ['a name that cannot be a lock', { services: [serviceJson({ name: 'a b' })] }],
-  ['an unknown state', { services: [{ ...serviceJson(), state: 'asleep' }] }],
+  ['a malformed state', { services: [{ ...serviceJson(), state: 'Up!' }] }],
   ['a negative duration', { services: [serviceJson({ forMs: -1 })] }],
   ['a missing field', { services: [{ ...serviceJson(), prefer: undefined }] }],
   ['a failure without a reason', { services: [{ ...serviceJson(), lastFailure: { output: [] } }] }],

@@ -34,9 +34,13 @@ const AGREEMENTS: Readonly<Record<string, string>> = {
 
   'quorum/cluster-state-types.ts': `FEATURE_LEVEL, NO_SESSION, FOUNDERS_MIN,
     LEADER_LOCK, LEADER_REQUEST, FIRST_PROGRAM_REQUEST,
+    compareBallots: compareBallots({ round: 1, id: 'a' }, { round: 1, id: 'b' }),
+    compareSlots: compareSlots({ lock: 'a' }, { lock: 'B' }),
     NAMESPACES: Object.fromEntries(
       Object.entries(NAMESPACES).map(([name, { of, ...limits }]) => [name, limits]))`,
-  'quorum/cluster-state/change-rules.ts': 'ENDED_MAX',
+  'quorum/cluster-state/change-rules.ts': `ENDED_MAX,
+    entryOrder: withEntry([{ namespace: 'period', name: 'a' }],
+      { namespace: 'period', name: 'B' }, 1).map(({ name }) => name)`,
   'quorum/consensus/housekeeping.ts': 'RAISE_FEATURE_LEVEL_AFTER_MS, FIRST_AGE_STEP_MS',
   'quorum/first-start/new-host.ts': `REJOINING, inHashOrder: inHashOrder([...'abcdefgh'])`,
   'quorum/first-start/verdicts.ts': `
@@ -60,6 +64,7 @@ const AGREEMENTS: Readonly<Record<string, string>> = {
   'agent/keys/member-keys.ts': 'keys: { VALUE_KEY, schema: parseKeys }',
   'agent/peers/channels.ts': 'KEYS_CHANNEL, READS_CHANNEL',
   'agent/peers/peer-messages.ts': 'peerMessages: { BYTES_MAX, refusal }',
+  'agent/state/keyring-file.ts': 'KEYRING_FILE',
   'agent/state/state-file.ts': 'STATE_FILE, STATE_FILE_FORMAT',
   'api/routes.ts': 'STOP_ENTRIES',
 
@@ -71,7 +76,7 @@ const AGREEMENTS: Readonly<Record<string, string>> = {
     periodAt: [60, 3600, 7200, 86_400, 604_800].map((s) => periodAt(1_909_179_045, s).startS)`,
 
   'services/agent/service-reports.ts': 'SERVICE_PREFIX',
-  'services/agent/service-schema.ts': 'serviceReport: parseGossipedService',
+  'services/agent/service-schema.ts': 'serviceReport: service',
   'services/service-file.ts': `fileHash: parseService('web', new Map([
     ['run', { value: 'serve' }], ['grace', { value: '5s' }], ['check', { value: 'test -e up' }],
   ])).hash`,
