@@ -21,7 +21,7 @@ const SCRIPT = `
   my ($setitimer, $deadline, @command) = @ARGV;
   sub time_left {
     open my $uptime, '<', '/proc/uptime' or die "/proc/uptime: $!\\n";
-    return $deadline - (split ' ', <$uptime>)[0];
+    return $deadline - (split ' ', <$uptime> // die "cannot read /proc/uptime\\n")[0];
   }
   my $seconds = time_left() - 0.1;
   die "this host is too busy\\n" if $seconds < 0.01;
