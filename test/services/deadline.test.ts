@@ -1,13 +1,13 @@
 // The kernel keeps a late `ip` from adding an address, even if nothing else gets to run.
 
 import { spawnSync } from 'node:child_process';
-import { uptime } from 'node:os';
 import { describe, expect, test } from 'vitest';
 import { HAS_DEADLINES, untilDeadline } from '../../src/services/address/deadline.ts';
+import { sharedClockMs } from '../../src/services/shared-clock.ts';
 
 /** `spawnSync` blocks this process, just as starvation would. */
 function run(seconds: number, script: string) {
-  const { args, env } = untilDeadline(uptime() + seconds, ['sh', '-c', script]);
+  const { args, env } = untilDeadline(sharedClockMs() / 1000 + seconds, ['sh', '-c', script]);
   return spawnSync('perl', args, { env, encoding: 'utf8' });
 }
 

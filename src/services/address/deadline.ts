@@ -8,20 +8,26 @@
 
 import { type PerlInvocation, perlInvocation } from '../../base/perl.ts';
 
-/** The number of the `setitimer` system call (asm/unistd.h). */
-const SETITIMER: Partial<Record<NodeJS.Architecture, number>> = { x64: 38, arm64: 103 };
+/** The numbers of `setitimer` and `clock_gettime` (asm/unistd.h). */
+const SYSCALLS: Partial<Record<NodeJS.Architecture, string[]>> = {
+  x64: ['38', '228'],
+  arm64: ['103', '113'],
+};
 
-export const HAS_DEADLINES = process.arch in SETITIMER;
+export const HAS_DEADLINES = process.arch in SYSCALLS;
 
 /**
  * The timer is relative, so a pause just before setting it would make it late. We set it a little
  * early, and then check that the pause was no longer than that.
  */
 const SCRIPT = `
-  my ($setitimer, $deadline, @command) = @ARGV;
+  my ($setitimer, $clock_gettime, $deadline, @command) = @ARGV;
+  my $CLOCK_MONOTONIC = 1;
   sub time_left {
-    open my $uptime, '<', '/proc/uptime' or die "/proc/uptime: $!\\n";
-    return $deadline - (split ' ', <$uptime> // die "cannot read /proc/uptime\\n")[0];
+    my $now = pack 'q2', 0, 0;
+    syscall($clock_gettime + 0, $CLOCK_MONOTONIC, $now) == 0 or die "clock_gettime: $!\\n";
+    my ($s, $ns) = unpack 'q2', $now;
+    return $deadline - $s - $ns / 1e9;
   }
   my $seconds = time_left() - 0.1;
   die "this host is too busy\\n" if $seconds < 0.01;
@@ -31,8 +37,8 @@ const SCRIPT = `
   exec @command or die "$command[0]: $!\\n";
 `;
 
-/** How to have `perl` run `command` until `deadlineS`, on the clock of /proc/uptime. */
+/** How to have `perl` run `command` until `deadlineS`, on the clock of `sharedClockMs`. */
 export function untilDeadline(deadlineS: number, command: readonly string[]): PerlInvocation {
-  const args = [String(SETITIMER[process.arch]), String(deadlineS), ...command];
+  const args = [...SYSCALLS[process.arch]!, String(deadlineS), ...command];
   return perlInvocation('quorate-timer', SCRIPT, args);
 }

@@ -1,6 +1,6 @@
 // Preloaded into every process of a machine, so that a test can skip ahead in time.
-// It moves Node's clocks, and /proc/uptime for our Perl helpers. systemd stays in the present,
-// because it hands absolute times to the kernel.
+// It moves /proc/uptime, Node's clocks, and the one that our Perl helpers share with Node. systemd
+// stays in the present, because it hands absolute times to the kernel.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/syscall.h>
 #include <sys/time.h>
 #include <time.h>
 #include <unistd.h>
@@ -39,6 +40,21 @@ static int64_t shift_s(void) {
 int clock_gettime(clockid_t clock, struct timespec *now) {
   int result = real_time(clock, now);
   now->tv_sec += shift_s();
+  return result;
+}
+
+// This is how Perl reads a clock.
+long syscall(long number, ...) {
+  va_list rest;
+  va_start(rest, number);
+  long args[6];
+  for (int i = 0; i < 6; i++) args[i] = va_arg(rest, long);
+  va_end(rest);
+  static typeof(syscall) *real;
+  if (!real) real = dlsym(RTLD_NEXT, "syscall");
+  long result = real(number, args[0], args[1], args[2], args[3], args[4], args[5]);
+  if (number == SYS_clock_gettime && args[0] == CLOCK_MONOTONIC)
+    ((struct timespec *)args[1])->tv_sec += shared->skipped_s;
   return result;
 }
 

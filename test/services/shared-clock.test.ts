@@ -3,6 +3,7 @@
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, onTestFinished, test, vi } from 'vitest';
+import { sharedClockMs } from '../../src/services/shared-clock.ts';
 import { LeaseUnit } from '../../src/services/systemd/lease-unit.ts';
 import { RUN_DIR } from '../../src/services/systemd/paths.ts';
 
@@ -13,7 +14,7 @@ vi.mock('../../src/services/systemd/paths.ts', async (original) => ({
 
 test("the lease unit's deadlines aren't late after Node has fallen back to the host's uptime", () => {
   const os = process.getBuiltinModule('node:os');
-  const nowMs = os.uptime() * 1000;
+  const nowMs = sharedClockMs();
   vi.spyOn(os, 'uptime').mockReturnValue(os.uptime() + 86_400);
   onTestFinished(() => void vi.restoreAllMocks());
   const path = join(RUN_DIR, 'web', 'deadlines');
