@@ -13,6 +13,8 @@ test('changes start from now, and continue across an agent restart without gaps 
   const stateDir = temporaryDir();
   const agent = await startedAgent({ stateDir });
   const { cluster, socketPath } = agent;
+  // The first election could otherwise fall between `eventId` and the start of the stream.
+  await expect.poll(async () => (await cluster.status()).leader, { timeout: 20_000 }).toBeTruthy();
   const { eventId } = await cluster.members();
   const seen: ClusterEvent[] = [];
   const reading = (async () => {
