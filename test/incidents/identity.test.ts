@@ -58,7 +58,7 @@ incident(
     situation: "A dead host's address goes to a cluster with the same key and the same name",
     sources: ['prometheus/alertmanager#2250'],
     fails:
-      'The newer cluster [merges into the older one](voters.md#create-a-cluster), so give each its own key.',
+      'The newer cluster [stops, or joins the older one if it is young](voters.md#two-clusters-have-met), so give each its own key.',
   },
   async () => {
     const { hosts, h1 } = await newSite(8);

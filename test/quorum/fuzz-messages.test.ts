@@ -173,6 +173,8 @@ function newNode(clusterState: ClusterState | null): Node {
       knownPeers: [],
       isRejoining: false,
       disowned: [],
+      age: null,
+      olderHosts: [],
       writeCount: 0,
       endedSession: 0,
       clusterState,

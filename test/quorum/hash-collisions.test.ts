@@ -48,8 +48,11 @@ describe('an idle agent', () => {
     const cluster = new SimulatedCluster();
     const all = cluster.addAgents(10);
     cluster.world.brokenAssumption = 'one-key-one-cluster';
-    cluster.switchOff({ 'I11-one-cluster': "neither cluster knows the other's address" });
-    const alone = cluster.addAgent({ name: 'alone', cluster: 'd'.repeat(32) as ClusterId });
+    const alone = cluster.addAgent({
+      name: 'alone',
+      clusterName: 'other',
+      cluster: 'd'.repeat(32) as ClusterId,
+    });
     const joining = cluster.addAgent({ name: 'joining', cluster: null, seeds: ['10.7.7.7:7946'] });
     cluster.pass(60_000);
     const before = [all[0].wakeups, alone.wakeups, joining.wakeups];

@@ -162,6 +162,7 @@ async function playRandomSeeds(
     'random-faults+failover-delay',
     'locks+failover-delay',
     'recovering+failover-delay',
+    'neighbors+failover-delay',
     'ordinary+failover-delay',
   ];
   const seconds = budget.seconds / scenes.length;

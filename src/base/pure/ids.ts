@@ -37,7 +37,7 @@ export function runNonce(text: string): RunNonce {
 /** How many of an id's last digits survive when its host goes over to another cluster. */
 const INHERITED_DIGITS = 8;
 
-/** A new id, by which the hosts that have yet to follow can tell this one from a namesake (R11). */
+/** A new id, by which this host can still recognize the cluster that it has left (R11). */
 export function idAfterRejoin(former: NodeId, random: string): NodeId {
   return nodeId(random.slice(0, -INHERITED_DIGITS) + former.slice(-INHERITED_DIGITS));
 }
@@ -125,7 +125,7 @@ export function incarnationOf(id: NodeId, nonce: RunNonce): Incarnation {
  * The four bytes that identify the cluster in each packet header, so that foreign packets are
  * recognized early. It is never 0, which means "no cluster yet".
  */
-export function clusterHashOf(cluster: ClusterId): number {
+export function clusterHashOf(cluster: string): number {
   const hash = hash64(cluster);
   return hash.lo === 0 ? 1 : hash.lo;
 }

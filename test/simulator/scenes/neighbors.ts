@@ -1,85 +1,100 @@
 // Two clusters share a key, and know nothing of each other until one reuses the address of a dead
 // host of the other (R11). This is prometheus/alertmanager#2250.
 
+import { ESTABLISHED_MS } from '../../../src/quorum/index.ts';
 import type { FaultAction } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';
 import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, range, type Simulation } from './simulation.ts';
 
-/** What keeps the clusters from merging. The seed picks one. */
-const OBSTACLES = ['none', 'cluster-name', 'version', 'host-name', 'tcp'] as const;
+/** The seed picks one. */
+const VARIANTS = ['both-young', 'one-young', 'established', 'namesakes', 'other-name'] as const;
+type Variant = (typeof VARIANTS)[number];
 
-/** Each has three voters, and then a member. */
-const OLDER = range(0, 4);
-const YOUNGER = range(4, 8);
-const MEET_MS = 30_000;
-const HEALED_MS = 60_000;
+const VOTERS = 3;
+const REUSE_MS = 5000;
+const MEET_MS = 12_000;
+const HEALED_MS = 33_000;
 
 export const neighbors: Scene = {
   name: 'neighbors',
   story:
     'a host gets the address of a dead member of another cluster with the same key, amid random ' +
-    'faults; the clusters either merge completely, or both keep their state and their leases',
+    'faults; the newer cluster joins the older one if it is young, and otherwise only stops',
   nodes: 8,
-  untilMs: 120_000,
+  nodesMin: 8,
+  untilMs: 55_000,
   play(sim) {
     const { random, world } = sim;
-    const obstacle = OBSTACLES[sim.seed % OBSTACLES.length]!;
+    const variant = VARIANTS[sim.seed % VARIANTS.length]!;
     world.brokenAssumption = 'one-key-one-cluster';
-    // It takes an intact network for a meeting, but these clusters have no reason to call each other.
-    world.switchOff('I11-one-cluster');
-
-    const misfit = YOUNGER[random.below(3)]!;
-    sim.addHosts((index) => {
-      const own = OLDER.includes(index) ? OLDER : YOUNGER;
-      return {
-        seeds: own.slice(0, 3).map(nameOf).map(seedOf),
-        hasVoterRole: index !== own[3],
-        featureLevel: obstacle === 'version' && index === misfit ? 1 : 2,
-      };
-    });
-    if (obstacle === 'host-name')
-      sim.host(misfit).launch = { ...sim.host(misfit).launch, name: nameOf(random.below(3)) };
-    if (obstacle === 'tcp')
-      sim.injectFault(0, sim.untilMs, { kind: 'tcp-blocked', side: OLDER, otherSide: YOUNGER });
-    for (const own of [OLDER, YOUNGER]) {
-      const hosts = own.map((index) => sim.host(index));
-      const clusterName = own === OLDER && obstacle === 'cluster-name' ? 'staging' : 'sim';
-      world.bootstrapTogether(hosts.slice(0, 3), hosts.slice(3), clusterName);
-    }
+    // Each has at least one member besides its voters.
+    const size = [VOTERS + 1, sim.nodes >> 1, sim.nodes - VOTERS - 1][random.below(3)]!;
+    const [one, other] = [range(0, size), range(size, sim.nodes)];
+    createClusters(sim, one, other, variant);
     sim.startHosts(1000);
     for (const host of world.hosts) host.requestLock({ lock: 'web' });
-    raiseLevel(sim, 'age', 9);
-    raiseLevel(sim, 'feature', 2);
 
-    const [dead, heir] = random.chance(0.5) ? [3, 7] : [7, 3];
-    reuseAddress(sim, sim.host(dead), sim.host(heir));
-    const living = sim.others(dead);
+    const [dead, heir] = random.chance(0.5) ? [one, other] : [other, one];
+    reuseAddress(sim, sim.host(dead[VOTERS]!), sim.host(heir[VOTERS]!));
+    const living = sim.others(dead[VOTERS]!);
+    const apart: FaultAction = { kind: 'partition', side: one, otherSide: other };
+    sim.injectFault(0, MEET_MS, apart);
+    if (random.chance(0.5)) {
+      for (let atMs = MEET_MS; atMs < HEALED_MS; atMs += 7000)
+        sim.injectFault(atMs + random.between(0, 3000), atMs + 7000, apart);
+    }
+    // Without the heir, the clusters would have no way to find each other.
+    const fallible = living.filter((index) => index !== heir[VOTERS]);
     for (let left = random.below(6); left > 0; left--) {
       const startMs = random.between(MEET_MS, HEALED_MS);
-      sim.injectFault(startMs, random.between(startMs, HEALED_MS), drawFault(sim, living));
+      sim.injectFault(startMs, random.between(startMs, HEALED_MS), drawFault(sim, fallible));
     }
-
-    const clusterOf = (index: number) => sim.host(index).disk.durable?.clusterId;
-    const before = range(0, sim.nodes).map(clusterOf);
-    sim.expectQuorate(sim.untilMs - 1, living);
-    sim.expectTrue(sim.untilMs - 1, `with obstacle ${obstacle}, all are in the right cluster`, () =>
-      living.every((index) => clusterOf(index) === before[obstacle === 'none' ? 0 : index]),
-    );
+    expectOutcome(sim, living, variant);
   },
 };
 
-/** Saves us from simulating the hours that the older cluster would need to get there. */
-function raiseLevel(sim: Simulation, name: string, level: number): void {
-  const entry = { namespace: 'level', name, value: String(level), by: '' } as const;
-  sim.command(12_000, 0, { kind: 'entry', entry });
+function createClusters(sim: Simulation, one: number[], other: number[], variant: Variant): void {
+  sim.addHosts((index) => {
+    const own = one.includes(index) ? one : other;
+    return {
+      seeds: own.slice(0, VOTERS).map(nameOf).map(seedOf),
+      hasVoterRole: own.indexOf(index) < VOTERS,
+    };
+  });
+  for (const own of [one, other]) {
+    const hosts = own.map((index) => sim.host(index));
+    if (variant === 'namesakes')
+      for (const [i, host] of hosts.entries()) host.launch = { ...host.launch, name: nameOf(i) };
+    const isYoung = variant === 'both-young' || (variant === 'one-young' && own === other);
+    sim.world.bootstrapTogether(hosts.slice(0, VOTERS), hosts.slice(VOTERS), {
+      clusterName: variant === 'other-name' && own === one ? 'staging' : 'sim',
+      ageMs: isYoung ? 0 : ESTABLISHED_MS,
+    });
+  }
+}
+
+function expectOutcome(sim: Simulation, living: readonly number[], variant: Variant): void {
+  const clusterOf = (index: number) => sim.host(index).disk.durable?.clusterId;
+  const before = range(0, sim.nodes).map(clusterOf);
+  const older = variant === 'one-young' ? before[0] : before.toSorted()[0];
+  for (const index of living) {
+    const cluster = variant === 'both-young' || variant === 'one-young' ? older : before[index];
+    const works = cluster === older || variant === 'other-name';
+    sim.expectTrue(
+      sim.untilMs - 1,
+      `${variant}: ${nameOf(index)} ${works ? 'works' : 'stands down'} in ${cluster}`,
+      () => clusterOf(index) === cluster && sim.host(index).isQuorate === works,
+    );
+  }
 }
 
 function reuseAddress(sim: Simulation, dead: Host, heir: Host): void {
-  sim.at(sim.random.between(MEET_MS - 12_000, MEET_MS - 1), () => dead.losePower());
-  sim.at(MEET_MS - 1, () => {
+  sim.command(REUSE_MS - 2000, heir.index, { kind: 'stop' });
+  sim.at(REUSE_MS, () => {
     const { address } = dead;
+    dead.losePower();
     heir.losePower();
     sim.world.moveHost(dead);
     sim.world.moveHost(heir, address);

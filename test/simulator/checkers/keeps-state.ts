@@ -1,0 +1,67 @@
+// Invariant I13: an established cluster keeps its state.
+//
+// We time each cluster's life ourselves, from when it first appears on a disk. After ten minutes, no
+// host may set out to erase it, except to follow a later generation, which has inherited its state.
+
+import { isSameCluster } from '../../../src/base/pure/ids.ts';
+import {
+  CLOCK_RATE_ERROR,
+  type ClusterId,
+  type Effect,
+  formationOf,
+  type Input,
+} from '../../../src/quorum/index.ts';
+import type { Host } from '../world/host.ts';
+import type { World } from '../world/world.ts';
+import type { Checker } from './checker.ts';
+
+/** Ten minutes on the slowest clock. */
+const YOUNG_MS_MAX = 600_000 / (1 - CLOCK_RATE_ERROR);
+
+export class KeepsState implements Checker {
+  readonly rule = 'I13-keeps-state';
+  readonly #world: World;
+  readonly #createdAtMs = new Map<ClusterId, number>();
+  /** Stopping its work takes a while, so what counts is when a host decided to go. */
+  readonly #leavingSinceMs = new Map<Host, number>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
+
+  started(host: Host): void {
+    this.#leavingSinceMs.delete(host);
+    // A scene may begin with a cluster that is old already.
+    const stored = host.disk.durable;
+    if (stored?.clusterId) this.#record(stored.clusterId, stored.age?.ms ?? 0);
+  }
+
+  stepped(host: Host, _input: Input, effects: readonly Effect[]): string | null {
+    for (const effect of effects) {
+      if (effect.kind === 'stop-workloads') this.#leavingSinceMs.set(host, this.#world.nowMs);
+      if (effect.kind !== 'persist') continue;
+      if (effect.state.clusterId === null) return this.#checkErasure(host);
+      this.#record(effect.state.clusterId, 0);
+    }
+    return null;
+  }
+
+  #record(cluster: ClusterId, ageMs: number): void {
+    if (!this.#createdAtMs.has(cluster)) this.#createdAtMs.set(cluster, this.#world.nowMs - ageMs);
+  }
+
+  #checkErasure(host: Host): string | null {
+    const { clusterId, clusterState } = host.disk.durable ?? {};
+    if (!clusterId || !clusterState) return null;
+    const generations = [...this.#createdAtMs].filter(([id]) => isSameCluster(id, clusterId));
+    const hasState = generations.length > 1 || formationOf(clusterId, clusterState) === 'formed';
+    if (!hasState || generations.some(([id]) => id > clusterId)) return null;
+
+    const createdAtMs = Math.min(...generations.map(([, atMs]) => atMs));
+    const ageMs = (this.#leavingSinceMs.get(host) ?? this.#world.nowMs) - createdAtMs;
+    // A host that joined was told the age, and that message took time to arrive.
+    return ageMs > YOUNG_MS_MAX + this.#world.delayMsMax
+      ? `erases a cluster that is ${Math.round(ageMs / 1000)} s old`
+      : null;
+  }
+}
