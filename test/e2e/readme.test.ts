@@ -1,30 +1,36 @@
-// Sections 1 and 2 of the README, pasted into one shell.
+// Sections 1 and 2 of the README, pasted into one shell, and what a reader may try next.
 //
 // @module-tag slow
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
+import type { StatusJson } from '../../src/api-types.ts';
 import { freePort } from '../support/agents.ts';
+import { newLab } from '../support/lab.ts';
 import { root } from '../support/source-copy.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
-/** The shell blocks, and the two commands that are part of a sentence. */
-function pastedCommands(): string {
+/**
+ * The shell blocks, and the two commands that are part of a sentence. Only the port and the sockets
+ * differ, because other agents may be running on this machine.
+ */
+async function pastedCommands(directory: string): Promise<string> {
   const [sections] = /^## 1\..*(?=^## 3\.)/ms.exec(readFileSync(join(root, 'README.md'), 'utf8'))!;
   const commands = sections.matchAll(/^```sh\n(.*?)^```$|`((?:alias|kill) .*?)`/gms);
-  return [...commands].map(([, block, inline]) => block ?? inline).join('\n');
+  return [...commands]
+    .map(([, block, inline]) => block ?? inline)
+    .join('\n')
+    .replaceAll(':7001', `:${await freePort('127.0.0.1')}`)
+    .replaceAll('/tmp/', `${directory}/`);
 }
 
 test('three agents list each other, one fences itself, and two take turns with a lock', async () => {
-  // Only the port and the sockets differ, because other agents may be running on this machine.
   const directory = temporaryDir();
-  const script = pastedCommands()
-    .replaceAll(':7001', `:${await freePort('127.0.0.1')}`)
-    .replaceAll('/tmp/', `${directory}/`);
+  const script = await pastedCommands(directory);
   const shell = spawn('bash', ['-O', 'expand_aliases', '-c', `${script}\nwait`], {
     cwd: root,
     env: { ...process.env, TMPDIR: directory, QUORATE_SOCKET: join(directory, 'c.sock') },
@@ -50,4 +56,69 @@ test('three agents list each other, one fences itself, and two take turns with a
   expect(turns).toMatch(/^(a \d+\nb|b \d+\na) \d+$/);
   const [firstToken, secondToken] = turns.match(/\d+/g)!.map(Number);
   expect(secondToken).toBeGreaterThan(firstToken!);
+});
+
+type Name = 'a' | 'b' | 'c';
+const NAMES = ['a', 'b', 'c'] as const;
+
+/** Starts the three agents with the README's commands, and waits until they all vote. */
+async function readmeAgents() {
+  const lab = newLab();
+  const script = await pastedCommands(lab.directory);
+  const envOf = (name: Name) => [
+    'env',
+    `TMPDIR=${lab.directory}`,
+    `QUORATE_SOCKET=${lab.directory}/${name}.sock`,
+  ];
+  const start = (name: Name) => {
+    const [, words] = new RegExp(`^quorate (agent .*--name ${name} .*) >`, 'm').exec(script)!;
+    return lab.begin(words!.split(' '), envOf(name));
+  };
+  const run = (name: Name, ...words: string[]) => lab.run(words, envOf(name));
+  const status = async (name: Name): Promise<Partial<StatusJson>> =>
+    JSON.parse((await run(name, 'status', '--json')).stdout || '{}');
+  const untilVoting = (name: Name, voterCount: number) =>
+    lab.waitFor(`${name} is quorate, and one of ${voterCount} voters`, async () => {
+      const { id, state, clusterState } = await status(name);
+      const voterIds = clusterState?.voters.map((voter) => voter.id) ?? [];
+      return state === 'quorate' && voterIds.length === voterCount && voterIds.includes(id!);
+    });
+
+  const agents = { a: start('a'), b: start('b'), c: start('c') };
+  for (const name of NAMES) await untilVoting(name, 3);
+  return { lab, agents, start, run, status, untilVoting };
+}
+
+// Without --join, a first creates a cluster of its own, and then starts over to join b and c. It
+// used to forget them at that point, and create one cluster after another.
+test('each agent returns to the cluster when it is stopped and its command is repeated', async () => {
+  const { agents, start, status, untilVoting } = await readmeAgents();
+  const { clusterId } = await status('a');
+  for (const name of NAMES) {
+    await agents[name].signal('SIGTERM');
+    start(name);
+    await untilVoting(name, 3);
+    expect(await status(name)).toMatchObject({ clusterId });
+  }
+});
+
+test('c continues alone after `voters recover`', async () => {
+  const { lab, agents, run, untilVoting } = await readmeAgents();
+  await Promise.all([agents.a.signal('SIGKILL'), agents.b.signal('SIGKILL')]);
+  await lab.waitFor(
+    'c accepts that a and b are lost',
+    async () => (await run('c', 'voters', 'recover', 'a', 'b', '--yes')).code === 0,
+  );
+  await untilVoting('c', 1);
+  // The log is only quiet during the first start.
+  expect(agents.c.stdout).toMatch(/"msg":"ended".*"msg":"starting"/s);
+});
+
+test('the agents remove their state when they are stopped', async () => {
+  const { lab, agents } = await readmeAgents();
+  const stateDirs = () =>
+    readdirSync(lab.directory).filter((name) => name.startsWith('quorate-dev-'));
+  expect(stateDirs()).toHaveLength(3);
+  await Promise.all(NAMES.map((name) => agents[name].signal('SIGTERM')));
+  expect(stateDirs()).toEqual([]);
 });
