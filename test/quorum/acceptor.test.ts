@@ -166,3 +166,41 @@ test('a voter that refuses to end a session soon agrees, even if the member is a
   };
   expect(explore('none', 4, acceptsSoon)).toBeNull();
 });
+
+// No member could apply it, so deciding it would block every later version.
+test('a voter does not accept an invalid change', () => {
+  const accepts = (ordinal: number): boolean => {
+    const voter = new LoneVoter(idOf(0), CLUSTER_STATE, asMonotonic(-100), TIMINGS);
+    const change = changeOf({ voters: { kind: 'remove', id: idOf(ordinal) } });
+    voter.receive({ ...END, change }, () => {});
+    return voter.acceptor.acceptorState.accepted !== null;
+  };
+  expect({ removingVoter: accepts(2), removingStranger: accepts(9) }).toEqual({
+    removingVoter: true,
+    removingStranger: false,
+  });
+});
+
+// It couldn't hear anyone while it was paused, so that time is no evidence of silence (R2).
+test("a voter's own pause does not count toward the failover delay", () => {
+  const failoverDelay = { ...CLUSTER_STATE.failoverDelay, ms: 60, longestMs: 60 };
+  const { acceptor } = new LoneVoter(
+    idOf(0),
+    { ...CLUSTER_STATE, failoverDelay },
+    asMonotonic(-100),
+    TIMINGS,
+  );
+  acceptor.acknowledge(MEMBER, SESSION, 1, asMonotonic(0));
+  const leftBeforePause = acceptor.promiseLeftMs(MEMBER, asMonotonic(0));
+  acceptor.discountPause(20);
+  expect(acceptor.promiseLeftMs(MEMBER, asMonotonic(20))).toBe(leftBeforePause);
+});
+
+// The process that had the vote may have supported leases of the previous epoch until then (R6).
+test('a voter that takes over a vote waits T_reconfig again before it changes the voters', () => {
+  const { acceptor } = new LoneVoter(idOf(0), CLUSTER_STATE, asMonotonic(-100), TIMINGS);
+  const now = asMonotonic(0);
+  expect(acceptor.reconfigDelayLeftMs(now)).toBe(0);
+  acceptor.restartWaitsAt(now);
+  expect(acceptor.reconfigDelayLeftMs(now)).toBe(TIMINGS.reconfigDelayMs);
+});
