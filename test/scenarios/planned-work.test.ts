@@ -33,3 +33,13 @@ test.for(['oldest', 'newest'])('all hosts leave without an alarm, the %s first',
   }
   expect(alarms(cluster)).toEqual([]);
 });
+
+// The leave was planned, but the partition wasn't, so the fence hooks have to run.
+test('a host that loses its lease while it is leaving does raise the alarm', () => {
+  const { cluster, all } = atRest(3);
+  cluster.isolate(all[2]);
+  all[2].command({ kind: 'leave' });
+  cluster.pass(10_000);
+  expect(cluster.eventTimes(all[2], 'fenced')).toHaveLength(1);
+  expect(cluster.eventTimes(all[2], 'member-left')).toEqual([]);
+});
