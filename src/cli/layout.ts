@@ -25,11 +25,19 @@ export function table(io: Io, head: readonly string[], rows: readonly (readonly 
 /** The last column is never wrapped to a narrower width than this. */
 const WRAPPED_COLUMNS_MIN = 20;
 
-/** A short command that ends a sentence stays on one line, so that it can be copied. */
+const COMMAND_CHAIN = /`?systemctl [\w -]+ && [^`]+(?:`\S*|$)/;
+const QUOTED_COMMAND = /(?<= )`quorate [^`]{1,40}`\S*/;
+const SHORT_COMMAND = /(?<=: )(?:quorate|systemctl) [^.;:,]{1,40}[.;]?(?= |$)/;
+const COMMAND = new RegExp(
+  `(${COMMAND_CHAIN.source}|${QUOTED_COMMAND.source}|${SHORT_COMMAND.source})`,
+);
+
+/** Commands have to work when they are pasted, so a line only breaks after their `&&`. */
 function wordsOf(text: string): string[] {
   return text
-    .split(/(?<=: )((?:quorate|systemctl) [^.;:,]{1,40}[.;]?)(?= |$)/)
-    .flatMap((part, i) => (i % 2 === 1 ? part : part.split(' ').filter((word) => word !== '')));
+    .split(COMMAND)
+    .flatMap((part, i) => part.split(i % 2 === 1 ? /(?<=&&) / : ' '))
+    .filter((word) => word !== '');
 }
 
 /** Wraps at spaces. The first line starts with `label`, and the rest are indented to match. */

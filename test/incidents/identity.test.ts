@@ -4,6 +4,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
+import { establish } from '../support/establish.ts';
 import {
   expectUndisturbed,
   type Host,
@@ -153,19 +154,27 @@ incident(
     situation:
       "A dead host's address goes to a cluster that had the same key until a recent rotation",
     sources: ['prometheus/alertmanager#2250'],
-    survives: "Both keep their state, but list each other's hosts. `status` says",
-    message: "both keep running, and can't merge … either cluster has switched to another key",
+    fails:
+      'The old key still works for a day, so the newer cluster stops, but keeps its state. `status` says',
+    message: 'this cluster has stopped its work, because it met an older one',
   },
   async ({ untilSaid }) => {
     const { hosts, h5 } = await newSite(8);
     const [older, newer] = await startTwoClusters(hosts, {});
+    for (const { voters, member } of [older, newer]) {
+      await member.agent.stop();
+      establish(`${member.agent.stateDir}/state.json`);
+      await member.start();
+      await untilHealthy([...voters, member]);
+    }
     await h5.quorate('key', 'rotate');
     const { clusterId } = await h5.agent.status();
 
     await reuseAddress(older, newer);
-    await untilSaid(() => newer.member.problems());
+    for (const host of newer.voters) await untilSaid(() => host.problems());
+    await untilHealthy(older.voters);
     for (const { agent } of [...newer.voters, newer.member])
-      expect(await agent.status()).toMatchObject({ clusterId, state: 'quorate' });
+      expect(await agent.status()).toMatchObject({ clusterId });
   },
 );
 

@@ -11,6 +11,7 @@ import {
 } from '../simulator/script/cluster.ts';
 import { holds, playOn, request, stopOf, watchHolders } from '../simulator/script/holders.ts';
 import { quorate } from '../simulator/script/setups.ts';
+import { EncryptedCluster } from '../support/encrypted-cluster.ts';
 
 type Options = Partial<SimulatedAgentOptions>;
 
@@ -21,8 +22,11 @@ const ESTABLISHED = { isEstablished: true };
 const MINUTE_MS = 60_000;
 
 /** Staging is older, and both run `web`. A firewall keeps staging from calling prod until `meet`. */
-function neighbors(ofProd: Options = {}, ofStaging: Options = {}) {
-  const cluster = new SimulatedCluster();
+function neighbors(
+  ofProd: Options = {},
+  ofStaging: Options = {},
+  cluster = new SimulatedCluster(),
+) {
   cluster.world.brokenAssumption = 'one-key-one-cluster';
   const staging = cluster.addAgents(3, (i) => ({
     name: `staging-${i}`,
@@ -203,6 +207,25 @@ describe('an established cluster', () => {
     expect(problemsOf(staging[0])[0]?.message).toMatch(
       /^a newer cluster.*prod-1 \(10.0.0.4\), prod-2/,
     );
+  });
+
+  // The older cluster's calls were unreadable, so both carried on until a connection test.
+  test('stops although it only has the key from before a rotation', () => {
+    const cluster = new EncryptedCluster();
+    const { staging, prod } = neighbors(ESTABLISHED, {}, cluster);
+    cluster.rotateKey(staging);
+    cluster.pass(10_000);
+    cluster.heal();
+    cluster.pass(10_000);
+    expectStoodDown(prod);
+  });
+
+  test('is no longer reported by the older one once it has been shut down', () => {
+    const { cluster, staging, prod, meet } = neighbors(ESTABLISHED);
+    meet();
+    for (const agent of prod) agent.command({ kind: 'stop' });
+    cluster.pass(5000);
+    expect(staging.flatMap(problemsOf)).toEqual([]);
   });
 
   test('keeps a host that has only just joined it', () => {

@@ -49,10 +49,11 @@ export function alertText(alert: Alert, situation: Situation): string {
 
 function stateText(
   { self, isAllClear }: Alert,
-  { hasMajority, silent, services, paused }: Situation,
+  { hasMajority, problems, silent, services, paused }: Situation,
   [first, ...others]: readonly { readonly message: string }[],
 ): string {
-  if (!hasMajority) {
+  // A cluster that has stopped for another has no leases, although all of its voters may answer.
+  if (!hasMajority && !problems.some((problem) => hasCode(problem, 'other-cluster'))) {
     const work = services.length > 0 ? formatNames(services) : 'anything';
     return `${self} has no majority, and can't tell whether any host runs ${work}`;
   }
