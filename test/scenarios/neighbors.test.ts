@@ -133,6 +133,15 @@ describe('a young cluster', () => {
     expect(cluster.eventTimes(prod[0], 'exits')).toHaveLength(1);
   });
 
+  test('stops as a whole if only one host hears the older one', () => {
+    const { cluster, staging, prod } = neighbors();
+    cluster.heal();
+    cluster.cut(staging, prod.slice(1));
+    cluster.cut(staging.slice(1), prod);
+    playOn(cluster, prod, 10_000);
+    expect(prod.some(quorate)).toBe(false);
+  });
+
   test('is followed by a host that was down during the meeting', () => {
     const { cluster, prod, meet } = neighbors();
     prod[1].crash();
@@ -245,6 +254,21 @@ describe('an established cluster', () => {
     cluster.cut(staging, prod.slice(1));
     cluster.pass(5000);
     expectStoodDown(prod);
+    // The others don't depend on it from then on.
+    prod[0].command({ kind: 'stop' });
+    cluster.pass(15_000);
+    expectStoodDown(prod.slice(1));
+  });
+
+  test('stops again if it comes back from a power failure before the older one', () => {
+    const { cluster, staging, prod, meet, powerCycle } = neighbors(ESTABLISHED);
+    meet();
+    for (const agent of staging) agent.crash();
+    powerCycle(prod, 1000);
+    cluster.pass(15_000);
+    for (const agent of staging) cluster.restart(agent);
+    cluster.pass(15_000);
+    expectStoodDown(prod);
   });
 
   test('stays stopped when it loses touch with the older one', { tags: 'slow' }, () => {
@@ -315,6 +339,16 @@ describe('beside a cluster that has stood down', () => {
     const restarted = cluster.restart(staging[0]);
     cluster.pass(10_000);
     expectQuorateIn(STAGING, [restarted]);
+  });
+
+  test("the older one does not wait for the other's failover delay after a power failure", () => {
+    const { cluster, staging, prod, meet, powerCycle } = neighbors(ESTABLISHED);
+    prod[0].command({ kind: 'failover-delay', ms: 600_000, forMs: null });
+    meet();
+    const all = [...staging, ...prod];
+    powerCycle(all, 5000);
+    cluster.pass(15_000);
+    expectQuorateIn(STAGING, all.slice(0, 3));
   });
 
   test("the older one's failover delay still works", () => {
