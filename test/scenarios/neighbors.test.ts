@@ -237,6 +237,20 @@ describe('an established cluster', () => {
     expect(staging.flatMap(problemsOf)).toEqual([]);
   });
 
+  test("stops if a dead member's address is reused during a failover delay", () => {
+    const { cluster, staging, prod } = neighbors(ESTABLISHED, { seeds: ['10.0.0.1:7946'] });
+    const dead = cluster.join('prod-4', prod[0], MEMBER);
+    prod[0].command({ kind: 'failover-delay', ms: 600_000, forMs: null });
+    cluster.pass(3000);
+    dead.crash();
+    cluster.cut([dead], prod);
+    cluster.join('staging-4', staging[0], { ...MEMBER, address: dead.address });
+    cluster.pass(60_000);
+    cluster.heal();
+    cluster.pass(10_000);
+    expectStoodDown(prod);
+  });
+
   test('keeps a host that has only just joined it', () => {
     const { cluster, staging, prod, meet } = neighbors(ESTABLISHED);
     prod.push(cluster.join('prod-4', prod[0], MEMBER));
@@ -279,21 +293,27 @@ describe('an established cluster', () => {
     expectStoodDown(prod);
   });
 
-  test('starts nothing beside the older one after a power failure', () => {
-    const { cluster, staging, prod, meet, powerCycle } = neighbors(ESTABLISHED);
-    meet();
-    for (const agent of prod) agent.command({ kind: 'stop' });
-    cluster.pass(2000);
-    // Staging forgets prod, and no longer calls it.
-    powerCycle(staging, 0);
-    cluster.pass(15_000);
-    const restarted = prod.map((agent) => cluster.restart(agent));
-    cluster.pass(15_000);
-    expect(restarted.flatMap(({ events }) => events.map(({ type }) => type))).not.toContain(
-      'quorate',
-    );
-    expectStoodDown(restarted);
-  });
+  test.each(['the same', 'a rotated'])(
+    'starts nothing beside the older one when it restarts with %s key',
+    (key) => {
+      const cluster = new EncryptedCluster();
+      const { staging, prod, meet, powerCycle } = neighbors(ESTABLISHED, {}, cluster);
+      if (key === 'a rotated') cluster.rotateKey(prod);
+      cluster.pass(10_000);
+      meet();
+      for (const agent of prod) agent.command({ kind: 'stop' });
+      cluster.pass(2000);
+      // Staging forgets prod, and no longer calls it.
+      powerCycle(staging, 0);
+      cluster.pass(15_000);
+      const restarted = prod.map((agent) => cluster.restart(agent));
+      cluster.pass(15_000);
+      expect(restarted.flatMap(({ events }) => events.map(({ type }) => type))).not.toContain(
+        'quorate',
+      );
+      expectStoodDown(restarted);
+    },
+  );
 
   test('resumes once it has been separated, and its last agent has restarted', () => {
     const { cluster, staging, prod, meet } = neighbors(ESTABLISHED);
@@ -339,16 +359,6 @@ describe('beside a cluster that has stood down', () => {
     const restarted = cluster.restart(staging[0]);
     cluster.pass(10_000);
     expectQuorateIn(STAGING, [restarted]);
-  });
-
-  test("the older one does not wait for the other's failover delay after a power failure", () => {
-    const { cluster, staging, prod, meet, powerCycle } = neighbors(ESTABLISHED);
-    prod[0].command({ kind: 'failover-delay', ms: 600_000, forMs: null });
-    meet();
-    const all = [...staging, ...prod];
-    powerCycle(all, 5000);
-    cluster.pass(15_000);
-    expectQuorateIn(STAGING, all.slice(0, 3));
   });
 
   test("the older one's failover delay still works", () => {

@@ -5,6 +5,7 @@ import { exactDuration, rfc3339 } from '../../base/time.ts';
 import { allClearText } from '../overview/paused.ts';
 import { groupsOf, lineOf } from '../overview/problem-groups.ts';
 import { formatNames } from '../overview/timeline.ts';
+import { kindOf } from '../problems/problem-kinds.ts';
 import type { Dated, Situation, Span } from './alert-content.ts';
 
 const LINES_MAX = 30;
@@ -53,7 +54,10 @@ function stateText(
   [first, ...others]: readonly { readonly message: string }[],
 ): string {
   // A cluster that has stopped for another has no leases, although all of its voters may answer.
-  if (!hasMajority && !problems.some((problem) => hasCode(problem, 'other-cluster'))) {
+  const causes = problems.filter((problem) => kindOf(problem).explainsFence);
+  const hasStoodDown =
+    causes.length > 0 && causes.every((cause) => hasCode(cause, 'other-cluster'));
+  if (!hasMajority && !hasStoodDown) {
     const work = services.length > 0 ? formatNames(services) : 'anything';
     return `${self} has no majority, and can't tell whether any host runs ${work}`;
   }

@@ -65,6 +65,10 @@ function createClusters(sim: Simulation, one: number[], other: number[], variant
   });
   for (const own of [one, other]) {
     const hosts = own.map((index) => sim.host(index));
+    // The checker counts from when the network heals. Until a failover delay is over, only gossip
+    // would try a dead member's address, at random, whereas a seed is called every two seconds.
+    for (const host of sim.world.randomFailoverDelayMs > 0 ? hosts : [])
+      host.launch = { ...host.launch, seeds: [...host.launch.seeds, hosts[VOTERS]!.address] };
     if (variant === 'namesakes')
       for (const [i, host] of hosts.entries()) host.launch = { ...host.launch, name: nameOf(i) };
     const isYoung = variant === 'both-young' || (variant === 'one-young' && own === other);
