@@ -56,6 +56,7 @@ export class Answers implements Checker {
     const history = this.#historyOf(clusterId);
     const expected = expectedEffectOf(command, {
       id: node.id,
+      wallMs: host.clock.wallNowMs(),
       idOf: (name) => history.idOf(name, versionOf(host)),
     });
     if (expected === null) return;

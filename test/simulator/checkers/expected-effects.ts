@@ -17,19 +17,20 @@ export interface ExpectedEffect {
 /** The agent that receives the command, as it is at that moment. */
 interface Agent {
   readonly id: NodeId;
+  readonly wallMs: number;
   readonly idOf: (name: string) => NodeId | undefined;
 }
 
 /** Null if the command doesn't change the cluster state. */
 export function expectedEffectOf(
   command: Command,
-  { id: self, idOf }: Agent,
+  { id: self, wallMs, idOf }: Agent,
 ): ExpectedEffect | null {
   switch (command.kind) {
     case 'entry':
       return entryEffect(command);
     case 'failover-delay':
-      return failoverDelayEffect(command);
+      return failoverDelayEffect(command, wallMs);
     case 'use-key': {
       const isConfirmedBy = ({ keyId }: ClusterState): boolean => keyId === command.keyId;
       return {
@@ -78,15 +79,18 @@ function entryEffect({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>
   };
 }
 
-function failoverDelayEffect({
-  ms,
-  forMs,
-}: Extract<Command, { kind: 'failover-delay' }>): ExpectedEffect {
+function failoverDelayEffect(
+  { ms, forMs }: Extract<Command, { kind: 'failover-delay' }>,
+  wallMs: number,
+): ExpectedEffect {
   const isConfirmedBy = ({ failoverDelay }: ClusterState): boolean =>
     failoverDelay.ms === ms && (failoverDelay.untilS === 0) === (forMs === null);
   const explains = ({ failoverDelay: old }: ClusterState, after: ClusterState): boolean => {
     const hasExpired = old.untilS !== 0 && old.revertToMs === ms && forMs === null;
-    return after.failoverDelay.version === after.version && isConfirmedBy(after) && !hasExpired;
+    // An agent that meets another cluster sets a temporary delay too (R13), but with another end.
+    const { version, untilS } = after.failoverDelay;
+    const hasOurEnd = forMs === null || Math.abs(untilS - (wallMs + forMs) / 1000) < 2;
+    return version === after.version && isConfirmedBy(after) && hasOurEnd && !hasExpired;
   };
   return { isConfirmedBy, explains, isCompareAndSet: true };
 }
