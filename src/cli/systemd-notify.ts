@@ -46,6 +46,11 @@ export class SystemdNotifier {
     setInterval(pingWatchdog, this.#watchdogMs / PINGS_PER_INTERVAL).unref();
   }
 
+  /** Sets the line that `systemctl status` shows. */
+  notifyStatus(text: string): void {
+    if (this.#socket !== undefined) this.#notify(`STATUS=${text}`);
+  }
+
   #notify(...state: string[]): void {
     const env = { PATH: process.env.PATH, NOTIFY_SOCKET: this.#socket };
     execFile('systemd-notify', state, { env }, (error, _, reason) => {

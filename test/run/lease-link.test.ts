@@ -38,6 +38,7 @@ test('a command does not start after the agent has been told that nothing is run
     supervisor: new WorkloadSupervisor({
       clocks: HOST_CLOCKS,
       after: () => () => {},
+      kind: 'command',
       graceMs: null,
       start: (lease) => {
         held.push(lease);

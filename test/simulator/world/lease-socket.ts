@@ -132,7 +132,7 @@ export class LeaseSocket {
       name: request.lock,
       gate: period && (host.process?.jobs.gateFor(request.lock, period) ?? null),
       overrun,
-      graceMs: 0,
+      graceMs: request.graceMs ?? 0,
     };
     this.#request((leases) => {
       if (this.#stream !== stream) return;

@@ -135,6 +135,11 @@ export class Machines {
     return this.#booted!.net;
   }
 
+  /** The package that the machines have installed. */
+  get deb(): string {
+    return this.#booted!.deb;
+  }
+
   get share(): string {
     return this.#booted!.share;
   }

@@ -1,0 +1,143 @@
+// A deploy lets work finish, with a real agent and real commands.
+
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { describe, expect, test } from 'vitest';
+import type { ScheduledRun } from '../../src/library/index.ts';
+import { startedAgent, type TestAgent, threeAgents } from '../support/agent.ts';
+import { run } from '../support/cli.ts';
+import { temporaryDir } from '../support/temporary.ts';
+import { until } from '../support/until.ts';
+
+const JOB = ['--lock', 'backup', '--every', '24h'];
+
+function quorate({ socketPath }: TestAgent, verb: string, ...words: string[]) {
+  return run([verb, '--socket', socketPath, ...words], { env: { PATH: process.env.PATH ?? '' } });
+}
+
+async function failuresOf({ api }: TestAgent): Promise<string[]> {
+  const { problems } = await api.status();
+  return problems.flatMap(({ code, message }) => (code === 'job-failed' ? message : []));
+}
+
+/** By then, the work has heard of the stop. */
+function untilWaitedFor({ handle }: TestAgent, graceMs: number): Promise<unknown> {
+  return until(() =>
+    handle.leases.runningWork().every((work) => work.endsWithinMs < graceMs - 700),
+  );
+}
+
+describe('under `quorate run`', () => {
+  async function runningJob(grace: string) {
+    const agent = await startedAgent();
+    const [began, done] = [join(temporaryDir(), 'began'), join(temporaryDir(), 'done')];
+    const script = `touch ${began}; until [ -e ${done} ]; do sleep 0.05; done`;
+    const job = quorate(agent, 'run', ...JOB, '--grace', grace, '--', 'sh', '-c', script);
+    await until(() => existsSync(began));
+    return { agent, job, finish: () => writeFileSync(done, '') };
+  }
+
+  test('a drain waits for a job, and says so', async () => {
+    const { agent, job, finish } = await runningJob('1m');
+    const drain = quorate(agent, 'drain');
+    await untilWaitedFor(agent, 60_000);
+    finish();
+    expect(await job).toMatchObject({ code: 0, err: expect.not.stringContaining('interrupted') });
+    expect((await drain).err).toMatch(/^waiting up to \w+ for backup to finish\n/);
+  });
+
+  test('`quorate stop` interrupts a job, which says how to run it again', async () => {
+    const { agent, job } = await runningJob('1h');
+    await quorate(agent, 'stop', 'backup');
+    expect(await job).toMatchObject({
+      code: 124,
+      err: expect.stringMatching(/interrupted the job backup.*quorate locks forget backup/s),
+    });
+  });
+
+  test('an upload that outlives its script is completed', async () => {
+    const copy = join(temporaryDir(), 'copy');
+    const script = `(sleep 1; echo all >${copy}) &`;
+    const { code } = await quorate(await startedAgent(), 'run', ...JOB, '--', 'sh', '-c', script);
+    expect([code, readFileSync(copy, 'utf8')]).toEqual([0, 'all\n']);
+  });
+
+  test("a process that we have to kill shows in the job's last run", async () => {
+    const agent = await startedAgent();
+    const words = [...JOB, '--grace', '100ms', '--', 'sh', '-c', 'sleep 60 &'];
+    expect(await quorate(agent, 'run', ...words)).toMatchObject({
+      code: 137,
+      err: expect.stringContaining("killed the processes that 'sh' left behind"),
+    });
+    await expect
+      .poll(() => failuresOf(agent), { timeout: 30_000 })
+      .toEqual([expect.stringContaining('left behind')]);
+  });
+});
+
+test.for([
+  ['a job is being drained', ''],
+  ["a command's leftovers run", '&'],
+])(
+  'the next host waits if the holder is cut off while %s',
+  { tags: 'slow' },
+  async ([, inBackground]) => {
+    const [n1, n2, n3] = await threeAgents();
+    await quorate(n1, 'wait', 'can-lose=1');
+    const log = join(temporaryDir(), 'log');
+    const script = `trap '' TERM; while :; do echo old >>${log}; sleep 0.02; done ${inBackground}`;
+    const job = quorate(n3, 'run', ...JOB, '--grace', '1h', '--', 'sh', '-c', script);
+    await until(() => existsSync(log));
+    if (inBackground === '') {
+      await n3.api.requestJson('POST', '/v1/drain', { name: 'n3', by: 'anna' });
+      await untilWaitedFor(n3, 3_600_000);
+    }
+    await n3.cutOffFrom([n1, n2]);
+    await quorate(n1, 'run', '--lock', 'backup', '--', 'sh', '-c', `echo new >>${log}; sleep 0.2`);
+    expect((await job).code).not.toBe(0);
+    expect(readFileSync(log, 'utf8')).toMatch(/old\nnew\n$/);
+  },
+);
+
+describe('a scheduled job', () => {
+  async function runningJob(graceMs: number) {
+    const agent = await startedAgent();
+    let finish = (): void => {};
+    const { signal } = await new Promise<ScheduledRun>((onStart) => {
+      const job = (run: ScheduledRun) =>
+        new Promise<void>((resolve) => {
+          finish = resolve;
+          void run.lost.then(() => resolve());
+          onStart(run);
+        });
+      agent.cluster.schedule('mails', 1000, job, { graceMs, onError: () => {} });
+    });
+    return { agent, signal, finish };
+  }
+
+  test('is not disturbed by close()', async () => {
+    const { agent, signal, finish } = await runningJob(60_000);
+    const closed = agent.cluster.close();
+    await agent.api.status();
+    expect(signal.aborted).toBe(false);
+    finish();
+    await closed;
+  });
+
+  test('is not disturbed when its agent stops', async () => {
+    const { agent, signal, finish } = await runningJob(60_000);
+    const stopped = agent.stop();
+    await untilWaitedFor(agent, 60_000);
+    expect(signal.aborted).toBe(false);
+    finish();
+    await stopped;
+  });
+
+  test('is interrupted by `quorate stop`, and reported as such', async () => {
+    const { agent } = await runningJob(3_600_000);
+    await quorate(agent, 'stop', 'mails');
+    await expect
+      .poll(() => failuresOf(agent), { timeout: 30_000 })
+      .toEqual([expect.stringContaining('(interrupted')]);
+  });
+});
