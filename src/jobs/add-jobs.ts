@@ -31,7 +31,12 @@ export function addJobs<Agent extends AgentHandle>(
       if (type === 'lock-lost') jobs.onLockLost(member, lock!, slot!, token!);
     }),
   );
-  return Object.assign(agent, { jobs, clocks, lastPeriods: () => jobs.lastPeriods() });
+  return Object.assign(agent, {
+    jobs,
+    clocks,
+    lastPeriods: () => jobs.lastPeriods(),
+    expectations: () => jobs.expectations(),
+  });
 }
 
 /** Only a job that ran on this host has an exit code. */

@@ -27,7 +27,7 @@ import { NAMESPACES, withEntry } from '../quorum/index.ts';
 import type { ClockComparison } from './clock-comparison.ts';
 import { exitText } from './job-problems.ts';
 import { entryFor, isFailing, type LastRun, lastRunOf, lastRuns } from './last-run.ts';
-import { beginningOf, hasBegun, type Period } from './period.ts';
+import { beginningOf, hasBegun, isSameRun, type Period } from './period.ts';
 
 export interface PeriodicJobsDependencies
   extends Pick<AgentContext, 'view' | 'command' | 'after' | 'emit'> {
@@ -59,6 +59,12 @@ const RESULT_RETRY_MS = 1000;
 /** The largest time that a Date can hold. */
 const DATE_MS_MAX = 8.64e15;
 
+/** The times before and after a run on its schedule. */
+interface AdjacentTimes {
+  readonly previousAtS?: number | undefined;
+  readonly nextAtS?: number | undefined;
+}
+
 export class PeriodicJobs {
   readonly #deps: PeriodicJobsDependencies;
   /** The entries still being written, keyed by lock and token, each with its continuation. */
@@ -81,18 +87,27 @@ export class PeriodicJobs {
     period: Period,
     nextByS = 0,
     jobsMax = Number.POSITIVE_INFINITY,
+    { previousAtS, nextAtS }: AdjacentTimes = {},
   ): StartGate {
     const { emit, view } = this.#deps;
     const whyClosed: StartGate['whyClosed'] = (token) =>
-      this.#whyOverQuota(lock, period, token, jobsMax) ?? this.#whyNot(lock, period, token);
-    const runWith = (token: number): LastRun => ({ ...this.#newRun(lock, period, token), nextByS });
+      this.#whyOverQuota(lock, period, token, jobsMax) ??
+      this.#whyNot(lock, period, token, previousAtS);
+    const runWith = (token: number): LastRun => ({
+      ...this.#newRun(lock, period, token),
+      nextByS,
+      nextAtS,
+    });
     return {
       whyClosed,
       tryPass: (token) => whyClosed(token) === null && this.#tryStart(runWith(token)),
       isCommitted: (token) => this.#isStarting(lock, token),
       undo: (token, release) => this.#giveBack(runWith(token), release),
       finish: (token, exitCode, release) => this.#finish(lock, token, exitCode, release),
-      grantFields: () => ({ lastPeriodAt: this.#previousRunOf(lock) }),
+      grantFields: () => ({
+        lastPeriodAt: this.#previousRunOf(lock),
+        ...expectationOf(this.#before.get(lock)),
+      }),
       onEnded: (turn, exitCode) => {
         if (exitCode === null) this.#lastCrashAtMs = this.#deps.clock.nowMs();
         const result =
@@ -109,6 +124,11 @@ export class PeriodicJobs {
   lastPeriods(): ReadonlyMap<string, string> {
     const runs = lastRuns(this.#deps.view());
     return new Map(runs.map(({ job, period }) => [job, rfc3339(1000 * beginningOf(period))]));
+  }
+
+  /** When the last run of each job expected the next one, by the name of its lock. */
+  expectations(): ReadonlyMap<string, { expectedAt?: string }> {
+    return new Map(lastRuns(this.#deps.view()).map((run) => [run.job, expectationOf(run)]));
   }
 
   /** The host that lost the lock may be down, so it falls to the others to report its job. */
@@ -183,6 +203,8 @@ export class PeriodicJobs {
     const before: LastRun = this.#before.get(lock) ?? {
       ...run,
       period: { ...period, startS: Math.max(0, period.startS - 1) },
+      // Leave out the schedule, or this would pass for the same run, a second earlier.
+      nextAtS: undefined,
       result: 'unknown',
     };
     const write = (): void => this.#write({ ...before, token }, release);
@@ -245,13 +267,17 @@ export class PeriodicJobs {
     lock: string,
     period: Period,
     token: number | null,
+    previousAtS: number | undefined,
   ): Pick<LeaseNotHeldJson, 'reason' | 'cause' | 'isProvisional'> | null {
     const { clock, view, compareClock } = this.#deps;
     const nowMs = clock.wallClockMs(clock.nowMs());
     const toleranceMs = Math.max(CLOCK_TOLERANCE_MS_MIN, 1000 * period.lengthS);
     const last = this.#lastOf(lock);
     if (token !== null && this.#isStarting(lock, token)) return null;
-    if (last !== undefined && hasBegun(last.period, period, nowMs / 1000)) {
+    if (
+      last !== undefined &&
+      (hasBegun(last.period, period, nowMs / 1000) || wasMoved(last, period, previousAtS))
+    ) {
       const holder = this.#starterOf(lock, last, GIVE_BACK_MS);
       if (holder !== null) {
         return { reason: `${holder} is starting the job with the lock ${lock}`, cause: 'deciding' };
@@ -352,6 +378,18 @@ export class PeriodicJobs {
   #lastOf(lock: string): LastRun | undefined {
     return lastRunOf(this.#deps.view(), lock);
   }
+}
+
+function wasMoved(last: LastRun, period: Period, previousAtS: number | undefined): boolean {
+  if (previousAtS === undefined) return false;
+  return isSameRun(
+    { at: beginningOf(last.period), next: last.nextAtS ?? 0 },
+    { at: beginningOf(period), previous: previousAtS },
+  );
+}
+
+function expectationOf(run: LastRun | undefined): { expectedAt?: string } {
+  return run?.nextAtS === undefined ? {} : { expectedAt: rfc3339(1000 * run.nextAtS) };
 }
 
 function timeOf(unixMs: number): string {

@@ -3,6 +3,7 @@
 
 import { performance } from 'node:perf_hooks';
 import { clearTimeout, setImmediate, setTimeout } from '../../base/real-timers.ts';
+import { isSameRun } from '../../jobs/period.ts';
 import { LockError, type LocksSnapshot } from '../cluster.ts';
 import {
   type LockSource,
@@ -12,7 +13,7 @@ import {
   reportLockName,
   unavailable,
 } from '../lock-manager.ts';
-import type { JobProblem } from '../schedule.ts';
+import type { JobProblem, LastTick, TickContext } from '../schedule.ts';
 
 export const LEASE_MS = 3000;
 export const STOP_MS = 1000;
@@ -25,6 +26,7 @@ interface PendingRequest {
   readonly slots: number;
   readonly priority: number;
   readonly tick: Date | null;
+  readonly context: TickContext | undefined;
   readonly resolve: (result: ObtainResult) => void;
 }
 
@@ -33,7 +35,7 @@ export class MemoryLockSource implements LockSource {
   readonly #granted = new Set<string>();
   readonly #held = new Set<MemoryLock>();
   readonly #pending = new Set<PendingRequest>();
-  readonly #lastTicks = new Map<string, Date>();
+  readonly #lastTicks = new Map<string, LastTick>();
   #isFenced = false;
   #token = 0;
 
@@ -79,7 +81,7 @@ export class MemoryLockSource implements LockSource {
   obtain(name: string, options: ObtainOptions, waitSignal: AbortSignal): Promise<ObtainResult> {
     const { ifAvailable = false, tick = null, slots = 1, priority = 0, onWait } = options;
     return new Promise((resolve, reject) => {
-      const request = { name, slots, priority, tick, resolve };
+      const request = { name, slots, priority, tick, context: options.context, resolve };
       this.#pending.add(request);
       this.#serve(name);
       if (!this.#pending.has(request)) return;
@@ -101,9 +103,11 @@ export class MemoryLockSource implements LockSource {
     });
   }
 
-  async lastTick(name: string): Promise<Date | null> {
+  async lastTick(name: string): Promise<LastTick | null> {
     return this.#lastTicks.get(name) ?? null;
   }
+
+  async postpone(): Promise<void> {}
 
   async wasInterrupted(): Promise<boolean> {
     return false;
@@ -112,8 +116,8 @@ export class MemoryLockSource implements LockSource {
   async claimReport(name: string, problem: JobProblem, tick: Date): Promise<number> {
     const lock = reportLockName(name, problem);
     const reported = this.#lastTicks.get(lock);
-    this.#lastTicks.set(lock, tick);
-    return reported?.getTime() ?? Number.NEGATIVE_INFINITY;
+    this.#lastTicks.set(lock, { atMs: tick.getTime(), nextMs: 0 });
+    return reported?.atMs ?? Number.NEGATIVE_INFINITY;
   }
 
   async query(): Promise<LocksSnapshot> {
@@ -131,8 +135,9 @@ export class MemoryLockSource implements LockSource {
       .filter((request) => request.name === name)
       .sort((a, b) => b.priority - a.priority);
     for (const request of waiting) {
-      const { tick } = request;
-      if (tick !== null && tick <= (this.#lastTicks.get(name) ?? 0)) {
+      const { tick, context } = request;
+      const last = this.#lastTicks.get(name) ?? null;
+      if (isDone(request, last)) {
         this.#pending.delete(request);
         request.resolve(unavailable('done'));
         continue;
@@ -144,17 +149,25 @@ export class MemoryLockSource implements LockSource {
         (candidate) => !taken.includes(candidate),
       )!;
       this.#token += 1;
-      const lastTick = tick === null ? null : (this.#lastTicks.get(name) ?? null);
+      const lastTick = tick === null || last === null ? null : new Date(last.atMs);
       const lock = new MemoryLock({ name, slot, token: this.#token, lastTick }, () => {
         this.#held.delete(lock);
         this.#serve(name);
       });
       this.#held.add(lock);
-      if (tick !== null) this.#lastTicks.set(name, tick);
+      const nextMs = context && Number.isFinite(context.nextMs) ? context.nextMs : 0;
+      if (tick !== null) this.#lastTicks.set(name, { atMs: tick.getTime(), nextMs });
+      context?.onGrant(last);
       this.#pending.delete(request);
       request.resolve({ kind: 'obtained', lock });
     }
   }
+}
+
+function isDone({ tick, context }: PendingRequest, last: LastTick | null): boolean {
+  if (tick === null || last === null) return false;
+  const due = { at: tick.getTime(), previous: context?.previousMs ?? tick.getTime() };
+  return due.at <= last.atMs || isSameRun({ at: last.atMs, next: last.nextMs }, due);
 }
 
 class MemoryLock implements ObtainedLock {
