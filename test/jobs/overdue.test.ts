@@ -84,6 +84,19 @@ test('a job whose script is missing stays overdue, and can still run in this per
   expect(await problems()).toEqual([]);
 });
 
+test('a new job whose script is not executable has failed', async () => {
+  const { quorate } = await setup();
+  await quorate(`run --lock backup ${DAILY} --if-free -- /etc/passwd`);
+  expect(await quorate('status backup')).toContain('code 126 (not executable)');
+});
+
+test('a new job that could not be executed can still run in this period', async () => {
+  const { backup, problems } = await setup();
+  await backup(DAILY, '/etc/passwd');
+  await backup();
+  expect(await problems()).toEqual([]);
+});
+
 test('an overdue job does not hide that its last run failed', async () => {
   const { problems } = await afterMissedBackup(DAILY, '/bin/false');
   expect(await problems()).toEqual(['job-failed backup', 'job-overdue backup']);
