@@ -35,7 +35,10 @@ async function setup() {
     (await agent.api.status()).problems.flatMap(({ code, subject }) =>
       code.startsWith('job-') ? `${code} ${subject}` : [],
     );
-  return { ...agent, quorate, backup, problems };
+  /** Like cron, this has no terminal. */
+  const cron = (program: string) =>
+    run(`run --lock backup ${DAILY} --if-free -- ${program}`, { env: context.env });
+  return { ...agent, quorate, backup, cron, problems };
 }
 
 async function afterMissedBackup(options?: string, program?: string) {
@@ -85,14 +88,14 @@ test('a job whose script is missing stays overdue, and can still run in this per
 });
 
 test('a new job whose script is not executable has failed', async () => {
-  const { quorate } = await setup();
-  await quorate(`run --lock backup ${DAILY} --if-free -- /etc/passwd`);
+  const { cron, quorate } = await setup();
+  await cron('/etc/passwd');
   expect(await quorate('status backup')).toContain('code 126 (not executable)');
 });
 
 test('a new job that could not be executed can still run in this period', async () => {
-  const { backup, problems } = await setup();
-  await backup(DAILY, '/etc/passwd');
+  const { backup, cron, problems } = await setup();
+  await cron('/etc/passwd');
   await backup();
   expect(await problems()).toEqual([]);
 });
