@@ -35,7 +35,10 @@ async function setup() {
     (await agent.api.status()).problems.flatMap(({ code, subject }) =>
       code.startsWith('job-') ? `${code} ${subject}` : [],
     );
-  return { ...agent, quorate, backup, problems };
+  /** Like cron, this has no terminal. */
+  const cron = (program: string) =>
+    run(`run --lock backup ${DAILY} --if-free -- ${program}`, { env: context.env });
+  return { ...agent, quorate, backup, cron, problems };
 }
 
 async function afterMissedBackup(options?: string, program?: string) {
@@ -80,6 +83,19 @@ test('a job whose script is missing stays overdue, and can still run in this per
   const { backup, problems } = await afterMissedBackup();
   await backup(`${DAILY} --if-free`, '/missing');
   expect(await problems()).toEqual(['job-overdue backup']);
+  await backup();
+  expect(await problems()).toEqual([]);
+});
+
+test('a new job whose script is not executable has failed', async () => {
+  const { cron, quorate } = await setup();
+  await cron('/etc/passwd');
+  expect(await quorate('status backup')).toContain('code 126 (not executable)');
+});
+
+test('a new job that could not be executed can still run in this period', async () => {
+  const { backup, cron, problems } = await setup();
+  await cron('/etc/passwd');
   await backup();
   expect(await problems()).toEqual([]);
 });
