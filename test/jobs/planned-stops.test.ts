@@ -67,7 +67,7 @@ describe('under `quorate run`', () => {
     const words = [...JOB, '--grace', '100ms', '--', 'sh', '-c', 'sleep 60 &'];
     expect(await quorate(agent, 'run', ...words)).toMatchObject({
       code: 137,
-      err: expect.stringContaining("killed the processes that 'sh' left behind"),
+      err: expect.stringContaining("killed the processes that 'sh' left behind: sleep"),
     });
     await expect
       .poll(() => failuresOf(agent), { timeout: 30_000 })
@@ -129,6 +129,14 @@ describe('a scheduled job', () => {
     const stopped = agent.stop();
     await untilWaitedFor(agent, 60_000);
     expect(signal.aborted).toBe(false);
+    finish();
+    await stopped;
+  });
+
+  test.each(['close()', "its agent's stop"])('can take other locks during %s', async (stop) => {
+    const { agent, finish } = await runningJob(60_000);
+    const stopped = stop === 'close()' ? agent.cluster.close() : agent.stop();
+    expect(await agent.cluster.locks.request('account', () => 'billed')).toBe('billed');
     finish();
     await stopped;
   });
