@@ -141,6 +141,14 @@ describe('a scheduled job', () => {
     await stopped;
   });
 
+  test('aborts the work under its inner lock when it is interrupted', async () => {
+    const { agent, signal } = await runningJob(0);
+    const inner = await agent.cluster.locks.acquire('account', { signal });
+    const closed = agent.cluster.close();
+    expect(inner.signal.aborted).toBe(true);
+    await Promise.all([inner.release(), closed]);
+  });
+
   test('is interrupted by `quorate stop`, and reported as such', async () => {
     const { agent } = await runningJob(3_600_000);
     await quorate(agent, 'stop', 'mails');
