@@ -99,6 +99,18 @@ test.for([
   },
 );
 
+test('a request inside `hold` is not disturbed by close()', async () => {
+  const { cluster } = await startedAgent();
+  let result: unknown;
+  await cluster.locks.hold('poller', async ({ signal }) => {
+    result = await cluster.locks.request('payment', { signal }, () => {
+      void cluster.close();
+      return 'paid';
+    });
+  });
+  expect(result).toBe('paid');
+});
+
 describe('a scheduled job', () => {
   async function runningJob(graceMs: number) {
     const agent = await startedAgent();
