@@ -140,6 +140,8 @@ function runExamples(): LockExample[] {
     const words = options
       .replace('NAME', lock)
       .replace(/--every \S+/, '--every 1s')
+      // The stand-in never finishes, so a planned stop would leave it alone for half an hour.
+      .replace(/--grace \S+/, '--grace 10s')
       .split(' ');
     return {
       blocks: LOCK_BLOCKS.filter((block) => runOptionsIn(block).includes(options)),
