@@ -110,6 +110,7 @@ export class ApiFuzzer {
     const selected = this.#operations.filter(({ path }) => isSelected(path));
     for (const operation of this.#random.sample(selected, selected.length)) {
       const drawn = this.#draw(operation);
+      if (locksOut(drawn)) continue;
       const sent = this.#send(socketPath, drawn).catch((error) => this.#report(drawn, `${error}`));
       this.#sent.push(sent);
       await Promise.race([sent, setTimeout(OVERLAP_AFTER_MS)]);
@@ -291,6 +292,15 @@ export class ApiFuzzer {
     const example = `${target} ${JSON.stringify(body) ?? ''}`.slice(0, 400);
     if (!this.findings.has(key)) this.findings.set(key, `${example} -> ${response.slice(0, 400)}`);
   }
+}
+
+/** The purpose of a forced key change is to shut the other hosts out for good. */
+function locksOut({ operation, body, isMalformed }: DrawnRequest): boolean {
+  return (
+    operation.path === '/v1/keys/use' &&
+    !isMalformed &&
+    (body as { force?: boolean }).force === true
+  );
 }
 
 function nameOf({ method, path }: Operation): string {
