@@ -285,6 +285,24 @@ describe('an established cluster', () => {
     expectStoodDown(prod);
   });
 
+  // That host's refusal once made an agent forget the addresses of all the others.
+  test('keeps looking for the older one although one of its hosts has another key', {
+    tags: 'slow',
+  }, () => {
+    const cluster = new EncryptedCluster();
+    const { staging, prod, meet, powerCycle } = neighbors(ESTABLISHED, {}, cluster);
+    cluster.rotateKey(prod);
+    cluster.pass(10_000);
+    meet();
+    cluster.replaceKey(staging[0]);
+    for (const agent of staging.slice(1)) agent.crash();
+    powerCycle(prod, 1000);
+    cluster.pass(30_000);
+    for (const agent of staging.slice(1)) cluster.restart(agent);
+    cluster.pass(30_000);
+    expectStoodDown(prod);
+  });
+
   test('stays stopped when it loses touch with the older one', { tags: 'slow' }, () => {
     const { cluster, staging, prod, meet } = neighbors(ESTABLISHED);
     meet();
