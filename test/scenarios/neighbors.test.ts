@@ -274,33 +274,38 @@ describe('an established cluster', () => {
     expectStoodDown(prod.slice(1));
   });
 
-  test('stops again if it comes back from a power failure before the older one', () => {
+  // A restart used to resume it, and both then worked until they had found each other again.
+  test('stays stopped after a power failure, although the older one is out of reach', () => {
     const { cluster, staging, prod, meet, powerCycle } = neighbors(ESTABLISHED);
     meet();
-    for (const agent of staging) agent.crash();
+    cluster.cut(staging, prod);
     powerCycle(prod, 1000);
-    cluster.pass(15_000);
-    for (const agent of staging) cluster.restart(agent);
     cluster.pass(15_000);
     expectStoodDown(prod);
   });
 
-  // That host's refusal once made an agent forget the addresses of all the others.
-  test('keeps looking for the older one although one of its hosts has another key', {
-    tags: 'slow',
-  }, () => {
-    const cluster = new EncryptedCluster();
-    const { staging, prod, meet, powerCycle } = neighbors(ESTABLISHED, {}, cluster);
-    cluster.rotateKey(prod);
-    cluster.pass(10_000);
+  test('stays stopped if it restarts with the key of its last rotation', () => {
+    const { cluster, staging, prod, meet, powerCycle } = neighbors(ESTABLISHED);
+    prod[0].command({ kind: 'use-key', keyId: 2 });
+    cluster.pass(1000);
     meet();
-    cluster.replaceKey(staging[0]);
-    for (const agent of staging.slice(1)) agent.crash();
-    powerCycle(prod, 1000);
-    cluster.pass(30_000);
-    for (const agent of staging.slice(1)) cluster.restart(agent);
-    cluster.pass(30_000);
+    cluster.cut(staging, prod);
+    powerCycle(prod, 1000, { keyIds: [2] });
+    cluster.pass(15_000);
     expectStoodDown(prod);
+  });
+
+  test('stops a majority that was down during the meeting', () => {
+    const { cluster, staging, prod, meet } = neighbors(ESTABLISHED);
+    const [witness, ...rest] = prod;
+    for (const agent of rest) agent.crash();
+    meet();
+    cluster.cut(staging, prod);
+    const returned = rest.map((agent) => cluster.restart(agent));
+    cluster.pass(5000);
+    witness.crash();
+    cluster.pass(15_000);
+    expectStoodDown(returned);
   });
 
   test('stays stopped when it loses touch with the older one', { tags: 'slow' }, () => {
@@ -312,7 +317,7 @@ describe('an established cluster', () => {
   });
 
   test.each(['the same', 'a rotated'])(
-    'starts nothing beside the older one when it restarts with %s key',
+    'finds the older one again when it restarts with %s key',
     (key) => {
       const cluster = new EncryptedCluster();
       const { staging, prod, meet, powerCycle } = neighbors(ESTABLISHED, {}, cluster);
@@ -330,22 +335,22 @@ describe('an established cluster', () => {
         'quorate',
       );
       expectStoodDown(restarted);
+      expect(problemsOf(staging[0])[0]?.message).toMatch(/^a newer cluster/);
     },
   );
 
-  test('resumes once it has been separated, and its last agent has restarted', () => {
-    const { cluster, staging, prod, meet } = neighbors(ESTABLISHED);
+  test('resumes once most of its voters have a new key', () => {
+    const cluster = new EncryptedCluster();
+    const { prod, meet } = neighbors(ESTABLISHED, {}, cluster);
     meet();
-    cluster.cut(staging, prod);
-    const sinceMs = cluster.scheduler.nowMs;
-    for (const [i, agent] of prod.entries()) {
-      expect(prod.flatMap((one) => cluster.eventTimes(one, 'quorate', sinceMs))).toEqual([]);
-      agent.command({ kind: 'stop' });
-      cluster.pass(2000);
-      prod[i] = cluster.restart(agent);
-      cluster.pass(10_000);
-    }
-    expectQuorateIn(PROD, prod);
+    const [first, second, straggler] = prod;
+    for (const agent of [first, second]) agent.command({ kind: 'stop' });
+    cluster.pass(2000);
+    const keyIds = [cluster.replaceKey([first, second])];
+    const separated = [first, second].map((agent) => cluster.restart(agent, { keyIds }));
+    cluster.pass(15_000);
+    expectQuorateIn(PROD, separated);
+    expectStoodDown([straggler]);
   });
 
   test('joins the older one when its hosts are wiped in turn', () => {

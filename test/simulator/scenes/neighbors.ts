@@ -16,6 +16,7 @@ const VOTERS = 3;
 const REUSE_MS = 5000;
 const MEET_MS = 12_000;
 const HEALED_MS = 33_000;
+const OUTAGE_MS = 43_000;
 
 export const neighbors: Scene = {
   name: 'neighbors',
@@ -50,6 +51,12 @@ export const neighbors: Scene = {
     for (let left = random.below(6); left > 0; left--) {
       const startMs = random.between(MEET_MS, HEALED_MS);
       sim.injectFault(startMs, random.between(startMs, HEALED_MS), drawFault(sim, fallible));
+    }
+    if (variant === 'established') {
+      // Both lose power, and come back without contact. The one that stood down must remember it.
+      for (const host of living)
+        sim.injectFault(OUTAGE_MS, OUTAGE_MS + 500, { kind: 'power-loss', host });
+      sim.injectFault(OUTAGE_MS, sim.untilMs, apart);
     }
     expectOutcome(sim, living, variant);
   },
