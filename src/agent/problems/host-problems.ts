@@ -101,7 +101,7 @@ export function watchUpgrades(path = UPGRADE_FILE): () => readonly Problem[] {
   const problem: Problem = {
     code: 'upgrade-pending',
     message: `the package was upgraded, but the agent still runs version ${VERSION}`,
-    hint: 'once every voter is up and `quorate config check` passes, finish the upgrade on that host: systemctl try-restart quorate quorate-services',
+    hint: 'once every voter is up and `quorate config check` passes, finish the upgrade on that host: systemctl try-restart quorate && systemctl try-restart quorate-services',
   };
   return () => (upgradedAtMs() === atStart ? [] : [problem]);
 }
