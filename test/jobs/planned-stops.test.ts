@@ -153,6 +153,55 @@ describe('a scheduled job', () => {
     await stopped;
   });
 
+  describe('on a drained host', () => {
+    const DRAIN = { name: 'n1', by: 'anna' };
+    const IF_AVAILABLE = { ifAvailable: true };
+
+    async function drainedJob() {
+      const job = await runningJob(60_000);
+      await job.agent.api.requestJson('POST', '/v1/drain', DRAIN);
+      const tryLock = (name: string, options = {}) =>
+        job.agent.cluster.locks.request(
+          name,
+          { ...IF_AVAILABLE, ...options },
+          (lock) => lock !== null,
+        );
+      return { ...job, tryLock };
+    }
+
+    test('can take other locks, until it has ended', async () => {
+      const { agent, finish, tryLock } = await drainedJob();
+      expect(await tryLock('account')).toBe(true);
+      finish();
+      await until(() => agent.handle.leases.holdingCount === 0);
+      expect(await tryLock('account')).toBe(false);
+    });
+
+    test('gets a lock that it has been waiting for since before the drain', async () => {
+      const { agent, finish } = await runningJob(60_000);
+      const first = await agent.cluster.locks.acquire('account');
+      const second = quorate(agent, 'run', '--lock', 'account', '--once', '--', 'true');
+      await until(() => agent.handle.leases.count >= 3);
+      await agent.api.requestJson('POST', '/v1/drain', DRAIN);
+      await first.release();
+      expect((await second).code).toBe(0);
+      finish();
+    });
+
+    test('lets no other job start', async () => {
+      const { finish, tryLock } = await drainedJob();
+      expect(await tryLock('report', { tick: new Date() })).toBe(false);
+      finish();
+    });
+
+    test('lets no service start', async () => {
+      const { agent, finish, tryLock } = await drainedJob();
+      await agent.api.requestJson('PUT', '/v1/services', { services: [], files: ['web'] });
+      expect(await tryLock('web')).toBe(false);
+      finish();
+    });
+  });
+
   test('aborts the work under its inner lock when it is interrupted', async () => {
     const { agent, signal } = await runningJob(0);
     const inner = await agent.cluster.locks.acquire('account', { signal });

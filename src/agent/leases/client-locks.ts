@@ -1,10 +1,10 @@
 // Asks the core for the locks of this agent's clients, and gives them back (R8). It's up to the
 // caller to know that a client's work has ended before it releases the lock.
 
-import { FIRST_PROGRAM_REQUEST } from '../../quorum/index.ts';
+import { FIRST_INNER_REQUEST, FIRST_PROGRAM_REQUEST } from '../../quorum/index.ts';
 import type { AgentContext } from '../context.ts';
 import type { NodeSnapshot } from './node-snapshot.ts';
-import type { LeaseEnd, RegisteredClient } from './registered-client.ts';
+import { hasInnerRequest, type LeaseEnd, type RegisteredClient } from './registered-client.ts';
 import type { Explanation } from './why-waiting.ts';
 
 /** `exitCode` is absent unless the client has reported the end of its work. */
@@ -20,8 +20,13 @@ export class ClientLocks {
     this.#snapshot = snapshot;
   }
 
-  /** Asks the core for the client's lock. Returns the message if the slot counts clash, or null. */
-  request(client: RegisteredClient): string | null {
+  /**
+   * Asks the core for the client's lock. Returns the message if the slot counts clash, or null.
+   * `isInner` asks the voters to serve the request although this host is drained.
+   */
+  request(client: RegisteredClient, isInner: boolean): string | null {
+    // Voters tell an inner request by its number, so a change takes a new request.
+    if (client.phase === 'waiting' && hasInnerRequest(client) !== isInner) this.release(client);
     if (client.lock === null || client.requestNumber !== null) return null;
     if (!client.mayHold() || this.whyClosed(client) !== null) return null;
 
@@ -29,7 +34,8 @@ export class ClientLocks {
     // returns.
     let clash: string | null = null;
     this.#requestCount += 1;
-    const number = this.#requestCount + (client.reportsEnd ? 0 : FIRST_PROGRAM_REQUEST);
+    const firstOrdinary = client.reportsEnd ? 0 : FIRST_PROGRAM_REQUEST;
+    const number = this.#requestCount + (isInner ? FIRST_INNER_REQUEST : firstOrdinary);
     client.requestNumber = number;
     const { name: lock, slots, priority } = client.lock;
     this.#deps.command({ kind: 'request-lock', number, lock, slots, priority }, (result) => {
