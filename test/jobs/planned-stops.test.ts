@@ -111,6 +111,15 @@ test('a request inside `hold` is not disturbed by close()', async () => {
   expect(result).toBe('paid');
 });
 
+test('a request with a tick can take other locks during close(), like any job', async () => {
+  const { cluster } = await startedAgent();
+  const result = await cluster.locks.request('invoices', { tick: new Date() }, () => {
+    void cluster.close();
+    return cluster.locks.request('account', () => 'billed');
+  });
+  expect(result).toBe('billed');
+});
+
 describe('a scheduled job', () => {
   async function runningJob(graceMs: number) {
     const agent = await startedAgent();
