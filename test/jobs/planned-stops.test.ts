@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import type { ScheduledRun } from '../../src/library/index.ts';
 import { startedAgent, type TestAgent, threeAgents } from '../support/agent.ts';
 import { run } from '../support/cli.ts';
@@ -133,6 +133,8 @@ describe('a scheduled job', () => {
         });
       agent.cluster.schedule('mails', 1000, job, { graceMs, onError: () => {} });
     });
+    // End the job even if the test fails, or its agent would wait for it.
+    onTestFinished(finish);
     return { agent, signal, finish };
   }
 
