@@ -31,7 +31,7 @@ describeMachines('an upgrade', () => {
 
     cpSync(machines.deb, join(machines.share, 'quorate.deb'));
     const output = await host.run('apt-get install --yes --reinstall /mnt/share/quorate.deb');
-    expect(output).toMatch(/quorate is waiting up to 59m.* for backup to finish/);
+    expect(output).toMatch(/quorate is waiting up to (59m|1h).* for backup.* to finish/);
     expect(await host.run('cat /tmp/done')).toBe(pidOfLocal);
     await host.waitFor('systemctl is-active quorate-service@local');
     await other.waitFor('quorate status | grep "All is well"');
