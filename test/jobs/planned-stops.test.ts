@@ -2,7 +2,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
-import { describe, expect, test } from 'vitest';
+import { describe, expect, onTestFinished, test } from 'vitest';
 import type { ScheduledRun } from '../../src/library/index.ts';
 import { startedAgent, type TestAgent, threeAgents } from '../support/agent.ts';
 import { run } from '../support/cli.ts';
@@ -111,6 +111,15 @@ test('a request inside `hold` is not disturbed by close()', async () => {
   expect(result).toBe('paid');
 });
 
+test('a request with a tick can take other locks during close(), like any job', async () => {
+  const { cluster } = await startedAgent();
+  const result = await cluster.locks.request('invoices', { tick: new Date() }, () => {
+    void cluster.close();
+    return cluster.locks.request('account', () => 'billed');
+  });
+  expect(result).toBe('billed');
+});
+
 describe('a scheduled job', () => {
   async function runningJob(graceMs: number) {
     const agent = await startedAgent();
@@ -124,6 +133,8 @@ describe('a scheduled job', () => {
         });
       agent.cluster.schedule('mails', 1000, job, { graceMs, onError: () => {} });
     });
+    // End the job even if the test fails, or its agent would wait for it.
+    onTestFinished(finish);
     return { agent, signal, finish };
   }
 
@@ -151,6 +162,55 @@ describe('a scheduled job', () => {
     expect(await agent.cluster.locks.request('account', () => 'billed')).toBe('billed');
     finish();
     await stopped;
+  });
+
+  describe('on a drained host', () => {
+    const DRAIN = { name: 'n1', by: 'anna' };
+    const IF_AVAILABLE = { ifAvailable: true };
+
+    async function drainedJob() {
+      const job = await runningJob(60_000);
+      await job.agent.api.requestJson('POST', '/v1/drain', DRAIN);
+      const tryLock = (name: string, options = {}) =>
+        job.agent.cluster.locks.request(
+          name,
+          { ...IF_AVAILABLE, ...options },
+          (lock) => lock !== null,
+        );
+      return { ...job, tryLock };
+    }
+
+    test('can take other locks, until it has ended', async () => {
+      const { agent, finish, tryLock } = await drainedJob();
+      expect(await tryLock('account')).toBe(true);
+      finish();
+      await until(() => agent.handle.leases.holdingCount === 0);
+      expect(await tryLock('account')).toBe(false);
+    });
+
+    test('gets a lock that it has been waiting for since before the drain', async () => {
+      const { agent, finish } = await runningJob(60_000);
+      const first = await agent.cluster.locks.acquire('account');
+      const second = quorate(agent, 'run', '--lock', 'account', '--once', '--', 'true');
+      await until(() => agent.handle.leases.count >= 3);
+      await agent.api.requestJson('POST', '/v1/drain', DRAIN);
+      await first.release();
+      expect((await second).code).toBe(0);
+      finish();
+    });
+
+    test('lets no other job start', async () => {
+      const { finish, tryLock } = await drainedJob();
+      expect(await tryLock('report', { tick: new Date() })).toBe(false);
+      finish();
+    });
+
+    test('lets no service start', async () => {
+      const { agent, finish, tryLock } = await drainedJob();
+      await agent.api.requestJson('PUT', '/v1/services', { services: [], files: ['web'] });
+      expect(await tryLock('web')).toBe(false);
+      finish();
+    });
   });
 
   test('aborts the work under its inner lock when it is interrupted', async () => {
