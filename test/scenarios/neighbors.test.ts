@@ -229,6 +229,30 @@ describe('an established cluster', () => {
     expectStoodDown(prod);
   });
 
+  // With `wan`, a seed's name used to be looked up only every 90 s, which is too late for I11.
+  test('stops within a minute once a name leads to it, with any profile', { tags: 'slow' }, () => {
+    const cluster = new SimulatedCluster('wan');
+    const options = { profile: 'wan', ...ESTABLISHED } as const;
+    cluster.names.set('seed:7946', []);
+    cluster.world.brokenAssumption = 'one-key-one-cluster';
+    cluster.addAgents(3, () => ({
+      ...options,
+      cluster: STAGING,
+      seeds: ['10.0.0.1:7946', 'seed:7946'],
+    }));
+    const prod = cluster.addAgents(3, (i) => ({
+      ...options,
+      name: `prod-${i}`,
+      cluster: PROD,
+      seeds: ['10.0.0.4:7946'],
+    }));
+    cluster.pass(20_000);
+    expectQuorateIn(PROD, prod);
+    cluster.names.set('seed:7946', [prod[0].address]);
+    cluster.pass(45_000);
+    expectStoodDown(prod);
+  });
+
   test('is no longer reported by the older one once it has been shut down', () => {
     const { cluster, staging, prod, meet } = neighbors(ESTABLISHED);
     meet();
