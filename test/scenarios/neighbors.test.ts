@@ -377,6 +377,33 @@ describe('an established cluster', () => {
     expectStoodDown([straggler]);
   });
 
+  test('resumes although a gossip-only host brings its old gossip over to the new key', () => {
+    const cluster = new EncryptedCluster();
+    const { prod, meet } = neighbors(ESTABLISHED, {}, cluster);
+    const follower = cluster.join('web', prod[0], { ...MEMBER, isGossipOnly: true });
+    cluster.pass(3000);
+    meet();
+    for (const agent of prod) agent.crash();
+    const keyIds = [cluster.replaceKey([follower, ...prod])];
+    const separated = prod.map((agent) => {
+      cluster.pass(2000);
+      return cluster.restart(agent, { keyIds, seeds: [follower.address] });
+    });
+    cluster.pass(15_000);
+    expectQuorateIn(PROD, separated);
+  });
+
+  test('stops as a whole if only a non-voter hears the older one', () => {
+    const seeds = ['10.0.0.1:7946', '10.0.0.8:7946'];
+    const { cluster, staging, prod } = neighbors(ESTABLISHED, { seeds });
+    prod.push(cluster.join('prod-4', prod[0], MEMBER));
+    cluster.cut(staging, prod);
+    cluster.pass(3000);
+    const witness = cluster.join('prod-5', prod[0], MEMBER);
+    cluster.pass(15_000);
+    expectStoodDown([...prod, witness]);
+  });
+
   test('joins the older one when its hosts are wiped in turn', () => {
     const { cluster, staging, prod, meet } = neighbors(ESTABLISHED);
     meet();
