@@ -111,6 +111,19 @@ test('a request inside `hold` is not disturbed by close()', async () => {
   expect(result).toBe('paid');
 });
 
+// `hold` used to return without running its work, and the job passed for a success.
+test('a job can hold another lock during close()', async () => {
+  const { cluster } = await startedAgent();
+  let isBilled = false;
+  await cluster.locks.request('invoices', { tick: new Date() }, () => {
+    void cluster.close();
+    return cluster.locks.hold('account', () => {
+      isBilled = true;
+    });
+  });
+  expect(isBilled).toBe(true);
+});
+
 test('a request with a tick can take other locks during close(), like any job', async () => {
   const { cluster } = await startedAgent();
   const result = await cluster.locks.request('invoices', { tick: new Date() }, () => {
@@ -197,6 +210,21 @@ describe('a scheduled job', () => {
       await first.release();
       expect((await second).code).toBe(0);
       finish();
+    });
+
+    // The oldest lock used to go first, so a job was killed along with the program that ran it.
+    test('keeps the lock that its program runs under', async () => {
+      const agent = await startedAgent();
+      const app = await agent.cluster.locks.acquire('app');
+      const options = { tick: new Date(), graceMs: 60_000 };
+      const job = await agent.cluster.locks.acquire('invoices', options);
+      await agent.api.requestJson('POST', '/v1/drain', DRAIN);
+      const { view } = agent.handle;
+      const held = view.held(agent.handle.nowMs(), agent.handle.bootMs());
+      await job?.release();
+      expect(held.filter(({ mustEnd }) => mustEnd)).toMatchObject([{ lock: 'invoices' }]);
+      await until(() => app.signal.aborted);
+      await app.release();
     });
 
     test('lets no other job start', async () => {

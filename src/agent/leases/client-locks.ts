@@ -4,7 +4,12 @@
 import { FIRST_INNER_REQUEST, FIRST_PROGRAM_REQUEST } from '../../quorum/index.ts';
 import type { AgentContext } from '../context.ts';
 import type { NodeSnapshot } from './node-snapshot.ts';
-import { hasInnerRequest, type LeaseEnd, type RegisteredClient } from './registered-client.ts';
+import {
+  hasInnerRequest,
+  isJob,
+  type LeaseEnd,
+  type RegisteredClient,
+} from './registered-client.ts';
 import type { Explanation } from './why-waiting.ts';
 
 /** `exitCode` is absent unless the client has reported the end of its work. */
@@ -38,7 +43,8 @@ export class ClientLocks {
     const number = this.#requestCount + (isInner ? FIRST_INNER_REQUEST : firstOrdinary);
     client.requestNumber = number;
     const { name: lock, slots, priority } = client.lock;
-    this.#deps.command({ kind: 'request-lock', number, lock, slots, priority }, (result) => {
+    const terms = { number, lock, slots, priority, isJob: isJob(client) };
+    this.#deps.command({ kind: 'request-lock', ...terms }, (result) => {
       if (result.kind === 'done') return;
       if (client.requestNumber === number) client.requestNumber = null;
       if (result.code === 'lock-slots-differ') clash = result.message;
