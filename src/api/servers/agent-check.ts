@@ -89,8 +89,9 @@ export class AgentCheck {
     if (self === null || !isQuorate(this.#agent)) return 'down #no-quorum';
     if (lock !== undefined && !this.#hasHeldLongEnough(lock))
       return lock === LEADER_LOCK ? 'down #not-the-leader' : 'down #lock-not-held';
-    // `drain` lets open connections finish, and `ready` cancels it.
-    return self.drained !== null ? 'up drain' : 'ready up 100%';
+    // `drain` lets open connections finish, and `ready` cancels it. A lock's holder never drains,
+    // because no other host can take its requests until the lock has moved.
+    return lock === undefined && self.drained !== null ? 'up drain' : 'ready up 100%';
   }
 
   #hasHeldLongEnough(lock: string): boolean {
