@@ -124,6 +124,15 @@ test('a job can hold another lock during close()', async () => {
   expect(isBilled).toBe(true);
 });
 
+test('a request that calls hold() after close() fails, rather than skip that work', async () => {
+  const { cluster } = await startedAgent();
+  const request = cluster.locks.request('payment', () => {
+    void cluster.close();
+    return cluster.locks.hold('account', () => {});
+  });
+  await expect(request).rejects.toMatchObject({ code: 'closed' });
+});
+
 test('a request with a tick can take other locks during close(), like any job', async () => {
   const { cluster } = await startedAgent();
   const result = await cluster.locks.request('invoices', { tick: new Date() }, () => {
