@@ -32,8 +32,7 @@ export class ClusterStateReplicator {
   readonly #replica: Replica;
   readonly #retryTimeout: RetryTimeout;
   readonly #budget: Budget;
-  readonly #heartbeatMs: number;
-  readonly #baseIntervalMs: number;
+  readonly #timings: Timings;
   readonly #random: Random;
   /** Since when we have known that a peer has a newer version. */
   #behindSince: MonotonicMs | null = null;
@@ -53,8 +52,7 @@ export class ClusterStateReplicator {
     this.#replica = replica;
     this.#retryTimeout = retryTimeout;
     this.#budget = budget;
-    this.#heartbeatMs = heartbeatMs(timings);
-    this.#baseIntervalMs = timings.baseIntervalMs;
+    this.#timings = timings;
     this.#random = random;
   }
 
@@ -125,9 +123,11 @@ export class ClusterStateReplicator {
     if (theirs <= (this.#replica.newest?.version ?? 0)) return;
     // Usually the changes are already on their way, so wait a moment before requesting them.
     this.#behindSince ??= now;
-    const waitMs = this.#retryTimeout.timeoutMs(SYNC_AFTER_INTERVALS * this.#baseIntervalMs);
+    const waitMs = this.#retryTimeout.timeoutMs(
+      SYNC_AFTER_INTERVALS * this.#timings.baseIntervalMs,
+    );
     if (now - this.#behindSince < waitMs) return;
-    const isStuck = now - this.#behindSince >= this.#heartbeatMs + waitMs;
+    const isStuck = now - this.#behindSince >= heartbeatMs(this.#timings) + waitMs;
     if (!isStuck && !this.#budget.trySpend(TCP_REQUEST_COST, now)) return;
     this.#behindSince = now;
     this.requestSync(from, step);
@@ -143,7 +143,9 @@ export class ClusterStateReplicator {
   #needsChanges(member: ClusterMember, theirs: number, now: MonotonicMs): boolean {
     // A version that was decided in this step is pushed at the end of the step anyway.
     if (theirs >= this.#replica.version || this.#replica.adoptions.length > 0) return false;
-    const waitMs = this.#retryTimeout.timeoutMs(RESEND_AFTER_INTERVALS * this.#baseIntervalMs);
+    const waitMs = this.#retryTimeout.timeoutMs(
+      RESEND_AFTER_INTERVALS * this.#timings.baseIntervalMs,
+    );
     return now - member.changesSentAt >= waitMs;
   }
 }

@@ -4,6 +4,7 @@
 // poll the others every few seconds, and every poll costs each voter a disk write.
 
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
+import type { Timings } from '../../base/pure/timings.ts';
 import type { Session } from '../cluster-state-types.ts';
 
 const POLLS_BEFORE_BACKOFF = 3;
@@ -11,7 +12,7 @@ const POLLS_BEFORE_BACKOFF = 3;
 const BACKOFF_INTERVALS_MAX = 16;
 
 export class PollBackoff {
-  readonly #baseIntervalMs: number;
+  readonly #timings: Timings;
   /** Identifies the set of sessions that we have been polling about. */
   #subject = '';
   /** How many polls about `#subject` have come to nothing. */
@@ -19,8 +20,8 @@ export class PollBackoff {
   /** The earliest time for the next poll. */
   #nextPollAt = 0;
 
-  constructor(baseIntervalMs: number) {
-    this.#baseIntervalMs = baseIntervalMs;
+  constructor(timings: Timings) {
+    this.#timings = timings;
   }
 
   allowsPoll(now: MonotonicMs): boolean {
@@ -40,6 +41,7 @@ export class PollBackoff {
     this.#fruitlessPolls += 1;
     const excess = this.#fruitlessPolls - POLLS_BEFORE_BACKOFF;
     if (excess <= 0) return;
-    this.#nextPollAt = now + this.#baseIntervalMs * Math.min(BACKOFF_INTERVALS_MAX, 2 ** excess);
+    this.#nextPollAt =
+      now + this.#timings.baseIntervalMs * Math.min(BACKOFF_INTERVALS_MAX, 2 ** excess);
   }
 }

@@ -17,6 +17,7 @@
 import { assert } from '../../base/pure/assert.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
+import type { Timings } from '../../base/pure/timings.ts';
 import type { LeaseAck } from '../message.ts';
 
 /** A moment on both clocks: the monotonic one, which stops during suspend, and the uptime. */
@@ -41,14 +42,14 @@ const EPOCHS_KEPT = 2;
 
 /** Matches the voters' acknowledgements with the times at which we sent those heartbeats. */
 export class AckTracker {
-  readonly #leaseMs: number;
+  readonly #timings: Timings;
   /** When each counter was first sent, oldest first. */
   readonly #sent: { counter: number; sent: Instant }[] = [];
   /** Each voter's newest ack in each of its last two epochs, newest epoch first. */
   readonly #acks = new Map<NodeId, readonly StoredAck[]>();
 
-  constructor(leaseMs: number) {
-    this.#leaseMs = leaseMs;
+  constructor(timings: Timings) {
+    this.#timings = timings;
   }
 
   /** The counter of our last heartbeat, or 0 before the first. */
@@ -115,14 +116,16 @@ export class AckTracker {
 
   /** What is left of a lease that began at `sentAt`. Zero or less means that there is no lease. */
   remainingMs(sentAt: Instant | null, now: Instant): number {
-    return sentAt === null ? Number.NEGATIVE_INFINITY : this.#leaseMs - msBetween(sentAt, now);
+    return sentAt === null
+      ? Number.NEGATIVE_INFINITY
+      : this.#timings.leaseMs - msBetween(sentAt, now);
   }
 
   /** Which of these voters have acknowledged a heartbeat that we sent within T_lease. */
   freshVoters(voters: readonly NodeId[], epoch: number, now: Instant): NodeId[] {
     return voters.filter((voter) => {
       const ack = this.#ackOf(voter, epoch);
-      return ack !== undefined && msBetween(ack.sent, now) <= this.#leaseMs;
+      return ack !== undefined && msBetween(ack.sent, now) <= this.#timings.leaseMs;
     });
   }
 

@@ -48,8 +48,7 @@ export function hasChanged(session: Session, last: Session | undefined): boolean
 export class ClusterMembers {
   readonly #self: LocalNode;
   readonly #list: MemberList;
-  readonly #failMs: number;
-  readonly #leaseMs: number;
+  readonly #timings: Timings;
   readonly #startedAt: MonotonicMs;
   /** A member's silence is counted from this time at the earliest. */
   #listeningSince: MonotonicMs;
@@ -70,11 +69,10 @@ export class ClusterMembers {
   /** Cached until a member is added or removed. */
   #others: readonly ClusterMember[] | null = null;
 
-  constructor(self: LocalNode, list: MemberList, { failMs, leaseMs }: Timings, now: MonotonicMs) {
+  constructor(self: LocalNode, list: MemberList, timings: Timings, now: MonotonicMs) {
     this.#self = self;
     this.#list = list;
-    this.#leaseMs = leaseMs;
-    this.#failMs = failMs;
+    this.#timings = timings;
     this.#startedAt = now;
     this.#listeningSince = now;
   }
@@ -134,7 +132,8 @@ export class ClusterMembers {
       (hasBaseLease && !isVoter(clusterState, id) && !isVoter(clusterState, member.id));
     if (member === this.#own || (state.isQuorate && isTrusted)) return false;
     return (
-      now - Math.max(member.knownAliveAt, this.#listeningSince) >= OVERDUE_FACTOR * this.#failMs
+      now - Math.max(member.knownAliveAt, this.#listeningSince) >=
+      OVERDUE_FACTOR * this.#timings.failMs
     );
   }
 
@@ -151,12 +150,13 @@ export class ClusterMembers {
     const isSilent = (member: ClusterMember): boolean =>
       this.#self.hasBaseLease
         ? this.isOverdue(member, now)
-        : now - member.knownAliveAt >= this.#leaseMs / 2;
+        : now - member.knownAliveAt >= this.#timings.leaseMs / 2;
     const silent = [...this.others, ...this.#duplicates].filter(
       (member) => member.hasSession && isSilent(member),
     );
     const remainingMs = silent.map(
-      ({ knownAliveAt }) => Math.max(knownAliveAt, this.#startedAt) + this.#failMs + extraMs - now,
+      ({ knownAliveAt }) =>
+        Math.max(knownAliveAt, this.#startedAt) + this.#timings.failMs + extraMs - now,
     );
     return Math.ceil(Math.max(0, ...remainingMs));
   }
@@ -249,7 +249,7 @@ export class ClusterMembers {
     // After a full shutdown, the new process's disk may vouch that the old one ended cleanly.
     const hasEndedCleanly = endedSession >= (current.session?.number ?? 0);
     if (hasEndedCleanly && !this.#wasAliveSinceStart(current)) return true;
-    return now - Math.max(current.knownAliveAt, this.#startedAt) >= this.#failMs;
+    return now - Math.max(current.knownAliveAt, this.#startedAt) >= this.#timings.failMs;
   }
 
   /**
@@ -265,13 +265,14 @@ export class ClusterMembers {
 
   /** R6: whether another process uses this member's id. */
   useOfId(member: ClusterMember, now: MonotonicMs): VoteCheckReply['use'] {
-    if (this.holdsId(member)) return now - member.directSince >= this.#failMs ? 'free' : 'new';
+    if (this.holdsId(member))
+      return now - member.directSince >= this.#timings.failMs ? 'free' : 'new';
     const current = this.#byId.get(member.id);
     if (current === undefined || !this.#wasAliveSinceStart(current)) return 'unclear';
     // Learning of a session is no proof that its process still runs, and a restarted voter that is
     // taken for a copy gives up its state directory for good.
     const heardAt = this.#list.get(current.incarnation)?.sentAtByCounter ?? LONG_AGO;
-    return now - heardAt < this.#failMs ? 'in-use' : 'unclear';
+    return now - heardAt < this.#timings.failMs ? 'in-use' : 'unclear';
   }
 
   /** Gossip also reports signs of life from before we started, which don't count here. */
@@ -355,7 +356,7 @@ export class ClusterMembers {
     const isBack =
       member !== undefined &&
       listed !== undefined &&
-      step.now - Math.min(listed.sentAtByCounter, listed.directAt) < this.#leaseMs;
+      step.now - Math.min(listed.sentAtByCounter, listed.directAt) < this.#timings.leaseMs;
     if (end === 'silent' && isBack) this.#backAtVerdict.add(id);
     else this.#backAtVerdict.delete(id);
 
@@ -395,7 +396,8 @@ export class ClusterMembers {
   /** Removes processes without a session that nobody has heard lately. */
   sweep(now: MonotonicMs): void {
     for (const member of [...this.others, ...this.#duplicates]) {
-      if (!member.hasSession && now - member.knownAliveAt > 2 * this.#failMs) this.#remove(member);
+      if (!member.hasSession && now - member.knownAliveAt > 2 * this.#timings.failMs)
+        this.#remove(member);
     }
   }
 

@@ -61,7 +61,6 @@ export class PeerRouter {
   readonly #budget: Budget;
   readonly #timings: Timings;
   readonly #random: Random;
-  readonly #turnMs: number;
   /** When we last took a detour for each member and kind of message, or forwarded its heartbeat. */
   readonly #turns = new Map<string, number>();
 
@@ -79,7 +78,10 @@ export class PeerRouter {
     this.#budget = budget;
     this.#timings = timings;
     this.#random = random;
-    this.#turnMs = TURN_INTERVALS * timings.baseIntervalMs;
+  }
+
+  get #turnMs(): number {
+    return TURN_INTERVALS * this.#timings.baseIntervalMs;
   }
 
   /** Sends a message to the voters directly, and also through others if that is needed. */

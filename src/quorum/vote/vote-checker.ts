@@ -51,8 +51,7 @@ export class VoteChecker {
   readonly #acceptor: Acceptor;
   readonly #retryTimeout: RetryTimeout;
   readonly #budget: Budget;
-  readonly #baseIntervalMs: number;
-  readonly #failMs: number;
+  readonly #timings: Timings;
   /** Each member's latest answer about who uses our id. */
   readonly #answers = new Map<NodeId, Answer>();
   /**
@@ -85,8 +84,7 @@ export class VoteChecker {
     this.#acceptor = acceptor;
     this.#retryTimeout = retryTimeout;
     this.#budget = budget;
-    this.#baseIntervalMs = timings.baseIntervalMs;
-    this.#failMs = timings.failMs;
+    this.#timings = timings;
     // An id that was just generated can't have been used by anyone else.
     if (writeCount === 0 && clusterState === null) acceptor.startVoting();
   }
@@ -133,10 +131,10 @@ export class VoteChecker {
     if (this.#isSettled) return;
     const isWaitingToVote = this.#isVoter && !this.#acceptor.ownsIdentity;
     const isRegular =
-      isHeartbeatDue && (isWaitingToVote || step.now - this.#askedAt >= this.#failMs / 3);
+      isHeartbeatDue && (isWaitingToVote || step.now - this.#askedAt >= this.#timings.failMs / 3);
     if (!isRegular && step.now < this.nextAt) return;
     this.#evaluate(step.now);
-    const pauseMs = this.#baseIntervalMs / (this.#acceptor.ownsIdentity ? 1 : 4);
+    const pauseMs = this.#timings.baseIntervalMs / (this.#acceptor.ownsIdentity ? 1 : 4);
     this.#queryAt = asMonotonic(step.now + this.#retryTimeout.timeoutMs(pauseMs));
 
     const voters = this.#otherVoters;
@@ -163,20 +161,20 @@ export class VoteChecker {
 
     // An answer about who uses the id goes stale, because processes come and go.
     const askedAt = asMonotonic(now - (this.#self.counterAt(now) - asked) * COUNTER_TICK_MS);
-    if (now - askedAt < this.#failMs) this.#answers.set(from, { use, askedAt });
+    if (now - askedAt < this.#timings.failMs) this.#answers.set(from, { use, askedAt });
     this.#evaluate(now);
   }
 
   /** Whether any member has recently reported another process with our id. */
   isInUse(now: MonotonicMs): boolean {
     return [...this.#answers.values()].some(
-      ({ use, askedAt }) => use === 'in-use' && now - askedAt < this.#failMs,
+      ({ use, askedAt }) => use === 'in-use' && now - askedAt < this.#timings.failMs,
     );
   }
 
   /** During a long pause, the others may have given our vote to another process. */
   onPause(pausedMs: number): void {
-    if (pausedMs >= this.#failMs) this.#startOver();
+    if (pausedMs >= this.#timings.failMs) this.#startOver();
   }
 
   /** Records the write count from a voter's heartbeat. */
@@ -211,7 +209,7 @@ export class VoteChecker {
     const voters = this.#otherVoters;
     const freshAnswers = voters
       .flatMap((id) => this.#answers.get(id) ?? [])
-      .filter(({ askedAt }) => now - askedAt < this.#failMs);
+      .filter(({ askedAt }) => now - askedAt < this.#timings.failMs);
     const verdict = voteVerdict({
       otherVoterCount: voters.length,
       answers: freshAnswers.map(({ use }) => use),
@@ -235,7 +233,9 @@ export class VoteChecker {
       const heardSince = [...this.#answers.keys()].map((id) =>
         Math.min(now, this.#members.get(id)?.directSince ?? now),
       );
-      this.#acceptor.restartWaitsAt(asMonotonic(Math.max(now - this.#failMs, ...heardSince)));
+      this.#acceptor.restartWaitsAt(
+        asMonotonic(Math.max(now - this.#timings.failMs, ...heardSince)),
+      );
     }
     this.#acceptor.startVoting();
     this.#wasInUse = false;
