@@ -19,6 +19,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, Loaders>> = {
     locks: () => import('../jobs/locks-command.ts'),
     voters: () => import('../commands/voters.ts'),
     'failover-delay': () => import('../commands/failover-delay.ts'),
+    profile: () => import('../commands/profile.ts'),
   },
   'Services: run it on one host': {
     up: () => import('../setup/up.ts'),

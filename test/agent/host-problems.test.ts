@@ -26,7 +26,7 @@ test('after a reset by `or-reboot`, an agent shows the reason until its next sta
 });
 
 test('a full disk, refused settings and an unused profile are problems', () => {
-  const profile = { configured: 'lan', used: 'lan' };
+  const profile = { configured: 'lan', used: 'wan' } as const;
   expect(
     hostProblems({
       disk: { directory: '/var/lib/quorate', trouble: null },
@@ -37,12 +37,12 @@ test('a full disk, refused settings and an unused profile are problems', () => {
   const problems = hostProblems({
     disk: { directory: '/var/lib/quorate', trouble: 'full' },
     hasReloadFailed: true,
-    profile: { configured: 'lan', used: 'wan' },
+    profile: { configured: 'wan', used: 'lan' },
   });
   expect(problems.map(({ code, hint }) => `${code}: ${hint}`)).toEqual([
     'disk-full: free some space: df -h /var/lib/quorate',
     expect.stringMatching(/^settings-refused: .*quorate config check/),
-    expect.stringMatching(/^profile-differs: .*start this agent with --profile wan/),
+    expect.stringMatching(/^profile-differs: .*quorate profile wan.*--profile lan/),
   ]);
 });
 

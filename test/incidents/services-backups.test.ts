@@ -51,7 +51,7 @@ describeMachines('a backup', () => {
 });
 
 describeMachines('a backup, with the profile that the manual recommends', () => {
-  const web = new WebCluster({ prepare: exampleOf('start', 'profile = "wan"') });
+  const web = new WebCluster();
 
   incident(
     {
@@ -60,6 +60,8 @@ describeMachines('a backup, with the profile that the manual recommends', () => 
       survives: 'The service stays where it is.',
     },
     async () => {
+      const [holder] = await web.untilReady();
+      await holder.run(`echo y | ${exampleOf('voters', 'quorate profile wan')}`);
       // It matters how long ago the lease was renewed, so once isn't enough.
       for (let i = 0; i < 6; i++) {
         await sleep(500 * i);

@@ -159,6 +159,7 @@ async function playRandomSeeds(
     'unknown-session',
     'ordinary',
     'overload',
+    'longer-profile',
     'random-faults+failover-delay',
     'locks+failover-delay',
     'recovering+failover-delay',

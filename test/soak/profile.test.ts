@@ -1,4 +1,4 @@
-// Follows the manual's steps for choosing a profile, and for replacing a cluster with the wrong one.
+// Follows the manual's steps for changing the profile, in both directions.
 
 import { expect, test } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
@@ -11,14 +11,7 @@ grace = "1s"
 `;
 
 describeMachines('the profile', () => {
-  test('can be chosen before `quorate up`', async () => {
-    const { all } = await newMachines(3);
-    for (const host of all) await host.run(exampleOf('start', 'profile = "wan"'));
-    await up(all, 'quorate up');
-    expect(await profilesOf(all)).toEqual(['wan', 'wan', 'wan']);
-  });
-
-  test('is changed by replacing the cluster, whose services then start again', async () => {
+  test('gets longer under a running service, and shorter by replacing the cluster', async () => {
     const machines = await newMachines(3);
     const { all } = machines;
     const [first] = all as [Machine];
@@ -28,17 +21,20 @@ describeMachines('the profile', () => {
     await up(all, 'quorate up');
     for (const host of all) await writeFile(host, '/etc/quorate/services/web.toml', SERVICE);
     await runs.started('web');
-    await first.run(`sed -i 's/"lan"/"wan"/' /etc/quorate/quorate.toml; systemctl restart quorate`);
-    await first.waitFor('quorate status | grep "ignores --profile wan"');
     const oldToken = await token();
 
-    for (const step of ['systemctl disable --now', 'profile = "wan"'])
+    await first.run(`echo y | ${exampleOf('voters', 'quorate profile wan')}`);
+    for (const host of all) await host.waitFor('quorate profile | grep "is wan"');
+    await first.waitFor('quorate status | grep "All is well"');
+    expect(await token()).toBe(oldToken);
+
+    for (const step of ['systemctl disable --now', 'profile = "lan"'])
       for (const host of all) await host.run(`set -e\n${exampleOf('voters', step)}`);
     const stoppedAtMs = Date.now();
     await up(all, exampleOf('voters', 'quorate up'));
 
     await runs.started('web', stoppedAtMs);
-    expect(await profilesOf(all)).toEqual(['wan', 'wan', 'wan']);
+    expect(await profilesOf(all)).toEqual(['lan', 'lan', 'lan']);
     expect(await token()).toBeGreaterThan(oldToken);
     expect(runs.overlaps()).toEqual([]);
     await first.waitFor('quorate status | grep "All is well"');

@@ -2,6 +2,7 @@
 // reset.
 
 import { statSync } from 'node:fs';
+import { isLongerProfile, type ProfileName } from '../../base/pure/timings.ts';
 import { setting } from '../../base/setting.ts';
 import { readText } from '../../base/text-file.ts';
 import { VERSION } from '../../base/version.ts';
@@ -23,7 +24,7 @@ export interface HostFacts {
   /** The disk of the state directory, if there is one. */
   readonly disk: { readonly directory: string; readonly trouble: DiskTrouble | null } | null;
   readonly hasReloadFailed: boolean;
-  readonly profile: { readonly configured: string; readonly used: string };
+  readonly profile: { readonly configured: ProfileName; readonly used: ProfileName };
 }
 
 export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): readonly Problem[] {
@@ -56,15 +57,16 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
         'the agent is still using its old settings, and would fail to start with the new ones',
       hint: 'see why, on that host: quorate config check. If that finds nothing, look for "not reloaded" in the agent\'s log. Then reload again',
     });
-  if (profile.configured !== profile.used)
+  // A shorter setting is no problem. After `quorate profile`, every host has one.
+  if (isLongerProfile(profile.configured, profile.used))
     problems.push({
       code: 'profile-differs',
       message:
         `the cluster uses profile ${profile.used}, ` +
         `so this agent ignores --profile ${profile.configured}`,
       hint:
-        "a cluster's timings are set when it is created; " +
-        `start this agent with ${setting('profile', profile.used)}`,
+        `to change the cluster: quorate profile ${profile.configured}. ` +
+        `Otherwise, start this agent with ${setting('profile', profile.used)}`,
     });
   return problems;
 }

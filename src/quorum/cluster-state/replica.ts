@@ -2,9 +2,9 @@
 // snapshot if it has fallen too far behind.
 //
 // Most changes take effect at once and are written later. A majority already has them on disk, so a
-// failover needn't wait for our disk too. Changes of the voters or of the key, and snapshots, are
-// written first. Otherwise a voter could acknowledge heartbeats under a new epoch, crash, and come
-// back voting in the old one.
+// failover needn't wait for our disk too. Changes of the voters, the key or the profile, and
+// snapshots, are written first. Otherwise a voter could acknowledge heartbeats under a new epoch,
+// crash, and come back voting in the old one.
 
 import { assert } from '../../base/pure/assert.ts';
 import { hashOfData } from '../../base/pure/hash.ts';
@@ -173,7 +173,10 @@ export class Replica {
     this.#deltas.delete(version - LIMITS.deltasMax);
 
     const mayWriteLater =
-      change.voters === null && change.keyId === null && base === this.clusterState;
+      change.voters === null &&
+      change.keyId === null &&
+      change.profile === null &&
+      base === this.clusterState;
     if (mayWriteLater) {
       this.#isUnwritten = true;
       this.#use(applied.clusterState, isOwn, step);

@@ -99,6 +99,7 @@ export function describeChange({ clusterState, before }: Adoption): string {
     if (clusterState.voters.length > NAMED_MAX) names.push('…');
     changes.push(`voters: ${names.join(', ')}`);
   }
+  if (clusterState.profile !== before.profile) changes.push(`profile: ${clusterState.profile}`);
   if (clusterState.failoverDelay.version !== before.failoverDelay.version) {
     changes.push(`failover delay: ${clusterState.failoverDelay.ms / 1000} s`);
   }

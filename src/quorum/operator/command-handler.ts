@@ -8,7 +8,7 @@
 import { assertNever } from '../../base/pure/assert.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
 import { asMonotonic, type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
-import type { Timings } from '../../base/pure/timings.ts';
+import { isLongerProfile, type Timings } from '../../base/pure/timings.ts';
 import type { Membership, ValueChanges } from '../../membership/index.ts';
 import { withEntry } from '../cluster-state/index.ts';
 import {
@@ -34,6 +34,11 @@ import { failoverDelayOf } from './failover-delay-view.ts';
 import { DISK_TROUBLE } from './member-views.ts';
 
 type LockCommand = Extract<Command, { readonly kind: 'request-lock' | 'release-lock' | 'yield' }>;
+
+type ChangeCommand = Extract<
+  Command,
+  { readonly kind: 'use-key' | 'profile' | 'failover-delay' | 'entry' }
+>;
 
 type EntryCommand = Extract<Command, { readonly kind: 'entry' }>;
 
@@ -164,14 +169,10 @@ export class CommandHandler {
       case 'recover':
         return this.#lifecycle.recover(ticket, command.lost, step);
       case 'use-key':
-        if (!mayChange) return NO_MAJORITY;
-        return this.#requestChange(ticket, command, components, step);
+      case 'profile':
       case 'failover-delay':
-        if (!mayChange) return NO_MAJORITY;
-        return this.#setFailoverDelay(ticket, command, components, step);
       case 'entry':
-        if (!mayChange) return NO_MAJORITY;
-        return this.#changeEntry(ticket, command, components, step);
+        return mayChange ? this.#change(ticket, command, components, step) : NO_MAJORITY;
       case 'request-lock':
       case 'release-lock':
       case 'yield':
@@ -195,6 +196,26 @@ export class CommandHandler {
         );
       default:
         return assertNever(command);
+    }
+  }
+
+  #change(
+    ticket: number,
+    command: ChangeCommand,
+    components: ClusterComponents,
+    step: Step,
+  ): CommandResult | null {
+    const { timings } = components;
+    switch (command.kind) {
+      case 'use-key':
+        return this.#requestChange(ticket, command, components, step);
+      case 'profile':
+        if (isLongerProfile(timings.profile, command.profile)) return cannotShorten(timings);
+        return this.#requestChange(ticket, command, components, step);
+      case 'failover-delay':
+        return this.#setFailoverDelay(ticket, command, components, step);
+      case 'entry':
+        return this.#changeEntry(ticket, command, components, step);
     }
   }
 
@@ -520,6 +541,7 @@ function isOverruled(request: ChangeRequest, clusterState: ClusterState): boolea
       clusterState.failoverDelay.untilS !== request.untilS
     );
   }
+  if (request.kind === 'profile') return clusterState.profile !== request.profile;
   if (request.kind !== 'entry') return false;
   const { namespace, name, value } = request.entry;
   return (entryOf(clusterState, namespace, name)?.value ?? null) !== value;
@@ -564,6 +586,14 @@ function sessionNamed(clusterState: ClusterState | null, name: string): Session 
 function idNamed(clusterState: ClusterState | null, name: string): NodeId | undefined {
   const voter = clusterState?.voters.find((candidate) => candidate.name === name);
   return (sessionNamed(clusterState, name) ?? voter)?.id;
+}
+
+function cannotShorten({ profile, leaseMs }: Timings): CommandResult {
+  return refused(
+    'shorter-profile',
+    `the profile is ${profile}, and can't get shorter: a host that missed the change would keep ` +
+      `its lease for ${leaseMs / 1000} s, and run its work beside the host that replaces it`,
+  );
 }
 
 function onlyGossips(name: string): CommandResult {

@@ -13,7 +13,7 @@ import {
   type ClusterState,
   type Effect,
   type Input,
-  type Timings,
+  PROFILES,
 } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
@@ -28,15 +28,13 @@ interface ChainLink {
 export class ClusterStates implements Checker {
   readonly rule = 'I2-I3-one-chain-of-states';
   readonly #world: World;
-  readonly #reconfigDelayMs: number;
   readonly #seen = new WeakSet<ClusterState>();
   readonly #chains = new Map<string, Map<number, ChainLink>>();
   /** The voters' ids, by cluster and epoch. */
   readonly #voters = new Map<string, (readonly string[] | undefined)[]>();
 
-  constructor(world: World, timings: Timings) {
+  constructor(world: World) {
     this.#world = world;
-    this.#reconfigDelayMs = timings.reconfigDelayMs / (1 + CLOCK_RATE_ERROR);
   }
 
   /** The voters of an epoch, or undefined if no node has reached it yet. */
@@ -124,8 +122,9 @@ export class ClusterStates implements Checker {
       )
         return `${step} the token of ${lock} decreases`;
 
-    if (next.profile !== previous.profile || next.maxVoters !== previous.maxVoters)
-      return `${step} the profile or the voter limit changes`;
+    if (next.maxVoters !== previous.maxVoters) return `${step} the voter limit changes`;
+    if (PROFILES[next.profile].failMs < PROFILES[previous.profile].failMs)
+      return `${step} the profile gets shorter`;
     if (
       next.failoverDelay.longestMs < previous.failoverDelay.ms &&
       next.failoverDelay.ms !== previous.failoverDelay.ms
@@ -146,7 +145,8 @@ export class ClusterStates implements Checker {
 
     const sinceMs = this.#epochStartMs(chain, previous.epoch);
     const requiredMs =
-      this.#reconfigDelayMs + previous.failoverDelay.longestMs / (1 - CLOCK_RATE_ERROR);
+      PROFILES[previous.profile].reconfigDelayMs / (1 + CLOCK_RATE_ERROR) +
+      previous.failoverDelay.longestMs / (1 - CLOCK_RATE_ERROR);
     if (sinceMs === null || firstMs - sinceMs >= requiredMs) return null;
     return `${step} the voters change ${(firstMs - sinceMs).toFixed(0)} ms after epoch ${previous.epoch} began`;
   }

@@ -31,13 +31,10 @@ export function expectedEffectOf(
       return entryEffect(command);
     case 'failover-delay':
       return failoverDelayEffect(command, wallMs);
-    case 'use-key': {
-      const isConfirmedBy = ({ keyId }: ClusterState): boolean => keyId === command.keyId;
-      return {
-        isConfirmedBy,
-        explains: (before, after) => !isConfirmedBy(before) && isConfirmedBy(after),
-      };
-    }
+    case 'use-key':
+      return becomesTrue(({ keyId }) => keyId === command.keyId);
+    case 'profile':
+      return becomesTrue(({ profile }) => profile === command.profile);
     case 'leave':
       return {
         isConfirmedBy: (later) => !isVoter(later, self) || isLastMember(later, self),
@@ -63,6 +60,13 @@ export function expectedEffectOf(
   }
 }
 
+function becomesTrue(isConfirmedBy: ExpectedEffect['isConfirmedBy']): ExpectedEffect {
+  return {
+    isConfirmedBy,
+    explains: (before, after) => !isConfirmedBy(before) && isConfirmedBy(after),
+  };
+}
+
 function entryEffect({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>): ExpectedEffect {
   const isOrder = entry.namespace === 'stopped' || entry.namespace === 'drained';
   const isConfirmedBy = ({ entries }: ClusterState): boolean => {
@@ -72,8 +76,7 @@ function entryEffect({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>
     return (found?.value ?? null) === entry.value;
   };
   return {
-    isConfirmedBy,
-    explains: (before, after) => !isConfirmedBy(before) && isConfirmedBy(after),
+    ...becomesTrue(isConfirmedBy),
     isCompareAndSet: true,
     needsCurrentClusterState: isOrder && seenVersion === undefined,
   };

@@ -33,14 +33,17 @@ interface Crash {
 export class FailureReported implements Checker {
   readonly rule = 'L2-crash-is-reported';
   readonly #world: World;
-  readonly #withinMs: number;
   #crashes: Crash[] = [];
   #lastFaultMs = 0;
   #seenLinkChangeCount = 0;
 
-  constructor(world: World, baseIntervalMs: number) {
+  constructor(world: World) {
     this.#world = world;
-    this.#withinMs = world.failMsMax + Math.max(COMMIT_MS_MIN, COMMIT_HEARTBEATS * baseIntervalMs);
+  }
+
+  get #withinMs(): number {
+    const { failMsMax, longestTimings } = this.#world;
+    return failMsMax + Math.max(COMMIT_MS_MIN, COMMIT_HEARTBEATS * longestTimings.baseIntervalMs);
   }
 
   started(): void {

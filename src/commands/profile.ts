@@ -1,0 +1,79 @@
+// `quorate profile [PROFILE]`: shows the cluster's timing profile, or changes it to a longer one (R1).
+
+import type { Argv } from 'yargs';
+import {
+  heartbeatMs,
+  isLongerProfile,
+  isProfileName,
+  PROFILE_NAMES,
+  PROFILES,
+  type ProfileName,
+} from '../base/pure/timings.ts';
+import { EXIT } from '../cli/failure.ts';
+import { withAgent } from '../cli/find-agent.ts';
+import { escapeText } from '../cli/output.ts';
+import type { Args } from '../cli/parse.ts';
+import { askToConfirm } from '../cli/question.ts';
+
+export const command = 'profile [profile]';
+export const describe = 'Let work ride out longer pauses';
+
+export const builder = (yargs: Argv) =>
+  yargs
+    .positional('profile', {
+      type: 'string',
+      choices: PROFILE_NAMES,
+      describe: 'A longer profile for the whole cluster. Failover takes longer too',
+    })
+    .option('yes', { type: 'boolean', alias: 'y', describe: "Don't ask for confirmation" })
+    .example('quorate profile', 'Show the current one')
+    .example('quorate profile wan', 'Survive snapshots of virtual machines');
+
+export async function handler(args: Args<typeof builder>): Promise<number> {
+  const { io } = args;
+  const wanted = args.profile ?? null;
+  const { profile: current, state } = await withAgent(args, io, (agent) => agent.status());
+
+  if (wanted !== null) {
+    // The agent refuses anything else with the reason, or has nothing to change.
+    const mayChange =
+      state !== 'gossip-only' && isProfileName(current) && isLongerProfile(wanted, current);
+    if (mayChange && args.yes !== true) {
+      io.err.write(comparison(current, wanted));
+      const question = `Change the whole cluster to ${wanted}?`;
+      if (!(await askToConfirm(io, question, `quorate profile ${wanted}`))) return EXIT.failure;
+    }
+    await withAgent(args, io, (agent) =>
+      agent.requestJson('POST', '/v1/profile', { profile: wanted }),
+    );
+  }
+  io.out.write(summary(wanted ?? current));
+  return EXIT.done;
+}
+
+function comparison(from: ProfileName, to: ProfileName): string {
+  return (
+    `With ${to}, work survives a pause of under ${pauseOf(to)} instead of ${pauseOf(from)}.\n` +
+    `But replacing a host that really fails takes ${failoverOf(to)} instead of ${failoverOf(from)}.\n` +
+    `Nothing restarts. There is no way back to ${from}, except for a new cluster.\n`
+  );
+}
+
+/** A newer agent may have a profile that we don't know. */
+function summary(profile: string): string {
+  if (!isProfileName(profile)) return `The profile is ${escapeText(profile)}.\n`;
+  return (
+    `The profile is ${profile}. Work survives a pause of under ${pauseOf(profile)}.\n` +
+    `A host that fails is replaced after ${failoverOf(profile)}, plus any failover delay.\n`
+  );
+}
+
+/** A pause may begin just before a heartbeat is due, when the lease is at its shortest. */
+function pauseOf(profile: ProfileName): string {
+  const timings = PROFILES[profile];
+  return `${(timings.leaseMs - heartbeatMs(timings)) / 1000} s`;
+}
+
+function failoverOf(profile: ProfileName): string {
+  return `${PROFILES[profile].failMs / 1000} s`;
+}

@@ -1,0 +1,88 @@
+// A running cluster takes a longer profile (R1): amid random faults, and in the worst cases.
+
+import { PROFILE_NAMES, PROFILES } from '../../../src/base/pure/timings.ts';
+import { isMajorityLost } from '../world/disk.ts';
+import type { Scene } from './scene.ts';
+import { range } from './simulation.ts';
+
+const TO_WAN = { kind: 'profile', profile: 'wan' } as const;
+const CHANGE_MS = 8000;
+const HEALED_MS = 36_000;
+/** What `random-faults` allows, in proportion to the longer lease. */
+const RECOVERED_MS = 42_000;
+
+export const longerProfile: Scene = {
+  name: 'longer-profile',
+  story:
+    'operators ask for longer and shorter profiles amid random faults; every invariant holds, and ' +
+    'all hosts end up with the same profile',
+  nodes: (seed) => 3 + (seed % 4),
+  nodesMin: 3,
+  untilMs: 82_000,
+  failoverDelayUntilMs: HEALED_MS,
+  play(sim) {
+    const { random, world, nodes } = sim;
+    sim.bootstrapped(nodes < 5 ? 3 : 5);
+    world.links.capture(256, 7);
+    const names = world.hosts.map(({ name }) => name);
+    for (const host of world.hosts) host.requestLock({ lock: 'web' }).act(random, HEALED_MS, names);
+
+    sim.command(CHANGE_MS, random.below(nodes), TO_WAN);
+    for (let atMs = CHANGE_MS + 1000; atMs < HEALED_MS; atMs += random.between(0, 2000)) {
+      const profile = PROFILE_NAMES[random.below(PROFILE_NAMES.length)]!;
+      sim.command(atMs, random.below(nodes), { kind: 'profile', profile });
+    }
+
+    // A decision takes milliseconds, so random faults alone would hardly ever interrupt it.
+    for (const host of random.sample(range(0, nodes), 1 + random.below(2))) {
+      const startMs = CHANGE_MS + random.between(-5, 40);
+      const endMs = startMs + random.between(500, 20_000);
+      const kind = (['isolate', 'pause', 'crash', 'power-loss'] as const)[random.below(4)]!;
+      if (kind === 'isolate') sim.isolate(startMs, endMs, host);
+      else sim.injectFault(startMs, endMs, { kind, host });
+    }
+    sim.injectRandomFaults(2000, HEALED_MS);
+
+    sim.whole(HEALED_MS, RECOVERED_MS);
+    sim.expectTrue(sim.untilMs - 1, 'all hosts use the longest profile that was decided', () => {
+      const profiles = world.hosts.flatMap(({ process }) => process?.node.timings.profile ?? []);
+      return (
+        profiles.every((profile) => profile === world.longestTimings.profile) ||
+        isMajorityLost(world.hosts.map(({ disk }) => disk))
+      );
+    });
+  },
+};
+
+const VOTERS = [0, 1, 2];
+const SLOW = 3;
+
+export const longerProfileWorstCase: Scene = {
+  name: 'longer-profile-worst-case',
+  story:
+    'the host with the slowest clock is cut off as the profile changes; its commands are always ' +
+    'dead before it is declared failed',
+  nodes: 4,
+  untilMs: 30_000,
+  play(sim) {
+    const { world } = sim;
+    world.isWorst = true;
+    world.rateOf = (index) => (index === SLOW ? 0.99 : 1.01);
+    sim.bootstrapped(3, (index) => ({ hasVoterRole: index !== SLOW }));
+    sim.command(CHANGE_MS, 0, TO_WAN);
+    const variants = [
+      // It hears of the change, which lengthens a lease that the voters granted before it.
+      () => sim.injectFault(CHANGE_MS, sim.untilMs, { kind: 'one-way', from: [SLOW], to: VOTERS }),
+      // It has the longer lease, and an operator tries to go back.
+      () => {
+        sim.isolate(CHANGE_MS + 2000, sim.untilMs, SLOW);
+        sim.command(CHANGE_MS + 2500, 0, { kind: 'profile', profile: 'lan' });
+      },
+      // It never hears of the change.
+      () => sim.isolate(CHANGE_MS - 100, sim.untilMs, SLOW),
+    ];
+    variants[sim.seed % variants.length]!();
+    sim.expectMemberState(CHANGE_MS + PROFILES.wan.failMs + 4000, VOTERS, [SLOW], 'failed');
+    sim.expectQuorate(sim.untilMs - 1, VOTERS);
+  },
+};
