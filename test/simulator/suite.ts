@@ -72,7 +72,7 @@ async function playLongScenes(
 ): Promise<void> {
   await Promise.all(
     [...LONG_SCENES].map(async ([scene, size]) => {
-      const { problem } = await workers.do('playSeeds', { seed, scene, ...size });
+      const { problem } = await workers.do('playSeed', { seed, scene, ...size });
       recordResult(problem.length === 0, [`scene ${scene}`, ...problem]);
     }),
   );
@@ -90,7 +90,7 @@ async function playFailoverDelayScenes(
   );
   const sums = await Promise.all(
     short.map(({ name }) =>
-      workers.do('playSeeds', {
+      workers.do('playSeed', {
         seed,
         scene: `${name}+failover-delay`,
         nodes: null,

@@ -8,7 +8,7 @@ import { hunt, plant } from './hunt.ts';
 import { describeViolation, run, type Settings } from './run.ts';
 
 /** The functions that a worker can run. Their arguments and results must be plain data. */
-const TASKS = { playSeeds, hunt, explore, plant };
+const TASKS = { playSeed, hunt, explore, plant };
 type Tasks = typeof TASKS;
 
 export interface Sum {
@@ -18,9 +18,6 @@ export interface Sum {
   /** The first violation and how to replay it. Empty if there was none. */
   readonly problem: readonly string[];
 }
-
-/** Seeds per task. Small batches let all the threads finish at about the same time. */
-const SEEDS_PER_TASK = 8;
 
 export class Workers {
   readonly #threads: Worker[];
@@ -57,21 +54,15 @@ export class Workers {
   ): Promise<Sum> {
     let next = 0;
     let sum: Sum = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
-    const runBatches = async (): Promise<void> => {
+    const playInTurn = async (): Promise<void> => {
       while (next < runs && Date.now() < untilMs && sum.problem.length === 0) {
-        const from = next;
-        next += SEEDS_PER_TASK;
-        const count = Math.min(SEEDS_PER_TASK, runs - from);
-        const part = await this.do(
-          'playSeeds',
-          { ...settings, seed: settings.seed + from },
-          count,
-          untilMs,
-        );
+        const seed = settings.seed + next;
+        next += 1;
+        const part = await this.do('playSeed', { ...settings, seed });
         sum = addSums(sum, part);
       }
     };
-    await Promise.all(this.#threads.map(runBatches));
+    await Promise.all(this.#threads.map(playInTurn));
     return sum;
   }
 
@@ -87,19 +78,14 @@ export function serve(): void {
   });
 }
 
-/** Plays one batch of seeds. `untilMs` is wall-clock time, which all threads share. */
-function playSeeds(settings: Settings, count = 1, untilMs = Number.POSITIVE_INFINITY): Sum {
-  let sum: Sum = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
-  for (let i = 0; i < count && Date.now() < untilMs && sum.problem.length === 0; i++) {
-    const report = run({ ...settings, seed: settings.seed + i });
-    sum = addSums(sum, {
-      runs: 1,
-      virtualMs: report.untilMs,
-      faultCount: report.faults.length,
-      problem: describeViolation(report),
-    });
-  }
-  return sum;
+function playSeed(settings: Settings): Sum {
+  const report = run(settings);
+  return {
+    runs: 1,
+    virtualMs: report.untilMs,
+    faultCount: report.faults.length,
+    problem: describeViolation(report),
+  };
 }
 
 function addSums(a: Sum, b: Sum): Sum {
