@@ -22,6 +22,9 @@
 
 import { bootMs, hrMs } from '../base/boot-clock.ts';
 
+/** A deadline is only passed on once it is at least this much later than the previous one. */
+export const DEADLINE_STEP_MS = 100;
+
 export interface Clocks {
   /** Monotonic, but stands still while the machine is suspended. */
   hrMs(): number;
