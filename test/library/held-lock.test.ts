@@ -145,6 +145,32 @@ test('a hundred idle locks need as many timers, requests and clock reads as one'
   expect(await costOfHolding(100)).toEqual(ofOne);
 });
 
+test('a reminder for one lock renews all of them at once', async () => {
+  useFakeClock();
+  let remind = (_: LeaseHeldJson): void => {};
+  const locks = ['a', 'b'].map((name) => {
+    const message = grantOf(name);
+    const client = clientWith(async () => ({
+      kind: 'answer',
+      message,
+      sentAt: instantOf(HOST_CLOCKS),
+    }));
+    client.next = () =>
+      new Promise((resolve) => {
+        remind = resolve;
+      });
+    return new HeldLock(name, message, client, false);
+  });
+  for (const lock of locks) {
+    onTestFinished(() => lock.giveBack(null));
+    await lock.begin(signal);
+  }
+  clock.nowMs += 30;
+  remind({ ...grantOf('b'), type: 'renew' });
+  await vi.advanceTimersByTimeAsync(0);
+  expect(locks.map((lock) => lock.remainingMs())).toEqual([LEASE_MS, LEASE_MS]);
+});
+
 test('a loss aborts the signal at once, even while a planned stop lets the work finish', async () => {
   useFakeClock();
   const message = { ...grantOf('client'), endReason: 'n1 is shutting down' };
