@@ -404,6 +404,22 @@ describe('an established cluster', () => {
     expectStoodDown([...prod, witness]);
   });
 
+  test('stops as a whole if that non-voter only reaches the rest through gossip', () => {
+    const seeds = ['10.0.0.1:7946', '10.0.0.7:7946'];
+    const { cluster, staging, prod } = neighbors(ESTABLISHED, { seeds });
+    const witness = cluster.join('prod-4', prod[0], MEMBER);
+    const follower = cluster.join('web', prod[0], { ...MEMBER, isGossipOnly: true });
+    cluster.cut(staging, [...prod, witness, follower]);
+    cluster.pass(3000);
+    cluster.cut([witness], prod);
+    cluster.pass(8000);
+    cluster.heal();
+    cluster.cut([witness], prod);
+    cluster.cut(staging, [...prod, follower]);
+    cluster.pass(30_000);
+    expectStoodDown([witness, ...prod]);
+  });
+
   test('joins the older one when its hosts are wiped in turn', () => {
     const { cluster, staging, prod, meet } = neighbors(ESTABLISHED);
     meet();
