@@ -24,6 +24,16 @@ export function crashMs(cluster: GossipCluster): number {
   return cluster.timeUntil((host) => host.isSuspicious(victim));
 }
 
+/** How long a host has to be paused until the first of its peers suspects it. */
+export function pauseUntilSuspectMs(cluster: GossipCluster): number {
+  const paused = pickHost(cluster);
+  const fromMs = cluster.nowMs;
+  cluster.stall(paused, 60_000);
+  const isSuspect = (): boolean => cluster.running.some((host) => host.isSuspicious(paused));
+  while (!isSuspect() && cluster.nowMs < paused.stalledUntilMs) cluster.run(10);
+  return cluster.nowMs - fromMs;
+}
+
 /** A crash, one second after another host has woken from a stall of four. */
 export function crashAfterStallMs(cluster: GossipCluster): number {
   const [stalled, victim] = cluster.random.sample(cluster.running, 2);
