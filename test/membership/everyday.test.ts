@@ -53,21 +53,17 @@ describe('when 70 agents on two cores all change a tag at once', () => {
 });
 
 // In a fleet, a member's round trips are minutes old. They once stretched every attempt.
-test(
-  'a host that was once slow for a moment is suspected almost as soon as any other',
-  SLOW,
-  () => {
-    const times = [1, 2, 3, 4, 5].map((seed) => {
-      const cluster = everydayFleet(100, { seed });
-      cluster.network.latencyMs = 300;
-      cluster.run(4000);
-      cluster.network.latencyMs = 0;
-      cluster.run(20_000);
-      return crashMs(cluster);
-    });
-    expect(median(times)).toBeLessThan(7500);
-  },
-);
+test('a host that was slow a minute ago is suspected almost as soon as any other', SLOW, () => {
+  const times = [1, 2, 3, 4, 5].map((seed) => {
+    const cluster = everydayFleet(50, { seed });
+    cluster.network.latencyMs = 300;
+    cluster.run(20_000);
+    cluster.network.latencyMs = 0;
+    cluster.run(20_000);
+    return crashMs(cluster);
+  });
+  expect(median(times)).toBeLessThan(6500);
+});
 
 test('but one that is always slow is given its time', SLOW, () => {
   const cluster = everydayFleet(20);
