@@ -9,6 +9,8 @@ import {
   LEADER_REQUEST,
   type MonotonicMs,
   type NodeView,
+  pauseText,
+  recentPause,
 } from '../../quorum/index.ts';
 import type { Clock } from '../driver-interfaces.ts';
 import type { RegisteredClient } from './registered-client.ts';
@@ -50,6 +52,12 @@ export class NodeSnapshot {
     const nowMs = this.#clock.nowMs();
     const bootMs = this.#clock.bootMs();
     return { nowMs, bootMs, leaseLeftMs: view.leaseRemainingMs(nowMs, bootMs) };
+  }
+
+  /** Says that the agent has just been paused, or null if it hasn't. */
+  pauseReason(): string | null {
+    const pause = recentPause(this.#view(), this.#clock.nowMs(), this.#clock.bootMs());
+    return pause === null ? null : pauseText('its agent', pause.ms);
   }
 
   /** The lock slot that this host holds for a client. `--leader` work shares the agent's own. */

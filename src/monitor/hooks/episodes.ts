@@ -18,6 +18,7 @@ interface Sighting extends Omit<Dated, 'isRecurring'> {
   /** What a receipt calls it under `earlier`. */
   readonly id: string;
   readonly hadMajority: boolean;
+  readonly isCorrection?: boolean;
 }
 
 interface Episode extends Sighting, Dated {
@@ -112,7 +113,7 @@ function extended(before: Episode | undefined, next: Sighting): Episode {
   return {
     ...fresh,
     // The first wording has the cause, while the last may only say that the service is starting.
-    problem: before.id === next.id ? before.problem : next.problem,
+    problem: before.id === next.id && !next.isCorrection ? before.problem : next.problem,
     sinceMs,
     untilMs: Math.max(before.untilMs, next.untilMs),
     unbrokenSinceMs: Math.min(before.unbrokenSinceMs, next.sinceMs),

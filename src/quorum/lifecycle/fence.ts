@@ -15,6 +15,7 @@
 import { assert } from '../../base/pure/assert.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 import { nameOf } from '../cluster-state-types.ts';
+import type { Lateness } from '../lateness.ts';
 import { instant } from '../lease/index.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
@@ -26,6 +27,7 @@ export class Fence {
   dyingSession: number | null = null;
   readonly #self: LocalNode;
   readonly #cluster: Readonly<CurrentCluster>;
+  readonly #lateness: Lateness;
   /** The reason for a fence whose event we still have to emit. */
   #pendingMessage: string | null = null;
   /** Whether `fence-done` is waiting for that event. */
@@ -36,16 +38,22 @@ export class Fence {
    */
   #hasLeft = false;
 
-  constructor(self: LocalNode, cluster: Readonly<CurrentCluster>) {
+  constructor(self: LocalNode, cluster: Readonly<CurrentCluster>, lateness: Lateness) {
     this.#self = self;
     this.#cluster = cluster;
+    this.#lateness = lateness;
   }
 
   /** R3: fences if the lease has run out. This runs before any packet or timer is handled. */
   check(remainingMs: number, step: Step): void {
     if (!this.#self.state.isQuorate || remainingMs > 0) return;
+    if (this.#lateness.explainsExpiry(remainingMs, step.now)) return this.beginAfterPause(step);
     const message = 'a majority of the voters did not acknowledge this agent in time';
     this.begin('lease-lapsed', message, step);
+  }
+
+  beginAfterPause(step: Step): void {
+    if (this.#self.state.isQuorate) this.begin('lease-lapsed', this.#lateness.blamePause(), step);
   }
 
   /** Does nothing unless the agent is quorate: otherwise there is no lease to give up. */
