@@ -410,6 +410,8 @@ describe('an established cluster', () => {
     const witness = cluster.join('prod-4', prod[0], MEMBER);
     const follower = cluster.join('web', prod[0], { ...MEMBER, isGossipOnly: true });
     cluster.cut(staging, [...prod, witness, follower]);
+    // This keeps it a member. A host that has been declared failed isn't followed.
+    prod[0].command({ kind: 'failover-delay', ms: 600_000, forMs: null });
     cluster.pass(3000);
     cluster.cut([witness], prod);
     cluster.pass(8000);
