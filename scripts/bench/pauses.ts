@@ -3,7 +3,7 @@
 
 import { assert } from '../../src/base/pure/assert.ts';
 import { Random } from '../../src/base/pure/random.ts';
-import { heartbeatMs, PROFILES, type Timings } from '../../src/base/pure/timings.ts';
+import { heartbeatMs, PROFILES, pauseLimitMs, type Timings } from '../../src/base/pure/timings.ts';
 import { GossipCluster } from '../../test/simulator/membership/cluster.ts';
 import { median, pauseUntilSuspectMs } from '../../test/simulator/membership/figures.ts';
 import { range, Simulation } from '../../test/simulator/scenes/simulation.ts';
@@ -13,8 +13,8 @@ import { rounded } from './say.ts';
 
 const HOSTS = 3;
 const TRIALS = { survival: 100, suspicion: 41, failover: 9 };
-/** The pauses that we try are this many to a lease, which is 0.1 s apart with `lan`. */
-const STEPS_PER_LEASE = 30;
+/** The pauses that we try are this many to a lease, which is 0.05 s apart with `lan`. */
+const STEPS_PER_LEASE = 60;
 
 const HEADER = `\
 | Profile | Heartbeat interval | Work survives a pause of | Suspect after a pause of | Failover time |
@@ -49,8 +49,7 @@ function suspicionMs({ profile, leaseMs }: Timings, seed: number): number {
 
 /** The longest pause of its host that stops `quorate run` in none of the trials. */
 function longestSurvivedMs(timings: Timings): number {
-  // No more than this is left of a lease just before a heartbeat.
-  let pauseMs = timings.leaseMs - heartbeatMs(timings);
+  let pauseMs = pauseLimitMs(timings);
   while (pauseMs > 0 && !alwaysSurvives(timings, pauseMs))
     pauseMs -= timings.leaseMs / STEPS_PER_LEASE;
   return pauseMs;
@@ -59,10 +58,8 @@ function longestSurvivedMs(timings: Timings): number {
 function alwaysSurvives(timings: Timings, pauseMs: number): boolean {
   const { holder, seen, pass } = clusterAtWork(timings, 1);
   const random = new Random(1);
-  // The clocks keep running, as they do while a hypervisor withholds the CPU.
-  holder.clock.freeze = () => {};
   for (let trial = 0; trial < TRIALS.survival && !seen.hasStopped; trial++) {
-    holder.suspend();
+    holder.stall();
     pass(pauseMs);
     holder.wake();
     pass(heartbeatMs(timings) * random.between(1.5, 2.5));

@@ -2,12 +2,12 @@
 
 import type { Argv } from 'yargs';
 import {
-  heartbeatMs,
   isLongerProfile,
   isProfileName,
   PROFILE_NAMES,
   PROFILES,
   type ProfileName,
+  pauseLimitMs,
 } from '../base/pure/timings.ts';
 import { EXIT } from '../cli/failure.ts';
 import { withAgent } from '../cli/find-agent.ts';
@@ -68,10 +68,8 @@ function summary(profile: string): string {
   );
 }
 
-/** A pause may begin just before a heartbeat is due, when the lease is at its shortest. */
 function pauseOf(profile: ProfileName): string {
-  const timings = PROFILES[profile];
-  return `${(timings.leaseMs - heartbeatMs(timings)) / 1000} s`;
+  return `${pauseLimitMs(PROFILES[profile]) / 1000} s`;
 }
 
 function failoverOf(profile: ProfileName): string {

@@ -5,7 +5,7 @@
 
 import type { Clock } from '../../agent/driver-interfaces.ts';
 import { type GossipDependencies, JsonValues } from '../../agent/peers/gossiped.ts';
-import { heartbeatMs, PROFILES, type Timings } from '../../base/pure/timings.ts';
+import { PROFILES, pauseLimitMs, type Timings } from '../../base/pure/timings.ts';
 import { shortDuration } from '../../base/time.ts';
 import { type MonotonicMs, type NodeView, pauseText, recentPause } from '../../quorum/index.ts';
 import type { ProblemGroupJson } from '../monitor-types.ts';
@@ -48,7 +48,7 @@ export function pauseNotices(view: NodeView, now: MonotonicMs): ProblemGroupJson
   const message =
     `${shortDuration(ageMs)} ago, ${pauseText(host, ms)}` +
     `${others.length === 0 ? '' : ` (${names} had pauses too)`}. ` +
-    `A pause of over ${survivedMs(view.timings) / 1000} s can stop a host's work.`;
+    `A pause of over ${pauseLimitMs(view.timings) / 1000} s can stop a host's work.`;
   return [{ message, hint: pauseHint(ms, view.timings) }];
 }
 
@@ -67,7 +67,7 @@ export function fencingPauseMs(
 }
 
 export function pauseHint(ms: number, { profile }: Timings): string {
-  const wanMs = survivedMs(PROFILES.wan);
+  const wanMs = pauseLimitMs(PROFILES.wan);
   const prevention =
     `no profile rides out more than ${wanMs / 1000} s, so look for snapshots, swapping or a ` +
     'CPU limit on that host, and drain it before a planned pause';
@@ -78,14 +78,10 @@ export function pauseHint(ms: number, { profile }: Timings): string {
     : `${prevention}. For shorter pauses: quorate profile wan`;
 }
 
-function survivedMs(timings: Timings): number {
-  return timings.leaseMs - heartbeatMs(timings);
-}
-
 function shownPause(view: NodeView, host: string, now: MonotonicMs) {
   const pause = readPause(view, host, PAUSE_KEYS.longest, now);
   if (pause === null || pause.ageMs > SHOWN_MS) return null;
-  const isCured = pause.profile !== view.timings.profile && pause.ms <= survivedMs(view.timings);
+  const isCured = pause.profile !== view.timings.profile && pause.ms <= pauseLimitMs(view.timings);
   return isCured ? null : pause;
 }
 
