@@ -34,6 +34,11 @@ export class CurrentTimings implements Timings {
       this.#fallback = theirs;
   }
 
+  /** The failure detector treats all profiles up to `lan` alike, so only a longer one is news. */
+  get gossiped(): ProfileName | null {
+    return isLongerProfile(this.profile, 'lan') ? this.profile : null;
+  }
+
   get profile(): ProfileName {
     return this.#self.clusterState?.profile ?? this.#fallback;
   }
