@@ -33,7 +33,7 @@ history and the same trace.
 --mutate      remove one rule from the protocol, and expect a checker to notice
 --explore     play many schedules of a story, varying what arrives first, what is lost, and which
               host crashes; with --schedule, play just that one and print what happens
---suite       run what CI runs: every mutant must be caught, a connected majority must be quorate
+--suite       run all checks: every mutant must be caught, a connected majority must be quorate
               in all 4,096 graphs of four voters, and no schedule or seed may break an invariant
 --page        write the simulator as a single web page that works offline, in which you can break
               a cluster and switch rules off

@@ -1,4 +1,4 @@
-// The simulation suite that CI runs. It checks that the long scenes end as expected, that every
+// The simulation suite. It checks that the long scenes end as expected, that every
 // mutant is caught by its checker, that every connectivity graph of four voters has the right
 // outcome, and that no explored schedule or random seed violates an invariant.
 
