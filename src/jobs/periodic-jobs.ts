@@ -108,12 +108,12 @@ export class PeriodicJobs {
         lastPeriodAt: this.#previousRunOf(lock),
         ...expectationOf(this.#before.get(lock)),
       }),
-      onEnded: (turn, exitCode) => {
+      onEnded: (turn, exitCode, cause) => {
         if (exitCode === null) this.#lastCrashAtMs = this.#deps.clock.nowMs();
         const result =
           exitCode === null
-            ? { reason: 'its program exited or hung' }
-            : { exitCode, reason: exitText(exitCode) };
+            ? { reason: cause ?? 'its program exited or hung' }
+            : { exitCode, reason: cause ?? exitText(exitCode) };
         const type = exitCode === 0 ? 'job-done' : 'job-failed';
         emit({ type, member: view().name, lock, ...turn, ...result });
       },
@@ -135,7 +135,7 @@ export class PeriodicJobs {
   onLockLost(member: string, lock: string, slot: number, token: number): void {
     const last = this.#lastOf(lock);
     if (last?.token !== token || last.result !== 'interrupted') return;
-    const reason = 'its host failed or was cut off';
+    const reason = 'its host failed, was paused or was cut off';
     this.#deps.emit({ type: 'job-failed', member, lock, slot, token, reason });
   }
 

@@ -14,7 +14,7 @@ function stopMsAfter(exitCode: number | null): number {
     emit: () => {},
     isReleasingJob: () => false,
   } as unknown as PeriodicJobsDependencies);
-  jobs.gateFor('backup', { startS: 0, lengthS: 60 }).onEnded({ slot: 1, token: 7 }, exitCode);
+  jobs.gateFor('backup', { startS: 0, lengthS: 60 }).onEnded({ slot: 1, token: 7 }, exitCode, null);
 
   let stopMs = Number.NaN;
   jobs.whenReleased(() => {

@@ -21,6 +21,13 @@ export interface StartGate {
   finish(token: number, exitCode: number | null, release: () => void): void;
   /** What the grant should say in addition. */
   grantFields(): Partial<LeaseHeldJson>;
-  /** `exitCode` is null if the work's program has exited or hung without reporting one. */
-  onEnded(turn: { readonly slot: number; readonly token: number }, exitCode: number | null): void;
+  /**
+   * `exitCode` is null if the work's program has exited or hung without reporting one. `cause` says
+   * why the work was stopped, if we know.
+   */
+  onEnded(
+    turn: { readonly slot: number; readonly token: number },
+    exitCode: number | null,
+    cause: string | null,
+  ): void;
 }

@@ -5,8 +5,11 @@
 
 import type { Clock } from '../../agent/driver-interfaces.ts';
 import { type GossipDependencies, JsonValues } from '../../agent/peers/gossiped.ts';
+import type { HostProblemJson } from '../../api-types.ts';
 import { PROFILES, pauseLimitMs, type Timings } from '../../base/pure/timings.ts';
 import { shortDuration } from '../../base/time.ts';
+import { EXIT } from '../../cli/failure.ts';
+import { lastRunOf } from '../../jobs/last-run.ts';
 import { type MonotonicMs, type NodeView, pauseText, recentPause } from '../../quorum/index.ts';
 import type { ProblemGroupJson } from '../monitor-types.ts';
 import { formatNames } from '../overview/timeline.ts';
@@ -64,6 +67,27 @@ export function fencingPauseMs(
   // The voters end the session during a long pause. After a short one, the host does that itself.
   const afterEndMs = atMs - (now - pause.ageMs);
   return afterEndMs >= -pause.ms && afterEndMs <= view.timings.failMs ? pause.ms : null;
+}
+
+/** If a failed job was interrupted, adds any pause of its host since the run began. */
+export function withPause(
+  failedJob: HostProblemJson,
+  view: NodeView,
+  clock: Pick<Clock, 'nowMs' | 'wallClockMs'>,
+): HostProblemJson {
+  const run = lastRunOf(view, failedJob.subject ?? '');
+  if (run?.result !== 'interrupted' && run?.result !== EXIT.timedOut) return failedJob;
+  const now = clock.nowMs();
+  const sinceStartMs = clock.wallClockMs(now) - 1000 * run.startedAtS;
+  const pause = [PAUSE_KEYS.fence, PAUSE_KEYS.longest]
+    .flatMap((key) => readPause(view, run.host, key, now) ?? [])
+    .find(({ ageMs }) => ageMs < sinceStartMs);
+  if (pause === undefined) return failedJob;
+  return {
+    ...failedJob,
+    message: `${failedJob.message}. After it started, ${pauseText(run.host, pause.ms)}`,
+    hint: `${pauseHint(pause.ms, view.timings)}. For the job, ${failedJob.hint}`,
+  };
 }
 
 export function pauseHint(ms: number, { profile }: Timings): string {

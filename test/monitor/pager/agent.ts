@@ -165,7 +165,11 @@ export class Agent {
       const event = { member: host.name, lock, slot: 1, token, reason: '' };
       this.emit({ ...event, type: isLost ? 'lock-lost' : 'lock-released' });
       if (isLost && token === after.lastRun?.token && after.lastRun.result === 'running')
-        this.emit({ ...event, type: 'job-failed', reason: 'its host failed or was cut off' });
+        this.emit({
+          ...event,
+          type: 'job-failed',
+          reason: 'its host failed, was paused or was cut off',
+        });
     }
     for (const [lock, { host, token }] of Object.entries(after.locks)) {
       if (before.locks[lock]?.token !== token)
