@@ -99,10 +99,13 @@ const HEARTBEAT_CELL = /(?<= {2})\d+(?= {2,}(\d+\.\d|>99|-) )/g;
 
 /** A busy machine may pause any agent, so a test that expects this notice makes it its cue. */
 const PAUSE_NOTICE = /^.* ago, \w+ was paused for (.+\n)+/gm;
+/** A pause may also fence an agent, which then forgets when a dead voter last acknowledged it. */
+const LAST_ACK = /; it acknowledged this agent \S+ ago/g;
 
 function masked(text: string): string {
   return text
     .replaceAll(PAUSE_NOTICE, '')
+    .replaceAll(LAST_ACK, '')
     .replaceAll(HEARTBEAT_CELL, '#')
     .replaceAll(/\b\d\d:\d\d:\d\d(\.\d+)?|\d{4}-\d\d-\d\d|\d\d-\d\d \d\d:\d\d/g, '#')
     .replaceAll(/(?<=\b(?:key|with|use)\s+)[0-9a-f]{6}\b|\b[0-9a-f]{32}\b|\b\d{13}\b/g, '#')
