@@ -1,0 +1,111 @@
+// Finds what a unit pulls in, because systemd doesn't stop any of that when the unit stops.
+//
+// Suppose db.service has RequiresMountsFor=/srv/db, a disk that hosts A and B share. After a move,
+// A still has it mounted, B mounts it too, and each kernel overwrites the other's changes.
+// WorkingDirectory= and StateDirectory= imply the same dependency.
+//
+// We can't see whether a disk is shared. But one that is only mounted for a service may well be,
+// while a host's own disks are mounted at boot or by an automount.
+
+import { outputOf, propertiesOf, unitNamesIn } from './systemd.ts';
+
+export interface LeftBehind {
+  /** Their mount points. */
+  readonly disks: readonly string[];
+  /** Services and timers. */
+  readonly units: readonly string[];
+}
+
+export const DEPENDENCIES = ['Requires', 'Wants', 'BindsTo', 'Upholds'] as const;
+const PROPERTIES = [
+  ...DEPENDENCIES,
+  'Id',
+  'LoadState',
+  'Type',
+  'RemainAfterExit',
+  'Where',
+  'FragmentPath',
+  'RequiredBy',
+  'WantedBy',
+  'TriggeredBy',
+] as const;
+type Unit = Record<(typeof PROPERTIES)[number], string>;
+
+/** What these pull in belongs to the host rather than to a service. */
+const BOOT_TARGETS = [
+  'sysinit.target',
+  'basic.target',
+  'local-fs.target',
+  'remote-fs.target',
+  'network.target',
+  'network-online.target',
+  'multi-user.target',
+  'graphical.target',
+];
+/** The root file system, systemd's helpers, and our own units apart from other services. */
+const INFRASTRUCTURE = /^(-\.mount$|systemd-|quorate\.service$|quorate-lease@)/;
+/** A path under /dev, or a tag such as UUID=. */
+const BLOCK_DEVICE = /^(\/dev\/|[A-Z]+=)/;
+
+/** Returns null if systemd does not answer. */
+export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | null> {
+  const pulledIn = await findPulledIn(unit);
+  if (pulledIn === null) return null;
+
+  const disks = [];
+  for (const mount of pulledIn.filter(({ Id }) => Id.endsWith('.mount'))) {
+    const device = await configuredSourceOf(mount);
+    if (device === null) return null;
+    if (BLOCK_DEVICE.test(device)) disks.push(mount.Where);
+  }
+  const units = pulledIn.filter(
+    (other) => staysActive(other) && !unitNamesIn(other.BindsTo).includes(unit.Id!),
+  );
+  return { disks, units: units.map(({ Id }) => Id).sort() };
+}
+
+/** Follows the dependencies breadth first, with one call to systemd for each level. */
+async function findPulledIn(unit: Partial<Unit>): Promise<Unit[] | null> {
+  const seen = new Set([unit.Id, ...BOOT_TARGETS]);
+  const pulledIn: Unit[] = [];
+  let level = [unit];
+  while (level.length > 0) {
+    const names = [...new Set(level.flatMap(dependenciesOf))].filter((name) => !seen.has(name));
+    for (const name of names) seen.add(name);
+    const found = await propertiesOf(names, PROPERTIES);
+    if (found === null) return null;
+    const next = found.filter((other) => other.LoadState === 'loaded' && !isHostMount(other));
+    pulledIn.push(...next);
+    level = next;
+  }
+  return pulledIn;
+}
+
+function dependenciesOf(unit: Partial<Unit>): string[] {
+  return DEPENDENCIES.flatMap((kind) => unitNamesIn(unit[kind] ?? '')).filter(
+    (name) => /\.(service|timer|target|mount)$/.test(name) && !INFRASTRUCTURE.test(name),
+  );
+}
+
+/** Whether the host mounts it regardless of the service: at boot, on access, or without systemd. */
+function isHostMount({ Id, RequiredBy, WantedBy, TriggeredBy, FragmentPath }: Unit): boolean {
+  if (!Id.endsWith('.mount')) return false;
+  const dependents = unitNamesIn(`${RequiredBy} ${WantedBy}`);
+  const isMountedAtBoot = dependents.some((name) => BOOT_TARGETS.includes(name));
+  return isMountedAtBoot || TriggeredBy.includes('.automount') || FragmentPath === '';
+}
+
+/**
+ * Reads What= from the unit's files. Once a directory is bind-mounted, systemd's property names the
+ * disk that it is on, so we would accept a service's first start and refuse its second.
+ */
+async function configuredSourceOf({ Id }: Unit): Promise<string | null> {
+  const text = await outputOf('systemctl', ['cat', Id]);
+  if (text === null) return null;
+  return [...text.matchAll(/^\s*What\s*=\s*(\S+)/gm)].at(-1)?.[1] ?? '';
+}
+
+function staysActive({ Id, Type, RemainAfterExit }: Unit): boolean {
+  if (Id.endsWith('.timer')) return true;
+  return Id.endsWith('.service') && (Type !== 'oneshot' || RemainAfterExit === 'yes');
+}

@@ -1,0 +1,150 @@
+// What a move leaves behind on the old host, with the real systemd.
+
+import { execFileSync } from 'node:child_process';
+import { join } from 'node:path';
+import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { describeMachines, type Machine, sharedMachines } from '../support/machines/index.ts';
+import { writeFile } from '../support/machines/pages.ts';
+import { exampleOf } from '../support/markdown.ts';
+import { temporaryDir } from '../support/temporary.ts';
+
+const UNITS = '/etc/systemd/system';
+const IDLE = '[Service]\nExecStart=sleep infinity\n';
+/** What lines in fstab become. In a container, systemd would ignore those that name a device. */
+const MOUNTS = {
+  'data-my\\x2dsan.mount': '[Mount]\nWhat=/dev/sdc1',
+  'data-bound.mount': '[Mount]\nWhat=/data/my-san/db\nOptions=bind',
+  'data-local.mount': '[Mount]\nWhat=/dev/sdd1\n[Install]\nWantedBy=local-fs.target',
+  'data-auto.mount': '[Mount]\nWhat=/dev/sde1',
+  'data-auto.automount': '[Automount]\n[Install]\nWantedBy=local-fs.target',
+  'data-nfs.mount': '[Mount]\nWhat=10.77.0.3:/export\nType=nfs',
+  'data-loop.mount': '[Mount]\nWhat=/data/image\nOptions=loop',
+};
+/** Notes each file once it is on the disk. */
+const DB = `#!/bin/sh
+while name=$(date +%s%N) && echo data >$name && sync $name .; do
+  echo $name >>/tmp/synced
+  sleep 0.05
+done
+`;
+
+const onThisHost = (program: string, ...args: string[]): string =>
+  execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe' }).trim();
+
+describeMachines('a service that moves', () => {
+  const machines = sharedMachines(3, { packages: ['nginx'] });
+  const [m1, m2] = machines.all as [Machine, Machine];
+  let unitCount = 0;
+  /** Returns what `add` says about a new unit. The supervisor doesn't get to start it. */
+  const add = async (lines: string): Promise<string> => {
+    unitCount += 1;
+    const name = `app${unitCount}`;
+    await writeFile(
+      m1,
+      `${UNITS}/${name}.service`,
+      `[Unit]\nConditionHost=none\n${lines}\n${IDLE}`,
+    );
+    return m1.run(`systemctl daemon-reload
+      quorate services add ${name} --unit ${name} 2>&1; rm -f /etc/quorate/services/${name}.toml`);
+  };
+
+  beforeAll(async () => {
+    await machines.createCluster();
+    for (const [name, text] of Object.entries(MOUNTS))
+      await writeFile(m1, `'${UNITS}/${name}'`, text);
+    await m1.run('systemctl enable data-local.mount data-auto.automount');
+    await writeFile(m1, `${UNITS}/worker.service`, IDLE);
+    await writeFile(m1, `${UNITS}/setup.service`, '[Service]\nType=oneshot\nExecStart=true\n');
+    await writeFile(m1, `${UNITS}/storage.target`, '[Unit]\nRequiresMountsFor=/data/my-san\n');
+  });
+
+  test.each([
+    'RequiresMountsFor=/data/my-san',
+    '[Service]\nWorkingDirectory=/data/my-san/db',
+    'RequiresMountsFor=/data/bound',
+    'Wants=storage.target',
+  ])('is refused if %j would leave a disk mounted', async (lines) => {
+    const said = await add(lines);
+    expect(said).toContain('would leave /data/my-san mounted');
+    expect(said).not.toContain('wrote');
+  });
+
+  test('is refused by the supervisor too, if its file was written by hand', async () => {
+    await writeFile(m1, `${UNITS}/san.service`, `${IDLE}WorkingDirectory=/data/my-san\n`);
+    await writeFile(m1, '/etc/quorate/services/san.toml', 'unit = "san"\n');
+    await m1.waitFor('quorate status san | grep "would leave /data/my-san"');
+    await m1.run('quorate services remove san');
+  });
+
+  test.each(['local', 'auto', 'nfs'])('may use the mount /data/%s', async (name) => {
+    expect(await add(`RequiresMountsFor=/data/${name}`)).toMatch(/^wrote/);
+  });
+
+  test('may use a mount that only looks like a disk while it is active', async () => {
+    await m1.run('mkdir -p /data/loop; mount -t tmpfs /dev/loop9 /data/loop');
+    expect(await add('RequiresMountsFor=/data/loop')).toMatch(/^wrote/);
+  });
+
+  test('comes with a list of the services that stay behind', async () => {
+    const said = await add('Wants=worker.service setup.service absent.service');
+    expect(said).toMatch(/also starts worker\.service, which will keep running.*wrote/s);
+  });
+
+  test("needs no such list if it is Debian's nginx", async () => {
+    expect(await m1.run('quorate services add web --unit nginx --yes 2>&1')).toMatch(/^wrote/);
+  });
+
+  test("loses no file on a shared disk, with the manual's recipe", async () => {
+    const image = join(temporaryDir(), 'disk');
+    onThisHost('mkfs.ext4', '-q', '-E', 'root_owner=900:900', image, '64M');
+    for (const host of [m1, m2]) {
+      // Two loop devices on one file have a cache each, like two hosts on one LUN.
+      const loop = onThisHost('losetup', '--find', '--show', image);
+      onTestFinished(() => void onThisHost('losetup', '--detach', loop));
+      await writeFile(host, '/usr/local/bin/db', DB, '755');
+      await host.run(`set -e
+        mknod /dev/sdb1 b ${onThisHost('stat', '--format=%Hr %Lr', loop)}
+        useradd --uid 900 db`);
+      const unit = '[Service]\nUser=db\nWorkingDirectory=/srv\nExecStart=db\n';
+      await writeFile(host, `${UNITS}/db.service`, unit);
+      await writeFile(host, `${UNITS}/db.service.d/disk.conf`, exampleOf('partitions', '+unshare'));
+      // These machines are containers, where `or-reboot` doesn't work. A move doesn't need it.
+      await writeFile(host, '/etc/quorate/services/db.toml', 'unit = "db"\n');
+      await m1.waitFor('test -s /tmp/synced');
+    }
+
+    for (const host of [m2, m1]) {
+      const before = Number(await host.run('cat /tmp/synced 2>/dev/null | wc -l'));
+      await m1.waitFor(`quorate move db ${host.name}`);
+      await host.waitFor(`test $(wc -l </tmp/synced) -gt ${before + 40}`);
+    }
+    await m1.run('quorate stop db');
+    await m1.waitFor('! systemctl is-active db');
+
+    const synced = `${await m1.run('cat /tmp/synced')}\n${await m2.run('cat /tmp/synced')}`;
+    const listing = onThisHost('debugfs', '-R', 'ls -p', image);
+    expect(synced.match(/\d+/g)!.filter((name) => !listing.includes(name))).toEqual([]);
+    onThisHost('e2fsck', '-fn', image);
+  });
+
+  test('gets its SIGTERM although the first `systemctl stop` is lost', async () => {
+    const command = 'trap ": >/run/saved; exit" TERM; touch /run/began; sleep infinity & wait';
+    await m2.run(`quorate services add saver --run '${command}'`);
+    await m2.waitFor('test -e /run/began');
+    const flaky =
+      '#!/bin/sh\n[ "$1" = stop ] && mkdir /run/lost && exit 1\nexec /bin/systemctl "$@"\n';
+    await writeFile(m2, '/usr/local/bin/systemctl', flaky, '755');
+    await m2.run('quorate stop saver');
+    await m2.waitFor('test -e /run/lost -a -e /run/saved');
+  });
+
+  test('has a check that the OOM killer may pick, without stopping quorate', async () => {
+    // A container can't lower a score, so a higher one stands in for the unit's.
+    await m2.run(`set -e
+      echo 123 >/proc/$(systemctl show -P MainPID quorate-services)/oom_score_adj
+      quorate services add probe --run 'sleep infinity' --check 'cat /proc/self/oom_score_adj >/run/score'`);
+    expect(Number(await m2.waitFor('grep . /run/score'))).toBe(0);
+    const policies = await m2.run('systemctl show -P OOMPolicy quorate quorate-services');
+    expect(policies.match(/\w+/g)).toEqual(['continue', 'continue']);
+  });
+});
