@@ -1,0 +1,45 @@
+// When the failing tag checks of gossip-only hosts are a problem of the cluster.
+
+import { expect, test } from 'vitest';
+import { failingTags } from '../../src/monitor/problems/failing-tags.ts';
+import { Values } from '../../src/quorum/index.ts';
+import { FakePeers } from '../support/fake-peers.ts';
+
+function fleet(count: number) {
+  const hosts = Array.from({ length: count }, (_, i) => `g${i + 1}`);
+  const peers = new FakePeers('n1', ...hosts);
+  const { time } = peers;
+  const pass = (host: string): void =>
+    peers.change(host, { isGossipOnly: true, tags: { web: '80' }, values: Values.NONE });
+  const fail = (host: string): void =>
+    peers.change(host, { tags: {}, values: Values.NONE.with({ 'failing/web': '' }, time.nowMs()) });
+  hosts.forEach(pass);
+  const problems = () => failingTags(peers.viewOf('n1'), time.nowMs());
+  return { peers, time, hosts, pass, fail, problems };
+}
+
+test('a check that fails on all of 200 hosts is one problem, at once', () => {
+  const { hosts, fail, problems } = fleet(200);
+  hosts.forEach(fail);
+  expect(problems()).toMatchObject([{ host: null, subject: 'web', count: 200 }]);
+  expect(problems()[0]!.message).toMatch(/^.{0,100}, so no host offers it$/);
+});
+
+test('a check that fails on one host is a problem after a minute, until that host dies', () => {
+  const { peers, time, fail, problems } = fleet(3);
+  fail('g2');
+  time.pass(60_000);
+  expect(problems()).toMatchObject([{ message: 'the check of the tag web is failing on g2' }]);
+  peers.change('g2', { state: 'suspect' });
+  expect(problems()).toEqual([]);
+});
+
+test('a rolling deploy is no problem, although some check fails throughout', () => {
+  const { time, hosts, pass, fail, problems } = fleet(10);
+  for (const host of hosts) {
+    fail(host);
+    time.pass(50_000);
+    expect(problems()).toEqual([]);
+    pass(host);
+  }
+});
