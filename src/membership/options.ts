@@ -22,8 +22,8 @@ export interface UpperLayer {
   seeds(): readonly Address[];
   /** We were told to join somebody, so an empty list doesn't make us a fleet of one. */
   expectsPeers(): boolean;
-  /** A lease proves that we reach a majority of the voters. */
-  hasLease(): boolean;
+  /** Whether a majority of the voters is on our side, as a lease proves. */
+  reachesVoters(): boolean;
   /** The round trip to the busiest hosts, which gossip seldom meets. */
   busiestRoundTripMs(): number;
   /** Whether to keep a member listed although it is no longer live. */

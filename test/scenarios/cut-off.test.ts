@@ -86,10 +86,10 @@ test('nobody is cut off when the voters stop for good, one after another', () =>
   }
 });
 
-test('when the voters and one host lose the rest, only that host is cut off', () => {
+test('when the voters and one host lose the rest, neither side is cut off', () => {
   const { cluster, voters, hosts, changesWithin } = fleet();
   cluster.cut([...voters, hosts[0]!], hosts.slice(1));
-  expect(changesWithin(15_000)).toEqual(['g1']);
+  expect(changesWithin(15_000)).toEqual([]);
 });
 
 test('a voter that loses everybody never trusts its suspicions while its lease runs out', () => {
@@ -139,8 +139,23 @@ test('nobody is cut off when 17 of 23 are killed, one every 20 s', () => {
   }
 });
 
-test('when 14 of 23 die at once, every survivor without a lease is cut off', () => {
+test('when 14 of 23 die at once, the survivors go by the voters, and trust their lists', () => {
   const { hosts, changesWithin } = fleet();
   for (const host of hosts.slice(6)) host.crash();
+  expect(changesWithin(20_000)).toEqual([]);
+  for (const { node } of hosts.slice(0, 6)) expect(node.side).toBe('majority');
+  expect(changesWithin(70_000)).toEqual([]);
+});
+
+test('when 14 of 20 die at once and there are no voters, every survivor is cut off', () => {
+  const { hosts, changesWithin } = fleet(0);
+  for (const host of hosts.slice(6)) host.crash();
   expect(changesWithin(70_000)).toEqual(namesOf(hosts.slice(0, 6)));
+});
+
+test('five hosts that only have one of the three voters on their side are cut off', () => {
+  const { cluster, voters, five, rest, changesWithin } = fleet();
+  const minority = [voters[0]!, ...five];
+  cluster.cut(minority, rest.slice(1));
+  expect(changesWithin(15_000)).toEqual(namesOf(minority));
 });
