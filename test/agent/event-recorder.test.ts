@@ -1,15 +1,51 @@
 // Which events the agent records.
 
 import { expect, test } from 'vitest';
+import type { NewEvent } from '../../src/agent/events/event-log.ts';
 import { EventRecorder } from '../../src/agent/events/event-recorder.ts';
 import { LockHistory } from '../../src/agent/events/lock-history.ts';
 import type { Logger } from '../../src/agent/log/log.ts';
 
-test("a holder's loss is recorded once, even if a fence follows it", () => {
+/** The recorder of the agent on n1. */
+function setup() {
   const history = { earlier: [], earlierIncidents: [], append: () => {} };
-  const logger = { info: () => {} } as unknown as Logger;
-  const recorder = new EventRecorder(history, new LockHistory([], () => 4500), logger);
-  for (const type of ['lock-acquired', 'lock-lost', 'lock-lost'] as const)
-    recorder.record({ type, member: 'n1', lock: 'web', slot: 1, token: 5, reason: '' });
+  const logged: string[] = [];
+  const logger = { debug: () => {}, info: (_: unknown, type: string) => logged.push(type) };
+  const locks = new LockHistory([], () => 4500);
+  const recorder = new EventRecorder(history, locks, logger as unknown as Logger);
+  const record = (type: NewEvent['type'], member: string, token: number): void =>
+    recorder.record({
+      type,
+      member,
+      isSelf: member === 'n1',
+      lock: 'web',
+      slot: 1,
+      token,
+      reason: '',
+    });
+  return { recorder, locks, logged, record };
+}
+
+test("a holder's loss is recorded once, even if a fence follows it", () => {
+  const { recorder, record } = setup();
+  for (const type of ['lock-acquired', 'lock-lost', 'lock-lost'] as const) record(type, 'n1', 5);
   expect(recorder.counts.get('lock-lost')).toBe(1);
+});
+
+test('a job that other hosts run in turn stays out of the log, however long it takes', () => {
+  const { locks, logged, record } = setup();
+  const first = { member: 'n2', lock: 'web', slot: 1, token: 5, reason: '' };
+  locks.track({ ...first, type: 'lock-acquired' }, Date.now() - 60_000);
+  record('lock-released', 'n2', 5);
+  record('cluster-state-changed', 'n1', 6);
+  record('lock-acquired', 'n3', 6);
+  expect(logged).toEqual([]);
+});
+
+test("this host's own turn is logged, and so is a takeover after a loss", () => {
+  const { logged, record } = setup();
+  record('lock-acquired', 'n1', 5);
+  record('lock-lost', 'n1', 5);
+  record('lock-acquired', 'n2', 6);
+  expect(logged).toEqual(['lock-acquired', 'lock-lost', 'lock-acquired']);
 });
