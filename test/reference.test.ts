@@ -123,7 +123,8 @@ describe('the reference', () => {
 
   test('has nothing that `quorate help` does not find', () => {
     const sections = sectionsOf(manualPages()).filter(({ page }) => page === 'reference');
-    for (const name of listed('[A-Z][a-z ]+'))
+    // Capacities are descriptions rather than names.
+    for (const name of listed('(?!Capacity)[A-Z][a-z ]+'))
       expect(lookUp(name, sections), name).toContain('(reference:');
   });
 });
