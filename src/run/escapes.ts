@@ -17,7 +17,8 @@ interface Launcher {
 }
 
 const SWITCH_USER = 'switch users without a login session: runuser -u USER -- COMMAND';
-const ADD_SERVICE = 'make it a service, which quorate can stop: quorate help services';
+const ADD_SERVICE =
+  'make a worker a service (quorate help services), or add --if-free to a cron job. To accept the risk for a single task, wrap it in sh -c';
 
 const LAUNCHERS = new Map<string, Launcher>([
   ['su', { escapes: () => true, hint: SWITCH_USER }],
@@ -32,10 +33,32 @@ const LAUNCHERS = new Map<string, Launcher>([
 ]);
 
 /** These run another program, which may be any of their arguments. */
-const WRAPPERS = 'env flock ionice nice nohup runuser setpriv stdbuf sudo timeout tini'.split(' ');
+const WRAPPERS = [
+  'chronic',
+  'chrt',
+  'dumb-init',
+  'env',
+  'flock',
+  'gosu',
+  'ionice',
+  'nice',
+  'nohup',
+  'numactl',
+  'prlimit',
+  'runuser',
+  'setpriv',
+  'setsid',
+  'stdbuf',
+  'sudo',
+  'systemd-cat',
+  'taskset',
+  'time',
+  'timeout',
+  'tini',
+];
 
 export function findEscape(command: readonly string[]): Escape | null {
-  const names = command.map((word) => basename(word));
+  const names = command.map((word) => (word.includes('=') ? word : basename(word)));
   const programs = WRAPPERS.includes(names[0]!) ? names : names.slice(0, 1);
   for (const [i, program] of programs.entries()) {
     const launcher = LAUNCHERS.get(program);
@@ -47,7 +70,7 @@ export function findEscape(command: readonly string[]): Escape | null {
 /** With `--cgroups=split`, Podman keeps the container in our cgroup. */
 function runsInContainer(args: readonly string[]): boolean {
   const isStart = args.some((word) => ['run', 'up', 'start', 'exec'].includes(word));
-  return isStart && !args.includes('--cgroups=split');
+  return isStart && !args.join('=').includes('--cgroups=split');
 }
 
 /** Looks at the options of sudo or runuser, which end where their command begins. */

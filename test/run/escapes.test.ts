@@ -15,6 +15,7 @@ test.each([
   ['sudo -Hiu app work', 'runuser -u'],
   ['sudo --user=app --login work', 'runuser -u'],
   ['nice -n 5 su app -c work', 'runuser -u'],
+  ['systemd-cat -t w su app -c work', 'runuser -u'],
   ['systemd-run --scope work', 'service'],
   ['docker run --rm work', 'service'],
   ['sudo docker container run work', 'service'],
@@ -36,6 +37,8 @@ test.each([
   '--lock w -- docker pull work',
   '--lock w -- podman run --cgroups=split work',
   '--lock w --every 24h -- docker run backup',
+  '--lock w --if-free -- docker exec db pg_dump',
+  '--lock w -- env DOCKER_CONFIG=/etc/docker npm start',
   '--quorate -- su app -c work',
 ])('`run %s` is accepted', async (line) => {
   expect((await start(line)).code).toBe(NOT_FOUND);
