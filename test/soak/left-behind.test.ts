@@ -77,17 +77,35 @@ describeMachines('a service that moves', () => {
   });
 
   test.each(['local', 'auto', 'nfs'])('may use the mount /data/%s', async (name) => {
-    expect(await add(`RequiresMountsFor=/data/${name}`)).toMatch(/^wrote/);
+    expect(await add(`RequiresMountsFor=/data/${name}`)).toMatch(/^wrote/m);
   });
 
   test('may use a mount that only looks like a disk while it is active', async () => {
     await m1.run('mkdir -p /data/loop; mount -t tmpfs /dev/loop9 /data/loop');
-    expect(await add('RequiresMountsFor=/data/loop')).toMatch(/^wrote/);
+    expect(await add('RequiresMountsFor=/data/loop')).toMatch(/^wrote/m);
+  });
+
+  test('is refused if another unit mounts a disk for it', async () => {
+    const helper = '[Service]\nType=oneshot\nExecStart=/bin/mount /dev/sdc1 /srv\n';
+    await writeFile(m1, `${UNITS}/attach.service`, helper);
+    expect(await add('Requires=attach.service')).toContain('would leave /dev/sdc1 mounted');
+  });
+
+  test('comes with a warning if its disk was mounted by hand', async () => {
+    await m1.run('mkdir -p /data/manual; mount -t tmpfs /dev/sdf1 /data/manual');
+    expect(await add('RequiresMountsFor=/data/manual')).toMatch(/will stay mounted.*wrote/s);
+  });
+
+  test('is refused if it mounts a disk that the host still has mounted', async () => {
+    await m1.run('mkdir -p /data/old; mount -t tmpfs /dev/sdg1 /data/old');
+    const command = 'exec unshare --mount sh -c "mount /dev/sdg1 /srv && exec db"';
+    const said = await m1.run(`! quorate services add old --run '${command}' 2>&1`);
+    expect(said).toMatch(/would leave \/dev\/sdg1 mounted.*unmount it on every host/);
   });
 
   test('comes with a list of the services that stay behind', async () => {
     const said = await add('Wants=worker.service setup.service absent.service');
-    expect(said).toMatch(/also starts worker\.service, which will keep running.*wrote/s);
+    expect(said).toMatch(/also starts worker\.service, which may keep running.*wrote/s);
   });
 
   test("needs no such list if it is Debian's nginx", async () => {

@@ -7,10 +7,10 @@
 // We can't see whether a disk is shared. But one that is only mounted for a service may well be,
 // while a host's own disks are mounted at boot or by an automount.
 
-import { outputOf, propertiesOf, unitNamesIn } from './systemd.ts';
+import { commandsOfUnit, outputOf, propertiesOf, unitNamesIn } from './systemd.ts';
 
 export interface LeftBehind {
-  /** Their mount points. */
+  /** Their mount points or devices. */
   readonly disks: readonly string[];
   /** Services and timers. */
   readonly units: readonly string[];
@@ -23,6 +23,8 @@ const PROPERTIES = [
   'LoadState',
   'Type',
   'RemainAfterExit',
+  'ExecStart',
+  'What',
   'Where',
   'FragmentPath',
   'RequiredBy',
@@ -43,25 +45,46 @@ const BOOT_TARGETS = [
   'graphical.target',
 ];
 /** The root file system, systemd's helpers, and our own units apart from other services. */
-const INFRASTRUCTURE = /^(-\.mount$|systemd-|quorate\.service$|quorate-lease@)/;
+const INFRASTRUCTURE = /^(-\.mount$|systemd-|dbus|quorate\.service$|quorate-lease@)/;
 /** A path under /dev, or a tag such as UUID=. */
-const BLOCK_DEVICE = /^(\/dev\/|[A-Z]+=)/;
+const BLOCK_DEVICE = /^(\/dev\/(?!shm|hugepages|null)|[A-Z]+=)/;
 
-/** Returns null if systemd does not answer. */
-export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | null> {
+/** `command` is the service's `run`, if it has one. Returns null if systemd does not answer. */
+export async function findLeftBehind(
+  unit: Partial<Unit>,
+  command: string | null,
+): Promise<LeftBehind | null> {
   const pulledIn = await findPulledIn(unit);
   if (pulledIn === null) return null;
 
-  const disks = [];
+  const disks = pulledIn.map(commandsOfUnit).flatMap(devicesMountedBy);
   for (const mount of pulledIn.filter(({ Id }) => Id.endsWith('.mount'))) {
-    const device = await configuredSourceOf(mount);
-    if (device === null) return null;
-    if (BLOCK_DEVICE.test(device)) disks.push(mount.Where);
+    if (BLOCK_DEVICE.test(await configuredSourceOf(mount))) disks.push(mount.Where);
   }
+  // The service may mount a disk privately, but not one that the host still has mounted. Its start
+  // would fail here, and the next host would mount the disk as well.
+  for (const device of devicesMountedBy(command ?? commandsOfUnit(unit))) {
+    if ((await outputOf('findmnt', ['--source', device])) !== null) disks.push(device);
+  }
+
   const units = pulledIn.filter(
     (other) => staysActive(other) && !unitNamesIn(other.BindsTo).includes(unit.Id!),
   );
   return { disks, units: units.map(({ Id }) => Id).sort() };
+}
+
+/**
+ * The disks that a unit uses, and that were mounted by hand, on access or over the network. They
+ * may well be the host's own, so they only deserve a warning.
+ */
+export async function findUnusualDisks({ After = '' }: { After?: string }): Promise<string[]> {
+  const names = unitNamesIn(After).filter((name) => name.endsWith('.mount') && name !== '-.mount');
+  const mounts = (await propertiesOf(names, PROPERTIES)) ?? [];
+  return mounts
+    .filter(
+      (mount) => BLOCK_DEVICE.test(mount.What) && !dependentsOf(mount).includes('local-fs.target'),
+    )
+    .map(({ Where }) => Where);
 }
 
 /** Follows the dependencies breadth first, with one call to systemd for each level. */
@@ -87,11 +110,15 @@ function dependenciesOf(unit: Partial<Unit>): string[] {
   );
 }
 
+function dependentsOf({ RequiredBy, WantedBy }: Unit): string[] {
+  return unitNamesIn(`${RequiredBy} ${WantedBy}`);
+}
+
 /** Whether the host mounts it regardless of the service: at boot, on access, or without systemd. */
-function isHostMount({ Id, RequiredBy, WantedBy, TriggeredBy, FragmentPath }: Unit): boolean {
+function isHostMount(unit: Unit): boolean {
+  const { Id, TriggeredBy, FragmentPath } = unit;
   if (!Id.endsWith('.mount')) return false;
-  const dependents = unitNamesIn(`${RequiredBy} ${WantedBy}`);
-  const isMountedAtBoot = dependents.some((name) => BOOT_TARGETS.includes(name));
+  const isMountedAtBoot = dependentsOf(unit).some((name) => BOOT_TARGETS.includes(name));
   return isMountedAtBoot || TriggeredBy.includes('.automount') || FragmentPath === '';
 }
 
@@ -99,10 +126,14 @@ function isHostMount({ Id, RequiredBy, WantedBy, TriggeredBy, FragmentPath }: Un
  * Reads What= from the unit's files. Once a directory is bind-mounted, systemd's property names the
  * disk that it is on, so we would accept a service's first start and refuse its second.
  */
-async function configuredSourceOf({ Id }: Unit): Promise<string | null> {
-  const text = await outputOf('systemctl', ['cat', Id]);
-  if (text === null) return null;
-  return [...text.matchAll(/^\s*What\s*=\s*(\S+)/gm)].at(-1)?.[1] ?? '';
+async function configuredSourceOf({ Id, What }: Unit): Promise<string> {
+  const text = (await outputOf('systemctl', ['cat', Id])) ?? '';
+  return [...text.matchAll(/^\s*What\s*=\s*(\S+)/gm)].at(-1)?.[1] ?? What;
+}
+
+function devicesMountedBy(command: string): string[] {
+  const calls = command.match(/(?<![\w-])mount [^;&|>\n]*/g) ?? [];
+  return calls.flatMap((call) => call.split(/[\s"']+/).filter((word) => BLOCK_DEVICE.test(word)));
 }
 
 function staysActive({ Id, Type, RemainAfterExit }: Unit): boolean {
