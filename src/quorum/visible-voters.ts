@@ -1,41 +1,47 @@
 // Tells a gossip-only host whether the voters are on its side, as a lease tells other hosts.
 //
 // Suppose half of a fleet dies. By their own count the survivors are cut off, so a balancer would
-// drop every server that is left. They know better if they still see most voters at work. Without
-// the cluster state, they take every host with the voter role for a voter. This is only an opinion
-// (membership/head-count.ts), and no lease depends on it.
+// drop every server that is left. They know better if they still see most voters at work. This is
+// only an opinion (membership/head-count.ts), and no lease depends on it.
+//
+// Each voter gossips how many voters there are. An agent that starts inside a minority never hears
+// of the others, so it would otherwise take the one voter that it sees for all of them.
 
 import type { Member, MemberList } from '../membership/index.ts';
 import { FENCED } from './operator/index.ts';
 
+/** The key of that value. */
+export const VOTER_COUNT = 'voter-count';
+
 export class VisibleVoters {
   readonly #list: MemberList;
-  /** By name, because a host has several processes in the list after a restart. */
-  readonly #all = new Set<string>();
-  readonly #working = new Set<string>();
+  /** The working voters by name, with the count that each of them gossips. */
+  readonly #counts = new Map<string, number>();
+  #isNeeded = false;
 
   constructor(list: MemberList) {
     this.#list = list;
   }
 
+  /** Whether we have ever listed a gossip-only host. Nobody else reads the count. */
+  get isNeeded(): boolean {
+    return this.#isNeeded;
+  }
+
   get areMostWorking(): boolean {
-    return 2 * this.#working.size > this.#all.size;
+    return 2 * this.#counts.size > Math.max(0, ...this.#counts.values());
   }
 
   /** Call this for each member that was added, changed or removed. A heartbeat is no change. */
-  update({ info: { name } }: Member): void {
-    const processes = this.#list.named(name).filter(mayVote);
-    this.#all.delete(name);
-    this.#working.delete(name);
-    if (processes.length > 0) this.#all.add(name);
-    if (processes.some(isWorking)) this.#working.add(name);
+  update({ info: { name, meta } }: Member): void {
+    this.#isNeeded ||= meta.isGossipOnly;
+    // After a restart, a host has several processes in the list.
+    const voter = this.#list.named(name).find(isWorkingVoter);
+    if (voter === undefined) this.#counts.delete(name);
+    else this.#counts.set(name, Number(voter.values.get(VOTER_COUNT)));
   }
 }
 
-function mayVote({ info, clusterHash, departed }: Member): boolean {
-  return info.meta.hasVoterRole && clusterHash !== 0 && departed !== 'left';
-}
-
-function isWorking({ isLive, values }: Member): boolean {
-  return isLive && values.get(FENCED) === undefined;
+function isWorkingVoter({ isLive, values }: Member): boolean {
+  return isLive && values.get(VOTER_COUNT) !== undefined && values.get(FENCED) === undefined;
 }

@@ -159,3 +159,15 @@ test('five hosts that only have one of the three voters on their side are cut of
   cluster.cut(minority, rest.slice(1));
   expect(changesWithin(15_000)).toEqual(namesOf(minority));
 });
+
+test('a host that starts beside one voter is cut off, although a delay keeps that voter unfenced', () => {
+  const { cluster, voters, five, rest, changesWithin } = fleet();
+  voters[0]!.command({ kind: 'failover-delay', ms: 120_000, forMs: null });
+  cluster.pass(3000);
+  cluster.cut([voters[0]!, ...five], rest.slice(1));
+  changesWithin(15_000);
+  expect(voters[0]!.node.state).toBe('quorate');
+  const newcomer = cluster.join('new', five[0]!, GOSSIP_ONLY);
+  cluster.cut([newcomer], rest.slice(1));
+  expect(changesWithin(15_000)).toEqual(['new']);
+});
