@@ -21,7 +21,7 @@ function fleet(count: number) {
 test('a check that fails on all of 200 hosts is one problem, at once', () => {
   const { hosts, fail, problems } = fleet(200);
   hosts.forEach(fail);
-  expect(problems()).toMatchObject([{ host: null, subject: 'web', count: 200 }]);
+  expect(problems()).toMatchObject([{ host: null, subject: 'web', code: 'tag-unavailable' }]);
   expect(problems()[0]!.message).toMatch(/^.{0,100}, so no host offers it$/);
 });
 
@@ -32,6 +32,12 @@ test('a check that fails on one host is a problem after a minute, until that hos
   expect(problems()).toMatchObject([{ message: 'the check of the tag web is failing on g2' }]);
   peers.change('g2', { state: 'suspect' });
   expect(problems()).toEqual([]);
+});
+
+test('a check that fails on most hosts is a problem at once, as in a crash loop', () => {
+  const { hosts, fail, problems } = fleet(4);
+  hosts.slice(1).forEach(fail);
+  expect(problems()).toMatchObject([{ code: 'tag-check-failing', count: 3 }]);
 });
 
 test('a rolling deploy is no problem, although some check fails throughout', () => {

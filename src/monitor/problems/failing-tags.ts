@@ -9,7 +9,7 @@ import type { Entry, MonotonicMs, NodeView } from '../../quorum/index.ts';
 import { formatNames } from '../overview/timeline.ts';
 
 /**
- * While other hosts offer the tag, a failure only counts after this long. In a fleet, some
+ * Unless most of a tag's hosts are failing, a failure only counts after this long. In a fleet, some
  * application is always starting, so a rolling deploy would look like one lasting problem.
  */
 const STARTUP_MS = 60_000;
@@ -22,23 +22,28 @@ interface FailingCheck {
 
 export function failingTags(view: NodeView, now: MonotonicMs): HostProblemJson[] {
   const checks = failingChecks(view, now);
-  return [...new Set(checks.map(({ tag }) => tag))].flatMap((tag) => {
-    const isOffered =
-      view.members(now, undefined, (row) => row.isReachable && Object.hasOwn(row.tags, tag))
-        .length > 0;
-    const hosts = checks
-      .filter((check) => check.tag === tag && (!isOffered || now - check.since >= STARTUP_MS))
+  return [...new Set(checks.map(({ tag }) => tag))].flatMap((tag): HostProblemJson[] => {
+    const failing = checks.filter((check) => check.tag === tag);
+    const offering = view.members(
+      now,
+      undefined,
+      (row) => row.isReachable && Object.hasOwn(row.tags, tag),
+    );
+    const hosts = failing
+      .filter(({ since }) => failing.length > offering.length || now - since >= STARTUP_MS)
       .map(({ host }) => host);
     if (hosts.length === 0) return [];
-    const effect = isOffered ? '' : ', so no host offers it';
-    return {
-      code: 'tag-check-failing',
+
+    const message = `the check of the tag ${tag} is failing on ${formatNames(hosts)}`;
+    const problem = {
       host: null,
       subject: tag,
-      count: hosts.length,
-      message: `the check of the tag ${tag} is failing on ${formatNames(hosts)}${effect}`,
       hint: `to see why, run this on ${hosts[0]}: quorate tag`,
     };
+    // An outage has its own code, so that it pages even if some hosts have been failing for days.
+    return offering.length === 0
+      ? [{ ...problem, code: 'tag-unavailable', message: `${message}, so no host offers it` }]
+      : [{ ...problem, code: 'tag-check-failing', message, count: hosts.length }];
   });
 }
 
