@@ -96,11 +96,16 @@ describeMachines('a service that moves', () => {
     expect(await add('RequiresMountsFor=/data/manual')).toMatch(/will stay mounted.*wrote/s);
   });
 
+  test("comes with that warning even if, like Debian's MariaDB, it names no disk", async () => {
+    await m1.run('mkdir /var/lib/daemon; mount -t tmpfs /dev/sdh1 /var/lib/daemon');
+    expect(await add('[Service]\nUser=daemon')).toContain('/var/lib/daemon, which will stay');
+  });
+
   test('is refused if it mounts a disk that the host still has mounted', async () => {
     await m1.run('mkdir -p /data/old; mount -t tmpfs /dev/sdg1 /data/old');
     const command = 'exec unshare --mount sh -c "mount /dev/sdg1 /srv && exec db"';
     const said = await m1.run(`! quorate services add old --run '${command}' 2>&1`);
-    expect(said).toMatch(/would leave \/dev\/sdg1 mounted.*unmount it on every host/);
+    expect(said).toMatch(/still has \/dev\/sdg1 mounted.*umount/s);
   });
 
   test('comes with a list of the services that stay behind', async () => {

@@ -49,11 +49,8 @@ const INFRASTRUCTURE = /^(-\.mount$|systemd-|dbus|quorate\.service$|quorate-leas
 /** A path under /dev, or a tag such as UUID=. */
 const BLOCK_DEVICE = /^(\/dev\/(?!shm|hugepages|null)|[A-Z]+=)/;
 
-/** `command` is the service's `run`, if it has one. Returns null if systemd does not answer. */
-export async function findLeftBehind(
-  unit: Partial<Unit>,
-  command: string | null,
-): Promise<LeftBehind | null> {
+/** Returns null if systemd does not answer. */
+export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | null> {
   const pulledIn = await findPulledIn(unit);
   if (pulledIn === null) return null;
 
@@ -61,12 +58,6 @@ export async function findLeftBehind(
   for (const mount of pulledIn.filter(({ Id }) => Id.endsWith('.mount'))) {
     if (BLOCK_DEVICE.test(await configuredSourceOf(mount))) disks.push(mount.Where);
   }
-  // The service may mount a disk privately, but not one that the host still has mounted. Its start
-  // would fail here, and the next host would mount the disk as well.
-  for (const device of devicesMountedBy(command ?? commandsOfUnit(unit))) {
-    if ((await outputOf('findmnt', ['--source', device])) !== null) disks.push(device);
-  }
-
   const units = pulledIn.filter(
     (other) => staysActive(other) && !unitNamesIn(other.BindsTo).includes(unit.Id!),
   );
@@ -75,16 +66,19 @@ export async function findLeftBehind(
 
 /**
  * The disks that a unit uses, and that were mounted by hand, on access or over the network. They
- * may well be the host's own, so they only deserve a warning.
+ * may well be the host's own, so they only deserve a warning. Many units don't say where their data
+ * is, so we also try the usual place.
  */
-export async function findUnusualDisks({ After = '' }: { After?: string }): Promise<string[]> {
+export async function findUnusualDisks(unit: Readonly<Record<string, string>>): Promise<string[]> {
+  const { After = '', ReadWritePaths = '', User = '' } = unit;
   const names = unitNamesIn(After).filter((name) => name.endsWith('.mount') && name !== '-.mount');
-  const mounts = (await propertiesOf(names, PROPERTIES)) ?? [];
-  return mounts
-    .filter(
-      (mount) => BLOCK_DEVICE.test(mount.What) && !dependentsOf(mount).includes('local-fs.target'),
-    )
-    .map(({ Where }) => Where);
+  // systemctl takes a path for the name of its mount unit.
+  const paths = [...(ReadWritePaths.match(/\/\S+/g) ?? []), ...(User ? [`/var/lib/${User}`] : [])];
+  const mounts = (await propertiesOf([...names, ...paths], PROPERTIES)) ?? [];
+  const isLocal = (mount: Unit): boolean =>
+    bootTargetsOf(mount).some((target) => target !== 'remote-fs.target');
+  const unusual = mounts.filter((mount) => BLOCK_DEVICE.test(mount.What) && !isLocal(mount));
+  return [...new Set(unusual.map(({ Where }) => Where))];
 }
 
 /** Follows the dependencies breadth first, with one call to systemd for each level. */
@@ -110,15 +104,15 @@ function dependenciesOf(unit: Partial<Unit>): string[] {
   );
 }
 
-function dependentsOf({ RequiredBy, WantedBy }: Unit): string[] {
-  return unitNamesIn(`${RequiredBy} ${WantedBy}`);
+function bootTargetsOf({ RequiredBy, WantedBy }: Unit): string[] {
+  return unitNamesIn(`${RequiredBy} ${WantedBy}`).filter((name) => BOOT_TARGETS.includes(name));
 }
 
 /** Whether the host mounts it regardless of the service: at boot, on access, or without systemd. */
 function isHostMount(unit: Unit): boolean {
   const { Id, TriggeredBy, FragmentPath } = unit;
   if (!Id.endsWith('.mount')) return false;
-  const isMountedAtBoot = dependentsOf(unit).some((name) => BOOT_TARGETS.includes(name));
+  const isMountedAtBoot = bootTargetsOf(unit).length > 0;
   return isMountedAtBoot || TriggeredBy.includes('.automount') || FragmentPath === '';
 }
 
@@ -131,7 +125,7 @@ async function configuredSourceOf({ Id, What }: Unit): Promise<string> {
   return [...text.matchAll(/^\s*What\s*=\s*(\S+)/gm)].at(-1)?.[1] ?? What;
 }
 
-function devicesMountedBy(command: string): string[] {
+export function devicesMountedBy(command: string): string[] {
   const calls = command.match(/(?<![\w-])mount [^;&|>\n]*/g) ?? [];
   return calls.flatMap((call) => call.split(/[\s"']+/).filter((word) => BLOCK_DEVICE.test(word)));
 }
