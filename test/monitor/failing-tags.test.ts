@@ -37,7 +37,7 @@ test('a check that fails on one host is a problem after a minute, until that hos
 test('a check that fails on most hosts is a problem at once, as in a crash loop', () => {
   const { hosts, fail, problems } = fleet(4);
   hosts.slice(1).forEach(fail);
-  expect(problems()).toMatchObject([{ code: 'tag-check-failing', count: 3 }]);
+  expect(problems()).toMatchObject([{ code: 'tag-check-failing' }]);
 });
 
 test('a rolling deploy is no problem, although some check fails throughout', () => {

@@ -43,7 +43,7 @@ export function failingTags(view: NodeView, now: MonotonicMs): HostProblemJson[]
     // An outage has its own code, so that it pages even if some hosts have been failing for days.
     return offering.length === 0
       ? [{ ...problem, code: 'tag-unavailable', message: `${message}, so no host offers it` }]
-      : [{ ...problem, code: 'tag-check-failing', message, count: hosts.length }];
+      : [{ ...problem, code: 'tag-check-failing', message }];
   });
 }
 
