@@ -15,6 +15,8 @@ const MOUNTS = {
   'data-my\\x2dsan.mount': '[Mount]\nWhat=/dev/sdc1',
   'data-bound.mount': '[Mount]\nWhat=/data/my-san/db\nOptions=bind',
   'data-local.mount': '[Mount]\nWhat=/dev/sdd1\n[Install]\nWantedBy=local-fs.target',
+  'data-iscsi.mount':
+    '[Mount]\nWhat=/dev/sdi1\nOptions=_netdev\n[Install]\nWantedBy=multi-user.target',
   'data-auto.mount': '[Mount]\nWhat=/dev/sde1',
   'data-auto.automount': '[Automount]\n[Install]\nWantedBy=local-fs.target',
   'data-nfs.mount': '[Mount]\nWhat=10.77.0.3:/export\nType=nfs',
@@ -52,7 +54,7 @@ describeMachines('a service that moves', () => {
     await machines.createCluster();
     for (const [name, text] of Object.entries(MOUNTS))
       await writeFile(m1, `'${UNITS}/${name}'`, text);
-    await m1.run('systemctl enable data-local.mount data-auto.automount');
+    await m1.run('systemctl enable data-local.mount data-iscsi.mount data-auto.automount');
     await writeFile(m1, `${UNITS}/worker.service`, IDLE);
     await writeFile(m1, `${UNITS}/setup.service`, '[Service]\nType=oneshot\nExecStart=true\n');
     await writeFile(m1, `${UNITS}/storage.target`, '[Unit]\nRequiresMountsFor=/data/my-san\n');
@@ -94,6 +96,12 @@ describeMachines('a service that moves', () => {
   test('comes with a warning if its disk was mounted by hand', async () => {
     await m1.run('mkdir -p /data/manual; mount -t tmpfs /dev/sdf1 /data/manual');
     expect(await add('RequiresMountsFor=/data/manual')).toMatch(/will stay mounted.*wrote/s);
+    expect(await add('[Service]\nReadWritePaths=/data/manual/db')).toContain('will stay mounted');
+  });
+
+  test('comes with a warning for a network disk that is mounted at boot, but not a local one', async () => {
+    expect(await add('RequiresMountsFor=/data/iscsi')).toMatch(/will stay mounted.*wrote/s);
+    expect(await add('RequiresMountsFor=/data/local')).toMatch(/^wrote/);
   });
 
   test("comes with that warning even if, like Debian's MariaDB, it names no disk", async () => {

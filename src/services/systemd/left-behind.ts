@@ -7,6 +7,7 @@
 // We can't see whether a disk is shared. But one that is only mounted for a service may well be,
 // while a host's own disks are mounted at boot or by an automount.
 
+import { dirname, resolve } from 'node:path';
 import { commandsOfUnit, outputOf, propertiesOf, unitNamesIn } from './systemd.ts';
 
 export interface LeftBehind {
@@ -24,6 +25,7 @@ const PROPERTIES = [
   'Type',
   'RemainAfterExit',
   'ExecStart',
+  'After',
   'What',
   'Where',
   'FragmentPath',
@@ -67,18 +69,23 @@ export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | 
 /**
  * The disks that a unit uses, and that were mounted by hand, on access or over the network. They
  * may well be the host's own, so they only deserve a warning. Many units don't say where their data
- * is, so we also try the usual place.
+ * is, so we also try the paths that they mention, and the usual place.
  */
 export async function findUnusualDisks(unit: Readonly<Record<string, string>>): Promise<string[]> {
   const { After = '', ReadWritePaths = '', User = '' } = unit;
   const names = unitNamesIn(After).filter((name) => name.endsWith('.mount') && name !== '-.mount');
+  const places = `${ReadWritePaths} ${commandsOfUnit(unit)} ${User && `/var/lib/${User}`}`;
+  const paths = (places.match(/\/[\w./-]+/g) ?? []).flatMap((path) => withParents(resolve(path)));
   // systemctl takes a path for the name of its mount unit.
-  const paths = [...(ReadWritePaths.match(/\/\S+/g) ?? []), ...(User ? [`/var/lib/${User}`] : [])];
-  const mounts = (await propertiesOf([...names, ...paths], PROPERTIES)) ?? [];
+  const mounts = (await propertiesOf([...new Set([...names, ...paths])], PROPERTIES)) ?? [];
   const isLocal = (mount: Unit): boolean =>
-    bootTargetsOf(mount).some((target) => target !== 'remote-fs.target');
+    bootTargetsOf(mount).length > 0 && !mount.After.includes('remote-fs-pre.target');
   const unusual = mounts.filter((mount) => BLOCK_DEVICE.test(mount.What) && !isLocal(mount));
   return [...new Set(unusual.map(({ Where }) => Where))];
+}
+
+function withParents(path: string): string[] {
+  return path === '/' ? [] : [path, ...withParents(dirname(path))];
 }
 
 /** Follows the dependencies breadth first, with one call to systemd for each level. */
