@@ -91,9 +91,9 @@ export class AddressCheck {
 
 /** Call this along with every push to a member. */
 export function complainIfUnreachable(member: Member, list: MemberList, step: GossipStep): void {
-  const { from: source, info, standing, suspectSince } = member;
+  const { from: source, info, probe, suspectSince } = member;
   if (source === null || source === info.address) return;
-  const isUnanswered = standing.answersDirectly === false || suspectSince !== null;
+  const isUnanswered = probe.answersDirectly === false || suspectSince !== null;
   if (isUnanswered && list.isHeardDirectly(member, step.now))
     step.send([source], { kind: 'complaint', address: info.address, source });
 }

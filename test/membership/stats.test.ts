@@ -35,7 +35,7 @@ test('a suspicion records the missed probes, and who else had doubts', () => {
   cluster.run(10_000);
   cluster.crash(cluster.host(2));
   cluster.run(10_000);
-  const suspicion = cluster.host(0).view(cluster.host(2))?.standing.suspicion?.evidence;
+  const suspicion = cluster.host(0).view(cluster.host(2))?.probe.suspicion?.evidence;
   expect(suspicion).toMatchObject({ cause: 'missed-probes', doubtedBy: ['host-1'] });
   expect(suspicion?.missedProbes).toBeGreaterThanOrEqual(5);
 });
@@ -43,9 +43,7 @@ test('a suspicion records the missed probes, and who else had doubts', () => {
 test('a suspicion records that it came from a roll call', () => {
   const cluster = new GossipCluster(60, { runningCount: 30 });
   cluster.run(20_000);
-  const suspicions = [...cluster.host(0).suspects].map(
-    ({ standing }) => standing.suspicion?.evidence,
-  );
+  const suspicions = [...cluster.host(0).suspects].map(({ probe }) => probe.suspicion?.evidence);
   expect(suspicions).toContainEqual(
     expect.objectContaining({ cause: 'roll-call', missedProbes: 0 }),
   );

@@ -4,7 +4,7 @@ import { type MonotonicMs, NEVER } from '../base/pure/monotonic.ts';
 import type { MemberInfo } from './messages.ts';
 
 /** From any state, a sign of life leads to `trusted`, and a roll call may lead to `suspect`. */
-export type State =
+export type ProbeState =
   /** Nothing is in question. */
   | 'trusted'
   /** Something speaks against our verdict, whichever that is, and a probe is waiting its turn. */
@@ -25,8 +25,8 @@ export interface Suspicion {
   readonly doubtedBy: readonly string[];
 }
 
-export interface Standing {
-  readonly state: State;
+export interface ProbeRecord {
+  readonly state: ProbeState;
   /** It stays while we probe a suspect again. */
   readonly suspicion: { readonly since: MonotonicMs; readonly evidence: Suspicion } | null;
   /** Whether it answered our last probe itself, rather than through peers. Null until we know. */
@@ -47,7 +47,7 @@ export interface Standing {
   readonly timeoutAt: MonotonicMs;
 }
 
-export const TRUSTED: Standing = {
+export const NOT_PROBED: ProbeRecord = {
   state: 'trusted',
   suspicion: null,
   answersDirectly: null,
