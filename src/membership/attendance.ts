@@ -12,9 +12,8 @@ import { Rotation } from './rotation.ts';
  * twenty. If we all tried, we would swamp a slow host.
  */
 export const TRIES_PER_ABSENT = 3;
-/** Per turn, to absent members and again to present ones. The former may have to wait for ARP. */
+/** The most calls per turn to absent members, which may wait for ARP, and again to present ones. */
 const CALLS_MAX = 8;
-/** Late answers must not make hosts with little CPU call more, so a short list gets few. */
 const ABSENT_CALLS = { base: 2, perMember: 1 / 75 };
 /** In this many turns, we ask our peers about every absent member. */
 const TURNS_PER_SWEEP = 2;
@@ -36,7 +35,8 @@ export class Attendance {
   readonly #members = new Map<ShortId, Incarnation>();
   readonly #present: ShortId[] = [];
   readonly #absent = new Rotation<ShortId>();
-  // The absent again, from the most promising to the least.
+  // The absent again, in the order in which we call them: those that have sent us a packet, those
+  // that were live when we began, and those that were already suspect.
   readonly #heard = new Rotation<ShortId>();
   readonly #live = new Rotation<ShortId>();
   readonly #suspects = new Rotation<ShortId>();
@@ -95,13 +95,18 @@ export class Attendance {
     return this.#members.get(id);
   }
 
-  /** Three hosts among a thousand dead ones would hardly find each other by chance. */
+  /**
+   * An absent member that sends us anything is called first. Three hosts among a thousand dead ones
+   * would hardly find each other by chance.
+   */
   observePacket(sender: Member): void {
     const id = shortIdOf(sender);
     if (this.#absent.has(id)) this.#heard.add(id);
   }
 
-  /** This may be the only host that reaches the other half of the fleet. */
+  /**
+   * We ask this caller next, because it may be the only host that reaches the rest of the fleet.
+   */
   observeLongerRoll(caller: Member): void {
     this.#betterInformed = caller.incarnation;
   }
@@ -118,15 +123,18 @@ export class Attendance {
   }
 
   #nextAbsent(): ShortId[] {
-    // At first nearly everybody is absent, and a few calls are enough to get the rolls growing.
-    const rampedUp = Math.ceil(this.#turns / 2) * this.#quietTurns.total + 1;
-    const needed = ABSENT_CALLS.base + Math.floor(ABSENT_CALLS.perMember * this.#members.size);
-    const limit = Math.min(rampedUp, needed, CALLS_MAX);
+    const limit = Math.min(
+      rampedCalls(this.#turns, this.#quietTurns.total),
+      callsForList(this.#members.size),
+      CALLS_MAX,
+    );
     const ids = new Set(this.#heard.next(limit / 2));
     for (const id of ids) this.#heard.delete(id);
-    // All have had their calls, and we are only waiting for distant ones.
+    // Once the turns are quiet, call only those that we have heard from. All others have had their
+    // calls, and we are just waiting for distant hosts.
     if (this.#isQuiet) return [...ids];
     for (const candidates of [this.#live, this.#suspects]) {
+      // Those present divide the calls between them. Each rounds its share up or down at random.
       const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#present.length);
       const count = Math.min(Math.floor(share + this.#random.unit()), limit - ids.size);
       for (const id of candidates.next(count)) ids.add(id);
@@ -134,6 +142,7 @@ export class Attendance {
     return [...ids];
   }
 
+  /** The present members whose rolls we ask for: enough to cover all the absent in one sweep. */
   #nextPeers(): Incarnation[] {
     const count = 1 + Math.floor(this.#absent.size / LIST_LIMITS.shortIdsMax / TURNS_PER_SWEEP);
     const ids = this.#random.sample(this.#present, Math.min(count, CALLS_MAX));
@@ -142,4 +151,17 @@ export class Attendance {
     this.#betterInformed = null;
     return peers;
   }
+}
+
+/**
+ * We begin with two calls, and make more the longer we find nobody. At first nearly everybody is
+ * absent, so a few calls are enough to get the rolls growing.
+ */
+function rampedCalls(turns: number, quietTurns: number): number {
+  return Math.ceil(turns / 2) * quietTurns + 1;
+}
+
+/** A short list gets few calls. Otherwise late answers would make overloaded hosts call more. */
+function callsForList(memberCount: number): number {
+  return ABSENT_CALLS.base + Math.floor(ABSENT_CALLS.perMember * memberCount);
 }

@@ -1,19 +1,20 @@
-// The failure detector's record of one member.
+// What the failure detector's probes have found out about one member, and the probe in progress.
 
 import { type MonotonicMs, NEVER } from '../base/pure/monotonic.ts';
 import type { MemberInfo } from './messages.ts';
 
-/** From any state, a sign of life leads to `trusted`, and a roll call may lead to `suspect`. */
+/** How far our probe of the member has got. Live members and suspects alike are probed. */
 export type ProbeState =
-  /** Nothing is in question. */
-  | 'trusted'
-  /** Something speaks against our verdict, whichever that is, and a probe is waiting its turn. */
+  /** We have no reason to probe it. */
+  | 'idle'
+  /** The probe is waiting its turn. */
   | 'queued'
   /** We are waiting for an answer. A live member gets several attempts, and a suspect gets one. */
   | 'probing'
-  /** It has missed too many probes, or a roll call. */
-  | 'suspect'
-  /** A small minority can't call everybody in time, so it probes this suspect when it's idle. */
+  /**
+   * It has missed a roll call, and is probed once the queue is empty. A small minority can't call
+   * everybody in time, so it may have overlooked one of its own hosts.
+   */
   | 'second-chance';
 
 /** What we knew when we began to suspect a member. It's only for the log. */
@@ -27,7 +28,7 @@ export interface Suspicion {
 
 export interface ProbeRecord {
   readonly state: ProbeState;
-  /** It stays while we probe a suspect again. */
+  /** Null unless the member is suspect. It stays while we probe that suspect again. */
   readonly suspicion: { readonly since: MonotonicMs; readonly evidence: Suspicion } | null;
   /** Whether it answered our last probe itself, rather than through peers. Null until we know. */
   readonly answersDirectly: boolean | null;
@@ -38,7 +39,7 @@ export interface ProbeRecord {
   readonly isFollowUp: boolean;
   /** Peers that doubt this member, and want to know if we reach it. */
   readonly doubters: readonly MemberInfo[];
-  /** We have no sign of life to set against their doubt. */
+  /** We share their doubt, because we have had no heartbeat since our own start or last pause. */
   readonly isDoubtedByPeer: boolean;
   readonly misses: number;
   /** When we made the first and the latest attempt, and when that counts as a miss. */
@@ -48,7 +49,7 @@ export interface ProbeRecord {
 }
 
 export const NOT_PROBED: ProbeRecord = {
-  state: 'trusted',
+  state: 'idle',
   suspicion: null,
   answersDirectly: null,
   isFollowUp: false,

@@ -4,6 +4,7 @@ import type { IneligibleReasonJson, MemberJson, MembersJson } from '../../api-ty
 import { shortDuration } from '../../base/time.ts';
 import { alignRows, columnsOf, table, wrapText } from '../../cli/layout.ts';
 import { type Cell, type Color, hasColor, type Io, widthOf } from '../../cli/output.ts';
+import { PHI_PROBE } from '../../membership/phi.ts';
 
 const HEADER = [
   'NAME',
@@ -41,8 +42,6 @@ const NO_SERVICES_LABELS: Readonly<Record<IneligibleReasonJson, string>> = {
   unknown: 'unknown',
 };
 
-/** At this level, the failure detector starts probing the member. */
-const PHI_DOUBTFUL = 3;
 /** Phi grows without limit while a host stays silent, and the digits say nothing more. */
 const PHI_SHOWN_MAX = 99;
 
@@ -120,7 +119,7 @@ function stateCell({ state, isReachable, ageMs }: MemberJson): Cell {
 function phiCell({ phi }: MemberJson): Cell {
   if (phi === null) return { text: '-' };
   const text = phi > PHI_SHOWN_MAX ? `>${PHI_SHOWN_MAX}` : phi.toFixed(1);
-  return phi < PHI_DOUBTFUL ? { text } : { text, color: 'yellow' };
+  return phi < PHI_PROBE ? { text } : { text, color: 'yellow' };
 }
 
 /** A broken link would otherwise go unnoticed, since the host stays alive through its peers. */

@@ -2,6 +2,7 @@
 // originate on the network, so we only ever insert them as text, never as HTML.
 
 import type { MembersJson, StatusJson } from '../../api-types.ts';
+import { PHI_PROBE, PHI_SUSPECT } from '../../membership/phi.ts';
 import type {
   HostJson,
   IncidentJson,
@@ -27,9 +28,6 @@ const WORST_FIRST: readonly HostJson['shown'][] = [
 const WORK_ROWS_MAX = 12;
 const PROBLEMS_MAX = 8;
 const NAMED_MAX = 4;
-/** A member becomes suspect at this phi, and is probed from the lower one. */
-const PHI_SUSPECT = 8;
-const PHI_DOUBTFUL = 3;
 const PHI_SHOWN_MAX = 99;
 /** Phi climbs from 0 to 8 in about a second, so it's polled faster than the rest of the page. */
 const LIST_EVERY_MS = 300;
@@ -320,7 +318,7 @@ function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement
   for (const [line, text] of Object.entries(texts)) setText(select(`.${line}`, tile), text);
   showGauge(select('.load', tile), load, 100, (value) => `${value}%`);
   showGauge(select('.phi', tile), phi, PHI_SUSPECT, phiText);
-  select('.phi', tile).classList.toggle('doubtful', phi !== null && phi >= PHI_DOUBTFUL);
+  select('.phi', tile).classList.toggle('doubtful', phi !== null && phi >= PHI_PROBE);
   return tile;
 }
 
