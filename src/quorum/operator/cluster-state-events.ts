@@ -86,9 +86,11 @@ function newEntries(
   );
 }
 
+export const FIRST_VERSION = 'the first version that this host has seen';
+
 /** The reason for a `cluster-state-changed` event. Locks and sessions have their own events. */
 export function describeChange({ clusterState, before }: Adoption): string {
-  if (before === null) return 'the first version that this host has seen';
+  if (before === null) return FIRST_VERSION;
   if (clusterState.version === before.version) {
     return 'most voters had other data in this version, so this host has replaced its own';
   }
