@@ -1,4 +1,6 @@
 // The trace that a fence leaves in the metrics and the log of real agents.
+//
+// @module-tag slow
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,5 +1,7 @@
 // An upgrade replaces the agent under commands, programs and browser tabs that keep running, and a
 // container may have an older command for months. No later release can fix how those cope.
+//
+// @module-tag slow
 
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Browser, findChromium } from '../support/browser.ts';

@@ -1,6 +1,4 @@
 // Sections 1 and 2 of the README, pasted into one shell, and what a reader may try next.
-//
-// @module-tag slow
 
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -91,7 +89,9 @@ async function readmeAgents() {
 
 // Without --join, a first creates a cluster of its own, and then starts over to join b and c. It
 // used to forget them at that point, and create one cluster after another.
-test('each agent returns to the cluster when it is stopped and its command is repeated', async () => {
+test('each agent returns to the cluster when it is stopped and its command is repeated', {
+  tags: 'slow',
+}, async () => {
   const { agents, start, status, untilVoting } = await readmeAgents();
   const { clusterId } = await status('a');
   for (const name of NAMES) {
@@ -102,7 +102,7 @@ test('each agent returns to the cluster when it is stopped and its command is re
   }
 });
 
-test('c continues alone after `voters recover`', async () => {
+test('c continues alone after `voters recover`', { tags: 'slow' }, async () => {
   const { lab, agents, run, untilVoting } = await readmeAgents();
   await Promise.all([agents.a.signal('SIGKILL'), agents.b.signal('SIGKILL')]);
   await lab.waitFor(
@@ -114,7 +114,7 @@ test('c continues alone after `voters recover`', async () => {
   expect(agents.c.stdout).toMatch(/"msg":"ended".*"msg":"starting"/s);
 });
 
-test('the agents remove their state when they are stopped', async () => {
+test('the agents remove their state when they are stopped', { tags: 'slow' }, async () => {
   const { lab, agents } = await readmeAgents();
   const stateDirs = () =>
     readdirSync(lab.directory).filter((name) => name.startsWith('quorate-dev-'));

@@ -1,5 +1,7 @@
 // Plays ten years of the manual's scheduled jobs. None may skip a run or be falsely overdue, and a
 // missed run has to be reported in time.
+//
+// @module-tag slow
 
 import { Cron } from 'croner';
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
@@ -224,7 +226,7 @@ describe.each(schedules)(
 
     test.each(ZONES.filter((other) => other !== zone))(
       'also works in %s',
-      { tags: 'slow' },
+
       (other) => checkSchedule(when, other),
     );
   },

@@ -1,4 +1,6 @@
 // A deploy lets work finish, with a real agent and real commands.
+//
+// @module-tag slow
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -80,7 +82,7 @@ test.for([
   ["a command's leftovers run", '&'],
 ])(
   'the next host waits if the holder is cut off while %s',
-  { tags: 'slow' },
+
   async ([, inBackground]) => {
     const [n1, n2, n3] = await threeAgents();
     await quorate(n1, 'wait', 'can-lose=1');

@@ -1,4 +1,6 @@
 // Attacks on the roll call. Times are until the last list is right.
+//
+// @module-tag slow
 
 import { describe, expect, test } from 'vitest';
 import { GossipCluster } from '../simulator/membership/cluster.ts';

@@ -1,5 +1,7 @@
 // A cluster meets an older one with the same name and key (R11). It joins that one if it's young,
 // and otherwise stands down. The scene `neighbors` does the same amid random faults.
+//
+// @module-tag slow
 
 import { describe, expect, test } from 'vitest';
 import { ownProblems } from '../../src/agent/problems/lease-problems.ts';
@@ -152,7 +154,7 @@ describe('a young cluster', () => {
   });
 });
 
-describe('a cluster is established after ten minutes', { tags: 'slow' }, () => {
+describe('a cluster is established after ten minutes', () => {
   test('and not before', () => {
     const { cluster, prod, meet } = neighbors();
     cluster.pass(9.5 * MINUTE_MS);
@@ -230,7 +232,7 @@ describe('an established cluster', () => {
   });
 
   // With `wan`, a seed's name used to be looked up only every 90 s, which is too late for I11.
-  test('stops within a minute once a name leads to it, with any profile', { tags: 'slow' }, () => {
+  test('stops within a minute once a name leads to it, with any profile', () => {
     const cluster = new SimulatedCluster('wan');
     const options = { profile: 'wan', ...ESTABLISHED } as const;
     cluster.names.set('seed:7946', []);
@@ -332,7 +334,7 @@ describe('an established cluster', () => {
     expectStoodDown(returned);
   });
 
-  test('stays stopped when it loses touch with the older one', { tags: 'slow' }, () => {
+  test('stays stopped when it loses touch with the older one', () => {
     const { cluster, staging, prod, meet } = neighbors(ESTABLISHED);
     meet();
     cluster.cut(staging, prod);

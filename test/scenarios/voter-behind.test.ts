@@ -1,5 +1,7 @@
 // A voter that can't read a change still acknowledges heartbeats, but can no longer vote. It used
 // to count toward `can lose`, so all was well until a host failed and nothing took over.
+//
+// @module-tag slow
 
 import { describe, expect, test } from 'vitest';
 import { PROFILES } from '../../src/base/pure/timings.ts';
@@ -120,7 +122,7 @@ describe('a voter that stays behind', () => {
     expect(namedBy(all[3])).toEqual([]);
   });
 
-  test('is left out exactly once while another voter is replaced', { tags: 'slow' }, () => {
+  test('is left out exactly once while another voter is replaced', () => {
     const { cluster, all } = atRest(6, { maxVoters: 5 });
     leaveBehind(cluster, [all[4]], all[0]);
     cluster.pass(8000);
@@ -178,7 +180,7 @@ describe('while locks keep changing hands, no healthy voter', () => {
     expect(seenWhileBusy(cluster, all[0], 5000, look)).toEqual([]);
   });
 
-  test('is named while hosts join and become voters, or restart in turn', { tags: 'slow' }, () => {
+  test('is named while hosts join and become voters, or restart in turn', () => {
     const { cluster, all } = atRest(3);
     const look = () => all.flatMap(namedBy);
     all.push(cluster.join('n4', all[0]), cluster.join('n5', all[0], { diskMs: 200 }));
