@@ -123,6 +123,7 @@ function showVoters({ id: self, clusterState }: StatusJson): void {
     return make('li', answers ? 'voter' : 'voter silent', answers ? shown : `${shown} is silent`);
   });
   byId('voters').replaceChildren(...items);
+  byId('voters-row').hidden = items.length === 0;
 }
 
 function showWork({ status, work, hosts }: OverviewJson): void {
