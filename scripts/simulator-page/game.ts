@@ -2,7 +2,7 @@
 // things. It records the frames and narration that the page displays. The same acts at the same
 // times always produce the same history, so the page rewinds by replaying them.
 
-import type { CoreEvent, Node } from '../../src/quorum/index.ts';
+import { type CoreEvent, type Node, PHI_SUSPECT } from '../../src/quorum/index.ts';
 import { nameOf, range } from '../../test/simulator/scenes/simulation.ts';
 import { beginFault, type FaultAction } from '../../test/simulator/world/faults.ts';
 import type { Host } from '../../test/simulator/world/host.ts';
@@ -14,6 +14,7 @@ import type {
   Frame,
   HostFrame,
   Line,
+  MemberRow,
   Packet,
   Span,
   TimedAct,
@@ -30,6 +31,7 @@ const RESTART_MS = 500;
 
 export class Game implements ClusterHistory {
   readonly timings;
+  readonly phiSuspect = PHI_SUSPECT;
   readonly names: readonly string[];
   readonly frames: Frame[] = [];
   readonly spans: Span[] = [];
@@ -183,6 +185,16 @@ export class Game implements ClusterHistory {
     this.lines.push({ atMs: this.nowMs, tone, text });
   }
 
+  #memberRows(host: Host, node: Node): MemberRow[] {
+    const previous = this.frames.at(-1)?.hosts[host.index]?.members ?? [];
+    return node.members(host.clock.nowMs()).map(({ id, name, counter, phi, state }) => {
+      let suspectedAtMs = previous.find((row) => row.id === id)?.suspectedAtMs ?? null;
+      if (state === 'suspect') suspectedAtMs ??= this.nowMs;
+      if (state === 'alive') suspectedAtMs = null;
+      return { id, name, counter, phi, state, suspectedAtMs };
+    });
+  }
+
   readonly #captureFrame = (): void => {
     const { hosts, scheduler } = this.#world;
     // The member list of every host that has a lease.
@@ -213,6 +225,7 @@ export class Game implements ClusterHistory {
         leaseUntilMs: remainingMs > 0 ? this.nowMs + remainingMs : null,
         seen,
         heardAtMs: this.nowMs - Math.min(...lost.map(({ ageMs }) => ageMs), this.nowMs),
+        members: node === undefined ? [] : this.#memberRows(host, node),
       };
     });
     for (const service of SERVICES) {

@@ -4,6 +4,7 @@ export interface ClusterHistory {
   /** Everything else refers to a host by its index in this list. */
   readonly names: readonly string[];
   readonly timings: { readonly leaseMs: number; readonly failMs: number };
+  readonly phiSuspect: number;
   readonly beginMs: number;
   /** Where the history ends so far. */
   readonly nowMs: number;
@@ -50,6 +51,19 @@ export interface HostFrame {
   readonly seen: 'alive' | 'suspect' | 'failed';
   /** When the majority last heard from it. */
   readonly heardAtMs: number;
+  /** Its own member list. Empty while it is off or frozen. */
+  readonly members: readonly MemberRow[];
+}
+
+/** What one host knows about a member. */
+export interface MemberRow {
+  readonly id: string;
+  readonly name: string;
+  readonly counter: number;
+  readonly phi: number | null;
+  readonly state: string;
+  /** When the host began to suspect it. Kept until the member is alive again. */
+  readonly suspectedAtMs: number | null;
 }
 
 export interface Frame {

@@ -9,6 +9,7 @@ import type {
   GameModule,
   HostFrame,
   Line,
+  MemberRow,
   Packet,
   TimedAct,
 } from './history.ts';
@@ -38,6 +39,7 @@ const WINDOW_MS = 30_000;
 const STEP_CHECK_MS = 60;
 /** How long a packet is shown in flight. It really arrives within about a millisecond. */
 const FLIGHT_MS = 450;
+const PHI_SHOWN_MAX = 99;
 const NEXT_STORY_LABELS: Readonly<Record<string, string>> = {
   free: 'Try it yourself',
   safe: 'The same with the rule',
@@ -391,6 +393,33 @@ function setHead(tone: Line['tone'], title: string, text: string): void {
   setText(select('#head p'), text);
 }
 
+// ── the selected host's member list ──
+
+function showMembers(frame: Frame): void {
+  const { power, members } = frame.hosts[selected]!;
+  const name = shown.names[selected];
+  const caption =
+    power === 'on'
+      ? `Phi grows while a counter stands still. ${name} suspects a host whose phi reaches ${shown.phiSuspect} and that answers no probes.`
+      : `${name} is ${power}.`;
+  setText(select('#members h2'), `${name}’s member list`);
+  setText(select('#members p'), caption);
+  const current = select('#members tbody');
+  const next = make('tbody', '', ...members.map(memberRow));
+  if (!current.isEqualNode(next)) current.replaceWith(next);
+}
+
+function memberRow({ name, counter, phi, state, suspectedAtMs }: MemberRow): HTMLElement {
+  const suspected = suspectedAtMs === null ? '' : `at ${shown.clock(suspectedAtMs)}`;
+  const cells = [name, String(counter), phiText(phi), state, suspected];
+  return make('tr', state, ...cells.map((text) => make('td', '', text)));
+}
+
+function phiText(phi: number | null): string {
+  if (phi === null) return '–';
+  return phi > PHI_SHOWN_MAX ? `>${PHI_SHOWN_MAX}` : phi.toFixed(1);
+}
+
 // ── time ──
 
 function showLanes(): void {
@@ -490,6 +519,7 @@ function tick(nowMs: number): void {
   showHead(frame);
   showHosts(frame);
   showNet(frame);
+  showMembers(frame);
   showLanes();
   showStory();
   showActs(frame);

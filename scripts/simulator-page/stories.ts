@@ -59,7 +59,7 @@ export const QUESTIONS: readonly Question[] = [
     acts: [],
     steps: [
       {
-        text: 'This is quorate’s real protocol, running on five simulated hosts. The service web must never run on two of them. Try to make it happen: click a cable to cut it, or draw a line through the network. Click a host to switch it off, or to freeze it.',
+        text: 'This is quorate’s real protocol, running on five simulated hosts. The service web must never run on two of them. Try to make it happen: click a cable to cut it, or draw a line through the network. Click a host to see its member list, switch it off, or freeze it.',
       },
     ],
     after: [],
