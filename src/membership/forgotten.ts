@@ -7,7 +7,7 @@ import type { Member } from './member.ts';
 import type { DigestEntry } from './messages.ts';
 import { Rotation } from './rotation.ts';
 
-/** How long a suspect stays listed. Until then we keep trying it, so partitions heal. */
+/** How long after its last heartbeat we keep a member that isn't live. */
 export const FORGET_AFTER_MS = 3_600_000;
 /** Enough for every host of a large fleet to restart a few times. */
 const PROCESSES_MAX = 4096;

@@ -17,7 +17,7 @@ export type ProbeState =
    */
   | 'second-chance';
 
-/** What we knew when we began to suspect a member. It's only for the log. */
+/** What we knew when we began to suspect a member, for the log and the phi that we show. */
 export interface Suspicion {
   readonly cause: 'missed-probes' | 'roll-call';
   readonly missedProbes: number;
@@ -30,7 +30,7 @@ export interface ProbeRecord {
   readonly state: ProbeState;
   /** Null unless the member is suspect. It stays while we probe that suspect again. */
   readonly suspicion: { readonly since: MonotonicMs; readonly evidence: Suspicion } | null;
-  /** Whether it answered our last probe itself, rather than through peers. Null until we know. */
+  /** True after a direct answer, and false after two misses in a row. Null until we know. */
   readonly answersDirectly: boolean | null;
 
   // The rest describes a queued or running probe, and ends with it.
