@@ -1,6 +1,7 @@
 // When the failing tag checks of gossip-only hosts are a problem of the cluster.
 
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { keysOf, type Situation } from '../../src/monitor/hooks/alert-content.ts';
 import { failingTags } from '../../src/monitor/problems/failing-tags.ts';
 import { Values } from '../../src/quorum/index.ts';
 import { FakePeers } from '../support/fake-peers.ts';
@@ -48,4 +49,26 @@ test('a rolling deploy is no problem, although some check fails throughout', () 
     expect(problems()).toEqual([]);
     pass(host);
   }
+});
+
+test("five hosts that fail one tag don't hide another tag from the alert", () => {
+  const { peers, time, hosts, fail, problems } = fleet(8);
+  hosts.slice(0, 5).forEach(fail);
+  peers.change('g6', { values: Values.NONE.with({ 'failing/api': '' }, time.nowMs()) });
+  peers.change('g7', { tags: { api: '81' } });
+  time.pass(60_000);
+  const found = problems();
+  const situation: Partial<Situation> = { problems: found, lasting: new Set(found) };
+  const { listed } = keysOf(situation as Situation);
+  expect([...listed.values()].map(({ subject }) => subject)).toEqual(['web', 'api']);
+});
+
+test('the member list is read twice, however many different tags are failing', () => {
+  const { peers, time, hosts } = fleet(50);
+  for (const host of hosts)
+    peers.change(host, { values: Values.NONE.with({ [`failing/${host}`]: '' }, time.nowMs()) });
+  const view = peers.viewOf('n1');
+  const members = vi.spyOn(view, 'members');
+  expect(failingTags(view, time.nowMs())).toHaveLength(50);
+  expect(members).toHaveBeenCalledTimes(2);
 });

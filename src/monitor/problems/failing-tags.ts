@@ -16,21 +16,17 @@ const STARTUP_MS = 60_000;
 
 interface FailingCheck {
   readonly host: string;
-  readonly tag: string;
   readonly since: MonotonicMs;
 }
 
 export function failingTags(view: NodeView, now: MonotonicMs): HostProblemJson[] {
   const checks = failingChecks(view, now);
-  return [...new Set(checks.map(({ tag }) => tag))].flatMap((tag): HostProblemJson[] => {
-    const failing = checks.filter((check) => check.tag === tag);
-    const offering = view.members(
-      now,
-      undefined,
-      (row) => row.isReachable && Object.hasOwn(row.tags, tag),
-    );
+  if (checks.size === 0) return [];
+  const offerCounts = countOffers(view, now);
+  return [...checks].flatMap(([tag, failing]): HostProblemJson[] => {
+    const offerCount = offerCounts.get(tag) ?? 0;
     const hosts = failing
-      .filter(({ since }) => failing.length > offering.length || now - since >= STARTUP_MS)
+      .filter(({ since }) => failing.length > offerCount || now - since >= STARTUP_MS)
       .map(({ host }) => host);
     if (hosts.length === 0) return [];
 
@@ -41,22 +37,34 @@ export function failingTags(view: NodeView, now: MonotonicMs): HostProblemJson[]
       hint: `to see why, run this on ${hosts[0]}: quorate tag`,
     };
     // An outage has its own code, so that it pages even if some hosts have been failing for days.
-    return offering.length === 0
+    return offerCount === 0
       ? [{ ...problem, code: 'tag-unavailable', message: `${message}, so no host offers it` }]
       : [{ ...problem, code: 'tag-check-failing', message }];
   });
 }
 
-function failingChecks(view: NodeView, now: MonotonicMs): FailingCheck[] {
+/** By tag. */
+function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingCheck[]> {
   const isFailure = ({ key }: Entry): boolean => key.startsWith(FAILING_TAG_PREFIX);
-  return view
+  const hosts = view
     .members(now, undefined, (row) => row.isReachable && row.values.entries.some(isFailure))
-    .filter(({ isGossipOnly }) => isGossipOnly)
-    .flatMap(({ name, values }) =>
-      values.entries.filter(isFailure).map(({ key, setAt }) => ({
-        host: name,
-        tag: key.slice(FAILING_TAG_PREFIX.length),
-        since: setAt,
-      })),
-    );
+    .filter(({ isGossipOnly }) => isGossipOnly);
+  const checks = new Map<string, FailingCheck[]>();
+  for (const { name, values } of hosts) {
+    for (const { key, setAt } of values.entries.filter(isFailure)) {
+      const tag = key.slice(FAILING_TAG_PREFIX.length);
+      if (!checks.has(tag)) checks.set(tag, []);
+      checks.get(tag)!.push({ host: name, since: setAt });
+    }
+  }
+  return checks;
+}
+
+/** Counts all tags in one pass, because each of a thousand hosts may have a tag of its own. */
+function countOffers(view: NodeView, now: MonotonicMs): Map<string, number> {
+  const counts = new Map<string, number>();
+  for (const { tags } of view.members(now, undefined, ({ isReachable }) => isReachable)) {
+    for (const tag of Object.keys(tags)) counts.set(tag, (counts.get(tag) ?? 0) + 1);
+  }
+  return counts;
 }
