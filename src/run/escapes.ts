@@ -18,7 +18,7 @@ interface Launcher {
 
 const SWITCH_USER = 'switch users without a login session: runuser -u USER -- COMMAND';
 const ADD_SERVICE =
-  'make a worker a service (quorate help services), or add --if-free to a cron job. To accept the risk for a single task, wrap it in sh -c';
+  'run it as a service instead (quorate help services). For a cron job, add --every and --if-free. To accept the risk for a one-off task, wrap it in sh -c';
 
 const LAUNCHERS = new Map<string, Launcher>([
   ['su', { escapes: () => true, hint: SWITCH_USER }],
