@@ -170,7 +170,7 @@ describeMachines('a service that moves', () => {
   });
 
   test('has a check that the OOM killer may pick, without stopping quorate', async () => {
-    // A container can't lower a score, so a higher one stands in for the unit's.
+    // A container can't set a negative OOM score, so we test with 123 instead of -900.
     await m2.run(`set -e
       echo 123 >/proc/$(systemctl show -P MainPID quorate-services)/oom_score_adj
       quorate services add probe --run 'sleep infinity' --check 'cat /proc/self/oom_score_adj >/run/score'`);
