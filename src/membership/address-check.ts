@@ -91,7 +91,7 @@ export class AddressCheck {
 
 /** Call this along with every push to a member. */
 export function complainIfUnreachable(member: Member, list: MemberList, step: GossipStep): void {
-  const { from: source, info, probe, suspectSince } = member;
+  const { source, info, probe, suspectSince } = member;
   if (source === null || source === info.address) return;
   const isUnanswered = probe.answersDirectly === false || suspectSince !== null;
   if (isUnanswered && list.isHeardDirectly(member, step.now))

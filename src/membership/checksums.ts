@@ -1,5 +1,6 @@
 // Sums up which processes a list shows as live, and with which version of their values. Counters
-// are left out, since they never stop changing. So are the dead, whom a new agent never learns of.
+// are left out, since they never stop changing. So are suspect and departed members, because a new
+// agent never learns of them.
 
 import { type Incarnation, mix32 } from '../base/pure/hash.ts';
 import type { LocalMember } from './local-member.ts';

@@ -3,13 +3,13 @@
 import { type MonotonicMs, NEVER } from '../base/pure/monotonic.ts';
 import type { MemberInfo } from './messages.ts';
 
-/** How far our probe of the member has got. Live members and suspects alike are probed. */
+/** Whether we are probing the member. Live members and suspects alike are probed. */
 export type ProbeState =
   /** We have no reason to probe it. */
   | 'idle'
   /** The probe is waiting its turn. */
   | 'queued'
-  /** We are waiting for an answer. A live member gets several attempts, and a suspect gets one. */
+  /** We are waiting for an answer. A live member gets several probes, and a suspect gets one. */
   | 'probing'
   /**
    * It has missed a roll call, and is probed once the queue is empty. A small minority can't call
@@ -18,7 +18,7 @@ export type ProbeState =
   | 'second-chance';
 
 /** What we knew when we began to suspect a member, for the log and the phi that we show. */
-export interface Suspicion {
+export interface SuspicionEvidence {
   readonly cause: 'missed-probes' | 'roll-call';
   readonly missedProbes: number;
   readonly phi: number;
@@ -29,20 +29,21 @@ export interface Suspicion {
 export interface ProbeRecord {
   readonly state: ProbeState;
   /** Null unless the member is suspect. It stays while we probe that suspect again. */
-  readonly suspicion: { readonly since: MonotonicMs; readonly evidence: Suspicion } | null;
+  readonly suspicion: { readonly since: MonotonicMs; readonly evidence: SuspicionEvidence } | null;
   /** True after a direct answer, and false after two misses in a row. Null until we know. */
   readonly answersDirectly: boolean | null;
 
-  // The rest describes a queued or running probe, and ends with it.
+  // The rest is reset when we stop probing.
 
-  /** It will tell whether our latest suspects are the only ones. */
+  /** We probe it to find out whether our latest suspects are the only ones. */
   readonly isFollowUp: boolean;
   /** Peers that doubt this member, and want to know if we reach it. */
   readonly doubters: readonly MemberInfo[];
   /** We share their doubt, because we have had no heartbeat since our own start or last pause. */
-  readonly isDoubtedByPeer: boolean;
+  readonly sharesPeerDoubt: boolean;
+  /** How many probes in a row have timed out. */
   readonly misses: number;
-  /** When we made the first and the latest attempt, and when that counts as a miss. */
+  /** When we sent the first and the latest probe, and when the latest counts as a miss. */
   readonly firstSentAt: MonotonicMs;
   readonly sentAt: MonotonicMs;
   readonly timeoutAt: MonotonicMs;
@@ -54,7 +55,7 @@ export const NOT_PROBED: ProbeRecord = {
   answersDirectly: null,
   isFollowUp: false,
   doubters: [],
-  isDoubtedByPeer: false,
+  sharesPeerDoubt: false,
   misses: 0,
   firstSentAt: NEVER,
   sentAt: NEVER,

@@ -48,8 +48,8 @@ function merge(heartbeats: readonly Heartbeat[]): readonly Member[] {
     const header = { clusterHash: 0, sender: incarnation, counter, load: counter };
     const entry = { incarnation, counter, ageMs: 0, load: counter, version: 1, isDoubted: false };
     if (route === 'direct') list.mergeHeader(member, header, addressOf(host), now);
-    else if (route === 'gossiped') list.mergeCounter(member, entry, now);
-    else list.observe(incarnation, counter, now);
+    else if (route === 'gossiped') list.mergeEntry(member, entry, now);
+    else list.mergeRelayed(incarnation, counter, now);
   }
   return list.all;
 }

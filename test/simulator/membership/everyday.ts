@@ -94,7 +94,7 @@ export function timeUntilRight(cluster: GossipCluster): number {
   const { running } = cluster;
   const stopped = cluster.hosts.filter(({ self }) => self.values.get('departed') !== undefined);
   const isWrong = (host: GossipHost): boolean =>
-    host.list.aliveCount !== running.length - 1 ||
+    host.list.liveCount !== running.length - 1 ||
     stopped.some((other) => host.view(other)?.departed === null) ||
     running.some((other) => {
       const row = host.view(other);

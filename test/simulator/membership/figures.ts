@@ -77,7 +77,7 @@ export function joinMs(cluster: GossipCluster): number {
 }
 
 export function convergenceMs(cluster: GossipCluster): number {
-  return cluster.timeUntil(({ list }) => list.aliveCount === cluster.hosts.length - 1);
+  return cluster.timeUntil(({ list }) => list.liveCount === cluster.hosts.length - 1);
 }
 
 export interface PartitionFigures {
