@@ -1,0 +1,8 @@
+export function clamp(value: number, { min, max }: { min: number; max: number }): number {
+  return Math.min(Math.max(value, min), max);
+}
+
+/** The middle value, or the lower of the middle two. Null if there are none. */
+export function lowerMedian(values: readonly number[]): number | null {
+  return values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? null;
+}
