@@ -21,13 +21,13 @@ import {
   trialsOf,
 } from './failover.ts';
 import { isInstalled } from './peer-processes.ts';
-import { type Timing, timeCrashDetection, timePartitions } from './real-members.ts';
+import { type Timing, timeCrashDetection } from './real-members.ts';
 import { rounded } from './say.ts';
 
 const CHART_PATH = 'scripts/pictures/timings.svg';
 const PEER_PROGRAMS = ['etcd', 'etcdctl', 'keepalived', 'serf'] as const;
 const CONTENDERS = [...QUORATE, ...ETCD, ...KEEPALIVED];
-const HOST_COUNTS = { crash: 5, partition: 70 };
+const HOST_COUNT = 5;
 
 export async function measureAndDrawChart(roundCount: number): Promise<void> {
   const missing = PEER_PROGRAMS.filter((program) => !isInstalled(program));
@@ -40,10 +40,11 @@ export async function measureAndDrawChart(roundCount: number): Promise<void> {
   const machine = `one ${availableParallelism()}-core ${process.arch} machine`;
   const svg = barChart({
     title: 'Seconds: shorter is better',
-    subtitle: `Default timings, medians of ${roundCount} runs, all on ${machine}. Each panel has its own scale.`,
-    rows: [
-      [await crashDetection(roundCount), await partitionDetection(roundCount)],
-      [await twoHolders(roundCount), await powerFailure(roundCount)],
+    subtitle: `Default timings, median and range of ${roundCount} runs on ${machine}. Each panel has its own scale.`,
+    panels: [
+      await crashDetection(roundCount),
+      await twoHolders(roundCount),
+      await powerFailure(roundCount),
     ],
   });
   writeFileSync(join(import.meta.dirname, '..', '..', CHART_PATH), svg);
@@ -53,23 +54,12 @@ export async function measureAndDrawChart(roundCount: number): Promise<void> {
 
 async function crashDetection(roundCount: number): Promise<Panel> {
   return {
-    title: `One of ${HOST_COUNTS.crash} hosts crashes: until every list shows it`,
+    title: `One of ${HOST_COUNT} hosts crashes: until every list shows it`,
     notes: [
       '“suspect” is an opinion, timed among gossip-only agents.',
       "“failed” is a verdict. serf doesn't report its earlier suspicion.",
     ],
-    bars: listBars('crash', await timeCrashDetection(HOST_COUNTS.crash, roundCount)),
-  };
-}
-
-async function partitionDetection(roundCount: number): Promise<Panel> {
-  return {
-    title: `A third of ${HOST_COUNTS.partition} hosts is cut off: until the rest know`,
-    notes: [
-      "Until the majority's last list is right.",
-      "quorate's agents only gossip here, so they reach no verdict.",
-    ],
-    bars: listBars('partition', await timePartitions(HOST_COUNTS.partition, roundCount)),
+    bars: listBars('crash', await timeCrashDetection(HOST_COUNT, roundCount)),
   };
 }
 
@@ -100,7 +90,7 @@ async function powerFailure(roundCount: number): Promise<Panel> {
 function listBars(fault: string, timings: readonly Timing[]): Bar[] {
   return timings.map(({ product, state, samplesS }) => {
     printSamples(`${fault}: ${product}, ${state}`, samplesS);
-    return { product, detail: `“${state}”`, seconds: median(samplesS) };
+    return { product, detail: `“${state}”`, samplesS };
   });
 }
 
@@ -121,10 +111,9 @@ async function measureFailover(
       Number.isFinite(seen.takeoverS) ? seen[figure] : Number.POSITIVE_INFINITY,
     );
     printSamples(label, samplesS);
-    const seconds = median(samplesS);
-    if (!Number.isFinite(seconds))
+    if (!samplesS.every(Number.isFinite))
       throw new Error(`${label}: no host took over within ${fault.watchS} s. Is the machine busy?`);
-    return { product, detail: setting, seconds };
+    return { product, detail: setting, samplesS };
   });
 }
 
