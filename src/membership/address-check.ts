@@ -6,7 +6,7 @@
 //
 // So if B's probes go unanswered while A's packets come from somewhere else, B sends a complaint
 // there along with each probe. A crash, a pause or a partition affects both alike. If only the
-// complaints arrive, the address is wrong. A then gossips that, and its agent looks for a better one.
+// complaints arrive, the address is wrong. A then gossips that, and its agent looks for another.
 
 import type { Address } from '../base/pure/ids.ts';
 import { LONG_AGO, type MonotonicMs } from '../base/pure/monotonic.ts';

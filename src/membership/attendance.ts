@@ -68,8 +68,8 @@ export class Attendance {
   }
 
   /**
-   * We find nobody new, or are too few to call everybody in the quiet turns. Such a minority keeps
-   * coming across another of its hosts, which must not keep it from learning that it's cut off.
+   * True once turns find nobody new, or too few of us are present to call all the absent. A tiny
+   * minority would otherwise keep finding one more of its hosts, and not learn that it's cut off.
    */
   get isExhausted(): boolean {
     const callsMax = (1 + this.#present.length) * CALLS_MAX * QUIET_TURNS.withRoll;

@@ -42,12 +42,12 @@ export class Budget {
     return now >= this.readyAt;
   }
 
-  /** Records datagrams that were sent, whether or not the budget was ready. */
-  spend(datagrams: number, now: MonotonicMs): void {
+  /** Pays for what was sent, in the allowance's units, whether or not the budget was ready. */
+  spend(cost: number, now: MonotonicMs): void {
     const { at, balance, perSecond } = this.#last;
     const allowance = this.#allowance();
     const saved = Math.min(balance + (perSecond * (now - at)) / 1000, allowance.burst);
-    this.#last = { at: now, balance: Math.max(saved - datagrams, -this.#debtMax), ...allowance };
+    this.#last = { at: now, balance: Math.max(saved - cost, -this.#debtMax), ...allowance };
   }
 
   /** At least half of the budget is left. */
@@ -56,9 +56,9 @@ export class Budget {
   }
 
   /** Pays for something optional, unless that could hold up what matters more. */
-  trySpend(datagrams: number, now: MonotonicMs): boolean {
+  trySpend(cost: number, now: MonotonicMs): boolean {
     if (!this.hasSpare(now)) return false;
-    this.spend(datagrams, now);
+    this.spend(cost, now);
     return true;
   }
 

@@ -22,7 +22,7 @@ export interface UpperLayer {
   seeds(): readonly Address[];
   /** We were told to join somebody, so an empty list doesn't make us a fleet of one. */
   expectsPeers(): boolean;
-  /** Whether a majority of the voters is on our side, as a lease proves. */
+  /** Whether a majority of the voters is on our side, going by our lease or their gossip. */
   reachesVoters(): boolean;
   /** The round trip to the busiest hosts, which gossip seldom meets. */
   busiestRoundTripMs(): number;
