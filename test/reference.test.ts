@@ -121,7 +121,7 @@ describe('the reference', () => {
     await expect(commandReference()).toMatchFileSnapshot(join(src, 'manual/commands.md'));
   });
 
-  test('has nothing that `quorate help` does not find', () => {
+  test('has nothing that `quorate help` does not find', { tags: 'slow' }, () => {
     const sections = sectionsOf(manualPages()).filter(({ page }) => page === 'reference');
     // Capacities are descriptions rather than names.
     for (const name of listed('(?!Capacity)[A-Z][a-z ]+'))
@@ -129,7 +129,7 @@ describe('the reference', () => {
   });
 });
 
-test('`quorate help` explains every message that the agent logs', async () => {
+test('`quorate help` explains every message that the agent logs', { tags: 'slow' }, async () => {
   const messages = [
     ...find(/logger\.\w+\([^;]*?'([^']+)',?\s*\)/g),
     // These reach the logger in a variable.

@@ -1,4 +1,6 @@
 // The log in both formats, and when nobody reads it.
+//
+// @module-tag slow
 
 import { execFileSync, type StdioOptions, spawnSync } from 'node:child_process';
 import { closeSync, existsSync, openSync, readFileSync } from 'node:fs';

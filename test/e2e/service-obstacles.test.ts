@@ -2,6 +2,8 @@
 //
 // @module-tag arping
 // @module-tag curl
+//
+// @module-tag slow
 
 import { beforeAll, expect, test } from 'vitest';
 import type { ServiceJson, ServicesJson } from '../../src/services/service-types.ts';

@@ -1,4 +1,6 @@
 // A deploy changes the schedule of a job that has already run.
+//
+// @module-tag slow
 
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { lastRunOf } from '../../src/jobs/last-run.ts';

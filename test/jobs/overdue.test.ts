@@ -1,4 +1,6 @@
 // A job stops running on a real agent. Instead of waiting for its deadline, we set the clock ahead.
+//
+// @module-tag slow
 
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';

@@ -1,4 +1,6 @@
 // What a program with many requests sends to a slow agent. The test decides when that answers.
+//
+// @module-tag slow
 
 import { once } from 'node:events';
 import { createServer, type ServerResponse } from 'node:http';

@@ -1,5 +1,7 @@
 // A program that requests locks faster than its agent grants them. Time passes in steps that the
 // test controls, so the speed of the machine plays no part.
+//
+// @module-tag slow
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';

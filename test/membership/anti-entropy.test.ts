@@ -1,4 +1,6 @@
 // What comparing lists repairs, and what it costs when there is nothing that it can repair.
+//
+// @module-tag slow
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -47,7 +49,7 @@ test('a host that has missed a change does not wait for its slice of the list', 
   }
 });
 
-test('a dismissal reaches every list, although no checksum shows it', { tags: 'slow' }, () => {
+test('a dismissal reaches every list, although no checksum shows it', () => {
   const cluster = warmFleet(300);
   const [operator, dead] = [cluster.host(5), cluster.host(299)];
   massFailure(cluster, 1);
@@ -55,7 +57,7 @@ test('a dismissal reaches every list, although no checksum shows it', { tags: 's
   expect(cluster.timeUntil((host) => host.view(dead)?.departed === 'left')).toBeLessThan(1000);
 });
 
-test('hosts that were cut off learn that a suspect has said goodbye', { tags: 'slow' }, () => {
+test('hosts that were cut off learn that a suspect has said goodbye', () => {
   const cluster = warmFleet(250);
   const leaver = cluster.host(99);
   split(cluster, 5);
@@ -126,7 +128,7 @@ describe('lists that can never agree', () => {
     expect(repairsPerMinute(cluster)).toBeLessThanOrEqual(6);
   });
 
-  test('still get other changes in time', { tags: 'slow' }, () => {
+  test('still get other changes in time', () => {
     const cluster = warmFleet(150);
     const odd = cluster.host(4);
     publishInvalidTag(cluster, odd);

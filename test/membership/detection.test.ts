@@ -54,7 +54,9 @@ test('30 % loss makes nobody suspect in ten agent-hours, and a crash is still no
   expect(crashMs(cluster)).toBeLessThan(10_000);
 });
 
-test('when 30 % loss sets in among 50 hosts, false suspicions are rare, and soon end', () => {
+test('when 30 % loss sets in among 50 hosts, false suspicions are rare, and soon end', {
+  tags: 'slow',
+}, () => {
   const cluster = settled(50);
   cluster.network.lossOf = () => 0.3;
   cluster.run(15_000);

@@ -1,5 +1,7 @@
 // How soon every list is right after ordinary changes, and what that costs. `npm run bench --
 // everyday` plays the same scenes with 1,000 hosts.
+//
+// @module-tag slow
 
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
@@ -9,8 +11,6 @@ import { GossipCluster } from '../simulator/membership/cluster.ts';
 import { everydayFleet, onTwoCores, play } from '../simulator/membership/everyday.ts';
 import { crashMs, median } from '../simulator/membership/figures.ts';
 
-const SLOW = { tags: 'slow' };
-
 test.for([
   ['a fifth withdraw a tag', 300, 2000],
   ['all change a tag', 200, 2000],
@@ -18,19 +18,19 @@ test.for([
   ['a fifth join', 200, 4000],
   ['a fifth restart', 200, 4000],
   ['a fifth restart at new addresses', 200, 4000],
-] as const)('%s: all of %i lists are right within %i ms', SLOW, ([scene, count, limitMs]) => {
+] as const)('%s: all of %i lists are right within %i ms', ([scene, count, limitMs]) => {
   const cluster = everydayFleet(count);
   expect(play(cluster, scene).ms).toBeLessThanOrEqual(limitMs);
   expect(cluster.suspicions).toEqual([]);
 });
 
-test('changes during a partition are in every list 5 s after its repair', SLOW, () => {
+test('changes during a partition are in every list 5 s after its repair', () => {
   const { ms } = play(everydayFleet(200), 'changes during a partition, after its repair');
   expect(ms).toBeLessThanOrEqual(5000);
 });
 
 // Nobody remembered having dropped these, so they caused roll calls for minutes.
-test('old processes do not circulate, even if their successors have moved', SLOW, () => {
+test('old processes do not circulate, even if their successors have moved', () => {
   const { ms } = play(everydayFleet(100), 'a quarter move while others are paused');
   expect(ms).toBeLessThan(20_000);
 });
@@ -45,7 +45,7 @@ describe('when 70 agents on two cores all change a tag at once', () => {
     expect([messages.call, cluster.suspicions]).toEqual([undefined, []]);
   });
 
-  test('agents whose own timers are late give their peers more time', SLOW, () => {
+  test('agents whose own timers are late give their peers more time', () => {
     const cluster = onTwoCores(everydayFleet(70));
     cluster.network.datagramMs *= 1.4;
     expect(play(cluster, 'all change a tag at once').datagrams).toBeLessThanOrEqual(150);
@@ -53,7 +53,7 @@ describe('when 70 agents on two cores all change a tag at once', () => {
 });
 
 // In a fleet, a member's round trips are minutes old. They once stretched every attempt.
-test('a host that was slow a minute ago is suspected almost as soon as any other', SLOW, () => {
+test('a host that was slow a minute ago is suspected almost as soon as any other', () => {
   const times = [1, 2, 3, 4, 5].map((seed) => {
     const cluster = everydayFleet(50, { seed });
     cluster.network.latencyMs = 300;
@@ -65,7 +65,7 @@ test('a host that was slow a minute ago is suspected almost as soon as any other
   expect(median(times)).toBeLessThan(6500);
 });
 
-test('but one that is always slow is given its time', SLOW, () => {
+test('but one that is always slow is given its time', () => {
   const cluster = everydayFleet(20);
   cluster.starve(cluster.host(4), 2500);
   cluster.run(120_000);

@@ -1,4 +1,6 @@
 // How the member list follows the profile. `npm run bench -- pauses` has the figures.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { PROFILES, type ProfileName } from '../../src/base/pure/timings.ts';
@@ -53,9 +55,7 @@ test('with wan, a roll call waits for a host that is paused for six seconds', ()
   expect(cluster.suspicions).toEqual([]);
 });
 
-test('with wan, both sides of a partition suspect only each other, and reunite', {
-  tags: 'slow',
-}, () => {
+test('with wan, both sides of a partition suspect only each other, and reunite', () => {
   const { splitMs, healMs, falseCount } = partition(settled('wan', 1, 50), 10);
   expect(splitMs).toBeLessThan(24_000);
   expect(healMs).toBeLessThan(9000);

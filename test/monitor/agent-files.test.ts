@@ -1,5 +1,7 @@
 // `config check` and `doctor` on a host whose agent runs as `nobody`. Only systemd is fake.
 // @module-tag other-users
+//
+// @module-tag slow
 
 import { execSync } from 'node:child_process';
 import { chmodSync, writeFileSync } from 'node:fs';

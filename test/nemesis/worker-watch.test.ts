@@ -1,5 +1,7 @@
 // The judge is only as good as the times it is given. It once reported two holders because it had
 // itself kept the event loop from noticing that the first one was dead.
+//
+// @module-tag slow
 
 import type { ChildProcess } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';

@@ -1,4 +1,6 @@
 // Clocks at their allowed limits, pauses of any length, and one-way network failures (R1).
+//
+// @module-tag slow
 
 import { describe, expect, test } from 'vitest';
 import { atRest } from '../simulator/script/setups.ts';

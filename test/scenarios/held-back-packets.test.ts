@@ -2,6 +2,8 @@
 //
 // A voter answers hundreds of heartbeats at once, which `no-storms` once took for a storm. But each
 // gets a single answer, and those answers set off nothing further.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { range, Simulation } from '../simulator/scenes/simulation.ts';

@@ -1,4 +1,6 @@
 // When two hosts have the same name, the one with a session keeps it and the other exits (R2).
+//
+// @module-tag slow
 
 import { describe, expect, test } from 'vitest';
 import { ELSEWHERE } from '../simulator/script/cluster.ts';

@@ -1,4 +1,6 @@
 // A fence names its true cause: a pause of this agent, or the silence of the voters.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { atRest } from '../simulator/script/setups.ts';

@@ -1,4 +1,6 @@
 // The Prometheus rules alert on every `fenced` event, so planned work must not cause one.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import type { SimulatedCluster } from '../simulator/script/cluster.ts';

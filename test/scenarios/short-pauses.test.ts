@@ -1,5 +1,7 @@
 // Work can use the whole of its agent's lease, so a pause of just under two thirds of a lease stops
 // nothing, whenever it begins (R4).
+//
+// @module-tag slow
 
 import { describe, expect, test } from 'vitest';
 import { heartbeatMs } from '../../src/base/pure/timings.ts';

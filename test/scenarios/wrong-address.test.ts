@@ -1,5 +1,7 @@
 // A host's packets come from one address while it advertises another. If that one is wrong, every
 // host says so. If it works, as behind NAT, no other fault may make it look wrong.
+//
+// @module-tag slow
 
 import { expect, test } from 'vitest';
 import { addressProblems } from '../../src/agent/problems/address-problems.ts';

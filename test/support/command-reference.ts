@@ -12,13 +12,14 @@ the path of [the agent's Unix socket](security.md#the-unix-sockets).`;
 const COMMON_OPTIONS = ['--socket PATH', '-h, --help'];
 
 export function commandReference(): string {
-  return `${[INTRODUCTION, ...COMMANDS.flatMap(paragraphsAbout)].join('\n\n')}\n`;
+  const agentRows = rowsOf(helpOf('agent'));
+  const paragraphs = COMMANDS.flatMap((command) => paragraphsAbout(command, agentRows));
+  return `${[INTRODUCTION, ...paragraphs].join('\n\n')}\n`;
 }
 
-function paragraphsAbout(command: string): string[] {
+function paragraphsAbout(command: string, agentRows: readonly string[]): string[] {
   const help = helpOf(command);
   const [usage, description] = help.split('\n\n');
-  const agentRows = rowsOf(helpOf('agent'));
   const all = rowsOf(help);
   const hasAgentOptions = command !== 'agent' && agentRows.every((row) => all.includes(row));
   const rows = hasAgentOptions ? all.filter((row) => !agentRows.includes(row)) : all;
@@ -29,7 +30,7 @@ function paragraphsAbout(command: string): string[] {
     `\`\`\`text\n${usage}\n\`\`\``,
     wrapText(summary, 80).join('\n'),
     ...(rows.length === 0 ? [] : [['| Argument | Meaning |', '|---|---|', ...rows].join('\n')]),
-    ...subcommands.flatMap((name) => paragraphsAbout(`${command} ${name}`)),
+    ...subcommands.flatMap((name) => paragraphsAbout(`${command} ${name}`, agentRows)),
   ];
 }
 
