@@ -400,7 +400,7 @@ function showMembers(frame: Frame): void {
   const name = shown.names[selected];
   const caption =
     power === 'on'
-      ? `Phi grows while a counter stands still. ${name} suspects a host whose phi reaches ${shown.phiSuspect} and that answers no probes.`
+      ? `Phi grows slowly while a counter stands still, and by about 1.3 with each missed probe. At ${shown.phiSuspect}, ${name} suspects that host.`
       : `${name} is ${power}.`;
   setText(select('#members h2'), `${name}’s member list`);
   setText(select('#members p'), caption);

@@ -12,7 +12,7 @@ import { Rotation } from './rotation.ts';
  * twenty. If we all tried, we would swamp a slow host.
  */
 export const TRIES_PER_ABSENT = 3;
-/** The most calls per turn to absent members, which may wait for ARP, and again to present ones. */
+/** Per turn, we call at most this many absent members, and at most this many present ones. */
 const CALLS_MAX = 8;
 const ABSENT_CALLS = { base: 2, perMember: 1 / 75 };
 /** In this many turns, we ask our peers about every absent member. */
@@ -20,7 +20,7 @@ const TURNS_PER_SWEEP = 2;
 /**
  * We give up after this many turns that find nobody. A turn in which no peer shows us its roll
  * proves little, because the network may be lossy or everybody busy, so it takes more of those.
- * If all are present, we let slow hosts work off our calls, or the first probes would swamp them.
+ * If all are present, we wait for slow hosts to drain their queues, or probes would swamp them.
  */
 const QUIET_TURNS = { withRoll: 6, total: 17, allPresent: 3 };
 

@@ -25,6 +25,7 @@ test('three hosts gossip, suspect the one that is cut off, and see it return', a
 
   story.say(`Three hosts, as A sees them. worked-example.test.ts records this from src/membership.
 "B=1000" is B's heartbeat counter, which B raises every 10 ms. A "?" marks a doubt.
+A probe is a push with only the sender's own counter.
 
 Once a second, each host pushes the counters that it knows to a random peer. The answer
 has those that the peer knows better. Both keep the highest.`);
@@ -39,7 +40,7 @@ its peers of its doubt, and they probe too. Each suspects C when its own phi rea
   story.runUntil(() => a.side === 'majority');
 
   story.say(`The cable is back, and C answers B. Meanwhile A and B compare their lists, because only
-A suspects C. C has nothing to refute: a new counter from a peer without doubts clears it.`);
+A suspects C. C has nothing to refute: B reports back with a new counter, which clears it.`);
   story.unplugged = null;
   story.runUntil(() => !a.isSuspicious(c));
 
