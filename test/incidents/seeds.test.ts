@@ -95,7 +95,7 @@ incident(
       'All voters return with empty disks, and form a new cluster before a member finds them',
     sources: ['hashicorp/consul#2461'],
     fails: 'The member is fenced. `status` says',
-    message: '… belongs to another cluster with the same key',
+    message: 'there is another cluster with the same key',
   },
   async ({ keepsSaying }) => {
     const { net, seeds, h4 } = await newClusterWithMembers();
