@@ -4,6 +4,7 @@
 
 import { expect, test } from 'vitest';
 import type { SimulatedCluster } from '../simulator/script/cluster.ts';
+import { request } from '../simulator/script/holders.ts';
 import { atRest } from '../simulator/script/setups.ts';
 
 const alarms = (cluster: SimulatedCluster): string[] =>
@@ -34,6 +35,22 @@ test.for(['oldest', 'newest'])('all hosts leave without an alarm, the %s first',
     expect(cluster.eventTimes(agent, `member-left ${agent.node.name}`)).toHaveLength(1);
   }
   expect(alarms(cluster)).toEqual([]);
+});
+
+// An agent says goodbye right after its last release, so busy voters may decide both at once.
+// That counted as a lost lock, and Prometheus reported a failover in the middle of an upgrade.
+test.for(['stop', 'leave'] as const)('a lock is not lost if a %s overtakes its release', (kind) => {
+  const { cluster, all, t0 } = atRest(4, { maxVoters: 3 });
+  const holder = all.at(-1)!;
+  request(holder, 'web');
+  cluster.pass(3000);
+  cluster.loses = ({ messages }) => messages.some((message) => message.kind === 'lock-requests');
+  holder.command({ kind });
+  cluster.pass(3000);
+  for (const agent of all.slice(0, -1)) {
+    expect(cluster.eventTimes(agent, 'lock-lost', t0)).toEqual([]);
+    expect(cluster.eventTimes(agent, 'lock-released web', t0)).toHaveLength(1);
+  }
 });
 
 // The leave was planned, but the partition wasn't, so the fence hooks have to run.

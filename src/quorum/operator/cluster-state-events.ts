@@ -1,5 +1,6 @@
 // Turns changes to the cluster state into events about the leader, the locks and the voters.
 
+import type { NodeId } from '../../base/pure/ids.ts';
 import type { Adoption } from '../cluster-state/index.ts';
 import {
   type Assignment,
@@ -64,15 +65,23 @@ export function emitLockEvents(
 
   for (const assignment of assignmentsOnlyIn(before, clusterState)) {
     if (assignment.lock === LEADER_LOCK) continue;
-    const hasEnded =
-      openSessionOf(clusterState, assignment.id)?.number !==
-      openSessionOf(before, assignment.id)?.number;
-    step.emit({ type: hasEnded ? 'lock-lost' : 'lock-released', ...describe(assignment) });
+    const isLost = hasLostSession(assignment.id, before, clusterState);
+    step.emit({ type: isLost ? 'lock-lost' : 'lock-released', ...describe(assignment) });
   }
   for (const assignment of assignmentsOnlyIn(clusterState, before)) {
     if (assignment.lock === LEADER_LOCK) continue;
     step.emit({ type: 'lock-acquired', ...describe(assignment) });
   }
+}
+
+/**
+ * Whether a host's session has ended without a goodbye. An agent that stops or leaves releases its
+ * locks first, but the voters may decide both at once, and that must not pass for a failover.
+ */
+function hasLostSession(id: NodeId, before: ClusterState, after: ClusterState): boolean {
+  const number = openSessionOf(before, id)?.number;
+  const session = after.sessions.find((other) => other.id === id && other.number === number);
+  return session === undefined || session.end === 'fenced' || session.end === 'silent';
 }
 
 /** The entries of a namespace that are in `clusterState` but not in `other`. */
