@@ -5,7 +5,7 @@ import { expect, test } from 'vitest';
 import { MUTANTS } from '../monitor/pager/mutants.ts';
 
 const VITEST = ['vitest', 'run', '--project=unit', '--maxWorkers=1', '--bail=1', '--reporter=json'];
-const TESTS = ['--tagsFilter=!slow', 'test/monitor/hooks', 'test/monitor/pager'];
+const TESTS = ['test/monitor/hooks', 'test/monitor/pager'];
 
 /** A mutant that doesn't compile fails no test, and so it doesn't pass for caught. */
 async function resultsWith(mutant: string) {

@@ -6,7 +6,7 @@ import { playHistory } from './history.ts';
 const { PAGER_SEED, PAGER_RUNS } = process.env;
 const FIRST_SEED = Number(PAGER_SEED ?? 1);
 const RUNS = Number(PAGER_RUNS ?? (PAGER_SEED === undefined ? 200 : 1));
-const QUICK_RUNS = Number(PAGER_RUNS ?? 5);
+const QUICK_RUNS = 5;
 
 afterEach(() => void vi.useRealTimers());
 
