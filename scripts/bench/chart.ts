@@ -40,7 +40,7 @@ export async function measureAndDrawChart(roundCount: number): Promise<void> {
   const machine = `one ${availableParallelism()}-core ${process.arch} machine`;
   const svg = barChart({
     title: 'Seconds: shorter is better',
-    subtitle: `Default timings, median and range of ${roundCount} runs on ${machine}. Each panel has its own scale.`,
+    subtitle: `Default timings, median and range of ${roundCount} runs on ${machine}. One scale per panel.`,
     panels: [
       await crashDetection(roundCount),
       await twoHolders(roundCount),
