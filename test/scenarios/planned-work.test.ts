@@ -38,7 +38,7 @@ test.for(['oldest', 'newest'])('all hosts leave without an alarm, the %s first',
 });
 
 // An agent says goodbye right after its last release, so busy voters may decide both at once.
-// That counted as a lost lock, and Prometheus reported a failover in the middle of an upgrade.
+// That counted as a lost lock, so an upgrade raised a metric that the Prometheus rules alert on.
 test.for(['stop', 'leave'] as const)('a lock is not lost if a %s overtakes its release', (kind) => {
   const { cluster, all, t0 } = atRest(4, { maxVoters: 3 });
   const holder = all.at(-1)!;
