@@ -184,6 +184,9 @@ export class CommandHandler {
         return DONE;
       case 'set-address':
         return this.#changeAddress(command.address);
+      case 'set-keys':
+        this.#self.keyIds = command.keyIds;
+        return DONE;
       case 'set-full-disk':
         return this.#setValues({ [DISK_TROUBLE]: command.isFull ? 'true' : null }, step);
       case 'forget':
