@@ -22,17 +22,17 @@ interface ReloaderDependencies {
 
 export class Reloader {
   readonly #deps: ReloaderDependencies;
-  #settings: AgentOptions['settings'];
+  #options: AgentOptions;
   #hasFailed = false;
 
-  constructor(settings: AgentOptions['settings'], deps: ReloaderDependencies) {
-    this.#settings = settings;
+  constructor(options: AgentOptions, deps: ReloaderDependencies) {
+    this.#options = options;
     this.#deps = deps;
   }
 
-  /** The settings that are in effect. */
-  get settings(): AgentOptions['settings'] {
-    return this.#settings;
+  /** The options that are in effect. */
+  get options(): AgentOptions {
+    return this.#options;
   }
 
   /** Whether the last reload failed. */
@@ -50,7 +50,7 @@ export class Reloader {
     }
 
     const differing = Object.keys(next.settings).filter(
-      (name) => valueText(next.settings, name) !== valueText(this.#settings, name),
+      (name) => valueText(next.settings, name) !== valueText(this.#options.settings, name),
     );
     const changed = differing.filter((name) => next.reloadable.has(name));
     const needsRestart = differing.filter((name) => !next.reloadable.has(name));
@@ -63,8 +63,7 @@ export class Reloader {
     }
     if (changed.includes('log-level')) log.setLevel(next.logLevel);
 
-    const updates = Object.fromEntries(changed.map((name) => [name, next.settings[name]!]));
-    this.#settings = { ...this.#settings, ...updates };
+    this.#options = withReloaded(this.#options, next);
     this.#hasFailed = false;
     log.logger.info({ changed, needsRestart }, 'reloaded');
     return { changed, needsRestart, problem: null };
@@ -74,6 +73,14 @@ export class Reloader {
     this.#hasFailed = true;
     return { changed: [], needsRestart: [], problem };
   }
+}
+
+/** Takes what can be reloaded from `next`, and the rest from `current`. */
+function withReloaded(current: AgentOptions, next: AgentOptions): AgentOptions {
+  const reloadable = [...next.reloadable];
+  const values = Object.fromEntries(reloadable.map(([, option]) => [option, next[option]]));
+  const shown = Object.fromEntries(reloadable.map(([name]) => [name, next.settings[name]!]));
+  return { ...current, ...values, settings: { ...current.settings, ...shown } };
 }
 
 function valueText(settings: AgentOptions['settings'], name: string): string {
