@@ -28,6 +28,7 @@ import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, beforeEach, describe, onTestFailed, onTestFinished } from 'vitest';
 import { type Argv, command, commandNow } from '../netlab/command.ts';
 import { type Lift, Netlab, netlabObstacle } from '../netlab/index.ts';
+import { until } from '../until.ts';
 
 /** Where disk images and packages for this architecture are cached. */
 const cacheFor = (architecture = ''): string =>
@@ -337,6 +338,18 @@ export class Machine {
       (number) => number !== this.#number,
     );
     return net.split([this.#number], others);
+  }
+
+  /** Runs `systemctl poweroff`, and waits until the machine is off. */
+  async shutDown(timeoutMs: number): Promise<void> {
+    let isOff = false;
+    void this.#system!.ended.then(() => {
+      isOff = true;
+    });
+    // The shutdown may kill this command before it returns.
+    await this.run('systemctl poweroff').catch(() => {});
+    await until(() => isOff, `${this.name} is off`, timeoutMs);
+    await this.kill();
   }
 
   /** Simulates a power failure: everything stops at once, without sending another packet. */
