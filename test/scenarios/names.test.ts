@@ -1,4 +1,5 @@
 // When two hosts have the same name, the one with a session keeps it and the other exits (R2).
+// A gossip-only agent has no session, and stays hidden behind the host that was there first.
 //
 // @module-tag slow
 
@@ -100,4 +101,57 @@ test('a forgotten process whose introduction arrives late is only shown until we
   cluster.pass(2_000);
   expect(shown()).toMatchObject({ id: successor.node.id, state: 'alive' });
   expect(quorate(successor)).toBe(true);
+});
+
+describe('a gossip-only agent', () => {
+  const GOSSIP_ONLY = { cluster: null, isGossipOnly: true, hasVoterRole: false };
+
+  function mixedFleet() {
+    const { cluster, seeds } = atRest(3);
+    const add = (name: string) => cluster.addAgent({ name, seeds, ...GOSSIP_ONLY });
+    const gossipers = ['g1', 'g2', 'g3'].map(add);
+    cluster.pass(10_000);
+    return { cluster, add, gossipers };
+  }
+
+  test.each(['g1', 'n2'])('never takes the row of the running host %s', (name) => {
+    const { cluster, add } = mixedFleet();
+    const all = [...cluster.agents];
+    const { address } = all.find(({ node }) => node.name === name)!;
+    const eventCounts = all.map(({ memberEvents }) => memberEvents.length);
+
+    const intruder = add(name);
+    cluster.pass(30_000);
+
+    expect(all.map(({ memberEvents }) => memberEvents.length)).toEqual(eventCounts);
+    for (const agent of [...all, intruder]) expect(agent.view(name)?.address).toBe(address);
+  });
+
+  test('gets the name once the first host has gone', () => {
+    const { cluster, add, gossipers } = mixedFleet();
+    const second = add('g1');
+    cluster.pass(10_000);
+
+    gossipers[0]!.crash();
+    cluster.pass(10_000);
+
+    for (const agent of [second, ...gossipers.slice(1)])
+      expect(agent.view('g1')).toMatchObject({ address: second.address, state: 'alive' });
+  });
+
+  test('that restarts at another address is listed there before its old process is suspect', () => {
+    const { cluster, add, gossipers } = mixedFleet();
+    const [crashed, ...others] = gossipers;
+    const observers = cluster.agents.filter((agent) => agent !== crashed);
+
+    crashed!.crash();
+    cluster.pass(100);
+    const restarted = add('g1');
+    cluster.pass(1300);
+
+    for (const agent of observers) expect(agent.view('g1')?.address).toBe(restarted.address);
+    cluster.pass(10_000);
+    for (const { memberEvents } of others)
+      expect(memberEvents.map(({ type }) => type)).not.toContain('member-suspect');
+  });
 });
