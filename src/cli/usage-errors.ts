@@ -2,6 +2,7 @@
 
 import { nearest } from '../base/nearest.ts';
 import { parseChoice } from '../base/parse-result.ts';
+import { listOf } from '../base/pure/text.ts';
 import { EXIT, Failure } from './failure.ts';
 
 /** What the selected command accepts. */
@@ -20,18 +21,38 @@ export interface Syntax {
 /** What people type because other tools have it, and what to type here. */
 const INSTEAD = new Map([
   ['leader', 'to see who the leader is: quorate status leader'],
-  ['join', 'to join a cluster: quorate up HOST. Without systemd: quorate agent --join HOST'],
   ['list', 'to list the hosts: quorate members'],
   ['nodes', 'to list the hosts: quorate members'],
   ['lock', 'to hold a lock: quorate run --lock NAME -- COMMAND. To list them: quorate locks'],
   ['logs', 'to see what has happened: quorate events'],
-  ['monitor', 'to see what has happened: quorate events'],
-  ['info', 'for an overview: quorate status'],
   ['ping', 'to test the connections to the other hosts: quorate doctor'],
-  ['force-leave', 'to remove a host that has failed, see: quorate leave --help'],
   ['--seed', 'seeds are given with --join'],
   ['--seeds', 'seeds are given with --join'],
 ]);
+
+const SERF_COMMANDS = new Map([
+  ['keygen', 'to create a key: quorate key new FILE'],
+  ['join', 'to join a cluster: quorate up HOST. Without systemd: quorate agent --join HOST'],
+  ['monitor', 'to see what has happened: quorate events'],
+  ['info', 'for an overview: quorate status'],
+  ['force-leave', 'to remove a host that has failed, see: quorate leave --help'],
+]);
+
+/** Each of these hints is only for the commands that have our option. */
+const SERF_OPTIONS = new Map([
+  ['node', { ours: 'name', rest: 'NAME' }],
+  ['encrypt', { ours: 'key-file', rest: 'FILE, and create that with: quorate key new FILE' }],
+  ['retry-join', { ours: 'join', rest: 'HOSTS, which keeps retrying' }],
+  ['event-handler', { ours: 'on', rest: 'EVENT=COMMAND, as in --on member-joined=./hook' }],
+  ['config-file', { ours: 'config', rest: 'FILE, which is TOML rather than JSON' }],
+  ['rpc-addr', { ours: 'socket', rest: 'PATH, which names a Unix socket' }],
+  ['format', { ours: 'json', rest: 'to get JSON' }],
+]);
+
+/** A serf agent needs neither, so these would be the next two errors. */
+const SERF_AGENT_HINT =
+  "unlike serf's, even the first agent needs --join HOST1,HOST2,HOST3, and agents on one machine each need a --state-dir DIR";
+const SERF_TABLE_HINT = 'if you know serf: quorate help serf';
 
 /** People accept a correction without thinking, so we never offer one that does harm. */
 const DESTRUCTIVE = ['leave', 'stop', 'drain', 'remove', 'recover', 'drop', 'rotate', 'forget'];
@@ -52,8 +73,17 @@ export function explainUsageError(
     return usageError('the command to run comes after two hyphens', usageHint(syntax));
   }
 
-  const [, words] = YARGS_ERRORS.unknownWords.exec(message) ?? [];
-  if (words !== undefined) return unknownWordError(words.split(', '), argv, syntax);
+  const words = YARGS_ERRORS.unknownWords.exec(message)?.[1]?.split(', ') ?? [];
+  // After a mistyped command every option is unknown, so complain about the command.
+  const nextWord = argv[syntax.command.split(' ').length - 1] ?? '';
+  if (words.includes(nextWord) && syntax.subcommands.length > 0)
+    return unknownWordError(nextWord, syntax);
+
+  const flags = flagsOf(argv).filter(
+    (flag) => lacksHyphen(flag) || words.includes(optionName(flag)),
+  );
+  if (flags.length > 0) return unknownOptionsError(flags, syntax);
+  if (words.length > 0) return unknownWordError(words[0]!, syntax);
 
   const [, name, given = ''] = YARGS_ERRORS.invalidChoice.exec(message) ?? [];
   if (name !== undefined) return invalidChoiceError(name, given, syntax);
@@ -62,29 +92,29 @@ export function explainUsageError(
   return usageError(isMissing ? 'an argument is missing' : message, usageHint(syntax));
 }
 
-function unknownWordError(
-  words: readonly string[],
-  argv: readonly string[],
-  syntax: Syntax,
-): Failure {
-  const { command, subcommands, options } = syntax;
-  // Yargs lists unknown options first. But after a mistyped command every option is unknown, and
-  // the command is what we should complain about.
-  const nextWord = argv[command.split(' ').length - 1] ?? '';
-  const unknown = subcommands.length > 0 && words.includes(nextWord) ? nextWord : words[0]!;
+/** Yargs would take `-json` for `--json`, but each option has only one spelling. */
+export function checkHyphens(argv: readonly string[], syntax: Syntax): true {
+  const flags = flagsOf(argv).filter(lacksHyphen);
+  if (flags.length > 0) throw unknownOptionsError(flags, syntax);
+  return true;
+}
 
-  const flags = argv.filter((word) => word.startsWith('-')).map((word) => word.split('=')[0]!);
-  const flag = flags.find((word) => optionName(word) === unknown);
-  if (flag !== undefined) return usageError(`there is no option ${flag}`, optionHint(flag, syntax));
+function unknownWordError(word: string, syntax: Syntax): Failure {
+  return syntax.subcommands.length > 0
+    ? usageError(`there is no command '${word}'`, commandHint(word, syntax))
+    : usageError(`'${word}' is not expected here`, usageHint(syntax));
+}
 
-  // Yargs reads `-json` as four options of one letter each.
-  const long = options.find((option) => flags.includes(`-${option}`));
-  if (long !== undefined)
-    return usageError(`there is no option -${long}`, `did you mean --${long}?`);
-
-  return subcommands.length > 0
-    ? usageError(`there is no command '${unknown}'`, commandHint(unknown, syntax))
-    : usageError(`'${unknown}' is not expected here`, usageHint(syntax));
+/** Names all of them at once. Otherwise a line written for serf would fail once per option. */
+function unknownOptionsError(flags: readonly string[], syntax: Syntax): Failure {
+  const isOne = flags.length === 1;
+  const hints = flags.map((flag) => `${isOne ? '' : `${flag}: `}${optionHint(flag, syntax)}`);
+  if (flags.some((flag) => lacksHyphen(flag) || serfOptionHint(flag, syntax) !== null)) {
+    if (syntax.command === 'quorate agent') hints.push(SERF_AGENT_HINT);
+    hints.push(SERF_TABLE_HINT);
+  }
+  const message = `there ${isOne ? 'is no option' : 'are no options'} ${listOf(flags)}`;
+  return usageError(message, hints.join('\n'));
 }
 
 function invalidChoiceError(
@@ -99,13 +129,22 @@ function invalidChoiceError(
     : usageError(`${label} needs a value`, `for the options: ${command} --help`);
 }
 
-function optionHint(flag: string, { command, options }: Syntax): string {
+function optionHint(flag: string, syntax: Syntax): string {
+  const { command, options } = syntax;
   const instead = INSTEAD.get(flag);
   if (command === 'quorate agent' && instead !== undefined) return instead;
+  const serfHint = serfOptionHint(flag, syntax);
+  if (serfHint !== null) return serfHint;
   const suggestion = nearest(optionName(flag), options);
   return suggestion === null
     ? `for the options: ${command} --help`
     : `did you mean --${suggestion}?`;
+}
+
+function serfOptionHint(flag: string, { options }: Syntax): string | null {
+  const option = SERF_OPTIONS.get(optionName(flag));
+  if (option === undefined || !options.includes(option.ours)) return null;
+  return `use --${option.ours} ${option.rest}`;
 }
 
 function commandHint(word: string, syntax: Syntax): string {
@@ -113,6 +152,7 @@ function commandHint(word: string, syntax: Syntax): string {
   if (command === 'quorate') {
     const instead = INSTEAD.get(word);
     if (instead !== undefined) return instead;
+    if (SERF_COMMANDS.has(word)) return `${SERF_COMMANDS.get(word)}\n${SERF_TABLE_HINT}`;
     if (options.includes(word)) return `did you mean: quorate --${word}`;
   }
   const harmless = subcommands.filter((name) => !DESTRUCTIVE.includes(name));
@@ -124,6 +164,18 @@ function usageHint({ command, usage, subcommands }: Syntax): string {
   if (command === 'quorate') return 'list the commands: quorate help';
   if (subcommands.length === 0) return `usage: ${usage}`;
   return `choose one of ${subcommands.join(', ')}. For details: ${command} --help`;
+}
+
+/** The distinct options before `--`. Their values are left out, because one may be a key. */
+function flagsOf(argv: readonly string[]): string[] {
+  const words = argv.slice(0, [...argv, '--'].indexOf('--'));
+  const flags = words.filter((word) => word.startsWith('-')).map((word) => word.split('=')[0]!);
+  return [...new Set(flags)];
+}
+
+/** Whether it is a long option with a single hyphen, as serf spells them. */
+function lacksHyphen(flag: string): boolean {
+  return /^-[a-z]./i.test(flag);
 }
 
 function optionName(flag: string): string {

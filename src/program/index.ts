@@ -14,7 +14,7 @@ export { type Io, processIo } from '../cli/output.ts';
 /** The completion scripts call `quorate --get-yargs-completions quorate WORD…`. */
 const COMPLETE = '--get-yargs-completions';
 
-const HELP_WORDS = ['help', '--help', '-h'];
+const HELP_WORDS = ['help', '--help', '-help', '-h'];
 
 export async function main(argv: readonly string[], io: Io): Promise<number> {
   let args: CommandLine | null = null;

@@ -1,0 +1,46 @@
+// Somebody who knows serf starts three agents with a key, and reads the list from a script. They
+// read nothing but our error messages, so all that they learn has to be in those.
+//
+// @module-tag slow
+
+import { expect, test } from 'vitest';
+import type { MembersJson } from '../../src/api-types.ts';
+import { newLab } from '../support/lab.ts';
+
+test("with serf's habits, three failed commands lead to a cluster", async () => {
+  const lab = newLab();
+  let messages = '';
+  const fail = async (line: string): Promise<void> => {
+    const { code, stderr } = await lab.run(line.split(' '));
+    expect(code).toBe(64);
+    messages += stderr;
+  };
+  const learned = (line: string): string[] => {
+    for (const option of line.match(/(?<= )--[a-z-]+/g) ?? []) expect(messages).toContain(option);
+    return line.split(' ');
+  };
+
+  await fail('keygen');
+  expect(messages).toContain('quorate key new FILE');
+  const key = lab.path('key');
+  await lab.run(['key', 'new', key]);
+
+  const hosts = ['a', 'b', 'c'].map((name) => ({
+    name,
+    bind: `${lab.address()}:17946`,
+    socket: lab.path(`${name}.sock`),
+  }));
+  const seeds = hosts.map(({ bind }) => bind).join();
+  await fail('agent -node=a -bind=127.0.0.1 -rpc-addr=127.0.0.1:7373 -encrypt=KEY -tag role=web');
+  for (const { name, bind, socket } of hosts) {
+    const corrected = `--name=${name} --bind=${bind} --socket=${socket} --key-file=${key} --tag role=web`;
+    lab.begin(learned(`agent ${corrected} --join=${seeds} --state-dir=${lab.newStateDir(name)}`));
+  }
+
+  await fail('members -rpc-addr=127.0.0.1:7373 -format=json');
+  const list = learned(`members --socket=${hosts[0]!.socket} --json`);
+  await lab.waitFor('the script reads three live members', async () => {
+    const { members = [] }: Partial<MembersJson> = JSON.parse((await lab.run(list)).stdout || '{}');
+    return members.filter(({ state }) => state === 'alive').length === 3;
+  });
+});
