@@ -43,7 +43,7 @@ function spellingsOf(word: string): string[] {
   const singular = key.replace(/(?<=\w)s$/, '');
   const histogram = key.replace(/(?<= seconds) (bucket|sum|count)$/, '');
   const setting = key.replace(/^quorate /, '');
-  return [...new Set([key, singular, `${key}s`, histogram, setting])];
+  return [...new Set([key, keyOf(word.toLowerCase()), singular, `${key}s`, histogram, setting])];
 }
 
 function definitions(key: string, sections: readonly Section[]): string[] {
