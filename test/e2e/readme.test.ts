@@ -1,26 +1,64 @@
-// Sections 1 and 2 of the README, pasted into one shell, and what a reader may try next.
+// Sections 1 and 2 of the README: the commands for real hosts, the rest pasted into one shell, and
+// what a reader may try next.
 
-import { spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
-import type { StatusJson } from '../../src/api-types.ts';
+import type { MembersJson, StatusJson } from '../../src/api-types.ts';
 import { freePort } from '../support/agents.ts';
 import { newLab } from '../support/lab.ts';
+import { exampleOf, shellWords } from '../support/markdown.ts';
+import { Netlab } from '../support/netlab/index.ts';
 import { root } from '../support/source-copy.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
+const FOR_REAL_HOSTS = exampleOf('README', 'quorate key new');
+
+test('three real hosts share a key, form a cluster, and list each other over HTTP', {
+  tags: ['hosts', 'mounts', 'curl'],
+}, async () => {
+  const net = await Netlab.open(3);
+  onTestFinished(() => net.close());
+  const lab = newLab();
+  const [newKey = [], agent = [], curl = []] = FOR_REAL_HOSTS.replaceAll('10.0.0.', '10.77.0.')
+    .split('\n')
+    .map((line) => shellWords(line.replace(/ #.*/, '')));
+  const inDirectory = ['env', `--chdir=${lab.directory}`];
+  expect(await lab.run(newKey.slice(1), inDirectory)).toMatchObject({ code: 0 });
+
+  // Each host has its own name, state directory and /run.
+  const agents = [1, 2, 3].map((host) =>
+    lab.begin(agent.slice(1), [
+      ...net.onHost(host),
+      ...['unshare', '--mount', 'sh', '-c', 'mount -t tmpfs run /run && exec "$@"', 'sh'],
+      ...inDirectory,
+      `QUORATE_NAME=h${host}`,
+      `QUORATE_STATE_DIR=${lab.newStateDir(`h${host}`)}`,
+    ]),
+  );
+
+  for (const { pid } of agents) {
+    await lab.waitFor('curl lists three live voters', () => {
+      const { stdout } = spawnSync('nsenter', [`--target=${pid}`, '--mount', ...curl]);
+      const { members = [] }: Partial<MembersJson> = JSON.parse(String(stdout) || '{}');
+      return members.filter(({ state, isVoter }) => state === 'alive' && isVoter).length === 3;
+    });
+  }
+});
+
 /**
- * The shell blocks, and the two commands that are part of a sentence. Only the port and the sockets
- * differ, because other agents may be running on this machine.
+ * The other shell blocks, and the two commands that are part of a sentence. Only the port and the
+ * sockets differ, because other agents may be running on this machine.
  */
 async function pastedCommands(directory: string): Promise<string> {
   const [sections] = /^## 1\..*(?=^## 3\.)/ms.exec(readFileSync(join(root, 'README.md'), 'utf8'))!;
   const commands = sections.matchAll(/^```sh\n(.*?)^```$|`((?:alias|kill) .*?)`/gms);
   return [...commands]
     .map(([, block, inline]) => block ?? inline)
+    .filter((command) => command !== FOR_REAL_HOSTS)
     .join('\n')
     .replaceAll(':7001', `:${await freePort('127.0.0.1')}`)
     .replaceAll('/tmp/', `${directory}/`);
