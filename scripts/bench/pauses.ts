@@ -6,6 +6,7 @@ import { Random } from '../../src/base/pure/random.ts';
 import { heartbeatMs, PROFILES, pauseLimitMs, type Timings } from '../../src/base/pure/timings.ts';
 import { GossipCluster } from '../../test/simulator/membership/cluster.ts';
 import { median, pauseUntilSuspectMs } from '../../test/simulator/membership/figures.ts';
+import { suitedRoundTripMs } from '../../test/simulator/round-trips.ts';
 import { range, Simulation } from '../../test/simulator/scenes/simulation.ts';
 import type { Host } from '../../test/simulator/world/host.ts';
 import { World } from '../../test/simulator/world/world.ts';
@@ -17,8 +18,8 @@ const TRIALS = { survival: 100, suspicion: 41, failover: 9 };
 const STEPS_PER_LEASE = 60;
 
 const HEADER = `\
-| Profile | Heartbeat interval | Work survives a pause of | Suspect after a pause of | Failover time |
-|---|---|---|---|---|
+| Profile | Round trip up to | Heartbeat interval | Work survives a pause of | Suspect after a pause of | Failover time |
+|---|---|---|---|---|---|
 `;
 
 export function simulatedPauses(): void {
@@ -27,6 +28,7 @@ export function simulatedPauses(): void {
     const suspectMs = range(0, TRIALS.suspicion).map((seed) => suspicionMs(timings, seed));
     const cells = [
       `\`${timings.profile}\``,
+      `${suitedRoundTripMs(timings)} ms`,
       seconds(heartbeatMs(timings)),
       `${rounded(longestSurvivedMs(timings) / 1000)} s`,
       `${seconds(Math.min(...suspectMs))}, typically ${seconds(median(suspectMs))}`,
