@@ -381,7 +381,7 @@ function showHead(frame: Frame): void {
 /** The line below the headline. `silent` and `alone` name hosts, or are empty. */
 function explain(isWebRunning: boolean, silent: string, alone: string, majority: string): string {
   if (!isWebRunning && silent) return `The majority waits until ${silent} can't have a lease left.`;
-  if (alone) return `${alone} cannot reach ${majority}, and may not run services.`;
+  if (alone) return `${alone} cannot reach a majority, and may not run services.`;
   if (silent) return `The others can't hear ${silent}.`;
   if (!isWebRunning) return 'Another host will start it once it has certainly stopped.';
   return `A host may run services while ${majority} answer it.`;
