@@ -59,12 +59,19 @@ function connectedLocks() {
 }
 
 /** Makes numbered requests for `lockCount` locks in turn, twice as fast as they can be granted. */
-async function overload(lockCount: number, hasTimeout = (_: number) => true) {
+async function overload(
+  lockCount: number,
+  hasTimeout = (_: number) => true,
+  graceMsOf = (_: number) => 10_000,
+) {
   const locks = connectedLocks();
   const capacity = (RUN_STEPS / GRANT_STEPS) * Math.min(lockCount, PERMITS);
   const granted: number[] = [];
   for (let i = 0; i < 2 * capacity; i++) {
-    const options = hasTimeout(i) ? { signal: timeout(TIMEOUT_STEPS) } : {};
+    const options = {
+      graceMs: graceMsOf(i),
+      ...(hasTimeout(i) && { signal: timeout(TIMEOUT_STEPS) }),
+    };
     locks.request(`lock-${i % lockCount}`, options, () => granted.push(i)).catch(() => {});
     await pass(RUN_STEPS / (2 * capacity));
   }
@@ -78,6 +85,15 @@ test.each([1, 4, 30, 10_000])(
     expect(granted.length).toBeGreaterThan(capacity / 2);
   },
 );
+
+test('requests for one lock get at least half of the capacity although their options differ', async () => {
+  const { capacity, granted } = await overload(
+    1,
+    () => true,
+    (i) => 10_000 + (i % 2),
+  );
+  expect(granted.length).toBeGreaterThan(capacity / 2);
+});
 
 test('requests for the same lock stay in order', async () => {
   const { granted } = await overload(20, (i) => i % 7 !== 0);
