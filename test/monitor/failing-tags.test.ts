@@ -6,6 +6,8 @@ import { failingTags } from '../../src/monitor/problems/failing-tags.ts';
 import { Values } from '../../src/quorum/index.ts';
 import { FakePeers } from '../support/fake-peers.ts';
 
+const AN_HOUR_OF_TICKS = 360_000;
+
 function fleet(count: number) {
   const hosts = Array.from({ length: count }, (_, i) => `g${i + 1}`);
   const peers = new FakePeers('n1', ...hosts);
@@ -15,6 +17,7 @@ function fleet(count: number) {
   const fail = (host: string): void =>
     peers.change(host, { tags: {}, values: Values.NONE.with({ 'failing/web': '' }, time.nowMs()) });
   hosts.forEach(pass);
+  for (const host of hosts) peers.change(host, { counter: AN_HOUR_OF_TICKS });
   const problems = () => failingTags(peers.viewOf('n1'), time.nowMs());
   return { peers, time, hosts, pass, fail, problems };
 }
@@ -39,6 +42,15 @@ test('a check that fails on most hosts is a problem at once, as in a crash loop'
   const { hosts, fail, problems } = fleet(4);
   hosts.slice(1).forEach(fail);
   expect(problems()).toMatchObject([{ code: 'tag-check-failing' }]);
+});
+
+test("a tag's first host gets a minute to start its application", () => {
+  const { peers, fail, problems } = fleet(1);
+  fail('g1');
+  peers.change('g1', { counter: 100, ageMs: 58_000 });
+  expect(problems()).toEqual([]);
+  peers.change('g1', { ageMs: 59_000 });
+  expect(problems()).toMatchObject([{ code: 'tag-unavailable' }]);
 });
 
 test('a rolling deploy is no problem, although some check fails throughout', () => {

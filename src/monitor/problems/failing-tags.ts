@@ -5,12 +5,14 @@
 
 import { FAILING_TAG_PREFIX } from '../../agent/tags/host-tags.ts';
 import type { HostProblemJson } from '../../api-types.ts';
-import type { Entry, MonotonicMs, NodeView } from '../../quorum/index.ts';
+import { COUNTER_TICK_MS } from '../../base/pure/monotonic.ts';
+import type { Entry, MemberView, MonotonicMs, NodeView } from '../../quorum/index.ts';
 import { formatNames } from '../overview/timeline.ts';
 
 /**
  * Unless most of a tag's hosts are failing, a failure only counts after this long. In a fleet, some
- * application is always starting, so a rolling deploy would look like one lasting problem.
+ * application is always starting, so a rolling deploy would look like one lasting problem. And on a
+ * host that has been up for less than this, no failure counts, since its agent starts first.
  */
 const STARTUP_MS = 60_000;
 
@@ -48,7 +50,7 @@ function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingChe
   const isFailure = ({ key }: Entry): boolean => key.startsWith(FAILING_TAG_PREFIX);
   const hosts = view
     .members(now, undefined, (row) => row.isReachable && row.values.entries.some(isFailure))
-    .filter(({ isGossipOnly }) => isGossipOnly);
+    .filter((host) => host.isGossipOnly && uptimeMsOf(host) >= STARTUP_MS);
   const checks = new Map<string, FailingCheck[]>();
   for (const { name, values } of hosts) {
     for (const { key, setAt } of values.entries.filter(isFailure)) {
@@ -58,6 +60,11 @@ function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingChe
     }
   }
   return checks;
+}
+
+/** A heartbeat counter doubles as its agent's clock. */
+function uptimeMsOf({ counter, ageMs }: MemberView): number {
+  return COUNTER_TICK_MS * counter + ageMs;
 }
 
 /** Counts all tags in one pass, because each of a thousand hosts may have a tag of its own. */
