@@ -39,7 +39,7 @@ test('an agent tests connections for others at a limited rate, and only to the r
 
 test('a path that passes all datagrams but no full TCP segment counts as losing large packets', async () => {
   const peers = new FakePeers('n1', 'n2');
-  peers.messagesOf('n2').respond(PROBES_CHANNEL, (_, reply) => reply({ small: 3, large: 3 }));
+  peers.messagesOf('n2').respond(PROBES_CHANNEL, (_, reply) => reply({ small: 10, large: 10 }));
   const messages = peers.messagesOf('n1');
   const request = messages.request.bind(messages);
   messages.request = (channel, to, message, timeoutMs, done) => {
@@ -56,5 +56,5 @@ test('a path that passes all datagrams but no full TCP segment counts as losing 
     transport: { receiveProbes: () => {}, sendProbe: () => {} },
     messages,
   });
-  expect((await tests.path('n2')).there).toMatchObject({ small: 3, large: 0 });
+  expect((await tests.path('n2')).there).toMatchObject({ small: 10, large: 0 });
 });
