@@ -9,6 +9,7 @@ import {
   expectUndisturbed,
   type Host,
   newSite,
+  startAll,
   startCluster,
   untilHealthy,
 } from '../support/site/index.ts';
@@ -48,6 +49,25 @@ incident(
     for (const host of seeds) await host.drop(`ip saddr ${h4.ip} tcp dport 7946`);
     await h4.start();
     await keepsSaying(() => h4.problems());
+  },
+);
+
+incident(
+  {
+    situation: "At a first start, one host's firewall allows only UDP",
+    sources: ['hashicorp/consul#2811'],
+    fails: 'No cluster forms, and `status` says',
+    message: 'waiting for h3 to join it over TCP … a firewall only lets UDP through',
+  },
+  async ({ untilSaid }) => {
+    const { hosts, h1, h3 } = await newSite(3);
+
+    const open = await h3.drop('meta l4proto tcp');
+    await startAll(hosts);
+    await untilSaid(() => h1.problems());
+
+    await open();
+    await untilHealthy(hosts);
   },
 );
 

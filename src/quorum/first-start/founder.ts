@@ -76,7 +76,10 @@ export class Founder {
     if (!this.#isActive || this.#founders.length === 1) return null;
     const missing = this.missing(now).map(({ name }) => name);
     if (missing.length > 0) {
-      return this.#acceptor.hasPromised ? { kind: 'founders-missing', missing } : null;
+      return {
+        kind: this.#acceptor.hasPromised ? 'founders-missing' : 'founders-awaited',
+        missing,
+      };
     }
     // A founder with a hung disk still gossips, but never promises.
     const isStalled = now - (this.#since ?? now) >= STALLED_FACTOR * this.#list.timings.failMs;
