@@ -59,6 +59,36 @@ incident(
 
 incident(
   {
+    situation: 'All hosts start before their VPN, and reach each other on their uplinks',
+    sources: ['tailscale/tailscale#7310'],
+    fails: 'They stay there, and `status` says',
+    message: 'h1 advertises 192.168.0.1, but reaches its seeds from 10.77.0.1 … advertise',
+  },
+  async ({ untilSaid }) => {
+    const { hosts, h1 } = await newSite(3);
+    await startCluster(hosts);
+
+    // 10.77.0.0/24 stands for the VPN.
+    for (const host of hosts) {
+      await host.agent.stop();
+      await host.loseAddress();
+      await host.run(`ip address add 192.168.0.${host.number}/24 dev eth0
+        ip route add default via 192.168.0.254`);
+    }
+    await startAll(hosts);
+    for (const host of hosts) await host.run(`ip address add ${host.ip}/24 dev eth0`);
+    await untilSaid(() => h1.problems());
+
+    for (const host of hosts) {
+      await host.agent.stop();
+      await host.start({ advertise: host.ip });
+    }
+    await untilHealthy(hosts);
+  },
+);
+
+incident(
+  {
     situation: 'A host is suspended, and wakes up with another address',
     sources: ['hashicorp/memberlist#171', 'kubernetes/minikube#9479'],
     survives: true,

@@ -3,7 +3,7 @@
 
 import { setting } from '../../base/setting.ts';
 import { isMemberAddress } from '../../network/wire/index.ts';
-import { type Address, type Diagnosis, hostOf, portOf } from '../../quorum/index.ts';
+import { type Address, type Diagnosis, hostOf, type NodeView, portOf } from '../../quorum/index.ts';
 import type { Problem } from '../context.ts';
 
 /** A whole fleet may have the same mistake. */
@@ -18,6 +18,20 @@ export function addressProblems({ misaddressed }: Diagnosis): Problem[] {
       subject: name,
       ...explain(name, address, source as Address),
     }));
+}
+
+/** Our address works, but `alternative` is the one that leads to the seeds. */
+export function routeProblems({ name, address }: NodeView, alternative: Address | null): Problem[] {
+  if (alternative === null) return [];
+  const [current, better] = [hostOf(address), hostOf(alternative)];
+  return [
+    {
+      code: 'address-wrong',
+      subject: name,
+      message: `${name} advertises ${current}, but reaches its seeds from ${better}: it may have chosen its address before a VPN or DHCP was up`,
+      hint: `restart ${name} with ${setting('advertise', better)}, or with ${setting('advertise', current)} if that is right`,
+    },
+  ];
 }
 
 function explain(name: string, address: Address, source: Address): Omit<Problem, 'code'> {
