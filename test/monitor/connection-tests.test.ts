@@ -33,8 +33,8 @@ test('an agent tests connections for others at a limited rate, and only to the r
   for (let i = 0; i < 100; i++)
     requester.request(PROBES_CHANNEL, own, { back: peers.member('n2').address }, 0, () => {});
   await new Promise(setImmediate);
-  // Three small and three large datagrams each time.
-  expect(sentCount).toBe(16 * 6);
+  // Ten small and ten large datagrams each time.
+  expect(sentCount).toBe(16 * 20);
 });
 
 test('a path that passes all datagrams but no full TCP segment counts as losing large packets', async () => {
