@@ -3,10 +3,10 @@
 import { PROFILE_NAMES, PROFILES } from '../../../src/base/pure/timings.ts';
 import { isMajorityLost } from '../world/disk.ts';
 import type { Scene } from './scene.ts';
-import { range } from './simulation.ts';
+import { nameOf, range } from './simulation.ts';
 
 const TO_WAN = { kind: 'profile', profile: 'wan' } as const;
-const CHANGE_MS = 8000;
+const CHANGE_MS = 11_000;
 const HEALED_MS = 36_000;
 /** What `random-faults` allows, in proportion to the longer lease. */
 const RECOVERED_MS = 42_000;
@@ -27,7 +27,17 @@ export const longerProfile: Scene = {
     const names = world.hosts.map(({ name }) => name);
     for (const host of world.hosts) host.requestLock({ lock: 'web' }).act(random, HEALED_MS, names);
 
-    sim.command(CHANGE_MS, random.below(nodes), TO_WAN);
+    const operator = random.below(nodes);
+    // The voters may change in the same version, as soon after their last change as lan allows.
+    if (random.chance(0.5)) {
+      const voter = nameOf(random.below(3));
+      sim.command(CHANGE_MS - PROFILES.lan.reconfigDelayMs - 500, operator, {
+        kind: 'voters',
+        remove: voter,
+      });
+      sim.command(CHANGE_MS, operator, { kind: 'voters', add: voter });
+    }
+    sim.command(CHANGE_MS, operator, TO_WAN);
     for (let atMs = CHANGE_MS + 1000; atMs < HEALED_MS; atMs += random.between(0, 2000)) {
       const profile = PROFILE_NAMES[random.below(PROFILE_NAMES.length)]!;
       sim.command(atMs, random.below(nodes), { kind: 'profile', profile });
