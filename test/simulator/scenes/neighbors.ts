@@ -1,7 +1,7 @@
 // Two clusters share a key, and know nothing of each other until one reuses the address of a dead
 // host of the other (R11). This is prometheus/alertmanager#2250.
 
-import { ESTABLISHED_MS } from '../../../src/quorum/index.ts';
+import { ESTABLISHED_MS, PROFILES } from '../../../src/quorum/index.ts';
 import type { FaultAction } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';
 import { seedOf } from '../world/world.ts';
@@ -15,6 +15,11 @@ type Variant = (typeof VARIANTS)[number];
 const VOTERS = 3;
 const REUSE_MS = 5000;
 const MEET_MS = 12_000;
+/**
+ * The checker counts from when the network heals, but nobody calls a dead member's address until it
+ * is overdue. So with a longer profile, the clusters stay apart for longer.
+ */
+const MEET_WAN_MS = REUSE_MS + PROFILES.wan.failMs + 2000;
 const HEALED_MS = 33_000;
 const OUTAGE_MS = 43_000;
 
@@ -41,15 +46,18 @@ export const neighbors: Scene = {
     reuseAddress(sim, sim.host(dead[VOTERS]!), sim.host(heir[VOTERS]!));
     const living = sim.others(dead[VOTERS]!);
     const apart: FaultAction = { kind: 'partition', side: one, otherSide: other };
-    sim.injectFault(0, MEET_MS, apart);
+    const takesWan = variant !== 'established' && sim.seed % 3 === 0;
+    if (takesWan) changeToWan(sim, [one[0]!, other[0]!]);
+    const meetMs = takesWan ? MEET_WAN_MS : MEET_MS;
+    sim.injectFault(0, meetMs, apart);
     if (random.chance(0.5)) {
-      for (let atMs = MEET_MS; atMs < HEALED_MS; atMs += 7000)
+      for (let atMs = meetMs; atMs < HEALED_MS; atMs += 7000)
         sim.injectFault(atMs + random.between(0, 3000), atMs + 7000, apart);
     }
     // Without the heir, the clusters would have no way to find each other.
     const fallible = living.filter((index) => index !== heir[VOTERS]);
     for (let left = random.below(6); left > 0; left--) {
-      const startMs = random.between(MEET_MS, HEALED_MS);
+      const startMs = random.between(meetMs, HEALED_MS);
       sim.injectFault(startMs, random.between(startMs, HEALED_MS), drawFault(sim, fallible));
     }
     if (variant === 'established') {
@@ -86,6 +94,16 @@ function createClusters(sim: Simulation, one: number[], other: number[], variant
   }
 }
 
+/**
+ * Both clusters change. An agent that waits for another cluster's work to stop goes by its own
+ * profile, so with a shorter one, it may start a second copy too early.
+ */
+function changeToWan(sim: Simulation, hosts: readonly number[]): void {
+  for (const host of hosts)
+    sim.command(sim.random.between(REUSE_MS, MEET_MS), host, { kind: 'profile', profile: 'wan' });
+  sim.extraMs = PROFILES.wan.failMs;
+}
+
 function expectOutcome(sim: Simulation, living: readonly number[], variant: Variant): void {
   const clusterOf = (index: number) => sim.host(index).disk.durable?.clusterId;
   const before = range(0, sim.nodes).map(clusterOf);
@@ -94,7 +112,7 @@ function expectOutcome(sim: Simulation, living: readonly number[], variant: Vari
     const cluster = variant === 'both-young' || variant === 'one-young' ? older : before[index];
     const works = cluster === older || variant === 'other-name';
     sim.expectTrue(
-      sim.untilMs - 1,
+      sim.untilMs + sim.extraMs - 1,
       `${variant}: ${nameOf(index)} ${works ? 'works' : 'stands down'} in ${cluster}`,
       () => clusterOf(index) === cluster && sim.host(index).isQuorate === works,
     );
