@@ -151,6 +151,7 @@ async function playRandomSeeds(
   const scenes = [
     'random-faults',
     'locks',
+    'hourly',
     'first-start',
     'programs',
     'bootstrap',
