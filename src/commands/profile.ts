@@ -52,9 +52,13 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
 }
 
 function comparison(from: ProfileName, to: ProfileName): string {
+  // Only wan slows the failure detector down (membership/patience.ts).
+  const balancers =
+    to === 'wan' ? 'It also stays in load balancers about three times as long as with lan.\n' : '';
   return (
     `With ${to}, work survives a pause of under ${pauseOf(to)} instead of ${pauseOf(from)}.\n` +
     `But replacing a host that really fails takes ${failoverOf(to)} instead of ${failoverOf(from)}.\n` +
+    balancers +
     `Nothing restarts. There is no way back to ${from}, except for a new cluster.\n`
   );
 }

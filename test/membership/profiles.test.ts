@@ -43,6 +43,13 @@ test('with wan, everyone suspects a crashed host within 7.5 s, at the median', (
   expect(median(SEEDS.map((seed) => crashMs(settled('wan', seed))))).toBeLessThan(7500);
 });
 
+// `quorate profile wan` and members.md say so.
+test('with wan, suspecting a crashed host takes about three times as long as with lan', () => {
+  const medianMs = (profile: ProfileName): number =>
+    median(SEEDS.map((seed) => crashMs(settled(profile, seed))));
+  expect(medianMs('wan') / medianMs('lan')).toBeCloseTo(3, 0);
+});
+
 test('with wan, a roll call waits for a host that is paused for six seconds', () => {
   const cluster = settled('wan', 1, 50);
   for (const host of cluster.hosts.slice(30)) cluster.crash(host);
