@@ -139,6 +139,21 @@ describe('a gossip-only agent', () => {
       expect(agent.view('g1')).toMatchObject({ address: second.address, state: 'alive' });
   });
 
+  test('that restarts at another address along with nine others does not wait for the roll call', () => {
+    const { cluster, add, gossipers } = mixedFleet();
+    const rack = Array.from({ length: 10 }, (_, i) => add(`rack-${i}`));
+    cluster.pass(10_000);
+
+    for (const agent of rack) agent.crash();
+    cluster.pass(100);
+    const restarted = rack.map(({ node }) => add(node.name));
+    cluster.pass(2000);
+
+    for (const observer of gossipers)
+      for (const { node, address } of restarted)
+        expect(observer.view(node.name)?.address).toBe(address);
+  });
+
   test('that restarts at another address is listed there before its old process is suspect', () => {
     const { cluster, add, gossipers } = mixedFleet();
     const [crashed, ...others] = gossipers;
