@@ -78,8 +78,13 @@ describeMachines('a service that moves', () => {
     await m1.run('quorate services remove san');
   });
 
-  test.each(['local', 'auto', 'nfs'])('may use the mount /data/%s', async (name) => {
+  test.each(['local', 'iscsi', 'auto', 'nfs'])('may use the mount /data/%s', async (name) => {
     expect(await add(`RequiresMountsFor=/data/${name}`)).toMatch(/^wrote/m);
+  });
+
+  test('may use a disk that was mounted by hand', async () => {
+    await m1.run('mkdir -p /data/manual; mount -t tmpfs /dev/sdf1 /data/manual');
+    expect(await add('RequiresMountsFor=/data/manual')).toMatch(/^wrote/m);
   });
 
   test('may use a mount that only looks like a disk while it is active', async () => {
@@ -91,29 +96,6 @@ describeMachines('a service that moves', () => {
     const helper = '[Service]\nType=oneshot\nExecStart=/bin/mount /dev/sdc1 /srv\n';
     await writeFile(m1, `${UNITS}/attach.service`, helper);
     expect(await add('Requires=attach.service')).toContain('would leave /dev/sdc1 mounted');
-  });
-
-  test('comes with a warning if its disk was mounted by hand', async () => {
-    await m1.run('mkdir -p /data/manual; mount -t tmpfs /dev/sdf1 /data/manual');
-    expect(await add('RequiresMountsFor=/data/manual')).toMatch(/will stay mounted.*wrote/s);
-    expect(await add('[Service]\nReadWritePaths=/data/manual/db')).toContain('will stay mounted');
-  });
-
-  test('comes with a warning for a network disk that is mounted at boot, but not a local one', async () => {
-    expect(await add('RequiresMountsFor=/data/iscsi')).toMatch(/will stay mounted.*wrote/s);
-    expect(await add('RequiresMountsFor=/data/local')).toMatch(/^wrote/);
-  });
-
-  test("comes with that warning even if, like Debian's MariaDB, it names no disk", async () => {
-    await m1.run('mkdir /var/lib/daemon; mount -t tmpfs /dev/sdh1 /var/lib/daemon');
-    expect(await add('[Service]\nUser=daemon')).toContain('/var/lib/daemon, which will stay');
-  });
-
-  test('is refused if it mounts a disk that the host still has mounted', async () => {
-    await m1.run('mkdir -p /data/old; mount -t tmpfs /dev/sdg1 /data/old');
-    const command = 'exec unshare --mount sh -c "mount /dev/sdg1 /srv && exec db"';
-    const said = await m1.run(`! quorate services add old --run '${command}' 2>&1`);
-    expect(said).toMatch(/still has \/dev\/sdg1 mounted.*umount/s);
   });
 
   test('comes with a list of the services that stay behind', async () => {

@@ -7,7 +7,6 @@
 // We can't see whether a disk is shared. But one that is only mounted for a service may well be,
 // while a host's own disks are mounted at boot or by an automount.
 
-import { dirname, resolve } from 'node:path';
 import { commandsOfUnit, outputOf, propertiesOf, unitNamesIn } from './systemd.ts';
 
 export interface LeftBehind {
@@ -25,7 +24,6 @@ const PROPERTIES = [
   'Type',
   'RemainAfterExit',
   'ExecStart',
-  'After',
   'What',
   'Where',
   'FragmentPath',
@@ -66,28 +64,6 @@ export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | 
   return { disks, units: units.map(({ Id }) => Id).sort() };
 }
 
-/**
- * The disks that a unit uses, and that were mounted by hand, on access or over the network. They
- * may well be the host's own, so they only deserve a warning. Many units don't say where their data
- * is, so we also try the paths that they mention, and the usual place.
- */
-export async function findUnusualDisks(unit: Readonly<Record<string, string>>): Promise<string[]> {
-  const { After = '', ReadWritePaths = '', User = '' } = unit;
-  const names = unitNamesIn(After).filter((name) => name.endsWith('.mount') && name !== '-.mount');
-  const places = `${ReadWritePaths} ${commandsOfUnit(unit)} ${User && `/var/lib/${User}`}`;
-  const paths = (places.match(/\/[\w./-]+/g) ?? []).flatMap((path) => withParents(resolve(path)));
-  // systemctl takes a path for the name of its mount unit.
-  const mounts = (await propertiesOf([...new Set([...names, ...paths])], PROPERTIES)) ?? [];
-  const isLocal = (mount: Unit): boolean =>
-    bootTargetsOf(mount).length > 0 && !mount.After.includes('remote-fs-pre.target');
-  const unusual = mounts.filter((mount) => BLOCK_DEVICE.test(mount.What) && !isLocal(mount));
-  return [...new Set(unusual.map(({ Where }) => Where))];
-}
-
-function withParents(path: string): string[] {
-  return path === '/' ? [] : [path, ...withParents(dirname(path))];
-}
-
 /** Follows the dependencies breadth first, with one call to systemd for each level. */
 async function findPulledIn(unit: Partial<Unit>): Promise<Unit[] | null> {
   const seen = new Set([unit.Id, ...BOOT_TARGETS]);
@@ -111,15 +87,12 @@ function dependenciesOf(unit: Partial<Unit>): string[] {
   );
 }
 
-function bootTargetsOf({ RequiredBy, WantedBy }: Unit): string[] {
-  return unitNamesIn(`${RequiredBy} ${WantedBy}`).filter((name) => BOOT_TARGETS.includes(name));
-}
-
 /** Whether the host mounts it regardless of the service: at boot, on access, or without systemd. */
 function isHostMount(unit: Unit): boolean {
-  const { Id, TriggeredBy, FragmentPath } = unit;
+  const { Id, RequiredBy, WantedBy, TriggeredBy, FragmentPath } = unit;
   if (!Id.endsWith('.mount')) return false;
-  const isMountedAtBoot = bootTargetsOf(unit).length > 0;
+  const dependents = unitNamesIn(`${RequiredBy} ${WantedBy}`);
+  const isMountedAtBoot = dependents.some((name) => BOOT_TARGETS.includes(name));
   return isMountedAtBoot || TriggeredBy.includes('.automount') || FragmentPath === '';
 }
 
@@ -132,7 +105,7 @@ async function configuredSourceOf({ Id, What }: Unit): Promise<string> {
   return [...text.matchAll(/^\s*What\s*=\s*(\S+)/gm)].at(-1)?.[1] ?? What;
 }
 
-export function devicesMountedBy(command: string): string[] {
+function devicesMountedBy(command: string): string[] {
   const calls = command.match(/(?<![\w-])mount [^;&|>\n]*/g) ?? [];
   return calls.flatMap((call) => call.split(/[\s"']+/).filter((word) => BLOCK_DEVICE.test(word)));
 }
