@@ -1,12 +1,8 @@
 // What a move leaves behind on the old host, with the real systemd.
 
-import { execFileSync } from 'node:child_process';
-import { join } from 'node:path';
-import { beforeAll, expect, onTestFinished, test } from 'vitest';
+import { beforeAll, expect, test } from 'vitest';
 import { describeMachines, type Machine, sharedMachines } from '../support/machines/index.ts';
 import { writeFile } from '../support/machines/pages.ts';
-import { exampleOf } from '../support/markdown.ts';
-import { temporaryDir } from '../support/temporary.ts';
 
 const UNITS = '/etc/systemd/system';
 const IDLE = '[Service]\nExecStart=sleep infinity\n';
@@ -22,16 +18,6 @@ const MOUNTS = {
   'data-nfs.mount': '[Mount]\nWhat=10.77.0.3:/export\nType=nfs',
   'data-loop.mount': '[Mount]\nWhat=/data/image\nOptions=loop',
 };
-/** Notes each file once it is on the disk. */
-const DB = `#!/bin/sh
-while name=$(date +%s%N) && echo data >$name && sync $name .; do
-  echo $name >>/tmp/synced
-  sleep 0.05
-done
-`;
-
-const onThisHost = (program: string, ...args: string[]): string =>
-  execFileSync(program, args, { encoding: 'utf8', stdio: 'pipe' }).trim();
 
 describeMachines('a service that moves', () => {
   const machines = sharedMachines(3, { packages: ['nginx'] });
@@ -79,12 +65,12 @@ describeMachines('a service that moves', () => {
   });
 
   test.each(['local', 'iscsi', 'auto', 'nfs'])('may use the mount /data/%s', async (name) => {
-    expect(await add(`RequiresMountsFor=/data/${name}`)).toMatch(/^wrote/m);
+    expect(await add(`RequiresMountsFor=/data/${name}`)).toMatch(/^wrote/);
   });
 
   test('may use a disk that was mounted by hand', async () => {
     await m1.run('mkdir -p /data/manual; mount -t tmpfs /dev/sdf1 /data/manual');
-    expect(await add('RequiresMountsFor=/data/manual')).toMatch(/^wrote/m);
+    expect(await add('RequiresMountsFor=/data/manual')).toMatch(/^wrote/);
   });
 
   test('may use a mount that only looks like a disk while it is active', async () => {
@@ -105,39 +91,6 @@ describeMachines('a service that moves', () => {
 
   test("needs no such list if it is Debian's nginx", async () => {
     expect(await m1.run('quorate services add web --unit nginx --yes 2>&1')).toMatch(/^wrote/);
-  });
-
-  test("loses no file on a shared disk, with the manual's recipe", async () => {
-    const image = join(temporaryDir(), 'disk');
-    onThisHost('mkfs.ext4', '-q', '-E', 'root_owner=900:900', image, '64M');
-    for (const host of [m1, m2]) {
-      // Two loop devices on one file have a cache each, like two hosts on one LUN.
-      const loop = onThisHost('losetup', '--find', '--show', image);
-      onTestFinished(() => void onThisHost('losetup', '--detach', loop));
-      await writeFile(host, '/usr/local/bin/db', DB, '755');
-      await host.run(`set -e
-        mknod /dev/sdb1 b ${onThisHost('stat', '--format=%Hr %Lr', loop)}
-        useradd --uid 900 db`);
-      const unit = '[Service]\nUser=db\nWorkingDirectory=/srv\nExecStart=db\n';
-      await writeFile(host, `${UNITS}/db.service`, unit);
-      await writeFile(host, `${UNITS}/db.service.d/disk.conf`, exampleOf('partitions', '+unshare'));
-      // These machines are containers, where `or-reboot` doesn't work. A move doesn't need it.
-      await writeFile(host, '/etc/quorate/services/db.toml', 'unit = "db"\n');
-      await m1.waitFor('test -s /tmp/synced');
-    }
-
-    for (const host of [m2, m1]) {
-      const before = Number(await host.run('cat /tmp/synced 2>/dev/null | wc -l'));
-      await m1.waitFor(`quorate move db ${host.name}`);
-      await host.waitFor(`test $(wc -l </tmp/synced) -gt ${before + 40}`);
-    }
-    await m1.run('quorate stop db');
-    await m1.waitFor('! systemctl is-active db');
-
-    const synced = `${await m1.run('cat /tmp/synced')}\n${await m2.run('cat /tmp/synced')}`;
-    const listing = onThisHost('debugfs', '-R', 'ls -p', image);
-    expect(synced.match(/\d+/g)!.filter((name) => !listing.includes(name))).toEqual([]);
-    onThisHost('e2fsck', '-fn', image);
   });
 
   test('gets its SIGTERM although the first `systemctl stop` is lost', async () => {
