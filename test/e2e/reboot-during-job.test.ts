@@ -24,7 +24,7 @@ describeMachines(
         systemctl enable --now quorate
         systemd-run ${LIKE_CRON} ${job('cron')}
         systemd-run ${LIKE_CRON} ${job('stubborn', 'trap "" TERM')}
-        systemd-run ${job('timer')}
+        systemd-run ${job('timer', 'trap "exit 0" TERM')}
         systemd-run ${AFTER_AGENT} ${job('program')}`);
       await host.waitFor('cd /tmp && ls cron stubborn timer program');
 
