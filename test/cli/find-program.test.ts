@@ -10,6 +10,8 @@ test.each([
   ['#!/bin/sh\r\n', 'not-executable'],
   ['#!/bin/bash -e\r\n', 'not-executable'],
   ['#!/usr/bin/env python3\r\n', 'not-executable'],
+  ['#!/usr/bin/python3 -u\r\n', 'not-executable'],
+  ['#!/bin/bash \r\n', 'not-executable'],
   ['#!/usr/bin/perl -w\r\n', 'found'],
   ['#!/usr/bin/env -S node\r\n', 'found'],
   ['#!/bin/sh\necho \r\n', 'found'],
