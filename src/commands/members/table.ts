@@ -92,7 +92,7 @@ function withTags(
 function scriptRow(member: MemberJson): Cell[] {
   return [
     { text: member.name },
-    { text: member.state },
+    { text: member.isReachable && member.isUnstable ? `${member.state},unstable` : member.state },
     ...measuredCells(member),
     servicesCell(member),
     { text: tagWords(member).join(' ') },
@@ -112,7 +112,8 @@ function measuredCells(member: MemberJson): Cell[] {
   ];
 }
 
-function stateCell({ state, isReachable, ageMs }: MemberJson): Cell {
+function stateCell({ state, isReachable, isUnstable, ageMs }: MemberJson): Cell {
+  if (isReachable && isUnstable) return { text: `${state}, unstable`, color: 'yellow' };
   return { text: isReachable ? state : `${state} ${shortDuration(ageMs)}`, color: COLORS[state] };
 }
 

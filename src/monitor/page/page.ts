@@ -221,7 +221,14 @@ function allHosts({ hosts }: OverviewJson): HostJson[] {
 function search(hosts: readonly HostJson[], query: string): HostJson[] {
   const words = query.toLowerCase().split(/\s+/);
   return hosts.filter((host) => {
-    const fields = [host.name, host.shown, host.zone, host.address, ...tagWords(host)];
+    const fields = [
+      host.name,
+      host.shown,
+      badgeText(host),
+      host.zone,
+      host.address,
+      ...tagWords(host),
+    ];
     const text = fields.join(' ').toLowerCase();
     return words.every((word) => text.includes(word));
   });
@@ -230,7 +237,8 @@ function search(hosts: readonly HostJson[], query: string): HostJson[] {
 function byRelevance(a: HostJson, b: HostJson): number {
   return (
     Number(b.isVoter) - Number(a.isVoter) ||
-    WORST_FIRST.indexOf(a.shown) - WORST_FIRST.indexOf(b.shown)
+    WORST_FIRST.indexOf(a.shown) - WORST_FIRST.indexOf(b.shown) ||
+    Number(b.isUnstable) - Number(a.isUnstable)
   );
 }
 
@@ -291,7 +299,7 @@ function showHosts(overview: OverviewJson | null): void {
 }
 
 function createTile(id: string): HTMLElement {
-  const lines = ['state', 'address', 'loads', 'runs', 'drained', 'tags', 'heartbeat'].map((line) =>
+  const lines = ['state', 'address', 'loads', 'runs', 'badge', 'tags', 'heartbeat'].map((line) =>
     make('span', line),
   );
   const tile = make('button', '', make('b', 'name'), ...lines, gauge('load'), gauge('phi'));
@@ -312,7 +320,7 @@ function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement
     address,
     loads: hasExcessWork ? `runs ${runs.length} of ${work.length}` : '',
     runs: isUp ? shortList(runs) : downtimeText(host),
-    drained: badgeText(host),
+    badge: badgeText(host),
     tags: shortList(tagWords(host)),
     heartbeat: counter === 0 ? '' : `heartbeat ${counter}`,
   };
@@ -327,8 +335,9 @@ function downtimeText({ shown, changedAt }: HostJson): string {
   return shown === 'fenced' ? '' : `${duration(Date.now() - Date.parse(changedAt))} ago`;
 }
 
-function badgeText({ shown, drained }: HostJson): string {
-  return shown === 'alive' && drained ? 'drained' : '';
+function badgeText({ shown, drained, isUnstable }: HostJson): string {
+  if (shown !== 'alive') return '';
+  return [isUnstable && 'unstable', drained && 'drained'].filter(Boolean).join(', ');
 }
 
 /** A label, a bar and a number. */
@@ -386,6 +395,7 @@ function detailsOf(host: HostJson, status: StatusJson): [label: string, value: s
       'Drained',
       drained ? `by ${drained.by}${drained.reason === '' ? '' : `: ${drained.reason}`}` : '',
     ],
+    ['Unstable', host.isUnstable ? 'it loses packets, or its link keeps going down' : ''],
     ['Runs', runs.join(', ')],
     ['Leader', knowsVoters(status) ? (role === 'leader' ? 'yes' : 'no') : ''],
     ['Voter', votesText(host, status)],

@@ -1,0 +1,29 @@
+// Turns the hosts that find their own network bad (membership/self-check.ts) into one problem of
+// the cluster. A rack's hosts find out one after another, and must not cause an alert each.
+
+import type { HostProblemJson } from '../../api-types.ts';
+import { isUnstable } from '../../membership/index.ts';
+import type { MonotonicMs, NodeView } from '../../quorum/index.ts';
+import { formatNames } from '../overview/timeline.ts';
+
+/** The problem outlasts the outages of a flapping link. After a longer one, the host is down. */
+const OUTAGE_MS_MAX = 60_000;
+
+export function unstableHosts(view: NodeView, now: MonotonicMs): HostProblemJson[] {
+  const names = view
+    .members(now, undefined, isUnstable)
+    .filter((host) => host.isUnstable && (host.isReachable || now - host.since < OUTAGE_MS_MAX))
+    .map(({ name }) => name);
+  if (names.length === 0) return [];
+
+  const isOne = names.length === 1;
+  const symptom = isOne
+    ? 'is unstable: it loses far more packets than other hosts, or its link keeps going down'
+    : 'are unstable: they lose far more packets than other hosts, or their links keep going down';
+  const hint = isOne
+    ? `check its cable, switch port and load. To see errors and drops, run this on ${names[0]}: ip -s link`
+    : 'check what they share, such as a switch, an uplink or a surge of traffic. See them: quorate members';
+  return [
+    { code: 'network-unstable', host: null, message: `${formatNames(names)} ${symptom}`, hint },
+  ];
+}
