@@ -3,6 +3,7 @@
 
 import { GossipCluster, type GossipClusterOptions, type Suspicion } from './cluster.ts';
 import type { GossipHost } from './host.ts';
+import { SOCKET_DATAGRAMS_MAX } from './network.ts';
 
 const POLL_MS = 100;
 const GIVE_UP_MS = 60_000;
@@ -99,6 +100,25 @@ export function bridgedHalves(cluster: GossipCluster, count: number): Observatio
   cluster.network.lossOf = (from, to) =>
     Number(from >= count && to >= count && from % 2 !== to % 2);
   return observeUntil(cluster, () => false, 20_000);
+}
+
+/** Pauses a host with a tenth of a core, and watches its socket for five seconds after it wakes. */
+export function wakeSmallHost(
+  cluster: GossipCluster,
+  host: GossipHost,
+  pauseMs: number,
+): { readonly fullMs: number; readonly receivedCount: number } {
+  host.datagramMs = 10 * DATAGRAM_MS;
+  cluster.stall(host, pauseMs);
+  cluster.run(pauseMs);
+
+  host.receivedCount = 0;
+  let fullMs = 0;
+  for (let ms = 0; ms < 5000; ms += 10) {
+    cluster.run(10);
+    if (host.waitingCount > 0.95 * SOCKET_DATAGRAMS_MAX) fullMs += 10;
+  }
+  return { fullMs, receivedCount: host.receivedCount };
 }
 
 export function moveThreeFarAway(cluster: GossipCluster): void {
