@@ -40,7 +40,7 @@ its peers of its doubt, and they probe too. Each suspects C when its own phi rea
   story.runUntil(() => a.side === 'majority');
 
   story.say(`The cable is back, and C answers B. Meanwhile A and B compare their lists, because only
-A suspects C. C has nothing to refute: B reports back with a new counter, which clears it.`);
+A suspects C. C has nothing to refute: B vouches for it with a new counter, which clears it.`);
   story.unplugged = null;
   story.runUntil(() => !a.isSuspicious(c));
 
