@@ -5,7 +5,7 @@ import type { MemberJson, MembersJson } from '../../src/api-types.ts';
 import type { MembersFilter } from '../../src/client/member-filter.ts';
 import { ListWriter } from '../../src/commands/members/write.ts';
 import { memberJson, membersJson, runWithAnswer } from '../support/cli.ts';
-import { examplesOf } from '../support/markdown.ts';
+import { exampleOf } from '../support/markdown.ts';
 
 const WELL = {};
 const UNSTABLE = { isUnstable: true };
@@ -40,7 +40,7 @@ function written(lists: MembersJson[], filter: MembersFilter = {}): string {
 }
 
 async function chosenByManual(list: MembersJson): Promise<string> {
-  const source = examplesOf('members', 'js').find((text) => text.startsWith('// servers.mjs'))!;
+  const source = exampleOf('members', 'serversOf');
   const { serversOf } = await import(`data:text/javascript,${encodeURIComponent(source)}`);
   return (serversOf(list) as MemberJson[]).map(({ name }) => name).join(' ');
 }
