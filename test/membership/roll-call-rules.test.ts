@@ -91,6 +91,35 @@ test.for([
   },
 );
 
+// We once relied on slow peers for their share of the calls, and suspected hosts that nobody called.
+test.for([
+  { peerRoll: [], keepsCalling: true },
+  { peerRoll: [1, 2, 3], keepsCalling: false },
+])(
+  'we keep calling the absent only while our peers are behind ($peerRoll)',
+  ({ peerRoll, keepsCalling }) => {
+    const { cluster, host, call, deliver } = setUp();
+    const showRoll = (numbers: readonly number[]): void => {
+      const present = numbers.map((number) => shortIdOf(cluster.host(number).self));
+      deliver({ kind: 'roll', isTakingPart: true, ageMs: 0, present, echo: host.self.counter });
+    };
+    cluster.network.lossOf = () => 1;
+    call();
+    showRoll([2, 3]);
+    for (let turn = 0; turn < 9; turn++) {
+      cluster.run(150);
+      showRoll(peerRoll);
+    }
+
+    const called = new Set<number>();
+    cluster.network.onSend = ({ from, to, message }) => {
+      if (from === host && message.kind === 'call') called.add(to.number);
+    };
+    cluster.run(1000);
+    expect(called.has(4)).toBe(keepsCalling);
+  },
+);
+
 // Calls that had waited in their sockets looked new, so the starved hosts kept restarting it.
 test('a roll call does not echo between starved hosts and the rest', () => {
   const cluster = new GossipCluster(30);
