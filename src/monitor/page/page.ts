@@ -247,8 +247,8 @@ function showZones(hosts: readonly HostJson[], found: ReadonlySet<HostJson>): vo
   const zones = new Map<string, HostJson[]>(hosts.map(({ zone }) => [zone, []]));
   for (const host of hosts) zones.get(host.zone)!.push(host);
   const dotOf = (host: HostJson) => {
-    const dot = make('i', found.has(host) ? host.shown : `${host.shown} dimmed`);
-    dot.title = `${host.name}: ${host.shown}`;
+    const dot = make('i', found.has(host) ? colorOf(host) : `${colorOf(host)} dimmed`);
+    dot.title = `${host.name}: ${[host.shown, badgeText(host)].filter(Boolean).join(', ')}`;
     dot.dataset.id = host.id;
     return dot;
   };
@@ -311,7 +311,7 @@ function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement
   const { id, name, shown, role, runs, hasExcessWork, address, counter, load, phi } = host;
   const tile = tiles.get(id) ?? createTile(id);
   tiles.set(id, tile);
-  tile.className = `tile ${shown}${hasExcessWork ? ' loaded' : ''}`;
+  tile.className = `tile ${colorOf(host)}${hasExcessWork ? ' loaded' : ''}`;
   const isUp = shown === 'alive' || shown === 'suspect';
   const self = name === status.name ? 'this host' : '';
   const texts = {
@@ -333,6 +333,11 @@ function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement
 
 function downtimeText({ shown, changedAt }: HostJson): string {
   return shown === 'fenced' ? '' : `${duration(Date.now() - Date.parse(changedAt))} ago`;
+}
+
+/** The class that colors a host. An unstable one looks like a suspect. */
+function colorOf({ shown, isUnstable }: HostJson): HostJson['shown'] {
+  return shown === 'alive' && isUnstable ? 'suspect' : shown;
 }
 
 function badgeText({ shown, drained, isUnstable }: HostJson): string {
