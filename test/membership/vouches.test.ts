@@ -6,17 +6,14 @@ import { GossipCluster } from '../simulator/membership/cluster.ts';
 import { wakeSmallHost, warmFleet } from '../simulator/membership/fleet-figures.ts';
 
 // It used to get 40 a second among 16, and 300 among 100.
-test.each([16, 100])(
-  'a host with 80 %% loss among %i gets under 20 datagrams a second',
-  (count) => {
-    const cluster = warmFleet(count);
-    const sick = cluster.host(7);
-    cluster.network.lossOf = (from) => (from === sick.number ? 0.8 : 0);
-    sick.receivedCount = 0;
-    cluster.run(30_000);
-    expect(sick.receivedCount / 30).toBeLessThan(20);
-  },
-);
+test.each([16, 100])('a very lossy host among %i gets under 20 datagrams a second', (count) => {
+  const cluster = warmFleet(count);
+  const sick = cluster.host(7);
+  cluster.network.lossOf = (from) => (from === sick.number ? 0.8 : 0);
+  sick.receivedCount = 0;
+  cluster.run(30_000);
+  expect(sick.receivedCount / 30).toBeLessThan(20);
+});
 
 test('a small host among 1,000 is not kept down by probes when it wakes', {
   tags: 'slow',

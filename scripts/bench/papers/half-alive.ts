@@ -121,7 +121,8 @@ function experimentOf(fault: Fault, count: number): Experiment {
     name: `Among ${count}, ${fault.name}`,
     hostsMin: count,
     run(player, seed) {
-      const calm = { ...lan(count, seed, END_MS), warmUpMs: 30_000 };
+      // Young agents are slow to call themselves unstable, which would hide false alarms.
+      const calm = { ...lan(count, seed, END_MS), warmUpMs: 80_000 };
       const sick = pick(calm, fault.sickCount);
       const all = range(0, count);
       const servers = fault.isWholeTag ? sick : all;
