@@ -87,3 +87,16 @@ test('a mere heartbeat starts no vouch', () => {
   hear('heartbeat', 2);
   expect(vouchedTo).toEqual([]);
 });
+
+// A doubt that only went to the far side earned no vouch, and nobody repeated it.
+test.each([1, 2, 3])(
+  'two groups that meet through one host stop suspecting each other (seed %i)',
+  (seed) => {
+    const cluster = new GossipCluster(12, { seed });
+    cluster.network.lossOf = (from, to) => Number(from !== 0 && to !== 0 && from % 2 !== to % 2);
+    cluster.run(20_000);
+    cluster.suspicions.length = 0;
+    cluster.run(60_000);
+    expect(cluster.suspicions).toEqual([]);
+  },
+);
