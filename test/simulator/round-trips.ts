@@ -10,7 +10,8 @@ import { range, Simulation } from './scenes/simulation.ts';
 import { World } from './world/world.ts';
 
 const HOSTS = 3;
-const TRIALS = 15;
+/** With `local`, 200 ms misses the limit by only 4 %, which fewer trials can't tell from chance. */
+const TRIALS = 31;
 const LAN_ROUND_TRIP_MS = 1;
 const LOSS = 0.01;
 /** Each packet's delay is up to this far from the mean. */
