@@ -91,7 +91,7 @@ test.for([
   },
 );
 
-// We once relied on slow peers for their share of the calls, and suspected hosts that nobody called.
+// We once relied on slow peers for their share of calls, and suspected hosts that nobody called.
 test.for([
   { peerRoll: [], keepsCalling: true },
   { peerRoll: [1, 2, 3], keepsCalling: false },

@@ -1,4 +1,4 @@
-// Turns the record of a scene into figures. A host is down in a list while it isn't reachable there.
+// Turns the record of a scene into figures. A host is down in a list while it's unreachable.
 
 import { range } from '../../../test/simulator/scenes/simulation.ts';
 import { Balancer } from './balancer.ts';

@@ -178,7 +178,7 @@ function crashBesideLossy(): Experiment {
   };
 }
 
-/** One half of the flip-flop in a small fleet, where all keep hearing the host that can only send. */
+/** Half of the flip-flop in a small fleet, where all keep hearing the host that can only send. */
 function deaf(loss: number): Experiment {
   return {
     name: `1 of 16 turns deaf, at ${100 * loss} % loss`,
