@@ -2,7 +2,8 @@
 
 import { describe, expect, test } from 'vitest';
 import { asMonotonic } from '../../src/base/pure/monotonic.ts';
-import { tagKey } from '../../src/membership/index.ts';
+import { digestEntryOf } from '../../src/membership/digests.ts';
+import { Member, tagKey } from '../../src/membership/index.ts';
 import { GossipCluster } from '../simulator/membership/cluster.ts';
 import { crashMs, median, partition, traffic } from '../simulator/membership/figures.ts';
 
@@ -130,4 +131,23 @@ test('hosts that a CPU quota keeps freezing notice a crash as soon as others', (
     return crashMs(cluster);
   });
   expect(median(times)).toBeLessThan(3700);
+});
+
+// A host joined late, and found a dead member's session in the cluster state. A peer's doubt gave
+// it that member's last counter, which it passed on without the doubt, so a third host listed it.
+test('a member that only the layer above has listed is doubted as soon as a peer doubts it', () => {
+  const cluster = settled(2);
+  const [host, peer] = [cluster.host(0), cluster.host(1)];
+  cluster.network.lossOf = (from, to) => Number(from === 0 || to === 0);
+  const dead = cluster.start();
+  cluster.timeUntil((other) => other !== peer || peer.view(dead) !== undefined);
+  cluster.crash(dead);
+
+  const { id, incarnation, info } = dead.self;
+  cluster.act(host, (step) => {
+    host.list.add(new Member(id, incarnation, info, 0, step.now));
+    const entries = [{ ...digestEntryOf(peer.view(dead)!, step.now), isDoubted: true }];
+    host.membership.receive(peer.address, peer.header(step.now), { kind: 'news', entries }, step);
+  });
+  expect(host.view(dead)!.isDoubted).toBe(true);
 });
