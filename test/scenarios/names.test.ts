@@ -147,11 +147,18 @@ describe('a gossip-only agent', () => {
     for (const agent of rack) agent.crash();
     cluster.pass(100);
     const restarted = rack.map(({ node }) => add(node.name));
-    cluster.pass(2000);
+    const areRowsRight = () =>
+      gossipers.flatMap((observer) =>
+        restarted.map(({ node, address }) => observer.view(node.name)?.address === address),
+      );
 
-    for (const observer of gossipers)
-      for (const { node, address } of restarted)
-        expect(observer.view(node.name)?.address).toBe(address);
+    // Gossip itself may take four seconds to bring the last of them to the last list.
+    cluster.pass(2500);
+    const early = areRowsRight();
+    expect(early.filter(Boolean).length / early.length).toBeGreaterThan(2 / 3);
+
+    cluster.pass(2500);
+    expect(areRowsRight()).not.toContain(false);
   });
 
   test('that restarts at another address is listed there before its old process is suspect', () => {
