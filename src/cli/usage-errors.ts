@@ -51,7 +51,7 @@ const SERF_OPTIONS = new Map([
 
 /** A serf agent needs neither, so these would be the next two errors. */
 const SERF_AGENT_HINT =
-  "unlike serf's, even the first agent needs --join HOST1,HOST2,HOST3, and agents on one machine each need a --state-dir DIR";
+  "unlike serf's, even the first agent needs --join HOST1,HOST2,HOST3, and agents on one machine each need a --state-dir DIR and a --socket PATH";
 const SERF_TABLE_HINT = 'if you know serf: quorate help serf';
 
 /** People accept a correction without thinking, so we never offer one that does harm. */
