@@ -1,6 +1,6 @@
 // --format, --write and the manual's program agree on which unstable hosts a balancer leaves out.
 
-import { describe, expect, onTestFinished, test } from 'vitest';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { MemberJson, MembersJson } from '../../src/api-types.ts';
 import type { MembersFilter } from '../../src/client/member-filter.ts';
 import { ListWriter } from '../../src/commands/members/write.ts';
@@ -25,7 +25,7 @@ async function printed(list: MembersJson, options = '--format {name}'): Promise<
   return oneLine((await runWithAnswer(`members ${options}`, list)).out);
 }
 
-function written(lists: MembersJson[], filter: MembersFilter = {}): string {
+function written(lists: MembersJson[], filter: MembersFilter = {}, afterwards = () => {}): string {
   const versions: string[] = [];
   const file = { read: () => '', leaveAlone() {}, set: (text: string) => versions.push(text) };
   const writer = new ListWriter(
@@ -36,6 +36,7 @@ function written(lists: MembersJson[], filter: MembersFilter = {}): string {
   );
   onTestFinished(() => writer.close());
   for (const list of lists) writer.update({ list, isStale: false });
+  afterwards();
   return oneLine(versions.at(-1)!);
 }
 
@@ -75,6 +76,26 @@ test('hosts that have no line do not count as servers that remain', async () => 
 
 test('nor do drained hosts', () => {
   expect(written([listOf([{ ineligibleReason: 'drained' }, UNSTABLE])])).toBe('n2');
+});
+
+describe('servers that withdraw their tag', () => {
+  const before = listOf([UNSTABLE, WELL, WELL, WELL]);
+  const checksFail = listOf([UNSTABLE, WELL]);
+
+  test('count as down', () => {
+    expect(written([before, checksFail])).toBe('n1 n2');
+  });
+
+  test('count as servers again when they return', () => {
+    expect(written([before, checksFail, before])).toBe('n2 n3 n4');
+  });
+
+  test('stop counting after ten minutes', () => {
+    vi.useFakeTimers();
+    onTestFinished(() => void vi.useRealTimers());
+    const wait = () => void vi.advanceTimersByTime(601_000);
+    expect(written([before, checksFail], {}, wait)).toBe('n2');
+  });
 });
 
 test('an unstable host stays out of the file while the balancer is cut off', () => {
