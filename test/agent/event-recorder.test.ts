@@ -1,8 +1,9 @@
 // Which events the agent records.
 
-import { expect, test } from 'vitest';
+import { setImmediate as nextTurn } from 'node:timers/promises';
+import { describe, expect, test } from 'vitest';
 import type { NewEvent } from '../../src/agent/events/event-log.ts';
-import { EventRecorder } from '../../src/agent/events/event-recorder.ts';
+import { EVENTS_PER_TURN, EventRecorder } from '../../src/agent/events/event-recorder.ts';
 import { LockHistory } from '../../src/agent/events/lock-history.ts';
 import type { Logger } from '../../src/agent/log/log.ts';
 
@@ -48,4 +49,36 @@ test("this host's own turn is logged, and so is a takeover after a loss", () => 
   record('lock-lost', 'n1', 5);
   record('lock-acquired', 'n2', 6);
   expect(logged).toEqual(['lock-acquired', 'lock-lost', 'lock-acquired']);
+});
+
+describe('a mass change', () => {
+  const NAMES = Array.from({ length: 5000 }, (_, i) => `g${i}`);
+
+  function recordAll() {
+    const { recorder, logged } = setup();
+    const published: string[] = [];
+    recorder.subscribe(({ member }) => published.push(member));
+    for (const member of NAMES) recorder.record({ type: 'member-alive', member, reason: '' });
+    return { recorder, logged, published };
+  }
+
+  test('is logged a slice at a time', async () => {
+    const { logged } = recordAll();
+    expect(logged).toHaveLength(EVENTS_PER_TURN);
+    await nextTurn();
+    expect(logged).toHaveLength(2 * EVENTS_PER_TURN);
+  });
+
+  test('is not overtaken by a later event', async () => {
+    const { recorder, published } = recordAll();
+    recorder.record({ type: 'reconnected', member: 'n1', reason: '' });
+    while (published.length <= NAMES.length) await nextTurn();
+    expect(published).toEqual([...NAMES, 'n1']);
+  });
+
+  test('is logged in full before the agent ends', () => {
+    const { recorder, logged } = recordAll();
+    recorder.flush();
+    expect(logged).toHaveLength(NAMES.length);
+  });
 });
