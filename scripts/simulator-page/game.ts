@@ -2,7 +2,7 @@
 // things. It records the frames and narration that the page displays. The same acts at the same
 // times always produce the same history, so the page rewinds by replaying them.
 
-import { type CoreEvent, type Node, PHI_SUSPECT } from '../../src/quorum/index.ts';
+import { type CoreEvent, type MemberView, PHI_SUSPECT } from '../../src/quorum/index.ts';
 import { nameOf, range } from '../../test/simulator/scenes/simulation.ts';
 import { beginFault, type FaultAction } from '../../test/simulator/world/faults.ts';
 import type { Host } from '../../test/simulator/world/host.ts';
@@ -185,9 +185,9 @@ export class Game implements ClusterHistory {
     this.lines.push({ atMs: this.nowMs, tone, text });
   }
 
-  #memberRows(host: Host, node: Node): MemberRow[] {
+  #memberRows(host: Host): MemberRow[] {
     const previous = this.frames.at(-1)?.hosts[host.index]?.members ?? [];
-    return node.members(host.clock.nowMs()).map(({ id, name, counter, phi, state }) => {
+    return measuredMembers(host).map(({ id, name, counter, phi, state }) => {
       let suspectedAtMs = previous.find((row) => row.id === id)?.suspectedAtMs ?? null;
       if (state === 'suspect') suspectedAtMs ??= this.nowMs;
       if (state === 'alive') suspectedAtMs = null;
@@ -198,9 +198,7 @@ export class Game implements ClusterHistory {
   readonly #captureFrame = (): void => {
     const { hosts, scheduler } = this.#world;
     // The member list of every host that has a lease.
-    const lists = hosts.flatMap((host) =>
-      leaseLeftMs(host) > 0 ? [host.process!.node.members(host.clock.nowMs())] : [],
-    );
+    const lists = hosts.flatMap((host) => (leaseLeftMs(host) > 0 ? [measuredMembers(host)] : []));
     const frames = hosts.map((host): HostFrame => {
       const node = host.isSuspended ? undefined : host.process?.node;
       const views = lists.flatMap((list) => viewOf(list, host.name) ?? []);
@@ -225,7 +223,7 @@ export class Game implements ClusterHistory {
         leaseUntilMs: remainingMs > 0 ? this.nowMs + remainingMs : null,
         seen,
         heardAtMs: this.nowMs - Math.min(...lost.map(({ ageMs }) => ageMs), this.nowMs),
-        members: node === undefined ? [] : this.#memberRows(host, node),
+        members: node === undefined ? [] : this.#memberRows(host),
       };
     });
     for (const service of SERVICES) {
@@ -280,15 +278,18 @@ function servicesOf(host: Host): readonly string[] {
   return host.children.flatMap(({ place }) => place?.lock ?? []);
 }
 
+function measuredMembers({ process, clock }: Host): MemberView[] {
+  const { node } = process!;
+  const now = clock.nowMs();
+  return node.members(now).map((row) => ({ ...row, ...node.measure(row, now) }));
+}
+
 function leaseLeftMs({ process, isSuspended, clock }: Host): number {
   return isSuspended ? 0 : (process?.node.leaseRemainingMs(clock.nowMs(), clock.bootMs()) ?? 0);
 }
 
 /** The row for another host. One with a new disk is listed twice, so we prefer the live row. */
-function viewOf(
-  list: ReturnType<Node['members']>,
-  name: string,
-): ReturnType<Node['members']>[number] | null {
+function viewOf(list: readonly MemberView[], name: string): MemberView | null {
   const rows = list.filter((row) => row.name === name && !row.isSelf);
   return rows.find(({ state }) => state === 'alive') ?? rows[0] ?? null;
 }

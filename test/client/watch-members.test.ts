@@ -4,7 +4,7 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { membersJson } from '../../src/api/responses/views.ts';
+import { selectMembers } from '../../src/api/responses/views.ts';
 import type { MembersJson } from '../../src/api-types.ts';
 import { watchMembers } from '../../src/client/watch-members.ts';
 import { fakeAgent } from '../support/fake-agent.ts';
@@ -13,7 +13,11 @@ const HANG_MS = 100;
 
 /** Yields, for each list, the number of the request that led to it. The first few are slow. */
 async function* requestsShown(slowCount: number): AsyncGenerator<number> {
-  const list: MembersJson = { ...membersJson(fakeAgent(), {}), isStarting: false };
+  const list: MembersJson = {
+    ...selectMembers(fakeAgent(), {}).head,
+    members: [],
+    isStarting: false,
+  };
   let requestCount = 0;
   const source: Parameters<typeof watchMembers>[0] = {
     async *memberLines(_filter, signal) {

@@ -112,9 +112,12 @@ function measuredCells(member: MemberJson): Cell[] {
   ];
 }
 
-function stateCell({ state, isReachable, isUnstable, ageMs }: MemberJson): Cell {
+function stateCell(member: MemberJson): Cell {
+  const { state, isReachable, isUnstable } = member;
   if (isReachable && isUnstable) return { text: `${state}, unstable`, color: 'yellow' };
-  return { text: isReachable ? state : `${state} ${shortDuration(ageMs)}`, color: COLORS[state] };
+  // In a fleet, a gossip-only host's heartbeat may have been minutes old when it went down.
+  const downMs = member.isGossipOnly ? Date.now() - Date.parse(member.changedAt) : member.ageMs;
+  return { text: isReachable ? state : `${state} ${shortDuration(downMs)}`, color: COLORS[state] };
 }
 
 function phiCell({ phi }: MemberJson): Cell {

@@ -6,7 +6,7 @@
 import { FAILING_TAG_PREFIX } from '../../agent/tags/host-tags.ts';
 import type { HostProblemJson } from '../../api-types.ts';
 import { COUNTER_TICK_MS } from '../../base/pure/monotonic.ts';
-import type { Entry, MemberView, MonotonicMs, NodeView } from '../../quorum/index.ts';
+import type { Entry, Measurements, MemberRow, MonotonicMs, NodeView } from '../../quorum/index.ts';
 import { formatNames } from '../overview/timeline.ts';
 
 /**
@@ -47,10 +47,9 @@ export function failingTags(view: NodeView, now: MonotonicMs): HostProblemJson[]
 
 /** By tag. */
 function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingCheck[]> {
-  const isFailure = ({ key }: Entry): boolean => key.startsWith(FAILING_TAG_PREFIX);
   const hosts = view
-    .members(now, undefined, (row) => row.isReachable && row.values.entries.some(isFailure))
-    .filter((host) => host.isGossipOnly && uptimeMsOf(host) >= STARTUP_MS);
+    .selection(hasFailingCheck, now)
+    .filter((host) => uptimeMsOf(view.measure(host, now)) >= STARTUP_MS);
   const checks = new Map<string, FailingCheck[]>();
   for (const { name, values } of hosts) {
     for (const { key, setAt } of values.entries.filter(isFailure)) {
@@ -62,8 +61,16 @@ function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingChe
   return checks;
 }
 
+function hasFailingCheck({ isGossipOnly, isReachable, values }: MemberRow): boolean {
+  return isGossipOnly && isReachable && values.entries.some(isFailure);
+}
+
+function isFailure({ key }: Entry): boolean {
+  return key.startsWith(FAILING_TAG_PREFIX);
+}
+
 /** A heartbeat counter doubles as its agent's clock. */
-function uptimeMsOf({ counter, ageMs }: MemberView): number {
+function uptimeMsOf({ counter, ageMs }: Measurements): number {
   return COUNTER_TICK_MS * counter + ageMs;
 }
 

@@ -2,8 +2,7 @@
 // the cluster. A rack's hosts find out one after another, and must not cause an alert each.
 
 import type { HostProblemJson } from '../../api-types.ts';
-import { isUnstable } from '../../membership/index.ts';
-import type { MonotonicMs, NodeView } from '../../quorum/index.ts';
+import type { MemberRow, MonotonicMs, NodeView } from '../../quorum/index.ts';
 import { formatNames } from '../overview/timeline.ts';
 
 /** The problem outlasts the outages of a flapping link. After a longer one, the host is down. */
@@ -11,8 +10,8 @@ const OUTAGE_MS_MAX = 60_000;
 
 export function unstableHosts(view: NodeView, now: MonotonicMs): HostProblemJson[] {
   const names = view
-    .members(now, undefined, isUnstable)
-    .filter((host) => host.isUnstable && (host.isReachable || now - host.since < OUTAGE_MS_MAX))
+    .selection(isUnstable, now)
+    .filter((host) => host.isReachable || now - host.since < OUTAGE_MS_MAX)
     .map(({ name }) => name);
   if (names.length === 0) return [];
 
@@ -26,4 +25,8 @@ export function unstableHosts(view: NodeView, now: MonotonicMs): HostProblemJson
   return [
     { code: 'network-unstable', host: null, message: `${formatNames(names)} ${symptom}`, hint },
   ];
+}
+
+function isUnstable(row: MemberRow): boolean {
+  return row.isUnstable;
 }

@@ -137,6 +137,7 @@ export class Agent {
     const heard = this.#heard.get(other);
     row.values = heard?.values ?? Values.NONE;
     row.ageMs = nowMs - (heard?.atMs ?? this.#startedAtMs);
+    row.suspectSince = row.ageMs < SUSPECT_MS ? null : asMonotonic(nowMs - row.ageMs + SUSPECT_MS);
     row.hasSession = this.host.knownState.sessions[name]?.end === null;
     if (row === before) return null;
     this.#rows.set(name, row);

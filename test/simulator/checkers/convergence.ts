@@ -7,7 +7,7 @@
 // We poll each agent's list and compare it with the processes that are really running. Counting is
 // cheap, so we only compare rows once the counts match.
 
-import type { MemberView } from '../../../src/quorum/index.ts';
+import type { MemberRow } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
@@ -71,7 +71,7 @@ export class Convergence implements Checker {
   }
 
   /** No majority will ever declare such a host failed, so it stays suspect until it's forgotten. */
-  #diedWithoutSession({ name, state, sessionNumber }: MemberView): boolean {
+  #diedWithoutSession({ name, state, sessionNumber }: MemberRow): boolean {
     return (
       state === 'suspect' &&
       sessionNumber === 0 &&

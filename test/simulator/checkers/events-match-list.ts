@@ -5,10 +5,14 @@
 // Two things are exempt. The agent's own state has events of its own (`quorate` and `fenced`) that
 // don't cover its start and exit, so we only compare its time, from its first fence on. And a host
 // that had already ended when the agent first heard of it is history, not an event.
+//
+// Readers share the rows of gossip-only hosts with the code that emits the events, so the two would
+// agree even if both had missed a change. We therefore build those rows afresh, and compare.
 
 import type { MemberStateJson } from '../../../src/api-types.ts';
-import type { CoreEvent, Effect, Input, MemberView } from '../../../src/quorum/index.ts';
+import type { CoreEvent, Effect, Input, MemberRow } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
+import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
 const STATE_AFTER: Partial<Record<CoreEvent['type'], MemberStateJson>> = {
@@ -32,9 +36,14 @@ interface Change {
 
 export class EventsMatchList implements Checker {
   readonly rule = 'events-match-list';
+  readonly #world: World;
   readonly #replayed: Map<string, Change>[] = [];
   readonly #own: (Change | undefined)[] = [];
   readonly #quorate = new Set<Host>();
+
+  constructor(world: World) {
+    this.#world = world;
+  }
 
   started(host: Host): void {
     this.#replayed[host.index] = new Map();
@@ -66,9 +75,28 @@ export class EventsMatchList implements Checker {
     return null;
   }
 
-  viewed(host: Host, members: readonly MemberView[]): string | null {
+  viewed(host: Host, members: readonly MemberRow[]): string | null {
     // The step in which an agent exits reports nothing more.
     if (host.process?.node.state === 'left') return null;
+    return this.#staleRow(host, members) ?? this.#unreportedRow(host, members);
+  }
+
+  #staleRow(host: Host, members: readonly MemberRow[]): string | null {
+    const { node } = host.process!;
+    const now = host.clock.nowMs();
+    const listed = new Set(members.map(({ name }) => name));
+    for (const { name } of this.#world.hosts) {
+      if (!listed.has(name) && node.member(name, now) !== null) return `${name} is not listed`;
+    }
+    for (const row of members.filter(({ isGossipOnly }) => isGossipOnly)) {
+      const shared = JSON.stringify({ ...row, ...node.measure(row, now) });
+      const fresh = JSON.stringify(node.member(row.name, now));
+      if (shared !== fresh) return `${row.name} is listed as ${shared}, but is ${fresh}`;
+    }
+    return null;
+  }
+
+  #unreportedRow(host: Host, members: readonly MemberRow[]): string | null {
     const replayed = this.#replayed[host.index]!;
     for (const { name, state, since, isSelf } of members) {
       const reported = isSelf ? this.#own[host.index] : replayed.get(name);
