@@ -2,13 +2,10 @@
 // list, both over the API and on the command line.
 
 import { execFileSync } from 'node:child_process';
-import { on, once } from 'node:events';
-import { createConnection } from 'node:net';
 import { setTimeout as pause } from 'node:timers/promises';
-import type { MembersJson } from '../../src/api-types.ts';
 import { type Build, startQuorate } from './builds.ts';
 import { Comparison, type Contender } from './comparison.ts';
-import { HOST_COUNT, type MemberListReader, type MemberListService } from './member-list.ts';
+import { connectToQuorate, HOST_COUNT, type MemberListService } from './member-list.ts';
 import { isInstalled } from './peer-processes.ts';
 import { startSerf } from './serf.ts';
 import { cpuMs, memoryMb } from './usage.ts';
@@ -106,28 +103,7 @@ async function quorateService(build: Build): Promise<QuorateService> {
     build,
     socketPath,
     pids: agents.map(({ pid }) => pid),
-    connect: () => connectTo(socketPath),
+    connect: () => connectToQuorate(socketPath),
     close,
-  };
-}
-
-/**
- * Node's HTTP client needs more time for a request than the agent does, so we would be measuring
- * the client. This one is as bare as the one for serf.
- */
-async function connectTo(socketPath: string): Promise<MemberListReader> {
-  const socket = createConnection(socketPath).setEncoding('utf8');
-  await once(socket, 'connect');
-  const chunks = on(socket, 'data');
-  return {
-    async read() {
-      socket.write('GET /v1/members HTTP/1.1\r\nHost: q\r\n\r\n');
-      // The body is one line of JSON.
-      let response = '';
-      while (!response.endsWith('}\n')) response += (await chunks.next()).value[0];
-      const list: MembersJson = JSON.parse(response.slice(response.indexOf('\r\n\r\n')));
-      return list.members.length;
-    },
-    close: () => socket.destroy(),
   };
 }

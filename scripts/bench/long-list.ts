@@ -1,75 +1,77 @@
-// What a mass failure costs one real agent whose list is longer than any fleet that we simulate.
-// Light peers spread no news, so the agent has to notice the failure by itself.
+// What a large fleet's events cost a real voter. Light peers spread no doubts, so the voters have
+// to notice a failure by themselves, which takes them a little longer than in a real fleet.
 
-import { setTimeout as pause } from 'node:timers/promises';
-import { Fleet } from '../../test/support/agents.ts';
-import { watchEvents } from '../../test/support/event-watch.ts';
-import { LightPeers } from '../../test/support/light-peers.ts';
-import { type Build, fleetOptions } from './builds.ts';
+import { join } from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import type { AgentProcess } from '../../test/support/agents.ts';
+import { until } from '../../test/support/until.ts';
+import type { Build } from './builds.ts';
 import { Comparison } from './comparison.ts';
+import { LightFleet } from './light-fleet.ts';
 import { cpuMs, memoryMb } from './usage.ts';
 
-/** Keeps the cost of the start out of the figures. */
-const SETTLE_MS = 5000;
-const CALM_MS = 10_000;
-const WAIT_MS_MAX = 300_000;
+const PROBE = join(import.meta.dirname, '..', '..', 'scripts', 'bench', 'longest-turn.cjs');
+/** Long enough for a check for problems, which runs every eight seconds. */
+const AFTERMATH_MS = 9000;
 
 export async function longList(builds: readonly Build[], peerCount: number): Promise<void> {
   const table = new Comparison();
   for (const build of builds) {
-    const peers = await LightPeers.start({ count: peerCount, peer: (i) => ({ name: nameOf(i) }) });
-    const fleet = new Fleet(fleetOptions(build));
+    const fleet = await LightFleet.start(build, peerCount, ['--require', PROBE]);
     try {
-      await killFifth(fleet, peers, (label, sample) => table.add(label, build, sample));
+      await playScenes(fleet, (label, sample) => table.add(label, build, sample));
     } finally {
       await fleet.close();
-      await peers.close();
     }
   }
-  table.print(`one agent among ${peerCount} light peers`);
+  table.print(`a voter among ${peerCount} light peers`);
 }
 
-async function killFifth(
-  fleet: Fleet,
-  peers: LightPeers,
+async function playScenes(
+  fleet: LightFleet,
   record: (label: string, sample: number) => void,
 ): Promise<void> {
-  const { addresses } = peers;
-  const agent = await fleet.start({ flags: ['--role', 'gossip', '--join', addresses[0]!] });
-  const pids = [agent.pid];
-  // We follow its events, because polling so long a list would cost it more than the failure does.
-  const alive = new Set<string>();
-  await watchEvents(agent, {
-    push({ event: { type, member = '' } }) {
-      if (member === agent.name) return;
-      if (type === 'member-joined' || type === 'member-alive') alive.add(member);
-      if (type === 'member-suspect') alive.delete(member);
-    },
-  });
-  const untilListed = (indexes: readonly number[]): Promise<void> =>
-    fleet.waitFor(
-      () => `the agent lists ${indexes.length} peers as alive; it lists ${alive.size}`,
-      () => alive.size === indexes.length && indexes.every((i) => alive.has(nameOf(i))),
-      WAIT_MS_MAX,
-    );
-  await untilListed([...addresses.keys()]);
-  await pause(SETTLE_MS);
+  const { voter, peers, peerCount } = fleet;
+  const play = async (scene: string, act: () => Promise<void>): Promise<void> => {
+    const beganAtMs = performance.now();
+    const cpuBeforeMs = cpuMs([voter.pid]);
+    await act();
+    record(`${scene}: until the lists are right, s`, (performance.now() - beganAtMs) / 1000);
+    record(`${scene}: CPU, s`, (cpuMs([voter.pid]) - cpuBeforeMs) / 1000);
+    await sleep(AFTERMATH_MS);
+    record(`${scene}: longest turn, ms of CPU`, await takeLongestTurnMs(voter));
+  };
+  const silenceOneIn = (step: number): Promise<void> => {
+    peers.silence((index) => index % step === step - 1);
+    return fleet.untilAlive(peerCount - Math.floor(peerCount / step));
+  };
+  const revive = (): Promise<void> => {
+    peers.revive();
+    return fleet.untilAlive(peerCount);
+  };
 
-  const cpuAtStartMs = cpuMs(pids);
-  await pause(CALM_MS);
-  const cpuAtFailureMs = cpuMs(pids);
-  record('calm: CPU, % of a core', (100 * (cpuAtFailureMs - cpuAtStartMs)) / CALM_MS);
-  record('calm: resident memory, MB', memoryMb(pids, 'VmRSS'));
+  await takeLongestTurnMs(voter);
+  await play('joining', () => fleet.meet());
+  await sleep(2 * AFTERMATH_MS);
+  record('idle: longest turn, ms of CPU', await takeLongestTurnMs(voter));
+  record('idle: resident memory, MB', memoryMb([voter.pid], 'VmRSS'));
 
-  const isDead = (index: number): boolean => index % 5 === 4;
-  const failedAtMs = performance.now();
-  peers.silence(isDead);
-  await untilListed([...addresses.keys()].filter((i) => !isDead(i)));
-  record('a fifth die: until the list is right, s', (performance.now() - failedAtMs) / 1000);
-  record('a fifth die: CPU, s', (cpuMs(pids) - cpuAtFailureMs) / 1000);
-  record('peak of resident memory, MB', memoryMb(pids, 'VmHWM'));
+  await play('a fifth die', () => silenceOneIn(5));
+  await play('a fifth return', revive);
+  await play('half are cut off', () => silenceOneIn(2));
+  await play('half return', revive);
+  await play('all change a tag', () => fleet.changeTags(peerCount));
+  await play('a fifth join', () => fleet.join(Math.floor(peerCount / 5)));
+  record('peak of resident memory, MB', memoryMb([voter.pid], 'VmHWM'));
+  record('leases that voters lost', fleet.fenceCount);
 }
 
-function nameOf(index: number): string {
-  return `peer-${index}`;
+/** Since the last call (longest-turn.cjs). */
+async function takeLongestTurnMs(agent: AgentProcess): Promise<number> {
+  const offset = agent.stderr.length;
+  const find = (): string | undefined =>
+    /longest turn: (.*)\n/.exec(agent.stderr.slice(offset))?.[1];
+  agent.send('SIGURG');
+  await until(() => find() !== undefined, 'the agent reports its longest turn');
+  return Number(find());
 }
