@@ -2,6 +2,8 @@
 
 import type { Incarnation } from '../base/pure/hash.ts';
 import type { Random } from '../base/pure/random.ts';
+import { IdTable } from './id-table.ts';
+import { IndexRotation } from './index-rotation.ts';
 import type { Member } from './member.ts';
 import type { MemberList } from './member-list.ts';
 import { LIST_LIMITS, type ShortId, shortIdOf } from './messages.ts';
@@ -31,15 +33,20 @@ export interface PlannedCall {
 
 export class Attendance {
   readonly #random: Random;
-  /** Those that had not departed when we began. Whoever joins later is left to the probes. */
-  readonly #members = new Map<ShortId, Incarnation>();
-  readonly #present: ShortId[] = [];
-  readonly #absent = new Rotation<ShortId>();
+  /**
+   * Those that had not departed when we began. Whoever joins later is left to the probes. All other
+   * fields refer to a member by its index in here.
+   */
+  readonly #members: IdTable;
+  readonly #incarnations: { readonly hi: Uint32Array; readonly lo: Uint32Array };
+  /** In the order in which we found them. Only the first `#presentCount` are in use. */
+  readonly #present: Uint16Array;
+  readonly #absent: IndexRotation;
   // The absent again, in the order in which we call them: those that have sent us a packet, those
   // that were live when we began, and those that were already suspect.
-  readonly #heard = new Rotation<ShortId>();
-  readonly #live = new Rotation<ShortId>();
-  readonly #suspects = new Rotation<ShortId>();
+  readonly #heard = new Rotation<number>();
+  readonly #live: IndexRotation;
+  readonly #suspects: IndexRotation;
   #betterInformed: Incarnation | null = null;
   #turns = 0;
   /** Since we last found somebody. */
@@ -48,14 +55,31 @@ export class Attendance {
 
   constructor(list: MemberList, random: Random) {
     this.#random = random;
-    for (const position of random.permutation(list.size)) {
+    const { size } = list;
+    this.#members = new IdTable(size);
+    this.#incarnations = { hi: new Uint32Array(size), lo: new Uint32Array(size) };
+    this.#present = new Uint16Array(size);
+    this.#absent = new IndexRotation(size);
+    this.#live = new IndexRotation(size);
+    this.#suspects = new IndexRotation(size);
+
+    for (const position of random.wholePermutation(size)) {
       const member = list.at(position)!;
       if (member.departed !== null) continue;
-      const id = shortIdOf(member);
-      this.#members.set(id, member.incarnation);
-      this.#absent.add(id);
-      (member.isLive ? this.#live : this.#suspects).add(id);
+      const index = this.#members.add(shortIdOf(member));
+      this.#incarnations.hi[index] = member.incarnation.hi;
+      this.#incarnations.lo[index] = member.incarnation.lo;
+      this.#absent.add(index);
+      (member.isLive ? this.#live : this.#suspects).add(index);
     }
+  }
+
+  get #presentCount(): number {
+    return this.#members.size - this.#absent.size;
+  }
+
+  #incarnationAt(index: number): Incarnation {
+    return { hi: this.#incarnations.hi[index]!, lo: this.#incarnations.lo[index]! };
   }
 
   get isComplete(): boolean {
@@ -72,12 +96,12 @@ export class Attendance {
    * minority would otherwise keep finding one more of its hosts, and not learn that it's cut off.
    */
   get isExhausted(): boolean {
-    const callsMax = (1 + this.#present.length) * CALLS_MAX * QUIET_TURNS.withRoll;
+    const callsMax = (1 + this.#presentCount) * CALLS_MAX * QUIET_TURNS.withRoll;
     return this.#isQuiet || (this.#turns >= QUIET_TURNS.total && callsMax < this.#live.size);
   }
 
   get absent(): Incarnation[] {
-    return [...this.#absent].map((id) => this.#members.get(id)!);
+    return Array.from(this.#absent, (index) => this.#incarnationAt(index));
   }
 
   /** Call this before marking those on the roll as present. */
@@ -88,11 +112,15 @@ export class Attendance {
 
   /** Returns the member if it was absent until now. */
   markPresent(id: ShortId): Incarnation | undefined {
-    if (!this.#absent.delete(id)) return undefined;
-    for (const ids of [this.#heard, this.#live, this.#suspects]) ids.delete(id);
-    this.#present.push(id);
+    const index = this.#members.indexOf(id);
+    if (index === undefined || !this.#absent.has(index)) return undefined;
+    this.#present[this.#presentCount] = index;
+    this.#absent.delete(index);
+    this.#heard.delete(index);
+    this.#live.delete(index);
+    this.#suspects.delete(index);
     this.#quietTurns = { withRoll: 0, total: 0 };
-    return this.#members.get(id);
+    return this.#incarnationAt(index);
   }
 
   /**
@@ -100,8 +128,8 @@ export class Attendance {
    * would hardly find each other by chance.
    */
   observePacket(sender: Member): void {
-    const id = shortIdOf(sender);
-    if (this.#absent.has(id)) this.#heard.add(id);
+    const index = this.#members.indexOf(shortIdOf(sender));
+    if (index !== undefined && this.#absent.has(index)) this.#heard.add(index);
   }
 
   /**
@@ -115,38 +143,42 @@ export class Attendance {
     this.#turns += 1;
     this.#quietTurns.total += 1;
     if (this.#absent.size === 0) return [];
-    const { shortIdsMax } = LIST_LIMITS;
     return [
-      ...this.#nextAbsent().map((id) => ({ to: this.#members.get(id)!, wanted: [] })),
-      ...this.#nextPeers().map((to) => ({ to, wanted: this.#absent.next(shortIdsMax) })),
+      ...this.#nextAbsent().map((index) => ({ to: this.#incarnationAt(index), wanted: [] })),
+      ...this.#nextPeers().map((to) => ({ to, wanted: this.#nextWanted() })),
     ];
   }
 
-  #nextAbsent(): ShortId[] {
+  #nextWanted(): ShortId[] {
+    return this.#absent.next(LIST_LIMITS.shortIdsMax).map((index) => this.#members.at(index));
+  }
+
+  #nextAbsent(): number[] {
     const limit = Math.min(
       rampedCalls(this.#turns, this.#quietTurns.total),
       callsForList(this.#members.size),
       CALLS_MAX,
     );
-    const ids = new Set(this.#heard.next(limit / 2));
-    for (const id of ids) this.#heard.delete(id);
+    const indexes = new Set(this.#heard.next(limit / 2));
+    for (const index of indexes) this.#heard.delete(index);
     // Once the turns are quiet, call only those that we have heard from. All others have had their
     // calls, and we are just waiting for distant hosts.
-    if (this.#isQuiet) return [...ids];
+    if (this.#isQuiet) return [...indexes];
     for (const candidates of [this.#live, this.#suspects]) {
       // Those present divide the calls between them. Each rounds its share up or down at random.
-      const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#present.length);
-      const count = Math.min(Math.floor(share + this.#random.unit()), limit - ids.size);
-      for (const id of candidates.next(count)) ids.add(id);
+      const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#presentCount);
+      const count = Math.min(Math.floor(share + this.#random.unit()), limit - indexes.size);
+      for (const index of candidates.next(count)) indexes.add(index);
     }
-    return [...ids];
+    return [...indexes];
   }
 
   /** The present members whose rolls we ask for: enough to cover all the absent in one sweep. */
   #nextPeers(): Incarnation[] {
     const count = 1 + Math.floor(this.#absent.size / LIST_LIMITS.shortIdsMax / TURNS_PER_SWEEP);
-    const ids = this.#random.sample(this.#present, Math.min(count, CALLS_MAX));
-    const peers = ids.map((id) => this.#members.get(id)!);
+    const present = this.#present.subarray(0, this.#presentCount);
+    const indexes = this.#random.sample(present, Math.min(count, CALLS_MAX));
+    const peers = indexes.map((index) => this.#incarnationAt(index));
     if (this.#betterInformed !== null) peers[0] = this.#betterInformed;
     this.#betterInformed = null;
     return peers;

@@ -69,5 +69,5 @@ export function keyOf({ lo, hi }: Incarnation): string {
  * 1 in 70 million.
  */
 export function shortKeyOf({ lo, hi }: Incarnation): number {
-  return (hi % 2 ** 21) * 2 ** 32 + lo;
+  return (hi & (2 ** 21 - 1)) * 2 ** 32 + lo;
 }

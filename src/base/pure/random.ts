@@ -76,12 +76,29 @@ export class Random {
     }
   }
 
-  /** Returns up to `count` different items, in random order. */
-  sample<Item>(items: readonly Item[], count: number): Item[] {
-    const remaining = [...items];
+  /** The same order as `permutation`, and quicker if all are needed. */
+  wholePermutation(count: number): Uint32Array {
+    const items = new Uint32Array(count).map((_, i) => i);
+    for (let i = 0; i < count; i++) {
+      const j = i + this.below(count - i);
+      const swapped = items[i]!;
+      items[i] = items[j]!;
+      items[j] = swapped;
+    }
+    return items;
+  }
+
+  /** Returns up to `count` different items, in random order. It doesn't look at the others. */
+  sample<Item>(items: ArrayLike<Item>, count: number): Item[] {
     const picked: Item[] = [];
-    while (picked.length < count && remaining.length > 0) {
-      picked.push(...remaining.splice(this.below(remaining.length), 1));
+    const takenAscending: number[] = [];
+    while (picked.length < Math.min(count, items.length)) {
+      // Draw among those that are left, and then skip over those that are taken.
+      const rank = this.below(items.length - picked.length);
+      let skipped = 0;
+      while (skipped < picked.length && takenAscending[skipped]! <= rank + skipped) skipped += 1;
+      takenAscending.splice(skipped, 0, rank + skipped);
+      picked.push(items[rank + skipped]!);
     }
     return picked;
   }
