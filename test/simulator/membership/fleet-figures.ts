@@ -42,8 +42,17 @@ export function observeUntil(
     peakReceived: 0,
     peakSent: 0,
   };
+  // Reading all lists is slow, so each poll begins with the host that was wrong at the last one.
+  let next = 0;
+  const holdsForAll = (): boolean => {
+    for (let i = 0; i < running.length; i++) {
+      if (!holds(running[next]!)) return false;
+      next = (next + 1) % running.length;
+    }
+    return true;
+  };
   for (let ms = 0; ms < limitMs; ms += POLL_MS) {
-    if (running.every(holds)) return { ms, ...seen };
+    if (holdsForAll()) return { ms, ...seen };
     if (ms % 1000 === 0) {
       network.sentCount = 0;
       for (const host of running) host.receivedCount = 0;

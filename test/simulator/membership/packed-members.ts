@@ -1,0 +1,229 @@
+// Stores each member of one list as seven integers, and turns it into a real `Member` for the length
+// of one step.
+//
+// The failure detector compares the members that it probes by reference, so those stay objects until
+// its doubts and vouches have expired. What differs from a real list:
+//
+// - Times are whole milliseconds.
+// - Whoever else holds on to a member sees it as it was at that time: news that waits to be sent,
+//   and the latest peers of probe-timeouts.ts and self-check.ts.
+// - What only users and the quorum read is lost: most of a suspicion's evidence, and `directSince`.
+
+import { assert } from '../../../src/base/pure/assert.ts';
+import { asMonotonic, COUNTER_TICK_MS, LONG_AGO } from '../../../src/base/pure/monotonic.ts';
+import { checksumOf } from '../../../src/membership/checksums.ts';
+import { Member } from '../../../src/membership/index.ts';
+import { NOT_PROBED, type ProbeRecord } from '../../../src/membership/probe-record.ts';
+import type { Roster } from './roster.ts';
+
+const [FLAGS, COUNTER, SENT_AT, BEGAN_AT, CALIBRATED_AT, DIRECT_AT, SUSPECT_SINCE] = [
+  0, 1, 2, 3, 4, 5, 6,
+] as const;
+const FIELDS = 7;
+
+// The bits of FLAGS. The next seven count missed probes, and the rest is the values' edition.
+const IS_LISTED = 1;
+const IS_DIRECT = 2;
+const HAS_ROUND_TRIPS = 4;
+const ANSWERS = 8;
+const DOES_NOT_ANSWER = 16;
+const IS_SUSPECT = 32;
+const WAS_ABSENT = 64;
+/** The object in `#kept` counts, and the rest of the row doesn't. */
+const IS_KEPT = 128;
+const IS_QUEUED = 256;
+const MISSES_SHIFT = 9;
+const MISSES_MAX = 127;
+const EDITION_SHIFT = 16;
+
+/** Longer than vouches.ts remembers anything, with `lan`. */
+const KEEP_MS = 5000;
+const NOBODY: readonly string[] = [];
+
+export class PackedMembers {
+  readonly roster: Roster;
+  readonly #rows: Int32Array;
+  readonly #roundTrips = new Map<number, Member['roundTrips']>();
+  readonly #kept = new Map<number, { readonly member: Member; untilMs: number }>();
+  /** Those that have only just been removed, or still wait for a probe. */
+  readonly #removed = new Map<number, Member>();
+  #lentNumbers: number[] = [];
+  #nowMs = 0;
+  #sweepAtMs = 0;
+
+  constructor(roster: Roster) {
+    this.roster = roster;
+    this.#rows = new Int32Array(FIELDS * roster.capacity);
+  }
+
+  get(number: number): Member | undefined {
+    this.#takeTurn();
+    const lent = this.roster.lent[number];
+    if (lent !== undefined) return lent;
+    const flags = this.#rows[FIELDS * number + FLAGS]!;
+    if (flags === 0) return undefined;
+    return this.#lend(
+      number,
+      flags & IS_KEPT ? this.#kept.get(number)!.member : this.#read(number),
+    );
+  }
+
+  /** Quicker than `get`. */
+  isSuspect(number: number): boolean {
+    const flags = this.#rows[FIELDS * number + FLAGS]!;
+    if (flags & IS_KEPT || this.roster.lent[number] !== undefined)
+      return (this.get(number)?.suspectSince ?? null) !== null;
+    return (flags & IS_SUSPECT) !== 0;
+  }
+
+  getEvenIfRemoved(number: number): Member {
+    return this.get(number) ?? this.#removed.get(number)!;
+  }
+
+  add(member: Member): void {
+    this.#takeTurn();
+    const number = this.roster.numberOf(member);
+    assert(this.#removed.get(number)?.probe.state !== 'queued', 'a process has one probe record');
+    this.#lend(number, member);
+  }
+
+  delete(number: number): void {
+    this.#removed.set(number, this.get(number)!);
+    this.roster.lent[number] = undefined;
+    this.#rows[FIELDS * number + FLAGS] = 0;
+    this.#kept.delete(number);
+    this.#roundTrips.delete(number);
+  }
+
+  /** Ends a step. */
+  pack(nowMs: number): void {
+    this.#nowMs = nowMs;
+    this.putBack();
+    if (nowMs < this.#sweepAtMs) return;
+    this.#sweepAtMs = nowMs + KEEP_MS / 5;
+    for (const [number, { probe }] of this.#removed)
+      if (probe.state !== 'queued') this.#removed.delete(number);
+    for (const [number, kept] of this.#kept) {
+      if (!fitsInRow(kept.member)) kept.untilMs = nowMs + KEEP_MS;
+      if (nowMs < kept.untilMs) continue;
+      this.#kept.delete(number);
+      this.#write(number, kept.member);
+    }
+  }
+
+  putBack(): void {
+    const { lent } = this.roster;
+    for (const number of this.#lentNumbers) {
+      const member = lent[number];
+      if (member === undefined) continue;
+      lent[number] = undefined;
+      if (!fitsInRow(member)) {
+        this.#kept.set(number, { member, untilMs: this.#nowMs + KEEP_MS });
+        this.#rows[FIELDS * number + FLAGS] = IS_LISTED | IS_KEPT;
+      } else if (!(this.#rows[FIELDS * number + FLAGS]! & IS_KEPT)) {
+        this.#write(number, member);
+      }
+    }
+    this.#lentNumbers = [];
+  }
+
+  /** Writes the row of an initial member whose last heartbeat was sent at this time. */
+  writeInitial(number: number, sentAtMs: number): void {
+    const rows = this.#rows;
+    const row = FIELDS * number;
+    const counter = this.roster.initial[number]!.counter + Math.floor(sentAtMs / COUNTER_TICK_MS);
+    rows[row + FLAGS] = IS_LISTED;
+    rows[row + COUNTER] = counter;
+    rows[row + SENT_AT] = sentAtMs;
+    rows[row + BEGAN_AT] = sentAtMs - COUNTER_TICK_MS * counter;
+    rows[row + CALIBRATED_AT] = sentAtMs;
+  }
+
+  #write(number: number, member: Member): void {
+    const rows = this.#rows;
+    const row = FIELDS * number;
+    const { state, answersDirectly, suspicion } = member.probe;
+    let flags = IS_LISTED | (this.roster.editionOf(number, member.values) << EDITION_SHIFT);
+    if (answersDirectly !== null) flags |= answersDirectly ? ANSWERS : DOES_NOT_ANSWER;
+    if (member.source !== null) {
+      flags |= IS_DIRECT;
+      rows[row + DIRECT_AT] = member.directAt;
+    }
+    if (member.roundTrips.length > 0) {
+      flags |= HAS_ROUND_TRIPS;
+      this.#roundTrips.set(number, member.roundTrips);
+    }
+    if (suspicion !== null) {
+      const { cause, missedProbes } = suspicion.evidence;
+      flags |= IS_SUSPECT | (Math.min(missedProbes, MISSES_MAX) << MISSES_SHIFT);
+      if (state === 'queued') flags |= IS_QUEUED;
+      if (cause === 'roll-call') flags |= WAS_ABSENT;
+      rows[row + SUSPECT_SINCE] = suspicion.since;
+    }
+    rows[row + FLAGS] = flags;
+    rows[row + COUNTER] = member.counter;
+    rows[row + SENT_AT] = member.sentAtByAge;
+    rows[row + BEGAN_AT] = Math.round(member.beganAt);
+    rows[row + CALIBRATED_AT] = member.calibratedAt;
+  }
+
+  #read(number: number): Member {
+    const rows = this.#rows;
+    const row = FIELDS * number;
+    const flags = rows[row + FLAGS]!;
+    const { id, incarnation, info, clusterHash, history } = this.roster.processes[number]!;
+    const member = new Member(
+      id,
+      incarnation,
+      info,
+      clusterHash,
+      asMonotonic(rows[row + SENT_AT]!),
+      {
+        counter: rows[row + COUNTER]!,
+        beganAt: asMonotonic(rows[row + BEGAN_AT]!),
+        calibratedAt: asMonotonic(rows[row + CALIBRATED_AT]!),
+        directAt: flags & IS_DIRECT ? asMonotonic(rows[row + DIRECT_AT]!) : LONG_AGO,
+      },
+    );
+    member.values = history[flags >>> EDITION_SHIFT]!;
+    if (flags & IS_DIRECT) member.source = info.address;
+    if (flags & HAS_ROUND_TRIPS) member.roundTrips = this.#roundTrips.get(number)!;
+    if (flags & (ANSWERS | DOES_NOT_ANSWER | IS_SUSPECT))
+      member.probe = probeRecord(flags, rows[row + SUSPECT_SINCE]!);
+    if (member.isLive) member.checksum = checksumOf(incarnation, member.values.version);
+    return member;
+  }
+
+  #takeTurn(): void {
+    if (this.roster.lender === this) return;
+    this.roster.lender?.putBack();
+    this.roster.lender = this;
+  }
+
+  #lend(number: number, member: Member): Member {
+    this.roster.lent[number] = member;
+    this.#lentNumbers.push(number);
+    return member;
+  }
+}
+
+function fitsInRow({ probe, isReplaced, counter, load }: Member): boolean {
+  const isQueuedSuspect = probe.state === 'queued' && probe.suspicion !== null;
+  const isPlain = (probe.state === 'idle' || isQueuedSuspect) && !probe.seemsRestarted;
+  return isPlain && !isReplaced && counter > 0 && load === 0;
+}
+
+function probeRecord(flags: number, suspectSince: number): ProbeRecord {
+  const answersDirectly = flags & (ANSWERS | DOES_NOT_ANSWER) ? (flags & ANSWERS) !== 0 : null;
+  if (!(flags & IS_SUSPECT)) return { ...NOT_PROBED, answersDirectly };
+  const cause = flags & WAS_ABSENT ? 'roll-call' : 'missed-probes';
+  const missedProbes = (flags >>> MISSES_SHIFT) & MISSES_MAX;
+  const evidence = { cause, missedProbes, phi: 0, silentMs: 0, doubtedBy: NOBODY } as const;
+  const state = flags & IS_QUEUED ? 'queued' : 'idle';
+  return {
+    ...NOT_PROBED,
+    state,
+    answersDirectly,
+    suspicion: { since: asMonotonic(suspectSince), evidence },
+  };
+}
