@@ -1,5 +1,5 @@
 // How soon every list of a simulated fleet is right after ordinary changes. Each figure is the
-// worst of three seeds, except that fleets above 1,000 hosts play one scene once.
+// worst of three seeds, except that fleets above 1,000 hosts play other scenes, once.
 
 import type { GossipCluster } from '../../test/simulator/membership/cluster.ts';
 import {
@@ -8,6 +8,7 @@ import {
   play,
   type Scene,
 } from '../../test/simulator/membership/everyday.ts';
+import { measureAlone } from './huge-fleet.ts';
 import { rounded, say } from './say.ts';
 
 const AT_ANY_SIZE: readonly Scene[] = [
@@ -19,15 +20,30 @@ const AT_ANY_SIZE: readonly Scene[] = [
   'a fifth restart at new addresses',
 ];
 
+const IN_HUGE_FLEETS: readonly Scene[] = [
+  'a fifth join',
+  'ten minutes of crashes and restarts',
+  'a fifth withdraw a tag',
+];
+
 export function simulatedEveryday(sizes: readonly number[]): void {
   const fleetOf = (size: number) => (seed: number) => everydayFleet(size, { seed });
   for (const size of sizes) {
     if (size <= 1000) for (const scene of AT_ANY_SIZE) sayWorst(`${size}`, scene, fleetOf(size));
-    else sayWorst(`${size}`, AT_ANY_SIZE[0]!, () => everydayFleet(size, { start: 'compact' }), [1]);
+    else for (const scene of IN_HUGE_FLEETS) measureAlone(() => playInHugeFleet(size, scene));
   }
   sayWorst('200', 'changes during a partition, after its repair', fleetOf(200));
   sayWorst('100', 'a quarter move while others are paused', fleetOf(100));
   sayWorst('70 on two cores', 'all change a tag at once', (seed) => onTwoCores(fleetOf(70)(seed)));
+}
+
+function playInHugeFleet(size: number, scene: Scene): void {
+  const laterCount = Math.ceil(size / 5);
+  const cluster = everydayFleet(size, { start: 'compact', laterCount });
+  sayWorst(`${size}`, scene, () => cluster, [1]);
+  const rollCalls = cluster.hosts.map(({ membership }) => membership.stats.get('roll_calls'));
+  say('  false suspicions', cluster.suspicions.length, '');
+  say('  roll calls, at most', Math.max(...rollCalls), '');
 }
 
 function sayWorst(

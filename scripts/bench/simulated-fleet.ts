@@ -1,8 +1,8 @@
 // How soon every list of a gossip-only fleet is right when many hosts fail. Each figure is the
-// worst of three seeds, except that fleets above 1,000 hosts run once.
+// worst of three seeds, except that fleets above 1,000 hosts run fewer scenes, once.
 
 import { GossipCluster } from '../../test/simulator/membership/cluster.ts';
-import { convergenceMs } from '../../test/simulator/membership/figures.ts';
+import { convergenceMs, crashMs } from '../../test/simulator/membership/figures.ts';
 import {
   bridgedHalves,
   cutOff,
@@ -15,6 +15,7 @@ import {
   suspicionsWithinSides,
   warmFleet,
 } from '../../test/simulator/membership/fleet-figures.ts';
+import { measureAlone, sayCost } from './huge-fleet.ts';
 import { say } from './say.ts';
 
 const SEEDS = [1, 2, 3];
@@ -25,7 +26,8 @@ type Figure = readonly [label: string, value: number, unit: string];
 export function simulatedFleet(sizes: readonly number[]): void {
   for (const size of sizes) {
     if (size > 1000) {
-      sayWorst((seed) => fifthDies(warmFleet(size, { seed, start: 'compact' })), [1]);
+      measureAlone(() => hugeFleetDies(size));
+      measureAlone(() => hugeFleetSplits(size));
       continue;
     }
     sayWorst((seed) => fifthDies(warmFleet(size, { seed })));
@@ -38,8 +40,29 @@ export function simulatedFleet(sizes: readonly number[]): void {
   for (const scene of [bridge, distantHosts, massStart]) sayWorst(scene);
 }
 
-function sayWorst(measure: (seed: number) => Figure[], seeds = SEEDS): void {
-  const runs = seeds.map(measure);
+function hugeFleetDies(size: number): void {
+  const cluster = warmFleet(size, { start: 'compact' });
+  say(`one of ${size} crashes: every list is right`, crashMs(cluster) / 1000, 's');
+  sayCost();
+  for (const figure of fifthDies(cluster)) say(...figure);
+}
+
+function hugeFleetSplits(size: number): void {
+  const cluster = warmFleet(size, { start: 'compact' });
+  const count = Math.floor(size / 2);
+  cluster.isWorthRecording = (by, of) => by < count === of < count;
+  const { ms, peakSent } = split(cluster, count);
+  say(`${count} of ${size} are split off: every list is right`, ms / 1000, 's');
+  say('  peak, sent by the average host', peakSent, 'datagrams/s');
+  say('  false suspicions', cluster.suspicions.length, '');
+  sayCost();
+  cluster.run(5000);
+  say('  after the repair', heal(cluster).ms / 1000, 's');
+  say('  false suspicions by then', cluster.suspicions.length, '');
+}
+
+function sayWorst(measure: (seed: number) => Figure[]): void {
+  const runs = SEEDS.map(measure);
   for (const [i, [label, , unit]] of runs[0]!.entries())
     say(label, Math.max(...runs.map((figures) => figures[i]![1])), unit);
 }
