@@ -104,6 +104,18 @@ export class Attendance {
     return Array.from(this.#absent, (index) => this.#incarnationAt(index));
   }
 
+  /** How many of the absent were live when we began, and haven't been taken yet. */
+  get newlyAbsentCount(): number {
+    return this.#live.size;
+  }
+
+  /** They remain in `absent`. */
+  takeNewlyAbsent(count: number): Incarnation[] {
+    const indexes = this.#live.next(count);
+    for (const index of indexes) this.#live.delete(index);
+    return indexes.map((index) => this.#incarnationAt(index));
+  }
+
   /** Call this before marking those on the roll as present. */
   observeRoll(): void {
     if (this.#lastTurnWithRoll < this.#turns) this.#quietTurns.withRoll += 1;

@@ -133,3 +133,21 @@ test('a roll call does not echo between starved hosts and the rest', () => {
   cluster.run(90_000);
   expect(cluster.host(10).membership.stats.get('roll_calls')).toBeLessThanOrEqual(6);
 });
+
+test('thousands of absent hosts become suspect over several steps, while the list is unsettled', () => {
+  const cluster = new GossipCluster(3000, { runningCount: 3 });
+  const host = cluster.host(0);
+  const changeCounts: number[] = [];
+  const sidesMeanwhile = new Set<string>();
+  cluster.onStep = (stepped, changed) => {
+    if (stepped !== host) return;
+    changeCounts.push(changed.length);
+    if (changed.length > 100) sidesMeanwhile.add(host.side);
+  };
+
+  cluster.timeUntil(({ list }) => list.liveCount === 2);
+
+  expect(host.list.liveCount).toBe(2);
+  expect(Math.max(...changeCounts)).toBe(512);
+  expect([...sidesMeanwhile]).toEqual(['unknown', 'minority']);
+});
