@@ -61,7 +61,7 @@ export function snapshotFor(
 export function ownStateOf(agent: AgentHandle): string {
   const { view } = agent;
   const self = view.member(view.name, agent.nowMs(), agent.bootMs());
-  return `${self?.state} ${isQuorate(agent)} ${isStarting(agent)}`;
+  return `${view.sessionNumber} ${self?.state} ${isQuorate(agent)} ${isStarting(agent)}`;
 }
 
 function isUnchanged({ head }: Snapshot, { view, events }: AgentHandle): boolean {
