@@ -83,7 +83,7 @@ function send(report) {
 }
 
 /**
- * `needs` is what this machine lacks for the test (test/support/requirements.ts).
+ * `needs` is what this machine lacks for the test (test/support/vitest/requirements.ts).
  * @param {TestCase} test
  */
 function whySkipped(test) {

@@ -3,9 +3,9 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { range } from '../../test/simulator/scenes/simulation.ts';
-import { type AgentProcess, Fleet } from '../../test/support/agents.ts';
-import { watchEvents } from '../../test/support/event-watch.ts';
-import { LightPeers } from '../../test/support/light-peers.ts';
+import { watchEvents } from '../../test/support/agents/event-watch.ts';
+import { type AgentProcess, Fleet } from '../../test/support/agents/fleet.ts';
+import { LightPeers } from '../../test/support/agents/light-peers.ts';
 import { type Build, fleetOptions } from './builds.ts';
 
 export const VOTER_COUNT = 3;

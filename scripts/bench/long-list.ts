@@ -3,7 +3,7 @@
 
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { AgentProcess } from '../../test/support/agents.ts';
+import type { AgentProcess } from '../../test/support/agents/fleet.ts';
 import { until } from '../../test/support/until.ts';
 import type { Build } from './builds.ts';
 import { Comparison } from './comparison.ts';

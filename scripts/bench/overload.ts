@@ -5,7 +5,7 @@ import { execFileSync } from 'node:child_process';
 import { setTimeout as pause } from 'node:timers/promises';
 import { measureOutage, type Outage } from '../../test/simulator/overload.ts';
 import { range } from '../../test/simulator/scenes/simulation.ts';
-import { Hosts } from '../../test/support/hosts.ts';
+import { Hosts } from '../../test/support/agents/hosts.ts';
 import { netlabObstacle } from '../../test/support/netlab/index.ts';
 import { type Build, fleetOptions } from './builds.ts';
 import { Comparison } from './comparison.ts';

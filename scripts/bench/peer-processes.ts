@@ -2,7 +2,7 @@
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { Fleet } from '../../test/support/agents.ts';
+import { Fleet } from '../../test/support/agents/fleet.ts';
 
 /** If the program is missing, this also tells the user what the table will lack. */
 export function isInstalled(program: 'etcd' | 'etcdctl' | 'keepalived' | 'serf'): boolean {

@@ -1,7 +1,7 @@
 // What an idle agent in a cluster of five sends. The kernel counts it, in a network lab.
 
 import { setTimeout as pause } from 'node:timers/promises';
-import { Hosts } from '../../test/support/hosts.ts';
+import { Hosts } from '../../test/support/agents/hosts.ts';
 import { netlabObstacle } from '../../test/support/netlab/index.ts';
 import { type Build, fleetOptions } from './builds.ts';
 import { Comparison } from './comparison.ts';

@@ -2,7 +2,7 @@
 // size GitHub recommends.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Browser } from '../../test/support/browser.ts';
+import { Browser } from '../../test/support/programs/browser.ts';
 
 const APPEARANCE = { width: 1280, height: 640 };
 

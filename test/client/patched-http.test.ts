@@ -4,7 +4,7 @@
 import http, { type RequestOptions } from 'node:http';
 import { syncBuiltinESMExports } from 'node:module';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { startedAgent } from '../support/agent.ts';
+import { startedAgent } from '../support/agents/in-process.ts';
 
 const { request, ClientRequest } = http;
 

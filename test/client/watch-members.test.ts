@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { selectMembers } from '../../src/api/responses/views.ts';
 import type { MembersJson } from '../../src/api-types.ts';
 import { watchMembers } from '../../src/client/watch-members.ts';
-import { fakeAgent } from '../support/fake-agent.ts';
+import { fakeAgent } from '../support/fakes/fake-agent.ts';
 
 const HANG_MS = 100;
 

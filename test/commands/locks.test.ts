@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { PLAIN, quorateJson, routes, runWithAnswer } from '../support/cli.ts';
+import { PLAIN, quorateJson, routes, runWithAnswer } from '../support/fakes/cli.ts';
 
 const free = { slots: 1, holders: [], lastPeriodAt: null, stopped: null, waiting: [] };
 const holder = {

@@ -7,7 +7,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connect } from '../../src/library/index.ts';
-import { type AgentProcess, Fleet } from '../support/agents.ts';
+import { type AgentProcess, Fleet } from '../support/agents/fleet.ts';
 
 const STRACE = 'strace -D -f --seccomp-bpf -y -s0 -e fsync,fdatasync,write,pwrite64,utimensat -o';
 const TEST = { timeout: 180_000 };

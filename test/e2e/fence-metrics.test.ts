@@ -5,8 +5,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
-import type { AgentProcess } from '../support/agents.ts';
-import { newLab } from '../support/lab.ts';
+import type { AgentProcess } from '../support/agents/fleet.ts';
+import { newLab } from '../support/agents/lab.ts';
 
 const FENCES = 'quorate_events_total{type="fenced"}';
 const LAST_FENCE = 'quorate_last_fence_time_seconds';

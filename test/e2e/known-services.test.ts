@@ -3,9 +3,9 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest';
-import type { AgentProcess } from '../support/agents.ts';
-import { newLab } from '../support/lab.ts';
-import { serviceJson } from '../support/services.ts';
+import type { AgentProcess } from '../support/agents/fleet.ts';
+import { newLab } from '../support/agents/lab.ts';
+import { serviceJson } from '../support/data/services.ts';
 
 async function isDown(agent: AgentProcess): Promise<boolean> {
   const { problems } = await agent.status();

@@ -5,18 +5,18 @@ import { once } from 'node:events';
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { expect, onTestFinished, test } from 'vitest';
-import type { AgentProcess } from '../support/agents.ts';
-import { outputOf, startProgram } from '../support/child.ts';
-import { newLab } from '../support/lab.ts';
+import type { AgentProcess } from '../support/agents/fleet.ts';
+import { newLab } from '../support/agents/lab.ts';
+import { outputOf, startProgram } from '../support/programs/child.ts';
+import { root } from '../support/root.ts';
+import { temporaryDir } from '../support/temporary.ts';
 import {
   LOCK_BLOCKS,
   LOCK_EXAMPLES,
   type LockExample,
   nodeExample,
   STAND_INS,
-} from '../support/lock-examples.ts';
-import { root } from '../support/source-copy.ts';
-import { temporaryDir } from '../support/temporary.ts';
+} from './lock-examples.ts';
 
 /**
  * The manual once advised this. It releases the lock while the work goes on, and we must notice.

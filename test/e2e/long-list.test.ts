@@ -3,9 +3,9 @@
 // @module-tag slow
 
 import { expect, onTestFinished, test } from 'vitest';
-import { hasHeaders, raw } from '../support/api-server.ts';
-import { newLab } from '../support/lab.ts';
-import { LightPeers } from '../support/light-peers.ts';
+import { newLab } from '../support/agents/lab.ts';
+import { LightPeers } from '../support/agents/light-peers.ts';
+import { hasHeaders, raw } from '../support/fakes/api-server.ts';
 
 const PEER_COUNT = 1000;
 const TARGETS = [

@@ -6,10 +6,10 @@
 import { readFileSync } from 'node:fs';
 import { expect, onTestFinished, test } from 'vitest';
 import type { MembersJson } from '../../src/api-types.ts';
-import type { AgentProcess } from '../support/agents.ts';
-import { type ReportedEvent, watchEvents } from '../support/event-watch.ts';
-import { newLab } from '../support/lab.ts';
-import { LightPeers } from '../support/light-peers.ts';
+import { type ReportedEvent, watchEvents } from '../support/agents/event-watch.ts';
+import type { AgentProcess } from '../support/agents/fleet.ts';
+import { newLab } from '../support/agents/lab.ts';
+import { LightPeers } from '../support/agents/light-peers.ts';
 
 const PEER_COUNT = 1000;
 

@@ -4,12 +4,12 @@
 // @module-tag slow
 
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Browser, findChromium } from '../support/browser.ts';
-import { run } from '../support/cli.ts';
-import { newLab } from '../support/lab.ts';
-import { program } from '../support/library-program.ts';
-import { NEW_WORD, NewerAgent } from '../support/newer-agent.ts';
-import { serviceJson } from '../support/services.ts';
+import { newLab } from '../support/agents/lab.ts';
+import { program } from '../support/agents/library-program.ts';
+import { serviceJson } from '../support/data/services.ts';
+import { run } from '../support/fakes/cli.ts';
+import { Browser, findChromium } from '../support/programs/browser.ts';
+import { NEW_WORD, NewerAgent } from './newer-agent.ts';
 
 const WORDS = /\.(state|shown|role|tone|code|source|ineligibleReason|cause|result)$/;
 const BROKEN = /undefined|NaN|\[object|internal error/;

@@ -8,11 +8,11 @@ import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test } from 'vitest';
 import type { MembersJson, StatusJson } from '../../src/api-types.ts';
-import { freePort } from '../support/agents.ts';
-import { newLab } from '../support/lab.ts';
+import { freePort } from '../support/agents/fleet.ts';
+import { newLab } from '../support/agents/lab.ts';
 import { exampleOf, shellWords } from '../support/markdown.ts';
 import { Netlab } from '../support/netlab/index.ts';
-import { root } from '../support/source-copy.ts';
+import { root } from '../support/root.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
 const FOR_REAL_HOSTS = exampleOf('README', 'quorate key new');

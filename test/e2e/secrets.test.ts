@@ -8,7 +8,7 @@ import { connect } from '../../src/client/http-client.ts';
 import { readOnlyPath } from '../../src/client/sockets.ts';
 import { ALL_SETTINGS } from '../../src/program/agent/settings.ts';
 import { optionsOf } from '../../src/settings/table.ts';
-import { newLab } from '../support/lab.ts';
+import { newLab } from '../support/agents/lab.ts';
 
 const MARKER = 's3cret';
 const URL = `postgres://app:${MARKER}@localhost/db`;

@@ -5,7 +5,7 @@
 
 import { expect, test } from 'vitest';
 import type { MembersJson } from '../../src/api-types.ts';
-import { newLab } from '../support/lab.ts';
+import { newLab } from '../support/agents/lab.ts';
 
 test("with serf's habits, three failed commands lead to a cluster", async () => {
   const lab = newLab();

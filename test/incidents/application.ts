@@ -5,9 +5,9 @@ import { mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
-import { type AgentProcess, Running } from '../support/agents.ts';
-import { newLab } from '../support/lab.ts';
-import { root } from '../support/source-copy.ts';
+import { type AgentProcess, Running } from '../support/agents/fleet.ts';
+import { newLab } from '../support/agents/lab.ts';
+import { root } from '../support/root.ts';
 import { temporaryDir } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 

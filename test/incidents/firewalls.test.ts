@@ -4,7 +4,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
-import { requestLock } from '../support/request-lock.ts';
+import { requestLock } from '../support/agents/request-lock.ts';
 import {
   expectUndisturbed,
   type Host,

@@ -4,7 +4,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
-import { establish } from '../support/establish.ts';
+import { establish } from '../support/agents/establish.ts';
 import {
   expectUndisturbed,
   type Host,

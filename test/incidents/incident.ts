@@ -14,7 +14,7 @@
 //     },
 //   );
 //
-// test/incidents.test.ts reads the first argument from the source, so use only literals in it.
+// test/docs/incidents.test.ts reads the first argument from the source, so use only literals in it.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';

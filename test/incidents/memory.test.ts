@@ -4,11 +4,11 @@
 // @module-tag limits
 
 import { expect } from 'vitest';
-import { newLimit } from '../support/limits.ts';
 import { describeMachines } from '../support/machines/index.ts';
 import { expectUndisturbed, newSite, startCluster } from '../support/site/index.ts';
 import { until } from '../support/until.ts';
 import { incident } from './incident.ts';
+import { newLimit } from './limits.ts';
 import { WebCluster } from './web-cluster.ts';
 
 incident(

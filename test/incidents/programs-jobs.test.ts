@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
-import type { Running } from '../support/agents.ts';
+import type { Running } from '../support/agents/fleet.ts';
 import { Application, untilPrinted } from './application.ts';
 import { incident } from './incident.ts';
 

@@ -12,8 +12,8 @@ import { lockTerms } from '../../src/library/agent-lock-source.ts';
 import { Timetable } from '../../src/library/schedule.ts';
 import { asMonotonic, type ClusterEntry } from '../../src/quorum/index.ts';
 import { runOptionsOf } from '../../src/run/run-command.ts';
-import { parsed, run } from '../support/cli.ts';
-import { fakeView } from '../support/fake-view.ts';
+import { parsed, run } from '../support/fakes/cli.ts';
+import { fakeView } from '../support/fakes/fake-view.ts';
 import { examplesOf, shellWords } from '../support/markdown.ts';
 import { reachableFrom } from '../support/reachable.ts';
 

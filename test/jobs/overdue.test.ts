@@ -7,10 +7,10 @@ import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { lastRuns } from '../../src/jobs/last-run.ts';
 import { Timetable } from '../../src/library/schedule.ts';
-import { startedAgent } from '../support/agent.ts';
-import { PLAIN, run } from '../support/cli.ts';
-import { ran } from '../support/programs.ts';
-import { root } from '../support/source-copy.ts';
+import { startedAgent } from '../support/agents/in-process.ts';
+import { PLAIN, run } from '../support/fakes/cli.ts';
+import { ran } from '../support/programs/third-party.ts';
+import { root } from '../support/root.ts';
 import { temporaryDir } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import { type ClusterEvent, connect } from '../../src/library/index.ts';
-import { startedAgent } from '../support/agent.ts';
+import { startedAgent } from '../support/agents/in-process.ts';
 import { temporaryDir } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 

@@ -6,7 +6,7 @@ import { asMonotonic } from '../../src/base/pure/monotonic.ts';
 import { PROFILES } from '../../src/base/pure/timings.ts';
 import { Member } from '../../src/membership/member.ts';
 import { MemberList } from '../../src/membership/member-list.ts';
-import { addressOf, idOf, infoOf, plainIncarnation } from '../support/members.ts';
+import { addressOf, idOf, infoOf, plainIncarnation } from '../support/data/members.ts';
 
 const HOSTS = [1, 2, 3, 4];
 

@@ -5,10 +5,10 @@
 
 import type { ChildProcess } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
-import { ended, startProgram } from '../support/child.ts';
-import { sharedNowMs } from '../support/one-clock.ts';
+import { WorkerWatch } from '../support/agents/worker-watch.ts';
+import { ended, startProgram } from '../support/programs/child.ts';
+import { sharedNowMs } from '../support/programs/one-clock.ts';
 import { temporaryDir } from '../support/temporary.ts';
-import { WorkerWatch } from '../support/worker-watch.ts';
 
 const PATIENCE = { timeout: 30_000 };
 /** Long enough for another thread to get a turn on a busy machine. */

@@ -5,7 +5,7 @@ import { OperationalError } from '../../src/base/errors.ts';
 import { failureOf } from '../../src/cli/failure.ts';
 import { StopSignals } from '../../src/program/agent/run-agent.ts';
 import { main } from '../../src/program/index.ts';
-import { keepingIo } from '../support/cli.ts';
+import { keepingIo } from '../support/fakes/cli.ts';
 
 test.each([
   ['usage', 64],

@@ -1,7 +1,7 @@
 // Shell completion: the script that yargs generates, and the words that we offer on each Tab.
 
 import { expect, test, vi } from 'vitest';
-import { fakeApi, memberJson, membersJson, routes, run } from '../support/cli.ts';
+import { fakeApi, memberJson, membersJson, routes, run } from '../support/fakes/cli.ts';
 
 test.each([
   ['mem', ['members']],

@@ -1,4 +1,4 @@
-// Looking up a program in PATH. run.test.ts covers the messages for one that can't be run.
+// Looking up a program in PATH. run/run-command.test.ts covers the messages.
 
 import { mkdirSync, rmdirSync } from 'node:fs';
 import { join } from 'node:path';

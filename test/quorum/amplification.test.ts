@@ -7,7 +7,7 @@ import { expect, test } from 'vitest';
 import { DATAGRAMS_A_SECOND } from '../../src/agent/driver.ts';
 import type { Address, Incarnation, Message } from '../../src/quorum/index.ts';
 import { atRest } from '../simulator/script/setups.ts';
-import { messagesByKind } from '../support/arbitraries.ts';
+import { messagesByKind } from '../support/data/arbitraries.ts';
 
 /** Adjusts a message so that it provokes an answer or gets relayed. */
 const aimed = (message: Message, [self, , third]: readonly Incarnation[]): Message => {

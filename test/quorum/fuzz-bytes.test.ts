@@ -9,8 +9,8 @@ import { Key, PacketCipher } from '../../src/network/encryption/index.ts';
 import { decode, encodeFrame } from '../../src/network/wire/index.ts';
 import { type Message, Random } from '../../src/quorum/index.ts';
 import type { SimulatedAgent } from '../simulator/script/cluster.ts';
-import { messagesByKind } from '../support/arbitraries.ts';
-import { type EncryptedCluster, recordedBootstrap } from '../support/encrypted-cluster.ts';
+import { type EncryptedCluster, recordedBootstrap } from '../simulator/script/encrypted-cluster.ts';
+import { messagesByKind } from '../support/data/arbitraries.ts';
 
 /**
  * Takes a cluster through bootstrap, joins, a partition and a restart, to capture nearly every kind

@@ -24,9 +24,9 @@ import {
   Outbox,
   runNonce,
 } from '../../src/quorum/index.ts';
-import { messagesByKind, someAddress, someInfo } from '../support/arbitraries.ts';
-import { envelopesOf, nearMessages } from '../support/near-messages.ts';
-import { CLUSTER, helloFrom } from '../support/raw-peer.ts';
+import { CLUSTER, helloFrom } from '../simulator/script/raw-peer.ts';
+import { messagesByKind, someAddress, someInfo } from '../support/data/arbitraries.ts';
+import { envelopesOf, nearMessages } from '../support/data/near-messages.ts';
 
 const SELF = nodeId('01'.repeat(16));
 const NONCE = runNonce('ab'.repeat(16));

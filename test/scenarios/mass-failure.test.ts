@@ -9,7 +9,7 @@ import {
   type SimulatedAgent,
   SimulatedCluster,
 } from '../simulator/script/cluster.ts';
-import { sessionFor } from '../support/cluster-states.ts';
+import { sessionFor } from '../support/data/cluster-states.ts';
 
 function sessionsFrom(first: number, length: number, change: Partial<Session> = {}): Session[] {
   return Array.from({ length }, (_, i) => sessionFor(first + i, change));

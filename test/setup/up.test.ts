@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { replaceFile } from '../../src/base/text-file.ts';
 import { withSetting } from '../../src/cli/settings/write.ts';
 import { promptForKey } from '../../src/setup/up/key-prompt.ts';
-import { keepingIo, run } from '../support/cli.ts';
+import { keepingIo, run } from '../support/fakes/cli.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 
 test.each([

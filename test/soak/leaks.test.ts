@@ -4,9 +4,9 @@
 
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { bundleChild } from '../support/child.ts';
 import { countObjects } from '../support/heap.ts';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
+import { bundleChild } from '../support/programs/child.ts';
 
 const COPY = { areCopies: true };
 const UNITS = ['program', 'run', 'quorate-services', 'quorate'];

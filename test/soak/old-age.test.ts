@@ -8,9 +8,9 @@ import { execFileSync } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
-import { bundleChild } from '../support/child.ts';
 import { describeMachines, sharedMachines } from '../support/machines/index.ts';
 import { ServiceRuns } from '../support/machines/service-runs.ts';
+import { bundleChild } from '../support/programs/child.ts';
 import { until } from '../support/until.ts';
 
 const COPY = { areCopies: true };

@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { StatusJson } from '../../src/api-types.ts';
-import { establish } from '../support/establish.ts';
+import { establish } from '../support/agents/establish.ts';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
 import { exampleOf } from '../support/markdown.ts';
 

@@ -2,9 +2,9 @@
 
 import { expect, test } from 'vitest';
 import { EXIT } from '../../src/cli/failure.ts';
-import { startedAgent } from '../support/agent.ts';
-import { run } from '../support/cli.ts';
-import { tagSettings, tagsSeenBy, untilTags } from '../support/tags.ts';
+import { startedAgent } from '../support/agents/in-process.ts';
+import { tagSettings, tagsSeenBy, untilTags } from '../support/agents/tags.ts';
+import { run } from '../support/fakes/cli.ts';
 
 test('it sets, lists and removes tags', async () => {
   const agent = await startedAgent(tagSettings('[tags]\nmetrics = "9100"'));

@@ -2,7 +2,7 @@
 // they need a process of their own.
 
 import { Key } from '../../../src/network/encryption/index.ts';
-import { type LightPeerOptions, LightPeers } from '../../../test/support/light-peers.ts';
+import { type LightPeerOptions, LightPeers } from '../../../test/support/agents/light-peers.ts';
 
 export type LightHostRequest =
   | {

@@ -6,7 +6,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { acquireLock } from '../../../src/agent/state/directory-lock.ts';
-import { bundleChild, ended, startChild } from '../../support/child.ts';
+import { bundleChild, ended, startChild } from '../../support/programs/child.ts';
 import { refusal } from '../../support/refusal.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 

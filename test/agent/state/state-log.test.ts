@@ -12,9 +12,9 @@ import {
   SECTOR_BYTES,
 } from '../../../src/agent/state/state-log.ts';
 import type { DurableState } from '../../../src/quorum/index.ts';
-import { clusterStateOfVoters } from '../../support/cluster-states.ts';
-import { durableState } from '../../support/durable-state.ts';
-import { overwrite, tornWrites } from '../../support/fragile-disk.ts';
+import { clusterStateOfVoters } from '../../support/data/cluster-states.ts';
+import { durableState } from '../../support/data/durable-state.ts';
+import { overwrite, tornWrites } from '../../support/fakes/fragile-disk.ts';
 
 const REJECTED = 'rejected';
 

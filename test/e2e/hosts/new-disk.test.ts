@@ -3,7 +3,7 @@
 // @module-tag slow
 
 import { expect, onTestFinished, test } from 'vitest';
-import { Hosts } from '../../support/hosts.ts';
+import { Hosts } from '../../support/agents/hosts.ts';
 
 test('a host with a new disk rejoins with the current key', { tags: 'hosts' }, async () => {
   const lab = await Hosts.open(3, { canSpoil: true });

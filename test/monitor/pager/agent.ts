@@ -5,7 +5,7 @@ import type { startShortCommand } from '../../../src/agent/checks/short-command.
 import type { NewEvent } from '../../../src/agent/events/event-log.ts';
 import { entryFor } from '../../../src/jobs/last-run.ts';
 import { asMonotonic, type MemberView, type NodeView, Values } from '../../../src/quorum/index.ts';
-import { fakeView, holderView, lockView, memberView } from '../../support/fake-view.ts';
+import { fakeView, holderView, lockView, memberView } from '../../support/fakes/fake-view.ts';
 import type { Cluster, ClusterState, Host } from './cluster.ts';
 import { startMonitor } from './monitor.ts';
 

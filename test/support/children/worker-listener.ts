@@ -4,9 +4,9 @@
 import { createServer, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
-import { sharedNowMs } from '../one-clock.ts';
-import { isAlive } from '../processes.ts';
-import type { Lifetime, Report } from '../worker-watch.ts';
+import type { Lifetime, Report } from '../agents/worker-watch.ts';
+import { sharedNowMs } from '../programs/one-clock.ts';
+import { isAlive } from '../programs/proc.ts';
 
 let count = 0;
 

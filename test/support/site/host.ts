@@ -3,7 +3,7 @@
 import { rmSync, writeFileSync } from 'node:fs';
 import { vi } from 'vitest';
 import type { EventTypeJson } from '../../../src/api-types.ts';
-import type { AgentProcess, Fleet } from '../agents.ts';
+import type { AgentProcess, Fleet } from '../agents/fleet.ts';
 import { command, type Lift, type Netlab } from '../netlab/index.ts';
 
 export const ROUTER_IP = '10.77.0.254';

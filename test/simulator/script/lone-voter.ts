@@ -1,0 +1,120 @@
+// One agent's vote (`quorum/vote`) and its disk, isolated from the rest of the agent. Tests decide
+// when a write completes and when the process crashes.
+
+import { PROFILES } from '../../../src/base/pure/timings.ts';
+import { DiskWrites } from '../../../src/quorum/disk-writes.ts';
+import {
+  type Accept,
+  type Accepted,
+  type AcceptorState,
+  asMonotonic,
+  type ClusterState,
+  type MonotonicMs,
+  type Nack,
+  type NodeId,
+  Outbox,
+  type Prepare,
+  type Promised,
+  type Timings,
+} from '../../../src/quorum/index.ts';
+import type { LocalNode } from '../../../src/quorum/local-node.ts';
+import { IoState, Step } from '../../../src/quorum/step.ts';
+import { Acceptor } from '../../../src/quorum/vote/index.ts';
+
+export type Answer = Promised | Accepted | Nack;
+
+export class LoneVoter {
+  readonly id: NodeId;
+  readonly clusterState: ClusterState;
+  acceptor: Acceptor;
+  #disk: AcceptorState | null = null;
+  #writes = new DiskWrites(1);
+  #write: { readonly ticket: number; readonly state: AcceptorState } | null = null;
+  readonly #timings: Timings;
+
+  constructor(
+    id: NodeId,
+    clusterState: ClusterState,
+    now: MonotonicMs = asMonotonic(0),
+    timings: Timings = PROFILES.lan,
+  ) {
+    this.id = id;
+    this.clusterState = clusterState;
+    this.#timings = timings;
+    this.acceptor = this.#start(now);
+  }
+
+  get disk(): AcceptorState | null {
+    return this.#disk;
+  }
+
+  get isWriting(): boolean {
+    return this.#write !== null;
+  }
+
+  /** Calls `answer` once whatever the vote promised is on disk. */
+  receive(
+    message: Prepare | Accept,
+    answer: (message: Answer) => void,
+    now: MonotonicMs = asMonotonic(0),
+  ): void {
+    const step = this.#step(now);
+    if (message.kind === 'prepare') this.acceptor.prepare(message, answer, step);
+    else this.acceptor.accept(message, answer, step);
+    this.#beginWrite();
+  }
+
+  /** Completes the pending write. If `isKept` is false, the next crash loses it anyway. */
+  finishWrite(now: MonotonicMs = asMonotonic(0), isKept = true): void {
+    const write = this.#write;
+    if (write === null) return;
+    if (isKept) this.#disk = write.state;
+    this.#write = null;
+    this.#writes.onPersisted(write.ticket, this.#step(now));
+    this.#beginWrite();
+  }
+
+  /** Kills the process and restarts it from its disk. */
+  crash(now: MonotonicMs = asMonotonic(0), disk = this.#disk): void {
+    this.#disk = disk;
+    this.#write = null;
+    this.#writes = new DiskWrites(1);
+    this.acceptor = this.#start(now);
+  }
+
+  #beginWrite(): void {
+    const write = this.#writes.begin();
+    if (write !== null) this.#write = { ticket: write.ticket, state: this.acceptor.acceptorState };
+  }
+
+  #start(now: MonotonicMs): Acceptor {
+    const { clusterState } = this;
+    const replica = {
+      clusterState,
+      newest: clusterState,
+      isVoter: true,
+      epochSince: asMonotonic(-1e9),
+      failoverDelaySince: asMonotonic(-1e9),
+      hasDiverged: false,
+      understands: () => true,
+    };
+    const session = clusterState.sessions.find(({ id }) => id === this.id) ?? null;
+    const acceptor = new Acceptor(
+      this.#disk,
+      {
+        self: { session, isHeardByMajority: true, isStandingDown: false },
+        replica,
+        diskWrites: this.#writes,
+        timings: this.#timings,
+      },
+      now,
+    );
+    acceptor.startVoting();
+    return acceptor;
+  }
+
+  #step(now: MonotonicMs): Step {
+    // Nothing is sent, so the step needs no identity.
+    return new Step(now, now, new Outbox(), {} as LocalNode, new IoState(this.#writes));
+  }
+}

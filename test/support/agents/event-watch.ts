@@ -1,0 +1,55 @@
+// Follows an agent's events and stamps each with two times on a shared clock: when the agent
+// reported it, and when the test received it. To show that A came before B, tests take the strict
+// view and compare A's later time with B's earlier one.
+
+import { once } from 'node:events';
+import { get, type IncomingMessage } from 'node:http';
+import type { EventJson } from '../../../src/api-types.ts';
+import { sharedMsOf, sharedNowMs } from '../programs/one-clock.ts';
+import type { AgentProcess } from './fleet.ts';
+
+const HOUR_MS = 3_600_000;
+
+export interface ReportedEvent {
+  /** The host that reported the event. */
+  readonly host: string;
+  readonly event: EventJson;
+  readonly earliestMs: number;
+  readonly latestMs: number;
+}
+
+/**
+ * Appends the agent's events to `events`, starting with its backlog, until the agent exits.
+ * Resolves once the stream is open.
+ */
+export async function watchEvents(
+  { name, socketPath }: AgentProcess,
+  events: { push(event: ReportedEvent): unknown },
+): Promise<void> {
+  const request = get({ socketPath, path: '/v1/events?since=0', agent: false });
+  const [response] = (await once(request, 'response')) as [IncomingMessage];
+  if (response.statusCode !== 200) {
+    throw new Error(`/v1/events was answered ${response.statusCode}`);
+  }
+  // An error only means that the agent was stopped or killed. We keep the events we have.
+  for (const stream of [request, response]) stream.on('error', () => {});
+  let rest = '';
+  response.setEncoding('utf8').on('data', (chunk: string) => {
+    const lines = (rest + chunk).split('\n');
+    rest = lines.pop()!;
+    for (const line of lines) if (line !== '') events.push(stamped(name, JSON.parse(line)));
+  });
+}
+
+function stamped(host: string, event: EventJson): ReportedEvent {
+  const receivedAtMs = sharedNowMs();
+  const agentClockMs = sharedMsOf(Date.parse(event.occurredAt));
+  // Tests only skew a host's clock by whole hours (children/clock.cjs), so we can undo that.
+  const reportedAtMs = agentClockMs + Math.round((receivedAtMs - agentClockMs) / HOUR_MS) * HOUR_MS;
+  return {
+    host,
+    event,
+    earliestMs: Math.min(receivedAtMs, reportedAtMs),
+    latestMs: Math.max(receivedAtMs, reportedAtMs),
+  };
+}

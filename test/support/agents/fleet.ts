@@ -1,0 +1,574 @@
+// Runs real agents for end-to-end tests and benchmarks. Each is a dist/quorate.cjs process with its
+// own loopback address, state directory and socket. Any that are still running when the test
+// process exits are killed.
+//
+// Requests go through Node's HTTP client, so that tests exercise the API and not our own client.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import { randomBytes } from 'node:crypto';
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { type IncomingMessage, request } from 'node:http';
+import { type AddressInfo, createServer, isIPv6 } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { text } from 'node:stream/consumers';
+import type {
+  EventJson,
+  KeysJson,
+  LockJson,
+  LocksJson,
+  MemberJson,
+  MembersJson,
+  StatusJson,
+} from '../../../src/api-types.ts';
+import type { ProfileName } from '../../../src/quorum/index.ts';
+import { root } from '../root.ts';
+import { until } from '../until.ts';
+
+export const executable = join(root, 'dist/quorate.cjs');
+
+/** Generous enough for a busy machine. Only a failing test waits this long. */
+const WAIT_MS_MAX = 60_000;
+/**
+ * Each agent has its own address, so they can share a port. We avoid 7946, which a real agent on
+ * this host may be using.
+ */
+const PORT = 17_946;
+
+export interface Ended {
+  readonly code: number | null;
+  readonly signal: NodeJS.Signals | null;
+  readonly stdout: string;
+  readonly stderr: string;
+}
+
+export interface Answer {
+  readonly status: number;
+  readonly quorate: string | undefined;
+  readonly body: string;
+}
+
+export interface Launch {
+  /** Default: n1. */
+  readonly name?: string;
+  /** Flags in addition to those that every agent gets. Default: --dev. */
+  readonly flags?: readonly string[];
+  /** Default: a separate loopback address. If empty, the agent gets no --bind. */
+  readonly bind?: string;
+  /** Default: a new one. Pass an earlier agent's directory to continue as the same node. */
+  readonly stateDir?: string;
+  /** A command prefix such as `ip netns exec NAME`, which must preserve the process id. */
+  readonly via?: readonly string[];
+  /** Default: a new one. */
+  readonly socketPath?: string;
+  /** The executable. Default: that of the fleet. */
+  readonly build?: string;
+}
+
+interface Start {
+  readonly keepsOutput?: boolean;
+  readonly via?: readonly string[];
+  readonly build?: string;
+  readonly nodeFlags?: readonly string[];
+  readonly env?: NodeJS.ProcessEnv;
+}
+
+/** A running `quorate` process and its captured output. */
+export class Running {
+  readonly ended: Promise<Ended>;
+  readonly #child: ChildProcess;
+  #stdout = '';
+  #stderr = '';
+  #end: Ended | null = null;
+
+  constructor(
+    args: readonly string[],
+    { keepsOutput = true, via = [], build = executable, nodeFlags = [], env = {} }: Start = {},
+  ) {
+    const stdout = keepsOutput ? 'pipe' : 'ignore';
+    const [program, ...words] = [...via, process.execPath, ...nodeFlags, build, ...args];
+    this.#child = spawn(program!, words, {
+      env: { ...environment(), ...env },
+      stdio: ['ignore', stdout, 'pipe'],
+    });
+    this.#child.stdout?.setEncoding('utf8').on('data', (chunk: string) => {
+      this.#stdout += chunk;
+    });
+    this.#child.stderr?.setEncoding('utf8').on('data', (chunk: string) => {
+      this.#stderr += chunk;
+    });
+    this.ended = new Promise((resolve, reject) => {
+      this.#child.once('error', reject);
+      this.#child.once('close', (code, signal) => {
+        this.#end = { code, signal, stdout: this.#stdout, stderr: this.#stderr };
+        resolve(this.#end);
+      });
+    });
+  }
+
+  get hasEnded(): boolean {
+    return this.#end !== null;
+  }
+
+  get pid(): number {
+    return this.#child.pid ?? 0;
+  }
+
+  get stdout(): string {
+    return this.#stdout;
+  }
+
+  get stderr(): string {
+    return this.#stderr;
+  }
+
+  /** Resumes or pauses reading stdout. While paused, output backs up in the pipe. */
+  readOn(isRead: boolean): void {
+    if (isRead) this.#child.stdout?.resume();
+    else this.#child.stdout?.pause();
+  }
+
+  /** Closes our end of stdout and stderr, like a reader that dies. */
+  closeOutput(): void {
+    this.#child.stdout?.destroy();
+    this.#child.stderr?.destroy();
+  }
+
+  async signal(signal: NodeJS.Signals): Promise<Ended> {
+    this.#child.kill(signal);
+    return await this.ended;
+  }
+
+  /** Sends a signal without waiting for the process to exit. */
+  send(signal: NodeJS.Signals): void {
+    this.#child.kill(signal);
+  }
+}
+
+export class AgentProcess extends Running {
+  readonly name: string;
+  readonly socketPath: string;
+  readonly stateDir: string;
+  /** The requested address. If its port is 0, `status().address` has the actual one. */
+  readonly bind: string;
+  readonly #fleet: Fleet;
+
+  constructor(
+    fleet: Fleet,
+    launch: Required<Omit<Launch, 'build'>>,
+    { profile = 'lan', ...start }: FleetOptions,
+  ) {
+    const { name, bind, stateDir, socketPath, flags, via } = launch;
+    const identityFlags = [
+      '--name',
+      name,
+      ...(bind === '' ? [] : ['--bind', bind]),
+      '--socket',
+      socketPath,
+      '--state-dir',
+      stateDir,
+      '--profile',
+      profile,
+    ];
+    super(['agent', ...identityFlags, ...flags], { ...start, via });
+    this.name = name;
+    this.socketPath = socketPath;
+    this.stateDir = stateDir;
+    this.bind = bind;
+    this.#fleet = fleet;
+  }
+
+  /** Its IP address. */
+  get host(): string {
+    return this.bind.replace(/:\d+$/, '');
+  }
+
+  /** Starts `quorate WORDS…` against this agent's socket. */
+  begin(...words: readonly string[]): Running {
+    const end = words.includes('--') ? words.indexOf('--') : words.length;
+    return this.#fleet.begin(words.toSpliced(end, 0, '--socket', this.socketPath));
+  }
+
+  /** Like `begin`, but waits for the command to exit. */
+  run(...words: readonly string[]): Promise<Ended> {
+    return this.#fleet.endOf(this.begin(...words));
+  }
+
+  /** Waits until the agent's status satisfies the predicate. */
+  until(
+    what: string,
+    predicate: (status: StatusJson) => boolean,
+    timeoutMs?: number,
+  ): Promise<void> {
+    return this.#fleet.waitFor(
+      `${this.name} ${what}`,
+      async () => predicate(await this.status()),
+      timeoutMs,
+    );
+  }
+
+  untilState(wanted: StatusJson['state']): Promise<void> {
+    return this.until(`is ${wanted}`, ({ state }) => state === wanted);
+  }
+
+  async requestJson(method: string, path: string, body?: unknown): Promise<Answer> {
+    const json = body === undefined ? '' : JSON.stringify(body);
+    const headers =
+      json === ''
+        ? {}
+        : { 'content-type': 'application/json', 'content-length': Buffer.byteLength(json) };
+    const outgoing = request({
+      socketPath: this.socketPath,
+      method,
+      path,
+      headers,
+      agent: false,
+      timeout: WAIT_MS_MAX,
+    }).end(json);
+    outgoing.once('timeout', () =>
+      outgoing.destroy(new Error(`${method} ${path} was not answered`)),
+    );
+    const response = await new Promise<IncomingMessage>((resolve, reject) =>
+      outgoing.once('response', resolve).on('error', reject),
+    );
+    // If either side stalls for two seconds, the agent gives up before it has read our request.
+    if (response.statusCode === 408) {
+      response.resume();
+      return this.requestJson(method, path, body);
+    }
+    return {
+      status: response.statusCode ?? 0,
+      quorate: response.headers['x-quorate']?.toString(),
+      body: await text(response),
+    };
+  }
+
+  get(path: string): Promise<Answer> {
+    return this.requestJson('GET', path);
+  }
+
+  post(path: string, body?: unknown): Promise<Answer> {
+    return this.requestJson('POST', path, body);
+  }
+
+  put(path: string, body: unknown): Promise<Answer> {
+    return this.requestJson('PUT', path, body);
+  }
+
+  async status(): Promise<StatusJson> {
+    return JSON.parse((await this.get('/v1/status')).body) as StatusJson;
+  }
+
+  async members(): Promise<readonly MemberJson[]> {
+    return (JSON.parse((await this.get('/v1/members')).body) as MembersJson).members;
+  }
+
+  async member(name: string): Promise<MemberJson | undefined> {
+    return (await this.members()).find((member) => member.name === name);
+  }
+
+  async lock(name: string): Promise<LockJson | undefined> {
+    const { status, body } = await this.get('/v1/locks');
+    if (status !== 200) throw new Error(`GET /v1/locks failed with ${status}: ${body}`);
+    return (JSON.parse(body) as LocksJson).locks.find((lock) => lock.name === name);
+  }
+
+  async keys(): Promise<KeysJson['keys']> {
+    return (JSON.parse((await this.get('/v1/keys')).body) as KeysJson).keys;
+  }
+
+  /** All events of this run so far. */
+  async events(): Promise<readonly EventJson[]> {
+    const { body } = await this.get('/v1/events?since=0&follow=false');
+    return body
+      .split('\n')
+      .filter((line) => line !== '')
+      .map((line) => JSON.parse(line) as EventJson);
+  }
+
+  /** Like `kill -9`: the agent has no chance to notify the others. */
+  kill(): Promise<Ended> {
+    return this.signal('SIGKILL');
+  }
+
+  /** Stops the agent the way a service manager would. */
+  stop(): Promise<Ended> {
+    return this.signal('SIGTERM');
+  }
+}
+
+let addressCount = 0;
+
+/** A list of exactly N agents. */
+type Agents<N extends number, List extends AgentProcess[] = []> = List['length'] extends N
+  ? List
+  : Agents<N, [...List, AgentProcess]>;
+
+export interface FleetOptions {
+  /** Default: lan. A busy machine can stall an agent for longer than faster profiles allow. */
+  readonly profile?: ProfileName;
+  /** Whether to capture the agents' output for error messages. Default: true. */
+  readonly keepsOutput?: boolean;
+  /** The executable to run agents from. Default: this checkout's build. */
+  readonly build?: string;
+  /** Options for the agents' Node. */
+  readonly nodeFlags?: readonly string[];
+  /** Additional environment variables for the agents. */
+  readonly env?: NodeJS.ProcessEnv;
+  /**
+   * Keeps the agents' state in memory. Every decision waits for an fsync, which can take seconds on
+   * a busy disk, so this is for tests that expect a fault to be the only cause of delay.
+   */
+  readonly hasStateInMemory?: boolean;
+}
+
+export class Fleet {
+  readonly directory = mkdtempSync(join(tmpdir(), 'q-'));
+  readonly #stateDirectory: string;
+  readonly #options: FleetOptions;
+  readonly #processes: Running[] = [];
+  #pathCount = 0;
+  readonly #abandon = (): void => {
+    this.#killAll();
+    this.#removeFiles();
+  };
+
+  constructor(options: FleetOptions = {}) {
+    this.#options = options;
+    this.#stateDirectory = options.hasStateInMemory ? mkdtempSync('/dev/shm/q-') : this.directory;
+    process.once('exit', this.#abandon);
+  }
+
+  /** Kills every process, waits for them to exit, and removes their files. */
+  async close(): Promise<void> {
+    this.#killAll();
+    await Promise.all(this.#processes.map((running) => running.ended));
+    process.off('exit', this.#abandon);
+    this.#removeFiles();
+  }
+
+  /**
+   * Returns an unused loopback address. It's derived from the process id, because several test
+   * files run at once.
+   */
+  address(): string {
+    return `127.${16 + ((process.pid >> 8) % 200)}.${process.pid % 256}.${1 + (addressCount++ % 250)}`;
+  }
+
+  path(name: string, directory = this.directory): string {
+    this.#pathCount += 1;
+    return join(directory, `${this.#pathCount}-${name}`);
+  }
+
+  /** Writes a file with a random key, and returns its path. */
+  newKeyFile(): string {
+    const path = this.path('key');
+    writeFileSync(path, randomBytes(32).toString('base64'), { mode: 0o600 });
+    return path;
+  }
+
+  newStateDir(name: string): string {
+    return this.path(`${name}-state`, this.#stateDirectory);
+  }
+
+  /** Starts an agent without waiting for it. */
+  launch(launch: Launch = {}): AgentProcess {
+    const { name = 'n1', flags = ['--dev'], bind = `${this.address()}:${PORT}`, via = [] } = launch;
+    const stateDir = launch.stateDir ?? this.newStateDir(name);
+    const socketPath = launch.socketPath ?? this.path(`${name}.sock`);
+    const agent = new AgentProcess(
+      this,
+      { name, flags, bind, stateDir, via, socketPath },
+      { ...this.#options, build: launch.build ?? this.#options.build ?? executable },
+    );
+    this.#processes.push(agent);
+    return agent;
+  }
+
+  /** Starts an agent and waits until its socket answers. */
+  async start(launch: Launch = {}): Promise<AgentProcess> {
+    const agent = this.launch(launch);
+    await this.answers(agent);
+    return agent;
+  }
+
+  /** Starts an agent that is expected to fail. */
+  async refused(launch: Launch): Promise<Pick<Ended, 'code' | 'stderr'>> {
+    const { code, stderr } = await this.endOf(this.launch(launch));
+    return { code, stderr };
+  }
+
+  /** Restarts an agent that has exited. It keeps its name, address and state, but not its flags. */
+  restart({ name, bind, stateDir }: AgentProcess, change: Launch = {}): Promise<AgentProcess> {
+    return this.start({ name, bind, stateDir, flags: [], ...change });
+  }
+
+  /**
+   * Starts agents n1, n2 and so on, and waits for their cluster to settle. n1 bootstraps and
+   * leads it, and the others join.
+   */
+  async cluster<N extends number>(
+    count: N,
+    flagsFor: (host: string) => readonly string[] = () => [],
+  ): Promise<Agents<N>> {
+    const hosts = Array.from({ length: count }, () => this.address());
+    const agents: AgentProcess[] = [];
+    for (const [i, host] of hosts.entries()) {
+      const seeds = i === 0 ? ['--dev'] : ['--join', `${hosts[0]}:${PORT}`];
+      const flags = [...seeds, ...flagsFor(host)];
+      agents.push(this.launch({ name: `n${i + 1}`, bind: `${host}:${PORT}`, flags }));
+      // The others wait until n1 leads. If they got their votes first, any of them could.
+      if (i === 0) await this.settled(agents);
+    }
+    await this.settled(agents);
+    return agents as Agents<N>;
+  }
+
+  /**
+   * Waits until every agent is quorate, knows a leader, and has the same cluster state with a full
+   * set of voters. After that, no change left over from startup can disturb a test.
+   */
+  async settled(agents: readonly AgentProcess[]): Promise<void> {
+    for (const agent of agents) await this.answers(agent);
+    const count = Math.min(7, agents.length);
+    // The number of voters is always odd (R7).
+    const voterCount = count % 2 === 0 ? count - 1 : count;
+    await this.waitFor(
+      `all are quorate, and hold one cluster state with ${voterCount} voters and a leader`,
+      async () => {
+        const all = await Promise.all(agents.map((agent) => agent.status()));
+        const { clusterState: first } = all[0]!;
+        if (first?.voters.length !== voterCount) return false;
+        return all.every(
+          ({ state, leader, clusterState }) =>
+            state === 'quorate' && leader !== null && clusterState?.version === first.version,
+        );
+      },
+    );
+  }
+
+  async answers(agent: AgentProcess): Promise<void> {
+    await this.waitFor(`${agent.name} answers on its socket`, async () => {
+      if (agent.hasEnded) throw new Error(`${agent.name} ended while it started`);
+      return (await agent.get('/v1/status')).status === 200;
+    });
+  }
+
+  /**
+   * Waits until each of `agents` lists exactly these members in these states. Other members only
+   * count as alive once they have a session.
+   */
+  async waitForView(
+    agents: readonly AgentProcess[],
+    wanted: Readonly<Record<string, MemberJson['state']>>,
+  ): Promise<void> {
+    const view = JSON.stringify(wanted);
+    for (const agent of agents) {
+      let seen = '';
+      await this.waitFor(
+        () => `${agent.name} shows ${view}; it shows ${seen}`,
+        async () => {
+          const states = (await agent.members()).map(({ name, state, sessionNumber }) => {
+            const isJoining = state === 'alive' && sessionNumber === 0 && name !== agent.name;
+            return [name, isJoining ? 'joining' : state];
+          });
+          seen = JSON.stringify(Object.fromEntries(states));
+          return seen === view;
+        },
+      );
+    }
+  }
+
+  /** Starts a command without waiting for it. */
+  begin(args: readonly string[], via: readonly string[] = []): Running {
+    const running = new Running(args, { via });
+    this.#processes.push(running);
+    return running;
+  }
+
+  /** Runs a command to completion. */
+  run(args: readonly string[], via: readonly string[] = []): Promise<Ended> {
+    return this.endOf(this.begin(args, via));
+  }
+
+  async endOf(running: Running): Promise<Ended> {
+    await this.waitFor(`process ${running.pid} ends`, () => running.hasEnded);
+    return await running.ended;
+  }
+
+  /**
+   * Like `until`, but adds the output of every process to its error. A system error counts as
+   * false, because an agent may not be listening yet.
+   */
+  async waitFor(
+    what: string | (() => string),
+    condition: () => boolean | Promise<boolean>,
+    timeoutMs = WAIT_MS_MAX,
+  ): Promise<void> {
+    const poll = async (): Promise<boolean> => {
+      try {
+        return await condition();
+      } catch (error) {
+        if (error instanceof Error && 'code' in error) return false;
+        throw error;
+      }
+    };
+    await until(poll, what, timeoutMs).catch((error: Error) => {
+      throw new Error(`${error.message}\n${this.report()}`, { cause: error });
+    });
+  }
+
+  #removeFiles(): void {
+    rmSync(this.directory, { recursive: true, force: true });
+    rmSync(this.#stateDirectory, { recursive: true, force: true });
+  }
+
+  #killAll(): void {
+    for (const running of this.#processes) if (!running.hasEnded) running.send('SIGKILL');
+  }
+
+  /** The last lines of each process that has printed anything, for error messages. */
+  report(lineCount = 20): string {
+    const withOutput = this.#processes.filter(
+      ({ stdout, stderr }) => stdout !== '' || stderr !== '',
+    );
+    return withOutput
+      .map(
+        (running) =>
+          `--- process ${running.pid}\n${tail(running.stdout, lineCount)}${tail(running.stderr, lineCount)}`,
+      )
+      .join('\n');
+  }
+}
+
+/**
+ * Returns a port that is currently free for both UDP and TCP. Pass an address that only you use, so
+ * that no other process can take the port in the meantime.
+ */
+export async function freePort(host: string): Promise<number> {
+  const server = createServer().listen(0, host);
+  await once(server, 'listening');
+  const { port } = server.address() as AddressInfo;
+  const socket = createSocket(isIPv6(host) ? 'udp6' : 'udp4').bind(port, host);
+  const isTakenForUdp = await once(socket, 'listening').then(
+    () => false,
+    (error) => error.code === 'EADDRINUSE' || Promise.reject(error),
+  );
+  await Promise.all([
+    new Promise((resolve) => server.close(resolve)),
+    new Promise<void>((resolve) => socket.close(resolve)),
+  ]);
+  return isTakenForUdp ? freePort(host) : port;
+}
+
+function tail(output: string, lineCount: number): string {
+  return output.split('\n').slice(-lineCount).join('\n');
+}
+
+/** A minimal environment, free of the caller's quorate and terminal settings. */
+function environment(): NodeJS.ProcessEnv {
+  const { PATH, HOME, TMPDIR } = process.env;
+  return { PATH, HOME, ...(TMPDIR === undefined ? {} : { TMPDIR }), NO_COLOR: '1' };
+}

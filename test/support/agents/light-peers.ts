@@ -1,0 +1,379 @@
+// A thousand real agents don't fit on one machine, so these peers fill the list of the few that do.
+// Each is a gossip-only member with its own UDP socket, and uses the real wire format and
+// encryption.
+//
+// They answer, and pass on news of their own changes. They never push or probe, and they tell no
+// agent about another. So an agent among them gets less traffic than in a real fleet, and less help
+// with finding the dead. In a roll call it gets more, because their rolls are complete at once.
+
+import { randomInt } from 'node:crypto';
+import { SYSTEM_RANDOM } from '../../../src/agent/state/identity.ts';
+import type { Incarnation } from '../../../src/base/pure/hash.ts';
+import {
+  type Address,
+  address,
+  formatAddress,
+  nodeId,
+  runNonce,
+} from '../../../src/base/pure/ids.ts';
+import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../../src/base/pure/monotonic.ts';
+import { VERSION } from '../../../src/base/version.ts';
+import { bucketOf, checksumOf } from '../../../src/membership/checksums.ts';
+import {
+  type DigestEntry,
+  LIST_LIMITS,
+  LocalMember,
+  type MemberDelta,
+  type ShortId,
+  shortIdOf,
+  tagKey,
+} from '../../../src/membership/index.ts';
+import { Key, Keyring, PacketCipher } from '../../../src/network/encryption/index.ts';
+import { Counters } from '../../../src/network/transport/counters.ts';
+import { EncryptedTransport, type Transport } from '../../../src/network/transport/index.ts';
+import { UdpSocket } from '../../../src/network/transport/udp.ts';
+import { decode, encode, PACKET_BYTES_MAX } from '../../../src/network/wire/index.ts';
+import { type Envelope, FEATURE_LEVEL } from '../../../src/quorum/index.ts';
+import { until } from '../until.ts';
+
+/** About how long a real fleet would take to doubt a silent host. */
+const DOUBT_AFTER_MS = 3000;
+const INTRODUCTION_MS_MAX = 60_000;
+/** In a real fleet, each agent hears each piece of news about this often. */
+const NEWS_COPIES = 3;
+
+export interface LightPeerOptions {
+  /** Default: `peer-INDEX`. */
+  readonly name?: string;
+  /** Default: 127.0.0.1. */
+  readonly ip?: string;
+  /** Default: any free port. */
+  readonly port?: number;
+  readonly zone?: string;
+  /** They have to fit in one datagram, because light peers don't speak TCP. */
+  readonly tags?: Readonly<Record<string, string>>;
+}
+
+export interface LightPeersOptions {
+  readonly count: number;
+  /** Default: the key of agents that only listen on loopback. */
+  readonly key?: Key;
+  readonly clusterName?: string;
+  readonly peer?: (index: number) => LightPeerOptions;
+}
+
+export class LightPeers {
+  readonly #peers: Peer[] = [];
+  readonly #byIncarnation = new Map<string, Peer>();
+  readonly #byShortId = new Map<ShortId, Peer>();
+  /** When we last heard from each agent. */
+  readonly #heardAt = new Map<ShortId, MonotonicMs>();
+  readonly #clusterName: string;
+  readonly #keyring: Keyring;
+  /** The agents that have probed one of us. */
+  readonly #agents = new Set<string>();
+  #ignored: ReadonlySet<string> = new Set();
+
+  private constructor(clusterName: string, key: Key) {
+    this.#clusterName = clusterName;
+    this.#keyring = Keyring.of(key, null);
+  }
+
+  static async start(options: LightPeersOptions): Promise<LightPeers> {
+    const { count, key = Key.LOOPBACK, clusterName = 'default', peer } = options;
+    const peers = new LightPeers(clusterName, key);
+    try {
+      for (let i = 0; i < count; i++) await peers.#add(peer?.(i) ?? {});
+    } catch (error) {
+      await peers.close();
+      throw error;
+    }
+    return peers;
+  }
+
+  /** Any of them will do for `--join`. */
+  get addresses(): Address[] {
+    return this.#peers.map(({ self }) => self.info.address);
+  }
+
+  /** Resolves once the agents at these addresses know one peer. They then fetch the rest. */
+  async introduceTo(agents: readonly string[]): Promise<void> {
+    const peer = this.#peers.find(({ silentSince }) => silentSince === null)!;
+    const greetStrangers = (): boolean => {
+      const strangers = agents.filter((agent) => !this.#agents.has(agent));
+      for (const agent of strangers) peer.sendHello(address(agent), this.#clusterName);
+      return strangers.length === 0;
+    };
+    await until(greetStrangers, 'every agent has probed a light peer', INTRODUCTION_MS_MAX);
+  }
+
+  /** New peers join the fleet, and the agents are told. */
+  async join(options: readonly LightPeerOptions[]): Promise<void> {
+    const joined: Peer[] = [];
+    for (const one of options) joined.push(await this.#add(one));
+    this.#announce(joined);
+  }
+
+  /** These peers set a tag, and the agents are told. */
+  setTag(indexes: readonly number[], name: string, value: string): void {
+    const changed = indexes.map((index) => this.#peers[index]!);
+    for (const { self } of changed) self.setValues({ [tagKey(name)]: value }, now());
+    this.#announce(changed);
+  }
+
+  /** These peers stop answering, and their heartbeats stand still. */
+  silence(isChosen: (index: number) => boolean): void {
+    for (const [i, peer] of this.#peers.entries()) if (isChosen(i)) peer.silentSince ??= now();
+  }
+
+  /** They return as the same processes, as after a partition. */
+  revive(isChosen: (index: number) => boolean = () => true): void {
+    for (const [i, peer] of this.#peers.entries()) if (isChosen(i)) peer.silentSince = null;
+  }
+
+  /** No peer answers the agents at these addresses. An empty list heals the partition. */
+  ignore(agents: readonly string[]): void {
+    this.#ignored = new Set(agents);
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(this.#peers.map(({ socket }) => socket.close()));
+  }
+
+  async #add(options: LightPeerOptions): Promise<Peer> {
+    const { name = `peer-${this.#peers.length}`, ip = '127.0.0.1', port = 0 } = options;
+    const socket = new UdpSocket(ip, port, new Counters());
+    await socket.bind();
+    const self = newMember(name, formatAddress(ip, socket.port), options);
+    const peer = new Peer(self, socket, this.#keyring, (from) => this.#ignored.has(from));
+    peer.listen((from, envelope) => this.#answer(peer, from, envelope));
+    this.#peers.push(peer);
+    this.#byIncarnation.set(keyOf(self.incarnation), peer);
+    this.#byShortId.set(shortIdOf(self), peer);
+    return peer;
+  }
+
+  #announce(changed: readonly Peer[]): void {
+    const deltas = changed.map((peer) => peer.delta());
+    const senders = this.#peers.filter(({ silentSince }) => silentSince === null);
+    for (const agent of this.#agents) {
+      for (let i = 0; i < NEWS_COPIES; i++) {
+        senders[randomInt(senders.length)]!.sendDeltas(address(agent), deltas, true);
+      }
+    }
+  }
+
+  #answer(peer: Peer, from: Address, { message, counter, sender }: Envelope): void {
+    this.#heardAt.set(shortIdOf({ incarnation: sender }), now());
+    if (message.kind === 'who' || (message.kind === 'hello' && message.wantsAnswer)) {
+      peer.sendHello(from, this.#clusterName);
+    } else if (message.kind === 'push') {
+      this.#agents.add(from);
+      const named = [...new Set([peer, ...this.#find(message.entries)])];
+      peer.send(from, {
+        kind: 'answer',
+        entries: named.slice(0, LIST_LIMITS.entriesMax).map((other) => other.entry()),
+        echo: counter,
+        liveCount: this.#peers.filter(({ isDoubted }) => !isDoubted).length + this.#agents.size - 1,
+        fleetSize: 0,
+        // We don't list the agents, so our lists never agree with theirs.
+        checksum:
+          message.checksum === null ? null : this.#checksums().reduce((a, b) => a ^ b) >>> 0,
+      });
+    } else if (message.kind === 'call') {
+      const present = message.wanted.filter((id) => this.#isPresent(id, message.ageMs));
+      peer.send(from, {
+        kind: 'roll',
+        isTakingPart: true,
+        ageMs: message.ageMs,
+        present,
+        echo: counter,
+      });
+    } else if (message.kind === 'member-request') {
+      peer.sendDeltas(
+        from,
+        this.#find(message.wanted).map((other) => other.delta()),
+      );
+    } else if (message.kind === 'compare') {
+      const entries = this.#differingFrom(message.checksums).map((other) => other.entry());
+      while (entries.length > 0)
+        peer.send(from, { kind: 'news', entries: entries.splice(0, LIST_LIMITS.entriesMax) });
+    }
+  }
+
+  #checksums(): Uint32Array {
+    const sums = new Uint32Array(LIST_LIMITS.buckets);
+    for (const { self, isDoubted } of this.#peers) {
+      const { incarnation, values } = self;
+      if (!isDoubted) sums[bucketOf(incarnation)]! ^= checksumOf(incarnation, values.version);
+    }
+    return sums;
+  }
+
+  /** Like an agent, answers with up to four digests, from a random bucket on. */
+  #differingFrom(theirs: readonly number[]): Peer[] {
+    const ours = this.#checksums();
+    const first = randomInt(ours.length);
+    const bucket = ({ self }: Peer): number => bucketOf(self.incarnation);
+    const turnOf = (peer: Peer): number => (first + bucket(peer)) % ours.length;
+    return this.#peers
+      .filter((peer) => ours[bucket(peer)] !== theirs[bucket(peer)])
+      .sort((a, b) => turnOf(a) - turnOf(b))
+      .slice(0, 4 * LIST_LIMITS.entriesMax);
+  }
+
+  /** Whether a real fleet would have this process on a roll of that age. */
+  #isPresent(id: ShortId, ageMs: number): boolean {
+    const peer = this.#byShortId.get(id);
+    if (peer !== undefined) return peer.silentSince === null;
+    return now() - (this.#heardAt.get(id) ?? LONG_AGO) <= ageMs;
+  }
+
+  #find(named: readonly { readonly incarnation: Incarnation }[]): Peer[] {
+    return named.flatMap(({ incarnation }) => this.#byIncarnation.get(keyOf(incarnation)) ?? []);
+  }
+}
+
+class Peer {
+  readonly self: LocalMember;
+  readonly socket: UdpSocket;
+  silentSince: MonotonicMs | null = null;
+  readonly #transport: EncryptedTransport;
+
+  constructor(
+    self: LocalMember,
+    socket: UdpSocket,
+    keyring: Keyring,
+    isIgnored: (from: Address) => boolean,
+  ) {
+    this.self = self;
+    this.socket = socket;
+    const udpOnly: Transport = {
+      send: (to, bytes) => socket.send(to, bytes),
+      // Dropping a packet after decryption would be too late: a stale one gets a notice in reply.
+      listen: (receiver) =>
+        socket.listen((from, bytes) => {
+          if (this.silentSince === null && !isIgnored(from)) receiver.datagram(from, bytes);
+        }),
+      exchange: () => {
+        throw new Error("light peers don't speak TCP");
+      },
+      close: () => void socket.close(),
+    };
+    this.#transport = new EncryptedTransport(udpOnly, {
+      cipher: new PacketCipher(),
+      keyring: () => keyring,
+      nowMs: now,
+      onUnopened: () => {},
+      onRefusal: () => {},
+    });
+  }
+
+  get isDoubted(): boolean {
+    return this.silentSince !== null && now() - this.silentSince > DOUBT_AFTER_MS;
+  }
+
+  entry(): DigestEntry {
+    const { incarnation, load, values } = this.self;
+    const heardAt = this.silentSince ?? now();
+    const counter = this.self.counterAt(heardAt);
+    const ageMs = Math.round(now() - heardAt);
+    return {
+      incarnation,
+      counter,
+      ageMs,
+      load,
+      version: values.version,
+      isDoubted: this.isDoubted,
+    };
+  }
+
+  delta(): MemberDelta {
+    const { id, info, clusterHash, values } = this.self;
+    return {
+      identity: { id, info },
+      clusterHash,
+      entry: this.entry(),
+      delta: values.deltaSince(0, now()),
+    };
+  }
+
+  listen(onMessage: (from: Address, envelope: Envelope) => void): void {
+    this.#transport.listen({
+      datagram: (from, bytes) => {
+        for (const envelope of decode(bytes).envelopes) onMessage(from, envelope);
+      },
+      request: () => {},
+    });
+  }
+
+  send(to: Address, message: Envelope['message']): void {
+    this.#transport.send(to, this.#encode(message));
+  }
+
+  sendHello(to: Address, clusterName: string): void {
+    const { id, nonce, info } = this.self;
+    this.send(to, {
+      kind: 'hello',
+      wantsAnswer: false,
+      clusterName,
+      id,
+      nonce,
+      info,
+      cluster: null,
+      endedSession: 0,
+    });
+  }
+
+  /** Halves the batch until it fits in a datagram. */
+  sendDeltas(to: Address, members: readonly MemberDelta[], isNews = false): void {
+    const packet = this.#encode({ kind: 'member-deltas', isNews, members });
+    if (packet.length <= PACKET_BYTES_MAX) return this.#transport.send(to, packet);
+    if (members.length === 1)
+      throw new Error(`${members[0]!.identity?.info.name} has too many tags`);
+    const half = Math.ceil(members.length / 2);
+    this.sendDeltas(to, members.slice(0, half), isNews);
+    this.sendDeltas(to, members.slice(half), isNews);
+  }
+
+  #encode(message: Envelope['message']): Uint8Array {
+    const { clusterHash, incarnation: sender, load } = this.self;
+    const counter = this.self.counterAt(now());
+    return encode([{ clusterHash, sender, counter, load, stateVersion: 0, message }]);
+  }
+}
+
+function newMember(
+  name: string,
+  at: Address,
+  { zone = '', tags = {} }: LightPeerOptions,
+): LocalMember {
+  const meta = {
+    version: 1,
+    zone,
+    software: VERSION,
+    hasVoterRole: false,
+    isWitness: false,
+    isGossipOnly: true,
+    featureLevel: FEATURE_LEVEL,
+  };
+  const { hex32 } = SYSTEM_RANDOM;
+  const self = new LocalMember(
+    nodeId(hex32()),
+    runNonce(hex32()),
+    { name, address: at, meta },
+    now(),
+  );
+  const values = Object.entries(tags).map(([tag, value]) => [tagKey(tag), value]);
+  const problem = self.setValues(Object.fromEntries(values), now());
+  if (problem !== null) throw new Error(problem);
+  return self;
+}
+
+function keyOf({ hi, lo }: Incarnation): string {
+  return `${hi} ${lo}`;
+}
+
+function now(): MonotonicMs {
+  return asMonotonic(performance.now());
+}

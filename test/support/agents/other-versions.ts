@@ -1,0 +1,106 @@
+// Fakes other versions of quorate by editing the source of this one.
+
+import { mkdirSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { join, relative } from 'node:path';
+import { pathToFileURL } from 'node:url';
+import { build, type Plugin } from 'esbuild';
+import { onTestFinished } from 'vitest';
+import { FEATURE_LEVEL } from '../../../src/quorum/index.ts';
+import { root } from '../root.ts';
+import { applyEdit, type Edit } from '../source-copy.ts';
+
+export const OTHER_VERSION = '99.0.0';
+
+/**
+ * A next version that grows in each of the ways that CONTRIBUTING.md describes under "How to add a
+ * field". Its cluster raises the feature level after `raiseAfterMs` instead of an hour.
+ */
+export function nextVersionEdits(raiseAfterMs: number): Edit[] {
+  const wire = 'src/network/wire/messages.ts';
+  return [
+    // A fact about each member.
+    after(
+      'src/agent/start-agent.ts',
+      'core.driver.start();',
+      "core.driver.command({ kind: 'set-values', changes: { os: 'plan9' } }, () => {});",
+    ),
+    after(
+      'src/quorum/operator/member-views.ts',
+      'version: meta.software,',
+      "os: values.get('os') ?? null,",
+    ),
+    after('src/api/responses/views.ts', 'version: row.version,', 'os: row.os,'),
+    // A field in a message. An `optional` one would fail once a real one before it is left out.
+    { file: wire, find: '}),\n  ack:', replace: 'isAdded: flag }), ack:' },
+    after('src/quorum/lease/heartbeats.ts', "kind: 'heartbeat',", 'isAdded: true,'),
+    // A kind of message.
+    after(wire, '...forwardable,', "'added-kind': kind(200, {}),"),
+    after(
+      'src/quorum/lease/heartbeats.ts',
+      'step.send(voters, heartbeat);',
+      "step.send(voters, { kind: 'added-kind' });",
+    ),
+    after('src/quorum/dispatch.ts', 'switch (message.kind) {', "case 'added-kind': return;"),
+    // A field in the state file.
+    {
+      file: 'src/agent/state/state-file.ts',
+      find: '{ ...state, bootId }',
+      replace: "{ ...state, bootId, added: 'new' }",
+    },
+    // A feature level.
+    {
+      file: 'src/quorum/cluster-state-types.ts',
+      find: `FEATURE_LEVEL = ${FEATURE_LEVEL}`,
+      replace: `FEATURE_LEVEL = ${FEATURE_LEVEL + 1}`,
+    },
+    {
+      file: 'src/quorum/consensus/housekeeping.ts',
+      find: 'RAISE_FEATURE_LEVEL_AFTER_MS = 3_600_000',
+      replace: `RAISE_FEATURE_LEVEL_AFTER_MS = ${raiseAfterMs}`,
+    },
+  ];
+}
+
+function after(file: string, find: string, added: string): Edit {
+  return { file, find, replace: `${find} ${added}` };
+}
+
+/** Bundles the program with these edits, and returns its path. It lasts until the test ends. */
+export async function buildOtherVersion(edits: readonly Edit[]): Promise<string> {
+  // Inside the repository, so that the program finds node_modules.
+  mkdirSync(join(root, '.cache'), { recursive: true });
+  const directory = mkdtempSync(join(root, '.cache', 'version-'));
+  onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
+
+  const pending = new Set(edits);
+  const editSource: Plugin = {
+    name: 'edit-source',
+    setup: (bundler) =>
+      bundler.onLoad({ filter: /\.ts$/ }, ({ path }) => {
+        let text = readFileSync(path, 'utf8');
+        for (const edit of edits.filter(({ file }) => file === relative(root, path))) {
+          text = applyEdit(text, edit);
+          pending.delete(edit);
+        }
+        // Unlike the real build, this one reads the manual and the like from the source tree.
+        const url = JSON.stringify(pathToFileURL(path).href);
+        return { contents: text.replaceAll('import.meta.url', url), loader: 'ts' };
+      }),
+  };
+  const outfile = join(directory, 'quorate.mjs');
+  await build({
+    entryPoints: [join(root, 'src/main.ts')],
+    outfile,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    packages: 'external',
+    define: { PACKAGE_VERSION: JSON.stringify(OTHER_VERSION) },
+    plugins: [editSource],
+  });
+  const [unused] = pending;
+  if (unused !== undefined) {
+    throw new Error(`${unused.file} is no longer part of the program. Update the test's edit.`);
+  }
+  return outfile;
+}

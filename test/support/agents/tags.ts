@@ -1,0 +1,81 @@
+// Helpers for giving real agents tags, and reading them back from member lists.
+
+import { once } from 'node:events';
+import { writeFileSync } from 'node:fs';
+import type { Server } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import type { MemberJson, TagJson, TagsJson } from '../../../src/api-types.ts';
+import { readAgentOptions } from '../../../src/cli/settings/index.ts';
+import { connect } from '../../../src/client/http-client.ts';
+import { ALL_SETTINGS } from '../../../src/program/agent/settings.ts';
+import type { AgentOptions } from '../../../src/settings/agent-options.ts';
+import { parsed } from '../fakes/cli.ts';
+import { temporaryDir } from '../temporary.ts';
+import type { TestAgent } from './in-process.ts';
+
+/** The tags that an agent would get from this settings file. */
+export function tagSettings(
+  toml: string,
+  flags: readonly string[] = [],
+  env = {},
+): Pick<AgentOptions, 'tags'> {
+  const path = join(temporaryDir(), 'quorate.toml');
+  writeFileSync(path, toml, { mode: 0o600 });
+  return {
+    tags: readAgentOptions(
+      parsed(['agent', '--dev', '--config', path, ...flags]).args,
+      env,
+      ALL_SETTINGS,
+    ).tags,
+  };
+}
+
+/** The tags that `agent` sees on `member`. */
+export async function tagsSeenBy(
+  agent: TestAgent,
+  member = agent.name,
+): Promise<MemberJson['tags'] | undefined> {
+  return (await agent.api.members()).members.find(({ name }) => name === member)?.tags;
+}
+
+export async function untilTags(
+  agent: TestAgent,
+  tags: MemberJson['tags'],
+  member = agent.name,
+): Promise<void> {
+  await expect.poll(() => tagsSeenBy(agent, member), { timeout: 15_000 }).toEqual(tags);
+}
+
+export async function listedTags(agent: TestAgent): Promise<readonly TagJson[]> {
+  return ((await agent.api.requestJson('GET', '/v1/tags')) as TagsJson).tags;
+}
+
+/** Sends a request such as `PUT /v1/tags/web`, and returns the response's status and fields. */
+export async function send(
+  socketPath: string,
+  request: string,
+  body?: unknown,
+): Promise<Record<string, unknown>> {
+  const [method = '', target = ''] = request.split(' ');
+  const response = await connect(socketPath).request(method, target, body);
+  return { ...JSON.parse(response.body), status: response.status };
+}
+
+/** `t0`, `t1` and so on. */
+export function manyTags(count: number, prefix = 't', value = 'x'): Record<string, string> {
+  return Object.fromEntries(Array.from({ length: count }, (_, i) => [`${prefix}${i}`, value]));
+}
+
+/** Listens on a free port until the test ends, and returns the port. */
+export async function listening(server: Server): Promise<number> {
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close().closeAllConnections());
+  return (server.address() as AddressInfo).port;
+}
+
+/** Settings with the tag `web=80`, which depends on this check. */
+export function checked(check: string, every = '300ms'): string {
+  return `[tags]\nweb = { value = "80", check = "${check}", check-every = "${every}" }\n`;
+}

@@ -1,0 +1,18 @@
+// The JSON channels of all layers. This doesn't compile if one is missing.
+
+import {
+  KEYS_CHANNEL,
+  type PeerChannel,
+  READS_CHANNEL,
+} from '../../../src/agent/peers/channels.ts';
+import { CLOCK_CHANNEL } from '../../../src/jobs/clock-comparison.ts';
+import { PROBES_CHANNEL } from '../../../src/monitor/problems/connection-tests.ts';
+
+export type JsonChannelName = PeerChannel['name'];
+
+export const CHANNELS: Readonly<Record<JsonChannelName, PeerChannel>> = {
+  keys: KEYS_CHANNEL,
+  reads: READS_CHANNEL,
+  probes: PROBES_CHANNEL,
+  clock: CLOCK_CHANNEL,
+};

@@ -1,0 +1,67 @@
+// The largest messages that a busy cluster sends: gossip with many counters, and a cluster state
+// with many hosts.
+
+import type { Address, ClusterId, Envelope, NodeId, Session } from '../../../src/quorum/index.ts';
+import { genesis, Random } from '../../../src/quorum/index.ts';
+
+const HEAD = {
+  clusterHash: 1,
+  sender: { lo: 3, hi: 4 },
+  counter: 75_000_000,
+  load: 0,
+  stateVersion: 0,
+};
+
+/** The members' counters are of similar size, as if they had all started within a week. */
+export function pushOfBeats(count: number): Envelope {
+  const random = new Random(1);
+  const entries = Array.from({ length: count }, () => ({
+    incarnation: { lo: random.uint32(), hi: random.uint32() },
+    counter: 60_000_000 + random.below(30_000_000),
+    ageMs: random.below(60_000),
+    load: random.below(100),
+    version: 1 + random.below(100),
+    isDoubted: false,
+  }));
+  return { ...HEAD, message: { kind: 'push', entries, checksum: 0 } };
+}
+
+export function welcomeOf(count: number): Envelope {
+  const random = new Random(2);
+  const sessions = Array.from({ length: count }, (_, i) => session(random, i)).sort((a, b) =>
+    a.id < b.id ? -1 : 1,
+  );
+  const voters = sessions.slice(0, 7).map(({ id, name }) => ({ id, name }));
+  const clusterState = { ...genesis(voters, 'lan', 7), version: count + 1, sessions };
+  return {
+    ...HEAD,
+    message: {
+      kind: 'welcome',
+      clusterId: random.hex32() as ClusterId,
+      clusterState,
+      voters: [],
+      hasBaseLease: true,
+      ageMs: 0,
+    },
+  };
+}
+
+function session(random: Random, ordinal: number): Session {
+  return {
+    id: random.hex32() as NodeId,
+    incarnation: { lo: random.uint32(), hi: random.uint32() },
+    name: `node-${ordinal}`,
+    address: `10.${ordinal >> 8}.${ordinal & 255}.7:7946` as Address,
+    meta: {
+      version: 1,
+      zone: '',
+      software: '0.1.0',
+      hasVoterRole: true,
+      isWitness: false,
+      isGossipOnly: false,
+      featureLevel: 1,
+    },
+    number: ordinal + 1,
+    end: null,
+  };
+}

@@ -1,0 +1,94 @@
+// Starts API servers on sockets in a temporary directory, and sends them raw bytes. Everything is
+// closed after each test.
+
+import { createConnection, type Socket } from 'node:net';
+import { join } from 'node:path';
+import { expect, onTestFinished } from 'vitest';
+import { ApiServer, type ApiServerOptions } from '../../../src/api/index.ts';
+import type { ApiErrorBody } from '../../../src/api-types.ts';
+import { type Client, connect } from '../../../src/client/http-client.ts';
+import type { MonitorHandle } from '../../../src/monitor/monitor-handle.ts';
+import { ROUTES } from '../../../src/program/agent/layers.ts';
+import { temporaryDir } from '../temporary.ts';
+
+export interface Served<Agent extends MonitorHandle = MonitorHandle> {
+  readonly agent: Agent;
+  readonly server: ApiServer<MonitorHandle>;
+  readonly path: string;
+  readonly client: Client;
+  /**
+   * Sends a request such as `GET /v1/status`, and returns the status along with the response's
+   * fields. Also checks that errors are well formed.
+   */
+  requestJson(request: string, body?: unknown): Promise<Record<string, unknown>>;
+  /**
+   * Sends a request such as `GET /v1/events` on its own connection. Each header must end in CRLF.
+   */
+  open(request: string, headers?: string, body?: string): Raw;
+}
+
+export async function serve<Agent extends MonitorHandle>(
+  agent: Agent,
+  options: Partial<ApiServerOptions> = {},
+  path = join(temporaryDir(), 'quorate.sock'),
+): Promise<Served<Agent>> {
+  const server = new ApiServer<MonitorHandle>(agent, {
+    routes: ROUTES,
+    access: 'admin',
+    ...options,
+  });
+  await server.listen(path);
+  onTestFinished(() => server.close());
+  const client = connect(path);
+  const requestJson: Served['requestJson'] = async (request, body) => {
+    const [method, target] = request.split(' ') as [string, string];
+    const response = await client.request(method, target, body);
+    const answer = response.body === '' ? {} : JSON.parse(response.body);
+    if (response.status >= 400) checkProblem(answer, response.status);
+    return { ...answer, status: response.status };
+  };
+  const open: Served['open'] = (request, headers = '', body = '') =>
+    raw(path, `${request} HTTP/1.1\r\nHost: q\r\n${headers}\r\n${body}`);
+  return { agent, server, path, client, requestJson, open };
+}
+
+function checkProblem(problem: ApiErrorBody, status: number): void {
+  expect(problem).toMatchObject({ status, type: `urn:quorate:problem:${problem.code}` });
+  expect([problem.title, problem.detail, problem.hint]).not.toContain('');
+}
+
+/** The header that makes the server close the connection after responding. */
+export const CLOSE = 'Connection: close\r\n';
+
+export const hasHeaders = (text: string): boolean => text.includes('\r\n\r\n');
+
+export interface Raw {
+  readonly socket: Socket;
+  /**
+   * Resolves once the received text satisfies the predicate. Rejects if the connection closes
+   * first.
+   */
+  until(isComplete: (text: string) => boolean): Promise<string>;
+  /** Resolves with everything received, once the connection closes. */
+  closed(): Promise<string>;
+}
+
+export function raw(path: string, send = ''): Raw {
+  const socket = createConnection({ path });
+  onTestFinished(() => void socket.destroy());
+  let received = '';
+  socket.setEncoding('utf8').on('data', (text: string) => {
+    received += text;
+  });
+  socket.on('error', () => {});
+  const closed = new Promise<string>((resolve) => socket.once('close', () => resolve(received)));
+  if (send !== '') socket.write(send);
+  const until: Raw['until'] = async (isComplete) => {
+    while (!isComplete(received)) {
+      if (socket.closed) throw new Error(`closed after ${JSON.stringify(received)}`);
+      await Promise.race([closed, new Promise((resolve) => socket.once('data', resolve))]);
+    }
+    return received;
+  };
+  return { socket, until, closed: () => closed };
+}

@@ -1,0 +1,289 @@
+// Runs command lines inside the test process, capturing their output, against a fake API that
+// serves canned documents.
+
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import { join } from 'node:path';
+import { onTestFinished } from 'vitest';
+import {
+  memberJson as memberOf,
+  statusJson as statusOf,
+} from '../../../src/api/responses/views.ts';
+import type {
+  ApiErrorBody,
+  LockJson,
+  MemberJson,
+  MembersJson,
+  StatusJson,
+} from '../../../src/api-types.ts';
+import { type Parsed, parse } from '../../../src/cli/parse.ts';
+import type { OverviewJson } from '../../../src/monitor/monitor-types.ts';
+import { hostJson } from '../../../src/monitor/overview/overview.ts';
+import { loadCommands } from '../../../src/program/commands.ts';
+import { type Io, main } from '../../../src/program/index.ts';
+import { address, asMonotonic } from '../../../src/quorum/index.ts';
+import { mergeServices } from '../../../src/services/agent/cluster-services.ts';
+import type { ClusterJson, ServiceJson } from '../../../src/services/service-types.ts';
+import { scratchDirectory } from '../temporary.ts';
+import { fakeAgent } from './fake-agent.ts';
+import { memberView } from './fake-view.ts';
+
+/** The agent behind the fake API's default documents. */
+const agent = fakeAgent({
+  members: [memberView('n1')],
+  handle: { problems: () => [], nowMs: () => asMonotonic(86_234) },
+});
+
+export interface Ran {
+  readonly code: number;
+  readonly out: string;
+  readonly err: string;
+}
+
+export interface CliContext {
+  readonly env?: Readonly<Record<string, string>>;
+  readonly isTerminal?: boolean;
+  readonly uid?: number;
+  /** What the user types when the command prompts. */
+  readonly typed?: string;
+}
+
+/** A terminal without colors. */
+export const PLAIN: CliContext = { isTerminal: true, env: { NO_COLOR: '1' } };
+
+export async function run(
+  line: string | readonly string[],
+  context: CliContext = {},
+): Promise<Ran> {
+  const { io, written } = keepingIo(context);
+  const argv = typeof line === 'string' ? line.split(' ').filter((word) => word !== '') : line;
+  const code = await main(argv, io);
+  return { code, ...written() };
+}
+
+const COMMANDS = await loadCommands();
+
+/** Parses a command line without running it. Throws a Failure if it's invalid. */
+export function parsed(argv: readonly string[]): Parsed {
+  return parse(argv, COMMANDS, keepingIo().io);
+}
+
+export function keepingIo({ env = {}, isTerminal = false, uid, typed }: CliContext = {}): {
+  io: Io;
+  written: () => { out: string; err: string };
+} {
+  let out = '';
+  let err = '';
+  const io: Io = {
+    out: {
+      isTerminal,
+      write: (text) => {
+        out += text;
+      },
+    },
+    err: {
+      isTerminal,
+      write: (text) => {
+        err += text;
+      },
+    },
+    env,
+    uid: uid ?? process.getuid?.() ?? 0,
+    isInteractive: isTerminal,
+    readLine: async () => typed ?? null,
+  };
+  return { io, written: () => ({ out, err }) };
+}
+
+export type Answer = (request: IncomingMessage, response: ServerResponse, body: string) => void;
+
+export interface FakeApi {
+  readonly socketPath: string;
+  /** The requests received so far, each as `METHOD target body`. */
+  readonly asked: readonly string[];
+  close(): Promise<void>;
+}
+
+/**
+ * Starts a fake API that lasts until the test ends. `answer` is either a handler or a document to
+ * return for every request.
+ */
+export async function fakeApi(
+  answer: Answer | object,
+  socketPath = join(scratchDirectory(), 'q.sock'),
+): Promise<FakeApi> {
+  const asked: string[] = [];
+  const server = createServer((request, response) => {
+    let body = '';
+    request.on('data', (chunk: Buffer) => {
+      body += chunk.toString('utf8');
+    });
+    request.on('end', () => {
+      asked.push(`${request.method} ${request.url} ${body}`.trimEnd());
+      answering(answer)(request, response, body);
+    });
+  });
+  await new Promise<void>((resolve) => server.listen(socketPath, resolve));
+  const close = (): Promise<void> =>
+    new Promise((resolve) => {
+      server.close(() => resolve());
+      server.closeAllConnections();
+    });
+  onTestFinished(close);
+  return { socketPath, asked, close };
+}
+
+function answering(answer: unknown): Answer {
+  return typeof answer === 'function'
+    ? (answer as Answer)
+    : (_request, response) => replyJson(response, answer);
+}
+
+/**
+ * Dispatches to the first answer whose key is the request's method or a prefix of its path. Each
+ * answer is a handler or a document.
+ */
+export function routes(answers: Readonly<Record<string, unknown>>): Answer {
+  return (request, response, body) => {
+    const key = Object.keys(answers).find(
+      (start) => start === request.method || request.url?.startsWith(start),
+    );
+    answering(key === undefined ? refusal(404, { code: 'no-such-route' }) : answers[key])(
+      request,
+      response,
+      body,
+    );
+  };
+}
+
+export function refusal(status: number, problem: Partial<ApiErrorBody>): Answer {
+  return (_request, response) => replyJson(response, { status, hint: '', ...problem }, status);
+}
+
+/** Streams these events, then ends the response. */
+export function eventStream(events: readonly object[]): Answer {
+  return (_request, response) => {
+    response.writeHead(200, { 'Content-Type': 'application/x-ndjson' });
+    response.end(events.map((event) => `${JSON.stringify(event)}\n`).join(''));
+  };
+}
+
+/** Runs one command line against a fake API that gives this answer. */
+export async function runWithAnswer(
+  line: string,
+  answer: Answer | object,
+  context: CliContext = {},
+): Promise<Ran & Pick<FakeApi, 'asked'>> {
+  const { socketPath, asked } = await fakeApi(answer);
+  const ran = await run(line, { ...context, env: { ...context.env, QUORATE_SOCKET: socketPath } });
+  return { ...ran, asked };
+}
+
+export function replyJson(response: ServerResponse, document: unknown, status = 200): void {
+  const text = JSON.stringify(document);
+  response.writeHead(status, {
+    'Content-Type': 'application/json',
+    'Content-Length': Buffer.byteLength(text),
+  });
+  response.end(text);
+}
+
+/** A member as the API shows it. */
+export function memberJson(change: Partial<MemberJson> = {}): MemberJson {
+  const member = memberView('n1', { address: address('10.0.0.1:7946'), rttMs: null, zone: '' });
+  return { ...memberOf(member, agent), ...change };
+}
+
+export function membersJson(members: readonly MemberJson[] = [memberJson()]): MembersJson {
+  return {
+    revision: 1,
+    eventId: 0,
+    self: 'n1',
+    isQuorate: false,
+    clusterStateVersion: null,
+    isStarting: false,
+    isCutOff: false,
+    isSettling: false,
+    isUnstable: false,
+    members,
+  };
+}
+
+export function statusJson(change: Partial<StatusJson> = {}): StatusJson {
+  return { ...statusOf(agent, agent.nowMs(), '/run/quorate/quorate.sock'), ...change };
+}
+
+/** Serves the overview that `quorate status` reads. */
+export function clusterAnswer(
+  status: StatusJson,
+  change: Partial<OverviewJson> = {},
+  members = [memberJson()],
+): Answer {
+  const healthy = {
+    tone: 'healthy',
+    title: 'All is well',
+    summary: 'Seen from n1: 3 of 3 voters answer, so the cluster can lose 1 of them.',
+  } as const;
+  const hosts = members.map((member) => hostJson(member, status, change.work ?? []));
+  const overview: OverviewJson = {
+    status,
+    ...healthy,
+    problems: [],
+    work: [],
+    jobs: [],
+    hosts,
+    timeline: [],
+    ...change,
+  };
+  return routes({ '/v1/locks': { locks: [] }, '/v1/overview': overview, '/': status });
+}
+
+/**
+ * The response to GET /v1/cluster. `reports` maps each host to its services, or to null if it
+ * doesn't answer.
+ */
+export function clusterJson(
+  status: StatusJson,
+  reports: Readonly<Record<string, readonly ServiceJson[] | null>>,
+  locks: readonly Partial<LockJson>[] = [],
+  drained: readonly string[] = [],
+): ClusterJson {
+  const hostReports = Object.entries(reports).map(([host, services]) => ({
+    host,
+    isDrained: drained.includes(host),
+    services,
+  }));
+  return {
+    status,
+    services: mergeServices(
+      hostReports,
+      locks.map((lock) => ({ holders: [], stopped: null, ...lock }) as unknown as LockJson),
+    ),
+  };
+}
+
+export function quorateJson(change: Partial<StatusJson> = {}): StatusJson {
+  return statusJson({
+    state: 'quorate',
+    quorum: { voters: 5, needed: 3, acking: 5, canLose: 2, isVoter: true },
+    lease: { remainingMs: 2710, leaseMs: 3000, failMs: 4500, stopMs: 1000 },
+    leader: { name: 'n1', token: 12, isSelf: true },
+    ...change,
+  });
+}
+
+export function fencedJson(): StatusJson {
+  return statusJson({
+    state: 'fenced',
+    quorum: { voters: 5, needed: 3, acking: 1, canLose: 0, isVoter: true },
+    lease: { remainingMs: 0, leaseMs: 3000, failMs: 4500, stopMs: 1000 },
+    fence: {
+      fencedAt: '2026-10-01T00:00:00.000Z',
+      reason: 'lease-lapsed',
+      message: 'no majority answered',
+      evidence: [
+        { voter: 'n2', ackAgeMs: 3001 },
+        { voter: 'n3', ackAgeMs: null },
+      ],
+    },
+  });
+}

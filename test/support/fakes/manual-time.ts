@@ -1,0 +1,52 @@
+// Clocks and timers that only advance when the test says so.
+
+import { asMonotonic, type MonotonicMs } from '../../../src/quorum/index.ts';
+
+const WALL_AHEAD_MS = 1_790_000_000_000;
+
+interface Due {
+  readonly atMs: number;
+  readonly callback: () => void;
+}
+
+export class ManualTime {
+  #now = 10_000;
+  /** How far the clock that includes suspend is ahead of the monotonic clock. */
+  #suspendedMs = 50_000;
+  readonly #due = new Set<Due>();
+
+  nowMs = (): MonotonicMs => asMonotonic(this.#now);
+  hrMs = (): number => this.#now;
+  bootMs = (): number => this.#now + this.#suspendedMs;
+  wallClockMs = (instant: MonotonicMs): number => instant + WALL_AHEAD_MS;
+
+  after = (ms: number, callback: () => void): (() => void) => {
+    const due = { atMs: this.#now + ms, callback };
+    this.#due.add(due);
+    return () => void this.#due.delete(due);
+  };
+
+  get timerCount(): number {
+    return this.#due.size;
+  }
+
+  /** Advances the clocks, and runs all timers that become due, in order. */
+  pass(ms: number): void {
+    const end = this.#now + ms;
+    for (;;) {
+      const [next] = [...this.#due]
+        .filter(({ atMs }) => atMs <= end)
+        .sort((a, b) => a.atMs - b.atMs);
+      if (next === undefined) break;
+      this.#due.delete(next);
+      this.#now = Math.max(this.#now, next.atMs);
+      next.callback();
+    }
+    this.#now = end;
+  }
+
+  /** Suspends the machine: only the clock that includes suspend advances. */
+  suspend(ms: number): void {
+    this.#suspendedMs += ms;
+  }
+}

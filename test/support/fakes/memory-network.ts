@@ -1,0 +1,195 @@
+// An in-process network for the simulator, which carries datagrams and TCP exchanges.
+//
+// It has no timers or randomness of its own. The policy decides which packets are lost, duplicated
+// or delayed, and the scheduler decides when things happen. At most one open transport owns an
+// address. Once it closes, packets to that address are lost or reach the next owner.
+
+import type { ExchangeAnswer, Receiver, Transport } from '../../../src/network/transport/types.ts';
+import { type Address, assert } from '../../../src/quorum/index.ts';
+
+export interface Scheduler {
+  schedule(delayMs: number, fn: () => void): void;
+}
+
+export interface MemoryPolicy {
+  /**
+   * One delay for each copy of the datagram that arrives, so none if it's lost. Must not modify the
+   * bytes.
+   */
+  datagram(from: Address, to: Address, bytes: Uint8Array): readonly number[];
+  /**
+   * The delay for one leg of a TCP exchange, or null if it's lost. Called once for the request and
+   * once for the answer.
+   */
+  exchange(from: Address, to: Address, leg: 'request' | 'answer'): number | null;
+}
+
+/** Large enough for any datagram. Longer packets get their own buffer. */
+const PARCEL_BYTES = 2048;
+/** How many unused buffers we keep for reuse. */
+const PARCELS_KEPT_MAX = 4096;
+
+/** A copy of one datagram, shared by its duplicates and recycled after the last one arrives. */
+interface Parcel {
+  readonly room: Uint8Array;
+  bytes: Uint8Array;
+  arrivalsLeft: number;
+}
+
+export class MemoryNetwork {
+  readonly #scheduler: Scheduler;
+  readonly #policy: MemoryPolicy;
+  readonly #open = new Map<Address, MemoryTransport>();
+  readonly #parcels: Parcel[] = [];
+
+  constructor(scheduler: Scheduler, policy: MemoryPolicy) {
+    this.#scheduler = scheduler;
+    this.#policy = policy;
+  }
+
+  open(address: Address): MemoryTransport {
+    assert(!this.#open.has(address), `${address} is open already`);
+    const transport = new MemoryTransport(this, address);
+    this.#open.set(address, transport);
+    return transport;
+  }
+
+  get openCount(): number {
+    return this.#open.size;
+  }
+
+  /** For MemoryTransport. */
+  closed(transport: MemoryTransport): void {
+    if (this.#open.get(transport.address) === transport) this.#open.delete(transport.address);
+  }
+
+  /** For MemoryTransport. */
+  send(from: Address, to: Address, bytes: Uint8Array): void {
+    const delaysMs = this.#policy.datagram(from, to, bytes);
+    if (delaysMs.length === 0) return;
+    const parcel = this.#pack(bytes, delaysMs.length);
+    const arrive = (): void => {
+      this.#open.get(to)?.receiver?.datagram(from, parcel.bytes);
+      parcel.arrivalsLeft -= 1;
+      const isReusable = parcel.arrivalsLeft === 0 && parcel.room.length > 0;
+      if (isReusable && this.#parcels.length < PARCELS_KEPT_MAX) this.#parcels.push(parcel);
+    };
+    for (let i = 0; i < delaysMs.length; i++) this.#scheduler.schedule(delaysMs[i]!, arrive);
+  }
+
+  /** For MemoryTransport. */
+  exchange(
+    from: Address,
+    to: Address,
+    bytes: Uint8Array,
+    timeoutMs: number,
+    done: (answer: ExchangeAnswer) => void,
+  ): void {
+    let isDone = false;
+    const finish = (answer: ExchangeAnswer): void => {
+      if (isDone) return;
+      isDone = true;
+      done(answer);
+    };
+    // A lost request or answer surfaces as this timeout, too.
+    this.#scheduler.schedule(timeoutMs, () => finish({ kind: 'failed', reason: 'timeout' }));
+    const outboundMs = this.#policy.exchange(from, to, 'request');
+    if (outboundMs === null) return;
+    const question = new Uint8Array(bytes);
+
+    const sendBack = (answer: ExchangeAnswer): void => {
+      const backMs = this.#policy.exchange(to, from, 'answer');
+      if (backMs !== null) this.#scheduler.schedule(backMs, () => finish(answer));
+    };
+    this.#scheduler.schedule(outboundMs, () => {
+      const peer = this.#open.get(to);
+      if (peer === undefined || peer.receiver === null) {
+        sendBack({ kind: 'failed', reason: 'ECONNREFUSED' });
+        return;
+      }
+      let isAnswered = false;
+      peer.receiver.request(from, question, (answer) => {
+        if (isAnswered || peer.isClosed) return;
+        isAnswered = true;
+        sendBack({ kind: 'answer', bytes: new Uint8Array(answer) });
+      });
+    });
+  }
+
+  /** For MemoryTransport: an exchange on a closed transport. */
+  refuse(done: (answer: ExchangeAnswer) => void): void {
+    this.#scheduler.schedule(0, () => done({ kind: 'failed', reason: 'closed' }));
+  }
+
+  #pack(bytes: Uint8Array, arrivals: number): Parcel {
+    if (bytes.length > PARCEL_BYTES) {
+      return { room: new Uint8Array(0), bytes: new Uint8Array(bytes), arrivalsLeft: arrivals };
+    }
+    const parcel = this.#parcels.pop() ?? {
+      room: new Uint8Array(PARCEL_BYTES),
+      bytes,
+      arrivalsLeft: 0,
+    };
+    parcel.room.set(bytes);
+    parcel.bytes = parcel.room.subarray(0, bytes.length);
+    parcel.arrivalsLeft = arrivals;
+    return parcel;
+  }
+}
+
+export class MemoryTransport implements Transport {
+  readonly address: Address;
+  readonly #network: MemoryNetwork;
+  #receiver: Receiver | null = null;
+  #isClosed = false;
+
+  constructor(network: MemoryNetwork, address: Address) {
+    this.#network = network;
+    this.address = address;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Null before the transport listens, and after it has closed. */
+  get receiver(): Receiver | null {
+    return this.#receiver;
+  }
+
+  send(to: Address, bytes: Uint8Array): void {
+    if (!this.#isClosed) this.#network.send(this.address, to, bytes);
+  }
+
+  exchange(
+    to: Address,
+    bytes: Uint8Array,
+    timeoutMs: number,
+    done: (answer: ExchangeAnswer) => void,
+  ): void {
+    if (this.#isClosed) this.#network.refuse(done);
+    else this.#network.exchange(this.address, to, bytes, timeoutMs, done);
+  }
+
+  listen(receiver: Receiver): void {
+    assert(this.#receiver === null, 'a transport listens once');
+    this.#receiver = receiver;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#receiver = null;
+    this.#network.closed(this);
+  }
+}
+
+/** Returns a transport that delegates to `inner`, except for the overridden methods. */
+export function wrapped(inner: Transport, overrides: Partial<Transport>): Transport {
+  return {
+    send: (to, bytes) => inner.send(to, bytes),
+    exchange: (to, bytes, timeoutMs, done) => inner.exchange(to, bytes, timeoutMs, done),
+    listen: (receiver) => inner.listen(receiver),
+    close: () => inner.close(),
+    ...overrides,
+  };
+}

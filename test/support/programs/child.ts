@@ -1,0 +1,99 @@
+// Runs parts of the agent in real processes. A program in test/support/children is bundled once,
+// and can then be started any number of times.
+
+import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
+import { chmodSync, readdirSync, readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { build } from 'esbuild';
+import { onTestFinished } from 'vitest';
+import { root } from '../root.ts';
+
+/** Returns the bundle's path. Makes `dir` world-readable so that another user can run it. */
+export async function bundleChild(name: string, dir: string): Promise<string> {
+  const outfile = join(dir, `${name}.mjs`);
+  await build({
+    entryPoints: [join(root, 'test/support/children', `${name}.ts`)],
+    outfile,
+    bundle: true,
+    platform: 'node',
+    format: 'esm',
+    banner: {
+      js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
+    },
+    logLevel: 'silent',
+    // As in scripts/build.mjs.
+    define: {
+      PACKAGE_VERSION: '"0.0.0"',
+      MANUAL_PAGES: '{}',
+      KERNEL_FENCE: JSON.stringify(
+        readFileSync(new URL('../../../src/run/kernel-fence.pl', import.meta.url), 'utf8'),
+      ),
+    },
+  });
+  chmodSync(dir, 0o755);
+  return outfile;
+}
+
+export function startChild(
+  file: string,
+  args: readonly string[],
+  options: SpawnOptions,
+): ChildProcess {
+  return startProgram(process.execPath, [file, ...args], options);
+}
+
+/** Starts a program, and kills it when the test ends. */
+export function startProgram(
+  program: string,
+  args: readonly string[],
+  options: SpawnOptions = {},
+): ChildProcess {
+  const child = spawn(program, args, options);
+  onTestFinished(() => {
+    if (child.exitCode === null && child.signalCode === null) child.kill('SIGKILL');
+  });
+  return child;
+}
+
+/** Returns a function that yields everything the process has printed so far. */
+export function outputOf(child: ChildProcess): () => string {
+  let output = '';
+  for (const stream of [child.stdout, child.stderr]) {
+    stream?.on('data', (bytes) => (output += bytes));
+  }
+  return () => output;
+}
+
+/** Resolves with the exit code or the name of the signal. */
+export function ended(child: ChildProcess): Promise<number | string> {
+  return new Promise((resolve) => {
+    if (child.exitCode !== null || child.signalCode !== null) {
+      resolve(child.exitCode ?? child.signalCode ?? '');
+    } else child.once('exit', (code, signal) => resolve(code ?? signal ?? ''));
+  });
+}
+
+/** Sends a signal to this process and all its descendants, as a service manager does. */
+export function signalTree(pid: number, name: NodeJS.Signals): void {
+  for (const target of [pid, ...descendantsOf(pid)]) {
+    try {
+      process.kill(target, name);
+    } catch {
+      // The process has already ended.
+    }
+  }
+}
+
+function descendantsOf(pid: number): number[] {
+  try {
+    const children = readdirSync(`/proc/${pid}/task`)
+      .flatMap((thread) =>
+        readFileSync(`/proc/${pid}/task/${thread}/children`, 'latin1').split(' '),
+      )
+      .filter(Boolean)
+      .map(Number);
+    return children.flatMap((child) => [child, ...descendantsOf(child)]);
+  } catch {
+    return [];
+  }
+}

@@ -1,0 +1,24 @@
+// Runs third-party programs that read data from agents. Each has a tag in requirements.ts.
+
+import { spawnSync } from 'node:child_process';
+import { PATH_WITH_SBIN as PATH } from '../vitest/requirements.ts';
+import { outputOf, startProgram } from './child.ts';
+
+/** Runs a program until the test ends. Returns a function that yields its output so far. */
+export function begin(program: string, args: readonly string[]): () => string {
+  return outputOf(startProgram(program, args, { env: { PATH } }));
+}
+
+/** Runs a program and returns its exit code and output. */
+export function ran(
+  program: string,
+  args: readonly string[],
+  input = '',
+): { readonly status: number | null; readonly said: string } {
+  const { status, stdout, stderr } = spawnSync(program, args, {
+    env: { PATH },
+    input,
+    encoding: 'utf8',
+  });
+  return { status, said: stdout + stderr };
+}

@@ -1,0 +1,79 @@
+// What some tests need from the machine. A test names its needs as tags, as in `{ tags: 'root' }`.
+// If one isn't met, Vitest skips the test, and the summary of `npm test` says why.
+
+import { spawnSync } from 'node:child_process';
+import { accessSync } from 'node:fs';
+import { networkInterfaces } from 'node:os';
+import type { TestTagDefinition } from 'vitest/config';
+import { withoutSessions } from '../../../src/services/systemd/login-sessions.ts';
+import { netlabObstacle } from '../netlab/index.ts';
+import { findChromium } from '../programs/browser.ts';
+
+/** Administrative tools aren't on every user's PATH. */
+export const PATH_WITH_SBIN = `${process.env.PATH}:/usr/sbin:/sbin`;
+
+export function requirementTags(): TestTagDefinition[] {
+  const isRoot = process.getuid?.() === 0;
+  const addresses = Object.values(networkInterfaces()).flat();
+  const hostsObstacle = netlabObstacle();
+  return [
+    tag('root', 'root', isRoot),
+    tag('mounts', 'root and mount namespaces', isRoot && succeeds('unshare --mount true')),
+    tag('cgroups', 'root and writable cgroups', isRoot && succeeds(TRY_CGROUP)),
+    tag('limits', 'root and cgroups of version 1', succeeds('test -w /sys/fs/cgroup/memory/tasks')),
+    tag('hosts', `network namespaces (${hostsObstacle})`, hostsObstacle === null),
+    tag('time-namespaces', 'root and time namespaces', succeeds('unshare --time --fork true')),
+    tag('user-namespaces', 'user namespaces', succeeds('unshare -rpf --mount-proc true')),
+    tag(
+      'ipv6',
+      'the address ::1',
+      addresses.some((entry) => entry?.address === '::1'),
+    ),
+    tag('no-agent', 'a machine without a running agent', isAbsent('/run/quorate/quorate.sock')),
+    tag('other-users', 'root and setpriv', isRoot && succeeds('setpriv --reuid=nobody true')),
+    tag('pam-systemd', 'pam_systemd', withoutSessions() !== ''),
+    tag('perl', 'Perl with Time::HiRes', succeeds('perl -MTime::HiRes -e 1')),
+    tag('chromium', 'Chromium', findChromium() !== null),
+    ...PROGRAMS.map((name) => tag(name, `the program ${name}`, succeeds(`command -v ${name}`))),
+  ];
+}
+
+const PROGRAMS = [
+  'arping',
+  'busybox',
+  'conntrack',
+  'curl',
+  'dnsmasq',
+  'gcc',
+  'haproxy',
+  'ip',
+  'lintian',
+  'nginx',
+  'pgrep',
+  'prometheus',
+  'promtool',
+  'python3',
+  'strace',
+  'systemd-notify',
+];
+
+const TRY_CGROUP =
+  'trial=$(findmnt -nfo TARGET -t cgroup2) && trial=$trial/quorate-trial-$$ && mkdir "$trial" && rmdir "$trial"';
+
+function tag(name: string, needs: string, isMet: boolean): TestTagDefinition {
+  return { name, description: needs, ...(!isMet && { skip: true }) };
+}
+
+/** False if we may not look, since a command would then report that instead. */
+function isAbsent(path: string): boolean {
+  try {
+    accessSync(path);
+    return false;
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ENOENT';
+  }
+}
+
+function succeeds(script: string): boolean {
+  return spawnSync('/bin/sh', ['-c', script], { env: { PATH: PATH_WITH_SBIN } }).status === 0;
+}
