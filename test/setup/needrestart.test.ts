@@ -4,7 +4,10 @@ import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 
-const FILE = join(import.meta.dirname, '../../scripts/deb/etc/needrestart/conf.d/quorate.conf');
+const FILE = join(
+  import.meta.dirname,
+  '../../scripts/packaging/deb/etc/needrestart/conf.d/quorate.conf',
+);
 const PRINT_RESTARTED = `
   do shift;
   my %rules = %{$nrconf{override_rc}};

@@ -2,7 +2,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { hostname, userInfo } from 'node:os';
-import { root } from './setup.mjs';
+import { root } from '../setup.mjs';
 
 /** The author of the latest commit, which keeps a build reproducible. Without git, this user. */
 export function findAuthor() {

@@ -1,4 +1,4 @@
-// `node scripts/publish.mjs` publishes release/, which `npm run release` must have built from the
+// `node scripts/packaging/publish.mjs` publishes release/, which `npm run release` must have built from the
 // latest commit. The `release` workflow runs it for every tag. To run it by hand, log in first with
 // `docker login`, `npm login` and `gh auth login`. `--dry-run` only prints the commands.
 //
@@ -9,8 +9,8 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline/promises';
 import { parseArgs } from 'node:util';
+import { root } from '../setup.mjs';
 import { findRepository } from './origin.mjs';
-import { root } from './setup.mjs';
 
 const { values } = parseArgs({ options: { 'dry-run': { type: 'boolean', default: false } } });
 const { version } = JSON.parse(readFileSync(join(root, 'package.json'), 'utf8'));
@@ -62,7 +62,7 @@ for (const command of commands) {
 async function askForRepository() {
   if (!process.stdin.isTTY) {
     console.error(
-      'publish: the remote `origin` is not on GitHub\n  → name the repository: GITHUB_REPOSITORY=owner/name node scripts/publish.mjs',
+      'publish: the remote `origin` is not on GitHub\n  → name the repository: GITHUB_REPOSITORY=owner/name node scripts/packaging/publish.mjs',
     );
     process.exit(1);
   }

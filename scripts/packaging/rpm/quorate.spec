@@ -1,4 +1,4 @@
-# Built by scripts/package.mjs, which defines `version`, `homepage` and `tree`. The last is a folder
+# Built by scripts/packaging/package.mjs, which defines `version`, `homepage` and `tree`. The last is a folder
 # with the files laid out as on a host.
 Name: quorate
 Version: %{version}

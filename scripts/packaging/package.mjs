@@ -21,9 +21,9 @@ import {
 import { dirname, join } from 'node:path';
 import { parseArgs } from 'node:util';
 import { gzipSync } from 'node:zlib';
+import { executable, fail, hostFolders, root, run, setUp } from '../setup.mjs';
 import { NODE_PACKAGES, NODE_VERSION, nodeFor } from './node.mjs';
 import { findAuthor, findRepository } from './origin.mjs';
-import { executable, fail, hostFolders, root, run, setUp } from './setup.mjs';
 
 /** @import { Architecture } from './node.mjs' */
 
@@ -135,7 +135,7 @@ function buildDeb(pkg, path) {
  */
 function buildRpm(pkg, path) {
   const tree = stageFiles(pkg);
-  for (const name of readdirSync(join(root, 'scripts/deb')))
+  for (const name of readdirSync(join(root, 'scripts/packaging/deb')))
     rmSync(join(tree, name), { recursive: true, force: true });
   const macros = {
     ...(homepage === null ? {} : { homepage }),
@@ -159,7 +159,7 @@ function buildRpm(pkg, path) {
     '--define',
     `${name} ${value}`,
   ]);
-  const spec = join(root, `scripts/rpm/${pkg.name}.spec`);
+  const spec = join(root, `scripts/packaging/rpm/${pkg.name}.spec`);
   run(
     'env',
     ...pkg.env,
@@ -187,9 +187,9 @@ function stageFiles({ name, collect }) {
 
 /** @param {string} folder */
 function collectQuorate(folder) {
-  for (const files of [join(root, 'scripts/deb'), ...hostFolders()])
+  for (const files of [join(root, 'scripts/packaging/deb'), ...hostFolders()])
     cpSync(files, folder, { recursive: true, verbatimSymlinks: true });
-  write(folder, 'usr/bin/quorate', readFileSync(join(root, 'scripts/launcher.sh')));
+  write(folder, 'usr/bin/quorate', readFileSync(join(root, 'scripts/packaging/launcher.sh')));
   chmodSync(join(folder, 'usr/bin/quorate'), 0o755);
   for (const name of ['bin.cjs', 'quick.cjs', 'quorate.cjs'])
     write(folder, `usr/lib/quorate/${name}`, readFileSync(join(root, 'dist', name)));
@@ -232,7 +232,7 @@ function changelog() {
  * @param {Architecture} architecture
  */
 function collectNode(folder, architecture) {
-  cpSync(join(root, 'scripts/quorate-node'), folder, { recursive: true });
+  cpSync(join(root, 'scripts/packaging/quorate-node'), folder, { recursive: true });
   const node = nodeFor(architecture);
   write(folder, 'usr/lib/quorate/node', readFileSync(join(node, 'node')));
   chmodSync(join(folder, 'usr/lib/quorate/node'), 0o755);

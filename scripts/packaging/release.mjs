@@ -27,8 +27,8 @@ import {
 import { networkInterfaces } from 'node:os';
 import { join, resolve } from 'node:path';
 import { parseArgs } from 'node:util';
+import { fail, root, run } from '../setup.mjs';
 import { findAuthor, findRepository } from './origin.mjs';
-import { fail, root, run } from './setup.mjs';
 
 const PORT = 8000;
 
@@ -81,7 +81,7 @@ process.env.SOURCE_DATE_EPOCH ??= run('git', '-C', source, 'log', '-1', '--forma
 const epochS = Number(process.env.SOURCE_DATE_EPOCH);
 
 console.error('quorate: building the packages, which takes a few minutes …');
-run(process.execPath, join(source, 'scripts/package.mjs'), '--output', folder);
+run(process.execPath, join(source, 'scripts/packaging/package.mjs'), '--output', folder);
 writeFileSync(inFolder('notes.md'), notes);
 
 const rpms = readdirSync(folder).filter((name) => name.endsWith('.rpm'));
@@ -204,7 +204,7 @@ function writeInstaller() {
   const publicKey = gpg('--armor', '--export', key).trim();
   /** @type {Record<string, string>} */
   const parts = { URL: url, KEY: publicKey, NPM_PACKAGE: `quorate-${version}.tgz` };
-  const text = readFileSync(join(source, 'scripts/install.sh'), 'utf8');
+  const text = readFileSync(join(source, 'scripts/packaging/install.sh'), 'utf8');
   writeFileSync(inFolder('quorate.asc'), `${publicKey}\n`);
   writeFileSync(
     inFolder('install.sh'),
