@@ -1,10 +1,9 @@
 // The preview image that chat apps and social networks show for a link to the repository, at the
 // size GitHub recommends.
 
-import { setTimeout as sleep } from 'node:timers/promises';
-import { Browser } from '../../test/support/programs/browser.ts';
+import { openPage } from '../../test/support/programs/browser.ts';
 
-const APPEARANCE = { width: 1280, height: 640 };
+const APPEARANCE = { viewport: { width: 1280, height: 640 } };
 
 const PAGE = `<!doctype html>
 <body style="margin: 0; background: #0d1117">
@@ -22,13 +21,7 @@ const PAGE = `<!doctype html>
   <path d="M660 380V570M750 380V570" stroke="#9198a1" stroke-width="2" stroke-dasharray="8"/>
 </svg>`;
 
-export async function linkPicture(chromium: string): Promise<Buffer> {
-  const browser = new Browser(chromium);
-  try {
-    const page = await browser.open(`data:text/html,${encodeURIComponent(PAGE)}`, APPEARANCE);
-    while ((await page.find('document.querySelector("path") !== null')) !== true) await sleep(100);
-    return await page.picture();
-  } finally {
-    await browser.close();
-  }
+export async function linkPicture(): Promise<Buffer> {
+  await using page = await openPage(`data:text/html,${encodeURIComponent(PAGE)}`, APPEARANCE);
+  return await page.screenshot();
 }

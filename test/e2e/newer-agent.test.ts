@@ -3,12 +3,12 @@
 //
 // @module-tag slow
 
-import { expect, onTestFinished, test, vi } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { newLab } from '../support/agents/lab.ts';
 import { program } from '../support/agents/library-program.ts';
 import { serviceJson } from '../support/data/services.ts';
 import { run } from '../support/fakes/cli.ts';
-import { Browser, findChromium } from '../support/programs/browser.ts';
+import { openPage, waitForText } from '../support/programs/browser.ts';
 import { NEW_WORD, NewerAgent } from './newer-agent.ts';
 
 const WORDS = /\.(state|shown|role|tone|code|source|ineligibleReason|cause|result)$/;
@@ -100,11 +100,9 @@ test('the page counts a state that it does not know', { tags: ['chromium', 'slow
   newer.changed = WORDS;
   const ui = begin('ui');
   await lab.waitFor('the page is being served', () => ui.stdout.includes('http://'));
-  const browser = new Browser(findChromium()!);
-  onTestFinished(() => browser.close());
-  const page = await browser.open(ui.stdout.trim(), { width: 1100, height: 800 });
-  await page.waitForText('1 host');
-  const text = await page.find('document.body.innerText');
+  await using page = await openPage(ui.stdout.trim(), { viewport: { width: 1100, height: 800 } });
+  await waitForText(page, '1 host');
+  const text = await page.locator('body').innerText();
   expect(text).toContain(`1 host: 1 ${NEW_WORD}`);
   expect(text).not.toMatch(BROKEN);
 });
