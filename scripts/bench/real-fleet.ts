@@ -5,22 +5,20 @@
 // seconds. Once that buffer is full, lease heartbeats have to wait too.
 
 import { type ChildProcess, spawn } from 'node:child_process';
-import { readFileSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { readFileSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
+import type { EventJson } from '../../src/api-types.ts';
 import { AGENT_LOST } from '../../src/commands/members/follow.ts';
-import { Key } from '../../src/network/encryption/index.ts';
-import { watchEvents } from '../../test/support/agents/event-watch.ts';
-import { type AgentProcess, Fleet, Running } from '../../test/support/agents/fleet.ts';
-import { command, Netlab } from '../../test/support/netlab/index.ts';
-import { type Build, fleetOptions } from './builds.ts';
+import { type AgentProcess, Running } from '../../test/support/agents/fleet.ts';
+import { command } from '../../test/support/netlab/index.ts';
+import { root } from '../../test/support/root.ts';
+import type { Build } from './builds.ts';
+import { canCreateHosts, LabCluster, PORT, WAIT_MS_MAX } from './lab-cluster.ts';
 import type { LightHostRequest } from './light-host/main.ts';
 import { withNeighborReport } from './neighbor-table.ts';
-import { canCreateHosts } from './real-members.ts';
 import { say } from './say.ts';
 import { unsentBytes } from './usage.ts';
 
-const PORT = 7946;
 const VOTER_HOSTS = [1, 2, 3];
 const BALANCERS = [
   { host: 4, role: 'gossip' },
@@ -34,7 +32,6 @@ const SETTLE_MS = 5000;
 /** How long we keep watching once the lists are right, since agents go on probing suspects. */
 const AFTERMATH_MS = 10_000;
 const SAMPLE_MS = 20;
-const WAIT_MS_MAX = 120_000;
 
 export async function realFleet(builds: readonly Build[], peerCount: number): Promise<void> {
   if (!canCreateHosts()) return;
@@ -44,15 +41,16 @@ export async function realFleet(builds: readonly Build[], peerCount: number): Pr
   );
   await withNeighborReport(LIGHT_HOST * peerCount, async () => {
     for (const build of builds) {
-      const subnet = new Subnet(build, peerCount, await Netlab.open(LIGHT_HOST));
+      const lab = await LabCluster.open(LIGHT_HOST, build);
       try {
+        const subnet = new Subnet(build, peerCount, lab);
         await subnet.start();
         await subnet.startClients();
         await subnet.cutOffBalancers();
         await subnet.killPeers('a fifth die', (i) => i % 5 === 4);
         await subnet.killPeers('all die', () => true);
       } finally {
-        await subnet.close();
+        await lab.close();
       }
     }
   });
@@ -61,8 +59,7 @@ export async function realFleet(builds: readonly Build[], peerCount: number): Pr
 /** Three voters and two balancers among light peers, each of which has its own IP address. */
 class Subnet {
   readonly #build: Build;
-  readonly #net: Netlab;
-  readonly #fleet: Fleet;
+  readonly #lab: LabCluster;
   readonly #peerIps: readonly string[];
   readonly #lightHost: ChildProcess;
   #voters: readonly AgentProcess[] = [];
@@ -70,25 +67,22 @@ class Subnet {
   /** The balancers' files, and the commands that maintain them. */
   #files: readonly { name: string; path: string; writer: Running }[] = [];
   #watchers: readonly Running[] = [];
-  /** The light peers that each agent suspects. */
-  readonly #suspects = new Map<AgentProcess, ReadonlySet<string>>();
   #fenceCount = 0;
   readonly #deadIps = new Set<string>();
 
-  constructor(build: Build, peerCount: number, net: Netlab) {
+  constructor(build: Build, peerCount: number, lab: LabCluster) {
     this.#build = build;
-    this.#net = net;
-    this.#fleet = new Fleet(fleetOptions(build));
+    this.#lab = lab;
     this.#peerIps = Array.from(
       { length: peerCount },
       (_, i) => `10.77.${1 + Math.floor(i / 250)}.${1 + (i % 250)}`,
     );
-    const [program, ...args] = net.onHost(LIGHT_HOST);
+    const [program, ...args] = lab.net.onHost(LIGHT_HOST);
     this.#lightHost = spawn(
       program,
       [...args, process.execPath, 'scripts/run.mjs', 'scripts/bench/light-host'],
       {
-        cwd: join(import.meta.dirname, '..', '..'),
+        cwd: root,
         stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
       },
     );
@@ -102,20 +96,12 @@ class Subnet {
       this.#peerIps.map((ip) => `addr add ${ip}/32 dev eth0`),
     );
 
-    const key = Key.generate().reveal();
-    const keyFile = this.#fleet.path('key');
-    writeFileSync(keyFile, key, { mode: 0o600 });
-    const bindOf = (host: number): string => `${this.#net.addressOf(host)}:${PORT}`;
-    const launch = (host: number, name: string, role: string): AgentProcess =>
-      this.#fleet.launch({
-        name,
-        bind: bindOf(host),
-        via: this.#net.onHost(host),
-        flags: ['--role', role, '--key-file', keyFile, '--join', VOTER_HOSTS.map(bindOf).join()],
-      });
-    this.#voters = VOTER_HOSTS.map((host) => launch(host, `n${host}`, 'voter'));
-    await this.#fleet.settled(this.#voters);
-    this.#balancers = BALANCERS.map(({ host, role }) => launch(host, role, role));
+    const seeds = VOTER_HOSTS;
+    this.#voters = VOTER_HOSTS.map((host) => this.#lab.launch(host, { role: 'voter', seeds }));
+    await this.#lab.fleet.settled(this.#voters);
+    this.#balancers = BALANCERS.map(({ host, role }) =>
+      this.#lab.launch(host, { name: role, role, seeds }),
+    );
 
     const agents = [...this.#voters, ...this.#balancers];
     // Light peers tell no agent about another, so the agents have to meet before the crowd arrives.
@@ -129,6 +115,7 @@ class Subnet {
       const isWebServer = i % stride === 0 && i < stride * WEB_SERVER_COUNT;
       return { ip, port: PORT, tags: isWebServer ? { web: '8080' } : {} };
     });
+    const key = readFileSync(this.#lab.keyFile, 'utf8');
     this.#request({ kind: 'start', key, peers, agents: agents.map(({ bind }) => bind) });
     for (const agent of agents)
       await agent.until(
@@ -137,41 +124,27 @@ class Subnet {
       );
   }
 
-  /** Closing the network also kills the light peers and the balancers' commands. */
-  async close(): Promise<void> {
-    await this.#net.close();
-    await this.#fleet.close();
-  }
-
   async startClients(): Promise<void> {
     const members = (host: number, { socketPath }: AgentProcess, ...flags: string[]): Running =>
       new Running(['members', '--socket', socketPath, '--format', '{ip}', ...flags], {
         build: this.#build.executable,
-        via: this.#net.onHost(host),
+        via: this.#lab.net.onHost(host),
       });
     this.#watchers = this.#voters.map((voter, i) => members(VOTER_HOSTS[i]!, voter, '--watch'));
     this.#files = this.#balancers.map((balancer, i) => {
-      const path = this.#fleet.path('servers');
+      const path = this.#lab.fleet.path('servers');
       const writer = members(BALANCERS[i]!.host, balancer, '--tag', 'web', '--write', path);
       return { name: balancer.name, path, writer };
     });
-    for (const agent of [...this.#voters, ...this.#balancers]) await this.#follow(agent);
-    await this.#fleet.waitFor('both files list every web server', () =>
+    const onEvent = ({ type }: EventJson): void => {
+      if (type === 'fenced') this.#fenceCount += 1;
+    };
+    for (const voter of this.#voters) await this.#lab.follow(voter, { onEvent });
+    for (const balancer of this.#balancers) await this.#lab.follow(balancer);
+    await this.#lab.fleet.waitFor('both files list every web server', () =>
       this.#files.every(({ path }) => countLines(path) === WEB_SERVER_COUNT),
     );
     await pause(SETTLE_MS);
-  }
-
-  #follow(agent: AgentProcess): Promise<void> {
-    const suspects = new Set<string>();
-    this.#suspects.set(agent, suspects);
-    return watchEvents(agent, {
-      push: ({ event: { type, member = '' } }) => {
-        if (type === 'fenced' && this.#voters.includes(agent)) this.#fenceCount += 1;
-        if (type === 'member-suspect' && member.startsWith('peer-')) suspects.add(member);
-        if (type === 'member-alive') suspects.delete(member);
-      },
-    });
   }
 
   /** Each balancer is cut off alone, and then comes back. */
@@ -181,9 +154,12 @@ class Subnet {
       for (const file of files) file.linesMin = Math.min(file.linesMin, countLines(file.path));
     }, SAMPLE_MS);
     try {
-      await this.#net.split([...VOTER_HOSTS, LIGHT_HOST], ...BALANCERS.map(({ host }) => [host]));
+      await this.#lab.net.split(
+        [...VOTER_HOSTS, LIGHT_HOST],
+        ...BALANCERS.map(({ host }) => [host]),
+      );
       await this.#observe('balancers cut off', this.#balancers, 0);
-      await this.#net.heal();
+      await this.#lab.net.heal();
       await this.#observe('balancers back', this.#balancers, this.#peerIps.length);
     } finally {
       clearInterval(sampler);
@@ -212,14 +188,22 @@ class Subnet {
     // The kernel would otherwise keep sending to the neighbors that it knows, for up to 53 s.
     for (let host = 1; host < LIGHT_HOST; host++) await this.#ip(host, ['neigh flush dev eth0']);
     const all = [...this.#voters, ...this.#balancers];
-    const isRight = (agent: AgentProcess): boolean =>
-      this.#peerIps.length - this.#suspects.get(agent)!.size === peerCount;
+    const isRight = ({ name }: AgentProcess): boolean => {
+      const suspects = [...this.#lab.lists.of(name).down].filter((host) =>
+        host.startsWith('peer-'),
+      );
+      return this.#peerIps.length - suspects.length === peerCount;
+    };
     let unsentBytesMax = 0;
     const sampler = setInterval(() => {
       unsentBytesMax = Math.max(unsentBytesMax, ...all.map(({ pid }) => unsentBytes(pid)));
     }, SAMPLE_MS);
     try {
-      await this.#fleet.waitFor('the lists are right', () => agents.every(isRight), WAIT_MS_MAX);
+      await this.#lab.fleet.waitFor(
+        'the lists are right',
+        () => agents.every(isRight),
+        WAIT_MS_MAX,
+      );
       this.#say(`${scene}: the lists are right`, (performance.now() - fromMs) / 1000, 's');
       await pause(AFTERMATH_MS);
     } finally {
@@ -244,7 +228,10 @@ class Subnet {
   }
 
   #ip(host: number, lines: readonly string[]): Promise<string> {
-    return command([...this.#net.onHost(host), 'ip', '-j', '-batch', '-'], `${lines.join('\n')}\n`);
+    return command(
+      [...this.#lab.net.onHost(host), 'ip', '-j', '-batch', '-'],
+      `${lines.join('\n')}\n`,
+    );
   }
 
   #say(what: string, value: number, unit: string): void {
