@@ -5,7 +5,7 @@
 import type { HostProblemJson } from '../../api-types.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
 import { type Dated, keyOf, type Situation, shortHash } from './alert-content.ts';
-import { type Exchange, KEYS_MAX } from './receipts.ts';
+import { type Exchange, KEYS_MAX, type Receipt } from './receipts.ts';
 
 /** Another host may have noticed and reported an incident this long before we noticed it. */
 const POLL_SKEW_MS = 10_000;
@@ -13,21 +13,34 @@ const POLL_SKEW_MS = 10_000;
 const BREAK_MS = 60_000;
 /** If another host has announced the end without the times, ours soon stop being of interest. */
 const LISTED_KEPT_MS = 5 * 60_000;
+/** Room for as many open and as many earlier problems as one receipt can name. */
+const EPISODES_MAX = 2 * KEYS_MAX;
 
+/** What one poll has seen of a problem. */
 interface Sighting extends Omit<Dated, 'isRecurring'> {
   /** What a receipt calls it under `earlier`. */
   readonly id: string;
   readonly hadMajority: boolean;
+  /** Its wording replaces that of the sightings before it. */
   readonly isCorrection?: boolean;
 }
 
-interface Episode extends Sighting, Dated {
-  readonly unbrokenSinceMs: number;
+/** What the operator knows of an episode. */
+type Status =
+  /** Nothing yet. */
+  | 'untold'
   /** A message has listed it as open, so only its duration is still news. */
-  readonly wasListed: boolean;
+  | 'listed';
+
+/** All sightings of one problem that are still worth telling. */
+interface Episode extends Sighting, Dated {
+  /** When it began, or last came back after a break. */
+  readonly unbrokenSinceMs: number;
+  readonly status: Status;
 }
 
 export class Episodes {
+  /** By the key of the problem (alert-content.ts). */
   readonly #byKey: Map<string, Episode>;
 
   constructor(inherited: readonly Episodes[]) {
@@ -38,82 +51,133 @@ export class Episodes {
     return this.#byKey.size;
   }
 
-  /** `listed` has the current problems by key. */
+  /** Records what a poll has found. `listed` has the current problems by key. */
   update(
-    { incidents, lasting, sinceOf, hasMajority, nowMs }: Situation,
+    situation: Situation,
     listed: ReadonlyMap<string, HostProblemJson>,
-    { last, stillOpen }: Exchange,
+    exchange: Exchange,
   ): void {
+    this.#recordIncidents(situation);
+    this.#recordProblems(situation, listed, exchange);
+    for (const [key, episode] of this.#byKey) {
+      const status = nextStatus(key, episode, exchange.last, situation);
+      if (status === 'forgotten') this.#byKey.delete(key);
+      else this.#byKey.set(key, { ...episode, status });
+    }
+  }
+
+  #recordIncidents({ incidents, hasMajority }: Situation): void {
     for (const { occurrence, ...incident } of incidents) {
       const key = keyOf(incident.problem);
-      this.#add(key, { ...incident, id: shortHash(key + occurrence), hadMajority: hasMajority });
+      // Each occurrence has its own id, so that a message about one doesn't count for the next.
+      const id = shortHash(key + occurrence);
+      this.#record(key, { ...incident, id, hadMajority: hasMajority });
     }
-    for (const [key, problem] of listed) {
-      if (!lasting.has(problem) && !stillOpen.has(key)) continue;
-      // Other hosts know better if we have restarted since it began.
-      const sinceMs = Math.min(sinceOf(problem), stillOpen.get(key) ?? nowMs);
-      this.#add(key, { problem, sinceMs, untilMs: nowMs, id: key, hadMajority: hasMajority });
-    }
+  }
 
-    for (const [key, episode] of this.#byKey) {
-      const { id, untilMs, wasListed, hadMajority } = episode;
-      const wasMentioned = last?.earlier.includes(id) && last.sentAtMs >= untilMs - POLL_SKEW_MS;
-      // It is out of sight rather than over, and we won't learn when it ends.
-      const isHidden = wasListed && hadMajority && !hasMajority;
-      if (wasMentioned || isHidden) this.#byKey.delete(key);
-      else if (last?.open.includes(key)) this.#byKey.set(key, { ...episode, wasListed: true });
-      else if (wasListed && nowMs - untilMs > LISTED_KEPT_MS) this.#byKey.delete(key);
+  #recordProblems(
+    situation: Situation,
+    listed: ReadonlyMap<string, HostProblemJson>,
+    { stillOpen }: Exchange,
+  ): void {
+    const { nowMs } = situation;
+    for (const [key, problem] of listed) {
+      // A problem counts once it has outlasted its grace period, or a message has listed it.
+      if (!situation.lasting.has(problem) && !stillOpen.has(key)) continue;
+      // Other hosts know better if we have restarted since it began.
+      const sinceMs = Math.min(situation.sinceOf(problem), stillOpen.get(key) ?? nowMs);
+      this.#record(key, { ...sightingNow(key, problem, situation), sinceMs });
     }
+  }
+
+  #record(key: string, sighting: Sighting): void {
+    const known = this.#byKey.get(key);
+    if (known === undefined && this.#byKey.size >= EPISODES_MAX) return;
+    this.#byKey.set(key, withSighting(known, sighting));
   }
 
   /** Whether the operator has yet to hear of something that we last saw before this time. */
   hasUntold(beforeMs: number): boolean {
     return [...this.#byKey.values()].some(
-      ({ problem, untilMs, wasListed }) =>
-        !wasListed && !kindOf(problem).isFootnote && untilMs < beforeMs,
+      ({ problem, untilMs, status }) =>
+        status === 'untold' && !kindOf(problem).isFootnote && untilMs < beforeMs,
     );
   }
 
-  /** Null unless it is going on. */
+  /** Since when this problem has gone on without a break, or null if it is over. */
   unbrokenSince(key: string, nowMs: number): number | null {
     const episode = this.#byKey.get(key);
-    return episode && nowMs - episode.untilMs <= BREAK_MS ? episode.unbrokenSinceMs : null;
+    if (episode === undefined || nowMs - episode.untilMs > BREAK_MS) return null;
+    return episode.unbrokenSinceMs;
   }
 
   /** Dates a current problem, even one that is too new to have an episode. */
-  dated(problem: HostProblemJson, { sinceOf, nowMs, hasMajority }: Situation): Dated {
-    const id = keyOf(problem);
-    const sighting = {
-      problem,
-      sinceMs: sinceOf(problem),
-      untilMs: nowMs,
-      id,
-      hadMajority: hasMajority,
-    };
-    return { ...extended(this.#byKey.get(id), sighting), problem };
+  dated(problem: HostProblemJson, situation: Situation): Dated {
+    const key = keyOf(problem);
+    const episode = withSighting(this.#byKey.get(key), sightingNow(key, problem, situation));
+    return { ...episode, problem };
   }
 
-  /** As many as a receipt has room for. */
-  except(openKeys: ReadonlySet<string>): Episode[] {
-    const over = [...this.#byKey].flatMap(([key, episode]) => (openKeys.has(key) ? [] : episode));
-    return over.slice(0, KEYS_MAX);
-  }
-
-  #add(key: string, sighting: Sighting): void {
-    if (this.#byKey.has(key) || this.#byKey.size < 2 * KEYS_MAX)
-      this.#byKey.set(key, extended(this.#byKey.get(key), sighting));
+  /** The episodes that are no longer open, or as many of them as a receipt has room for. */
+  ended(openKeys: ReadonlySet<string>): Episode[] {
+    return [...this.#byKey]
+      .filter(([key]) => !openKeys.has(key))
+      .map(([, episode]) => episode)
+      .slice(0, KEYS_MAX);
   }
 }
 
-function extended(before: Episode | undefined, next: Sighting): Episode {
-  const fresh = { ...next, unbrokenSinceMs: next.sinceMs, isRecurring: false, wasListed: false };
-  if (before === undefined) return fresh;
-  const sinceMs = Math.min(before.sinceMs, next.sinceMs);
-  if (next.sinceMs - before.untilMs > BREAK_MS) return { ...fresh, sinceMs, isRecurring: true };
+function sightingNow(key: string, problem: HostProblemJson, situation: Situation): Sighting {
   return {
-    ...fresh,
-    // The first wording has the cause, while the last may only say that the service is starting.
-    problem: before.id === next.id && !next.isCorrection ? before.problem : next.problem,
+    id: key,
+    problem,
+    sinceMs: situation.sinceOf(problem),
+    untilMs: situation.nowMs,
+    hadMajority: situation.hasMajority,
+  };
+}
+
+/** What the operator knows of an episode, given the `last` message. */
+function nextStatus(
+  key: string,
+  episode: Episode,
+  last: Receipt | null,
+  { hasMajority, nowMs }: Situation,
+): Status | 'forgotten' {
+  if (last !== null && hasToldEnd(last, episode)) return 'forgotten';
+
+  const isListed = episode.status === 'listed';
+  // Without the majority, the problem is out of sight, and we will never learn when it ends.
+  if (isListed && episode.hadMajority && !hasMajority) return 'forgotten';
+  if (last?.open.includes(key)) return 'listed';
+  if (isListed && nowMs - episode.untilMs > LISTED_KEPT_MS) return 'forgotten';
+  return episode.status;
+}
+
+/** Whether the message had this episode under "Earlier", and it hasn't come back since. */
+function hasToldEnd(message: Receipt, episode: Episode): boolean {
+  return message.earlier.includes(episode.id) && message.sentAtMs >= episode.untilMs - POLL_SKEW_MS;
+}
+
+/** Begins, resumes or extends an episode. Each sighting is untold until `nextStatus` says otherwise. */
+function withSighting(before: Episode | undefined, next: Sighting): Episode {
+  const begun: Episode = {
+    ...next,
+    unbrokenSinceMs: next.sinceMs,
+    isRecurring: false,
+    status: 'untold',
+  };
+  if (before === undefined) return begun;
+
+  const sinceMs = Math.min(before.sinceMs, next.sinceMs);
+  const isAfterBreak = next.sinceMs - before.untilMs > BREAK_MS;
+  if (isAfterBreak) return { ...begun, sinceMs, isRecurring: true };
+
+  // Keep the first wording, which has the cause. The last may only say that the service is starting.
+  const keepsWording = before.id === next.id && !next.isCorrection;
+  return {
+    ...begun,
+    problem: keepsWording ? before.problem : next.problem,
     sinceMs,
     untilMs: Math.max(before.untilMs, next.untilMs),
     unbrokenSinceMs: Math.min(before.unbrokenSinceMs, next.sinceMs),

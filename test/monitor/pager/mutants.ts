@@ -6,15 +6,23 @@ import type { Plugin } from 'vitest/config';
 type Edit = readonly [file: string, find: string, replace: string];
 
 export const MUTANTS: Readonly<Record<string, Edit>> = {
-  'all-clear ignores problems': ['alerts', 'problems.length > 0 || !hasMajority', '!hasMajority'],
-  'all-clear ignores silent hosts': ['alerts', ' || given.silent.length > 0', ''],
-  'all-clear after 1 s': ['alerts', 'AFTER_MS = 60_000', 'AFTER_MS = 1000'],
-  'no reminder': ['alerts', 'ageMs >= REPEAT_MS &&', 'false &&'],
-  'a failed command counts as sent': ['alerts', 'if (!this.works) return;', ''],
-  'hosts take no turns': ['alerts', 'turn * TURN_MS', '0'],
+  'all-clear ignores problems': [
+    'alert-sender',
+    'problems.length > 0 || !hasMajority',
+    '!hasMajority',
+  ],
+  'all-clear ignores silent hosts': ['alert-sender', ' || silent.length > 0', ''],
+  'all-clear after 1 s': ['alert-sender', 'AFTER_MS = 60_000', 'AFTER_MS = 1000'],
+  'no reminder': ['alert-reasons', '>= REPEAT_MS', '>= Infinity'],
+  'a failed command counts as sent': ['alert-sender', 'if (failure !== null) return;', ''],
+  'hosts take no turns': ['alert-sender', 'turn * TURN_MS', '0'],
   'retry without a pause': ['retries', 'first: 30_000', 'first: 0'],
   'a corrected hook forgets': ['alerts', 'new Episodes(episodes)', 'new Episodes([])'],
-  'the end of a problem is no news': ['alerts', 'stillOpen.size < last.open.length', 'false'],
+  'the end of a problem is no news': [
+    'alert-reasons',
+    'stillOpen.size < last.open.length',
+    'false',
+  ],
   'the subject always says All is well': [
     'alert-text',
     'if (first !== undefined)',
@@ -24,14 +32,26 @@ export const MUTANTS: Readonly<Record<string, Edit>> = {
   'the text has no list': ['alert-text', 'open.map(', '[].map('],
   'retries never slow down': ['retries', 'this.#count + 1', '1'],
   'every host retries as often': ['retries', ' * 2 ** turn', ''],
-  'news waits for the next retry': ['alerts', 'turn === 0 &&', 'false &&'],
-  'voters never test a hook': ['alerts', 'given.isVoter && !this.works', 'false'],
-  'a restart tests the hook again': ['alerts', 'restored?.failure === null', 'false'],
-  'a restart forgets a failure': ['alerts', 'restored?.failure ?? null', 'null'],
-  'a mail outage is blamed on hosts': ['alerts', 'RECOVERY_MS = 3 * 60_000', 'RECOVERY_MS = 0'],
+  'news waits for the next retry': ['alert-sender', 'turn === 0 &&', 'false &&'],
+  'voters never test a hook': ['alert-reasons', 'situation.isVoter && !doesHookWork', 'false'],
+  'a restart tests the hook again': [
+    'alert-sender',
+    'restored?.state',
+    "(restored?.state.kind === 'working' ? null : restored?.state)",
+  ],
+  'a restart forgets a failure': [
+    'alert-sender',
+    'restored?.state',
+    "(restored?.state.kind === 'failing' ? null : restored?.state)",
+  ],
+  'a mail outage is blamed on hosts': [
+    'alert-sender',
+    'RECOVERY_MS = 3 * 60_000',
+    'RECOVERY_MS = 0',
+  ],
   'a restart forgets when it began': ['episodes', 'stillOpen.get(key) ?? nowMs', 'nowMs'],
   'two outages read like one': ['episodes', 'isRecurring: true', 'isRecurring: false'],
-  'a new agent goes first': ['receipts', ' || a.startedAtMs - b.startedAtMs', ''],
+  'a new agent goes first': ['receipts', ' || startedAtMs(a) - startedAtMs(b)', ''],
   'all-clear hides what is stopped': ['alert-text', 'allClearText(paused)', "'All is well'"],
 };
 

@@ -1,0 +1,214 @@
+// Keeps the reader of one alert hook up to date. At each poll, it compares the current problems with
+// the last message (receipts.ts), asks whether that calls for a new one (alert-reasons.ts), and runs
+// the hook once the hosts ahead of us have had their chance.
+
+import type { GossipDependencies } from '../../agent/peers/gossiped.ts';
+import { hasCode } from '../../agent/problems/problem-codes.ts';
+import type { HostProblemJson } from '../../api-types.ts';
+import { keyOf, keysOf, type Situation, type Span, shortHash } from './alert-content.ts';
+import { type Comparison, Reasons } from './alert-reasons.ts';
+import { alertText } from './alert-text.ts';
+import type { Episodes } from './episodes.ts';
+import type { HookOptions } from './hook-settings.ts';
+import type { Hooks } from './hooks.ts';
+import { RECEIPTS_PREFIX, type Receipt, Receipts } from './receipts.ts';
+import { Retries } from './retries.ts';
+
+const ALL_CLEAR_AFTER_MS = 60_000;
+/** A host waits this long for each one before it, which has to poll and run its command. */
+const TURN_MS = 15_000;
+/** Once a message has got through, every other voter has tried again within this time. */
+const RECOVERY_MS = 3 * 60_000;
+
+interface SenderDependencies extends GossipDependencies {
+  readonly hooks: Pick<Hooks, 'run'>;
+  /** Called after each run of the hook. */
+  readonly onResult: () => void;
+}
+
+/** What the runs of a hook's command on this host have shown. */
+type HookState =
+  /** It has never run, or it failed to send something that no longer needs sending. */
+  | { readonly kind: 'untested' }
+  /** Its last run was a success. */
+  | { readonly kind: 'working' }
+  /** Its last run failed, and we still have a reason to try again. */
+  | { readonly kind: 'failing'; readonly failure: string };
+
+export function stateAfterRun(failure: string | null): HookState {
+  return failure === null ? { kind: 'working' } : { kind: 'failing', failure };
+}
+
+/** What a sender takes over from the previous agent on this host. */
+export interface Restored {
+  readonly state: HookState;
+  readonly downtime: Span;
+}
+
+/** The parts of one poll whose change can cut the pause before a retry short. */
+interface Circumstances {
+  /** A reload brings a new object, even if nothing in it has changed. */
+  readonly hook: HookOptions;
+  readonly last: Receipt | null;
+  readonly episodeCount: number;
+  readonly hasMajority: boolean;
+}
+
+export class AlertSender {
+  /** The hash of the command, which may contain a password. */
+  readonly id: string;
+  /** What a problem calls this hook. */
+  readonly subject: string;
+  readonly receipts: Receipts;
+  readonly episodes: Episodes;
+  readonly #deps: SenderDependencies;
+  readonly #downtime: Span | null;
+  readonly #reasons = new Reasons();
+  readonly #retries = new Retries();
+  #state: HookState;
+  /** Null until the first poll. */
+  #previous: Circumstances | null = null;
+  #lastTroubleAtMs: number;
+  #lastFailingAtMs = Number.NEGATIVE_INFINITY;
+  #isRunning = false;
+
+  constructor(
+    command: string,
+    episodes: Episodes,
+    restored: Restored | null,
+    deps: SenderDependencies,
+  ) {
+    this.id = shortHash(command);
+    this.subject = `alert (${this.id})`;
+    const beganAt = (key: string) => episodes.unbrokenSince(key, deps.clock.nowMs());
+    this.receipts = new Receipts(RECEIPTS_PREFIX + this.id, beganAt, deps);
+    this.episodes = episodes;
+    this.#deps = deps;
+    this.#downtime = restored?.downtime ?? null;
+    this.#state = restored?.state ?? { kind: 'untested' };
+    this.#lastTroubleAtMs = deps.clock.nowMs();
+  }
+
+  get state(): HookState {
+    return this.#state;
+  }
+
+  update(hook: HookOptions, situation: Situation): void {
+    if (this.#state.kind === 'failing') this.#lastFailingAtMs = situation.nowMs;
+    const comparison = this.#compare(this.#withoutDisproved(situation));
+    this.#updateReasons(comparison);
+    this.#updateRetries(hook, comparison);
+    if (this.#maySend(comparison)) void this.#send(hook, comparison);
+  }
+
+  /** Leaves out the failures of alert hooks that our message would disprove just by arriving. */
+  #withoutDisproved(situation: Situation): Situation {
+    const problems = situation.problems.filter(
+      (problem) => !this.#isDisproved(problem, situation.nowMs),
+    );
+    return { ...situation, problems };
+  }
+
+  #isDisproved(problem: HostProblemJson, nowMs: number): boolean {
+    if (!hasCode(problem, 'hook-failed') || !problem.subject?.startsWith('alert (')) return false;
+    // If the message arrives, then this hook works on this host.
+    if (problem.subject === this.subject && problem.host === this.#deps.view().name) return true;
+    // If ours has just failed too, the network or the mail server was probably down for everybody,
+    // and the others haven't tried again yet. But what the reader already knows stays on the list.
+    const isKnown = this.#previous?.last?.open.includes(keyOf(problem));
+    return !isKnown && nowMs - this.#lastFailingAtMs < RECOVERY_MS;
+  }
+
+  /** This also gossips our receipt, and records when each problem began and ended. */
+  #compare(situation: Situation): Comparison {
+    const { nowMs, problems, hasMajority, silent } = situation;
+    const { listed, present } = keysOf(situation);
+    const exchange = this.receipts.exchange(present);
+    this.episodes.update(situation, listed, exchange);
+
+    if (problems.length > 0 || !hasMajority || silent.length > 0) this.#lastTroubleAtMs = nowMs;
+    const isCalm = nowMs - this.#lastTroubleAtMs >= ALL_CLEAR_AFTER_MS;
+    return { ...exchange, situation, listed, isAllClear: isCalm && exchange.stillOpen.size === 0 };
+  }
+
+  #updateReasons(comparison: Comparison): void {
+    const doesHookWork = this.#state.kind === 'working';
+    this.#reasons.update({ ...comparison, episodes: this.episodes, doesHookWork });
+    // We won't try again, so nothing could ever clear the failure.
+    if (this.#state.kind === 'failing' && this.#reasons.isEmpty) this.#state = { kind: 'untested' };
+  }
+
+  #updateRetries(hook: HookOptions, { situation, last, turn }: Comparison): void {
+    const { nowMs, hasMajority } = situation;
+    const current = { hook, last, episodeCount: this.episodes.size, hasMajority };
+    if (this.#previous !== null && isWorthRetrying(this.#previous, current, turn)) {
+      this.#retries.hurry(nowMs);
+    }
+    this.#previous = current;
+  }
+
+  #maySend({ situation: { nowMs }, turn }: Comparison): boolean {
+    if (this.#isRunning || this.#retries.isPausing(turn, nowMs)) return false;
+    return nowMs >= this.#reasons.dueAtMs + turn * TURN_MS;
+  }
+
+  async #send(hook: HookOptions, comparison: Comparison): Promise<void> {
+    const { clock, hooks, onResult } = this.#deps;
+    const { input, contents } = this.#compose(comparison);
+
+    this.#isRunning = true;
+    const failure = await hooks.run(hook, input);
+    this.#isRunning = false;
+
+    this.#state = stateAfterRun(failure);
+    onResult();
+    const sentAtMs = clock.nowMs();
+    this.#retries.record(failure !== null, sentAtMs);
+    if (failure !== null) return;
+    this.#reasons.clear();
+    this.receipts.record({ sentAtMs, ...contents });
+  }
+
+  /** Returns the input of the command, and the `contents` for the receipt. */
+  #compose({ situation, listed, stillOpen, last, isAllClear }: Comparison) {
+    const { episodes } = this;
+    const self = this.#deps.view().name;
+    const open = [...listed.keys()];
+    const earlier = episodes.ended(new Set([...open, ...stillOpen.keys()]));
+    const alert = {
+      self,
+      open: situation.problems.map((problem) => episodes.dated(problem, situation)),
+      earlier,
+      isAllClear,
+      // After a power failure of all hosts, a bare "All is well" would hide the outage.
+      downtime: last === null ? this.#downtime : null,
+      remark: this.#remark(self, situation),
+    };
+    const input = {
+      type: 'alert',
+      occurredAt: new Date().toISOString(),
+      text: alertText(alert, situation),
+      isAllClear,
+      problems: situation.problems,
+      earlier: earlier.map(({ problem }) => problem),
+    };
+    return { input, contents: { isAllClear, open, earlier: earlier.map(({ id }) => id) } };
+  }
+
+  #remark(self: string, { isVoter }: Situation): string {
+    if (this.#state.kind === 'failing') {
+      return `This is a retry, because the hook failed on ${self}: ${this.#state.failure}.`;
+    }
+    return this.#state.kind === 'untested' && isVoter
+      ? `This tests the hook on ${self}. Expect one such message from each voter.`
+      : '';
+  }
+}
+
+function isWorthRetrying(before: Circumstances, now: Circumstances, turn: number): boolean {
+  // After a reload, or another host's success, the command may work again.
+  if (now.hook !== before.hook || now.last !== before.last) return true;
+  // Since it may deliver although it fails, one host doesn't let news wait either.
+  const isNews = now.episodeCount !== before.episodeCount || now.hasMajority !== before.hasMajority;
+  return turn === 0 && isNews;
+}
