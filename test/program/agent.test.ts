@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import { failureOf } from '../../src/cli/failure.ts';
-import { StopSignals } from '../../src/program/agent/run-agent.ts';
+import { StopSignals } from '../../src/program/agent/agent-process.ts';
 import { main } from '../../src/program/index.ts';
 import { keepingIo } from '../support/fakes/cli.ts';
 

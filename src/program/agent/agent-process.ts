@@ -1,0 +1,179 @@
+// The process around the agent. It turns signals and uncaught exceptions into a stop, a reload or an
+// orderly crash, and starts a new agent if the old one has switched to another cluster (R11).
+
+import { performance } from 'node:perf_hooks';
+import { isatty } from 'node:tty';
+import { type RunningAgent, type StartDependencies, startAgent } from '../../agent/index.ts';
+import type { LogLevel } from '../../api-types.ts';
+import type { Finished } from '../../base/errors.ts';
+import { describeWait } from '../../base/running-work.ts';
+import { internalError, topFramesOf } from '../../cli/crash.ts';
+import { EXIT } from '../../cli/failure.ts';
+import { escapeText, type Io } from '../../cli/output.ts';
+import { SystemdNotifier } from '../../cli/systemd-notify.ts';
+import type { AgentOptions } from '../../settings/agent-options.ts';
+
+/** How long we allow for cleaning up after a crash, on top of the time to stop the commands. */
+const CRASH_TIMEOUT_MS = 5000;
+/** Most stops are over by then, and need no explanation. */
+const EXPLAIN_WAIT_AFTER_MS = 2000;
+
+type State =
+  | { readonly kind: 'starting' }
+  | { readonly kind: 'running'; readonly agent: RunningAgent }
+  /** The agent has finished, and its successor is starting. */
+  | { readonly kind: 'restarting'; readonly agent: RunningAgent };
+
+export class AgentProcess {
+  readonly #io: Io;
+  readonly #dependencies: StartDependencies;
+  readonly #systemd: SystemdNotifier;
+  readonly #stopSignals = new StopSignals();
+  #state: State = { kind: 'starting' };
+  /** A reload was requested while there was no agent to do it. */
+  #isReloadPending = false;
+  #hasCrashed = false;
+
+  constructor(io: Io, dependencies: StartDependencies) {
+    this.#io = io;
+    this.#dependencies = dependencies;
+    this.#systemd = new SystemdNotifier(process.env, io.err);
+  }
+
+  get isStopping(): boolean {
+    return this.#stopSignals.hasReceived;
+  }
+
+  get #agent(): RunningAgent | null {
+    return this.#state.kind === 'starting' ? null : this.#state.agent;
+  }
+
+  /** Returns the function that removes the handlers. */
+  handleSignals(): () => void {
+    const handlers = Object.entries({
+      SIGINT: () => this.#stop(),
+      SIGTERM: () => this.#stop(),
+      // On a terminal, SIGHUP means that the terminal was closed. For a daemon, it means "reload".
+      SIGHUP: isatty(0) ? () => this.#stop() : () => this.#reload(),
+      // quorate-shutdown.service sends this when the host shuts down.
+      SIGUSR2: () => this.#agent?.handle.leases.interruptJobs(),
+      uncaughtException: (error: Error) => this.#crash(error),
+    });
+    for (const [event, handler] of handlers) process.on(event, handler);
+    return () => {
+      for (const [event, handler] of handlers) process.off(event, handler);
+    };
+  }
+
+  /** Starts an agent, and passes on the signals that arrived in the meantime. */
+  async start(options: AgentOptions, logLevel?: LogLevel): Promise<RunningAgent> {
+    const agent = await startAgent(options, this.#dependencies, logLevel);
+    this.#state = { kind: 'running', agent };
+    if (this.#isReloadPending) void reloadAndReport(agent, this.#io);
+    this.#isReloadPending = false;
+    if (this.isStopping) await agent.stop();
+    return agent;
+  }
+
+  /** Tells systemd that we are ready, and resolves once the last agent has finished. */
+  async keepRunning(first: RunningAgent): Promise<Finished> {
+    let agent = first;
+    this.#systemd.notifyReady(
+      () => agent.handle.tickCount,
+      () => this.isStopping,
+    );
+
+    let finished = await agent.finished;
+    while (finished.mustRestart && !this.isStopping) {
+      this.#state = { kind: 'restarting', agent };
+      // Its options include every reload, which those of the first start would undo.
+      agent = await this.start(agent.options);
+      finished = await agent.finished;
+    }
+    if (this.#hasCrashed) process.exit(EXIT.failure);
+    return finished;
+  }
+
+  #stop(): void {
+    const verdict = this.#stopSignals.receive(performance.now());
+    if (verdict === 'end-now') process.exit(EXIT.failure);
+    if (verdict === 'ignore') return;
+    void this.#agent?.stop();
+    setTimeout(() => this.#explainWait(), EXPLAIN_WAIT_AFTER_MS).unref();
+  }
+
+  #explainWait(): void {
+    const work = this.#agent?.handle.leases.runningWork() ?? [];
+    if (work.length === 0) return;
+    const wait = describeWait(work);
+    this.#io.err.write(
+      `quorate: ${wait}\n  → to interrupt a job instead: quorate stop NAME, and afterward: quorate start NAME\n`,
+    );
+    this.#systemd.notifyStatus(wait);
+  }
+
+  #reload(): void {
+    const agent = this.#agent;
+    if (agent === null) this.#isReloadPending = true;
+    else void reloadAndReport(agent, this.#io);
+  }
+
+  #crash(error: Error): void {
+    const agent = this.#agent;
+    // There's no agent to shut down, or shutting it down threw again. Just exit.
+    if (agent === null || this.#hasCrashed) {
+      this.#io.err.write(internalError(error));
+      process.exit(EXIT.failure);
+    }
+
+    this.#hasCrashed = true;
+    const { handle } = agent;
+    setTimeout(() => process.exit(EXIT.failure), handle.view.timings.stopMs + CRASH_TIMEOUT_MS);
+    agent.crash(error);
+    // Let the commands be stopped first, because reading the source map takes a while.
+    setImmediate(() => {
+      this.#io.err.write(internalError(error));
+      const places = topFramesOf(error).map((place) => place.trim());
+      handle.logCrash(error.message, places);
+    });
+  }
+}
+
+async function reloadAndReport(agent: RunningAgent, io: Io): Promise<void> {
+  const { changed, needsRestart, problem } = await agent.handle.reload();
+  if (problem !== null) {
+    io.err.write(`quorate: not reloaded: ${escapeText(problem)}\n`);
+  } else if (needsRestart.length > 0) {
+    const names = escapeText(needsRestart.join(', '));
+    io.err.write(`quorate: reloaded; a restart is needed to apply ${names}\n`);
+  } else if (changed.length > 0) {
+    io.err.write(`quorate: reloaded: ${escapeText(changed.join(', '))}\n`);
+  } else {
+    io.err.write('quorate: reloaded, nothing changed\n');
+  }
+}
+
+export type StopVerdict = 'stop' | 'ignore' | 'end-now';
+
+const DUPLICATE_SIGNAL_WINDOW_MS = 1000;
+
+/**
+ * The first SIGINT or SIGTERM stops the agent cleanly, and a second one exits at once. Signals less
+ * than a second apart count as one, because npm forwards a Ctrl-C that we've already received from
+ * the terminal.
+ */
+export class StopSignals {
+  #firstAtMs: number | null = null;
+
+  get hasReceived(): boolean {
+    return this.#firstAtMs !== null;
+  }
+
+  receive(nowMs: number): StopVerdict {
+    if (this.#firstAtMs === null) {
+      this.#firstAtMs = nowMs;
+      return 'stop';
+    }
+    return nowMs - this.#firstAtMs > DUPLICATE_SIGNAL_WINDOW_MS ? 'end-now' : 'ignore';
+  }
+}

@@ -1,0 +1,102 @@
+// What `quorate agent --dev` adds to an ordinary agent: a greeting, or a command that runs beside it.
+
+import type { RunningAgent } from '../../agent/index.ts';
+import { isFoundByDefault } from '../../cli/find-agent.ts';
+import { escapeText, type Io } from '../../cli/output.ts';
+import { withSocket } from '../../cli/same-agent.ts';
+import { startInForeground } from './foreground.ts';
+
+const SETTLE_TIMEOUT_MS = 2000;
+
+/**
+ * Implements `quorate agent --dev -- npm test`. The agent lives as long as the command, which finds
+ * it through QUORATE_SOCKET. Returns the command's exit code.
+ */
+export async function runAlongside(
+  agent: RunningAgent,
+  command: readonly string[],
+  { env, err }: Io,
+): Promise<number> {
+  const { child, ended } = startInForeground('agent', command, {
+    env: { ...env, QUORATE_SOCKET: agent.socketPath },
+    err,
+  });
+  // If a signal stops the agent first, take the command down with it.
+  void agent.finished.then(() => child.kill('SIGTERM'));
+  return await ended.finally(() => agent.stop());
+}
+
+/**
+ * Waits until the agent of a new cluster is quorate, so that the greeting can say so. This takes
+ * one disk write.
+ */
+export async function waitUntilQuorate({ handle }: Pick<RunningAgent, 'handle'>): Promise<void> {
+  const isQuorate = (): boolean => handle.view.isQuorate(handle.nowMs(), handle.bootMs());
+  if (isQuorate()) return;
+  await new Promise<void>((resolve) => {
+    const done = (): void => {
+      clearTimeout(timeout);
+      stopListening();
+      resolve();
+    };
+    const timeout = setTimeout(done, SETTLE_TIMEOUT_MS);
+    const stopListening = handle.events.subscribe(() => {
+      if (isQuorate()) done();
+    });
+  });
+}
+
+/** What `--dev` prints at startup: the agent's address and state, and three commands to try. */
+export function devGreeting(
+  agent: Pick<RunningAgent, 'handle' | 'socketPath'>,
+  io: Pick<Io, 'env' | 'uid'>,
+): string {
+  const { handle } = agent;
+  const { view } = handle;
+  const quorum = view.quorum(handle.nowMs(), handle.bootMs());
+  const command = commandAsTyped();
+  const socket = isFoundByDefault(agent.socketPath, io.env, io.uid) ? undefined : agent.socketPath;
+  const suggest = (name: string): string => withSocket({ socket }, `${command} ${name}`);
+  const isGossipOnly = view.state === 'gossip-only';
+  const votes =
+    quorum === null
+      ? 'none yet'
+      : `${quorum.acking} of ${quorum.voters} voters (${quorum.needed} needed)`;
+
+  const lines = [
+    `dev agent '${view.name}' is running on ${view.address}; Ctrl-C stops it`,
+    `  socket    ${agent.socketPath}`,
+    `  state     ${view.state}`,
+    ...(isGossipOnly ? [] : [`  quorum    ${votes}`]),
+    'try in another terminal:',
+    `  ${suggest('status')}`,
+    isGossipOnly
+      ? `  ${suggest('members')}`
+      : `  ${suggest('run')} --leader -- sh -c 'echo I lead with token $QUORATE_TOKEN; sleep 5'`,
+    `  ${command} agent --dev${isGossipOnly ? ' --role gossip' : ''} --name ${nextName(view.name)} --join ${view.address}`,
+  ];
+  return `${lines.map(escapeText).join('\n')}\n`;
+}
+
+/** `vm-2` after `vm`, and `vm-3` after `vm-2`. */
+function nextName(name: string): string {
+  const [, stem = name, number = '1'] = /^(.+)-(\d{1,3})$/.exec(name) ?? [];
+  return `${stem}-${Number(number) + 1}`;
+}
+
+// In a clone, `quorate` is not on the PATH, but the printed commands should work when pasted.
+function commandAsTyped(): string {
+  const script = process.argv[1] ?? '';
+  if (!script.endsWith('/dist/quorate.cjs')) return 'quorate';
+  const here = `${workingDirectory()}/`;
+  return here !== '/' && script.startsWith(here) ? `./${script.slice(here.length)}` : script;
+}
+
+/** Returns an empty string if the directory has been deleted. */
+function workingDirectory(): string {
+  try {
+    return process.cwd();
+  } catch {
+    return '';
+  }
+}
