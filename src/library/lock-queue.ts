@@ -8,7 +8,7 @@
 // In a long queue, the oldest request is always about to time out. If each one started over, none
 // would last until its grant. So if the oldest is canceled, the next takes its place at the agent.
 
-import type { ObtainOptions, ObtainResult } from './lock-manager.ts';
+import type { ObtainOptions, ObtainResult } from './lock-source.ts';
 
 type OnWait = ObtainOptions['onWait'];
 

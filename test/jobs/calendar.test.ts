@@ -9,7 +9,7 @@ import { overdueJobs } from '../../src/jobs/job-problems.ts';
 import { type LockOrJob, periodAt } from '../../src/jobs/period.ts';
 import { PeriodicJobs } from '../../src/jobs/periodic-jobs.ts';
 import { lockTerms } from '../../src/library/agent-lock-source.ts';
-import { Timetable } from '../../src/library/schedule.ts';
+import { Timetable } from '../../src/library/timetable.ts';
 import { asMonotonic, type ClusterEntry } from '../../src/quorum/index.ts';
 import { runOptionsOf } from '../../src/run/run-command.ts';
 import { parsed, run } from '../support/fakes/cli.ts';

@@ -1,0 +1,88 @@
+// Follows the agent's answers to one request for a lock, until they amount to a decision.
+
+import type { LeaseHeldJson, LeaseMessageJson } from '../api-types.ts';
+import type { LeaseClient } from '../run/lease-client.ts';
+import { isHeld } from '../run/lease-holder.ts';
+import { LockError, type Unavailable } from './cluster.ts';
+import { type ObtainOptions, type UnavailableResult, unavailable } from './lock-source.ts';
+
+export type Decision =
+  | { readonly kind: 'granted'; readonly grant: LeaseHeldJson }
+  | UnavailableResult
+  /** The caller has stopped waiting. */
+  | { readonly kind: 'canceled' }
+  /** The stream has ended, so we have to ask again. */
+  | { readonly kind: 'undecided' };
+
+/** What one message means for this request. */
+type Answer =
+  | { readonly kind: 'granted'; readonly grant: LeaseHeldJson }
+  /** The tick has run. */
+  | { readonly kind: 'done' }
+  /**
+   * Another program has got the tick, but may not have started it. A schedule keeps asking, since the
+   * tick would be lost if that program hangs and nobody else is waiting for it.
+   */
+  | { readonly kind: 'provisionally-done' }
+  /** We would have to wait, which `ifAvailable` rules out. */
+  | { readonly kind: 'refused'; readonly reason: Unavailable }
+  | { readonly kind: 'waiting' };
+
+/** Reads the stream until the request is decided, the stream ends, or `signal` aborts. */
+export async function awaitDecision(
+  client: LeaseClient,
+  options: ObtainOptions,
+  onMessage: (message: LeaseMessageJson) => void,
+  signal: AbortSignal,
+): Promise<Decision> {
+  if (signal.aborted) return { kind: 'canceled' };
+  const close = (): void => client.close();
+  signal.addEventListener('abort', close);
+
+  let answer: Answer = { kind: 'waiting' };
+  try {
+    while (answer.kind === 'waiting' || answer.kind === 'provisionally-done') {
+      const message = await client.next();
+      if (message === null) break;
+      onMessage(message);
+      answer = interpret(message, options);
+      if (answer.kind === 'waiting' || answer.kind === 'refused') explainWait(message, options);
+    }
+  } catch (error) {
+    // Closing the stream may break it, which must not hide that the tick is taken care of.
+    if (!signal.aborted || answer.kind !== 'provisionally-done') throw error;
+  } finally {
+    signal.removeEventListener('abort', close);
+  }
+  return decide(answer, signal.aborted);
+}
+
+function interpret(message: LeaseMessageJson, options: ObtainOptions): Answer {
+  if (isHeld(message)) return { kind: 'granted', grant: message };
+  const { cause } = message;
+  if (cause === 'clock-skew') {
+    const hint = 'correct the wrong clock: `timedatectl` shows whether it is synchronized';
+    throw new LockError('wrong-clock', message.reason, hint);
+  }
+  if (cause === 'already-run') {
+    return { kind: options.keepsWaiting && message.isProvisional ? 'provisionally-done' : 'done' };
+  }
+  if (!options.ifAvailable || cause === 'deciding') return { kind: 'waiting' };
+  return { kind: 'refused', reason: cause === 'taken' || cause === 'stopped' ? cause : 'fenced' };
+}
+
+function explainWait(message: LeaseMessageJson, { onWait }: ObtainOptions): void {
+  if (isHeld(message)) return;
+  const { reason, holder = null, cause } = message;
+  onWait({ reason, holder }, cause === 'deciding');
+}
+
+/** A tick that is done stays done, even if the caller has stopped waiting. */
+function decide(last: Answer, isCanceled: boolean): Decision {
+  if (last.kind === 'done') return unavailable('done');
+  if (isCanceled && last.kind === 'provisionally-done') return unavailable('done');
+  if (isCanceled) return { kind: 'canceled' };
+  if (last.kind === 'granted') return last;
+  if (last.kind === 'refused') return unavailable(last.reason);
+  return { kind: 'undecided' };
+}

@@ -1,0 +1,164 @@
+// How `cluster.close()` ends a program's work under locks, and waits for it.
+//
+// Suppose a job is running when the program closes, and needs a second lock to finish. If all
+// requests were refused at once, the job would fail halfway, and nobody would repeat it. So jobs are
+// told to stop first, and everything else only once they are over.
+
+import { setMaxListeners } from 'node:events';
+import { GRACE_MS } from '../api-types.ts';
+import { clearTimeout, setTimeout } from '../base/real-timers.ts';
+import { describeWait } from '../base/running-work.ts';
+import { anySignal } from '../client/any-signal.ts';
+import { finishMsOf } from '../run/lease-holder.ts';
+import { LockError } from './cluster.ts';
+
+/** Most work has ended by then, so an ordinary `close` prints nothing. */
+const EXPLAIN_CLOSE_AFTER_MS = 3000;
+
+type Phase =
+  | 'open'
+  /** No job may start, but the running ones can still get other locks. */
+  | 'finishing-jobs'
+  | 'closed';
+
+/** Something that `close` waits for. */
+interface Pending {
+  readonly name: string;
+  readonly graceMs?: number | undefined;
+}
+
+/** There are two signals, because a caller that gives up waiting must not abort running work. */
+export interface Admission {
+  /** Aborts when the caller or `close` no longer wants to wait for the lock. */
+  readonly cancelWait: AbortSignal;
+  /** Aborts when `close` wants the work under the lock to stop. */
+  readonly stopWork: AbortSignal;
+  /** Call this once the lock is released, or the wait for it has failed. */
+  readonly end: () => void;
+}
+
+export class Shutdown {
+  #phase: Phase = 'open';
+  readonly #stopJobs = new AbortController();
+  readonly #stopAll = new AbortController();
+  readonly #pending = new Map<Promise<void>, Pending>();
+  #runningJobCount = 0;
+
+  constructor() {
+    // Every request listens to these signals, and Node would warn of a leak at the eleventh.
+    setMaxListeners(0, this.#stopJobs.signal, this.#stopAll.signal);
+  }
+
+  /** Aborts when `close` is called. */
+  get stopJobs(): AbortSignal {
+    return this.#stopJobs.signal;
+  }
+
+  throwIfClosed(): void {
+    this.#stopAll.signal.throwIfAborted();
+  }
+
+  /** Makes `close` cancel this request, and wait for its `end`. `signal` is the caller's own. */
+  admit(kind: 'job' | 'request', pending: Pending, signal: AbortSignal | undefined): Admission {
+    const stopWork = kind === 'job' ? this.#stopJobs.signal : this.#stopAll.signal;
+    const { signal: cancelWait, unlink } = anySignal(stopWork, signal);
+    const untrack = this.track(pending);
+    const end = (): void => {
+      unlink();
+      untrack();
+    };
+    return { cancelWait, stopWork, end };
+  }
+
+  /** Makes `close` wait until the returned function has been called. */
+  track({ name, graceMs }: Pending): () => void {
+    let resolve = (): void => {};
+    const ended = new Promise<void>((resolveEnded) => {
+      resolve = resolveEnded;
+    });
+    this.#pending.set(ended, { name, graceMs });
+    return () => {
+      this.#pending.delete(ended);
+      resolve();
+    };
+  }
+
+  /** While the job runs, `close` leaves all other requests alone. */
+  async runJob<T>(pending: Pending, job: () => T | PromiseLike<T>): Promise<T> {
+    const untrack = this.track(pending);
+    this.#runningJobCount += 1;
+    try {
+      return await job();
+    } finally {
+      this.#runningJobCount -= 1;
+      this.#closeIfJobsAreOver();
+      untrack();
+    }
+  }
+
+  /** Each wait has a limit, because our caller may be one of the callbacks that we wait for. */
+  async close(): Promise<void> {
+    if (this.#phase === 'open') this.#beginClosing();
+    this.#closeIfJobsAreOver();
+
+    const jobsMs = this.#runningJobCount === 0 ? 0 : finishMsOf(this.#longestGraceMs);
+    const leftMs = jobsMs + this.#longestGraceMs - EXPLAIN_CLOSE_AFTER_MS;
+    const explanation = setTimeout(() => this.#explainWait(leftMs), EXPLAIN_CLOSE_AFTER_MS);
+    if (this.#phase === 'finishing-jobs') {
+      await waitAtMost(jobsMs, untilAborted(this.#stopAll.signal));
+      this.#finishClosing();
+    }
+    await waitAtMost(this.#longestGraceMs, Promise.all(this.#pending.keys()));
+    clearTimeout(explanation);
+    this.#warnOfUnfinishedWork();
+  }
+
+  #beginClosing(): void {
+    this.#phase = 'finishing-jobs';
+    const hint = 'await your requests before you close it';
+    this.#stopJobs.abort(new LockError('closed', 'the cluster object was closed', hint));
+  }
+
+  #closeIfJobsAreOver(): void {
+    if (this.#phase === 'finishing-jobs' && this.#runningJobCount === 0) this.#finishClosing();
+  }
+
+  #finishClosing(): void {
+    this.#phase = 'closed';
+    this.#stopAll.abort(this.#stopJobs.signal.reason);
+  }
+
+  get #longestGraceMs(): number {
+    return [...this.#pending.values()].reduce<number>(
+      (max, { graceMs = 0 }) => Math.max(max, graceMs),
+      GRACE_MS.default,
+    );
+  }
+
+  #explainWait(endsWithinMs: number): void {
+    const work = [...this.#pending.values()].map(({ name }) => ({ name, endsWithinMs }));
+    process.emitWarning(`close() is ${describeWait(work)}`, { code: 'QUORATE_WAITS' });
+  }
+
+  #warnOfUnfinishedWork(): void {
+    for (const name of new Set([...this.#pending.values()].map(({ name }) => name))) {
+      process.emitWarning(`close() has stopped waiting for the work under the lock ${name}`, {
+        code: 'QUORATE_WAITS',
+        detail: 'the lock is kept until its callback returns, it is released, or the process exits',
+      });
+    }
+  }
+}
+
+function untilAborted(signal: AbortSignal): Promise<unknown> {
+  return new Promise((resolve) => signal.addEventListener('abort', resolve));
+}
+
+async function waitAtMost(ms: number, promise: Promise<unknown>): Promise<void> {
+  let timer: NodeJS.Timeout | undefined;
+  const timeout = new Promise((resolve) => {
+    timer = setTimeout(resolve, ms);
+  });
+  await Promise.race([promise, timeout]);
+  clearTimeout(timer);
+}
