@@ -9,6 +9,7 @@
 // deprecated /128, and if it needs a route, it gets a separate one with a low priority.
 
 import { isIP } from 'node:net';
+import { networkInterfaces } from 'node:os';
 import { ipv6StateOf } from '../../base/ipv6-state.ts';
 import type { FloatingAddress } from './parse-address.ts';
 
@@ -23,7 +24,7 @@ interface Renewal {
 }
 
 /** Adds the address, or extends its lifetime. */
-export function renewalOf(
+export function renewalCommands(
   address: FloatingAddress,
   { seconds, sharesSubnet, isUsable }: Renewal,
 ): string[] {
@@ -43,7 +44,7 @@ export function renewalOf(
 }
 
 /** An IPv6 route is left to expire, because another service may need it too. */
-export function removalOf(address: FloatingAddress, sharesSubnet: boolean): string {
+export function removalCommand(address: FloatingAddress, sharesSubnet: boolean): string {
   return `address delete ${targetOf(address, sharesSubnet)}`;
 }
 
@@ -55,4 +56,16 @@ function targetOf({ ip, cidr, device }: FloatingAddress, sharesSubnet: boolean):
 /** Nothing can use an IPv6 address until duplicate address detection has passed. */
 export function isUsableNow({ ip, device }: FloatingAddress): boolean {
   return isIP(ip) === 4 || ipv6StateOf(ip, device)?.isTentative === false;
+}
+
+/** Whether the address is on its interface now. */
+export function isPresent(address: FloatingAddress): boolean {
+  return isListed(address, networkInterfaces());
+}
+
+export function isListed(
+  { ip, device }: FloatingAddress,
+  interfaces: ReturnType<typeof networkInterfaces>,
+): boolean {
+  return interfaces[device]?.some(({ address }) => address === ip) === true;
 }
