@@ -3,7 +3,7 @@
 // supersedes.
 
 import { type LoggedEvent, runOf } from '../../agent/index.ts';
-import { isInternalLock, type ToneJson } from '../../api-types.ts';
+import { type EventTypeJson, isInternalLock, type ToneJson } from '../../api-types.ts';
 import { listOf } from '../../base/pure/text.ts';
 import { eventType, subjectOf } from '../../event-types.ts';
 import type { IncidentJson } from '../monitor-types.ts';
@@ -26,129 +26,168 @@ export function compareNames(a: string, b: string): number {
 }
 let collator: Intl.Collator | undefined;
 
-/** One line of the timeline: events that differ only in their subject. */
-interface Group {
-  readonly atMs: number;
-  readonly kind: string;
+/** Mostly the type of the line's events. A `failover` is a takeover of a lock that was lost. */
+type LineType = EventTypeJson | 'failover' | 'restart';
+
+interface Superseded {
+  /** Lines within `SUPERSEDE_WINDOW_MS`. */
+  readonly recent: readonly LineType[];
+  /** Lines of any age. Otherwise a job that runs every minute would fill the list. */
+  readonly anyAge?: readonly LineType[];
+}
+
+const JOB_RESULTS = ['job-done', 'job-failed'] as const;
+
+/**
+ * The lines from which each event removes its host or lock. Nothing supersedes a `failover`, or two
+ * within a minute would look like one.
+ */
+const SUPERSEDES: Readonly<Partial<Record<EventTypeJson, Superseded>>> = {
+  'lock-acquired': {
+    recent: ['lock-acquired', 'lock-released', 'lock-lost', 'lock-stopped', 'lock-started'],
+  },
+  'lock-released': { recent: ['lock-acquired'], anyAge: ['lock-released'] },
+  'job-done': { recent: ['lock-acquired'], anyAge: ['lock-released', ...JOB_RESULTS] },
+  'job-failed': { recent: ['lock-acquired'], anyAge: ['lock-released', ...JOB_RESULTS] },
+  'member-alive': { recent: ['member-suspect'] },
+  'member-fenced': { recent: ['member-suspect'] },
+  'member-failed': { recent: ['member-suspect'] },
+  'member-stopped': { recent: ['member-suspect'] },
+  'member-left': { recent: ['member-suspect'] },
+  'leader-changed': { recent: ['leader-changed'] },
+};
+
+/** An event gets no line of its own if there is a recent one of these about its host or lock. */
+const OMITTED_AFTER: Readonly<Partial<Record<EventTypeJson, readonly LineType[]>>> = {
+  // If an operator just stopped the lock, or its job just ended, that line says enough.
+  'lock-released': ['lock-stopped', ...JOB_RESULTS],
+  // A suspicion that cleared up quickly isn't worth a line.
+  'member-alive': ['member-suspect'],
+};
+
+/** What a line says, apart from whom it is about. */
+interface Statement {
+  readonly type: LineType;
   readonly tone: ToneJson;
-  /** Hosts or locks. */
-  readonly subjects: Set<string>;
   readonly text: (subjects: string, isPlural: boolean) => string;
-  /** How long nobody held the locks. */
+  /** How long nobody held the lock. */
+  readonly unheldMs: number;
+}
+
+const RESTART: Statement = {
+  type: 'restart',
+  tone: '',
+  text: () => 'this agent restarted',
+  unheldMs: 0,
+};
+
+/** One line of the timeline: events that differ only in their subject. */
+interface Line extends Statement {
+  readonly atMs: number;
+  /** Its text without the subjects, which tells whether another event belongs in this line. */
+  readonly template: string;
+  /** Hosts or locks. A line that has lost all of them isn't shown. */
+  readonly subjects: Set<string>;
+  /** The longest among its events. */
   unheldMs: number;
 }
 
 /** Takes events oldest first, and returns lines newest first. */
 export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
-  const groups: Group[] = [];
-  /**
-   * Removes a subject from recent groups whose kind starts with one of `kinds`. Returns whether it
-   * found any.
-   */
-  const supersede = (
-    subject: string,
-    kinds: readonly string[],
-    atMs: number,
-    withinMs = SUPERSEDE_WINDOW_MS,
-  ): boolean => {
-    let wasFound = false;
-    for (const group of groups) {
-      const isSuperseded =
-        atMs - group.atMs <= withinMs && kinds.some((kind) => group.kind.startsWith(kind));
-      if (isSuperseded && group.subjects.delete(subject)) wasFound = true;
-    }
-    return wasFound;
-  };
-  const add = (subject: string, line: Omit<Group, 'subjects'>): void => {
-    const { atMs, kind, unheldMs } = line;
-    let group = groups.findLast(
-      (other) =>
-        other.kind === kind && other.subjects.size > 0 && atMs - other.atMs <= GROUP_WINDOW_MS,
-    );
-    if (group === undefined) {
-      group = { ...line, subjects: new Set() };
-      groups.push(group);
-    }
-    group.subjects.add(subject);
-    group.unheldMs = Math.max(group.unheldMs, unheldMs);
-  };
-
+  const timeline = new Timeline();
   for (const [i, event] of events.entries()) {
-    const { type, member, lock = '' } = event;
-    const { tone, text } = eventType(type);
     const atMs = Date.parse(event.occurredAt);
     // A crash leaves no event, so the timeline would pass over it.
-    if (i > 0 && runOf(event.id) !== runOf(events[i - 1]!.id))
-      add('', { atMs, kind: 'restart', tone: '', text: () => 'this agent restarted', unheldMs: 0 });
-    if (tone === null || isInternalLock(lock)) continue;
-    const addToTimeline = (shownTone: ToneJson = tone, unheldMs = 0, kind: string = type): void => {
-      const describe: Group['text'] = (subjects, isPlural) =>
-        text(subjects, { ...event, isPlural }) + (event.isLate ? ' while this host was away' : '');
-      const key = `${kind} ${describe('…', false)}`;
-      add(subjectOf(event), { atMs, kind: key, tone: shownTone, text: describe, unheldMs });
-    };
-    switch (type) {
-      case 'lock-acquired': {
-        const wasLost = supersede(lock, ['lock-lost'], atMs);
-        supersede(lock, ['lock-'], atMs);
-        const { previousHolder = member, unheldMs } = event;
-        // Two failovers within a minute would look like one, so nothing supersedes that kind.
-        const kind = wasLost ? 'failover' : type;
-        if (previousHolder === member) addToTimeline();
-        else addToTimeline('healthy', unheldMs, kind);
-        break;
+    const isAfterRestart = i > 0 && runOf(event.id) !== runOf(events[i - 1]!.id);
+    if (isAfterRestart) timeline.add(RESTART, '', atMs);
+
+    const { tone } = eventType(event.type);
+    if (tone === null || isInternalLock(event.lock ?? '')) continue;
+    const subject = subjectOf(event);
+    const statement = statementFor(event, tone, timeline.recentTypes(subject, atMs));
+    timeline.supersede(event.type, subject, atMs);
+    if (statement !== null) timeline.add(statement, subject, atMs);
+  }
+  return timeline.lines.slice(-LINES_MAX).reverse().map(lineJson);
+}
+
+/** `recent` has the types of the recent lines about its subject. Null if it adds nothing to them. */
+function statementFor(
+  event: LoggedEvent,
+  tone: ToneJson,
+  recent: readonly LineType[],
+): Statement | null {
+  const { type, member, previousHolder = member, unheldMs = 0 } = event;
+  if (OMITTED_AFTER[type]?.some((earlier) => recent.includes(earlier))) return null;
+
+  const suffix = event.isLate ? ' while this host was away' : '';
+  const text = (subjects: string, isPlural: boolean): string =>
+    eventType(type).text(subjects, { ...event, isPlural }) + suffix;
+  const isTakeover = type === 'lock-acquired' && previousHolder !== member;
+  if (!isTakeover) return { type, tone, text, unheldMs: 0 };
+  return {
+    type: recent.includes('lock-lost') ? 'failover' : type,
+    tone: 'healthy',
+    text,
+    unheldMs,
+  };
+}
+
+class Timeline {
+  /** Oldest first. */
+  readonly #lines: Line[] = [];
+
+  get lines(): readonly Line[] {
+    return this.#lines.filter(({ subjects }) => subjects.size > 0);
+  }
+
+  recentTypes(subject: string, atMs: number): LineType[] {
+    return this.#lines
+      .filter((line) => isRecent(line, atMs) && line.subjects.has(subject))
+      .map(({ type }) => type);
+  }
+
+  supersede(type: EventTypeJson, subject: string, atMs: number): void {
+    const superseded = SUPERSEDES[type];
+    if (superseded === undefined) return;
+    const { recent, anyAge = [] } = superseded;
+    for (const line of this.#lines) {
+      if (anyAge.includes(line.type) || (isRecent(line, atMs) && recent.includes(line.type))) {
+        line.subjects.delete(subject);
       }
-      case 'lock-released': {
-        // A job that runs every minute must not fill the list.
-        supersede(lock, ['lock-released'], atMs, Number.POSITIVE_INFINITY);
-        supersede(lock, ['lock-acquired'], atMs);
-        // If an operator just stopped the lock, or its job just ended, that line says enough.
-        const isExplained = groups.some(
-          (group) =>
-            /^(lock-stopped|job)/.test(group.kind) &&
-            group.subjects.has(lock) &&
-            atMs - group.atMs <= SUPERSEDE_WINDOW_MS,
-        );
-        if (!isExplained) addToTimeline();
-        break;
-      }
-      case 'job-done':
-      case 'job-failed':
-        supersede(lock, ['job', 'lock-released'], atMs, Number.POSITIVE_INFINITY);
-        supersede(lock, ['lock-acquired'], atMs);
-        addToTimeline();
-        break;
-      case 'member-alive':
-        // A suspicion that cleared up quickly isn't worth a line.
-        if (!supersede(member, ['member-suspect'], atMs)) addToTimeline();
-        break;
-      case 'member-fenced':
-      case 'member-failed':
-      case 'member-stopped':
-      case 'member-left':
-        supersede(member, ['member-suspect'], atMs);
-        addToTimeline();
-        break;
-      case 'leader-changed':
-        supersede('', [type], atMs);
-        addToTimeline();
-        break;
-      default:
-        addToTimeline();
     }
   }
-  return groups
-    .filter(({ subjects }) => subjects.size > 0)
-    .slice(-LINES_MAX)
-    .reverse()
-    .map(({ atMs, tone, subjects, text, unheldMs }) => {
-      const gap = unheldMs >= 1000 ? ` within ${(unheldMs / 1000).toFixed(1)} s` : '';
-      return {
-        occurredAt: new Date(atMs).toISOString(),
-        tone,
-        text: text(formatNames([...subjects]), subjects.size > 1) + gap,
-      };
-    });
+
+  /** Adds the subject to a line that has just said the same, or else begins a new one. */
+  add(statement: Statement, subject: string, atMs: number): void {
+    const template = statement.text('…', false);
+    const similar = this.#lines.findLast(
+      (line) =>
+        line.type === statement.type &&
+        line.template === template &&
+        line.subjects.size > 0 &&
+        atMs - line.atMs <= GROUP_WINDOW_MS,
+    );
+    if (similar === undefined) {
+      this.#lines.push({ ...statement, atMs, template, subjects: new Set([subject]) });
+    } else {
+      similar.subjects.add(subject);
+      similar.unheldMs = Math.max(similar.unheldMs, statement.unheldMs);
+    }
+  }
+}
+
+function isRecent(line: Line, atMs: number): boolean {
+  return atMs - line.atMs <= SUPERSEDE_WINDOW_MS;
+}
+
+function lineJson({ atMs, tone, subjects, text, unheldMs }: Line): IncidentJson {
+  const gap = unheldMs >= 1000 ? ` within ${(unheldMs / 1000).toFixed(1)} s` : '';
+  return {
+    occurredAt: new Date(atMs).toISOString(),
+    tone,
+    text: text(formatNames([...subjects]), subjects.size > 1) + gap,
+  };
 }
 
 /** Formats names as `a, s2 … s6 and 3 more`: sorted, with consecutive numbers as a range. */
