@@ -10,14 +10,14 @@ import { Comparison } from './comparison.ts';
 import { LightFleet } from './light-fleet.ts';
 import { cpuMs, memoryMb } from './usage.ts';
 
-const PROBE = join(import.meta.dirname, '..', '..', 'scripts', 'bench', 'longest-turn.cjs');
+const TURN_TIMER = join(import.meta.dirname, '..', '..', 'scripts', 'bench', 'longest-turn.cjs');
 /** Long enough for a check for problems, which runs every eight seconds. */
 const AFTERMATH_MS = 9000;
 
 export async function longList(builds: readonly Build[], peerCount: number): Promise<void> {
   const table = new Comparison();
   for (const build of builds) {
-    const fleet = await LightFleet.start(build, peerCount, ['--require', PROBE]);
+    const fleet = await LightFleet.start(build, peerCount, ['--require', TURN_TIMER]);
     try {
       await playScenes(fleet, (label, sample) => table.add(label, build, sample));
     } finally {

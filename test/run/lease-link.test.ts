@@ -44,7 +44,7 @@ test('a command does not start after the agent has been told that nothing is run
         held.push(lease);
         throw new Error('the command must not start');
       },
-      probeSignal: () => {},
+      wasSentToAll: () => {},
       onStuck: () => {},
       onResult: () => {},
     }),

@@ -25,7 +25,7 @@ class Host {
       this.peers.viewOf('n1', {
         diagnosis: () => ({ ...NO_DIAGNOSIS, seeds: ['n4.lan'], misaddressed: this.misaddressed }),
       }),
-    probes: {
+    connectionTests: {
       path: async (name) => {
         this.tested.push(name);
         return this.paths.get(name) ?? { address: '10.0.0.2:7946', there: OPEN, back: OPEN };

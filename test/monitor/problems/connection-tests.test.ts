@@ -2,7 +2,10 @@
 
 import { expect, test } from 'vitest';
 import { HostResolver } from '../../../src/agent/network/resolver.ts';
-import { ConnectionTests, PROBES_CHANNEL } from '../../../src/monitor/problems/connection-tests.ts';
+import {
+  CONNECTION_TESTS_CHANNEL,
+  ConnectionTests,
+} from '../../../src/monitor/problems/connection-tests.ts';
 import { address } from '../../../src/quorum/index.ts';
 import { FakePeers } from '../../support/fakes/fake-peers.ts';
 
@@ -18,20 +21,32 @@ test('an agent tests connections for others at a limited rate, and only to the r
     address: () => own,
     members: () => [],
     transport: {
-      receiveProbes: () => {},
-      sendProbe: () => {
+      receiveTestPackets: () => {},
+      sendTestPacket: () => {
         sentCount++;
       },
     },
     messages: peers.messagesOf('n1'),
   });
   const requester = peers.messagesOf('n2');
-  requester.respond(PROBES_CHANNEL, (_, reply) => reply({ small: 0, large: 0 }));
+  requester.respond(CONNECTION_TESTS_CHANNEL, (_, reply) => reply({ small: 0, large: 0 }));
   for (let i = 0; i < 100; i++)
-    requester.request(PROBES_CHANNEL, own, { back: address('10.9.0.3:7946') }, 0, () => {});
+    requester.request(
+      CONNECTION_TESTS_CHANNEL,
+      own,
+      { back: address('10.9.0.3:7946') },
+      0,
+      () => {},
+    );
   expect(new Set(peers.asked)).toEqual(new Set(['n1']));
   for (let i = 0; i < 100; i++)
-    requester.request(PROBES_CHANNEL, own, { back: peers.member('n2').address }, 0, () => {});
+    requester.request(
+      CONNECTION_TESTS_CHANNEL,
+      own,
+      { back: peers.member('n2').address },
+      0,
+      () => {},
+    );
   await new Promise(setImmediate);
   // Ten small and ten large datagrams each time.
   expect(sentCount).toBe(16 * 20);
@@ -39,7 +54,9 @@ test('an agent tests connections for others at a limited rate, and only to the r
 
 test('a path that passes all datagrams but no full TCP segment counts as losing large packets', async () => {
   const peers = new FakePeers('n1', 'n2');
-  peers.messagesOf('n2').respond(PROBES_CHANNEL, (_, reply) => reply({ small: 10, large: 10 }));
+  peers
+    .messagesOf('n2')
+    .respond(CONNECTION_TESTS_CHANNEL, (_, reply) => reply({ small: 10, large: 10 }));
   const messages = peers.messagesOf('n1');
   const request = messages.request.bind(messages);
   messages.request = (channel, to, message, timeoutMs, done) => {
@@ -53,7 +70,7 @@ test('a path that passes all datagrams but no full TCP segment counts as losing 
     drawId: () => 'id',
     address: () => peers.member('n1').address,
     members: () => [peers.member('n2')],
-    transport: { receiveProbes: () => {}, sendProbe: () => {} },
+    transport: { receiveTestPackets: () => {}, sendTestPacket: () => {} },
     messages,
   });
   expect((await tests.path('n2')).there).toMatchObject({ small: 10, large: 0 });

@@ -9,7 +9,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 
-const PROBES = [
+const PAYLOADS = [
   '',
   'GET /../%00 HTTP/1.1\r\nHost: [\r\n\r\n',
   'CONNECT x:1 HTTP/1.1\r\n\r\n',
@@ -23,11 +23,11 @@ const [address, ...ports] = process.argv.slice(2);
 const udp = createSocket('udp4');
 for (let round = 0; round < 100; round++) {
   for (const port of ports.map(Number)) {
-    for (const probe of PROBES) {
-      udp.send(probe, port, address);
+    for (const payload of PAYLOADS) {
+      udp.send(payload, port, address);
       const socket = connect(port, address).on('error', () => {});
       await once(socket, 'connect');
-      socket.write(probe);
+      socket.write(payload);
       if (round % 2 === 1) socket.resetAndDestroy();
     }
   }

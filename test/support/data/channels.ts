@@ -6,13 +6,13 @@ import {
   READS_CHANNEL,
 } from '../../../src/agent/peers/channels.ts';
 import { CLOCK_CHANNEL } from '../../../src/jobs/clock-comparison.ts';
-import { PROBES_CHANNEL } from '../../../src/monitor/problems/connection-tests.ts';
+import { CONNECTION_TESTS_CHANNEL } from '../../../src/monitor/problems/connection-tests.ts';
 
 export type JsonChannelName = PeerChannel['name'];
 
 export const CHANNELS: Readonly<Record<JsonChannelName, PeerChannel>> = {
   keys: KEYS_CHANNEL,
   reads: READS_CHANNEL,
-  probes: PROBES_CHANNEL,
+  probes: CONNECTION_TESTS_CHANNEL,
   clock: CLOCK_CHANNEL,
 };

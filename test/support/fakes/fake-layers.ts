@@ -28,7 +28,7 @@ export function fakeLayers(
     services,
     reports,
     ...overridesFor({ services, reports }),
-    probes: {
+    connectionTests: {
       path: async () => ({
         address: null,
         there: { tcpMs: null, problem: 'no such host', small: null, large: null },

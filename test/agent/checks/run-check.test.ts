@@ -4,13 +4,13 @@ import { once } from 'node:events';
 import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import { startProbe } from '../../../src/agent/checks/probe.ts';
+import { startCheck } from '../../../src/agent/checks/run-check.ts';
 import type { CheckTest } from '../../../src/settings/check-settings.ts';
 
 const WAIT_MS_MAX = 10_000;
 
 const outcome = async (check: CheckTest, timeoutMs = WAIT_MS_MAX): Promise<string | null> =>
-  (await startProbe(check, timeoutMs).ended)?.reason ?? null;
+  (await startCheck(check, timeoutMs).ended)?.reason ?? null;
 
 async function listenOnFreePort(server: Server): Promise<number> {
   server.listen(0, '127.0.0.1');
@@ -27,9 +27,9 @@ test('an HTTP check succeeds with a status of 2xx or 3xx', async () => {
       response.writeHead(Number(request.url!.slice(1))).end('x'.repeat(1e6)),
     ),
   );
-  const probeStatus = (status: number): Promise<string | null> =>
+  const checkStatus = (status: number): Promise<string | null> =>
     outcome({ kind: 'http', url: `http://127.0.0.1:${port}/${status}` });
-  expect(await Promise.all([200, 302, 404, 503].map(probeStatus))).toEqual([
+  expect(await Promise.all([200, 302, 404, 503].map(checkStatus))).toEqual([
     null,
     null,
     'it answered 404 Not Found',
@@ -80,7 +80,7 @@ test.each([
 
 test('the output of a failed command is not part of the reason, because all hosts show the reason', async () => {
   expect(await outcome({ kind: 'shell', text: 'true' })).toBeNull();
-  const { ended } = startProbe(
+  const { ended } = startCheck(
     { kind: 'shell', text: 'echo looking; echo "bad password geheim" >&2; exit 3' },
     WAIT_MS_MAX,
   );

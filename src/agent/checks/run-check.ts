@@ -8,16 +8,16 @@ import { describeCode } from '../../base/errors.ts';
 import type { CheckTest } from '../../settings/check-settings.ts';
 import { startShortCommand } from './short-command.ts';
 
-export interface ProbeFailure {
+export interface CheckFailure {
   /** Shown on all hosts. */
   readonly reason: string;
   /** What the command printed. It may contain secrets, so only this host's admins get to see it. */
   readonly output: readonly string[];
 }
 
-export interface ProbeRun {
+export interface CheckRun {
   /** Null if the check passed. */
-  readonly ended: Promise<ProbeFailure | null>;
+  readonly ended: Promise<CheckFailure | null>;
   kill(): void;
 }
 
@@ -30,14 +30,14 @@ const RESPONSE_BYTES_MAX = 64 * 1024;
 const SHELL = ['/bin/sh', '-c', 'command=$(cat) && exec </dev/null && eval "$command"'];
 
 /** `launcher` is a command prefix, such as `env -i`, through which a shell check is started. */
-export function startProbe(
+export function startCheck(
   test: CheckTest,
   timeoutMs: number,
   launcher: readonly string[] = [],
-): ProbeRun {
+): CheckRun {
   switch (test.kind) {
     case 'http':
-      return probeHttp(test.url, timeoutMs);
+      return checkHttp(test.url, timeoutMs);
     case 'tcp': {
       const socket = connect(test.port, test.host);
       return awaitResult(socket, timeoutMs, (passed) =>
@@ -70,7 +70,7 @@ export function startProbe(
 }
 
 /** Redirects count as success, as they do for most load balancers. */
-function probeHttp(url: string, timeoutMs: number): ProbeRun {
+function checkHttp(url: string, timeoutMs: number): CheckRun {
   // Most agents never need TLS, so they don't pay for loading it.
   const { get } = /^https:/i.test(url) ? process.getBuiltinModule('node:https') : http;
   let request: http.ClientRequest;
@@ -107,7 +107,7 @@ function awaitResult(
   stream: Duplex | Writable,
   timeoutMs: number,
   listen: (ended: (problem: string | null) => void) => void,
-): ProbeRun {
+): CheckRun {
   const ended = new Promise<string | null>((resolve) => {
     const timer = setTimeout(() => {
       resolve(`no answer within ${timeoutMs / 1000} s`);

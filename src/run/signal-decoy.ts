@@ -1,0 +1,41 @@
+// Detects whether a signal was sent to just us or to all of a service's processes.
+//
+// systemd (with KillMode=control-group) and `pm2 stop` signal every process. If `run` forwarded
+// such a signal, the command would get it twice, and many programs take the second as an order to
+// exit at once. So we keep an idle process around as a decoy: if it dies of the same signal, the
+// command has received it too.
+
+import { type ChildProcess, spawn } from 'node:child_process';
+import type { Socket } from 'node:net';
+
+/** How long we give the decoy to die of the same signal. */
+const SIGNALS_APART_MS = 50;
+
+export class SignalDecoy {
+  #decoy = startDecoy();
+
+  /** Call this for each signal. `onResult` learns whether the command received it too. */
+  check(name: NodeJS.Signals, onResult: (isSentToAll: boolean) => void): void {
+    setTimeout(() => {
+      // If we were paused, our timers fire before we learn of the decoy's death.
+      setImmediate(() => {
+        const isSentToAll = this.#decoy.signalCode === name;
+        if (isSentToAll) this.#decoy = startDecoy();
+        onResult(isSentToAll);
+      });
+    }, SIGNALS_APART_MS);
+  }
+
+  end(): void {
+    this.#decoy.kill('SIGKILL');
+  }
+}
+
+/** Like the command, the decoy has its own session, out of reach of the terminal's signals. */
+function startDecoy(): ChildProcess {
+  const decoy = spawn('cat', { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
+  decoy.on('error', () => {});
+  decoy.unref();
+  (decoy.stdin as Socket | null)?.on('error', () => {}).unref();
+  return decoy;
+}
