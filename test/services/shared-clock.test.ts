@@ -21,8 +21,8 @@ test("the lease unit's deadlines aren't late after Node has fallen back to the h
   mkdirSync(join(RUN_DIR, 'web'));
   writeFileSync(path, '');
 
-  const hooks = { killInMs: () => 3000, takeoverInMs: () => 4000 };
-  new LeaseUnit('web', hooks, true).extend();
+  const context = { killInMs: () => 3000, takeoverInMs: () => 4000 };
+  new LeaseUnit('web', context, true).extend();
   for (const deadlineMs of readFileSync(path, 'utf8').split(' ').map(Number)) {
     expect(deadlineMs).toBeGreaterThan(nowMs);
     expect(deadlineMs).toBeLessThan(nowMs + 60_000);

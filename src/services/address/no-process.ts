@@ -5,7 +5,7 @@
 // once, and the next host would add an address that this one still has. So every outcome is an
 // ordinary end, after which the supervisor waits until the addresses are gone.
 
-import type { ChildGroup, ChildHooks } from '../../run/group.ts';
+import type { ChildGroup, WorkloadContext } from '../../run/group.ts';
 
 interface Events {
   readonly onStarted: () => void;
@@ -13,16 +13,16 @@ interface Events {
 }
 
 export class NoProcess implements ChildGroup {
-  readonly #hooks: ChildHooks;
+  readonly #context: WorkloadContext;
   #hasEnded = false;
 
-  constructor(hooks: ChildHooks, events: Events) {
-    this.#hooks = hooks;
-    Promise.resolve(hooks.isReady).then(
+  constructor(context: WorkloadContext, events: Events) {
+    this.#context = context;
+    Promise.resolve(context.isReady).then(
       () => {
         if (this.#hasEnded) return;
         events.onStarted();
-        hooks.onStarted?.();
+        context.onStarted?.();
       },
       ({ message }: Error) => {
         if (this.#hasEnded) return;
@@ -45,6 +45,6 @@ export class NoProcess implements ChildGroup {
 
   #end(code: number): void {
     this.#hasEnded = true;
-    this.#hooks.onEnd({ kind: 'exit', code });
+    this.#context.onEnd({ kind: 'exit', code });
   }
 }

@@ -2,7 +2,7 @@
 
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { expect, test, vi } from 'vitest';
-import type { ChildHooks } from '../../../src/run/group.ts';
+import type { WorkloadContext } from '../../../src/run/group.ts';
 import {
   type FloatingAddresses,
   untilExpired,
@@ -23,7 +23,7 @@ function startWithSlowAddress() {
   });
   const address = { added, isDropped: false, drop: () => fail(new Error('the service has ended')) };
   const manager = { hold: () => address } as unknown as FloatingAddresses;
-  const hooks = { onEnd: vi.fn(), onFailure: vi.fn() };
+  const context = { onEnd: vi.fn(), onFailure: vi.fn() };
   const events = { onStarted: vi.fn(), onFailed: vi.fn(), onLost: vi.fn() };
   const addresses = [{ ip: '10.0.0.100', cidr: '10.0.0.100/24', device: 'eth0' }];
   const group = withAddresses(
@@ -34,18 +34,18 @@ function startWithSlowAddress() {
       onLost: events.onLost,
       onShared: () => {},
     },
-    hooks as unknown as ChildHooks,
+    context as unknown as WorkloadContext,
     (inner) => new NoProcess(inner, events),
   );
-  return { group, address, fail, hooks, events };
+  return { group, address, fail, context, events };
 }
 
 test('a stop while the address is being added waits for its removal, and is no failure', async () => {
-  const { group, address, hooks, events } = startWithSlowAddress();
+  const { group, address, context, events } = startWithSlowAddress();
   group.signal('SIGTERM');
   expect(group.isGone()).toBe(false);
   await new Promise(setImmediate);
-  expect(hooks.onFailure).not.toHaveBeenCalled();
+  expect(context.onFailure).not.toHaveBeenCalled();
   expect(events.onFailed).not.toHaveBeenCalled();
   address.isDropped = true;
   expect(group.isGone()).toBe(true);
@@ -65,11 +65,11 @@ test("a turn doesn't end while an earlier supervisor's address is still there", 
 });
 
 test('an address that fails to come up ends the service like an exit', async () => {
-  const { group, fail, hooks, events } = startWithSlowAddress();
+  const { group, fail, context, events } = startWithSlowAddress();
   fail(new Error('eth0 is gone'));
-  await until(() => hooks.onEnd.mock.calls.length === 1);
+  await until(() => context.onEnd.mock.calls.length === 1);
   expect(events.onFailed).toHaveBeenCalledWith('eth0 is gone');
   expect(events.onLost).toHaveBeenCalledBefore(events.onFailed);
-  expect(hooks.onFailure).not.toHaveBeenCalled();
+  expect(context.onFailure).not.toHaveBeenCalled();
   expect(group.isGone()).toBe(false);
 });
