@@ -18,7 +18,7 @@ export interface TagRefusal {
 }
 
 /** Many processes can hold the same tag, so the limit on names doesn't bound our memory. */
-const LEASES_MAX = 1024;
+const ENTRIES_MAX = 1024;
 
 export const TOO_FAST: TagRefusal = {
   code: 'too-many-changes',
@@ -55,8 +55,8 @@ export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): T
 export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): TagRefusal | null {
   const counted = entries.filter(({ rank }) => !isAdmin || rank !== 'application');
   const message =
-    counted.length > LEASES_MAX
-      ? `the processes on a host can hold at most ${LEASES_MAX} tags between them`
+    counted.length > ENTRIES_MAX
+      ? `the processes on a host can hold at most ${ENTRIES_MAX} tags between them`
       : validateRoom(counted);
   return message === null
     ? null
