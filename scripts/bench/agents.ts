@@ -2,7 +2,7 @@
 // list, both over the API and on the command line.
 
 import { execFileSync } from 'node:child_process';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { type Build, startQuorate } from './builds.ts';
 import { Comparison, type Contender } from './comparison.ts';
 import { connectToQuorate, HOST_COUNT, type MemberListService } from './member-list.ts';
@@ -44,9 +44,9 @@ async function measureIdle(
   table: Comparison,
   services: readonly MemberListService[],
 ): Promise<void> {
-  await pause(SETTLE_MS);
+  await sleep(SETTLE_MS);
   const beforeMs = services.map(({ pids }) => cpuMs(pids));
-  await pause(IDLE_MS);
+  await sleep(IDLE_MS);
   for (const [i, service] of services.entries()) {
     const { pids } = service;
     const usedMs = (cpuMs(pids) - beforeMs[i]!) / pids.length;

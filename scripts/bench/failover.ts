@@ -3,7 +3,7 @@
 
 import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { median } from '../../test/simulator/membership/figures.ts';
 import { type Lift, netlabObstacle } from '../../test/support/netlab/index.ts';
 import {
@@ -149,7 +149,7 @@ export async function runTrials(
     const { fault } = trials[i]!;
     const holder = holdersOf(cluster)[0]!;
     await cluster.placeLeader?.(fault.hitsEtcdLeader ? holder : (holder % HOSTS.length) + 1);
-    await pause(i * STAGGER_MS);
+    await sleep(i * STAGGER_MS);
     const [seen] = await Promise.all([watch(cluster, fault.watchS), fault.inject(cluster, holder)]);
     return seen;
   };
@@ -235,10 +235,10 @@ async function withClusters<T>(
     const isReady = (): boolean => clusters.every((cluster) => holdersOf(cluster).length === 1);
     while (!isReady()) {
       if (performance.now() > giveUpAtMs) throw new Error('a cluster did not settle on one holder');
-      await pause(100);
+      await sleep(100);
     }
     // The random part keeps faults from always hitting the same point between two heartbeats.
-    await pause(SETTLE_MS + 1000 * Math.random());
+    await sleep(SETTLE_MS + 1000 * Math.random());
     return await use(clusters);
   } finally {
     for (const cluster of clusters) await cluster.close();
@@ -250,7 +250,7 @@ async function watch(cluster: FailoverCluster, seconds: number): Promise<Observa
   const startMs = performance.now();
   let before = holdersOf(cluster);
   for (let lastS = 0; lastS < seconds; ) {
-    await pause(SAMPLE_EVERY_MS);
+    await sleep(SAMPLE_EVERY_MS);
     const nowS = (performance.now() - startMs) / 1000;
     const holders = holdersOf(cluster);
     if (holders.length === 0) seen.unheldS += nowS - lastS;

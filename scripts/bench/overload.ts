@@ -2,7 +2,7 @@
 // every host has its lease, and lists all hosts as alive.
 
 import { execFileSync } from 'node:child_process';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { measureOutage, type Outage } from '../../test/simulator/overload.ts';
 import { range } from '../../test/simulator/scenes/simulation.ts';
 import { Hosts } from '../../test/support/agents/hosts.ts';
@@ -57,18 +57,18 @@ export async function realOverload(builds: readonly Build[]): Promise<void> {
 async function secondsUntilWhole(build: Build, count: number): Promise<number> {
   const lab = await Hosts.open(count, fleetOptions(build));
   try {
-    await pause(WARM_UP_MS);
+    await sleep(WARM_UP_MS);
     for (const { agent } of lab.hosts)
       execFileSync('taskset', ['--all-tasks', '--pid', '--cpu-list', '0', String(agent.pid)]);
-    await pause(SETTLE_MS);
+    await sleep(SETTLE_MS);
     const heal = await lab.net.split(...lab.hosts.map(({ number }) => [number]));
-    await pause(OUTAGE_MS);
+    await sleep(OUTAGE_MS);
     await heal();
 
     const healedMs = performance.now();
     while (!(await isWhole(lab))) {
       if (performance.now() - healedMs > GIVE_UP_MS) return Number.POSITIVE_INFINITY;
-      await pause(POLL_MS);
+      await sleep(POLL_MS);
     }
     return (performance.now() - healedMs) / 1000;
   } finally {

@@ -6,7 +6,7 @@
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { EventJson } from '../../src/api-types.ts';
 import { AGENT_LOST } from '../../src/commands/members/follow.ts';
 import { type AgentProcess, Running } from '../../test/support/agents/fleet.ts';
@@ -144,7 +144,7 @@ class Subnet {
     await this.#lab.fleet.waitFor('both files list every web server', () =>
       this.#files.every(({ path }) => countLines(path) === WEB_SERVER_COUNT),
     );
-    await pause(SETTLE_MS);
+    await sleep(SETTLE_MS);
   }
 
   /** Each balancer is cut off alone, and then comes back. */
@@ -205,7 +205,7 @@ class Subnet {
         WAIT_MS_MAX,
       );
       this.#say(`${scene}: the lists are right`, (performance.now() - fromMs) / 1000, 's');
-      await pause(AFTERMATH_MS);
+      await sleep(AFTERMATH_MS);
     } finally {
       clearInterval(sampler);
     }

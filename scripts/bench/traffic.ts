@@ -1,6 +1,6 @@
 // What an idle agent in a cluster of five sends. The kernel counts it, in a network lab.
 
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { Hosts } from '../../test/support/agents/hosts.ts';
 import { netlabObstacle } from '../../test/support/netlab/index.ts';
 import { type Build, fleetOptions } from './builds.ts';
@@ -23,9 +23,9 @@ export async function compareTraffic(builds: readonly Build[]): Promise<void> {
   for (const build of builds) {
     const lab = await Hosts.open(HOST_COUNT, fleetOptions(build));
     try {
-      await pause(SETTLE_MS);
+      await sleep(SETTLE_MS);
       const before = await sentBy(lab);
-      await pause(IDLE_MS);
+      await sleep(IDLE_MS);
       const after = await sentBy(lab);
       table.add(
         'idle: bytes per second, with IP headers',

@@ -3,7 +3,7 @@
 // The stream survives an agent restart: we remember the id of the last event, reconnect, and ask
 // for everything after it.
 
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClusterEventJson, EventJson, EventTypeJson as EventType } from '../api-types.ts';
 import { anySignal, type Signals } from '../client/any-signal.ts';
 import { type Client, isTemporary } from '../client/http-client.ts';
@@ -68,7 +68,7 @@ async function* streamEvents(
       } catch (error) {
         if (!isTemporary(error)) throw error;
       }
-      await pause(RECONNECT_MS, null, { signal }).catch(() => {});
+      await sleep(RECONNECT_MS, null, { signal }).catch(() => {});
     }
   } finally {
     unlink();

@@ -2,7 +2,7 @@
 // such an agent had recovered, `watch()` used to report it as fenced again, and its worker dropped
 // the shards that it had just got back.
 
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { selectMembers } from '../../src/api/responses/views.ts';
 import type { MembersJson } from '../../src/api-types.ts';
@@ -23,10 +23,10 @@ async function* requestsShown(slowCount: number): AsyncGenerator<number> {
     async *memberLines(_filter, signal) {
       requestCount += 1;
       const isSlow = requestCount <= slowCount;
-      if (isSlow) await pause(HANG_MS);
+      if (isSlow) await sleep(HANG_MS);
       yield { ...list, revision: requestCount };
       yield { validForMs: isSlow ? 3 * HANG_MS : 60_000 };
-      await pause(60_000, null, { signal }).catch(() => {});
+      await sleep(60_000, null, { signal }).catch(() => {});
     },
   };
   for await (const { revision } of watchMembers(source, {}, new AbortController().signal))

@@ -4,7 +4,7 @@
 // @module-tag strace
 
 import { readFileSync, writeFileSync } from 'node:fs';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { connect } from '../../src/library/index.ts';
 import { type AgentProcess, Fleet } from '../support/agents/fleet.ts';
@@ -70,9 +70,9 @@ test.each([
     for (let i = 0; i < count; i++) {
       // Changes in quick succession would share their writes.
       await cluster.locks.request(work, work === 'job' ? { tick: new Date() } : {}, () =>
-        pause(100),
+        sleep(100),
       );
-      await pause(900);
+      await sleep(900);
     }
     expectRoughly(ofWitness().bytes / count, bytes);
     expectRoughly(ofWitness().syncs / count, syncs);
@@ -82,7 +82,7 @@ test.each([
 
 test('an idle agent syncs every 10 seconds, and touches a file every 30', TEST, async () => {
   const ofWitness = watchDisk(witness);
-  await pause(60_000);
+  await sleep(60_000);
   expectRoughly(ofWitness().syncs, 6);
   expectRoughly(ofWitness().touches, 2);
 });

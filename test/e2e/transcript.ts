@@ -8,7 +8,7 @@
 
 import { mkdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, vi } from 'vitest';
 import type { AgentProcess, Fleet } from '../support/agents/fleet.ts';
 import { run } from '../support/fakes/cli.ts';
@@ -58,7 +58,7 @@ export class Transcript {
   /** Repeats a command that changes nothing, until it shows `cue` and the recorded screen. */
   async look(agent: AgentProcess, line: string, cue: RegExp): Promise<void> {
     await vi.waitFor(async () => expect(await this.#run(agent, line)).toMatch(cue), WAIT);
-    if (IS_RECORDING) await pause(SETTLE_MS);
+    if (IS_RECORDING) await sleep(SETTLE_MS);
     await vi.waitFor(async () => this.#add(await this.#run(agent, line)), WAIT);
   }
 

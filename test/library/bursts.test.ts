@@ -7,7 +7,7 @@ import { createServer, type ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { connect } from '../../src/library/index.ts';
 import { PERMITS } from '../../src/library/permits.ts';
@@ -130,7 +130,7 @@ test('a release does not hang up on an agent that takes a second to answer', asy
   const { locks, stalled } = await scriptedAgent();
   const lock = await locks.acquire('free-lock');
   stalled.add('ended');
-  expect(await Promise.race([lock.release(), pause(1000, 'waiting')])).toBe('waiting');
+  expect(await Promise.race([lock.release(), sleep(1000, 'waiting')])).toBe('waiting');
 });
 
 test('a burst does not take the connection that renewals use', async () => {

@@ -2,7 +2,7 @@
 // `quorate run` and a library program. One round of chores fills their caches and histories. After
 // a second round, they must have no more objects of any kind, and no more open files.
 
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import { countObjects } from '../support/heap.ts';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
@@ -97,7 +97,7 @@ async function doChores(host: Machine, doneCount: number): Promise<void> {
   await Promise.all(
     CHORES.map((chore) => host.run(`set -e; for n in ${numbers}; do ${chore}; done`)),
   );
-  await pause(LINGER_MS);
+  await sleep(LINGER_MS);
 }
 
 /** What the main process of each unit has, with keys such as `run: Socket`. */

@@ -2,8 +2,8 @@
 
 import { hasCode } from '../../agent/problems/problem-codes.ts';
 import { exactDuration, rfc3339 } from '../../base/time.ts';
-import { allClearText } from '../overview/paused.ts';
 import { groupsOf, lineOf } from '../overview/problem-groups.ts';
+import { allClearText } from '../overview/set-aside.ts';
 import { formatNames } from '../overview/timeline.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
 import type { Dated, Situation, Span } from './alert-content.ts';
@@ -27,7 +27,7 @@ export interface Alert {
 /** The first line suits an email's subject. */
 export function alertText(alert: Alert, situation: Situation): string {
   const { self, isAllClear, remark } = alert;
-  const { paused, nowMs } = situation;
+  const { setAside, nowMs } = situation;
   const open = linesOf(alert.open);
   const earlier = earlierLines(alert, situation);
   const state = stateText(alert, situation, open);
@@ -40,7 +40,7 @@ export function alertText(alert: Alert, situation: Situation): string {
       }),
     ),
     ...bullets(earlier),
-    ...(isAllClear || paused === '' ? [] : [`Also, ${paused}.`]),
+    ...(isAllClear || setAside === '' ? [] : [`Also, ${setAside}.`]),
     ...(remark === '' ? [] : [remark]),
     `Seen from ${self} at ${new Date().toISOString().slice(0, 19).replace('T', ' ')} UTC`,
   ]
@@ -50,7 +50,7 @@ export function alertText(alert: Alert, situation: Situation): string {
 
 function stateText(
   { self, isAllClear }: Alert,
-  { hasMajority, problems, silent, services, paused }: Situation,
+  { hasMajority, problems, silent, services, setAside }: Situation,
   [first, ...others]: readonly { readonly message: string }[],
 ): string {
   // A cluster that has stopped for another has no leases, although all of its voters may answer.
@@ -63,7 +63,7 @@ function stateText(
   }
   if (first !== undefined)
     return others.length === 0 ? first.message : `${first.message} (and ${others.length} more)`;
-  if (isAllClear) return allClearText(paused);
+  if (isAllClear) return allClearText(setAside);
   return silent.length > 0 ? `No answer from ${formatNames(silent)}` : 'Recovering';
 }
 

@@ -4,7 +4,7 @@
 // `TimeoutStartSec=` once it's nginx's turn, so A would keep the lock forever, while B and C could
 // run the service. So we apply the same timeout to the wait.
 
-import { setTimeout as pause } from 'node:timers/promises';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { outputOf, propertiesOf } from './systemd.ts';
 
 const POLL_INTERVAL_MS = 1000;
@@ -14,7 +14,7 @@ const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, min: 60_000
 export async function untilQueuedTooLong(unit: string, signal: AbortSignal): Promise<string> {
   const queuedAtMs = performance.now();
   while (true) {
-    await pause(POLL_INTERVAL_MS, undefined, { signal });
+    await sleep(POLL_INTERVAL_MS, undefined, { signal });
     const timeout = (await propertiesOf([unit], ['TimeoutStartUSec']))?.[0]?.TimeoutStartUSec ?? '';
     if (performance.now() - queuedAtMs < timeSpanMs(timeout)) continue;
 

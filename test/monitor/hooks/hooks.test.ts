@@ -56,7 +56,7 @@ function cluster(...settings: readonly HookOptions[]) {
           hasMajority: true,
           silent: [],
           services: [],
-          paused: '',
+          setAside: '',
           isVoter: false,
         });
       await setImmediate();

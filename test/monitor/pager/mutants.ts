@@ -26,7 +26,7 @@ export const MUTANTS: Readonly<Record<string, Edit>> = {
   'the subject always says All is well': [
     'alert-text',
     'if (first !== undefined)',
-    'return allClearText(paused); if (false)',
+    'return allClearText(setAside); if (false)',
   ],
   'Recovering reads All is well': ['alert-text', 'if (isAllClear) return', 'return'],
   'the text has no list': ['alert-text', 'open.map(', '[].map('],
@@ -52,7 +52,7 @@ export const MUTANTS: Readonly<Record<string, Edit>> = {
   'a restart forgets when it began': ['episodes', 'stillOpen.get(key) ?? nowMs', 'nowMs'],
   'two outages read like one': ['episodes', 'isRecurring: true', 'isRecurring: false'],
   'a new agent goes first': ['receipts', ' || startedAtMs(a) - startedAtMs(b)', ''],
-  'all-clear hides what is stopped': ['alert-text', 'allClearText(paused)', "'All is well'"],
+  'all-clear hides what is stopped': ['alert-text', 'allClearText(setAside)', "'All is well'"],
 };
 
 export const pathOf = ([file]: Edit): string => `src/monitor/hooks/${file}.ts`;

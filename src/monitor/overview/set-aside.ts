@@ -4,7 +4,7 @@ import type { NodeView } from '../../quorum/index.ts';
 import { formatNames } from './timeline.ts';
 
 /** For example, `web is stopped, and n1 is drained`. Empty if nothing is either. */
-export function pausedText(view: Pick<NodeView, 'entries'>): string {
+export function setAsideText(view: Pick<NodeView, 'entries'>): string {
   // A stopped lock with a value is only the marker of a removed service.
   const stopped = view.entries('stopped').filter(({ value }) => value === '');
   return Object.entries({ stopped, drained: view.entries('drained') })
@@ -16,6 +16,6 @@ export function pausedText(view: Pick<NodeView, 'entries'>): string {
     .join(', and ');
 }
 
-export function allClearText(paused: string): string {
-  return paused === '' ? 'All is well' : `All is well, but ${paused}`;
+export function allClearText(setAside: string): string {
+  return setAside === '' ? 'All is well' : `All is well, but ${setAside}`;
 }
