@@ -16,7 +16,7 @@ import { Retries } from './retries.ts';
 
 const ALL_CLEAR_AFTER_MS = 60_000;
 /** A host waits this long for each one before it, which has to poll and run its command. */
-const TURN_MS = 15_000;
+const STAGGER_MS = 15_000;
 /** Once a message has got through, every other voter has tried again within this time. */
 const RECOVERY_MS = 3 * 60_000;
 
@@ -138,18 +138,18 @@ export class AlertSender {
     if (this.#state.kind === 'failing' && this.#reasons.isEmpty) this.#state = { kind: 'untested' };
   }
 
-  #updateRetries(hook: HookOptions, { situation, last, turn }: Comparison): void {
+  #updateRetries(hook: HookOptions, { situation, last, hostsAhead }: Comparison): void {
     const { nowMs, hasMajority } = situation;
     const current = { hook, last, episodeCount: this.episodes.size, hasMajority };
-    if (this.#previous !== null && isWorthRetrying(this.#previous, current, turn)) {
+    if (this.#previous !== null && isWorthRetrying(this.#previous, current, hostsAhead)) {
       this.#retries.hurry(nowMs);
     }
     this.#previous = current;
   }
 
-  #maySend({ situation: { nowMs }, turn }: Comparison): boolean {
-    if (this.#isRunning || this.#retries.isPausing(turn, nowMs)) return false;
-    return nowMs >= this.#reasons.dueAtMs + turn * TURN_MS;
+  #maySend({ situation: { nowMs }, hostsAhead }: Comparison): boolean {
+    if (this.#isRunning || this.#retries.isPausing(hostsAhead, nowMs)) return false;
+    return nowMs >= this.#reasons.dueAtMs + hostsAhead * STAGGER_MS;
   }
 
   async #send(hook: HookOptions, comparison: Comparison): Promise<void> {
@@ -205,10 +205,10 @@ export class AlertSender {
   }
 }
 
-function isWorthRetrying(before: Circumstances, now: Circumstances, turn: number): boolean {
+function isWorthRetrying(before: Circumstances, now: Circumstances, hostsAhead: number): boolean {
   // After a reload, or another host's success, the command may work again.
   if (now.hook !== before.hook || now.last !== before.last) return true;
   // Since it may deliver although it fails, one host doesn't let news wait either.
   const isNews = now.episodeCount !== before.episodeCount || now.hasMajority !== before.hasMajority;
-  return turn === 0 && isNews;
+  return hostsAhead === 0 && isNews;
 }

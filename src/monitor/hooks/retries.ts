@@ -23,8 +23,9 @@ export class Retries {
     this.#hurriedAtMs = Math.min(this.#hurriedAtMs, nowMs);
   }
 
-  isPausing(turn: number, nowMs: number): boolean {
-    const pauseMs = Math.min(PAUSE_MS.max, PAUSE_MS.first * 2 ** (this.#count - 1)) * 2 ** turn;
+  isPausing(hostsAhead: number, nowMs: number): boolean {
+    const pauseMs =
+      Math.min(PAUSE_MS.max, PAUSE_MS.first * 2 ** (this.#count - 1)) * 2 ** hostsAhead;
     return nowMs - this.#failedAtMs < pauseMs && nowMs - this.#hurriedAtMs < PAUSE_MS.first;
   }
 }

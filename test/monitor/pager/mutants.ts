@@ -15,7 +15,7 @@ export const MUTANTS: Readonly<Record<string, Edit>> = {
   'all-clear after 1 s': ['alert-sender', 'AFTER_MS = 60_000', 'AFTER_MS = 1000'],
   'no reminder': ['alert-reasons', '>= REPEAT_MS', '>= Infinity'],
   'a failed command counts as sent': ['alert-sender', 'if (failure !== null) return;', ''],
-  'hosts take no turns': ['alert-sender', 'turn * TURN_MS', '0'],
+  'all hosts send at once': ['alert-sender', 'hostsAhead * STAGGER_MS', '0'],
   'retry without a pause': ['retries', 'first: 30_000', 'first: 0'],
   'a corrected hook forgets': ['alerts', 'new Episodes(episodes)', 'new Episodes([])'],
   'the end of a problem is no news': [
@@ -31,8 +31,8 @@ export const MUTANTS: Readonly<Record<string, Edit>> = {
   'Recovering reads All is well': ['alert-text', 'if (isAllClear) return', 'return'],
   'the text has no list': ['alert-text', 'open.map(', '[].map('],
   'retries never slow down': ['retries', 'this.#count + 1', '1'],
-  'every host retries as often': ['retries', ' * 2 ** turn', ''],
-  'news waits for the next retry': ['alert-sender', 'turn === 0 &&', 'false &&'],
+  'every host retries as often': ['retries', ' * 2 ** hostsAhead', ''],
+  'news waits for the next retry': ['alert-sender', 'hostsAhead === 0 &&', 'false &&'],
   'voters never test a hook': ['alert-reasons', 'situation.isVoter && !doesHookWork', 'false'],
   'a restart tests the hook again': [
     'alert-sender',
