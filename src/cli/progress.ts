@@ -4,6 +4,7 @@
 
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
+import type { Refusal } from '../base/pure/refusal.ts';
 import { escapeText, type Io, truncate } from './output.ts';
 
 const REDRAW_INTERVAL_MS = 1000;
@@ -48,11 +49,11 @@ export async function withProgress<T>(
 export function waitFor(
   io: Io,
   timeoutMs: number,
-  check: (remainingMs: number) => Promise<string | null>,
-): Promise<string | null> {
+  check: (remainingMs: number) => Promise<Refusal>,
+): Promise<Refusal> {
   const deadlineMs = performance.now() + timeoutMs;
   let missing: string | null = 'asking the agent';
-  const poll = async (): Promise<string | null> => {
+  const poll = async (): Promise<Refusal> => {
     for (; ; await sleep(POLL_INTERVAL_MS)) {
       missing = await check(deadlineMs - performance.now());
       if (missing === null || performance.now() + POLL_INTERVAL_MS >= deadlineMs) return missing;

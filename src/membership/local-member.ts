@@ -3,6 +3,7 @@
 import type { Incarnation } from '../base/pure/hash.ts';
 import { incarnationOf, type NodeId, type RunNonce } from '../base/pure/ids.ts';
 import { asMonotonic, COUNTER_TICK_MS, type MonotonicMs } from '../base/pure/monotonic.ts';
+import type { Refusal } from '../base/pure/refusal.ts';
 import type { MemberInfo } from './messages.ts';
 import { Stats } from './stats.ts';
 import { validateValues } from './value-limits.ts';
@@ -67,7 +68,7 @@ export class LocalMember {
   }
 
   /** Applies all of the changes, or none. Returns the reason if other members would refuse them. */
-  setValues(changes: ValueChanges, now: MonotonicMs): string | null {
+  setValues(changes: ValueChanges, now: MonotonicMs): Refusal {
     const next = this.#values.with(changes, now);
     const problem = next === this.#values ? null : validateValues(next);
     if (problem === null) this.#values = next;

@@ -1,6 +1,7 @@
 // Tags are the values that users set, such as `web=8080`. They end up in terminals and in generated
 // configuration files on other hosts, so they are held to stricter rules than our own values.
 
+import type { Refusal } from '../base/pure/refusal.ts';
 import { utf8Bytes } from '../base/pure/text.ts';
 import type { Values } from './values.ts';
 
@@ -29,7 +30,7 @@ export function tagsOf(values: Values): [name: string, value: string][] {
 }
 
 /** Returns why this tag is not allowed, or null. */
-export function validateTag(name: string, value: string): string | null {
+export function validateTag(name: string, value: string): Refusal {
   const { nameLengthMax, valueBytesMax } = TAG_LIMITS;
   if (name.length > nameLengthMax) return `a tag name can have at most ${nameLengthMax} characters`;
   if (!NAME_PATTERN.test(name))
@@ -44,7 +45,7 @@ export function validateTag(name: string, value: string): string | null {
 }
 
 /** Returns why one host can't have all of these tags, or null. */
-export function validateTagList(tags: readonly [name: string, value: string][]): string | null {
+export function validateTagList(tags: readonly [name: string, value: string][]): Refusal {
   const { countMax, totalBytesMax } = TAG_LIMITS;
   if (tags.length > countMax) return `a host can have at most ${countMax} tags`;
   let totalBytes = 0;

@@ -1,6 +1,7 @@
 // Every agent stores every member's values, so they have to be bounded. The owner and the receivers
 // run the same check: an agent can never publish something that its peers would drop.
 
+import type { Refusal } from '../base/pure/refusal.ts';
 import { utf8Bytes, validateEncoding } from '../base/pure/text.ts';
 import { tagsOf, validateTagList } from './tags.ts';
 import type { Values } from './values.ts';
@@ -15,7 +16,7 @@ export const VALUE_LIMITS = {
 const KEY_PATTERN = /^[A-Za-z0-9._/-]+$/;
 
 /** Returns why these values are not allowed, or null. */
-export function validateValues(values: Values): string | null {
+export function validateValues(values: Values): Refusal {
   const { countMax, keyBytesMax, valueBytesMax, totalBytesMax } = VALUE_LIMITS;
   const { entries } = values;
   const ofTags = validateTagList(tagsOf(values));

@@ -2,16 +2,17 @@
 // catch the mistake here, where we can still tell the user. network/wire/ validates what others
 // send us.
 
+import type { Refusal } from '../base/pure/refusal.ts';
 import { utf8Bytes, validateEncoding } from '../base/pure/text.ts';
 import { LIMITS, type MemberInfo, NAME_PATTERN } from './message.ts';
 
 /** Returns what is wrong, or null if nothing is. */
-export function validateInfo(info: MemberInfo): string | null {
+export function validateInfo(info: MemberInfo): Refusal {
   if (!NAME_PATTERN.test(info.name)) return `the name ${JSON.stringify(info.name)} is not valid`;
   return validateText('the zone', info.meta.zone, LIMITS.zoneLengthMax);
 }
 
-function validateText(what: string, text: string, bytesMax: number): string | null {
+function validateText(what: string, text: string, bytesMax: number): Refusal {
   const problem = validateEncoding(text);
   if (problem !== null) return `${what} ${problem}`;
   const bytes = utf8Bytes(text);

@@ -2,6 +2,7 @@
 // decide, and supervise.ts carries it out.
 
 import type { LockJson } from '../api-types.ts';
+import type { Refusal } from '../base/pure/refusal.ts';
 import { exclusiveIps } from './address/parse-address.ts';
 import type { ServiceFile } from './service-file.ts';
 
@@ -77,7 +78,7 @@ function exclusiveResources(file: ServiceFile | null): readonly string[] {
 export function whyRenameWaits(
   oldNames: readonly string[],
   locks: readonly LockJson[] | null,
-): string | null {
+): Refusal {
   const explain = (name: string, hosts: readonly string[]): string =>
     `its old file ${name}.toml is still on ${hosts.join(', ') || 'other hosts'}: delete it there`;
 

@@ -1,6 +1,7 @@
 // Asks the core for the locks of this agent's clients, and gives them back (R8). It's up to the
 // caller to know that a client's work has ended before it releases the lock.
 
+import type { Refusal } from '../../base/pure/refusal.ts';
 import { FIRST_INNER_REQUEST, FIRST_PROGRAM_REQUEST } from '../../quorum/index.ts';
 import type { AgentContext } from '../context.ts';
 import type { NodeSnapshot } from './node-snapshot.ts';
@@ -29,7 +30,7 @@ export class ClientLocks {
    * Asks the core for the client's lock. Returns the message if the slot counts clash, or null.
    * `isInner` asks the voters to serve the request although this host is drained.
    */
-  request(client: RegisteredClient, isInner: boolean): string | null {
+  request(client: RegisteredClient, isInner: boolean): Refusal {
     // Voters tell an inner request by its number, so a change takes a new request.
     if (client.phase === 'waiting' && hasInnerRequest(client) !== isInner) this.release(client);
     if (client.lock === null || client.requestNumber !== null) return null;

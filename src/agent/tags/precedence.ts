@@ -5,6 +5,7 @@
 // would let any program block a reload, or keep the agent from starting. So room is handed out in
 // order of rank, and it is the application's tag that goes.
 
+import type { Refusal } from '../../base/pure/refusal.ts';
 import { utf8Bytes } from '../../base/pure/text.ts';
 import { validateTagList } from '../../membership/index.ts';
 
@@ -51,7 +52,7 @@ export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement
 }
 
 /** Returns why these tags don't all fit, or null. */
-export function validateRoom(entries: readonly TagEntry[]): string | null {
+export function validateRoom(entries: readonly TagEntry[]): Refusal {
   const reserved = new Map<string, string>();
   for (const entry of entries)
     if (needsMoreRoom(reserved, entry)) reserved.set(entry.name, entry.value);

@@ -1,10 +1,12 @@
 // Checks on text that is about to be sent to other hosts.
 
+import type { Refusal } from './refusal.ts';
+
 // UTF-8 cannot encode an unpaired surrogate, and decoders remove a byte order mark at the start.
 const LOST_IN_ENCODING = /^\ufeff|\p{Surrogate}/u;
 
 /** Says why a string wouldn't arrive unchanged, or returns null if it would. */
-export function validateEncoding(text: string): string | null {
+export function validateEncoding(text: string): Refusal {
   return LOST_IN_ENCODING.test(text)
     ? 'contains half of a character, or begins with a byte order mark'
     : null;

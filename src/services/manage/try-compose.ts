@@ -5,6 +5,7 @@
 // service's user and environment. The check that counts is the one before each start.
 
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
+import type { Refusal } from '../../base/pure/refusal.ts';
 import { composeCheckOf } from '../systemd/compose.ts';
 
 const SETTINGS = [
@@ -22,7 +23,7 @@ export function tryCompose(
   command: string,
   unit: string,
   env: Readonly<Record<string, string>>,
-): string | null {
+): Refusal {
   const check = composeCheckOf(command);
   if (check === null) return null;
   const shown = run('systemctl', ['show', unit, `--property=${SETTINGS.join(',')}`]);

@@ -12,6 +12,7 @@
 
 import { execFile } from 'node:child_process';
 import { hostname } from 'node:os';
+import type { Refusal } from '../../base/pure/refusal.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 
 /** A shell word without command substitution, so expanding it twice gives the same result. */
@@ -113,7 +114,7 @@ function validateDaemon({
   CgroupDriver,
   SecurityOptions,
   ServerErrors,
-}: DockerInfo): string | null {
+}: DockerInfo): Refusal {
   if (ServerErrors?.[0] !== undefined) return `Docker doesn't answer: ${ServerErrors[0]}`;
   const risk = 'so its containers would outlive the lease';
   if (Name !== hostname()) {

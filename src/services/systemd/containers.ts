@@ -4,6 +4,7 @@
 // file, the options are in the file, which compose.ts checks before each start.
 
 import { basename } from 'node:path';
+import type { Refusal } from '../../base/pure/refusal.ts';
 import { composeCheckOf } from './compose.ts';
 
 /** The variable that names a service's container slice, which exists only during its lease. */
@@ -15,12 +16,12 @@ const REMOTE_OPTION =
   /^(-H|-c|-r|--host|--context|--remote|--url|--connection|DOCKER_HOST|CONTAINER_HOST)(=|$)/;
 
 /** Like `validateContainers`, for the `run` key, which may also start a Compose file. */
-export function validateRun(command: string, slice: string): string | null {
+export function validateRun(command: string, slice: string): Refusal {
   return composeCheckOf(command) === null ? validateContainers(command, slice) : null;
 }
 
 /** If this shell text starts a container that we couldn't kill, says why and what to change. */
-export function validateContainers(text: string, slice: string): string | null {
+export function validateContainers(text: string, slice: string): Refusal {
   const joined = text.replaceAll('\\\n', ' ');
   // A substitution is a command in its own right, but must not split the one around it.
   const outer = joined.replaceAll(/\$\([^()]*\)/g, '_');
@@ -35,7 +36,7 @@ export function validateContainers(text: string, slice: string): string | null {
   );
 }
 
-function problemOf(words: readonly string[], slice: string): string | null {
+function problemOf(words: readonly string[], slice: string): Refusal {
   const at = words.findIndex((word) => ENGINE.test(basename(word)));
   if (at < 0) return null;
   const engine = basename(words[at]!);
@@ -76,7 +77,7 @@ function problemOf(words: readonly string[], slice: string): string | null {
 }
 
 /** For the uses of Compose whose file we can't check. */
-function validateCompose(program: string, words: readonly string[]): string | null {
+function validateCompose(program: string, words: readonly string[]): Refusal {
   if (!words.some((word) => /^(up|run|create|start|restart|scale|watch)$/.test(word))) return null;
   const detach = words.find((word) => /^(-d|--detach|--wait)$/.test(word));
   if (detach !== undefined) return `'${program}' must stay in the foreground: remove ${detach}`;

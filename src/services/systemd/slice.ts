@@ -3,6 +3,7 @@
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import type { Refusal } from '../../base/pure/refusal.ts';
 import { CGROUPS } from './paths.ts';
 import { escapeUnitName, systemctl } from './systemd.ts';
 
@@ -32,7 +33,7 @@ export class Slice {
   }
 
   /** Starts the slice in a new cgroup. Returns why that failed, or null. */
-  async recreate(): Promise<string | null> {
+  async recreate(): Promise<Refusal> {
     // systemd creates the cgroup for an enabled unit without starting the slice, and stopping an
     // inactive slice does nothing.
     for (const verb of existsSync(this.path) ? ['start', 'stop'] : []) {

@@ -4,7 +4,7 @@ import { type ChildProcess, execFile } from 'node:child_process';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { timeSpanMs } from '../../../src/services/systemd/queued-start.ts';
 import { outputOfRun } from '../../../src/services/systemd/systemd.ts';
-import { problemOfUnit } from '../../../src/services/systemd/unit-check.ts';
+import { whyNotService } from '../../../src/services/systemd/unit-check.ts';
 
 vi.mock('node:child_process', () => ({ execFile: vi.fn() }));
 
@@ -34,5 +34,5 @@ test.each([
 // A mount unit stays active after a move, so two hosts would write to one file system.
 test('a unit that mounts a disk is pointed to the recipe for shared disks', () => {
   const unit = { Id: 'db.service', LoadState: 'loaded', ExecStartPre: 'mount /dev/sdb1 /srv' };
-  expect(problemOfUnit('db.service', unit)).toMatch(/shared disk.*quorate help partitions/);
+  expect(whyNotService('db.service', unit)).toMatch(/shared disk.*quorate help partitions/);
 });
