@@ -226,9 +226,9 @@ async function withClusters<T>(
   // Every cluster registers a few handlers that clean up after it.
   process.setMaxListeners(100);
   const opened = await Promise.allSettled(contenders.map(({ open }) => open()));
-  const clusters = opened.flatMap((result) =>
-    result.status === 'fulfilled' ? [result.value] : [],
-  );
+  const clusters = opened
+    .filter((result) => result.status === 'fulfilled')
+    .map((result) => result.value);
   try {
     for (const result of opened) if (result.status === 'rejected') throw result.reason;
     const giveUpAtMs = performance.now() + START_MS_MAX;

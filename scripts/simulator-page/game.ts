@@ -198,10 +198,12 @@ export class Game implements ClusterHistory {
   readonly #captureFrame = (): void => {
     const { hosts, scheduler } = this.#world;
     // The member list of every host that has a lease.
-    const lists = hosts.flatMap((host) => (leaseLeftMs(host) > 0 ? [measuredMembers(host)] : []));
+    const lists = hosts
+      .filter((host) => leaseLeftMs(host) > 0)
+      .map((host) => measuredMembers(host));
     const frames = hosts.map((host): HostFrame => {
       const node = host.isSuspended ? undefined : host.process?.node;
-      const views = lists.flatMap((list) => viewOf(list, host.name) ?? []);
+      const views = lists.map((list) => viewOf(list, host.name)).filter((view) => view !== null);
       const lost = views.filter(({ state }) => state !== 'alive' && state !== 'fenced');
       // The hosts that hear it must form a majority, counting the host itself.
       const isHeard =
@@ -275,7 +277,7 @@ const WHAT_HAPPENS: Readonly<Record<Trouble, readonly [string, string]>> = {
 };
 
 function servicesOf(host: Host): readonly string[] {
-  return host.children.flatMap(({ place }) => place?.lock ?? []);
+  return host.children.map(({ place }) => place?.lock).filter((lock) => lock !== undefined);
 }
 
 function measuredMembers({ process, clock }: Host): MemberView[] {

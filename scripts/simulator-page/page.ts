@@ -536,9 +536,9 @@ function showActs(frame: Frame): void {
 // ── startup ──
 
 byId('lessons').append(
-  ...QUESTIONS.flatMap((item) =>
-    item.title === null ? [] : button(item.title, () => beginQuestion(item), item.name),
-  ),
+  ...QUESTIONS.map((item) =>
+    item.title === null ? null : button(item.title, () => beginQuestion(item), item.name),
+  ).filter((element) => element !== null),
 );
 for (const item of RULES) {
   const element = button('', () => beginRule(item, element.ariaChecked === 'false'), item.name);

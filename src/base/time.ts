@@ -48,7 +48,8 @@ export function exactDuration(ms: number): string {
   };
   return (
     Object.entries(parts)
-      .flatMap(([unit, count]) => (count === 0 ? [] : `${count}${unit}`))
+      .filter(([, count]) => count !== 0)
+      .map(([unit, count]) => `${count}${unit}`)
       .join(' ') || '0s'
   );
 }

@@ -73,11 +73,9 @@ export function alignRows(
   isColored: boolean,
 ): string[] {
   const widths = head.map((title, column) => {
-    const texts = rows.flatMap((row) =>
-      column < row.length - 1 || row.length === head.length
-        ? [escapeText(row[column]?.text ?? '')]
-        : [],
-    );
+    const texts = rows
+      .filter((row) => column < row.length - 1 || row.length === head.length)
+      .map((row) => escapeText(row[column]?.text ?? ''));
     return column > 0 && texts.every((text) => text === '')
       ? 0
       : Math.max(...[title, ...texts].map(widthOf)) + 2;

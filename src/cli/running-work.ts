@@ -15,9 +15,9 @@ export async function announceWait(args: CommandLine, io: Io, host?: string): Pr
     }),
   );
   const work = locks.flatMap(({ name, holders }) =>
-    holders.flatMap(({ endsWithinMs }) =>
-      endsWithinMs === undefined ? [] : { name, endsWithinMs },
-    ),
+    holders
+      .map(({ endsWithinMs }) => (endsWithinMs === undefined ? null : { name, endsWithinMs }))
+      .filter((work) => work !== null),
   );
   const slow = work.filter(({ endsWithinMs }) => endsWithinMs > GRACE_MS.default);
   if (slow.length > 0) printNotice(io, describeWait(slow));

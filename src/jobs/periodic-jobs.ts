@@ -351,7 +351,8 @@ export class PeriodicJobs {
     const held = new Set(
       view()
         .locks(clock.nowMs())
-        .flatMap(({ name, holders }) => (holders.length > 0 ? [name] : [])),
+        .filter(({ holders }) => holders.length > 0)
+        .map(({ name }) => name),
     );
     const settled = entries.filter(({ name }) => !held.has(name));
     const newestS = Math.max(period.startS, ...settled.map(({ sinceS }) => sinceS));

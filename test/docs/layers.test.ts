@@ -35,9 +35,9 @@ function foldersIn(heading: string): string[][] {
 function forbiddenImports(rows: readonly string[][]): string[] {
   const rowOf = (path: string): number =>
     rows.findIndex((row) => row.some((folder) => path.startsWith(`src/${folder}/`)));
-  return imports.flatMap(({ file, imported }) =>
-    rowOf(imported) > rowOf(file) && rowOf(file) >= 0 ? [`${file}: ${imported}`] : [],
-  );
+  return imports
+    .filter(({ file, imported }) => rowOf(imported) > rowOf(file) && rowOf(file) >= 0)
+    .map(({ file, imported }) => `${file}: ${imported}`);
 }
 
 test('a folder only imports those above it in the table', () => {

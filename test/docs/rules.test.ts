@@ -43,7 +43,9 @@ test('every cited rule exists', () => {
   const numbers = rules.map(({ number }) => number);
   expect(
     files.flatMap((file) =>
-      citedIn(read(file)).flatMap((cited) => (numbers.includes(cited) ? [] : `${file}: ${cited}`)),
+      citedIn(read(file))
+        .filter((cited) => !numbers.includes(cited))
+        .map((cited) => `${file}: ${cited}`),
     ),
   ).toEqual([]);
 });

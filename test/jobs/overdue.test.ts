@@ -34,9 +34,9 @@ async function setup() {
     await until(() => typeof lastRuns(agent.handle.view)[0]?.result === 'number', 'it has ended');
   };
   const problems = async () =>
-    (await agent.api.status()).problems.flatMap(({ code, subject }) =>
-      code.startsWith('job-') ? `${code} ${subject}` : [],
-    );
+    (await agent.api.status()).problems
+      .filter(({ code }) => code.startsWith('job-'))
+      .map(({ code, subject }) => `${code} ${subject}`);
   /** Like cron, this has no terminal. */
   const cron = (program: string) =>
     run(`run --lock backup ${DAILY} --if-free -- ${program}`, { env: context.env });

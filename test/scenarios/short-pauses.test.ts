@@ -34,7 +34,7 @@ describe.each([
     for (const overrun of ['report', 'kill'] as const)
       host.startProgram(overrun, { ...work, overrun });
     pass(4 * leaseMs);
-    const places = () => host.children.flatMap(({ place }) => place ?? []);
+    const places = () => host.children.map(({ place }) => place).filter((place) => place !== null);
     const before = places();
     expect(before).toHaveLength(3);
 

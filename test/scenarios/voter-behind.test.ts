@@ -21,7 +21,10 @@ function leaveBehind(cluster: SimulatedCluster, stuck: SimulatedAgent[], propose
 }
 
 function namedBy(agent: SimulatedAgent): string[] {
-  return agent.problems().flatMap(({ code, subject }) => (code === 'voter-behind' ? subject! : []));
+  return agent
+    .problems()
+    .filter(({ code }) => code === 'voter-behind')
+    .map(({ subject }) => subject!);
 }
 
 function reportOf(agent: SimulatedAgent): string {

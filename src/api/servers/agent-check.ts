@@ -111,7 +111,8 @@ export class AgentCheck {
     const nowMs = this.#agent.nowMs();
     const keys = view
       .held(nowMs, this.#agent.bootMs())
-      .flatMap(({ lock, token, mustEnd }) => (mustEnd ? [] : `${lock} ${token}`));
+      .filter(({ mustEnd }) => !mustEnd)
+      .map(({ lock, token }) => `${lock} ${token}`);
     for (const key of this.#heldSince.keys()) if (!keys.includes(key)) this.#heldSince.delete(key);
     for (const key of keys) if (!this.#heldSince.has(key)) this.#heldSince.set(key, nowMs);
   }

@@ -51,7 +51,7 @@ export async function checkServiceAddresses(
 function isInOwnSubnet(ip: string): boolean {
   const familyOf = (host: string) => (isIP(host) === 6 ? 'ipv6' : 'ipv4');
   const subnets = new BlockList();
-  for (const { address, cidr } of Object.values(networkInterfaces()).flatMap((all) => all ?? [])) {
+  for (const { address, cidr } of Object.values(networkInterfaces()).flatMap((all = []) => all)) {
     if (cidr !== null && !isLinkLocalHost(address))
       subnets.addSubnet(address, Number(cidr.split('/')[1]), familyOf(address));
   }

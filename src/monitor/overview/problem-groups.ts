@@ -36,7 +36,9 @@ export function groupsOf<Problem extends HostProblemJson>(
 export function lineOf(group: readonly HostProblemJson[], self: string | null): ProblemGroupJson {
   const { host, message, hint, subject } = group[0]!;
   const names = (field: 'host' | 'subject', problems = group): string =>
-    formatNames([...new Set(problems.flatMap((problem) => problem[field] ?? []))]);
+    formatNames([
+      ...new Set(problems.map((problem) => problem[field] ?? null).filter((name) => name !== null)),
+    ]);
   const same = group.filter((problem) => problem.message === message);
   const similar = group.filter((problem) => problem.message !== message);
   const others = group.filter((problem) => problem.subject !== subject);

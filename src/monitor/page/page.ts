@@ -147,7 +147,10 @@ function showWork({ status, work, hosts }: OverviewJson): void {
 
 /** Collapses all of a host's services into one row. */
 function rowOfHost(host: string, services: readonly WorkJson[]): HTMLElement {
-  const ages = services.flatMap(({ forMs }) => forMs ?? []).sort((a, b) => a - b);
+  const ages = services
+    .map(({ forMs }) => forMs)
+    .filter((ms) => ms !== null)
+    .sort((a, b) => a - b);
   const ageText = (ms: number | undefined) => (ms === undefined ? '' : duration(ms));
   const least = ageText(ages[0]);
   const most = ageText(ages.at(-1));
@@ -188,10 +191,11 @@ function statesText(hosts: readonly HostJson[]): string {
   // A tab that stays open during an upgrade may meet new states.
   const states = new Set([...WORST_FIRST, ...hosts.map(({ shown }) => shown)]);
   return [...states]
-    .flatMap((state) => {
+    .map((state) => {
       const count = hosts.filter(({ shown }) => shown === state).length;
-      return count === 0 ? [] : `${count} ${state}`;
+      return count === 0 ? null : `${count} ${state}`;
     })
+    .filter((text) => text !== null)
     .join(', ');
 }
 

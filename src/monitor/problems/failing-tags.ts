@@ -25,24 +25,30 @@ export function failingTags(view: NodeView, now: MonotonicMs): HostProblemJson[]
   const checks = failingChecks(view, now);
   if (checks.size === 0) return [];
   const offerCounts = countOffers(view, now);
-  return [...checks].flatMap(([tag, failing]): HostProblemJson[] => {
-    const offerCount = offerCounts.get(tag) ?? 0;
-    const hosts = failing
-      .filter(({ since }) => failing.length > offerCount || now - since >= STARTUP_MS)
-      .map(({ host }) => host);
-    if (hosts.length === 0) return [];
+  return [...checks]
+    .map(([tag, failing]) => tagProblem(tag, failing, offerCounts.get(tag) ?? 0, now))
+    .filter((problem) => problem !== null);
+}
 
-    const message = `the check of the tag ${tag} is failing on ${formatNames(hosts)}`;
-    const problem = {
-      host: null,
-      subject: tag,
-      hint: `to see why, run this on ${hosts[0]}: quorate tag`,
-    };
-    // An outage has its own code, so that it pages even if some hosts have been failing for days.
-    return offerCount === 0
-      ? [{ ...problem, code: 'tag-unavailable', message: `${message}, so no host offers it` }]
-      : [{ ...problem, code: 'tag-check-failing', message }];
-  });
+/** `offerCount` hosts still offer the tag. Null if none of the failures counts yet. */
+function tagProblem(
+  tag: string,
+  failing: readonly FailingCheck[],
+  offerCount: number,
+  now: MonotonicMs,
+): HostProblemJson | null {
+  const hosts = failing
+    .filter(({ since }) => failing.length > offerCount || now - since >= STARTUP_MS)
+    .map(({ host }) => host);
+  if (hosts.length === 0) return null;
+
+  const message = `the check of the tag ${tag} is failing on ${formatNames(hosts)}`;
+  const hint = `to see why, run this on ${hosts[0]}: quorate tag`;
+  const problem = { host: null, subject: tag, hint };
+  // An outage has its own code, so that it pages even if some hosts have been failing for days.
+  return offerCount === 0
+    ? { ...problem, code: 'tag-unavailable', message: `${message}, so no host offers it` }
+    : { ...problem, code: 'tag-check-failing', message };
 }
 
 /** By tag. */

@@ -43,7 +43,8 @@ export function sharePause(
 export function pauseNotices(view: NodeView, now: MonotonicMs): ProblemGroupJson[] {
   const [longest, ...others] = view
     .quorumMembers(now)
-    .flatMap(({ name }) => shownPause(view, name, now) ?? [])
+    .map(({ name }) => shownPause(view, name, now))
+    .filter((pause) => pause !== null)
     .sort((a, b) => b.ms - a.ms);
   if (longest === undefined) return [];
   const { host, ms, ageMs } = longest;
@@ -80,7 +81,8 @@ export function withPause(
   const now = clock.nowMs();
   const sinceStartMs = clock.wallClockMs(now) - 1000 * run.startedAtS;
   const pause = [PAUSE_KEYS.fence, PAUSE_KEYS.longest]
-    .flatMap((key) => readPause(view, run.host, key, now) ?? [])
+    .map((key) => readPause(view, run.host, key, now))
+    .filter((pause) => pause !== null)
     .find(({ ageMs }) => ageMs < sinceStartMs);
   if (pause === undefined) return failedJob;
   return {

@@ -39,7 +39,8 @@ export class PeerReports {
   shareProblems(problems: readonly SharedProblem[]): void {
     const candidates = problems
       .slice(0, COUNT_MAX)
-      .flatMap((problem) => parseProblem(truncateTexts(problem)) ?? []);
+      .map((problem) => parseProblem(truncateTexts(problem)))
+      .filter((problem) => problem !== undefined);
     const shared = takeWhileFits(candidates, PROBLEMS_BYTES_MAX, (problem) =>
       Buffer.byteLength(JSON.stringify(problem)),
     );

@@ -63,9 +63,9 @@ export class ClusterStateReplicator {
     const deltas = this.#replica.deltasAfter(clusterState.version - 1);
     if (deltas.changes.length === 0) return;
 
-    const voters = [...clusterState.voters, ...(before?.voters ?? [])].flatMap(
-      ({ id }) => this.#members.get(id) ?? [],
-    );
+    const voters = [...clusterState.voters, ...(before?.voters ?? [])]
+      .map(({ id }) => this.#members.get(id))
+      .filter((voter) => voter !== undefined);
     const to = new Set(
       isOwn ? [...voters, ...this.#members.sample(RECEIVERS_MAX, this.#random)] : voters,
     );

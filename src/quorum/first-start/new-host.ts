@@ -114,7 +114,9 @@ export class NewHost {
       return hosts.map((addresses) => ({
         name: { entry, address: hosts.length === 1 ? null : addresses[0]! },
         addresses,
-        answeredBy: addresses.flatMap((address) => this.#answeredBy.get(address) ?? []),
+        answeredBy: addresses
+          .map((address) => this.#answeredBy.get(address))
+          .filter((id) => id !== undefined),
       }));
     });
   }

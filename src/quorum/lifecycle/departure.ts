@@ -71,7 +71,8 @@ export function leaveRefusal(
   }
 
   const aliveCount = remaining
-    .flatMap(({ id }) => members.get(id) ?? [])
+    .map(({ id }) => members.get(id))
+    .filter((voter) => voter !== undefined)
     .filter((member) => !members.isOverdue(member, now)).length;
   const needed = majorityOf(remaining.length);
   if (aliveCount >= needed) return null;

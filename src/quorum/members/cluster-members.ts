@@ -184,15 +184,17 @@ export class ClusterMembers {
   /** The best addresses that we have for these ids, leaving out our own. */
   addressesOf(ids: readonly NodeId[]): Address[] {
     const { id: own, clusterState } = this.#self;
-    return ids.flatMap((id) => {
-      if (id === own) return [];
-      const info =
-        this.#byId.get(id)?.info ??
-        clusterState?.sessions.find((session) => session.id === id) ??
-        // The founders of a new cluster have no sessions yet.
-        this.#list.all.findLast((member) => member.id === id)?.info;
-      return info?.address ?? [];
-    });
+    return ids
+      .map((id) => {
+        if (id === own) return null;
+        const info =
+          this.#byId.get(id)?.info ??
+          clusterState?.sessions.find((session) => session.id === id) ??
+          // The founders of a new cluster have no sessions yet.
+          this.#list.all.findLast((member) => member.id === id)?.info;
+        return info?.address ?? null;
+      })
+      .filter((address) => address !== null);
   }
 
   /** Starts with ourselves and the open sessions of our cluster state. We have heard nobody yet. */

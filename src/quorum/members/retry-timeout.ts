@@ -54,9 +54,11 @@ export class RetryTimeout {
         .sort((a, b) => a - b)
         .slice(0, needed)
         .at(-1) ?? 0;
-    this.#majorityMs = ofMajority(answering.flatMap(({ roundTripMs }) => roundTripMs ?? []));
+    this.#majorityMs = ofMajority(
+      answering.map(({ roundTripMs }) => roundTripMs).filter((ms) => ms !== null),
+    );
     this.#latestRoundTripMs = ofMajority(
-      answering.flatMap(({ lastRoundTripMs }) => lastRoundTripMs ?? []),
+      answering.map(({ lastRoundTripMs }) => lastRoundTripMs).filter((ms) => ms !== null),
     );
   }
 }

@@ -43,11 +43,13 @@ function majorityWaitMs(
   { self, members, acceptor }: ClusterComponents,
   now: MonotonicMs,
 ): number {
-  const waits = clusterState.voters.flatMap(({ id }) => {
-    if (id === self.id) return acceptor.blanketWaitLeftMs(now);
-    const voter = members.get(id);
-    return voter === undefined || members.isOverdue(voter, now) ? [] : voter.waitsUntil - now;
-  });
+  const waits = clusterState.voters
+    .map(({ id }) => {
+      if (id === self.id) return acceptor.blanketWaitLeftMs(now);
+      const voter = members.get(id);
+      return voter === undefined || members.isOverdue(voter, now) ? null : voter.waitsUntil - now;
+    })
+    .filter((ms) => ms !== null);
   const shortestFirst = waits.sort((a, b) => a - b);
   return Math.max(0, shortestFirst[majorityOf(clusterState.voters.length) - 1] ?? 0);
 }
@@ -62,11 +64,13 @@ function silentHosts(
   waitMs: number,
   now: MonotonicMs,
 ): FailoverDelayView['silent'] {
-  return clusterState.sessions.flatMap(({ id, incarnation, name, end }) => {
-    const member = members.ofIncarnation(incarnation);
-    if (end !== null || (member !== undefined && !members.isOverdue(member, now))) return [];
-    const silentSince = Math.max(member?.knownAliveAt ?? LONG_AGO, self.beganAt);
-    const endsAt = silentSince + timings.failMs + extraWaitOf(clusterState);
-    return { name, endsInMs: id === self.id ? waitMs : Math.max(waitMs, endsAt - now) };
-  });
+  return clusterState.sessions
+    .map(({ id, incarnation, name, end }) => {
+      const member = members.ofIncarnation(incarnation);
+      if (end !== null || (member !== undefined && !members.isOverdue(member, now))) return null;
+      const silentSince = Math.max(member?.knownAliveAt ?? LONG_AGO, self.beganAt);
+      const endsAt = silentSince + timings.failMs + extraWaitOf(clusterState);
+      return { name, endsInMs: id === self.id ? waitMs : Math.max(waitMs, endsAt - now) };
+    })
+    .filter((wait) => wait !== null);
 }

@@ -208,7 +208,8 @@ export class VoteChecker {
   #evaluate(now: MonotonicMs): void {
     const voters = this.#otherVoters;
     const freshAnswers = voters
-      .flatMap((id) => this.#answers.get(id) ?? [])
+      .map((id) => this.#answers.get(id))
+      .filter((answer) => answer !== undefined)
       .filter(({ askedAt }) => now - askedAt < this.#timings.failMs);
     const verdict = voteVerdict({
       otherVoterCount: voters.length,

@@ -23,5 +23,6 @@ export function savedAddresses(service: string): FloatingAddress[] {
   return readText(pathOf(service))
     .split('\n')
     .map(parseAddress)
-    .flatMap((result) => (result.kind === 'invalid' ? [] : [result.value]));
+    .filter((result) => result.kind === 'ok')
+    .map(({ value }) => value);
 }

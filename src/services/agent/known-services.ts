@@ -54,7 +54,8 @@ export class KnownServices {
     const known = new Set(view.entries('service').map(({ name }) => name));
     const removed = view
       .entries('stopped')
-      .flatMap((stop) => (stoppedJson(stop).isRemoved ? stop.name : []));
+      .filter((stop) => stoppedJson(stop).isRemoved)
+      .map((stop) => stop.name);
 
     const deleted = [...this.#reported].filter((name) => !services.files.includes(name));
     // The hosts of a removed service may be gone for good, so the leader cleans up for them.

@@ -21,7 +21,7 @@ export class Outages {
       const leftMs = state === 'failing' || state === 'unknown' ? 0 : SLOW_MS - (forMs ?? 0);
       this.#downAtMs.set(name, Math.min(nowMs + leftMs, earlier.get(name) ?? Infinity));
     }
-    return [...this.#downAtMs].flatMap(([name, atMs]) => (atMs <= nowMs ? name : []));
+    return [...this.#downAtMs].filter(([, atMs]) => atMs <= nowMs).map(([name]) => name);
   }
 }
 

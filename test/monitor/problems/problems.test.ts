@@ -349,7 +349,9 @@ describe('alerts about a service', () => {
       });
     };
     const alerts = (): string[] =>
-      logged.flatMap((line) => / n3 (\S+) of \S+: (\S+):/.exec(line)?.slice(1).join(' ') ?? []);
+      logged
+        .map((line) => / n3 (\S+) of \S+: (\S+):/.exec(line)?.slice(1).join(' '))
+        .filter((line) => line !== undefined);
     return { peers: cluster.peers, time, report, run, crash, alerts };
   }
 

@@ -109,7 +109,9 @@ test('a plan that was carried out needs no more moves', () => {
         runsOn: plan.get(planned.name) ?? null,
       }));
       expect(planServices(moved)).toEqual(
-        new Map(moved.flatMap(({ name, runsOn }) => (runsOn === null ? [] : [[name, runsOn]]))),
+        new Map(
+          moved.filter(({ runsOn }) => runsOn !== null).map(({ name, runsOn }) => [name, runsOn]),
+        ),
       );
     }),
   );

@@ -91,9 +91,9 @@ function requestInTurn(sim: Simulation, count: number): void {
 
 /** The hosts that are running a command under the lock. */
 function holders(sim: Simulation): readonly number[] {
-  return sim.world.hosts.flatMap(({ index, children }) =>
-    children.some(({ place }) => place?.lock === LOCK_A.lock) ? [index] : [],
-  );
+  return sim.world.hosts
+    .filter(({ children }) => children.some(({ place }) => place?.lock === LOCK_A.lock))
+    .map(({ index }) => index);
 }
 
 function checkOneHolder(sim: Simulation): string | null {

@@ -55,7 +55,9 @@ export const longerProfile: Scene = {
 
     sim.whole(HEALED_MS, RECOVERED_MS);
     sim.expectTrue(sim.untilMs - 1, 'all hosts use the longest profile that was decided', () => {
-      const profiles = world.hosts.flatMap(({ process }) => process?.node.timings.profile ?? []);
+      const profiles = world.hosts
+        .map(({ process }) => process?.node.timings.profile)
+        .filter((profile) => profile !== undefined);
       return (
         profiles.every((profile) => profile === world.longestTimings.profile) ||
         isMajorityLost(world.hosts.map(({ disk }) => disk))

@@ -127,18 +127,22 @@ describe('after a day of turnover', () => {
       'Backoff.#attempts': 4096,
       'Forgotten.#counters': 4096,
     };
-    const large = [...reachableFrom(veteran)].flatMap(([value, place]) => {
-      const isCollection = value instanceof Map || value instanceof Set || Array.isArray(value);
-      const size = isCollection ? [...value].length : 0;
-      return size > (limits[place] ?? sizeMax) ? `${place} has ${size} entries` : [];
-    });
+    const large = [...reachableFrom(veteran)]
+      .map(([value, place]) => {
+        const isCollection = value instanceof Map || value instanceof Set || Array.isArray(value);
+        const size = isCollection ? [...value].length : 0;
+        return size > (limits[place] ?? sizeMax) ? `${place} has ${size} entries` : null;
+      })
+      .filter((entry) => entry !== null);
     expect(large).toEqual([]);
   });
 
   test('nothing in memory refers to the first hosts', () => {
     const memory = reachableFrom(veteran);
     const placesOf = ({ name, address, identity }: Host): string[] =>
-      [name, address, identity.id].flatMap((key) => memory.get(key) ?? []);
+      [name, address, identity.id]
+        .map((key) => memory.get(key))
+        .filter((value) => value !== undefined);
     expect(placesOf(world.hosts.at(-1)!)).toHaveLength(3);
     // The founders are left out, since they are in the options that the agent started with.
     expect([...new Set(world.hosts.slice(3, 12).flatMap(placesOf))]).toEqual([]);

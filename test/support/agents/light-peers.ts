@@ -230,7 +230,9 @@ export class LightPeers {
   }
 
   #find(named: readonly { readonly incarnation: Incarnation }[]): Peer[] {
-    return named.flatMap(({ incarnation }) => this.#byIncarnation.get(keyOf(incarnation)) ?? []);
+    return named
+      .map(({ incarnation }) => this.#byIncarnation.get(keyOf(incarnation)))
+      .filter((peer) => peer !== undefined);
   }
 }
 

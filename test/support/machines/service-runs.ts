@@ -43,14 +43,15 @@ export class ServiceRuns {
   of(service: string): readonly Run[] {
     return readdirSync(this.#directory)
       .filter((file) => file.startsWith(`${service} `))
-      .flatMap((file) => {
+      .map((file) => {
         const times = readFileSync(join(this.#directory, file), 'latin1').split('\n').slice(0, -1);
-        if (times.length === 0) return [];
+        if (times.length === 0) return null;
 
         const startedAtMs = Number(times[0]) * 1000;
         const lastAtMs = Number(times.at(-1)) * 1000;
-        return [{ host: file.split(' ')[1]!, startedAtMs, lastAtMs }];
+        return { host: file.split(' ')[1]!, startedAtMs, lastAtMs };
       })
+      .filter((run) => run !== null)
       .sort((a, b) => a.startedAtMs - b.startedAtMs);
   }
 
@@ -85,15 +86,18 @@ export class ServiceRuns {
   overlaps(): readonly string[] {
     return this.names().flatMap((service) => {
       const runs = this.of(service);
-      return runs.slice(1).flatMap((run, i) => {
-        const before = runs
-          .slice(0, i + 1)
-          .reduce((latest, other) => (other.lastAtMs > latest.lastAtMs ? other : latest));
-        const ms = Math.round(before.lastAtMs - run.startedAtMs);
-        return ms < 0
-          ? []
-          : [`${service} ran on ${before.host} and ${run.host} at once, for ${ms} ms`];
-      });
+      return runs
+        .slice(1)
+        .map((run, i) => {
+          const before = runs
+            .slice(0, i + 1)
+            .reduce((latest, other) => (other.lastAtMs > latest.lastAtMs ? other : latest));
+          const ms = Math.round(before.lastAtMs - run.startedAtMs);
+          return ms < 0
+            ? null
+            : `${service} ran on ${before.host} and ${run.host} at once, for ${ms} ms`;
+        })
+        .filter((overlap) => overlap !== null);
     });
   }
 }
