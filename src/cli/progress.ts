@@ -52,7 +52,7 @@ export function waitFor(
   check: (remainingMs: number) => Promise<Refusal>,
 ): Promise<Refusal> {
   const deadlineMs = performance.now() + timeoutMs;
-  let missing: string | null = 'asking the agent';
+  let missing: Refusal = 'asking the agent';
   const poll = async (): Promise<Refusal> => {
     for (; ; await sleep(POLL_INTERVAL_MS)) {
       missing = await check(deadlineMs - performance.now());

@@ -32,11 +32,12 @@ export function validateContainers(text: string, slice: string): Refusal {
     .split(/[;&|()\n]+/)
     .map((part) => part.replaceAll(/["']/g, '').split(/\s+/).filter(Boolean));
   return (
-    commands.map((words) => problemOf(words, slice)).find((problem) => problem !== null) ?? null
+    commands.map((words) => validateEngineCall(words, slice)).find((problem) => problem !== null) ??
+    null
   );
 }
 
-function problemOf(words: readonly string[], slice: string): Refusal {
+function validateEngineCall(words: readonly string[], slice: string): Refusal {
   const at = words.findIndex((word) => ENGINE.test(basename(word)));
   if (at < 0) return null;
   const engine = basename(words[at]!);
