@@ -31,11 +31,13 @@ const HOST_COUNT = 5;
 
 export async function measureAndDrawChart(roundCount: number): Promise<void> {
   const missing = PEER_PROGRAMS.filter((program) => !isInstalled(program));
-  if (missing.length > 0)
+  if (missing.length > 0) {
     throw new UsageError(`cannot draw the chart without ${missing.join(', ')}`);
+  }
   const obstacle = netlabObstacle();
-  if (obstacle !== null)
+  if (obstacle !== null) {
     throw new UsageError(`the chart needs network namespaces, but ${obstacle}`);
+  }
 
   const machine = `one ${availableParallelism()}-core ${process.arch} machine`;
   const svg = barChart({
@@ -111,8 +113,9 @@ async function measureFailover(
       Number.isFinite(seen.takeoverS) ? seen[figure] : Number.POSITIVE_INFINITY,
     );
     printSamples(label, samplesS);
-    if (!samplesS.every(Number.isFinite))
+    if (!samplesS.every(Number.isFinite)) {
       throw new Error(`${label}: no host took over within ${fault.watchS} s. Is the machine busy?`);
+    }
     return { product, detail: setting, samplesS };
   });
 }

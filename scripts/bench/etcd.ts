@@ -90,9 +90,11 @@ function call(session: ClientHttp2Session, path: string, message: number[]): Pro
     stream.on('response', remember).on('trailers', remember).on('error', reject);
     stream.on('data', (chunk: Buffer) => chunks.push(chunk));
     stream.on('end', () => {
-      if (outcome['grpc-status'] === '0')
+      if (outcome['grpc-status'] === '0') {
         resolve(Buffer.concat(chunks).subarray(FRAME_HEADER_BYTES));
-      else reject(new Error(`etcd refused ${path}: ${outcome['grpc-message']}`));
+      } else {
+        reject(new Error(`etcd refused ${path}: ${outcome['grpc-message']}`));
+      }
     });
     stream.end(frame);
   });

@@ -127,10 +127,11 @@ export async function compareFailover(roundCount: number): Promise<void> {
   await measureFault(lockServices, PROGRAM_CRASH, roundCount);
   process.stdout.write('\n');
   printHeader(`in ${STRAIN_S} s without a failure`, contenders);
-  for (const percent of [10, 30])
+  for (const percent of [10, 30]) {
     await measureStrain(contenders, `${percent} % loss`, (clusters) =>
       losePackets(clusters, percent),
     );
+  }
   await measureStrain(contenders, 'busy CPU', keepCpuBusy);
   process.stdout.write(NOTES);
 }
@@ -153,8 +154,9 @@ export async function runTrials(
     const [seen] = await Promise.all([watch(cluster, fault.watchS), fault.inject(cluster, holder)]);
     return seen;
   };
-  while (rounds.length < roundCount)
+  while (rounds.length < roundCount) {
     rounds.push(await withClusters(trials, (all) => Promise.all(all.map(injectAndWatch))));
+  }
   return trials.map((_, i) => rounds.map((round) => round[i]!));
 }
 
@@ -201,8 +203,9 @@ async function measureStrain(
 
 async function losePackets(clusters: readonly FailoverCluster[], percent: number): Promise<Lift> {
   const lifts: Lift[] = [];
-  for (const { net } of clusters)
+  for (const { net } of clusters) {
     for (const to of HOSTS) lifts.push(await net.disturb({ to, kind: 'loss', percent }));
+  }
   return async () => {
     for (const lift of lifts) await lift();
   };

@@ -23,12 +23,13 @@ export function fiveHosts(): void {
     'ms',
   );
   say('5 simulated: sent by each agent when calm', underLoss(0).perSecond, 'datagrams/s');
-  for (const percent of [30, 60])
+  for (const percent of [30, 60]) {
     say(
       `5 simulated: fences in ten minutes at ${percent} % loss`,
       underLoss(percent / 100).fences,
       '',
     );
+  }
 }
 
 function crash(seed: number): { suspectMs: number; failedMs: number } {

@@ -48,8 +48,9 @@ export async function realOverload(builds: readonly Build[]): Promise<void> {
   }
   const table = new Comparison();
   for (const count of [14, 24]) {
-    for (const build of builds)
+    for (const build of builds) {
       table.add(`${count} agents on one core`, build, await secondsUntilWhole(build, count));
+    }
   }
   table.print(`seconds until whole, after ${OUTAGE_MS / 1000} s without a network`);
 }
@@ -58,8 +59,9 @@ async function secondsUntilWhole(build: Build, count: number): Promise<number> {
   const lab = await Hosts.open(count, fleetOptions(build));
   try {
     await sleep(WARM_UP_MS);
-    for (const { agent } of lab.hosts)
+    for (const { agent } of lab.hosts) {
       execFileSync('taskset', ['--all-tasks', '--pid', '--cpu-list', '0', String(agent.pid)]);
+    }
     await sleep(SETTLE_MS);
     const heal = await lab.net.split(...lab.hosts.map(({ number }) => [number]));
     await sleep(OUTAGE_MS);

@@ -52,8 +52,9 @@ function suspicionMs({ profile, leaseMs }: Timings, seed: number): number {
 /** The longest pause of its host that stops `quorate run` in none of the trials. */
 function longestSurvivedMs(timings: Timings): number {
   let pauseMs = pauseLimitMs(timings);
-  while (pauseMs > 0 && !alwaysSurvives(timings, pauseMs))
+  while (pauseMs > 0 && !alwaysSurvives(timings, pauseMs)) {
     pauseMs -= timings.leaseMs / STEPS_PER_LEASE;
+  }
   return pauseMs;
 }
 

@@ -89,8 +89,9 @@ class Subnet {
   }
 
   async start(): Promise<void> {
-    for (let host = 1; host < LIGHT_HOST; host++)
+    for (let host = 1; host < LIGHT_HOST; host++) {
       await this.#ip(host, ['route add 10.77.0.0/16 dev eth0']);
+    }
     await this.#ip(
       LIGHT_HOST,
       this.#peerIps.map((ip) => `addr add ${ip}/32 dev eth0`),
@@ -105,11 +106,12 @@ class Subnet {
 
     const agents = [...this.#voters, ...this.#balancers];
     // Light peers tell no agent about another, so the agents have to meet before the crowd arrives.
-    for (const agent of agents)
+    for (const agent of agents) {
       await agent.until(
         'lists the other agents',
         ({ memberCounts }) => memberCounts.alive === agents.length,
       );
+    }
     const stride = Math.floor(this.#peerIps.length / WEB_SERVER_COUNT);
     const peers = this.#peerIps.map((ip, i) => {
       const isWebServer = i % stride === 0 && i < stride * WEB_SERVER_COUNT;
@@ -117,11 +119,12 @@ class Subnet {
     });
     const key = readFileSync(this.#lab.keyFile, 'utf8');
     this.#request({ kind: 'start', key, peers, agents: agents.map(({ bind }) => bind) });
-    for (const agent of agents)
+    for (const agent of agents) {
       await agent.until(
         'lists every host',
         ({ memberCounts }) => memberCounts.alive === agents.length + peers.length,
       );
+    }
   }
 
   async startClients(): Promise<void> {
@@ -164,8 +167,9 @@ class Subnet {
     } finally {
       clearInterval(sampler);
     }
-    for (const { name, linesMin } of files)
+    for (const { name, linesMin } of files) {
       this.#say(`balancer with --role ${name}: lines kept`, linesMin, `of ${WEB_SERVER_COUNT}`);
+    }
   }
 
   /** A peer that is merely silent would still answer ARP, so the dead lose their addresses too. */

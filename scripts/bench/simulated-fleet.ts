@@ -31,10 +31,12 @@ export function simulatedFleet(sizes: readonly number[]): void {
       continue;
     }
     sayWorst((seed) => fifthDies(warmFleet(size, { seed })));
-    for (const share of [1 / 3, 1 / 2])
+    for (const share of [1 / 3, 1 / 2]) {
       sayWorst((seed) => partition(warmFleet(size, { seed }), Math.floor(share * size)));
-    for (const count of [1, 3, 10, 20, 40].filter((count) => 2 * count < size))
+    }
+    for (const count of [1, 3, 10, 20, 40].filter((count) => 2 * count < size)) {
       sayWorst((seed) => smallMinority(size, count, seed));
+    }
     sayWorst((seed) => loss(warmFleet(size, { seed })));
   }
   for (const scene of [bridge, distantHosts, massStart]) sayWorst(scene);
@@ -63,8 +65,9 @@ function hugeFleetSplits(size: number): void {
 
 function sayWorst(measure: (seed: number) => Figure[]): void {
   const runs = SEEDS.map(measure);
-  for (const [i, [label, , unit]] of runs[0]!.entries())
+  for (const [i, [label, , unit]] of runs[0]!.entries()) {
     say(label, Math.max(...runs.map((figures) => figures[i]![1])), unit);
+  }
 }
 
 function fifthDies(cluster: GossipCluster): Figure[] {

@@ -46,10 +46,11 @@ export function nodeFor(architecture) {
     const [packed] = JSON.parse(
       run('npm', 'pack', release, '--json', '--pack-destination', scratch),
     );
-    if (packed.integrity !== integrity)
+    if (packed.integrity !== integrity) {
       throw new Error(
         `${release} does not match the pinned hash: its integrity is ${packed.integrity}`,
       );
+    }
     run(
       'tar',
       '--extract',

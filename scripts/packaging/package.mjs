@@ -84,8 +84,9 @@ const artifacts = [
 const chosen = artifacts.filter(
   ([name]) => positionals.length === 0 || positionals.some((text) => name.includes(text)),
 );
-if (chosen.length === 0)
+if (chosen.length === 0) {
   fail(`no file name matches. These can be built:\n${artifacts.map(([name]) => name).join('\n')}`);
+}
 for (const [name, build] of chosen) {
   build(join(values.output, name));
   console.log(join(values.output, name));
@@ -135,8 +136,9 @@ function buildDeb(pkg, path) {
  */
 function buildRpm(pkg, path) {
   const tree = stageFiles(pkg);
-  for (const name of readdirSync(join(root, 'scripts/packaging/deb')))
+  for (const name of readdirSync(join(root, 'scripts/packaging/deb'))) {
     rmSync(join(tree, name), { recursive: true, force: true });
+  }
   const macros = {
     ...(homepage === null ? {} : { homepage }),
     version: pkg.version,
@@ -187,12 +189,14 @@ function stageFiles({ name, collect }) {
 
 /** @param {string} folder */
 function collectQuorate(folder) {
-  for (const files of [join(root, 'scripts/packaging/deb'), ...hostFolders()])
+  for (const files of [join(root, 'scripts/packaging/deb'), ...hostFolders()]) {
     cpSync(files, folder, { recursive: true, verbatimSymlinks: true });
+  }
   write(folder, 'usr/bin/quorate', readFileSync(join(root, 'scripts/packaging/launcher.sh')));
   chmodSync(join(folder, 'usr/bin/quorate'), 0o755);
-  for (const name of ['bin.cjs', 'quick.cjs', 'quorate.cjs'])
+  for (const name of ['bin.cjs', 'quick.cjs', 'quorate.cjs']) {
     write(folder, `usr/lib/quorate/${name}`, readFileSync(join(root, 'dist', name)));
+  }
   write(
     folder,
     'usr/share/bash-completion/completions/quorate',

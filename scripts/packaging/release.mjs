@@ -43,10 +43,11 @@ const { values } = parseArgs({
 const missing = ['createrepo_c', 'dpkg-deb', 'gpg', 'rpmbuild'].filter(
   (name) => spawnSync(name, ['--version']).error,
 );
-if (missing.length > 0)
+if (missing.length > 0) {
   fail(
     `install these programs first: ${missing.join(', ')}. On Debian: apt install createrepo-c dpkg gnupg rpm`,
   );
+}
 // The web server probably runs as another user, and must be able to read the files.
 process.umask(0o022);
 const changes = run('git', '-C', root, 'status', '--porcelain');
@@ -56,8 +57,9 @@ const scratch = mkdtempSync(join(root, '.cache/release-'));
 process.on('exit', () => rmSync(scratch, { recursive: true, force: true }));
 const output = resolve(values.output);
 const existing = existsSync(output) ? readdirSync(output) : [];
-if (existing.length > 0 && !existing.includes('SHA256SUMS'))
+if (existing.length > 0 && !existing.includes('SHA256SUMS')) {
   fail(`${output} contains files that aren't part of a release: remove them first`);
+}
 // Build in the scratch folder, and copy the release to `output` only once it is complete.
 const folder = join(scratch, 'release');
 /** @param {string} name */
@@ -120,8 +122,9 @@ if (!values['dry-run']) publish();
 function notesOf(wanted) {
   const sections = readFileSync(join(source, 'src/manual/changes.md'), 'utf8').split(/^## /m);
   const section = sections.find((text) => text.startsWith(`${wanted}\n`));
-  if (section === undefined)
+  if (section === undefined) {
     fail(`src/manual/changes.md has no section for ${wanted}, the version in package.json`);
+  }
   return `${section.slice(wanted.length).trim()}\n`;
 }
 
@@ -145,7 +148,7 @@ function defaultKey() {
     stdio: 'ignore',
   });
   // We use RSA because the RPM in Rocky Linux 8 supports nothing newer.
-  if (status !== 0)
+  if (status !== 0) {
     run(
       'gpg',
       '--batch',
@@ -156,6 +159,7 @@ function defaultKey() {
       'sign',
       'never',
     );
+  }
   return `=${name}`;
 }
 
@@ -225,9 +229,10 @@ function publish() {
     `\nTo publish these files:\n  ${instruction}\nThen type on each host:\n  curl -fsSL ${url}/install.sh | sudo sh`,
   );
   const others = ownAddresses().slice(1);
-  if (values.url === undefined && url.endsWith(`:${PORT}`) && others.length > 0)
+  if (values.url === undefined && url.endsWith(`:${PORT}`) && others.length > 0) {
     console.log(`The script contains this address. If your hosts reach this computer at another one (${others.join(', ')}), type:
   npm run release -- --url http://${others[0]}:${PORT}`);
+  }
 }
 
 /** @param {...string} args */

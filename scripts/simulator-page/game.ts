@@ -62,11 +62,12 @@ export class Game implements ClusterHistory {
     };
     world.links.onSent = (from, to, isLost) =>
       this.packets.push({ atMs: this.nowMs, from, to, isLost });
-    for (const name of this.names)
+    for (const name of this.names) {
       world.addHost({ name, isFounder: false, seeds: this.names.map(seedOf) });
+    }
     world.bootstrapTogether(world.hosts);
     for (const host of world.hosts) world.scheduler.at(host.index, () => host.start());
-    for (const host of world.hosts)
+    for (const host of world.hosts) {
       SERVICES.slice(0, hosts < 4 ? 1 : undefined).forEach((lock, i) => {
         host.requestLock({
           lock,
@@ -74,6 +75,7 @@ export class Game implements ClusterHistory {
           priority: hosts - ((host.index - HOMES[i]! + hosts) % hosts),
         });
       });
+    }
     for (const act of acts) this.#schedule(act);
     world.scheduler.schedule(0, this.#captureFrame);
     this.run(BEGIN_MS);
@@ -110,10 +112,11 @@ export class Game implements ClusterHistory {
           ? `The cable from ${first!.map(nameOf).join(' to ')} is`
           : `${act.cables.length} cables are`;
       this.#narrate('you', `${which} ${isOver ? 'repaired' : 'cut'}.`);
-      for (const cable of act.cables)
+      for (const cable of act.cables) {
         this.#toggle(String(cable), [
           { kind: 'partition', side: [cable[0]], otherSide: [cable[1]] },
         ]);
+      }
       return;
     }
     const { kind, host } = act;
@@ -128,8 +131,9 @@ export class Game implements ClusterHistory {
     this.#narrate('you', `${name} ${WHAT_HAPPENS[kind][this.#heals.has(key) ? 1 : 0]}`);
     const others = range(0, this.names.length).filter((other) => other !== host);
     this.#toggle(key, FAULTS[kind](host, others));
-    if (kind === 'new-disk')
+    if (kind === 'new-disk') {
       this.#world.scheduler.schedule(RESTART_MS, () => this.#toggle(key, []));
+    }
   }
 
   #toggle(key: string, actions: readonly FaultAction[]): void {
@@ -164,10 +168,12 @@ export class Game implements ClusterHistory {
 
   #onEvent(host: Host, event: CoreEvent): void {
     if (this.nowMs < BEGIN_MS) return;
-    if (event.type === 'quorate')
+    if (event.type === 'quorate') {
       this.#narrate('healthy', `A majority answers ${host.name}, so it gets a lease.`);
-    if (event.type === 'fenced')
+    }
+    if (event.type === 'fenced') {
       this.#narrate('warning', `${host.name}'s lease has run out, so it stops its services.`);
+    }
     if (event.type !== 'member-failed') return;
     const failed = this.#world.hosts.find(({ name }) => name === event.member)!;
     const isOld = failed.identity.id !== event.id;
@@ -175,8 +181,9 @@ export class Game implements ClusterHistory {
     // Several hosts report the same failure.
     if (
       this.lines.some((line) => line.text === text && this.nowMs - line.atMs < this.timings.failMs)
-    )
+    ) {
       return;
+    }
     this.#narrate('alarm', text);
     if (!isOld) this.failures.push({ atMs: this.nowMs, host: failed.index });
   }
@@ -230,8 +237,9 @@ export class Game implements ClusterHistory {
     });
     for (const service of SERVICES) {
       const running = this.names.filter((_, host) => frames[host]!.runs.includes(service));
-      if (running.length > 1 && !this.#runningTwice.has(service))
+      if (running.length > 1 && !this.#runningTwice.has(service)) {
         this.#narrate('alarm', `${service} runs on ${running.join(' and ')} at the same time!`);
+      }
       if (running.length > 1) this.#runningTwice.add(service);
       else this.#runningTwice.delete(service);
     }
@@ -239,8 +247,9 @@ export class Game implements ClusterHistory {
       const open = this.spans.find(
         (span) => span.host === host && span.service === null && span.toMs === null,
       );
-      if (leaseUntilMs !== null && open === undefined)
+      if (leaseUntilMs !== null && open === undefined) {
         this.spans.push({ host, service: null, fromMs: this.nowMs, toMs: null });
+      }
       if (leaseUntilMs === null && open !== undefined) open.toMs = this.nowMs;
     });
     this.frames.push({ atMs: this.nowMs, hosts: frames, cut: [...this.#heals.keys()] });

@@ -134,10 +134,12 @@ function start(next: PlayedStory): void {
   nextStep = 0;
   lastStepMs = 0;
   isRunning = true;
-  for (const item of byId('lessons').querySelectorAll('button'))
+  for (const item of byId('lessons').querySelectorAll('button')) {
     item.ariaCurrent = String(item.dataset.name === story.name);
-  for (const item of byId('rules').querySelectorAll('button'))
+  }
+  for (const item of byId('rules').querySelectorAll('button')) {
     item.ariaChecked = String(item.dataset.name !== story.removedRule);
+  }
   show(newGame(story, story.acts));
   step();
 }
@@ -197,8 +199,9 @@ function act(what: Act): void {
   }
   game.act(what);
   shown = game;
-  if (nextStep < story.steps.length)
+  if (nextStep < story.steps.length) {
     say('Now you decide what happens. To see the story, start it again.');
+  }
   nextStep = story.steps.length;
   isRunning = true;
 }
@@ -243,12 +246,14 @@ function startCut(down: PointerEvent): void {
       (b.x - a.x) * (c.y - a.y) > (b.y - a.y) * (c.x - a.x);
     const isCrossed = ([a, b]: [Point, Point]) =>
       side(from, to, a) !== side(from, to, b) && side(a, b, from) !== side(a, b, to);
-    if (event.type === 'pointerup')
+    if (event.type === 'pointerup') {
       toggleCables(cables().filter((cable) => isCrossed(endsOf(cable))));
+    }
   };
   addEventListener('pointermove', move, { signal });
-  for (const type of ['pointerup', 'pointercancel'] as const)
+  for (const type of ['pointerup', 'pointercancel'] as const) {
     addEventListener(type, end, { signal });
+  }
 }
 
 // ── the network ──
@@ -327,8 +332,9 @@ function showHosts(frame: Frame): void {
     const wanted = runs.map(
       (name) => `chip ${name}${running.indexOf(name) < running.lastIndexOf(name) ? ' twice' : ''}`,
     );
-    if (String(wanted) !== [...chips.children].map(({ className }) => className).join())
+    if (String(wanted) !== [...chips.children].map(({ className }) => className).join()) {
       chips.replaceChildren(...wanted.map((chip, at) => make('div', chip, runs[at]!)));
+    }
     const lease = leaseLeftMs === 0 ? 'no lease' : `lease ${seconds(leaseLeftMs)}`;
     const wait = { alive: '', suspect: `others wait ${seconds(waitMs)}`, failed: 'failed' }[seen];
     setText(
@@ -339,13 +345,15 @@ function showHosts(frame: Frame): void {
 }
 
 function showNet({ cut }: Frame): void {
-  for (const cable of cables())
+  for (const cable of cables()) {
     byId(`cable-${cable}`).setAttribute('class', cut.includes(String(cable)) ? 'cut' : '');
+  }
   const inFlight = new Map<string, Packet & { readonly progress: number }>();
   for (const packet of reducedMotion.matches ? [] : shown.packets) {
     const progress = (viewMs - packet.atMs) / (FLIGHT_MS * speed());
-    if (progress >= 0 && progress <= 1)
+    if (progress >= 0 && progress <= 1) {
       inFlight.set(`${packet.from} ${packet.to}`, { ...packet, progress });
+    }
   }
   const dots = [...inFlight.values()].map(({ from, to, isLost, progress }) => {
     const [a, b] = [positions[from]!, positions[to]!];
@@ -529,8 +537,9 @@ function showActs(frame: Frame): void {
   const { power, isSlow } = frame.hosts[selected]!;
   setText(select('#acts b'), `${shown.names[selected]}:`);
   const toggles = { off: power === 'off', freeze: power === 'frozen', slow: isSlow };
-  for (const [kind, isOn] of Object.entries(toggles))
+  for (const [kind, isOn] of Object.entries(toggles)) {
     select(`#acts [data-name=${kind}]`).ariaPressed = String(isOn);
+  }
 }
 
 // ── startup ──

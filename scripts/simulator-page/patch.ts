@@ -16,8 +16,9 @@ export function difference(before: string, after: string): Patch {
   while (
     before.at(-1 - end) === after.at(-1 - end) &&
     end < Math.min(before.length, after.length) - at
-  )
+  ) {
     end += 1;
+  }
   return { at, length: before.length - at - end, text: after.slice(at, after.length - end) };
 }
 

@@ -34,6 +34,7 @@ export async function removeTag(
 }
 
 function throwIfRefused(refusal: TagRefusal | null): void {
-  if (refusal !== null)
+  if (refusal !== null) {
     throw new HttpError(STATUS_OF[refusal.code], refusal.code, refusal.message, refusal.hint);
+  }
 }

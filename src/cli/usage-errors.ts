@@ -76,8 +76,9 @@ export function explainUsageError(
   const words = YARGS_ERRORS.unknownWords.exec(message)?.[1]?.split(', ') ?? [];
   // After a mistyped command every option is unknown, so complain about the command.
   const nextWord = argv[syntax.command.split(' ').length - 1] ?? '';
-  if (words.includes(nextWord) && syntax.subcommands.length > 0)
+  if (words.includes(nextWord) && syntax.subcommands.length > 0) {
     return unknownWordError(nextWord, syntax);
+  }
 
   const flags = flagsOf(argv).filter(
     (flag) => lacksHyphen(flag) || words.includes(optionName(flag)),

@@ -28,8 +28,9 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
     const status = await agent.status();
     return { status, locks: await locksWithWaiters(agent, status) };
   });
-  if (args.json) io.out.write(jsonLine({ locks }));
-  else if (locks.length > 0)
+  if (args.json) {
+    io.out.write(jsonLine({ locks }));
+  } else if (locks.length > 0) {
     io.out.write(
       table(
         io,
@@ -37,6 +38,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
         locks.flatMap((lock) => rowsOf(lock, status)),
       ),
     );
+  }
 
   if (status.state === 'gossip-only') {
     printNotice(io, 'this agent only gossips, so it does not know the locks: ask another host');

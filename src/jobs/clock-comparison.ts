@@ -66,13 +66,15 @@ export class ClockComparison {
     const peers = peersOf(this.#deps);
     const byName = new Map(peers.map((peer) => [peer.name, peer]));
     for (const name of this.unanswered) if (!byName.has(name)) this.unanswered.delete(name);
-    for (const [name, { atMs }] of this.#offsets)
+    for (const [name, { atMs }] of this.#offsets) {
       if (nowMs - atMs >= VALID_MS) this.#offsets.delete(name);
+    }
 
     const retried = [...this.unanswered].slice(0, PEERS_PER_ROUND).map((name) => byName.get(name)!);
     for (const peer of retried) this.#requestTime(peer);
-    if (nowMs - this.#roundAtMs >= ROUND_MS || this.#lacksComparisons(peers, PEERS_PER_ROUND))
+    if (nowMs - this.#roundAtMs >= ROUND_MS || this.#lacksComparisons(peers, PEERS_PER_ROUND)) {
       this.#round(peers);
+    }
   }
 
   /**
@@ -140,8 +142,9 @@ export class ClockComparison {
       }
       const atMs = clock.nowMs();
       const tookMs = atMs - sentMs;
-      if (tookMs < CLOCK_OFF_MS)
+      if (tookMs < CLOCK_OFF_MS) {
         this.#offsets.set(name, { aheadMs: answer.timeMs + tookMs / 2 - atMs, atMs });
+      }
     });
   }
 

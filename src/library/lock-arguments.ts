@@ -27,8 +27,9 @@ export function checkUsage(
   const usageError = (problem: string): TypeError =>
     new TypeError(`${problem} for the lock ${name}: ${USAGE}`);
   if (typeof callback !== 'function') throw usageError('there is no function');
-  if (extraArguments.some((argument) => argument !== undefined))
+  if (extraArguments.some((argument) => argument !== undefined)) {
     throw usageError('there is an argument after the function');
+  }
   checkOptions(name, options, allowedOptions);
 }
 
@@ -40,11 +41,13 @@ export function checkName(name: unknown): void {
 export function checkOptions(name: string, options: unknown, allowed: readonly string[]): void {
   const optionError = (problem: string): TypeError =>
     new TypeError(`${problem} for the lock ${name}`);
-  if (typeof options !== 'object' || options === null)
+  if (typeof options !== 'object' || options === null) {
     throw new TypeError(`the options for the lock ${name} are not an object: ${USAGE}`);
+  }
   const unknown = Object.keys(options).find((option) => !allowed.includes(option));
-  if (unknown !== undefined)
+  if (unknown !== undefined) {
     throw optionError(`there is no option '${unknown}' (only ${allowed.join(', ')})`);
+  }
 
   const {
     overrun = 'report',
@@ -53,14 +56,18 @@ export function checkOptions(name: string, options: unknown, allowed: readonly s
     onWait,
     onError,
   } = options as LockOptions & ScheduleOptions;
-  if (overrun !== 'kill' && overrun !== 'report')
+  if (overrun !== 'kill' && overrun !== 'report') {
     throw optionError(`overrun can be 'kill' or 'report', not '${overrun}'`);
-  if (!Number.isInteger(graceMs) || graceMs < 0 || graceMs > GRACE_MS.max)
+  }
+  if (!Number.isInteger(graceMs) || graceMs < 0 || graceMs > GRACE_MS.max) {
     throw optionError(`graceMs must be a whole number from 0 to ${GRACE_MS.max}, not ${graceMs}`);
-  if (tick !== undefined && !(isDate(tick) && tick.getTime() >= 0))
+  }
+  if (tick !== undefined && !(isDate(tick) && tick.getTime() >= 0)) {
     throw optionError('tick is not a valid Date');
+  }
   for (const [option, value] of Object.entries({ onWait, onError })) {
-    if (value !== undefined && typeof value !== 'function')
+    if (value !== undefined && typeof value !== 'function') {
       throw optionError(`${option} is not a function`);
+    }
   }
 }

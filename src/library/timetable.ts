@@ -34,13 +34,15 @@ export class Timetable {
   /** Throws a TypeError or RangeError if the schedule is invalid or never comes due. */
   constructor(when: string | number, timeZone: string, catchUpMs: number | undefined) {
     this.catchUpMs = catchUpMs;
-    if (catchUpMs !== undefined && !(Number.isFinite(catchUpMs) && catchUpMs >= CATCH_UP_MS_MIN))
+    if (catchUpMs !== undefined && !(Number.isFinite(catchUpMs) && catchUpMs >= CATCH_UP_MS_MIN)) {
       throw new RangeError(`catchUpMs must be at least ${CATCH_UP_MS_MIN}, and not Infinity`);
+    }
     if (typeof when === 'number') {
-      if (!(when > 0 && when % INTERVAL_STEP_MS === 0))
+      if (!(when > 0 && when % INTERVAL_STEP_MS === 0)) {
         throw new RangeError(
           `a job's interval must be a multiple of ${INTERVAL_STEP_MS} ms, not ${when}`,
         );
+      }
       this.next = (ms) => (Math.floor(ms / when) + 1) * when;
       this.previous = (ms) => (Math.ceil(ms / when) - 1) * when;
     } else {
@@ -52,8 +54,9 @@ export class Timetable {
       this.previous = (ms) =>
         cron.previousRuns(1, new Date(ms))[0]?.getTime() ?? Number.NEGATIVE_INFINITY;
     }
-    if (this.next(Date.now()) === Number.POSITIVE_INFINITY)
+    if (this.next(Date.now()) === Number.POSITIVE_INFINITY) {
       throw new RangeError(`'${when}' never occurs`);
+    }
   }
 
   /**

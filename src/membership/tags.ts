@@ -33,11 +33,12 @@ export function tagsOf(values: Values): [name: string, value: string][] {
 export function validateTag(name: string, value: string): Refusal {
   const { nameLengthMax, valueBytesMax } = TAG_LIMITS;
   if (name.length > nameLengthMax) return `a tag name can have at most ${nameLengthMax} characters`;
-  if (!NAME_PATTERN.test(name))
+  if (!NAME_PATTERN.test(name)) {
     return (
       `${JSON.stringify(name)} is not a valid tag name: start with a letter or digit, and use ` +
       'only letters, digits, dots, hyphens and underscores'
     );
+  }
   if (UNPRINTABLE.test(value)) return `the value of ${name} contains an unprintable character`;
   const bytes = utf8Bytes(value);
   if (bytes <= valueBytesMax) return null;

@@ -25,8 +25,9 @@ export function validateValues(values: Values): Refusal {
   if (new Set(entries.map(({ key }) => key)).size < entries.length) return 'a key appears twice';
   let totalBytes = 0;
   for (const { key, value } of entries) {
-    if (key.length > keyBytesMax || !KEY_PATTERN.test(key))
+    if (key.length > keyBytesMax || !KEY_PATTERN.test(key)) {
       return `${JSON.stringify(key)} is not a valid key`;
+    }
     const bytes = utf8Bytes(value);
     if (bytes > valueBytesMax) return `${key} has ${bytes} bytes; the limit is ${valueBytesMax}`;
     const problem = validateEncoding(value);

@@ -94,8 +94,9 @@ export class Values {
   merge({ since, version, changed, kept }: Delta, now: MonotonicMs): Values {
     if (version <= this.version || since > this.version) return this;
     const entries = this.entries.filter((entry) => kept.includes(entry.version));
-    for (const { ageMs, ...entry } of changed)
+    for (const { ageMs, ...entry } of changed) {
       entries.push({ ...entry, setAt: asMonotonic(now - ageMs) });
+    }
     return new Values(version, entries);
   }
 }

@@ -30,8 +30,9 @@ export class CurrentTimings implements Timings {
   /** Takes a voter's profile if it is longer. Otherwise we would suspect hosts that it tolerates. */
   follow({ values, isLive }: Member): void {
     const theirs = values.get(PROFILE);
-    if (isLive && isProfileName(theirs) && isLongerProfile(theirs, this.#fallback))
+    if (isLive && isProfileName(theirs) && isLongerProfile(theirs, this.#fallback)) {
       this.#fallback = theirs;
+    }
   }
 
   /** The failure detector treats all profiles up to `lan` alike, so only a longer one is news. */

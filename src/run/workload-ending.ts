@@ -90,8 +90,9 @@ interface Stop {
 /** R4: work that we have told to stop gets its grace, but never longer than the lease allows. */
 export function planStop({ graceLeftMs, safeLeftMs, hasExited }: Stop): NextStep {
   const leftMs = Math.min(graceLeftMs, safeLeftMs);
-  if (leftMs > 0)
+  if (leftMs > 0) {
     return { kind: 'wait', ms: Math.min(leftMs, hasExited ? REAP_EVERY_MS : TICK_MS) };
+  }
   return { kind: 'kill' };
 }
 

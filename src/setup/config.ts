@@ -87,8 +87,9 @@ export async function checkSettings(
     for (const file of serviceFiles.filter(isReadable)) readServiceFile(file);
   }
   if (configFile !== null) await checkAgentFiles(io, configFile);
-  for (const warning of environmentWarnings(io.env, SETTINGS_WITH_HOOKS))
+  for (const warning of environmentWarnings(io.env, SETTINGS_WITH_HOOKS)) {
     io.err.write(`${escapeText(warning)}\n`);
+  }
   io.err.write(
     configFile === null
       ? 'the settings are valid; no file was checked, because --config and QUORATE_CONFIG are not set\n'

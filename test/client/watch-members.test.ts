@@ -29,8 +29,9 @@ async function* requestsShown(slowCount: number): AsyncGenerator<number> {
       await sleep(60_000, null, { signal }).catch(() => {});
     },
   };
-  for await (const { revision } of watchMembers(source, {}, new AbortController().signal))
+  for await (const { revision } of watchMembers(source, {}, new AbortController().signal)) {
     yield revision;
+  }
 }
 
 async function firstRequestShown(slowCount: number, from = 1): Promise<number | undefined> {

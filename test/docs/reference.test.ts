@@ -125,8 +125,9 @@ describe('the reference', () => {
   test('has nothing that `quorate help` does not find', { tags: 'slow' }, () => {
     const sections = sectionsOf(manualPages()).filter(({ page }) => page === 'reference');
     // Capacities are descriptions rather than names.
-    for (const name of listed('(?!Capacity)[A-Z][a-z ]+'))
+    for (const name of listed('(?!Capacity)[A-Z][a-z ]+')) {
       expect(lookUp(name, sections), name).toContain('(reference:');
+    }
   });
 });
 

@@ -95,9 +95,11 @@ export class ApiFuzzer {
     );
     this.#ajv.addSchema({ components: { schemas } }, 'api');
     // Compiling blocks this process, so doing it between connecting and sending would earn a 408.
-    for (const { responses } of this.#operations)
-      for (const { content = this.#problem } of Object.values(responses))
+    for (const { responses } of this.#operations) {
+      for (const { content = this.#problem } of Object.values(responses)) {
         for (const { schema } of Object.values(content)) this.#validatorOf(schema);
+      }
+    }
   }
 
   /** The share of the operations that have succeeded at least once. */
@@ -175,8 +177,9 @@ export class ApiFuzzer {
         );
       case 'object': {
         const { properties, required = [] } = schema;
-        if (properties === undefined)
+        if (properties === undefined) {
           return { [this.#string({}, 'name', operation)]: this.#string({}, 'value', operation) };
+        }
         const fields = Object.entries(properties)
           .filter(([key]) => required.includes(key) || random.chance(0.5))
           .map(([key, property]) => [key, this.#value(property, key, operation)]);
@@ -189,8 +192,9 @@ export class ApiFuzzer {
 
   #string({ maxLength = 64 }: Schema, field: string, { path }: Operation): string {
     if (path === '/v1/connection/{name}') return this.#pick(CONNECTION_TARGETS);
-    if (this.#random.chance(0.15))
+    if (this.#random.chance(0.15)) {
       return this.#pick([...ODD_STRINGS, 'x'.repeat(maxLength), 'ä'.repeat(maxLength)]);
+    }
     if (field.startsWith('client')) return this.#clientId;
     if (field === 'id') return this.#pick(this.#keyIds);
     if (path === '/v1/keys/add') return Buffer.from(this.#random.hex32()).toString('base64');
@@ -203,10 +207,13 @@ export class ApiFuzzer {
     const fields = object as Record<string, unknown>;
     const key = this.#pick([...Object.keys(fields), Array.isArray(object) ? '0' : 'other']);
     const value = fields[key];
-    if (typeof value === 'object' && value !== null && this.#random.chance(0.7))
+    if (typeof value === 'object' && value !== null && this.#random.chance(0.7)) {
       this.#corrupt(value);
-    else if (!Array.isArray(object) && this.#random.chance(0.2)) delete fields[key];
-    else fields[key] = structuredClone(this.#pick(ODD_VALUES));
+    } else if (!Array.isArray(object) && this.#random.chance(0.2)) {
+      delete fields[key];
+    } else {
+      fields[key] = structuredClone(this.#pick(ODD_VALUES));
+    }
   }
 
   #pick<T>(items: readonly T[]): T {
@@ -243,10 +250,11 @@ export class ApiFuzzer {
     }
     const content = await text(response);
     if (status === 500) this.#report(drawn, 'status 500', content);
-    if (described === undefined || (schema === undefined && content !== ''))
+    if (described === undefined || (schema === undefined && content !== '')) {
       this.#report(drawn, `${status} ${type} is not described`);
-    else if (schema !== undefined && type.endsWith('json'))
+    } else if (schema !== undefined && type.endsWith('json')) {
       this.#checkDocument(drawn, schema, content);
+    }
     if (status >= 400) this.#checkRefusal(drawn, JSON.parse(content).code, content);
   }
 
@@ -257,12 +265,13 @@ export class ApiFuzzer {
     // JSON Schema can neither count bytes nor rule out control characters portably.
     const isPlainText = /^[ -[\]-~]*$/.test(JSON.stringify(drawn.body));
     const isRefusedAsMalformed = code === 'invalid-body' || code === 'unknown-key';
-    if (isPlainText && isRefusedAsMalformed !== drawn.isMalformed)
+    if (isPlainText && isRefusedAsMalformed !== drawn.isMalformed) {
       this.#report(
         drawn,
         `${drawn.isMalformed ? 'missed a malformed' : 'refused a valid'} body`,
         content,
       );
+    }
   }
 
   #checkDocument(drawn: DrawnRequest, schema: Schema, json: string): void {
@@ -270,8 +279,9 @@ export class ApiFuzzer {
     const violation = this.#violation(schema, document);
     if (violation !== null) this.#report(drawn, violation, json);
     if (document.type === 'grant' || document.type === 'wait') this.#clientId = document.client;
-    if (drawn.operation.path === '/v1/keys' && document.keys?.length > 0)
+    if (drawn.operation.path === '/v1/keys' && document.keys?.length > 0) {
       this.#keyIds = document.keys.map(({ id }: { id: string }) => id);
+    }
   }
 
   #violation(schema: Schema, value: unknown): string | null {

@@ -29,8 +29,9 @@ test('a service whose host is gone is down until it is removed, even after a pow
     lab.restart(first, { flags: [] }),
     lab.restart(second, { flags: [] }),
   ]);
-  for (const agent of [survivor, other])
+  for (const agent of [survivor, other]) {
     await lab.waitFor('web is still down', () => isDown(agent));
+  }
   expect((await survivor.run('status')).stdout).toContain('web is not running');
   expect((await survivor.run('status', 'web')).stdout).toContain('quorate services remove web');
   expect((await survivor.get('/metrics')).body).toMatch(/service="web",state="failing"/);

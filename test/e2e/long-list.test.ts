@@ -27,11 +27,12 @@ test('a voter keeps its lease while a crowd reads and follows its list', async (
   });
   onTestFinished(() => peers.close());
   await peers.introduceTo([voter.bind]);
-  for (const agent of voters)
+  for (const agent of voters) {
     await agent.until(
       'lists every peer',
       ({ memberCounts }) => memberCounts.alive === PEER_COUNT + 3,
     );
+  }
   const selected = await voter.run(
     'members',
     '--tag',

@@ -15,22 +15,24 @@ const PEER_COUNT = 1000;
 
 async function startWebServers(agents: readonly AgentProcess[]): Promise<LightPeers> {
   // Light peers tell no agent about another, so the agents have to meet before the crowd arrives.
-  for (const agent of agents)
+  for (const agent of agents) {
     await agent.until(
       'lists the other agents',
       ({ memberCounts }) => memberCounts.alive === agents.length,
     );
+  }
   const peers = await LightPeers.start({
     count: PEER_COUNT,
     peer: () => ({ tags: { web: '80' } }),
   });
   onTestFinished(() => peers.close());
   await peers.introduceTo(agents.map(({ bind }) => bind));
-  for (const agent of agents)
+  for (const agent of agents) {
     await agent.until(
       'lists every peer',
       ({ memberCounts }) => memberCounts.alive === agents.length + PEER_COUNT,
     );
+  }
   return peers;
 }
 
@@ -94,18 +96,20 @@ test('a balancer keeps its file while it is cut off from a thousand hosts, and a
 
   voter.send('SIGSTOP');
   peers.ignore(balancers.map(({ bind }) => bind));
-  for (const balancer of balancers)
+  for (const balancer of balancers) {
     await balancer.until(
       'is cut off from every peer',
       ({ isCutOff, memberCounts }) => isCutOff && memberCounts.suspect >= PEER_COUNT,
     );
+  }
   voter.send('SIGCONT');
   peers.ignore([]);
-  for (const balancer of balancers)
+  for (const balancer of balancers) {
     await lab.waitFor(`${balancer.name} trusts its list again`, async () => {
       const list: MembersJson = JSON.parse((await balancer.get('/v1/members?state=suspect')).body);
       return !list.isCutOff && !list.isSettling && list.members.length === 0;
     });
+  }
 
   expect(lineCounts()).toEqual([`${PEER_COUNT}`, `${PEER_COUNT}`]);
 });

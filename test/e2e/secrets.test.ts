@@ -53,8 +53,9 @@ test('no setting can put its text into a problem, an event or a metric', async (
     await lab.waitFor('the agent has reloaded', () => reloadCount() > before);
   };
   const expectNoMarker = async (text: string): Promise<void> => {
-    for (const target of ['/v1/overview', '/v1/events?limit=1000', '/v1/tags', '/metrics'])
+    for (const target of ['/v1/overview', '/v1/events?limit=1000', '/v1/tags', '/metrics']) {
       expect((await anybody.request('GET', target)).body, text).not.toContain(MARKER);
+    }
   };
   const untilProblems = (...codes: string[]): Promise<void> =>
     agent.until(`reports ${codes}`, ({ problems }) =>

@@ -36,8 +36,9 @@ describeMachines(
       expect.poll(() => reportOf(service), { timeout: 45_000, interval: 200 });
 
     beforeAll(async () => {
-      for (const [name, lines] of Object.entries(UNITS))
+      for (const [name, lines] of Object.entries(UNITS)) {
         await writeFile(host, `/etc/systemd/system/${name}.service`, `[Service]\n${lines}\n`);
+      }
       await host.run(`set -e
         printf '%s\\n' 'max-voters = 1' 'profile = "wan"' >>/etc/quorate/quorate.toml
         systemctl stop quorate-services.path

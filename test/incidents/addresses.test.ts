@@ -202,8 +202,9 @@ incident(
         echo 25 >temp_prefered_lft; echo 50 >temp_valid_lft
         ip address add ${host.ip}/64 dev eth0 mngtmpaddr`);
     }
-    for (const host of hosts)
+    for (const host of hosts) {
       await until(async () => /^(?!.*tentative).*temporary/s.test(await host.run('ip -6 address')));
+    }
     await startCluster(hosts, { join: hosts.map(({ ip }) => ip).join(',') });
 
     await expectUndisturbed(hosts, () => sleep(60_000));
@@ -227,8 +228,9 @@ incident(
     const [peerBeforeMs, beforeMs] = [cpuMs([h2.agent.pid]), cpuMs([h3.agent.pid])];
     await expectUndisturbed(hosts, async () => {
       // Monitoring asks both hosts for their status.
-      for (let i = 0; i < 4; i++)
+      for (let i = 0; i < 4; i++) {
         await Promise.all([h2.agent.status(), h3.agent.status(), sleep(10_000)]);
+      }
     });
     const ratio = (cpuMs([h3.agent.pid]) - beforeMs) / (cpuMs([h2.agent.pid]) - peerBeforeMs);
     expect(ratio).toBeLessThan(2);

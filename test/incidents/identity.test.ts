@@ -173,8 +173,9 @@ incident(
     await reuseAddress(older, newer);
     for (const host of newer.voters) await untilSaid(() => host.problems());
     await untilHealthy(older.voters);
-    for (const { agent } of [...newer.voters, newer.member])
+    for (const { agent } of [...newer.voters, newer.member]) {
       expect(await agent.status()).toMatchObject({ clusterId });
+    }
   },
 );
 

@@ -29,8 +29,9 @@ export function newLimit(controller: keyof typeof FILES, max: string) {
 
 function moveProcesses(from: string, to: string): void {
   try {
-    for (const pid of readFileSync(`${from}/cgroup.procs`, 'utf8').match(/\d+/g) ?? [])
+    for (const pid of readFileSync(`${from}/cgroup.procs`, 'utf8').match(/\d+/g) ?? []) {
       writeFileSync(`${to}/cgroup.procs`, pid);
+    }
   } catch {
     // A process or its cgroup has just ended, so callers have to repeat this.
   }

@@ -81,8 +81,9 @@ describeMachines('a restart of the network', () => {
       await web.onAll(`sysctl net.ipv4.conf.all.arp_ignore=1; ${create}`);
       web.afterwards('ip link delete vl0');
       await web.configure({ ip: '192.0.2.100', device: 'vl0' });
-      for (const seconds of [0.3, 0.6, 1, 2])
+      for (const seconds of [0.3, 0.6, 1, 2]) {
         await expectToRecoverFrom(`ip link delete vl0; sleep ${seconds}; ${create}`);
+      }
       const reports = Object.values((await web.report())!.hosts);
       expect(reports.map(({ lastFailure }) => lastFailure)).toEqual([null, null, null]);
     },

@@ -109,8 +109,9 @@ function cronTimes([minute, hour, day, month, weekday]: readonly string[]): numb
     );
     const isSkipped = at.getHours() !== Number(hour) || at.getMinutes() !== Number(minute);
     let atMs = at.getTime();
-    while (isSkipped && new Date(atMs - 1).getTimezoneOffset() === at.getTimezoneOffset())
+    while (isSkipped && new Date(atMs - 1).getTimezoneOffset() === at.getTimezoneOffset()) {
       atMs -= MINUTE_MS;
+    }
     times.push(atMs);
   }
   return times;
@@ -234,8 +235,9 @@ describe.each(schedules)(
 
 test('an agent forgets a job that the cluster has forgotten', () => {
   const { jobs } = newJobs(Date.now);
-  for (const [i, name] of ['first', 'second', 'third'].entries())
+  for (const [i, name] of ['first', 'second', 'third'].entries()) {
     jobs.gateFor(name, periodAt(FROM_MS / 1000, 60)).tryPass(i + 1);
+  }
   expect(reachableFrom(jobs).get('third')).toBeDefined();
   expect(reachableFrom(jobs).get('first')).toBeUndefined();
 });

@@ -162,8 +162,9 @@ test('whatever happens to a list, its checksums are those of its live members', 
       cluster.run(ms);
       for (const { list, self } of cluster.running) {
         const sums = new Uint32Array(LIST_LIMITS.buckets);
-        for (const { incarnation, values } of [self, ...list.all.filter(({ isLive }) => isLive)])
+        for (const { incarnation, values } of [self, ...list.all.filter(({ isLive }) => isLive)]) {
           sums[bucketOf(incarnation)]! ^= checksumOf(incarnation, values.version);
+        }
         expect(list.checksums.byBucket(self).join()).toBe(sums.join());
       }
     }

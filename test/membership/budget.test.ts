@@ -17,8 +17,9 @@ test('ten quiet minutes on a slow network do not delay the detection of a crash'
 
 test('a huge expense delays the detection of a crash by only a few seconds', () => {
   const cluster = new GossipCluster(5);
-  for (const { membership } of cluster.hosts)
+  for (const { membership } of cluster.hosts) {
     expect(membership.trySpendOnSearch(10_000, asMonotonic(cluster.nowMs))).toBe(true);
+  }
   expect(crashMs(cluster)).toBeLessThan(5000);
 });
 

@@ -35,8 +35,9 @@ function deliveries(...routes: Heartbeat['route'][]): fc.Arbitrary<[Heartbeat[],
 /** Merges one heartbeat per second into a new list. A heartbeat's load is equal to its counter. */
 function merge(heartbeats: readonly Heartbeat[]): readonly Member[] {
   const list = new MemberList(plainIncarnation(0), { timings: () => PROFILES.lan });
-  for (const host of HOSTS)
+  for (const host of HOSTS) {
     list.add(new Member(idOf(host), plainIncarnation(host), infoOf(host), 0, asMonotonic(0)));
+  }
   // A member's first direct packet replaces whatever others have said about it, so that comes
   // first.
   const greetings = HOSTS.map((host): Heartbeat => ({ host, counter: 1, route: 'direct' }));
@@ -63,8 +64,9 @@ function highestCounters(heartbeats: readonly Heartbeat[]): number[] {
 test('in any order, and with duplicates, each member ends up with its highest counter', () => {
   fc.assert(
     fc.property(deliveries('direct', 'gossiped', 'relayed'), ([sent, shuffled]) => {
-      for (const order of [sent, shuffled])
+      for (const order of [sent, shuffled]) {
         expect(merge(order).map(({ counter }) => counter)).toEqual(highestCounters(sent));
+      }
     }),
   );
 });
@@ -72,8 +74,9 @@ test('in any order, and with duplicates, each member ends up with its highest co
 test('each member ends up with the load that came with its highest counter', () => {
   fc.assert(
     fc.property(deliveries('direct', 'gossiped'), ([sent, shuffled]) => {
-      for (const order of [sent, shuffled])
+      for (const order of [sent, shuffled]) {
         expect(merge(order).map(({ load }) => load)).toEqual(highestCounters(sent));
+      }
     }),
   );
 });

@@ -34,8 +34,9 @@ test.each<[string, number, Situation]>([
 ])('%s: %i ms', (_, timeoutMs, situation) => {
   const { ownMs = [], sharedMs = 0, othersMs = [], lateMs = [], profile = 'lan' } = situation;
   const timeouts = new ProbeTimeouts(() => PROFILES[profile]);
-  for (const [i, ms] of othersMs.entries())
+  for (const [i, ms] of othersMs.entries()) {
     timeouts.record(memberOf(newProcess(i, new Random(1), 0), 0), ms);
+  }
   for (const ms of lateMs) timeouts.recordLateness(ms);
   const roundTrips = ownMs.map((ms) => ({ ms, sharedMs }));
   expect(timeouts.timeoutMs(roundTrips, situation.isDoubted)).toBe(timeoutMs);

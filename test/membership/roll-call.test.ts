@@ -146,8 +146,9 @@ describe('when many hosts die', () => {
     const dead = cluster.running.slice(36);
     for (const host of dead) cluster.crash(host);
     cluster.run(2500);
-    for (const { from, to, header, message } of heldBack.slice(-20))
+    for (const { from, to, header, message } of heldBack.slice(-20)) {
       cluster.act(to, (step) => to.membership.receive(from.address, header, message, step));
+    }
     expect(observeUntil(cluster, ({ suspects }) => suspects.size === 24).ms).toBeLessThan(3000);
   });
 });
@@ -227,8 +228,9 @@ describe('in a partition', () => {
     cluster.network.lossOf = (from, to) => Number(from < 8 !== to < 8);
     for (let ms = 0; ms < 10_000; ms += 20) {
       cluster.run(20);
-      for (const { side, suspects } of cluster.hosts)
+      for (const { side, suspects } of cluster.hosts) {
         if (suspects.size > 2) expect(side).not.toBe('majority');
+      }
     }
   });
 

@@ -82,8 +82,9 @@ test('a value that is years old keeps its age on the wire', () => {
   const cluster = new GossipCluster(2);
   const received: unknown[] = [];
   cluster.network.onSend = ({ header, message }) => {
-    if (message.kind === 'member-deltas')
+    if (message.kind === 'member-deltas') {
       received.push(decode(encode([{ ...header, stateVersion: 0, message }])).envelopes[0]);
+    }
   };
   cluster.host(0).self.setValues({ web: '80' }, asMonotonic(-ageMs));
   cluster.run(4000);

@@ -81,8 +81,9 @@ class Story {
     while (!isDone()) {
       if (this.nowMs > 60_000) throw new Error(`the story is stuck:\n${this.lines.join('\n')}`);
       this.#scheduler.runUntil(this.nowMs + 1);
-      for (const host of this.hosts.filter(({ membership }) => membership.nextAt <= this.nowMs))
+      for (const host of this.hosts.filter(({ membership }) => membership.nextAt <= this.nowMs)) {
         this.#step(host, (step) => host.membership.tick(step));
+      }
     }
   }
 
@@ -100,12 +101,14 @@ class Story {
         row.misses > old.misses && `miss ${row.misses}, phi ${phi}`,
         row.state !== old.state && `now ${row.state.toUpperCase()}`,
       ].filter(Boolean);
-      if (changes.length > 0)
+      if (changes.length > 0) {
         this.#note(host, `${' '.repeat(40)}${member.info.name}: ${changes.join(', ')}`);
+      }
     }
     for (const [addresses, message] of outbox) {
-      for (const to of this.hosts.filter(({ address }) => addresses.includes(address)))
+      for (const to of this.hosts.filter(({ address }) => addresses.includes(address))) {
         this.#send(host, to, message);
+      }
     }
   }
 
@@ -135,7 +138,8 @@ class Story {
 }
 
 function rowOf({ counter, isDoubted, probe: { suspicion, misses } }: Member) {
-  if (suspicion !== null)
+  if (suspicion !== null) {
     return { counter, misses: suspicion.evidence.missedProbes, state: 'suspect' };
+  }
   return { counter, misses, state: isDoubted ? 'doubted' : 'live' };
 }

@@ -49,8 +49,9 @@ function recorded(): { readonly cluster: EncryptedCluster; readonly all: Simulat
   );
   for (const message of missingKinds.flatMap(([, some]) =>
     fc.sample<Message>(some, { seed: 1, numRuns: 20 }),
-  ))
+  )) {
     cluster.plain.push({ use: 'datagram', bytes: encodeFrame({ ...header!, message }) });
+  }
   return { cluster, all: [n1, again, n3, n4, n5] };
 }
 

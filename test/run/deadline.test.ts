@@ -32,13 +32,15 @@ describe('the deadline', () => {
           boot += ranMs + sleptMs;
           if (leftMs() > 0 && choice() === 0) ackedAt = { hr, boot };
           if (choice() < 2) requests.push({ sentAt: { hrMs: hr, bootMs: boot }, answer: null });
-          for (const request of requests)
+          for (const request of requests) {
             if (request.answer === null && choice() === 0) request.answer = Math.floor(leftMs());
+          }
           // Answers may arrive late and in any order.
           const arrived = requests.findIndex(({ answer }) => answer !== null && choice() === 0);
           const [request] = arrived < 0 ? [] : requests.splice(arrived, 1);
-          if (request !== undefined && (request.answer ?? 0) > 0)
+          if (request !== undefined && (request.answer ?? 0) > 0) {
             deadline.extend(request.sentAt, request.answer ?? 0, { hrMs: hr, bootMs: boot });
+          }
           expect(deadline.leftMs({ hrMs: hr, bootMs: boot })).toBeLessThanOrEqual(
             Math.max(0, leftMs()),
           );

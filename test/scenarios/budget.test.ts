@@ -47,8 +47,9 @@ test.for([
   { who: 'a voter', side: [LONER] },
   { who: 'one of the three voters that it hears', side: [0, 1, 20, 21, 22, LONER] },
 ])('a host finds its only bridge in time if that is $who', { tags: 'slow' }, ({ side }) => {
-  for (const seed of range(1, 8))
+  for (const seed of range(1, 8)) {
     expect(cutOff(seed, side, 3)).toMatchObject({ fenced: [], helpers: [3] });
+  }
 });
 
 // A host that hears nobody takes it for an outage, and it only hears such a bridge when gossip

@@ -126,8 +126,9 @@ test('while a cut flaps every 6 s, the minority trusts none of its suspicions', 
     if (ms % 12_000 === 0) cluster.cut(five, rest);
     if (ms % 12_000 === 6000) cluster.heal();
     cluster.pass(POLL_MS);
-    for (const host of five.filter(({ node }) => node.side === 'majority'))
+    for (const host of five.filter(({ node }) => node.side === 'majority')) {
       expect(host.memberSummary()).not.toContain('suspect');
+    }
   }
 });
 

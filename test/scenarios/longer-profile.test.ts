@@ -13,8 +13,9 @@ const profileOf = ({ node }: SimulatedAgent): string => node.timings.profile;
 test('every duration grows from one profile to the next', () => {
   for (const [i, name] of PROFILE_NAMES.slice(1).entries()) {
     const { profile: _, ...shorter } = PROFILES[PROFILE_NAMES[i]!];
-    for (const key of Object.keys(shorter) as (keyof typeof shorter)[])
+    for (const key of Object.keys(shorter) as (keyof typeof shorter)[]) {
       expect(PROFILES[name][key]).toBeGreaterThan(shorter[key]);
+    }
   }
 });
 

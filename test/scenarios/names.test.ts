@@ -93,8 +93,9 @@ test('a forgotten process whose introduction arrives late is only shown until we
 
   const shown = () => observer.node.members(observer.nowMs()).find(({ name }) => name === 'n4');
   cluster.world.links.replayedUntilMs = cluster.scheduler.nowMs;
-  for (const { from, to, bytes } of cluster.captured)
+  for (const { from, to, bytes } of cluster.captured) {
     if (from === crashed.address && to === observer.address) cluster.resend(from, to, bytes);
+  }
   cluster.pass(1);
   expect(shown()?.id).toBe(crashed.node.id);
 
@@ -135,8 +136,9 @@ describe('a gossip-only agent', () => {
     gossipers[0]!.crash();
     cluster.pass(10_000);
 
-    for (const agent of [second, ...gossipers.slice(1)])
+    for (const agent of [second, ...gossipers.slice(1)]) {
       expect(agent.view('g1')).toMatchObject({ address: second.address, state: 'alive' });
+    }
   });
 
   test('that restarts at another address along with nine others does not wait for the roll call', () => {
@@ -173,7 +175,8 @@ describe('a gossip-only agent', () => {
 
     for (const agent of observers) expect(agent.view('g1')?.address).toBe(restarted.address);
     cluster.pass(10_000);
-    for (const { memberEvents } of others)
+    for (const { memberEvents } of others) {
       expect(memberEvents.map(({ type }) => type)).not.toContain('member-suspect');
+    }
   });
 });

@@ -31,8 +31,9 @@ describe.each([
     const host = sim.host(0);
     const work = { burstMs: 0, workMs: 1e9, onWork: () => {}, onInterrupted: () => {} };
     host.requestLock({ lock: 'command' });
-    for (const overrun of ['report', 'kill'] as const)
+    for (const overrun of ['report', 'kill'] as const) {
       host.startProgram(overrun, { ...work, overrun });
+    }
     pass(4 * leaseMs);
     const places = () => host.children.map(({ place }) => place).filter((place) => place !== null);
     const before = places();

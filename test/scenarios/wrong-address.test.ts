@@ -39,10 +39,11 @@ test.each([
   const { cluster, others, n4 } = advertising(ELSEWHERE, options);
   for (let i = 0; i < 4; i++) {
     cluster.pass(10_000);
-    for (const agent of [...others, n4])
+    for (const agent of [...others, n4]) {
       expect(messagesOf(agent)).toStrictEqual([
         "n4 advertises 10.0.0.77:7946, where it doesn't answer, but its packets come from 10.0.0.4",
       ]);
+    }
   }
   expect(verdictOf(n4)?.worksForOthers).toBe(false);
 });

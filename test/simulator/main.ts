@@ -178,8 +178,9 @@ async function exploreStories(
 
 function playStory(name: string, seed: number, text: string): boolean {
   const schedule = readSchedule(text);
-  if (schedule === null)
+  if (schedule === null) {
     throw new UsageError(`--schedule=${text}: write it as first-come, or as 12:lost,15:overtaken`);
+  }
   const violation = playSchedule(name, seed, schedule, {
     narrate: (atMs, who, what) => print(narration(atMs, who, what)),
   });
@@ -230,8 +231,9 @@ function printVerdict(problem: readonly string[]): boolean {
 
 function parseDurationMs(given: string): number {
   const [, count, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(given) ?? [];
-  if (unit === undefined)
+  if (unit === undefined) {
     throw new UsageError(`--until=${given}: not a duration; write it as 500ms, 120s, 5m or 1h`);
+  }
   return Number(count) * UNIT_MS[unit]!;
 }
 

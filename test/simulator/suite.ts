@@ -52,8 +52,9 @@ export async function runSuite(
     print(`${isOk ? 'ok' : 'FAILED'}: ${words.join('\n  ')}`);
   };
   if (parts.includes('scenes')) await playLongScenes(budget.seed, workers, recordResult);
-  if (parts.includes('failover-delay'))
+  if (parts.includes('failover-delay')) {
     await playFailoverDelayScenes(budget.seed, workers, recordResult);
+  }
   if (parts.includes('mutants')) await huntMutants(workers, recordResult);
   if (parts.includes('graphs')) await playGraphs(workers, recordResult);
   if (parts.includes('stories')) await exploreStories(budget.seed, workers, recordResult);
@@ -168,8 +169,9 @@ async function playRandomSeeds(
     'ordinary+failover-delay',
   ];
   const seconds = budget.seconds / scenes.length;
-  for (const scene of scenes)
+  for (const scene of scenes) {
     await playSeedsOf(scene, { ...budget, seconds }, workers, recordResult);
+  }
 }
 
 async function playSeedsOf(

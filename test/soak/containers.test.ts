@@ -71,8 +71,9 @@ describeMachines(
 
     test('runs on one host, and its containers stop cleanly when it moves', async () => {
       await m1.run(`${ADD} && cp /etc/quorate/services/my-shop.toml /mnt/share/`);
-      for (const machine of [m2, m3])
+      for (const machine of [m2, m3]) {
         await machine.run('cp /mnt/share/my-shop.toml /etc/quorate/services/');
+      }
       await moveTo(m1);
       await moveTo(m2);
       for (const machine of [m1, m3]) await machine.run(`! ${SERVER}`);
@@ -104,8 +105,9 @@ describeMachines(
     test('does not start after an unsafe edit, and the status says what to change', async () => {
       await m1.run('quorate stop my-shop');
       const override = '/srv/shop/compose.override.yaml';
-      for (const machine of machines.all)
+      for (const machine of machines.all) {
         await writeFile(machine, override, 'services: { web: { restart: always } }\n');
+      }
       await m1.run('quorate start my-shop || true');
       await m1.waitFor(`quorate status my-shop | grep 'remove restart (in web)'`);
       for (const machine of machines.all) await machine.run(`! ${SERVER}`);

@@ -88,8 +88,9 @@ describeMachines(
       const dropIncoming = 'PREROUTING --table raw --in-interface eth0 --protocol udp --jump DROP';
       await m3.run(`iptables --append ${dropIncoming} && conntrack --flush`);
       await m3.run(publishAt('172.30.0.2'));
-      for (const { address } of [m1, m2])
+      for (const { address } of [m1, m2]) {
         await m3.waitFor(`conntrack -L -p udp --src 172.30.0.2 --dst ${address} | grep sport=7946`);
+      }
       await m3.run(`iptables --delete ${dropIncoming}`);
       await waitUntilHealthy();
 

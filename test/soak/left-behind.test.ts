@@ -38,8 +38,9 @@ describeMachines('a service that moves', () => {
 
   beforeAll(async () => {
     await machines.createCluster();
-    for (const [name, text] of Object.entries(MOUNTS))
+    for (const [name, text] of Object.entries(MOUNTS)) {
       await writeFile(m1, `'${UNITS}/${name}'`, text);
+    }
     await m1.run('systemctl enable data-local.mount data-iscsi.mount data-auto.automount');
     await writeFile(m1, `${UNITS}/worker.service`, IDLE);
     await writeFile(m1, `${UNITS}/setup.service`, '[Service]\nType=oneshot\nExecStart=true\n');

@@ -19,8 +19,9 @@ describeMachines('an upgrade', () => {
     const machines = await newMachines(3, { areCopies: true });
     const [host, other] = machines.all as [Machine, Machine];
     await machines.createCluster();
-    for (const one of machines.all)
+    for (const one of machines.all) {
       await writeFile(one, '/etc/quorate/services/web.toml', 'run = "sleep 1d"');
+    }
     await host.waitFor('systemctl is-active quorate-service@web || quorate move web m1');
     await writeFile(host, '/usr/local/bin/backup', BACKUP);
     const [cronLine] = /quorate run .*/.exec(exampleOf('run', '/usr/local/bin/backup'))!;

@@ -104,8 +104,9 @@ describeMachines(
       await onAll('! journalctl | grep -E "Timeout\\w+Warning"');
       for (const status of await onAll(
         'curl -s --unix-socket /run/quorate/quorate.sock q/v1/status',
-      ))
+      )) {
         expect(JSON.parse(status).uptimeMs / 1000).toBeGreaterThan(time.uptimeAt(2 ** 31));
+      }
     });
 
     test('accept a young agent, and hand it the service', async () => {

@@ -101,8 +101,9 @@ describeMachines('exactly one instance', () => {
     await machines.createCluster();
     await manager.run(`docker swarm init --availability drain --advertise-addr ${manager.address}`);
     const token = (await manager.run('docker swarm join-token --quiet worker')).trim();
-    for (const host of [m1, m2])
+    for (const host of [m1, m2]) {
       await host.run(`docker swarm join --token ${token} ${manager.address}`);
+    }
     // There is no registry and no bridge, and the worker records its runs in the shared directory.
     const here =
       '--no-resolve-image --detach --network host --mount type=bind,src=/mnt/share,dst=/mnt/share';

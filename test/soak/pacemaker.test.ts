@@ -63,10 +63,11 @@ describeMachines('a Pacemaker resource group', () => {
     await machines.createCluster();
     await m1.run(step('crm_attribute'));
     await Promise.all(all.map((host) => host.run(step('systemctl disable --now pacemaker'))));
-    for (const host of all)
+    for (const host of all) {
       expect(await host.run('ip address; systemctl is-active nginx || true')).not.toMatch(
         /10\.77\.0\.100|^active/m,
       );
+    }
     await m1.run(step('quorate services add web'));
     expect(await m2.waitFor(ASK)).toBe('m1\n');
 

@@ -28,8 +28,9 @@ describeMachines('the profile', () => {
     await first.waitFor('quorate status | grep "All is well"');
     expect(await token()).toBe(oldToken);
 
-    for (const step of ['systemctl disable --now', 'profile = "lan"'])
+    for (const step of ['systemctl disable --now', 'profile = "lan"']) {
       for (const host of all) await host.run(`set -e\n${exampleOf('voters', step)}`);
+    }
     const stoppedAtMs = Date.now();
     await up(all, exampleOf('voters', 'quorate up'));
 

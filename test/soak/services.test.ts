@@ -209,8 +209,9 @@ describeMachines('services on three machines', () => {
     // Without its drop-in, the unit must not start on all hosts at the next boot.
     await holder.run('quorate services remove board');
     await onAll('rm -f /etc/quorate/services/board.toml');
-    for (const machine of machines.all)
+    for (const machine of machines.all) {
       await machine.waitFor('[ "$(systemctl is-enabled board)" = disabled ]');
+    }
   });
 
   test('the command of a service can be secret, even if it runs as another user', async () => {
@@ -404,8 +405,9 @@ describeMachines('services on three machines', () => {
     await addServices(['site'], machines.all, 'unit = "site.service"');
     await runs.started('site');
     // Add the second file to the other hosts before the one that runs the unit.
-    for (const machine of machines.all.toReversed())
+    for (const machine of machines.all.toReversed()) {
       await addServices(['again'], [machine], 'unit = "site.service"');
+    }
     await machines.all[0]!.waitFor(
       '[ "$(quorate status again | grep -c "site.toml also names site.service")" -ge 3 ]',
     );

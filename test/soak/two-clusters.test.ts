@@ -24,8 +24,9 @@ describeMachines('a cluster that has stood down', () => {
     await prod[0]!.run(`cd /mnt/share && ${create}`);
     for (const host of prod) await host.run(`cp /mnt/share/new.key . && ${replace}`);
 
-    for (const host of [...prod, ...staging])
+    for (const host of [...prod, ...staging]) {
       await host.waitFor('quorate status | grep "All is well"');
+    }
     expect(await statusOf(prod[0]!)).toMatchObject({ clusterId });
     expect(await prod[0]!.run('quorate failover-delay')).toContain('5s');
   });

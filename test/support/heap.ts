@@ -15,8 +15,9 @@ export function countObjects(json: string, ignored: readonly string[] = []): Map
   for (const { type, name, references } of reached) {
     const kind = type === 'object' ? name : type;
     if (COUNTED_TYPES.test(type)) counts.set(kind, (counts.get(kind) ?? 0) + 1);
-    for (const { field, to } of references)
+    for (const { field, to } of references) {
       if (field === null || !ignored.includes(`${name}.${field}`)) reached.add(nodes[to]!);
+    }
   }
   return counts;
 }

@@ -17,8 +17,9 @@ export function reachableFrom(root: object): Map<unknown, string> {
     }
     const isPlain = [Object.prototype, null].includes(Object.getPrototypeOf(value));
     const fields = [...Object.entries(value), ...(isPlain ? [] : privateFieldsOf(value, session))];
-    for (const [name, child] of fields)
+    for (const [name, child] of fields) {
       add(child, `${isPlain ? place : value.constructor.name}.${name}`);
+    }
   }
   session.disconnect();
   return found;

@@ -36,11 +36,12 @@ test('if one tag is refused, it sets none and says why', async () => {
     ['--remove metrics a=1', EXIT.usage, 'takes one name'],
     ['--remove metrcs', EXIT.failure, 'metrics'],
   ] as const;
-  for (const [line, code, reason] of cases)
+  for (const [line, code, reason] of cases) {
     expect(await run(`tag ${line} --socket ${agent.socketPath}`), line).toEqual({
       code,
       out: '',
       err: expect.stringContaining(reason),
     });
+  }
   expect(await tagsSeenBy(agent)).toEqual({ metrics: '9100' });
 });

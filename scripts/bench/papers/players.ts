@@ -73,12 +73,17 @@ class Recording {
       const atMs = startMs + change.atMs;
       stage.runUntil(atMs);
       for (const host of change.hosts) {
-        if (change.kind === 'crash') stage.crash(host);
-        else if (change.kind === 'start') stage.start(host);
-        else if (change.kind === 'loss')
+        if (change.kind === 'crash') {
+          stage.crash(host);
+        } else if (change.kind === 'start') {
+          stage.start(host);
+        } else if (change.kind === 'loss') {
           for (const to of change.to) this.#loss[host * count + to] = change.share;
-        else if (change.kind === 'pause') stage.pause(host, change.forMs);
-        else if (change.kind === 'hold') this.#heldUntilMs[host] = atMs + change.forMs;
+        } else if (change.kind === 'pause') {
+          stage.pause(host, change.forMs);
+        } else if (change.kind === 'hold') {
+          this.#heldUntilMs[host] = atMs + change.forMs;
+        }
       }
     }
     stage.runUntil(startMs + endMs);
@@ -104,8 +109,9 @@ export const GOSSIP_ONLY: Player = {
       for (const member of changed) {
         const of = numbers.get(member.info.address)!;
         const shown = list.named(member.info.name).findLast(({ isLive }) => isLive) ?? member;
-        if (of !== by)
+        if (of !== by) {
           recording.record({ by, of, isUp: shown.isLive, isUnstable: isUnstable(shown) });
+        }
       }
     };
     return recording.perform({
@@ -151,10 +157,13 @@ export const WITH_LEASES: Player = {
         const { isReachable = false, isUnstable = false } = row ?? {};
         const of = Number(event.member.slice(1)) - 1;
         recordSelf(host);
-        if (of !== host.index)
+        if (of !== host.index) {
           recording.record({ by: host.index, of, isUp: isReachable, isUnstable });
-        else if (isUnstable) unstable.add(host);
-        else unstable.delete(host);
+        } else if (isUnstable) {
+          unstable.add(host);
+        } else {
+          unstable.delete(host);
+        }
       },
     };
     const voters = Math.min(count, VOTERS);

@@ -43,11 +43,12 @@ export class KeyManager {
 
   /** Removes expired keys. If the write fails, the next call tries again. */
   async expire(): Promise<void> {
-    if (this.#keyring.withoutExpired(Date.now()) !== this.#keyring)
+    if (this.#keyring.withoutExpired(Date.now()) !== this.#keyring) {
       await this.#update(
         (keyring) => keyring.withoutExpired(Date.now()),
         'an old key has expired',
       ).catch(() => {});
+    }
   }
 
   async add(held: KeyringEntry): Promise<void> {
@@ -122,11 +123,12 @@ export class KeyManager {
         const keyring = next(before);
         if (keyring === before) return;
         const { stateDir } = this.#deps;
-        if (stateDir !== null)
+        if (stateDir !== null) {
           await writeKeyring(stateDir, keyring).catch((thrown: Error) => {
             if (mustBeWritten) throw thrown;
             this.#deps.logger.warn({ reason: thrown.message }, 'keys-not-written');
           });
+        }
         this.#keyring = keyring;
         this.#deps.logger.info(
           {

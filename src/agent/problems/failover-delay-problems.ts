@@ -18,7 +18,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
       'A shorter failover delay cannot end this wait, ' +
       'because that host would never learn of the change',
   }));
-  if (isLivingOffDelay && isHeardByMajority)
+  if (isLivingOffDelay && isHeardByMajority) {
     problems.push({
       code: 'no-majority',
       message:
@@ -28,7 +28,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
         'after a crash or a power failure of these voters, wait: ' +
         'services start again when their last sessions have ended',
     });
-  else if (isLivingOffDelay)
+  } else if (isLivingOffDelay) {
     problems.push({
       code: 'no-majority',
       message:
@@ -36,7 +36,8 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
         `but will stop ${deadlineText(leaseLeftMs)}`,
       hint: 'repair the network before then. To test the connections: quorate doctor',
     });
-  if (recoversInMs > 0)
+  }
+  if (recoversInMs > 0) {
     problems.push({
       code: 'waiting-for-session',
       message:
@@ -44,6 +45,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
         `delay: this cluster will start them ${deadlineText(recoversInMs)}`,
       hint: 'wait until then',
     });
+  }
   return problems;
 }
 

@@ -30,7 +30,7 @@ export interface HostFacts {
 export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): readonly Problem[] {
   const { directory, trouble } = disk ?? {};
   const problems: Problem[] = [];
-  if (trouble === 'full')
+  if (trouble === 'full') {
     problems.push({
       code: 'disk-full',
       message:
@@ -39,7 +39,8 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
         'but a later one may stop this agent',
       hint: `free some space: df -h ${directory}`,
     });
-  if (trouble === 'silent' || trouble === 'unwritable')
+  }
+  if (trouble === 'silent' || trouble === 'unwritable') {
     problems.push({
       code: 'disk-unresponsive',
       message:
@@ -48,17 +49,19 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
         'so this agent cannot vote: if another host fails, its services may not start elsewhere',
       hint: `check the directory (ls -la ${directory}) and its disk (journalctl -k). If it does not recover, restart this host`,
     });
+  }
   // Otherwise a typo made today would go unnoticed until it keeps the agent from starting at the
   // next boot. The reason stays in the log: it may quote a password, and every host shows problems.
-  if (hasReloadFailed)
+  if (hasReloadFailed) {
     problems.push({
       code: 'settings-refused',
       message:
         'the agent is still using its old settings, and would fail to start with the new ones',
       hint: 'see why, on that host: quorate config check. If that finds nothing, look for "not reloaded" in the agent\'s log. Then reload again',
     });
+  }
   // A shorter setting is no problem. After `quorate profile`, every host has one.
-  if (isLongerProfile(profile.configured, profile.used))
+  if (isLongerProfile(profile.configured, profile.used)) {
     problems.push({
       code: 'profile-differs',
       message:
@@ -68,6 +71,7 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
         `to change the cluster: quorate profile ${profile.configured}. ` +
         `Otherwise, start this agent with ${setting('profile', profile.used)}`,
     });
+  }
   return problems;
 }
 

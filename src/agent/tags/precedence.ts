@@ -54,8 +54,9 @@ export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement
 /** Returns why these tags don't all fit, or null. */
 export function validateRoom(entries: readonly TagEntry[]): Refusal {
   const reserved = new Map<string, string>();
-  for (const entry of entries)
+  for (const entry of entries) {
     if (needsMoreRoom(reserved, entry)) reserved.set(entry.name, entry.value);
+  }
   return validateTagList([...reserved]);
 }
 

@@ -32,8 +32,9 @@ export class TagFile {
       if (problem !== null) throw new Error(problem);
       return tags.map((tag) => ({ ...tag, rank: 'stored' }));
     } catch (thrown) {
-      if (errnoOf(thrown) !== 'ENOENT')
+      if (errnoOf(thrown) !== 'ENOENT') {
         logger.warn({ path: this.#path, reason: describeErrno(thrown) }, 'tags-unreadable');
+      }
       return [];
     }
   }

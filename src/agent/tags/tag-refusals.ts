@@ -78,12 +78,13 @@ export function refuseRemoval(name: string, existing: readonly TagEntry[]): TagR
 
 function tagTakenRefusal({ name, rank }: TagEntry): TagRefusal {
   const code = 'tag-taken';
-  if (rank === 'settings')
+  if (rank === 'settings') {
     return {
       code,
       message: `the tag ${name} comes from the agent's settings`,
       hint: 'change it there, then: systemctl reload quorate',
     };
+  }
   const message =
     rank === 'stored'
       ? `the tag ${name} is set permanently`

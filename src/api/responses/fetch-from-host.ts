@@ -17,8 +17,9 @@ export async function fetchFromHost<T>(
   schema: Schema<T>,
 ): Promise<T | undefined> {
   const answer = await agent.peers.read(member, target, VIEW_TIMEOUT_MS);
-  if (typeof answer === 'string' || answer.status !== 200 || answer.body.length > BODY_LENGTH_MAX)
+  if (typeof answer === 'string' || answer.status !== 200 || answer.body.length > BODY_LENGTH_MAX) {
     return undefined;
+  }
   try {
     return schema(JSON.parse(answer.body));
   } catch {

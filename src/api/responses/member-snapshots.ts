@@ -127,8 +127,9 @@ class LineBuilder {
 
   #encodePending(): void {
     const neededBytes = this.#length + Buffer.byteLength(this.#pending);
-    if (neededBytes > this.#buffer.length)
+    if (neededBytes > this.#buffer.length) {
       this.#buffer = Buffer.concat([this.#buffer], 2 * neededBytes);
+    }
     this.#length += this.#buffer.write(this.#pending, this.#length);
     this.#pending = '';
   }

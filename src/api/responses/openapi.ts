@@ -9,8 +9,9 @@ import { readFileSync } from 'node:fs';
 declare const OPENAPI: string | undefined;
 
 export function openApiDocument(): string {
-  if (typeof OPENAPI === 'undefined')
+  if (typeof OPENAPI === 'undefined') {
     return readFileSync(new URL('../openapi.json', import.meta.url), 'utf8');
+  }
   const { brotliDecompressSync } = process.getBuiltinModule('node:zlib');
   return brotliDecompressSync(Buffer.from(OPENAPI, 'base64')).toString();
 }

@@ -82,13 +82,15 @@ export class AgentCheck {
   #lineFor(request: string): string {
     const { view } = this.#agent;
     const self = view.member(view.name, this.#agent.nowMs());
-    if (request === 'load' && self !== null)
+    if (request === 'load' && self !== null) {
       return self.drained !== null ? 'up drain' : `ready up ${weightPercent(self.load)}%`;
+    }
     const lock = request === 'leader' ? LEADER_LOCK : /^lock +(\S+)$/.exec(request)?.[1];
     if (request !== '' && lock === undefined) return 'down #unknown-agent-send';
     if (self === null || !isQuorate(this.#agent)) return 'down #no-quorum';
-    if (lock !== undefined && !this.#hasHeldLongEnough(lock))
+    if (lock !== undefined && !this.#hasHeldLongEnough(lock)) {
       return lock === LEADER_LOCK ? 'down #not-the-leader' : 'down #lock-not-held';
+    }
     // `drain` lets open connections finish, and `ready` cancels it. A lock's holder never drains,
     // because no other host can take its requests until the lock has moved.
     return lock === undefined && self.drained !== null ? 'up drain' : 'ready up 100%';

@@ -44,8 +44,9 @@ const hashes = new WeakMap<object, number>();
 
 /** Hashes immutable, JSON-like data. The order of an object's properties doesn't matter. */
 export function hashOfData(data: unknown): number {
-  if (typeof data !== 'object' || data === null)
+  if (typeof data !== 'object' || data === null) {
     return hash32(`${typeof data} ${data}`, 0x1b873593);
+  }
   const cached = hashes.get(data);
   if (cached !== undefined) return cached;
 

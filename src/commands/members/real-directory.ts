@@ -11,8 +11,9 @@ import { basename, dirname, join, resolve } from 'node:path';
 /** Creates the directory if necessary. Throws if any part of its path is a link. */
 export function inRealDirectory<T>(directory: string, work: (pinned: string) => T): T {
   const path = resolve(directory);
-  if (!existsSync(path))
+  if (!existsSync(path)) {
     inRealDirectory(dirname(path), (parent) => mkdirSync(join(parent, basename(path))));
+  }
 
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY);
   const pinned = `/proc/self/fd/${descriptor}`;

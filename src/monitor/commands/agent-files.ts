@@ -94,8 +94,9 @@ function requireReadable(account: Account, what: string, path: string): void {
  * any file, and a directory such as /root or /etc/ssl/private isn't ours to hand over.
  */
 function repairHint(account: Account, path: string): string {
-  if (String(statSync(dirname(path)).uid) === account.uid)
+  if (String(statSync(dirname(path)).uid) === account.uid) {
     return `chown --no-dereference ${account.name} ${shellWord(path)}`;
+  }
   const directories = new Set([path, realpathSync(path)].flatMap(directoriesAbove));
   const closed = [...directories].filter((directory) => isDenied(account, '-x', '.', directory));
   const shared = closed.find((directory) => basename(directory) !== 'quorate');

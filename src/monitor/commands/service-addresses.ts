@@ -52,8 +52,9 @@ function isInOwnSubnet(ip: string): boolean {
   const familyOf = (host: string) => (isIP(host) === 6 ? 'ipv6' : 'ipv4');
   const subnets = new BlockList();
   for (const { address, cidr } of Object.values(networkInterfaces()).flatMap((all = []) => all)) {
-    if (cidr !== null && !isLinkLocalHost(address))
+    if (cidr !== null && !isLinkLocalHost(address)) {
       subnets.addSubnet(address, Number(cidr.split('/')[1]), familyOf(address));
+    }
   }
   return subnets.check(ip, familyOf(ip));
 }

@@ -61,8 +61,9 @@ function stateText(
     const work = services.length > 0 ? formatNames(services) : 'anything';
     return `${self} has no majority, and can't tell whether any host runs ${work}`;
   }
-  if (first !== undefined)
+  if (first !== undefined) {
     return others.length === 0 ? first.message : `${first.message} (and ${others.length} more)`;
+  }
   if (isAllClear) return allClearText(setAside);
   return silent.length > 0 ? `No answer from ${formatNames(silent)}` : 'Recovering';
 }

@@ -50,8 +50,9 @@ export class PeerReports {
     if (
       isRecent &&
       identityOf(this.values.parse(entry, parseProblems) ?? []) === identityOf(shared)
-    )
+    ) {
       return;
+    }
     this.values.publish({ [PROBLEMS_KEY]: shared.length === 0 ? null : JSON.stringify(shared) });
   }
 

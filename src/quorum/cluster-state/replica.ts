@@ -127,8 +127,9 @@ export class Replica {
   }
 
   receiveDeltas({ base, changes }: Deltas, step: Step): void {
-    for (const [i, change] of changes.entries())
+    for (const [i, change] of changes.entries()) {
       this.#applyDecided(base + 1 + i, change, false, step);
+    }
   }
 
   /** Handles a whole cluster state from a peer. */

@@ -80,11 +80,12 @@ export class ClusterStateReplicator {
   /** Requests the cluster state over TCP. */
   requestSync(target: Address, step: Step): void {
     const { clusterId, info } = this.#self;
-    if (clusterId !== null)
+    if (clusterId !== null) {
       step.request(
         { kind: 'sync', address: target },
         { kind: 'sync', clusterId, address: info.address, stateHash: this.#replica.hash },
       );
+    }
   }
 
   /**

@@ -109,8 +109,9 @@ export class NewHost {
     return entries.flatMap((entry) => {
       const hosts = this.#hostsByEntry.get(entry) ?? [];
       // Some platforms publish a host's name only while it's up, so a failed lookup counts as one.
-      if (hosts.length === 0)
+      if (hosts.length === 0) {
         return [{ name: { entry, address: null }, addresses: [], answeredBy: [] }];
+      }
       return hosts.map((addresses) => ({
         name: { entry, address: hosts.length === 1 ? null : addresses[0]! },
         addresses,

@@ -267,8 +267,9 @@ export class ClusterMembers {
 
   /** R6: whether another process uses this member's id. */
   useOfId(member: ClusterMember, now: MonotonicMs): VoteCheckReply['use'] {
-    if (this.holdsId(member))
+    if (this.holdsId(member)) {
       return now - member.directSince >= this.#timings.failMs ? 'free' : 'new';
+    }
     const current = this.#byId.get(member.id);
     if (current === undefined || !this.#wasAliveSinceStart(current)) return 'unclear';
     // Learning of a session is no proof that its process still runs, and a restarted voter that is
@@ -398,8 +399,9 @@ export class ClusterMembers {
   /** Removes processes without a session that nobody has heard lately. */
   sweep(now: MonotonicMs): void {
     for (const member of [...this.others, ...this.#duplicates]) {
-      if (!member.hasSession && now - member.knownAliveAt > 2 * this.#timings.failMs)
+      if (!member.hasSession && now - member.knownAliveAt > 2 * this.#timings.failMs) {
         this.#remove(member);
+      }
     }
   }
 

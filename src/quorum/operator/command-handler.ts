@@ -153,8 +153,9 @@ export class CommandHandler {
     const isAllowed = !isDeparting || isWayOut || command.kind === 'release-lock';
     if (!isAllowed || state.is('exiting')) return refused('leaving', 'this agent is leaving');
     const { info } = this.#self;
-    if (info.meta.isGossipOnly && !NEEDS_NO_SESSION.has(command.kind))
+    if (info.meta.isGossipOnly && !NEEDS_NO_SESSION.has(command.kind)) {
       return onlyGossips(info.name);
+    }
 
     // Without a majority, a change would only happen later, when it may no longer be wanted.
     const mayChange = components !== null && canChangeClusterState;
@@ -320,8 +321,9 @@ export class CommandHandler {
       namespace === 'drained' &&
       current === null &&
       sessionNamed(clusterState, name) === undefined
-    )
+    ) {
       return nobodyNamed(name);
+    }
 
     // Repeating an order doesn't change who gave it, or when.
     const original = isOrder(entry) && current?.value === value ? current : entry;
@@ -487,8 +489,9 @@ export class CommandHandler {
     const isInCluster = idNamed(components?.replica.clusterState ?? null, name) !== undefined;
     if (!isInCluster) {
       if (name === info.name) return thisAgent(name);
-      if (gossipOnly.length > 0)
+      if (gossipOnly.length > 0) {
         return listed.some(({ isLive }) => isLive) ? stillAlive(name) : DONE;
+      }
     }
     if (components !== null) return this.#forgetInCluster(ticket, name, components, step);
     if (!info.meta.isGossipOnly) return NO_CLUSTER;

@@ -110,8 +110,9 @@ export class VoteChecker {
   /** Reacts to a new cluster state, which may make us a voter or open a session for our id. */
   onAdopted(clusterState: ClusterState, before: ClusterState | null, now: MonotonicMs): void {
     const { id, incarnation } = this.#self;
-    for (const voter of this.#writesByVoter.keys())
+    for (const voter of this.#writesByVoter.keys()) {
       if (!isVoter(clusterState, voter)) this.#writesByVoter.delete(voter);
+    }
 
     // A new voter doesn't know which leases the others have granted, so it waits them all out.
     const isNewVoter = before !== null && isVoter(clusterState, id) && !isVoter(before, id);

@@ -35,8 +35,9 @@ export function readExistingState(): ExistingState {
 
 /** Joining with a different key would cut this host off from the cluster that it belongs to. */
 export function refuseOtherCluster({ keyring, clusterId }: ExistingState, key: Key | null): void {
-  if (key === null || clusterId === null || keyring === null || keyring.get(key.id) !== undefined)
+  if (key === null || clusterId === null || keyring === null || keyring.get(key.id) !== undefined) {
     return;
+  }
   throw new Failure(
     EXIT.failure,
     `up: this host is already in a cluster, which has the key ${keyIdText(keyring.first.id)}, and not ${keyIdText(key.id)}`,

@@ -72,9 +72,11 @@ test('each reader sees each event once and in order, or is told that it was lost
           return slice.events.length;
         };
         for (const { kind, count } of steps) {
-          if (kind === 'read') read(count);
-          else
+          if (kind === 'read') {
+            read(count);
+          } else {
             for (let i = 0; i < count; i++) log.append(event(`n${log.lastId + 1 - base}`), 0, kind);
+          }
         }
         while (read(4) > 0) {
           // Drain whatever is left.
@@ -89,8 +91,9 @@ test('each reader sees each event once and in order, or is told that it was lost
 test('the events of gossip-only members only displace each other', () => {
   const log = new EventLog(0, 2);
   log.append({ type: 'member-failed', member: 'n2', reason: '' });
-  for (let i = 0; i < 100; i++)
+  for (let i = 0; i < 100; i++) {
     log.append({ ...event(`g${i}`), isGossipOnly: true }, 0, 'gossip-only');
+  }
   expect(log.after(0, 10)).toMatchObject({ lost: 0, events: [{ member: 'n2' }] });
   expect(log.after(1, 10)).toMatchObject({
     lost: 98,

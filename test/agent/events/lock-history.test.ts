@@ -92,11 +92,12 @@ test('only the latest turns of a limited number of locks are kept', () => {
   const { history, lock, web } = quorateAgent();
   for (let token = 0; token < 100; token++) lock('lock-acquired', 'n1', token, token);
   expect(web()?.turns).toHaveLength(16);
-  for (let i = 0; i < 2000; i++)
+  for (let i = 0; i < 2000; i++) {
     history.track(
       { type: 'lock-acquired', member: 'n1', lock: `l${i}`, slot: 0, token: i, reason: '' },
       0,
     );
+  }
   expect(history.locks.size).toBe(1000);
 });
 
@@ -129,8 +130,9 @@ test('an agent that was cut off does not know how long the takeover took', () =>
 test('a busy slot does not hide the failover of a quiet one', () => {
   const { history, lock, web } = quorateAgent();
   lock('lock-acquired', 'n1', 5, 0);
-  for (let token = 6; token < 100; token++)
+  for (let token = 6; token < 100; token++) {
     history.track({ ...HELD, member: 'n2', slot: 1, token }, token);
+  }
   lock('lock-lost', 'n1', 5, 5_000);
   expect(history.isFailover({ ...HELD, member: 'n3' }, 5_500)).toBe(true);
   expect(lock('lock-acquired', 'n3', 100, 5_500).previousHolder).toBe('n1');
@@ -141,8 +143,9 @@ test('a flood of lock names does not hide the loss of a turn whose start we miss
   const { history, lock } = quorateAgent();
   lock('lock-lost', 'n1', 5, 0);
   for (let token = 6; token < 1_100; token++) {
-    for (const type of ['lock-acquired', 'lock-released'] as const)
+    for (const type of ['lock-acquired', 'lock-released'] as const) {
       history.track({ ...HELD, type, lock: `order-${token}`, token }, token);
+    }
   }
   expect(history.isFailover({ ...HELD, member: 'n3' }, 5_500)).toBe(true);
 });

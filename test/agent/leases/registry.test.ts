@@ -471,8 +471,9 @@ describe('a lease', () => {
 
   test('is always available to services, however many locks other programs hold', () => {
     const { open } = setup();
-    for (let i = 0; i < 448; i++)
+    for (let i = 0; i < 448; i++) {
       open({ scope: 'lock', lock: { ...LOCK, name: `a${i}` }, reportsEnd: false });
+    }
     expect(() => open({ scope: 'lock', lock: LOCK, reportsEnd: false })).toThrow(
       'there was no room',
     );

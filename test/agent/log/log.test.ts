@@ -67,13 +67,15 @@ describe('the log on standard output', () => {
           ? startProgram('script', inTerminal, { stdio })
           : startChild(words[0]!, words.slice(1), { stdio });
       child.stdout?.pause();
-      if (kind === 'terminal')
+      if (kind === 'terminal') {
         await until(
           () => existsSync(reportPath) && readFileSync(reportPath, 'utf8') !== '',
           'it has ended its work',
           50_000,
         );
-      else expect(await ended(child)).toBe(0);
+      } else {
+        expect(await ended(child)).toBe(0);
+      }
       const { turns, dropped, logged } = JSON.parse(readFileSync(reportPath, 'utf8'));
       expect(turns).toBe(20);
       expect(dropped).toBeGreaterThan(0);

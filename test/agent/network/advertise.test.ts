@@ -72,8 +72,9 @@ describe('the configured address', () => {
     expect(advertisedByOption('10.0.0.9', { host: '10.0.0.5', port: 5 }, interfaces)?.address).toBe(
       '10.0.0.9:5',
     );
-    for (const host of [null, '0.0.0.0', '::'])
+    for (const host of [null, '0.0.0.0', '::']) {
       expect(advertisedByOption(null, { host, port: 5 }, interfaces)).toBeNull();
+    }
   });
 });
 

@@ -101,8 +101,9 @@ test('a drained host gets the requests for a lock until that lock moves', async 
 test("a mass failure doesn't make it go through its locks once per host", async () => {
   const held = vi.fn(() => []);
   const { events } = await startCheck(heldLease(), { held });
-  for (let i = 0; i < 999; i++)
+  for (let i = 0; i < 999; i++) {
     events.append({ type: 'member-suspect', member: `g${i}`, reason: '' });
+  }
   events.append({ type: 'lock-acquired', member: 'n1', reason: '' });
   expect(held).toHaveBeenCalledOnce();
 });

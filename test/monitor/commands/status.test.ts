@@ -362,7 +362,8 @@ describe('for scripts, status', () => {
       code: 77,
       err: 'quorate: q-ro.sock answers GET and HEAD only\n  → send it to q.sock\n',
     };
-    for (const line of ['leave', 'run --quorate -- true'])
+    for (const line of ['leave', 'run --quorate -- true']) {
       expect(await runWithAnswer(line, readOnly)).toMatchObject(expected);
+    }
   });
 });

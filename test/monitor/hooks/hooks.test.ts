@@ -46,7 +46,7 @@ function cluster(...settings: readonly HookOptions[]) {
   const pass = async (minutes: number, ...codes: readonly string[]): Promise<void> => {
     const all = codes.map((code) => ({ code, host: null, message: code, hint: 'fix it' }));
     for (let ms = 0; ms < minutes * 60_000; ms += 8000) {
-      for (const { alerts } of hosts)
+      for (const { alerts } of hosts) {
         alerts.update({
           nowMs: time.nowMs(),
           problems: all,
@@ -59,6 +59,7 @@ function cluster(...settings: readonly HookOptions[]) {
           setAside: '',
           isVoter: false,
         });
+      }
       await setImmediate();
       time.pass(8000);
     }
@@ -124,8 +125,9 @@ test('a reconnected hook waits for a cut-off hook, but not for others', async ()
     ['member-suspect', 1],
   ] as const) {
     const { pass, hosts, inbox } = cluster(hook('hang', first), hook('mail', 'reconnected'));
-    for (const type of [first, 'reconnected'] as const)
+    for (const type of [first, 'reconnected'] as const) {
       hosts[0]!.hooks.handleEvent({ id: 1, occurredAt: '', type, member: 'n1', reason: '' });
+    }
     await pass(1);
     expect(inbox).toHaveLength(count);
   }

@@ -151,8 +151,9 @@ export class Agent {
     const heard = this.#heard.get(other);
     const ageMs = nowMs - (heard?.atMs ?? Number.NEGATIVE_INFINITY);
     const session = this.host.knownState.sessions[other.name];
-    if (ageMs === 0 || (ageMs < SUSPECT_MS && !session?.end))
+    if (ageMs === 0 || (ageMs < SUSPECT_MS && !session?.end)) {
       return heard?.hasLease || other.role === 'gossip-only' ? 'alive' : 'fenced';
+    }
     if (session === undefined) return ageMs < LISTED_MS.gossipOnly ? 'suspect' : null;
     if (session.end === null) return 'suspect';
     return nowMs - session.sinceMs < LISTED_MS.withSession ? session.end : null;
@@ -165,16 +166,18 @@ export class Agent {
       const isLost = number !== session || end !== null;
       const event = { member: host.name, lock, slot: 1, token, reason: '' };
       this.emit({ ...event, type: isLost ? 'lock-lost' : 'lock-released' });
-      if (isLost && token === after.lastRun?.token && after.lastRun.result === 'running')
+      if (isLost && token === after.lastRun?.token && after.lastRun.result === 'running') {
         this.emit({
           ...event,
           type: 'job-failed',
           reason: 'its host failed, was paused or was cut off',
         });
+      }
     }
     for (const [lock, { host, token }] of Object.entries(after.locks)) {
-      if (before.locks[lock]?.token !== token)
+      if (before.locks[lock]?.token !== token) {
         this.emit({ type: 'lock-acquired', member: host.name, lock, slot: 1, token, reason: '' });
+      }
     }
   }
 
@@ -208,8 +211,9 @@ export class Agent {
       held: () => held,
       entries: (namespace) => {
         if (namespace === 'service') return [{ ...entry, namespace, name: 'web' }];
-        if (namespace === 'stopped' || namespace === 'drained')
+        if (namespace === 'stopped' || namespace === 'drained') {
           return knownState[namespace].map((name) => ({ ...entry, namespace, name }));
+        }
         if (namespace !== 'period' || lastRun === null) return [];
         return [{ ...entry, ...entryFor(lastRun) }];
       },

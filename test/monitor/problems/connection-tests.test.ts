@@ -30,7 +30,7 @@ test('an agent tests connections for others at a limited rate, and only to the r
   });
   const requester = peers.messagesOf('n2');
   requester.respond(CONNECTION_TESTS_CHANNEL, (_, reply) => reply({ small: 0, large: 0 }));
-  for (let i = 0; i < 100; i++)
+  for (let i = 0; i < 100; i++) {
     requester.request(
       CONNECTION_TESTS_CHANNEL,
       own,
@@ -38,8 +38,9 @@ test('an agent tests connections for others at a limited rate, and only to the r
       0,
       () => {},
     );
+  }
   expect(new Set(peers.asked)).toEqual(new Set(['n1']));
-  for (let i = 0; i < 100; i++)
+  for (let i = 0; i < 100; i++) {
     requester.request(
       CONNECTION_TESTS_CHANNEL,
       own,
@@ -47,6 +48,7 @@ test('an agent tests connections for others at a limited rate, and only to the r
       0,
       () => {},
     );
+  }
   await new Promise(setImmediate);
   // Ten small and ten large datagrams each time.
   expect(sentCount).toBe(16 * 20);

@@ -77,8 +77,9 @@ test("five hosts that fail one tag don't hide another tag from the alert", () =>
 
 test('the member list is read twice, however many different tags are failing', () => {
   const { peers, time, hosts } = fleet(50);
-  for (const host of hosts)
+  for (const host of hosts) {
     peers.change(host, { values: Values.NONE.with({ [`failing/${host}`]: '' }, time.nowMs()) });
+  }
   const view = peers.viewOf('n1');
   const members = vi.spyOn(view, 'members');
   expect(failingTags(view, time.nowMs())).toHaveLength(50);

@@ -115,8 +115,9 @@ test('with every share full, there is still room for all tags, and running servi
     range(50).map((i) => ({ code: 'disk-full', subject: String(i), message: long, hint: long })),
   );
   const keys = range(KEYS_MAX).map((i) => shortHash(String(i)));
-  for (const hook of ['email', 'chat', 'pager'])
+  for (const hook of ['email', 'chat', 'pager']) {
     receiptsOf(hook).record({ sentAtMs: 0, isAllClear: false, open: keys, earlier: keys });
+  }
   const tagBytes = TAG_LIMITS.totalBytesMax / TAG_LIMITS.countMax;
   const tags = range(TAG_LIMITS.countMax).map((i) => [
     tagKey(`t${i + 10}`),
@@ -140,8 +141,9 @@ test.each([
   const { time, reader, serviceReader, seen, set } = twoHosts();
   set({ [key]: value });
   time.pass(1000);
-  for (let i = 0; i < 3; i++)
+  for (let i = 0; i < 3; i++) {
     expect([reader.problems(), seen(), serviceReader.hasService('web')]).toEqual([[], [], false]);
+  }
   expect(reader.values.dropped.size + serviceReader.values.dropped.size).toBe(1);
 });
 

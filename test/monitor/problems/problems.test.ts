@@ -198,11 +198,13 @@ test('hosts without problems send few requests, even in a large cluster', {
 
 test('a service file that differs between hosts is a problem of the cluster until it is the same everywhere', () => {
   const cluster = new Cluster('n1', 'n2', 'n3');
-  for (const name of ['n1', 'n2', 'n3'])
+  for (const name of ['n1', 'n2', 'n3']) {
     cluster.services.set(name, [serviceJson({ fileHash: name === 'n2' ? 'old' : 'new' })]);
+  }
   cluster.time.pass(2 * MINUTE_MS);
-  for (const name of ['n1', 'n2', 'n3'])
+  for (const name of ['n1', 'n2', 'n3']) {
     expect(cluster.shownBy(name)).toEqual(['null service-differs']);
+  }
   // The file may still be on its way to the other hosts.
   expect(cluster.logged).toEqual([]);
   cluster.time.pass(5 * MINUTE_MS);

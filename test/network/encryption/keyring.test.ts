@@ -96,8 +96,9 @@ describe('a keyring', () => {
   test('that is full drops the oldest replaced key', () => {
     let keyring = both;
     const used = Array.from({ length: KEYS_MAX }, () => Key.generate());
-    for (const [i, key] of used.entries())
+    for (const [i, key] of used.entries()) {
       keyring = keyring.add(heldOf(key, true))!.use(key.id, 3000 + i);
+    }
     expect(keyring.all).toHaveLength(KEYS_MAX);
     expect(keyring.first.id).toBe(used.at(-1)!.id);
     expect(keyring.get(old.id)).toBeUndefined();
@@ -116,6 +117,7 @@ describe('a keyring', () => {
 
 test('key ids can be parsed', () => {
   for (const id of [0, 1, 0xa1b2c3, 0xffffff]) expect(parseKeyId(keyIdText(id))).toBe(id);
-  for (const text of ['', 'a1b2c', 'a1b2c3d', 'xyzxyz', Key.generate().reveal()])
+  for (const text of ['', 'a1b2c', 'a1b2c3d', 'xyzxyz', Key.generate().reveal()]) {
     expect(parseKeyId(text)).toBeNull();
+  }
 });

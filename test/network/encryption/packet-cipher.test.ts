@@ -39,20 +39,23 @@ describe('an encrypted packet', () => {
     const bytes = datagramFor(receiver);
     expect(bytes.length).toBe(packet.length + CIPHER_OVERHEAD_BYTES);
     expect(CIPHER_OVERHEAD_BYTES).toBe(44);
-    for (let at = 0; at + 4 <= packet.length; at++)
+    for (let at = 0; at + 4 <= packet.length; at++) {
       expect(Buffer.from(bytes).includes(packet.subarray(at, at + 4))).toBe(false);
+    }
     expect(outcomeOf(receiver.decrypt(bytes, keyring, DATAGRAM))).toBe(packet.toString());
   });
 
   test('is rejected if any bit was changed', () => {
     const receiver = new PacketCipher();
     const bytes = datagramFor(receiver);
-    for (let at = 0; at < bytes.length; at++)
+    for (let at = 0; at < bytes.length; at++) {
       expect(receiver.decrypt(altered(bytes, at), keyring, DATAGRAM).kind, `byte ${at}`).toBe(
         'unopened',
       );
-    for (let length = 0; length < bytes.length; length++)
+    }
+    for (let length = 0; length < bytes.length; length++) {
       expect(receiver.decrypt(bytes.subarray(0, length), keyring, DATAGRAM).kind).toBe('unopened');
+    }
     expect(receiver.decrypt(bytes, keyring, DATAGRAM).kind).toBe('opened');
   });
 
@@ -146,24 +149,29 @@ describe('a replayed packet', () => {
 
   test('is rejected', () => {
     const sent = newSender();
-    for (const bytes of sent)
+    for (const bytes of sent) {
       expect(receiver.decrypt(bytes, keyring, DATAGRAM).kind).toBe('opened');
-    for (const bytes of sent)
+    }
+    for (const bytes of sent) {
       expect(outcomeOf(receiver.decrypt(bytes, keyring, DATAGRAM))).toBe('replayed');
+    }
   });
 
   test('is accepted the first time, even if others overtook it', () => {
     const sent = newSender();
-    for (let i = 0; i + 9 < sent.length; i += 10)
-      for (const bytes of sent.slice(i, i + 10).reverse())
+    for (let i = 0; i + 9 < sent.length; i += 10) {
+      for (const bytes of sent.slice(i, i + 10).reverse()) {
         expect(receiver.decrypt(bytes, keyring, DATAGRAM).kind).toBe('opened');
+      }
+    }
   });
 
   test('cannot be blocked by a forged packet', () => {
     const sent = newSender();
     for (const bytes of sent) receiver.decrypt(altered(bytes, bytes.length - 1), keyring, DATAGRAM);
-    for (const bytes of sent)
+    for (const bytes of sent) {
       expect(receiver.decrypt(bytes, keyring, DATAGRAM).kind).toBe('opened');
+    }
   });
 });
 
@@ -230,8 +238,9 @@ describe('a nonce', () => {
     ) as [PacketCipher, PacketCipher];
     const used = Array.from({ length: 100 }, () => nonceOf(before.encrypt(packet, key, DATAGRAM)));
     wallClockMs += 1000;
-    for (let i = 0; i < 100; i++)
+    for (let i = 0; i < 100; i++) {
       expect(used).not.toContain(nonceOf(after.encrypt(packet, key, DATAGRAM)));
+    }
   });
 });
 

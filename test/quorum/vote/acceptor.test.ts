@@ -164,8 +164,9 @@ test('a voter that refuses to end a session soon agrees, even if the member is a
         'heartbeat',
         'unaware heartbeat',
         'a second',
-      ] as const)
+      ] as const) {
         history.play(input);
+      }
     }
     return history.hasAccepted;
   };

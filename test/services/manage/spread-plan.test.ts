@@ -79,9 +79,11 @@ test('no single move makes the distribution more even', () => {
         [...plan.values()].filter((assigned) => assigned === host).length;
       for (const { name, hosts, prefer } of services) {
         const preferred = prefer.find((host) => hosts.includes(host));
-        if (preferred !== undefined) expect(plan.get(name)).toBe(preferred);
-        else
+        if (preferred !== undefined) {
+          expect(plan.get(name)).toBe(preferred);
+        } else {
           for (const host of hosts) expect(loadOf(plan.get(name)!) - loadOf(host)).toBeLessThan(2);
+        }
       }
     }),
   );

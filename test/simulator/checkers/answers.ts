@@ -150,8 +150,9 @@ class History {
     if (
       result.code === 'not-confirmed' ||
       (result.code === 'leaving' && issued.command.kind === 'leave')
-    )
+    ) {
       return null;
+    }
     issued.refusal = result.code;
     // A conflict can also mean that the change was made and then overwritten. Nothing comes later.
     issued.lastVersion = result.code === 'conflict' ? version : 0;
@@ -171,8 +172,9 @@ class History {
       const clusterStates = [...this.#clusterStates.values()].filter(
         (clusterState) => clusterState.version >= fromVersion && clusterState.version <= version,
       );
-      if (!clusterStates.some(expected.isConfirmedBy))
+      if (!clusterStates.some(expected.isConfirmedBy)) {
         return `${host.name} says that ${JSON.stringify(command)} is done, and no cluster state from ${fromVersion} to ${version} shows it`;
+      }
     }
     return null;
   }

@@ -75,10 +75,11 @@ export class ClusterStates implements Checker {
     chain.set(clusterState.version, added);
     this.#voters.get(cluster)![clusterState.epoch] = clusterState.voters.map(({ id }) => id);
     const before = chain.get(clusterState.version - 1);
-    if (before === undefined)
+    if (before === undefined) {
       return clusterState.version === 1 || chain.size === 1
         ? null
         : `version ${clusterState.version} has no predecessor`;
+    }
     return this.#checkTransition(chain, before, added);
   }
 
@@ -89,18 +90,21 @@ export class ClusterStates implements Checker {
   ): string | null {
     const step = `from version ${previous.version} to ${next.version}`;
     const open = next.sessions.filter(({ end }) => end === null);
-    if (new Set(open.map(({ id }) => id)).size < open.length)
+    if (new Set(open.map(({ id }) => id)).size < open.length) {
       return `${step} an id has two sessions`;
-    if (new Set(open.map(({ name }) => name)).size < open.length)
+    }
+    if (new Set(open.map(({ name }) => name)).size < open.length) {
       return `${step} a name has two sessions`;
+    }
     for (const session of open) {
       const last = previous.sessions.find(({ id }) => id === session.id);
       const isSame =
         last?.number === session.number &&
         last.end === null &&
         last.incarnation.lo === session.incarnation.lo;
-      if (!isSame && session.number !== next.version)
+      if (!isSame && session.number !== next.version) {
         return `${step} the session ${session.number} of ${session.name} opens again`;
+      }
     }
 
     const lost = previous.sessions.find(
@@ -114,33 +118,40 @@ export class ClusterStates implements Checker {
       ({ id, token }) => !open.some((session) => session.id === id && session.number <= token),
     );
     if (stray !== undefined) return `${step} the lock ${stray.lock} belongs to no open session`;
-    for (const { lock, slot, token } of previous.assignments)
+    for (const { lock, slot, token } of previous.assignments) {
       if (
         next.assignments.some(
           (other) => other.lock === lock && other.slot === slot && other.token < token,
         )
-      )
+      ) {
         return `${step} the token of ${lock} decreases`;
+      }
+    }
 
     if (next.maxVoters !== previous.maxVoters) return `${step} the voter limit changes`;
-    if (PROFILES[next.profile].failMs < PROFILES[previous.profile].failMs)
+    if (PROFILES[next.profile].failMs < PROFILES[previous.profile].failMs) {
       return `${step} the profile gets shorter`;
+    }
     if (
       next.failoverDelay.longestMs < previous.failoverDelay.ms &&
       next.failoverDelay.ms !== previous.failoverDelay.ms
-    )
+    ) {
       return `${step} the voters shorten their wait immediately`;
+    }
 
     const previousVoters = previous.voters.map(({ id }) => id);
     const nextVoters = next.voters.map(({ id }) => id);
-    if (previousVoters.join() === nextVoters.join())
+    if (previousVoters.join() === nextVoters.join()) {
       return next.epoch === previous.epoch
         ? null
         : `${step} the epoch changes but the voters do not`;
-    if (next.epoch !== previous.epoch + 1)
+    }
+    if (next.epoch !== previous.epoch + 1) {
       return `${step} the voters change and the epoch goes from ${previous.epoch} to ${next.epoch}`;
-    if (!mayFollow(previousVoters, nextVoters))
+    }
+    if (!mayFollow(previousVoters, nextVoters)) {
       return `${step} a majority of ${previousVoters.length} voters misses one of ${nextVoters.length}`;
+    }
     if (previousVoters.length === 1) return null;
 
     const sinceMs = this.#epochStartMs(chain, previous.epoch);
@@ -155,8 +166,9 @@ export class ClusterStates implements Checker {
   #epochStartMs(chain: ReadonlyMap<number, ChainLink>, epoch: number): number | null {
     if (epoch === 1) return null;
     let firstMs = Number.POSITIVE_INFINITY;
-    for (const link of chain.values())
+    for (const link of chain.values()) {
       if (link.clusterState.epoch === epoch) firstMs = Math.min(firstMs, link.firstMs);
+    }
     return firstMs;
   }
 }

@@ -63,8 +63,9 @@ export class Convergence implements Checker {
           : process!.node
               .members(clock.nowMs())
               .filter((member) => this.#diedWithoutSession(member)).length;
-      if (alive + suspect - deadCount !== running.length)
+      if (alive + suspect - deadCount !== running.length) {
         return `${name} counts ${alive} alive and ${suspect} suspect of ${running.length}`;
+      }
     }
     if (!shouldCompareRows) return null;
     return running.map((host) => this.#wrongRow(host)).find((problem) => problem !== null) ?? null;
@@ -83,17 +84,21 @@ export class Convergence implements Checker {
   #wrongRow(host: Host): string | null {
     const members = host.process!.node.members(host.clock.nowMs());
     for (const member of members) {
-      if (member.state === 'suspect' && !this.#diedWithoutSession(member))
+      if (member.state === 'suspect' && !this.#diedWithoutSession(member)) {
         return `${host.name} suspects ${member.name}`;
+      }
       if (member.state !== 'alive') continue;
       const subject = this.#world.identities.get(member.id);
       const node = subject?.goneSinceMs === null ? subject.host.process?.node : undefined;
-      if (subject === undefined || node === undefined)
+      if (subject === undefined || node === undefined) {
         return `${host.name} shows ${member.name} alive, which is not running`;
-      if (member.sessionNumber !== node.sessionNumber)
+      }
+      if (member.sessionNumber !== node.sessionNumber) {
         return `${host.name} shows ${member.name} as ${member.sessionNumber}, but its session is ${node.sessionNumber}`;
-      if (member.address !== subject.host.address)
+      }
+      if (member.address !== subject.host.address) {
         return `${host.name} shows ${member.name} at ${member.address}, but it is at ${subject.host.address}`;
+      }
     }
     return null;
   }

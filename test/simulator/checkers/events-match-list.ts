@@ -108,9 +108,11 @@ export class EventsMatchList implements Checker {
       return `${name} is listed as ${state}, but the events say ${reported?.state ?? 'nothing'}`;
     }
     // An ended host expires with time alone, so its `member-removed` may be a round late.
-    for (const [name, { state }] of replayed)
-      if (!hasEnded(state) && !members.some((member) => member.name === name))
+    for (const [name, { state }] of replayed) {
+      if (!hasEnded(state) && !members.some((member) => member.name === name)) {
         return `${name} is not listed, but the events say ${state}`;
+      }
+    }
     return null;
   }
 }

@@ -47,11 +47,12 @@ export function expectedEffectOf(
     case 'voters': {
       const id = idOf(command.add ?? command.remove ?? '');
       if (id === undefined) return null;
-      if (command.add === undefined)
+      if (command.add === undefined) {
         return {
           isConfirmedBy: (clusterState) => !isVoter(clusterState, id),
           explains: losesVote(id),
         };
+      }
       // The voters add members by themselves, so an addition can't be blamed on a refused command.
       return { isConfirmedBy: (clusterState) => isVoter(clusterState, id), explains: () => false };
     }

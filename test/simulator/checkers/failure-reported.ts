@@ -73,12 +73,16 @@ export class FailureReported implements Checker {
     // A host whose clocks jump is right to fence itself, but the cluster is no longer healthy.
     if (event.type === 'fenced') this.#cancelChecks();
     // A change of the failover delay restarts the voters' wait (R13).
-    if (event.type === 'cluster-state-changed' && event.reason.includes('failover delay'))
+    if (event.type === 'cluster-state-changed' && event.reason.includes('failover delay')) {
       for (const crash of this.#crashes) crash.atMs = this.#world.nowMs;
-    if (event.type === 'member-failed')
-      for (const crash of this.#crashes)
-        if (crash.id === event.id && event.sessionNumber >= crash.sessionNumber)
+    }
+    if (event.type === 'member-failed') {
+      for (const crash of this.#crashes) {
+        if (crash.id === event.id && event.sessionNumber >= crash.sessionNumber) {
           crash.waiting.delete(host);
+        }
+      }
+    }
     return null;
   }
 
@@ -96,8 +100,9 @@ export class FailureReported implements Checker {
     for (const { name, atMs, waiting } of this.#crashes) {
       const [first] = waiting;
       const extraMs = extraWaitMs(this.#world.failoverDelayMsMax) / (1 - CLOCK_RATE_ERROR);
-      if (first !== undefined && nowMs > atMs + this.#withinMs + extraMs)
+      if (first !== undefined && nowMs > atMs + this.#withinMs + extraMs) {
         return `${first.name} has not reported that ${name} failed, ${(nowMs - atMs).toFixed(0)} ms after it was killed, bound ${this.#withinMs.toFixed(0)} ms`;
+      }
     }
     this.#crashes = this.#crashes.filter(({ waiting }) => waiting.size > 0);
     return null;
@@ -122,15 +127,17 @@ export class FailureReported implements Checker {
         node === undefined ||
         node.clusterState?.version !== clusterState.version ||
         !leases.isQuorate(other)
-      )
+      ) {
         return false;
+      }
       const row = node.members(other.clock.nowMs()).find(({ id }) => id === dead.identity.id);
       if (
         row === undefined ||
         row.sessionNumber !== leases.of(dead).sessionNumber ||
         (row.state !== 'alive' && row.state !== 'suspect')
-      )
+      ) {
         return false;
+      }
     }
     const remaining = clusterState.voters.filter(({ id }) =>
       others.some((other) => other.process?.node.id === id),

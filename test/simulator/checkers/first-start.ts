@@ -32,8 +32,9 @@ export class FirstStart implements Checker {
       if (clusterId !== null && clusterState !== null) {
         this.#clusterOf.set(host, clusterId);
         const formation = formationOf(clusterId, clusterState);
-        if (formation === 'forming' && clusterState.voters.length > 1)
+        if (formation === 'forming' && clusterState.voters.length > 1) {
           this.#attempts.add(clusterId);
+        }
         if (formation === 'formed') this.#formed.add(clusterId);
       }
       const problem = this.#findProblem();

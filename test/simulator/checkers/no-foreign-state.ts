@@ -30,8 +30,9 @@ export class NoForeignClusterState implements Checker {
       const { id, clusterId, clusterState } = effect.state;
       const previous = this.#clusterOf.get(id);
       if (previous !== undefined && previous !== clusterId && !host.isCopy) {
-        if (!host.mayRecover || this.#recovered.has(id))
+        if (!host.mayRecover || this.#recovered.has(id)) {
           return `goes from cluster ${previous} to ${clusterId}`;
+        }
         this.#recovered.add(id);
       }
       this.#clusterOf.set(id, clusterId);
@@ -40,8 +41,9 @@ export class NoForeignClusterState implements Checker {
       this.#clusters.set(clusterId, clusterState.sessions.length > 0);
       const mayFormAlone =
         host.launch.isFounder || host.mayRecover || this.#world.bootstrappedTogether === clusterId;
-      if (isNew && clusterState.voters.length === 1 && !mayFormAlone)
+      if (isNew && clusterState.voters.length === 1 && !mayFormAlone) {
         return `holds a cluster state of cluster ${clusterId}, which nobody was allowed to bootstrap`;
+      }
     }
     return null;
   }

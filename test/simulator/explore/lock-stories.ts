@@ -85,8 +85,9 @@ export const removedHolder: Story = {
 /** Has the first `count` hosts request the lock in turn, so that one holds it and the rest wait. */
 function requestInTurn(sim: Simulation, count: number): void {
   sim.bootstrapped(sim.nodes);
-  for (const index of range(0, count))
+  for (const index of range(0, count)) {
     sim.at(2000 + 1000 * index, () => void sim.host(index).requestLock(LOCK_A));
+  }
 }
 
 /** The hosts that are running a command under the lock. */

@@ -131,8 +131,9 @@ export function wakeSmallHost(
 }
 
 export function moveThreeFarAway(cluster: GossipCluster): void {
-  for (const [number, ms] of [300, 600, 1500].entries())
+  for (const [number, ms] of [300, 600, 1500].entries()) {
     cluster.network.distancesMs.set(number, ms);
+  }
   cluster.run(30_000);
 }
 

@@ -71,8 +71,9 @@ export class PackedMembers {
   /** Quicker than `get`. */
   isSuspect(number: number): boolean {
     const flags = this.#rows[FIELDS * number + FLAGS]!;
-    if (flags & IS_KEPT || this.roster.lent[number] !== undefined)
+    if (flags & IS_KEPT || this.roster.lent[number] !== undefined) {
       return (this.get(number)?.suspectSince ?? null) !== null;
+    }
     return (flags & IS_SUSPECT) !== 0;
   }
 
@@ -101,8 +102,9 @@ export class PackedMembers {
     this.putBack();
     if (nowMs < this.#sweepAtMs) return;
     this.#sweepAtMs = nowMs + KEEP_MS / 5;
-    for (const [number, { probe }] of this.#removed)
+    for (const [number, { probe }] of this.#removed) {
       if (probe.state !== 'queued') this.#removed.delete(number);
+    }
     for (const [number, kept] of this.#kept) {
       if (!fitsInRow(kept.member)) kept.untilMs = nowMs + KEEP_MS;
       if (nowMs < kept.untilMs) continue;
@@ -188,8 +190,9 @@ export class PackedMembers {
     member.values = history[flags >>> EDITION_SHIFT]!;
     if (flags & IS_DIRECT) member.source = info.address;
     if (flags & HAS_ROUND_TRIPS) member.roundTrips = this.#roundTrips.get(number)!;
-    if (flags & (ANSWERS | DOES_NOT_ANSWER | IS_SUSPECT))
+    if (flags & (ANSWERS | DOES_NOT_ANSWER | IS_SUSPECT)) {
       member.probe = probeRecord(flags, rows[row + SUSPECT_SINCE]!);
+    }
     if (member.isLive) member.checksum = checksumOf(incarnation, member.values.version);
     return member;
   }

@@ -46,8 +46,9 @@ export class Roster {
 
   #slotOf(key: number): number {
     let slot = key & (SLOTS - 1);
-    while (this.#slots[slot] !== 0 && this.#keys[this.#slots[slot]! - 1] !== key)
+    while (this.#slots[slot] !== 0 && this.#keys[this.#slots[slot]! - 1] !== key) {
       slot = (slot + 1) % SLOTS;
+    }
     return slot;
   }
 
@@ -59,8 +60,9 @@ export class Roster {
   /** Where this version is in the history of a process. */
   editionOf(number: number, values: Values): number {
     const { history } = this.processes[number]!;
-    for (let i = history.length - 1; i >= 0; i--)
+    for (let i = history.length - 1; i >= 0; i--) {
       if (history[i]!.version === values.version) return i;
+    }
     return history.push(values) - 1;
   }
 

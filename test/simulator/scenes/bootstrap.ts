@@ -29,17 +29,20 @@ export const bootstrap: Scene = {
     // Lose fewer than half of the voters, so that the rest can carry on.
     const lost = range(0, 1 + random.below(Math.ceil(Math.min(7, sim.nodes) / 2) - 1));
     const outage = (['crash', 'leave', 'cut'] as const)[random.below(3)]!;
-    if (outage === 'leave')
+    if (outage === 'leave') {
       for (const index of lost) sim.command(100_000 + index * 8000, index, { kind: 'leave' });
-    if (outage === 'cut')
+    }
+    if (outage === 'cut') {
       sim.injectFault(130_000, 200_000, {
         kind: 'partition',
         side: lost,
         otherSide: range(lost.length, sim.nodes),
       });
+    }
     // If all the seeds are wiped and can't reach the old cluster, they bootstrap a new one.
-    if (outage === 'cut' && lost.length === seeds.length)
+    if (outage === 'cut' && lost.length === seeds.length) {
       world.brokenAssumption = 'one-key-one-cluster';
+    }
     replaceDisks(sim, 140_000, lost);
     expectOneCluster(sim, sim.untilMs - 1);
   },
@@ -67,17 +70,22 @@ export const recovering: Scene = {
     const site = range(0, 1 + random.below(Math.floor(sim.nodes / 2)));
     const others = range(site.length, sim.nodes);
     const isOff = random.chance(0.3);
-    if (isOff && random.chance(0.5))
-      for (const index of others)
+    if (isOff && random.chance(0.5)) {
+      for (const index of others) {
         switchOff(sim, CUT_MS + random.between(0, 3000), HEAL_MS, sim.host(index));
-    else if (isOff)
-      for (const index of others)
+      }
+    } else if (isOff) {
+      for (const index of others) {
         sim.injectFault(CUT_MS, HEAL_MS, { kind: 'power-loss', host: index });
-    else sim.injectFault(CUT_MS, HEAL_MS, { kind: 'partition', side: site, otherSide: others });
+      }
+    } else {
+      sim.injectFault(CUT_MS, HEAL_MS, { kind: 'partition', side: site, otherSide: others });
+    }
     recover(sim, CUT_MS + random.between(20_000, 30_000), sim.host(random.below(site.length)));
     const isHalf = site.length * 2 === sim.nodes;
-    if (isHalf && !isOff)
+    if (isHalf && !isOff) {
       recover(sim, CUT_MS + random.between(20_000, 30_000), sim.host(site.length));
+    }
     expectOneCluster(sim, HEAL_MS + 40_000);
   },
 };
@@ -146,7 +154,7 @@ export const twoFounders: Scene = {
       side: [0, 2],
       otherSide: [1, 3],
     });
-    for (const atMs of [2000, 5000, 10_000, 19_000])
+    for (const atMs of [2000, 5000, 10_000, 19_000]) {
       sim.expect(atMs, 'at most one cluster has begun', () => {
         const quorateClusters = new Set(
           world.hosts
@@ -155,6 +163,7 @@ export const twoFounders: Scene = {
         );
         return quorateClusters.size <= 1 ? null : `${quorateClusters.size} have`;
       });
+    }
     expectOneCluster(sim, 50_000);
   },
 };
@@ -335,8 +344,9 @@ function recover(sim: Simulation, atMs: number, host: Host): void {
       ({ id }) => !members.some((member) => member.id === id && member.isReachable),
     );
     process?.command({ kind: 'recover', lost: lost.map(({ name }) => name) }, (result) => {
-      if (result.kind === 'refused')
+      if (result.kind === 'refused') {
         sim.world.fail('expectation', host.name, `recovers; but ${result.message}`);
+      }
     });
   });
 }

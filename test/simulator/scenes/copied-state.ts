@@ -259,10 +259,11 @@ export const failoverDelayCopy: Scene = {
         cut(24_000, sim.untilMs, n3, n2, member, copy);
         cut(26_000, sim.untilMs, n1, n2, member);
         sim.at(26_000, () => spare.losePower());
-        for (const host of [n2, n3])
+        for (const host of [n2, n3]) {
           sim.at(24_500, () =>
             sim.host(host).process?.command({ kind: 'use-key', keyId: host }, () => {}),
           );
+        }
       },
     ];
     variants[sim.seed % variants.length]!();

@@ -82,8 +82,9 @@ export const failoverDelayWorstCase: Scene = {
         sim.at(CUT_MS, () => world.links.add(onlyGossip));
         setFailoverDelay(sim, 20_000, 0);
         // An idle leader looks for changes once a second, and by then the commands have ended.
-        for (let atMs = 20_100; atMs < 21_000; atMs += 100)
+        for (let atMs = 20_100; atMs < 21_000; atMs += 100) {
           sim.at(atMs, () => sim.host(0).requestLock({ lock: `busy-${atMs}` }));
+        }
       },
       // It confirms that it knows, and then its agent hangs, leaving only the commands' deadlines.
       () => {

@@ -75,8 +75,9 @@ export const wipedSeeds: Scene = {
       ];
       const otherSide = range(0, sim.nodes).filter((index) => !wiped.includes(index));
       sim.injectFault(world.nowMs, 40_000, { kind: 'partition', side: wiped, otherSide });
-      for (const host of wiped)
+      for (const host of wiped) {
         sim.injectFault(11_000, 12_000, { kind: 'crash', host, isWiped: true });
+      }
     });
     sim.expectQuorate(sim.untilMs - 1, range(0, sim.nodes));
   },
@@ -116,8 +117,9 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
   for (const host of world.hosts) {
     const startMs = random.between(0, overMs) + (site.includes(host.index) ? 0 : headStartMs);
     const publish = (): void => world.names.set(names[host.index]!, [addresses[host.index]!]);
-    if (seeds.includes(host.index))
+    if (seeds.includes(host.index)) {
       sim.at(form === 'names of running hosts' ? startMs : 0, publish);
+    }
     sim.at(startMs + 1, () => host.start());
   }
 

@@ -75,8 +75,9 @@ export const missedNews: Scene = {
   play(sim) {
     startFleet(sim);
     const owners = range(10, 30);
-    for (const owner of owners)
+    for (const owner of owners) {
       sim.command(10_000, owner, { kind: 'set-values', changes: { color: 'green' } });
+    }
     for (const host of range(5, 10).map((index) => sim.host(index))) {
       sim.isolate(10_000, 10_800, host.index);
       const colorOf = (owner: number) =>

@@ -28,13 +28,15 @@ export const graphs: Scene = {
     sim.bootstrapped(nodes);
     for (const from of range(0, nodes)) {
       const to = range(0, nodes).filter((index) => index !== from && !hears(from, index));
-      if (to.length > 0)
+      if (to.length > 0) {
         sim.injectFault(CUT_MS, sim.untilMs + 1, { kind: 'one-way', from: [from], to });
+      }
     }
     const majority = mutuallyReachable(nodes, hears).find((members) => members.length > nodes / 2);
     if (majority === undefined) return;
-    for (let ms = SETTLED_MS; ms < SETTLED_MS + HELD_MS; ms += 250)
+    for (let ms = SETTLED_MS; ms < SETTLED_MS + HELD_MS; ms += 250) {
       sim.expectQuorate(CUT_MS + ms, majority);
+    }
   },
 };
 
@@ -50,8 +52,9 @@ function mutuallyReachable(
   const found: number[][] = [];
   for (let mask = (1 << nodes) - 1; mask > 0; mask--) {
     const members = range(0, nodes).filter((index) => ((mask >>> index) & 1) === 1);
-    if (members.every((from) => reachableFrom(from, members, hears).length === members.length))
+    if (members.every((from) => reachableFrom(from, members, hears).length === members.length)) {
       found.push(members);
+    }
   }
   return found.sort((a, b) => b.length - a.length);
 }
@@ -62,9 +65,10 @@ function reachableFrom(
   hears: (from: number, to: number) => boolean,
 ): number[] {
   let reachable = [from];
-  for (let hop = 0; hop < HOPS_MAX; hop++)
+  for (let hop = 0; hop < HOPS_MAX; hop++) {
     reachable = members.filter(
       (to) => reachable.includes(to) || reachable.some((via) => hears(via, to)),
     );
+  }
   return reachable;
 }

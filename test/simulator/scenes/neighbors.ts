@@ -51,8 +51,9 @@ export const neighbors: Scene = {
     const meetMs = takesWan ? MEET_WAN_MS : MEET_MS;
     sim.injectFault(0, meetMs, apart);
     if (random.chance(0.5)) {
-      for (let atMs = meetMs; atMs < HEALED_MS; atMs += 7000)
+      for (let atMs = meetMs; atMs < HEALED_MS; atMs += 7000) {
         sim.injectFault(atMs + random.between(0, 3000), atMs + 7000, apart);
+      }
     }
     // Without the heir, the clusters would have no way to find each other.
     const fallible = living.filter((index) => index !== heir[VOTERS]);
@@ -62,8 +63,9 @@ export const neighbors: Scene = {
     }
     if (variant === 'established') {
       // Both lose power, and come back without contact. The one that stood down must remember it.
-      for (const host of living)
+      for (const host of living) {
         sim.injectFault(OUTAGE_MS, OUTAGE_MS + 500, { kind: 'power-loss', host });
+      }
       sim.injectFault(OUTAGE_MS, sim.untilMs, apart);
     }
     expectOutcome(sim, living, variant);
@@ -82,10 +84,12 @@ function createClusters(sim: Simulation, one: number[], other: number[], variant
     const hosts = own.map((index) => sim.host(index));
     // The checker counts from when the network heals. Until a failover delay is over, only gossip
     // would try a dead member's address, at random, whereas a seed is called every two seconds.
-    for (const host of sim.world.randomFailoverDelayMs > 0 ? hosts : [])
+    for (const host of sim.world.randomFailoverDelayMs > 0 ? hosts : []) {
       host.launch = { ...host.launch, seeds: [...host.launch.seeds, hosts[VOTERS]!.address] };
-    if (variant === 'namesakes')
+    }
+    if (variant === 'namesakes') {
       for (const [i, host] of hosts.entries()) host.launch = { ...host.launch, name: nameOf(i) };
+    }
     const isYoung = variant === 'both-young' || (variant === 'one-young' && own === other);
     sim.world.bootstrapTogether(hosts.slice(0, VOTERS), hosts.slice(VOTERS), {
       clusterName: variant === 'other-name' && own === one ? 'staging' : 'sim',
@@ -99,8 +103,9 @@ function createClusters(sim: Simulation, one: number[], other: number[], variant
  * profile, so with a shorter one, it may start a second copy too early.
  */
 function changeToWan(sim: Simulation, hosts: readonly number[]): void {
-  for (const host of hosts)
+  for (const host of hosts) {
     sim.command(sim.random.between(REUSE_MS, MEET_MS), host, { kind: 'profile', profile: 'wan' });
+  }
   sim.extraMs = PROFILES.wan.failMs;
 }
 

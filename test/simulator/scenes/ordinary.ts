@@ -42,10 +42,12 @@ export const ordinary: Scene = {
       let atMs = READY_MS;
       atMs < healedMs - SHUTDOWN_MS;
       atMs += 100 + 9000 * random.unit() ** 3
-    )
+    ) {
       script.addEvent(atMs);
-    for (let atMs = READY_MS; atMs < healedMs; atMs += random.between(0, 5000))
+    }
+    for (let atMs = READY_MS; atMs < healedMs; atMs += random.between(0, 5000)) {
       script.addEntry(atMs);
+    }
 
     sim.recovered(healedMs, RECOVERED_MS);
     sim.expectTrue(
@@ -78,15 +80,23 @@ class Script {
     const group = range(0, nodes).filter((index) => index === host || random.chance(0.5));
     const rest = range(0, nodes).filter((index) => !group.includes(index));
     const draw = random.below(12);
-    if (draw < 3) this.#restart(atMs, group);
-    else if (draw < 4) this.#restart(atMs, [host]);
-    else if (draw < 5) this.#split(atMs, [host], this.#sim.others(host));
-    else if (draw < 7) this.#split(atMs, group, rest);
-    else if (draw < 8) this.#delayPackets(atMs, group);
-    else if (draw < 9)
+    if (draw < 3) {
+      this.#restart(atMs, group);
+    } else if (draw < 4) {
+      this.#restart(atMs, [host]);
+    } else if (draw < 5) {
+      this.#split(atMs, [host], this.#sim.others(host));
+    } else if (draw < 7) {
+      this.#split(atMs, group, rest);
+    } else if (draw < 8) {
+      this.#delayPackets(atMs, group);
+    } else if (draw < 9) {
       for (const index of group) this.#inject(atMs, { kind: 'disk', host: index, health: 'slow' });
-    else if (draw < 10) this.#replaceDisk(atMs, host);
-    else this.#changeVoters(atMs, host);
+    } else if (draw < 10) {
+      this.#replaceDisk(atMs, host);
+    } else {
+      this.#changeVoters(atMs, host);
+    }
   }
 
   /** Operators stop and start another service, so that there are answers to check (I12). */
@@ -153,14 +163,16 @@ class Script {
   #changeVoters(atMs: number, host: number): void {
     const { random, nodes } = this.#sim;
     const request = (['remove', 'remove', 'add', 'forget', 'leave'] as const)[random.below(5)]!;
-    if (request === 'leave') this.#inject(atMs, { kind: 'leave', host });
-    else
+    if (request === 'leave') {
+      this.#inject(atMs, { kind: 'leave', host });
+    } else {
       this.#sim.injectFault(atMs, atMs, {
         kind: 'operator-request',
         host,
         request,
         of: random.below(nodes),
       });
+    }
   }
 
   #inject(atMs: number, action: FaultAction): void {

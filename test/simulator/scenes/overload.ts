@@ -31,8 +31,9 @@ export const overload: Scene = {
     world.bootstrapTogether(world.hosts.slice(0, voters), world.hosts.slice(voters, oldCount));
 
     const joinMs = random.between(FAULTS_FROM_MS, HEALED_MS - 500);
-    for (const host of world.hosts)
+    for (const host of world.hosts) {
       sim.at((host.index < oldCount ? 0 : joinMs) + random.between(0, 500), () => host.start());
+    }
 
     // Each second, a voter exchanges two datagrams with every host, and two more with every voter.
     const calmDatagrams = 2 * (nodes + voters);

@@ -51,13 +51,15 @@ export const asleep: Scene = {
       sim.injectFault(CUT_MS, CUT_MS + MINUTE_MS, { kind: 'suspend', host: subject });
     });
     sim.at(CUT_MS + MINUTE_MS, () => {
-      if (sim.host(subject).isQuorate)
+      if (sim.host(subject).isQuorate) {
         sim.world.fail('expectation', sim.host(subject).name, 'is quorate when it wakes up');
+      }
     });
     sim.recovered(CUT_MS + MINUTE_MS, RECOVERY_MS, 100_000);
     sim.at(100_000, () => {
-      for (const [index, host] of sim.world.hosts.entries())
+      for (const [index, host] of sim.world.hosts.entries()) {
         host.clock.jumpWallClock(index % 2 === 0 ? yearMs : -yearMs);
+      }
       sim.forbid('fenced', 'member-failed', 'voter-added');
     });
     sim.recovered(100_000, 0);
@@ -102,8 +104,9 @@ export const pausedVoters: Scene = {
     const member = 3;
     const resumeMs = CUT_MS + 4000;
     sim.bootstrapped(3, (index) => ({ hasVoterRole: index !== member }));
-    for (const host of sim.others(member))
+    for (const host of sim.others(member)) {
       sim.injectFault(CUT_MS, resumeMs, { kind: 'pause', host });
+    }
     // Otherwise its heartbeats would queue up in the socket buffers and be read first.
     sim.isolate(CUT_MS, resumeMs + 1800, member);
     sim.forbid('member-failed');

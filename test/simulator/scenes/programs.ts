@@ -38,8 +38,9 @@ export const programs: Scene = {
 
     const faults = drawFaults(random, sim.nodes, { fromMs: READY_MS, toMs: HEALED_MS });
     // A guard sleeps along with its machine, and a burst resumes with it (assumption 1).
-    for (const { startMs, endMs, action } of faults.filter((f) => f.action.kind !== 'suspend'))
+    for (const { startMs, endMs, action } of faults.filter((f) => f.action.kind !== 'suspend')) {
       sim.injectFault(startMs, endMs, action);
+    }
     // Nobody else can tell a program that its agent has died or hung.
     const startMs = random.between(READY_MS, HEALED_MS - 10_000);
     const kind = random.chance(0.5) ? 'crash' : 'pause';
@@ -48,8 +49,9 @@ export const programs: Scene = {
     );
 
     sim.recovered(HEALED_MS, RECOVERED_MS);
-    for (const lock of [shared, kept])
+    for (const lock of [shared, kept]) {
       sim.expectTrue(sim.untilMs - 1, `the lock ${lock.name} is in use`, () => lock.isInUse);
+    }
   },
 };
 
@@ -85,8 +87,9 @@ class WatchedLock {
         this.lastHost = host.index;
       },
       onInterrupted: (reason) => {
-        if (world.nowMs > HEALED_MS + RECOVERED_MS)
+        if (world.nowMs > HEALED_MS + RECOVERED_MS) {
           fail(`loses ${this.name} although its agent is healthy: ${reason}`);
+        }
       },
     });
   }
@@ -95,8 +98,9 @@ class WatchedLock {
 /** Blocks the program now and then. If it hangs for good, an operator kills it in the end. */
 function disturb(sim: Simulation, program: Program): void {
   const { random } = sim;
-  for (let count = random.below(4); count > 0; count--)
+  for (let count = random.below(4); count > 0; count--) {
     sim.at(random.between(READY_MS, HEALED_MS), () => program.block(8000 * random.unit() ** 2));
+  }
   if (!random.chance(0.2)) return;
   sim.at(random.between(READY_MS, HEALED_MS), () => program.block(Number.POSITIVE_INFINITY));
   sim.at(HEALED_MS, () => program.kill());

@@ -32,8 +32,9 @@ export const randomFaults: Scene = {
     world.links.capture(256, 7);
     const healedMs = Math.max(QUIET_MS + 1000, sim.untilMs - CALM_MS);
     // The last host only starts if a `join` fault happens to be drawn.
-    for (const index of range(0, voters + others))
+    for (const index of range(0, voters + others)) {
       sim.at(random.unit() * 500, () => sim.host(index).start());
+    }
     sim.injectRandomFaults(QUIET_MS, healedMs);
     sim.calm(healedMs);
     sim.recovered(healedMs, RECOVERED_MS);

@@ -31,9 +31,11 @@ export const unknownSession: Scene = {
     const mute = (heal: () => void): void => {
       const arrive = sim.begin({ kind: 'stall', from: [host], to: voters });
       const failedMs = world.nowMs + world.timings.failMs;
-      for (const voter of voters)
-        if (random.chance(0.2))
+      for (const voter of voters) {
+        if (random.chance(0.2)) {
           sim.injectFault(world.nowMs, HEALED_MS, { kind: 'disk', host: voter, health: 'slow' });
+        }
+      }
       const hasPromised = (voter: number): boolean => {
         const { disk, process } = sim.host(voter);
         return (

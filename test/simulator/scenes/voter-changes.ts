@@ -12,16 +12,20 @@ export const votersInAHurry: Scene = {
   untilMs: 120_000,
   play(sim) {
     sim.bootstrapped(3);
-    for (const atMs of [5000, 5001])
-      for (const name of [nameOf(3), nameOf(4)])
+    for (const atMs of [5000, 5001]) {
+      for (const name of [nameOf(3), nameOf(4)]) {
         sim.command(atMs, 0, { kind: 'voters', add: name });
+      }
+    }
     // The partition begins midway through the changes, leaving one side in the first epoch.
     sim.injectFault(9800, 24_000, { kind: 'partition', side: [0, 1], otherSide: [2, 3, 4] });
     sim.injectFault(16_000, 18_000, { kind: 'power-loss', host: 1 });
     sim.recovered(24_000, 30_000, 55_000);
-    for (const atMs of [55_000, 55_001])
-      for (const name of [nameOf(0), nameOf(1)])
+    for (const atMs of [55_000, 55_001]) {
+      for (const name of [nameOf(0), nameOf(1)]) {
         sim.command(atMs, 2, { kind: 'voters', remove: name });
+      }
+    }
     sim.injectFault(56_500, 75_000, { kind: 'partition', side: [0, 1], otherSide: [2, 3, 4] });
     sim.injectFault(62_000, 64_000, { kind: 'power-loss', host: 0 });
     sim.recovered(75_000, 30_000);
@@ -44,8 +48,9 @@ export const leaveWhileDown: Scene = {
     sim.at(50_000, () => sim.host(2).crash());
     sim.at(60_000, () =>
       sim.host(1).command({ kind: 'leave' }, (result) => {
-        if (result.kind === 'done')
+        if (result.kind === 'done') {
           sim.world.fail('expectation', 'n2', 'left, although that costs the others their quorum');
+        }
       }),
     );
   },

@@ -33,10 +33,11 @@ test('an agent with slow answers does not become quorate until they are fast eno
   // A round trip takes more than half of a lease.
   world.links.extraMs = (from, to, kind) =>
     kind === 'datagram' && world.nowMs < 20_000 && (from === 2 || to === 2) ? 850 : 0;
-  for (const name of ['n1', 'n2', 'n3'])
+  for (const name of ['n1', 'n2', 'n3']) {
     world
       .addHost({ name, isFounder: name === 'n1', seeds: name === 'n1' ? [] : [seedOf('n1')] })
       .start();
+  }
   world.run(19_000);
   expect(quorateCount(world)).toBe(2);
   world.run(21_500);

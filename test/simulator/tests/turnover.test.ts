@@ -72,8 +72,9 @@ describe('after a day of turnover', () => {
       onEvent: (host, event) => {
         if (event.type === 'fenced') fenced.push(host.name);
         if (host.index !== 0 || !('address' in event)) return;
-        if (event.type === (event.isGossipOnly ? 'member-suspect' : 'member-failed'))
+        if (event.type === (event.isGossipOnly ? 'member-suspect' : 'member-failed')) {
           alerts.push(event.member);
+        }
       },
     };
     world.bootstrapTogether([add({}), add({}), add({})]);

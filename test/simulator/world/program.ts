@@ -255,11 +255,13 @@ class Attempt {
   }
 
   #afterTurns(count: number, callback: () => void): void {
-    if (count === 0) callback();
-    else
+    if (count === 0) {
+      callback();
+    } else {
       this.#deps.world.scheduler.schedule(0.1, () =>
         this.#run(() => this.#afterTurns(count - 1, callback)),
       );
+    }
   }
 
   #start(lease: LeaseHeldJson): void {

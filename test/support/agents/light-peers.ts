@@ -196,8 +196,9 @@ export class LightPeers {
       );
     } else if (message.kind === 'compare') {
       const entries = this.#differingFrom(message.checksums).map((other) => other.entry());
-      while (entries.length > 0)
+      while (entries.length > 0) {
         peer.send(from, { kind: 'news', entries: entries.splice(0, LIST_LIMITS.entriesMax) });
+      }
     }
   }
 
@@ -331,8 +332,9 @@ class Peer {
   sendDeltas(to: Address, members: readonly MemberDelta[], isNews = false): void {
     const packet = this.#encode({ kind: 'member-deltas', isNews, members });
     if (packet.length <= PACKET_BYTES_MAX) return this.#transport.send(to, packet);
-    if (members.length === 1)
+    if (members.length === 1) {
       throw new Error(`${members[0]!.identity?.info.name} has too many tags`);
+    }
     const half = Math.ceil(members.length / 2);
     this.sendDeltas(to, members.slice(0, half), isNews);
     this.sendDeltas(to, members.slice(half), isNews);

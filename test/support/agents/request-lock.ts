@@ -26,8 +26,9 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
         if (message.type === 'grant') resolve(performance.now());
         if (message.type === 'revoke') return ended();
         // Without renewals, the lock is released when the lease ends (see `quorate help api`).
-        if (message.type !== 'wait')
+        if (message.type !== 'wait') {
           await client.request('POST', '/v1/lease/renew', { client: id });
+        }
       }
     };
     readLines().then(() => reject(new Error(`${name} was not granted`)), reject);
