@@ -62,7 +62,8 @@ test('a voter keeps its lease and its clients when a thousand hosts go and come 
     'every return is reported',
     () => eventsOf('member-alive').length >= PEER_COUNT,
   );
-  expect([...eventsOf('fenced'), ...eventsOf('lost')]).toEqual([]);
+  expect(eventsOf('fenced')).toEqual([]);
+  expect(eventsOf('lost')).toEqual([]);
   expect(watch.stderr).toBe('');
 });
 

@@ -60,7 +60,8 @@ test('a lock that is lost before its callback begins is requested again, and the
     socketPath,
     `say(await locks.request('billing', { overrun: 'kill' }, () => 'ran'));`,
   );
-  expect([await ended(child), output()]).toEqual([0, 'ran\n']);
+  expect(await ended(child)).toBe(0);
+  expect(output()).toBe('ran\n');
 });
 
 test('a program whose event loop was blocked for a little longer than its lease keeps its lock', async () => {
@@ -73,7 +74,8 @@ test('a program whose event loop was blocked for a little longer than its lease 
       say(lock.signal.aborted);
     });`,
   );
-  expect([await ended(child), output()]).toEqual([0, 'false\n']);
+  expect(await ended(child)).toBe(0);
+  expect(output()).toBe('false\n');
 });
 
 test('a program that continues without its lock is killed, and the message names the lock', async () => {

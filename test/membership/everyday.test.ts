@@ -42,7 +42,8 @@ describe('when 70 agents on two cores all change a tag at once', () => {
     const { ms, datagrams, messages } = play(cluster, 'all change a tag at once');
     expect(ms).toBeLessThanOrEqual(5000);
     expect(datagrams).toBeLessThanOrEqual(100);
-    expect([messages.call, cluster.suspicions]).toEqual([undefined, []]);
+    expect(messages.call).toBeUndefined();
+    expect(cluster.suspicions).toEqual([]);
   });
 
   test('agents whose own timers are late give their peers more time', () => {

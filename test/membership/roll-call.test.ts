@@ -42,7 +42,8 @@ describe('when many hosts die', () => {
     cluster.run(1000);
     const calls = record(cluster, 'call');
     cluster.run(20_000);
-    expect([calls.length, cluster.suspicions.length]).toEqual([0, 0]);
+    expect(calls.length).toBe(0);
+    expect(cluster.suspicions.length).toBe(0);
   });
 
   test('so are a fifth of 1,000, with few datagrams left waiting for ARP', SLOW, () => {
@@ -56,7 +57,8 @@ describe('when many hosts die', () => {
     expect(peakSent).toBeLessThanOrEqual(60);
     // The socket has room for about 500.
     expect(Math.max(...toDead)).toBeLessThan(100);
-    expect([cutOff.size, cluster.suspicions.length]).toEqual([0, 0]);
+    expect(cutOff.size).toBe(0);
+    expect(cluster.suspicions.length).toBe(0);
   });
 
   test('one crash needs no roll call', () => {
@@ -112,7 +114,8 @@ describe('when many hosts die', () => {
     cluster.network.lossOf = () => 0.3;
     const { ms, cutOff } = massFailure(cluster, 33);
     expect(ms).toBeLessThanOrEqual(7500);
-    expect([cutOff.size, cluster.suspicions.length]).toEqual([0, 0]);
+    expect(cutOff.size).toBe(0);
+    expect(cluster.suspicions.length).toBe(0);
   });
 
   test('a tenth of the links may be one-way', SLOW, () => {

@@ -33,15 +33,14 @@ test('a bug is reported with its source location', async () => {
 describe('stop signals', () => {
   test('within a second count as one, because npm forwards Ctrl-C', () => {
     const signals = new StopSignals();
-    expect([signals.receive(0), signals.receive(20), signals.receive(1000)]).toEqual([
-      'stop',
-      'ignore',
-      'ignore',
-    ]);
+    expect(signals.receive(0)).toBe('stop');
+    expect(signals.receive(20)).toBe('ignore');
+    expect(signals.receive(1000)).toBe('ignore');
   });
 
   test('more than a second after the first one end it immediately', () => {
     const signals = new StopSignals();
-    expect([signals.receive(5000), signals.receive(6001)]).toEqual(['stop', 'end-now']);
+    expect(signals.receive(5000)).toBe('stop');
+    expect(signals.receive(6001)).toBe('end-now');
   });
 });

@@ -161,12 +161,12 @@ describe('run', () => {
     const locks = () => [{ name: 'a', slots: 1, holders: [], begunS: null, stop, waiting: null }];
     const { path } = await serve(fakeAgent({ view: { ...leasedView(heldLease()), locks } }));
     const { code, err } = await runAt(path, ['--lock', 'a', '--timeout', '800ms', '--', 'true']);
-    expect([code, err]).toEqual([
-      124,
+    expect(code).toBe(124);
+    expect(err).toEqual(
       expect.stringContaining(
         'quorate: waiting: anna on n3 stopped the lock a\n  → to start it again: ',
       ),
-    ]);
+    );
     expect(err).toContain('quorate start a\n');
     expect(await runAt(path, ['--lock', 'a', '--if-free', '--', 'true'])).toEqual({
       code: 0,
@@ -204,7 +204,8 @@ describe('run', () => {
     fence();
     expect(stopOutcomes).toEqual([]);
     const { code, err } = await ran;
-    expect([code, isAlive(child.pid())]).toEqual([124, false]);
+    expect(code).toBe(124);
+    expect(isAlive(child.pid())).toBe(false);
     expect(err).toBe(
       `quorate: stopped 'sh', quorum was lost: n1 has lost its lease\n  → quorate events --since 1h --socket ${path} shows what happened, and quorate status --socket ${path} what to do\n`,
     );
@@ -244,7 +245,8 @@ describe('run', () => {
     const { child, ran } = await running(path, ['--leader', '--once'], ...STUBBORN);
     await server.close();
     const { code, err } = await ran;
-    expect([code, isAlive(child.pid())]).toEqual([124, false]);
+    expect(code).toBe(124);
+    expect(isAlive(child.pid())).toBe(false);
     expect(err).toBe(
       `quorate: stopped 'sh', leadership was lost: no agent answered at ${path}: there is no such file\n  → quorate events --since 1h --socket ${path} shows what happened, and quorate status --socket ${path} what to do\n`,
     );
@@ -276,7 +278,8 @@ describe('run', () => {
       first.path,
     );
     const { code } = await ran;
-    expect([code, isAlive(child.pid())]).toEqual([124, false]);
+    expect(code).toBe(124);
+    expect(isAlive(child.pid())).toBe(false);
   });
 
   test('keeps waiting during a restart of the agent', async () => {
@@ -325,7 +328,8 @@ describe('run', () => {
     await until(() => existsSync(inner), 'it runs');
     fence();
     expect((await ran).code).toBe(124);
-    expect([isAlive(Number(readFileSync(inner, 'utf8'))), stopOutcomes]).toEqual([false, [true]]);
+    expect(isAlive(Number(readFileSync(inner, 'utf8')))).toBe(false);
+    expect(stopOutcomes).toEqual([true]);
   });
 
   test('gives a logger time to write the last output', async () => {
@@ -421,10 +425,8 @@ describe('run', () => {
         wait(callback, ms === 60_000 ? 100 : ms)) as typeof setTimeout);
     onTestFinished(() => minutes.mockRestore());
     const { code, err } = await runAt(path, ['--lock', 'backup', '--if-free', '--', 'true']);
-    expect([code, err]).toEqual([
-      124,
-      expect.stringContaining('timed out waiting for --lock backup'),
-    ]);
+    expect(code).toBe(124);
+    expect(err).toEqual(expect.stringContaining('timed out waiting for --lock backup'));
   });
 
   test('suggests a command after a timeout', async () => {
@@ -440,7 +442,8 @@ describe('run', () => {
     const agent = fakeAgent({ view: leasedView(heldLease()) });
     const { path } = await serve(agent, { access: 'read-only' });
     const { code, err } = await runAt(path, ['--quorate', '--', 'true']);
-    expect([code, err]).toEqual([77, expect.stringContaining('does not answer /v1/lease')]);
+    expect(code).toBe(77);
+    expect(err).toEqual(expect.stringContaining('does not answer /v1/lease'));
   });
 
   test.each([
@@ -478,7 +481,8 @@ describe('run', () => {
     ['run --lock leader -- true', "the lock 'leader' always belongs to the leader"],
   ])('%s is a usage error', async (line, reason) => {
     const { code, err } = await run(line, { env: { PATH: '/bin:/usr/bin' } });
-    expect([code, err]).toEqual([64, expect.stringContaining(`quorate: run: ${reason}\n  → `)]);
+    expect(code).toBe(64);
+    expect(err).toEqual(expect.stringContaining(`quorate: run: ${reason}\n  → `));
   });
 });
 
@@ -503,7 +507,8 @@ test.each([
   const { ran } = await running(path, ['--quorate', '--once'], `mark=${mark}; ${text}`);
   await until(() => processesWith(mark).length > 0, 'it runs');
   fence();
-  expect([(await ran).code, processesWith(mark)]).toEqual([124, []]);
+  expect((await ran).code).toBe(124);
+  expect(processesWith(mark)).toEqual([]);
 });
 
 test('the command gets environment variables with dots in their names', async () => {
@@ -665,7 +670,8 @@ describe.each(
     await until(() => performance.now() - stoppedAtMs > 2500, 'its time is over');
     process.kill(guard, 'SIGCONT');
     await until(() => processesWith(mark).some((pid) => pid !== first), 'it runs again');
-    expect([supervisor.exitCode, agent.leases.count]).toEqual([null, 1]);
+    expect(supervisor.exitCode).toBeNull();
+    expect(agent.leases.count).toBe(1);
   });
 
   test('still takes its command down after its guard was replaced', async () => {

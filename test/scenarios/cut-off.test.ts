@@ -69,7 +69,8 @@ test('a host that reaches none of its seeds is cut off, and one that has none is
   const second = cluster.join('second', first, GOSSIP_ONLY);
   cluster.cut([first], [second]);
   cluster.pass(6000);
-  expect([first.node.side, second.node.side]).toEqual(['majority', 'minority']);
+  expect(first.node.side).toBe('majority');
+  expect(second.node.side).toBe('minority');
 });
 
 test('nobody is cut off when two of the three voters die', () => {

@@ -149,7 +149,9 @@ describe('exactly one cluster forms', () => {
       const sim = deploy(deployment, seed);
       expect(runningClusters(sim)).toBe(1);
       if (deployment.site !== undefined) sim.world.run(HEAL_MS + 15_000);
-      expect([sim.world.violation, runningClusters(sim), leftOut(sim)]).toEqual([null, 1, []]);
+      expect(sim.world.violation).toBeNull();
+      expect(runningClusters(sim)).toBe(1);
+      expect(leftOut(sim)).toEqual([]);
     }
   });
 });
@@ -274,6 +276,8 @@ describe('outside assumption 3, a split gives two clusters, which merge when the
     const sim = deploy({ ...deployment, prepare }, 1);
     expect(runningClusters(sim)).toBe(2);
     sim.world.run(HEAL_MS + 60_000);
-    expect([sim.world.violation, runningClusters(sim), leftOut(sim)]).toEqual([null, 1, []]);
+    expect(sim.world.violation).toBeNull();
+    expect(runningClusters(sim)).toBe(1);
+    expect(leftOut(sim)).toEqual([]);
   });
 });

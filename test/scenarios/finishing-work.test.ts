@@ -34,5 +34,7 @@ test.each([
   expect(holder.child).not.toBeNull();
 
   world.run(sim.untilMs - 1);
-  expect([world.violation, holder.child, next.child?.place?.lock]).toEqual([null, null, 'backup']);
+  expect(world.violation).toBeNull();
+  expect(holder.child).toBeNull();
+  expect(next.child?.place?.lock).toBe('backup');
 });

@@ -68,7 +68,8 @@ test('a host that was down follows when it returns, whatever its settings say', 
   cluster.pass(20_000);
   const returned = cluster.restart(n2, { profile: 'lan' });
   cluster.pass(10_000);
-  expect([profileOf(returned), quorate(returned)]).toEqual(['wan', true]);
+  expect(profileOf(returned)).toBe('wan');
+  expect(quorate(returned)).toBe(true);
 });
 
 test('gossip-only hosts follow, whether they join before or after the change', () => {

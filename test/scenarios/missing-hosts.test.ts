@@ -27,7 +27,8 @@ test('a member is still missing after it has dropped off the list, until `quorat
   cluster.pass(24 * 3_600_000);
   n1.resume();
   cluster.pass(60_000);
-  expect([n1.view('n2'), problems()]).toEqual([null, ['host-missing n2']]);
+  expect(n1.view('n2')).toBeNull();
+  expect(problems()).toEqual(['host-missing n2']);
 
   n1.command({ kind: 'forget', name: 'n2' });
   cluster.pass(5000);

@@ -16,7 +16,8 @@ test.each([
   ['up fe80::1%eth0', 'an address with a zone only works on one host'],
 ])('%s changes nothing', async (line, reason) => {
   const { code, err } = await run(line);
-  expect([code, err]).toEqual([64, expect.stringContaining(reason)]);
+  expect(code).toBe(64);
+  expect(err).toEqual(expect.stringContaining(reason));
 });
 
 test.each([
@@ -51,8 +52,6 @@ test('a settings file keeps its restricted permissions', () => {
   const path = join(scratchDirectory(), 'quorate.toml');
   writeFileSync(path, 'on = ["problem=page --token SECRET"]', { mode: 0o640 });
   replaceFile(path, 'role = "witness"');
-  expect([readFileSync(path, 'utf8'), statSync(path).mode & 0o777]).toEqual([
-    'role = "witness"',
-    0o640,
-  ]);
+  expect(readFileSync(path, 'utf8')).toBe('role = "witness"');
+  expect(statSync(path).mode & 0o777).toEqual(0o640);
 });

@@ -108,7 +108,8 @@ test('a reader misses nothing when ten thousand members change in one step', () 
     const { lastId } = log;
     for (let i = 0; i < 10_000; i++) log.append(event(`g${i}`), 0, 'gossip-only');
     const { lost, events } = log.after(lastId, 10_000);
-    expect([lost, events.length]).toEqual([0, 10_000]);
+    expect(lost).toBe(0);
+    expect(events.length).toBe(10_000);
   }
   // One that never reads can't make the log grow.
   expect(log.after(0, 1).lost).toBeGreaterThan(10_000);

@@ -227,7 +227,8 @@ describe('a lease', () => {
     leases.renew(client.client);
     commands.length = 0;
     time.pass(60_000);
-    expect([commands, leases.renew(client.client)]).toMatchObject([[], { type: 'renew' }]);
+    expect(commands).toEqual([]);
+    expect(leases.renew(client.client)).toMatchObject({ type: 'renew' });
   });
 
   test('of a hung program sends no messages that would fill its connection', () => {
@@ -288,12 +289,11 @@ describe('a lease', () => {
     expect(open().types()).toEqual(['wait']);
     leases.recordEnd(client.client);
     keepRenewing(9000, stubborn);
-    expect([stubborn.messages.at(-1), idle]).toMatchObject([
-      { type: 'renew', remainingMs: 1000 },
-      [],
-    ]);
+    expect(stubborn.messages.at(-1)).toMatchObject({ type: 'renew', remainingMs: 1000 });
+    expect(idle).toEqual([]);
     keepRenewing(1000, stubborn);
-    expect([stubborn.types().at(-1), idle]).toEqual(['revoke', ['idle']]);
+    expect(stubborn.types().at(-1)).toBe('revoke');
+    expect(idle).toEqual(['idle']);
   });
 
   test('of a lock is renewed for as long as its client asked for, while the agent stops', () => {
@@ -302,12 +302,15 @@ describe('a lease', () => {
     const idle: string[] = [];
     leases.windDown(() => idle.push('idle'));
     keepRenewing(59_000, client);
-    expect([client.messages.at(-1), idle]).toMatchObject([
-      { type: 'renew', remainingMs: 1000, endReason: 'n1 is shutting down' },
-      [],
-    ]);
+    expect(client.messages.at(-1)).toMatchObject({
+      type: 'renew',
+      remainingMs: 1000,
+      endReason: 'n1 is shutting down',
+    });
+    expect(idle).toEqual([]);
     keepRenewing(1000, client);
-    expect([client.types().at(-1), idle]).toEqual(['revoke', ['idle']]);
+    expect(client.types().at(-1)).toBe('revoke');
+    expect(idle).toEqual(['idle']);
   });
 
   test('of a periodic job is granted when its period has started, even if the lock should move', () => {
@@ -657,7 +660,8 @@ describe('a stop', () => {
     waiting.open().lost();
     expect(waiting.leases.count).toBe(0);
     time.pass(10_000);
-    expect([leases.count, time.timerCount]).toEqual([0, 0]);
+    expect(leases.count).toBe(0);
+    expect(time.timerCount).toBe(0);
   });
 });
 

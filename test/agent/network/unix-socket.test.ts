@@ -55,7 +55,8 @@ describe('permissions', () => {
       await new Promise((resolve) => setImmediate(resolve));
       const modeAtOnce = existsSync(path) ? modeOf(path) : mode;
       await listening;
-      expect([modeAtOnce, modeOf(path)]).toEqual([mode, mode]);
+      expect(modeAtOnce).toEqual(mode);
+      expect(modeOf(path)).toEqual(mode);
       expect(process.umask()).toBe(0o027);
     },
   );
@@ -63,7 +64,8 @@ describe('permissions', () => {
   test('a missing directory is created for its owner only, and an existing one is not changed', async () => {
     const root = temporaryDir();
     await listen(join(root, 'a', 'b', 's'));
-    expect([modeOf(join(root, 'a')), modeOf(join(root, 'a', 'b'))]).toEqual([0o700, 0o700]);
+    expect(modeOf(join(root, 'a'))).toEqual(0o700);
+    expect(modeOf(join(root, 'a', 'b'))).toEqual(0o700);
     mkdirSync(join(root, 'c'));
     chmodSync(join(root, 'c'), 0o755);
     await listen(join(root, 'c', 's'));

@@ -54,13 +54,15 @@ test.each([
 
 test('a host without a quorum is down for the other requests', async () => {
   const { ask } = await startCheck(heldLease({ remainingMs: 0, leader: null }));
-  expect([await ask(), await ask('leader')]).toEqual(['down #no-quorum\n', 'down #no-quorum\n']);
+  expect(await ask()).toBe('down #no-quorum\n');
+  expect(await ask('leader')).toBe('down #no-quorum\n');
 });
 
 test('with `leader` only the leader is up, and never two hosts at once', async () => {
   const lease = heldLease({ leader: { name: 'n2', token: 4, isSelf: false } });
   const { ask, time } = await startCheck(lease);
-  expect([await ask('leader'), await ask()]).toEqual(['down #not-the-leader\n', 'ready up 100%\n']);
+  expect(await ask('leader')).toBe('down #not-the-leader\n');
+  expect(await ask()).toBe('ready up 100%\n');
   lease.leader = { name: 'n1', token: 5, isSelf: true };
   expect(await ask('leader\n')).toBe('down #not-the-leader\n');
   time.pass(TAKE_OVER_MS);
@@ -75,11 +77,9 @@ test('with `lock NAME` only the holder is up, and an unknown request gets `down`
   const { ask, time } = await startCheck(heldLease(), { held: () => held });
   expect(await ask('lock db')).toBe('down #lock-not-held\n');
   time.pass(TAKE_OVER_MS);
-  expect([await ask('lock db'), await ask('lock d'), await ask('db')]).toEqual([
-    'ready up 100%\n',
-    'down #lock-not-held\n',
-    'down #unknown-agent-send\n',
-  ]);
+  expect(await ask('lock db')).toBe('ready up 100%\n');
+  expect(await ask('lock d')).toBe('down #lock-not-held\n');
+  expect(await ask('db')).toBe('down #unknown-agent-send\n');
   held[0]!.mustEnd = true;
   expect(await ask('lock db')).toBe('down #lock-not-held\n');
 });
@@ -93,7 +93,8 @@ test('a drained host gets the requests for a lock until that lock moves', async 
   const { ask, time } = await startCheck(heldLease(), { held: () => held, member: () => drained });
   await ask('lock db');
   time.pass(TAKE_OVER_MS);
-  expect([await ask('lock db'), await ask()]).toEqual(['ready up 100%\n', 'up drain\n']);
+  expect(await ask('lock db')).toBe('ready up 100%\n');
+  expect(await ask()).toBe('up drain\n');
   held[0]!.mustEnd = true;
   expect(await ask('lock db')).toBe('down #lock-not-held\n');
 });

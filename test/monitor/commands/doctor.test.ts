@@ -80,10 +80,10 @@ test('a malformed answer from another host is reported', async () => {
     '/': path(direction()),
   });
   const { out, err } = await runWithAnswer('doctor h2', answer);
-  expect([out.split('\n').find((row) => row.startsWith('fail')), err]).toEqual([
+  expect(out.split('\n').find((row) => row.startsWith('fail'))).toEqual(
     expect.stringContaining('fail\th2\tagent\tits answer cannot be read'),
-    '1 of 3 checks failed\n',
-  ]);
+  );
+  expect(err).toBe('1 of 3 checks failed\n');
 });
 
 test.each(['h1', 'h2'])('a wrong address of %s is named instead of a firewall', async (subject) => {

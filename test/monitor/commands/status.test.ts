@@ -164,7 +164,8 @@ describe('the screen', () => {
       else clusterAnswer(quorateJson({ uptimeMs: count }))(request, response, body);
     };
     const { code, out } = await runWithAnswer('status --watch --json', ending);
-    expect([code, out.trimEnd().split('\n').length]).toEqual([3, 1]);
+    expect(code).toBe(3);
+    expect(out.trimEnd().split('\n').length).toBe(1);
   });
 });
 

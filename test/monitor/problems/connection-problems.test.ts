@@ -50,7 +50,8 @@ class Host {
 
 test('connections are not tested while all packets arrive', async () => {
   const host = new Host();
-  expect([await host.after(100), host.tested]).toEqual([[], []]);
+  expect(await host.after(100)).toEqual([]);
+  expect(host.tested).toEqual([]);
 });
 
 test.each([

@@ -98,7 +98,8 @@ test('the largest number of ordinary services fits, and the output of a failure 
     output: ['SECRET'],
   };
   services.report([...many, serviceJson({ lastFailure })]);
-  expect([seen().length, serviceWriter.ownProblems()]).toEqual([SERVICE_LIMITS.count, []]);
+  expect(seen().length).toEqual(SERVICE_LIMITS.count);
+  expect(serviceWriter.ownProblems()).toEqual([]);
   expect(JSON.stringify(seen())).not.toContain('SECRET');
 });
 
@@ -142,7 +143,9 @@ test.each([
   set({ [key]: value });
   time.pass(1000);
   for (let i = 0; i < 3; i++) {
-    expect([reader.problems(), seen(), serviceReader.hasService('web')]).toEqual([[], [], false]);
+    expect(reader.problems()).toEqual([]);
+    expect(seen()).toEqual([]);
+    expect(serviceReader.hasService('web')).toBe(false);
   }
   expect(reader.values.dropped.size + serviceReader.values.dropped.size).toBe(1);
 });

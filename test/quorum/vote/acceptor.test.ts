@@ -181,10 +181,8 @@ test('a voter does not accept an invalid change', () => {
     voter.receive({ ...END, change }, () => {});
     return voter.acceptor.acceptorState.accepted !== null;
   };
-  expect({ removingVoter: accepts(2), removingStranger: accepts(9) }).toEqual({
-    removingVoter: true,
-    removingStranger: false,
-  });
+  expect(accepts(2)).toBe(true);
+  expect(accepts(9)).toBe(false);
 });
 
 // It couldn't hear anyone while it was paused, so that time is no evidence of silence (R2).

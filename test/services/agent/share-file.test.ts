@@ -83,6 +83,7 @@ test.each<[string, (host: ReturnType<typeof newHost>) => void]>([
   const host = newHost();
   change(host);
   const { status, body } = await answerPeer(ROUTES, host.agent, '/v1/service-files/web');
-  expect([status, JSON.parse(body).code]).toEqual([403, 'file-not-shared']);
+  expect(status).toBe(403);
+  expect(JSON.parse(body).code).toBe('file-not-shared');
   expect(body).not.toContain('SECRET');
 });
