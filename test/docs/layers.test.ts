@@ -70,6 +70,7 @@ test('outside operator/, the quorum reads neither phi nor suspicion', () => {
     const found = readFileSync(join(root, 'src', file), 'utf8').match(opinions) ?? [];
     return [...new Set(found)].map((name) => `${file}: ${name}`);
   });
+
   expect(reads.sort()).toEqual([
     // How often a gossip-only member looks up its seeds. It plays no part in the quorum.
     'quorum/joining/cluster-finder.ts: .liveCount',

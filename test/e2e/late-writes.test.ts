@@ -39,10 +39,12 @@ describeMachines(
           await database.waitFor(`tail /mnt/share/received | grep '${name} ${writer}'`);
         }
       };
+
       await machines.createCluster();
       await database.run('systemd-run /usr/lib/quorate/node /mnt/share/server.cjs');
       await m1.run(addService);
       await untilWriting(m1);
+
       const report = await m1.waitFor(
         'curl --silent --unix-socket /run/quorate/quorate.sock http://q/v1/services | grep kernelFence',
       );

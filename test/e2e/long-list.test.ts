@@ -25,6 +25,7 @@ test('a voter keeps its lease while a crowd reads and follows its list', async (
     count: PEER_COUNT,
     peer: (i) => ({ tags: { rack: `${i % 100}`, row: `${Math.floor(i / 100)}` } }),
   });
+
   onTestFinished(() => peers.close());
   await peers.introduceTo([voter.bind]);
   for (const agent of voters) {
@@ -52,6 +53,7 @@ test('a voter keeps its lease while a crowd reads and follows its list', async (
   const followers = Array.from({ length: 20 }, () =>
     raw(voter.socketPath, 'GET /v1/members?watch=true HTTP/1.1\r\n\r\n'),
   );
+
   // HEAD makes the agent build each answer, but spares us from reading it.
   const requests = TARGETS.map((target) => `HEAD ${target} HTTP/1.1\r\n\r\n`).join('');
   for (const { socket } of readers) socket.write(requests);

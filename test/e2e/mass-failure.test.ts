@@ -74,6 +74,7 @@ test('a balancer keeps its file while it is cut off from a thousand hosts, and a
     lab.launch({ name: role, flags: ['--role', role, '--join', voter.bind] }),
   );
   await balancers[1]!.untilState('quorate');
+
   const peers = await startWebServers([voter, ...balancers]);
   // The reload command sees every version of the file, however short-lived.
   const reloadLogs = balancers.map((balancer) => {
@@ -92,6 +93,7 @@ test('a balancer keeps its file while it is cut off from a thousand hosts, and a
     );
     return log;
   });
+
   const lineCounts = (): string[] => reloadLogs.map((log) => readFileSync(log, 'utf8').trim());
   await lab.waitFor('both files are written', () => !lineCounts().includes(''));
 

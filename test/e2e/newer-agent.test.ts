@@ -31,6 +31,7 @@ test('commands show the events and states that they do not know', async () => {
   await agent.put('/v1/services', { services: [serviceJson()] });
   const showing = ['status', 'status n1', 'status web', 'members', 'events', 'tag'];
   const others = ['status leader', 'status backup', 'locks', 'voters', 'failover-delay'];
+
   // Commands show less of an agent that isn't quorate, so its own state is left alone at first.
   for (const changed of [new RegExp(`\\d.*${WORDS.source}`), WORDS]) {
     newer.changed = changed;
@@ -90,6 +91,7 @@ test('the library holds a lock, and passes on new events and states', async () =
   );
   await user.waitForOutput('lost: ');
   await user.waitForOutput('list: ');
+
   const lines = new Set(user.output().trim().split('\n'));
   expect(lines).toEqual(new Set([`list: ${NEW_WORD} true`, 'lost: false']));
 });

@@ -88,6 +88,7 @@ test('three agents list each other, one fences itself, and two take turns with a
     expect.stringMatching(/^b (suspect|alive)$/),
     'c fenced',
   ]);
+
   const turns = lines.slice(6).join('\n');
   expect(turns).toMatch(/^(a \d+\nb|b \d+\na) \d+$/);
   const [firstToken, secondToken] = turns.match(/\d+/g)!.map(Number);

@@ -57,6 +57,7 @@ test('no setting can put its text into a problem, an event or a metric', async (
       expect((await anybody.request('GET', target)).body, text).not.toContain(MARKER);
     }
   };
+
   const untilProblems = (...codes: string[]): Promise<void> =>
     agent.until(`reports ${codes}`, ({ problems }) =>
       codes.every((code) => problems.some((problem) => problem.code === code)),

@@ -64,6 +64,7 @@ incident(
         console.log('ready');
       }`,
     );
+
     const run = agent.begin('run', '--lock', 'web', '--', process.execPath, server);
     await untilPrinted(run, 'ready');
 

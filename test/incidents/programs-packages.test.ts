@@ -57,6 +57,7 @@ incident(
       '@opentelemetry/sdk-trace-node@2',
       '@opentelemetry/instrumentation-http@0.223',
     );
+
     await app.startAgent();
     const setup = `
       import { HttpInstrumentation } from '@opentelemetry/instrumentation-http';

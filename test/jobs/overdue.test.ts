@@ -160,6 +160,7 @@ test('the shipped Prometheus rules fire for an overdue job', { tags: 'promtool' 
       },
     ],
   };
+
   const rules = join(root, 'src/agent/host/usr/share/quorate/prometheus-alerts.yml');
   const path = join(temporaryDir(), 'test.yml');
   writeFileSync(path, JSON.stringify({ rule_files: [rules], tests: [scraped] }));

@@ -15,18 +15,22 @@ test('changes start from now, and continue across an agent restart without gaps 
   const { cluster, socketPath } = agent;
   // The first election could otherwise fall between `eventId` and the start of the stream.
   await expect.poll(async () => (await cluster.status()).leader, { timeout: 20_000 }).toBeTruthy();
+
   const { eventId } = await cluster.members();
   const seen: ClusterEvent[] = [];
   const reading = (async () => {
     for await (const event of cluster.events()) seen.push(event);
   })();
+
   // Events count even if they happen before the first read.
   const late = cluster.events({ types: ['member-stopped'] });
   await cluster.locks.request('billing', { overrun: 'report' }, () => {});
   await until(() => seen.length > 0, 'there is an event');
+
   await agent.stop();
   await startedAgent({ isDev: false, socketPath, stateDir });
   await until(() => seen.some(({ type }) => type === 'quorate'), 'it is quorate again');
+
   const all: ClusterEvent[] = [];
   for await (const event of cluster.events({ since: eventId })) {
     all.push(event);
@@ -37,9 +41,11 @@ test('changes start from now, and continue across an agent restart without gaps 
     expect.arrayContaining(['lock-acquired', 'member-stopped', 'quorate']),
   );
   expect(seen.filter(({ type }) => type === 'lost')).toEqual([]);
+
   const { value: stopped } = await late.next();
   if (stopped?.type === 'member-stopped') expect(stopped.address).toContain('127.0.0.1:');
   else expect.unreachable(`it got ${stopped?.type}`);
+
   await cluster.close();
   await reading;
 });

@@ -161,6 +161,7 @@ test('a reminder for one lock renews all of them at once', async () => {
       });
     return new HeldLock(name, message, client, false);
   });
+
   for (const lock of locks) {
     onTestFinished(() => lock.giveBack(null));
     await lock.begin(signal);
@@ -198,6 +199,7 @@ test('a lock is kept if every renewal takes more than a third of the lease', asy
     if (timeoutMs < answerMs) return { kind: 'silence', reason: 'timed out' };
     return { kind: 'answer', message, sentAt };
   });
+
   const lock = new HeldLock('lock', message, client, false);
   onTestFinished(() => lock.giveBack(null));
   await lock.begin(signal);

@@ -56,6 +56,7 @@ test('a lock that is lost before its callback begins is requested again, and the
     else if (request.url !== '/v1/lease/renew') response.end('{}');
     else response.end(JSON.stringify({ leases: [renewals.shift() ?? held] }));
   });
+
   const { child, output } = await program(
     socketPath,
     `say(await locks.request('billing', { overrun: 'kill' }, () => 'ran'));`,
@@ -102,6 +103,7 @@ test('a connection to its inspector does not protect a blocked program', {
     node: [process.execPath, '--inspect=127.0.0.1:0'],
   });
   await waitForOutput('held');
+
   const debug = createConnection(
     Number(/ws:\/\/127\.0\.0\.1:(\d+)/.exec(output())![1]),
     '127.0.0.1',

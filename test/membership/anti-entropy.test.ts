@@ -86,6 +86,7 @@ test('the same difference is worth a comparison again once it has been made up',
   const [host, peer, flapper] = [cluster.host(0), cluster.host(1), cluster.host(3)];
   const checksum = host.list.checksums.byBucket(host.self).reduce((a, b) => a ^ b) >>> 0;
   let count = 0;
+
   cluster.network.onSend = ({ from, message }) =>
     (count += Number(from === host && message.kind === 'compare'));
   for (let flap = 0; flap < 40; flap++) {
@@ -169,6 +170,7 @@ test('whatever happens to a list, its checksums are those of its live members', 
       }
     }
   });
+
   fc.assert(property, { numRuns: 40 });
 });
 

@@ -93,6 +93,7 @@ test('however tightly deltas are packed, they fit in a datagram', () => {
     };
     cluster.run(700);
   });
+
   fc.assert(property, { numRuns: 10 });
   expect(sizes.filter((size) => size > PACKET_BYTES_MAX)).toEqual([]);
 });

@@ -247,6 +247,7 @@ describe('in a partition', () => {
       cluster.timeUntil(
         (host) => host !== observer || cluster.suspicions.some(({ by }) => by === 0),
       );
+
       expect(observer.side).not.toBe('majority');
       const { ms, confident } = cutOff(cluster, 1);
       expect(ms).toBeLessThanOrEqual(5000);
@@ -279,6 +280,7 @@ test('a flapping rack always learns which side it is on, and holds up no tags', 
     expect(timeUntilRight(cluster)).toBeLessThanOrEqual(3000);
     cluster.run(1000);
   }
+
   // Now and then, nobody calls one of the rack's hosts, which then needs a roll call of its own.
   expect(times.filter((ms) => ms > 6000).length).toBeLessThanOrEqual(1);
   expect(Math.max(...times)).toBeLessThanOrEqual(7500);

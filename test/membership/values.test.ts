@@ -68,6 +68,7 @@ test.each<[string, [string, string][]]>([
     version: delta.version,
     isDoubted: false,
   };
+
   const members = [{ identity: { id, info }, clusterHash, entry, delta }];
   cluster.act(owner, (step) =>
     step.send([receiver.address], { kind: 'member-deltas', isNews: true, members }),
@@ -103,12 +104,14 @@ test('a copy is always a state that the owner had, in whatever order deltas arri
     delta: fc.nat(),
     copy: fc.nat(2),
   });
+
   const now = asMonotonic(0);
   const property = fc.property(fc.array(move, { maxLength: 40, size: 'max' }), (moves) => {
     let owner = Values.NONE;
     const history = new Map([[owner.version, owner]]);
     const copies = [owner, owner, owner];
     const inFlight = [];
+
     for (const { change, source, since, delta, copy } of moves) {
       owner = owner.with(change, now);
       history.set(owner.version, owner);

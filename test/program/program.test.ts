@@ -16,6 +16,7 @@ test('entries of PATH that are files, missing, or not readable are skipped', () 
     onTestFinished(() => process.seteuid?.(0));
   }
   const path = `/etc/passwd:/nowhere:${closed}:/bin`;
+
   expect(findProgram('sh', path)).toEqual({ kind: 'found', path: '/bin/sh' });
   expect(findProgram('other', path)).toMatchObject({
     kind: 'not-found',

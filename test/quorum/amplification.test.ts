@@ -37,6 +37,7 @@ test.each(Object.entries(messagesByKind))(
       .map((message) => aimed(message, incarnations));
     const { rawPeer } = cluster.rawPeer();
     const [flooded] = all;
+
     cluster.isCapturing = true;
     for (let i = 0; i < 1000; i++) {
       const message = messages[i % messages.length]!;
@@ -48,6 +49,7 @@ test.each(Object.entries(messagesByKind))(
       );
       cluster.pass(1);
     }
+
     const sent = new Map<Address, number>();
     for (const { from, to } of cluster.captured) {
       if (from === flooded.address) sent.set(to, (sent.get(to) ?? 0) + 1);

@@ -83,6 +83,7 @@ describe('random bytes', () => {
     const before = state();
     const refusedBefore = cluster.refusedCount;
     const COUNT = 20_000;
+
     for (let i = 0; i < COUNT; i++) {
       const { use, bytes } = pick(cluster.encrypted);
       const other = pick(cluster.encrypted);
@@ -116,6 +117,7 @@ describe('random bytes', () => {
       'I4-I6-I8-leases-stand-on-acks':
         "the ack of a forged heartbeat from the future hides the real ones in the checker's ledger",
     });
+
     for (let i = 0; i < 5_000; i++) {
       const { use, bytes } = pick(cluster.plain);
       let forged = bytes;
@@ -128,6 +130,7 @@ describe('random bytes', () => {
       // A member that has the key can make another one exit (see security.md).
       if (target.exit !== null) all[all.indexOf(target)] = cluster.restart(target);
     }
+
     // We only check that no agent throws. Forged votes and counters may well keep the cluster from
     // recovering.
     cluster.pass(10_000);

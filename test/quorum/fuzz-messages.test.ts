@@ -214,6 +214,7 @@ describe('a single node', () => {
               if (effect.kind === 'send' || effect.kind === 'exchange' || effect.kind === 'reply') {
                 expect(decode(encodeFrame(effect.envelope)).unreadable).toEqual([]);
               }
+
               if (effect.kind === 'exchange') exchanges.push(effect.requestId);
               if (effect.kind === 'stop-workloads') stops.push(effect.sessionNumber);
               if (effect.kind === 'persist') {
@@ -228,10 +229,12 @@ describe('a single node', () => {
               if (changesList) expect(node.revision).toBeGreaterThan(indexBefore);
               if (effect.kind === 'exit') hasEnded = true;
             }
+
             outbox.clear();
             if (hasEnded) return;
             node.checkInvariants();
             expect(node.clusterState?.version ?? 0).toBeGreaterThanOrEqual(version);
+
             version = node.clusterState?.version ?? 0;
             if (node.state !== 'quorate') expect(node.isQuorate(asMonotonic(now), now)).toBe(false);
             const counts = node.counts(asMonotonic(now));
@@ -245,6 +248,7 @@ describe('a single node', () => {
                 counts.stopped,
             );
           };
+
           step({ kind: 'tick' });
           for (const move of moves) {
             if (move.kind === 'input') step(move.input);

@@ -54,6 +54,7 @@ describe('an idle agent', () => {
       cluster: 'd'.repeat(32) as ClusterId,
     });
     const joining = cluster.addAgent({ name: 'joining', cluster: null, seeds: ['10.7.7.7:7946'] });
+
     cluster.pass(60_000);
     const before = [all[0].wakeups, alone.wakeups, joining.wakeups];
     cluster.pass(60_000);

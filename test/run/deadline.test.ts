@@ -23,6 +23,7 @@ describe('the deadline', () => {
         let boot = 9000;
         const deadline = new Deadline();
         const choice = (): number => choices.next().value as number;
+
         // What the agent knows: when it sent the acknowledged heartbeat.
         let ackedAt = { hr, boot };
         const leftMs = (): number => LEASE_MS - Math.max(hr - ackedAt.hr, boot - ackedAt.boot);
@@ -35,6 +36,7 @@ describe('the deadline', () => {
           for (const request of requests) {
             if (request.answer === null && choice() === 0) request.answer = Math.floor(leftMs());
           }
+
           // Answers may arrive late and in any order.
           const arrived = requests.findIndex(({ answer }) => answer !== null && choice() === 0);
           const [request] = arrived < 0 ? [] : requests.splice(arrived, 1);

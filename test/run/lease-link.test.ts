@@ -31,6 +31,7 @@ test('a command does not start after the agent has been told that nothing is run
       renewals[0]!.end(JSON.stringify({ leases: [HELD] }), () => response.end('{}'));
     }
   });
+
   await once(server.listen(socketPath), 'listening');
   const held: unknown[] = [];
   const link = new LeaseLink({
@@ -52,6 +53,7 @@ test('a command does not start after the agent has been told that nothing is run
     onTerms: () => {},
     onWaiting: () => {},
   });
+
   const isOver = link.run().catch(() => {});
   onTestFinished(async () => {
     link.close();

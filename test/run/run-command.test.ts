@@ -181,6 +181,7 @@ describe('run', () => {
     });
     const ran = runAt(path, ['--leader', '--', 'true']);
     await until(() => agent.leases.count === 1, 'it has registered');
+
     lease.leader = null;
     agent.leases.reevaluate();
     lease.leader = { name: 'n1', token: 13, isSelf: true };
@@ -224,6 +225,7 @@ describe('run', () => {
       'it waits again',
     );
     expect(isAlive(first)).toBe(false);
+
     // The agent's next session.
     Object.assign(lease, {
       sessionNumber: lease.sessionNumber + 1,
@@ -232,6 +234,7 @@ describe('run', () => {
     });
     agent.leases.reevaluate();
     await until(() => existsSync(child.pidFile), 'another child runs');
+
     process.emit('SIGTERM');
     const { code, err } = await ran;
     expect(code).toBe(9);
@@ -308,6 +311,7 @@ describe('run', () => {
     const env = { PATH: process.env.PATH ?? '', XDG_RUNTIME_DIR: own };
     const ran = run(['run', '--quorate', '--timeout', '3s', '--', 'true'], { env });
     await until(() => first.agent.leases.count === 1, 'it has registered');
+
     // A new search would find the other agent from now on.
     env.XDG_RUNTIME_DIR = other;
     await first.server.close();
@@ -400,6 +404,7 @@ describe('run', () => {
       env: { QUORATE_SOCKET: '/nowhere/q.sock', PATH: '/bin:/usr/bin' },
     });
     expect(code).toBe(124);
+
     // Printed once, with the paths that were tried, and again at the end with the next step.
     const start = 'to create or join a cluster: quorate up. To try it out: quorate agent --dev';
     expect(err.split('\n').slice(0, 4)).toEqual([
@@ -560,6 +565,7 @@ test.each(CONTAINMENTS)(
       return output();
     };
     expect(await outputAfterExit(startRunAs(user, 'bash', path, 'true'))).toBe('');
+
     const typed = `${process.execPath} ${cliPath} run --quorate --socket ${path} -- true`;
     const terminal = startProgram('script', ['-qec', typed, '/dev/null'], {
       stdio: ['ignore', 'pipe', 'inherit'],
@@ -588,6 +594,7 @@ describe.each(
       `timeout 60 sh -c 'trap "" HUP TERM; sleep ${other}' & sleep ${direct}`,
     );
     await until(() => [direct, other].every((mark) => processesWith(mark).length > 0), 'both run');
+
     supervisor.kill('SIGKILL');
     await until(
       () => [direct, other].every((mark) => processesWith(mark).length === 0),
@@ -616,6 +623,7 @@ describe.each(
       `trap "" TERM; sleep ${mark} & wait; sleep ${mark}`,
     );
     await until(() => processesWith(mark).length > 0, 'it runs');
+
     supervisor.kill('SIGSTOP');
     await until(
       () => processesWith(mark).length === 0,
@@ -623,6 +631,7 @@ describe.each(
       10_000,
     );
     expect(agent.leases.holdingCount).toBe(1);
+
     fence();
     supervisor.kill('SIGCONT');
     await until(
@@ -641,17 +650,20 @@ describe.each(
       const { path, agent, lease } = await agentWith({ remainingMs: 0, state: 'fenced' });
       const supervisor = startRun(path, 'sleep', mark);
       await until(() => agent.leases.count === 1, 'it waits');
+
       const earlier = childrenOf(supervisor.pid);
       Object.assign(lease, { remainingMs: 500, state: 'quorate' });
       agent.leases.reevaluate();
       // `run` starts two processes. Each round kills it a little later.
       const next = (): Promise<void> => new Promise((resolve) => setImmediate(resolve));
+
       while (childrenOf(supervisor.pid).length <= earlier.length + (round % 2)) await next();
       const killAtMs = performance.now() + round / 5;
       while (performance.now() < killAtMs) await next();
       supervisor.kill('SIGKILL');
       await ended(supervisor);
     }
+
     await until(() => processesWith(mark).length === 0, 'nothing is left of any');
   });
 
@@ -661,13 +673,16 @@ describe.each(
     // As a word of its own, the mark would also match `run`, before anything has started.
     const supervisor = startRun(path, 'sh', '-c', `exec sleep ${mark}`);
     await until(() => processesWith(mark).length > 0, 'it runs');
+
     const [first] = processesWith(mark);
     const guard = guardOf(supervisor)!;
     // A guard that is stopped before it has read its deadline would start counting when it wakes.
     await until(() => isSleeping(guard), 'the guard waits');
+
     process.kill(guard, 'SIGSTOP');
     const stoppedAtMs = performance.now();
     await until(() => performance.now() - stoppedAtMs > 2500, 'its time is over');
+
     process.kill(guard, 'SIGCONT');
     await until(() => processesWith(mark).some((pid) => pid !== first), 'it runs again');
     expect(supervisor.exitCode).toBeNull();
@@ -685,6 +700,7 @@ describe.each(
     // Someone who kills every process named quorate, or node, must not kill the guard.
     expect(readFileSync(`/proc/${first}/comm`, 'latin1')).not.toContain('node');
     expect(readFileSync(`/proc/${first}/cmdline`, 'latin1')).not.toContain('quorate');
+
     process.kill(first, 'SIGKILL');
     await until(() => ![first, undefined].includes(guardOf(supervisor)), 'another one is there');
     supervisor.kill('SIGKILL');
@@ -716,11 +732,13 @@ test.each(GUARD_SHELLS)(
       { stdio: 'ignore', env },
     );
     await until(() => existsSync(child.pidFile), 'it runs');
+
     signalTree(supervisor.pid!, 'SIGTERM');
     await until(() => existsSync(`${mayEnd}.asked`), 'it shuts down');
     const earlierCount = renewedCount;
     await until(() => renewedCount > earlierCount + 10, 'its lease is renewed');
     expect(readFileSync(`${mayEnd}.asked`, 'utf8')).toBe('\n');
+
     writeFileSync(mayEnd, '');
     expect(await ended(supervisor)).toBe(7);
   },

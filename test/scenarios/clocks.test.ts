@@ -13,6 +13,7 @@ describe('clocks', () => {
       cluster.pass(pauseMs);
       all[2].resume();
       cluster.pass(30_000);
+
       for (const agent of all) {
         expect(agent.memberSummary()).toBe('n1:alive n2:alive n3:alive n4:alive n5:alive');
       }
@@ -35,6 +36,7 @@ describe('clocks', () => {
     all[2].host.clock.stoodStill(3000);
     all[2].resume();
     cluster.pass(1000);
+
     expect(all.map((agent) => agent.view('n3')?.state)).toEqual([
       'alive',
       'alive',
@@ -42,6 +44,7 @@ describe('clocks', () => {
       'alive',
       'alive',
     ]);
+
     cluster.pass(60_000);
     for (const agent of all) {
       const events = agent.memberEvents

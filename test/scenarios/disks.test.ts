@@ -33,6 +33,7 @@ test.each([{ kind: 'use-key', keyId: 1 }, stopOf('another')] as const)(
       cluster.pass(1000);
     }
     expect(holds('web')(n5)).toBe(true);
+
     // n4 is not a voter.
     n4.isDiskHeld = true;
     n1.command(change);

@@ -95,6 +95,7 @@ test('a host gets no lease for a session that is ending before the host has lear
   const seen = watchHolders(cluster);
   request(other, 'web', 1);
   cluster.pass(3000);
+
   // Hold back one copy of its lock request for several seconds.
   const requests = new Map<SimulatedAgent, Uint8Array>();
   cluster.loses = ({ from, to, messages, bytes }) => {
@@ -109,6 +110,7 @@ test('a host gets no lease for a session that is ending before the host has lear
     requests.set(to, bytes);
     return true;
   };
+
   request(host, 'web', 1);
   cluster.pass(800);
   cluster.cut([host], [n1, n2, n3, other]);
@@ -116,6 +118,7 @@ test('a host gets no lease for a session that is ending before the host has lear
   cluster.pass(200);
   cluster.heal();
   const unaware = new Unaware(cluster, host);
+
   // The host doesn't hear that its session has ended, either.
   unaware.losesLater = ({ to, messages }) =>
     to === host &&
@@ -167,6 +170,7 @@ test.each([
       if (reached.size < accepting) reached.add(to!);
       return !reached.has(to!);
     };
+
     unaware.returnAfter(accepting, voters);
     const stop = voters[0]!.command(stopOf('web'));
     cluster.pass(5000);
@@ -199,6 +203,7 @@ test.each([
       if (reached.size < accepting) reached.add(packet.to!);
       return !reached.has(packet.to!);
     };
+
     for (let i = 0; i < 20_000 && voters.filter(accepts).length < accepting; i++) cluster.pass(1);
     expect(voters.filter(accepts).length).toBe(accepting);
     // The other voters hear from the first host before they're asked to accept, and from the second
@@ -225,6 +230,7 @@ test('a host survives the loss of a voter long after another voter refused to en
   all[3].crash();
   cluster.pass(10_000);
   const host = cluster.restart(all[3], { seeds: [all[0].address] });
+
   // Cut it off as soon as it has asked for a session.
   let hasAsked = false;
   cluster.loses = ({ from, to, messages }) => {
@@ -235,6 +241,7 @@ test('a host survives the loss of a voter long after another voter refused to en
   };
   while (!hasAsked) cluster.pass(1);
   cluster.cut([host], voters);
+
   // The promises arrive a second late, by which time the host is back.
   const late: (() => void)[] = [];
   let proposer = voters[0]!;
@@ -246,6 +253,7 @@ test('a host survives the loss of a voter long after another voter refused to en
     late.push(() => cluster.resend(from!.address, to!.address, bytes));
     return true;
   };
+
   for (let ms = 0; ms < 10_000 && late.length === 0; ms++) cluster.pass(1);
   cluster.heal();
   cluster.loses = (packet) => isAbout(packet, 'accept', 'prepare');
@@ -255,6 +263,7 @@ test('a host survives the loss of a voter long after another voter refused to en
   cluster.loses = null;
   cluster.pass(120_000);
   expect(quorate(host)).toBe(true);
+
   const sinceMs = cluster.scheduler.nowMs;
   voters.find((voter) => voter !== proposer)!.crash();
   cluster.pass(10_000);

@@ -33,6 +33,7 @@ test.each(['local', 'lan'] as const)(
     const before = facts();
     const change = n2.command(TO_WAN);
     cluster.pass(30_000);
+
     expect(change.result).toEqual({ kind: 'done' });
     expect(all.map(profileOf)).toEqual(['wan', 'wan', 'wan', 'wan']);
     expect(facts()).toEqual(before);

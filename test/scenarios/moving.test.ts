@@ -14,6 +14,7 @@ test.each([3, 9])('a changed address fences none of %i members', (count) => {
     cluster.pass(afterMs);
     leader.command({ kind: 'set-address', address: ELSEWHERE });
     cluster.pass(1000);
+
     expect(quorate(leader)).toBe(true);
     cluster.pass(30_000);
     expect(all.map((agent) => agent.view(leader.node.name)?.address)).toStrictEqual(

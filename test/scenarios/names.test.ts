@@ -48,6 +48,7 @@ describe('a member keeps its name', () => {
     expect(replacement.node.clusterState?.voters.map(({ id }) => id)).toContain(
       replacement.node.id,
     );
+
     const again = cluster.restart(dead, { seeds, address: ELSEWHERE });
     cluster.pass(20_000);
     expect([replacement, again].map(({ exit }) => exit?.reason ?? null)).toStrictEqual([
@@ -69,6 +70,7 @@ test('late packets of a crashed process do not hide the one that has replaced it
   cluster.delayMs = () => 1;
   cluster.pass(5_000);
   const successor = cluster.restart(crashed);
+
   cluster.pass(3_000);
   for (let ms = 0; ms < 5_000; ms += 10) {
     const shown = observer.node.members(observer.nowMs()).find(({ name }) => name === 'n2');

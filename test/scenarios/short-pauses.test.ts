@@ -27,6 +27,7 @@ describe.each([
       world.run(world.nowMs + ms);
       expect(world.violation).toBeNull();
     };
+
     sim.bootstrapped(3);
     const host = sim.host(0);
     const work = { burstMs: 0, workMs: 1e9, onWork: () => {}, onInterrupted: () => {} };

@@ -24,6 +24,7 @@ test.each([
     else n1.pause();
     cluster.pass(10_000);
     const seen = watchHolders(cluster);
+
     // Packets between the copy's side and the rest are late, even over TCP. Nothing is lost.
     const side = [ELSEWHERE, n2.address, n4.address];
     cluster.delayMs = (from, to) => (side.includes(from) === side.includes(to) ? 1 : 1 + lateMs);
@@ -44,6 +45,7 @@ test('a failed process and its copy that both keep sending do not take turns in 
   const [, , , observer, original] = all;
   original.pause();
   cluster.pass(20_000);
+
   // Neither gets a session, and they don't meet.
   cluster.loses = ({ from, to, messages }) =>
     from?.node.name === 'n5' && (to?.node.name === 'n5' || !messages.every(isGossip));

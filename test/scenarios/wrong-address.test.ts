@@ -96,6 +96,7 @@ test('partitions and packet loss do not make an address behind NAT look wrong', 
     cluster.pass(8000);
     cluster.heal();
   }
+
   const random = new Random(1);
   cluster.loses = () => random.chance(0.3);
   cluster.pass(60_000);

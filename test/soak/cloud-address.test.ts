@@ -52,6 +52,7 @@ describeMachines('a floating cloud address', () => {
         '/etc/systemd/system/quorate-service@floating-ip.service.d/api.conf',
         endpoint,
       );
+
       await host.run('systemctl daemon-reload; systemd-run python3 -m http.server 80');
       await host.waitFor('curl --fail http://127.0.0.1/');
       for (const name of ['floating-ip', 'elastic-ip']) {
@@ -60,6 +61,7 @@ describeMachines('a floating cloud address', () => {
       // Wait here, so that both services start out on m1.
       await provider.waitFor('grep m1 /mnt/share/floating-ip && grep m1 /mnt/share/elastic-ip');
     }
+
     expect(await m1.run('ip address')).toContain('203.0.113.10/32');
     await m1.powerOff();
     await provider.waitFor('grep m2 /mnt/share/floating-ip && grep m2 /mnt/share/elastic-ip');

@@ -91,11 +91,13 @@ describeMachines(
         machine.run(`systemctl is-active '${LEASE}' || true`);
       const leases = (): Promise<string[]> => Promise.all([m1, m3].map(hasLease));
       await expect.poll(leases, { timeout: 30_000 }).toContain('active\n');
+
       await m2.run(`! ${SERVER}`);
       const next = (await hasLease(m1)) === 'active\n' ? m1 : m3;
       await next.waitFor('curl --silent --fail --max-time 2 http://localhost:3001/');
       // This is the request that a busy daemon would only get around to now.
       await m2.waitFor(`[ "$(docker inspect --format '{{.State.Status}}' shop-web-1)" = exited ]`);
+
       await m2.run(`! docker start shop-web-1 && ! ${SERVER}`);
       await m2.run('systemctl kill --signal=CONT quorate-services');
       await heal();

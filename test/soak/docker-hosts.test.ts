@@ -83,6 +83,7 @@ describeMachines(
           '--network host',
           `--network inner --ip ${ip} --hostname m3 --publish 7946:7946 --publish 7946:7946/udp`,
         ).replace('--join', `--advertise ${m3.address} --join`);
+
       await m3.run(`${REMOVE} && docker network create --subnet 172.30.0.0/24 inner`);
       // Docker only overlooks the entries of flows that the container began, so it must send first.
       const dropIncoming = 'PREROUTING --table raw --in-interface eth0 --protocol udp --jump DROP';

@@ -70,6 +70,7 @@ describeMachines(
         `systemd-run --unit=program /usr/lib/quorate/node ${SNAPSHOT_FLAGS} /mnt/share/chores.mjs`,
       );
       await m1.waitFor('pgrep -x web && pgrep -x worker && curl -f localhost:8080');
+
       // Look them up only once, so that a crash can't pass for a clean heap.
       const pids = await Promise.all(
         UNITS.map((unit) => m1.run(`systemctl show --value -p MainPID ${unit}`).then(Number)),

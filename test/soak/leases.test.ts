@@ -58,6 +58,7 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
             ];
           }),
         ];
+
         await host.run(files.join('\n'));
         for (const name of names) await runs.started(name);
         await host.run('systemctl kill --signal=STOP quorate quorate-services');
@@ -67,10 +68,12 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
           'all have ended',
           60_000,
         );
+
         // T_lease plus T_stop under the lan profile, with half a second of slack for a busy
         // machine.
         const late = names.filter((name) => runs.of(name).at(-1)!.lastAtMs > stoppedAtMs + 4500);
         expect(late).toEqual([]);
+
         await host.run(
           'systemctl kill --signal=CONT quorate quorate-services; rm /etc/quorate/services/*',
         );
@@ -104,6 +107,7 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
           ];
           const unit = `quorate-service@${name}.service`;
           const results = `/mnt/share/capabilities-${name}`;
+
           // Not CapInh: systemd 257 leaves bits there in any unit with DynamicUser=. They grant
           // nothing, because that option implies NoNewPrivileges=.
           const report = `#!/bin/sh\ngrep -E '^Cap(Prm|Eff|Amb)' /proc/self/status | cut -f2 | sort -u >${results}/$1`;
@@ -117,6 +121,7 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
           ${write(`/etc/systemd/system/${unit}.d/override.conf`, dropIn.join('\n'))}
           ${file(name, 'run', '/usr/local/bin/report run; exec sleep infinity')}`);
           await host.waitFor(`[ -s ${results}/run ] && systemctl is-active ${unit}`);
+
           await host.run(`systemctl reload ${unit}; rm /etc/quorate/services/${name}.toml`);
           await host.waitFor(`[ -s ${results}/ExecStopPost ]`);
           const found = await host.run(`cd ${results}; grep . *`);

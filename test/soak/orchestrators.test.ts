@@ -71,6 +71,7 @@ describeMachines('exactly one instance', () => {
         'ln -s /mnt/share/nomad /usr/bin/; systemd-run --unit=nomad nomad agent -config=/etc/nomad.hcl',
       );
     }
+
     const atServer = `export NOMAD_ADDR=http://${server.address}:4646; cd /root`;
     await server.waitFor(`${atServer}; [ $(nomad node status | grep --count ready) = 2 ]`, 120_000);
     await writeFile(server, '/root/worker.nomad', exampleOf('recipes', 'job "worker"'));
@@ -91,6 +92,7 @@ describeMachines('exactly one instance', () => {
         'systemctl stop docker docker.socket; systemctl reset-failed; systemctl start docker',
       );
     }
+
     onTestFailed(
       async () =>
         void process.stderr.write(
@@ -104,6 +106,7 @@ describeMachines('exactly one instance', () => {
     for (const host of [m1, m2]) {
       await host.run(`docker swarm join --token ${token} ${manager.address}`);
     }
+
     // There is no registry and no bridge, and the worker records its runs in the shared directory.
     const here =
       '--no-resolve-image --detach --network host --mount type=bind,src=/mnt/share,dst=/mnt/share';

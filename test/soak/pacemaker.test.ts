@@ -45,6 +45,7 @@ describeMachines('a Pacemaker resource group', () => {
     });
     const { all } = machines;
     const [m1, m2] = all as [Machine, Machine];
+
     for (const host of all) {
       await writeFile(host, '/etc/corosync/corosync.conf', COROSYNC);
       await writeFile(host, '/etc/systemd/system/nginx.service', WEB_SERVER);
@@ -57,6 +58,7 @@ describeMachines('a Pacemaker resource group', () => {
       ),
     );
     await m1.waitFor(`crm_mon -1 | grep 'Online: . m1 m2 m3'`, 120_000);
+
     await m1.run(RESOURCES);
     await m1.waitFor(ASK);
 

@@ -42,6 +42,7 @@ describeMachines('hosts with unattended-upgrades', () => {
       await host.run(OFFER_UPDATE);
       await host.run('unattended-upgrade && test -e /run/reboot-required');
     };
+
     await Promise.all(all.map(update));
     await machines.createCluster();
     await Promise.all(
@@ -71,6 +72,7 @@ describeMachines('hosts with unattended-upgrades', () => {
       await host.kill();
       await host.boot();
     }
+
     expect(new Set(rebooted).size).toBe(all.length);
     await all[0]!.waitFor(
       `quorate wait can-lose=1 && ! quorate status reboot | grep 'was stopped'`,

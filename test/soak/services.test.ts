@@ -162,6 +162,7 @@ describeMachines('services on three machines', () => {
     const lastAtMs = (): number =>
       runs.of('paused').find(({ host }) => host === holder.name)!.lastAtMs;
     await until(() => lastAtMs() < Date.now() - 2000, 'it is dead', 90_000);
+
     // No program can prevent this. `quorate help partitions` explains why no packet leaves the host
     // meanwhile.
     process.stderr.write(
@@ -176,6 +177,7 @@ describeMachines('services on three machines', () => {
       ([name, lines]) =>
         `printf '%s\\n' ${['[Service]', ...lines].map(quote).join(' ')} >/etc/systemd/system/${name}.service`,
     );
+
     await onAll(files.join('\n'));
     for (const name of names) await addServices([name], machines.all, `unit = "${name}.service"`);
     const m1 = machines.all[0]!;
@@ -197,10 +199,12 @@ describeMachines('services on three machines', () => {
     const holder = await runs.started('board');
     const other = machines.all.find((machine) => machine !== holder)!;
     await other.waitFor('systemctl show --property=BindsTo board | grep lease');
+
     // Upgrading the unit's package does the same, and an error would abort the upgrade.
     await other.run('systemctl enable --now board');
     expect(await other.run('systemctl is-active board || true')).toBe('inactive\n');
     expect(await other.run('systemctl status board || true')).toContain('quorate status board');
+
     await other.powerOff();
     await other.boot();
     expect(await other.run('systemctl is-active board || true')).toBe('inactive\n');
@@ -224,6 +228,7 @@ describeMachines('services on three machines', () => {
     );
     const holder = await runs.started('secret');
     expect(await holder.run('ps -o user= -C record')).toBe('daemon\n');
+
     const places = '/run/quorate-services /etc/systemd/system';
     expect(
       await holder.run(`setpriv --reuid=nobody --clear-groups grep -rs hunter2 ${places} || true`),
@@ -253,11 +258,13 @@ describeMachines('services on three machines', () => {
     };
     const holder = await holderOf(machines.all);
     const others = machines.all.filter((machine) => machine !== holder);
+
     // Freeze quorate, so that none of its processes can remove the address.
     const heal = await holder.cut();
     await holder.run('systemctl kill --signal=STOP quorate quorate-services');
     const next = await holderOf(others);
     expect(await hasAddress(holder)).toBe('');
+
     await holder.run('systemctl kill --signal=CONT quorate quorate-services');
     await heal();
     const client = others.find((machine) => machine !== next)!;
@@ -333,14 +340,17 @@ describeMachines('services on three machines', () => {
     await m1.run('ip address add fd77::1/64 dev eth0 nodad');
     await m3.run('ip address add fd55::3/64 dev eth0 nodad');
     onTestFinished(() => onAll('ip -6 address flush dev eth0 to fd00::/8'));
+
     // Another host may run the service first, so each keeps its own file.
     const saveRoute = 'ip -6 route show fd55::/64 >>/run/route; echo saved >>/run/route';
     await addOnFirst('gateway', 'fd55::100/64', `run = "${saveRoute}; exec sleep infinity"`);
     expect(await m1.waitFor('grep -B 1 -m 1 saved /run/route')).toContain('src fd55::100');
     await m1.waitFor('ping -c 1 -W 1 fd55::3');
+
     // This one never gets past duplicate address detection, and must leave the route alone.
     await addServices(['duplicate'], [m1], 'address = "fd55::3/64@eth0"');
     await m1.waitFor('quorate status duplicate | grep starting');
+
     await m1.run(
       'for i in $(seq 20); do ip -6 route show fd55::/64 | grep "src fd55::100" || exit 1; sleep 0.1; done',
     );
@@ -366,6 +376,7 @@ describeMachines('services on three machines', () => {
     await m1.waitFor(
       '[ "$(quorate status --json | grep -o \'"isService":true,"state":"running"\' | wc -l)" = 20 ]',
     );
+
     await addServices(names, others, 'run = "exec sleep infinity"');
     await others[0]!.waitFor('[ "$(quorate status | grep -c "m2, m3\\|m3, m2")" = 20 ]');
     const cgroups =
@@ -383,6 +394,7 @@ describeMachines('services on three machines', () => {
         return `${machine.name} ${memoryMb.toFixed()} MB, ${((usedUs / 30e6) * 100).toFixed(1)} % of a core`;
       }),
     );
+
     process.stderr.write(
       `The supervisor and the lease units of twenty services: ${costs.join('; ')}\n`,
     );
@@ -404,6 +416,7 @@ describeMachines('services on three machines', () => {
     );
     await addServices(['site'], machines.all, 'unit = "site.service"');
     await runs.started('site');
+
     // Add the second file to the other hosts before the one that runs the unit.
     for (const machine of machines.all.toReversed()) {
       await addServices(['again'], [machine], 'unit = "site.service"');
@@ -412,6 +425,7 @@ describeMachines('services on three machines', () => {
       '[ "$(quorate status again | grep -c "site.toml also names site.service")" -ge 3 ]',
     );
     expect(runs.of('site')).toHaveLength(1);
+
     await onAll('rm /etc/quorate/services/site.toml');
     await runs.started('site', Date.now());
   });
@@ -447,10 +461,12 @@ describeMachines('services on three machines', () => {
     await runs.started('web');
     const holder = await runs.started('web-1');
     const before = runs.of('web-1').length;
+
     await holder.run('quorate stop web');
     await until(() => runs.holderOf('web') === null, 'web is dead', 90_000);
     expect(runs.holderOf('web-1')).toBe(holder);
     expect(runs.of('web-1')).toHaveLength(before);
+
     await holder.run('quorate start web');
   });
 

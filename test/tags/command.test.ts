@@ -10,6 +10,7 @@ test('it sets, lists and removes tags', async () => {
   const agent = await startedAgent(tagSettings('[tags]\nmetrics = "9100"'));
   const tag = (line: string) => run(`tag ${line} --socket ${agent.socketPath}`);
   expect(await tag('version=1.40 args=a=b')).toEqual({ code: 0, out: '', err: '' });
+
   await tag('worker=ready --ttl 150s');
   expect((await tag('')).out.split('\n')).toEqual([
     'args\ta=b\tstored\tpublished\t-',
@@ -20,6 +21,7 @@ test('it sets, lists and removes tags', async () => {
   ]);
   expect(JSON.parse((await tag('--json')).out).tags).toHaveLength(4);
   expect(await tag('--remove args')).toEqual({ code: 0, out: '', err: '' });
+
   await tag('worker=ready --ttl 1s');
   await untilTags(agent, { metrics: '9100', version: '1.40' });
 });
@@ -36,6 +38,7 @@ test('if one tag is refused, it sets none and says why', async () => {
     ['--remove metrics a=1', EXIT.usage, 'takes one name'],
     ['--remove metrcs', EXIT.failure, 'metrics'],
   ] as const;
+
   for (const [line, code, reason] of cases) {
     expect(await run(`tag ${line} --socket ${agent.socketPath}`), line).toEqual({
       code,

@@ -69,6 +69,7 @@ test.each([
   const closed = once(server, 'connection').then(
     ([socket]) => new Promise((resolve) => socket.once('close', resolve)),
   );
+
   expect(
     await outcome(
       { kind: 'http', url: `http://127.0.0.1:${await listenOnFreePort(server)}/` },

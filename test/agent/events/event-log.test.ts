@@ -51,6 +51,7 @@ test('each reader sees each event once and in order, or is told that it was lost
     }),
     fc.record({ kind: fc.constant('read' as const), count: fc.integer({ min: 1, max: 6 }) }),
   );
+
   fc.assert(
     fc.property(
       fc.integer({ min: 1, max: 7 }),
@@ -71,6 +72,7 @@ test('each reader sees each event once and in order, or is told that it was lost
           cursor = slice.events.at(-1)?.id ?? cursor;
           return slice.events.length;
         };
+
         for (const { kind, count } of steps) {
           if (kind === 'read') {
             read(count);

@@ -11,6 +11,7 @@ test('the well-known key is only used on loopback', async () => {
   const mixed = temporaryDir();
   const loopbackOnly = temporaryDir();
   const loopback = Keyring.of(Key.LOOPBACK, null);
+
   await writeKeyring(mixed, loopback.add(Keyring.of(own, 1000).first)!);
   await writeKeyring(loopbackOnly, loopback);
   const idsIn = async (stateDir: string, isExposed: boolean): Promise<number[]> => {
@@ -26,6 +27,7 @@ test('the well-known key is only used on loopback', async () => {
     };
     return (await chooseKeys(options)).keyring.all.map(({ id }) => id);
   };
+
   expect(await idsIn(mixed, false)).toEqual([Key.LOOPBACK.id, own.id]);
   expect(await idsIn(mixed, true)).toEqual([own.id]);
   await expect(idsIn(loopbackOnly, true)).rejects.toThrow('there is no key in it');

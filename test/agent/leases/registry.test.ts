@@ -138,6 +138,7 @@ describe('a lease', () => {
       for (let i = 0; i < 3; i++) leases.reevaluate();
       time.pass(2000);
     };
+
     reevaluateWith({});
     reevaluateWith({ remainingMs: 500, state: 'quorate', leader: null });
     reevaluateWith({ remainingMs: 700, leader: { name: 'n2', token: 13, isSelf: false } });
@@ -194,10 +195,12 @@ describe('a lease', () => {
       remainingMs: 2700,
       endReason: 'the lock is moving to another host',
     });
+
     keepRenewing(9000, ...clients);
     expect(leases.renew(clients[0]!.client)).toMatchObject({ type: 'renew', remainingMs: 1000 });
     leases.recordEnd(clients[0]!.client);
     expect(commands).toEqual([]);
+
     leases.recordEnd(clients[1]!.client);
     expect(commands).toEqual([{ kind: 'release-lock', number: LEADER_REQUEST, goesLast: false }]);
   });
@@ -210,9 +213,11 @@ describe('a lease', () => {
     const client = open({ scope: 'lock', lock: LOCK, endStream });
     keepRenewing(10_000, client);
     commands.length = 0;
+
     // Its last request was 500 ms ago, and got a lease of 2700 ms. T_stop is 1000 ms.
     time.pass(3100);
     expect(commands).toEqual([]);
+
     time.pass(600);
     // The lock isn't requested again while the client still hangs.
     time.pass(60_000);
@@ -280,6 +285,7 @@ describe('a lease', () => {
     const client = open();
     const stubborn = open();
     const idle: string[] = [];
+
     leases.windDown(() => idle.push('idle'));
     expect(client.messages.at(-1)).toMatchObject({
       type: 'renew',
@@ -287,10 +293,12 @@ describe('a lease', () => {
       endReason: 'n1 is shutting down',
     });
     expect(open().types()).toEqual(['wait']);
+
     leases.recordEnd(client.client);
     keepRenewing(9000, stubborn);
     expect(stubborn.messages.at(-1)).toMatchObject({ type: 'renew', remainingMs: 1000 });
     expect(idle).toEqual([]);
+
     keepRenewing(1000, stubborn);
     expect(stubborn.types().at(-1)).toBe('revoke');
     expect(idle).toEqual(['idle']);
@@ -308,6 +316,7 @@ describe('a lease', () => {
       endReason: 'n1 is shutting down',
     });
     expect(idle).toEqual([]);
+
     keepRenewing(1000, client);
     expect(client.types().at(-1)).toBe('revoke');
     expect(idle).toEqual(['idle']);
@@ -333,10 +342,12 @@ describe('a lease', () => {
       sinceS: 0,
       untilS: 86_520,
     } as const;
+
     expect(commands).toContainEqual({ kind: 'entry', entry });
     mustEnd = true;
     leases.reevaluate();
     expect(commands).not.toContainEqual(expect.objectContaining({ kind: 'release-lock' }));
+
     entries.push({ ...entry, version: 1 });
     leases.reevaluate();
     expect(messages.at(-1)).toMatchObject({ type: 'grant', token: 5 });
@@ -368,6 +379,7 @@ describe('a lease', () => {
         locks: () => locks,
       },
     );
+
     const holder = { ...holderView('n2'), token: 5, since: time.nowMs() };
     locks.push({ ...lockView('a'), holders: [holder] });
     const { messages } = open({
@@ -376,6 +388,7 @@ describe('a lease', () => {
     });
     time.pass(1500);
     expect(messages.at(-1)).toMatchObject({ cause: 'already-run', isProvisional: true });
+
     time.pass(3000 + 1000 + 250);
     expect(messages.at(-1)).toMatchObject({ cause: 'already-run', isProvisional: true });
     time.pass(2000);
@@ -394,13 +407,16 @@ describe('a lease', () => {
         period: { startS: 0, lengthS: 60 },
         process,
       });
+
       entries.push(entry);
       agent.leases.reevaluate();
       expect(job.types().at(-1)).toBe('grant');
+
       agent.leases.renew(job.client);
       agent.commands.length = 0;
       return { ...agent, job };
     };
+
     const dead = started(spawnSync('true').pid);
     dead.job.lost();
     const reason = 'its program exited or hung';
@@ -408,6 +424,7 @@ describe('a lease', () => {
       { type: 'job-failed', member: 'n1', lock: 'a', slot: 1, token: 5, reason },
     ]);
     expect(dead.commands).toMatchObject([{ kind: 'release-lock' }]);
+
     // This time the program is alive, and only its report that the job ended was lost.
     const alive = started(process.pid);
     alive.job.lost();
@@ -426,6 +443,7 @@ describe('a lease', () => {
         lastPause: (endedAt) => ({ ms: 4000, endedAt, hasCausedFence: false }),
       },
     );
+
     const { client } = open({ scope: 'lock', period: { startS: 0, lengthS: 60 } });
     entries.push(entryAbout('period', 'a', { value: '60', token: 5, sinceS: 0 }));
     leases.reevaluate();
@@ -445,6 +463,7 @@ describe('a lease', () => {
     let view: LockView = heldBy('n2', 5);
     const { open, leases } = setup({}, { locks: () => [view] });
     const client = open({ scope: 'lock', lock: LOCK });
+
     for (const next of [
       heldBy('n2', 5),
       heldBy('n2', 7),
@@ -454,6 +473,7 @@ describe('a lease', () => {
       view = next;
       leases.reevaluate();
     }
+
     expect(client.messages).toMatchObject([
       { type: 'wait', cause: 'taken', holder: { name: 'n2', address: '10.0.0.5', token: 5 } },
       { type: 'wait', cause: 'taken', holder: { name: 'n2', address: '10.0.0.7', token: 7 } },
@@ -526,6 +546,7 @@ describe('a lease', () => {
     const clients = slots.map(({ lock: name }) =>
       open({ scope: 'lock', lock: { ...LOCK, name }, reportsEnd: false, process: 'its own' }),
     );
+
     core.onCommand = (command) => {
       if (command.kind !== 'release-lock') return;
       const index = slots.findIndex(({ request }) => request === command.number);
@@ -714,6 +735,7 @@ test.each([
   });
   const { open, leases, time, events } = setup({}, { held, lastPause });
   const { client, lost } = open({ scope: 'lock', lock: LOCK, process });
+
   leases.renew(client);
   time.pass(3000);
   lost();

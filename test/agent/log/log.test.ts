@@ -34,6 +34,7 @@ describe('the log on standard output', () => {
         path,
       ]);
       const lines = readFileSync(path, 'utf8').trimEnd().split('\n');
+
       expect(lines.pop()).toBe('bye');
       expect(lines.map((line) => JSON.parse(line))).toEqual([
         {
@@ -66,6 +67,7 @@ describe('the log on standard output', () => {
         kind === 'terminal'
           ? startProgram('script', inTerminal, { stdio })
           : startChild(words[0]!, words.slice(1), { stdio });
+
       child.stdout?.pause();
       if (kind === 'terminal') {
         await until(
@@ -76,6 +78,7 @@ describe('the log on standard output', () => {
       } else {
         expect(await ended(child)).toBe(0);
       }
+
       const { turns, dropped, logged } = JSON.parse(readFileSync(reportPath, 'utf8'));
       expect(turns).toBe(20);
       expect(dropped).toBeGreaterThan(0);
@@ -128,6 +131,7 @@ describe('a line on a terminal', () => {
       (code >= 0x7f && code <= 0x9f) ||
       (code >= 0x202a && code <= 0x202e) ||
       (code >= 0x2066 && code <= 0x2069);
+
     fc.assert(
       fc.property(
         fc.dictionary(fc.string({ unit: 'binary' }), fc.anything()),

@@ -123,6 +123,7 @@ describe('the detected address', () => {
       advertisedByRoute({ ...noRoutes, seedRoutes: [local, { seed: 'b', source: '10.0.0.5' }] })
         .address,
     ).toBe('10.0.0.5:7946');
+
     const unknown = {
       ...noRoutes,
       seedRoutes: [local, { seed: 'b', source: null }],

@@ -141,6 +141,7 @@ describe('an unsuitable directory', () => {
     const directory = join(root, 'd');
     mkdirSync(directory);
     const path = join(directory, 's');
+
     if (hasStale) {
       await staleSocket(path);
       chmodSync(path, 0o666);
@@ -153,6 +154,7 @@ describe('an unsuitable directory', () => {
     } finally {
       process.seteuid?.(0);
     }
+
     expect(existsSync(path)).toBe(hasStale);
   });
 

@@ -34,6 +34,7 @@ test('a full disk, refused settings and an unused profile are problems', () => {
       profile,
     }),
   ).toEqual([]);
+
   const problems = hostProblems({
     disk: { directory: '/var/lib/quorate', trouble: 'full' },
     hasReloadFailed: true,

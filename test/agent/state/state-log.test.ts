@@ -96,6 +96,7 @@ describe('a damaged log', () => {
       fc.nat(head.offset),
       fc.nat(head.offset / SECTOR_BYTES).map((sector) => sector * SECTOR_BYTES),
     );
+
     fc.assert(
       fc.property(anyDamage, anyOffset, fc.nat(3 * BLOCK_BYTES), (pattern, offset, length) => {
         const damaged = overwrite(text, ''.padEnd(length, pattern), offset);
@@ -169,6 +170,7 @@ describe('a patch', () => {
       );
       return fc.tuple(anyValue, anyValue);
     });
+
     fc.assert(
       fc.property(anyPair, ([old, next]) => {
         const patched = applyPatch(throughJson(old), throughJson(createPatch(old, next)));
@@ -188,6 +190,7 @@ describe('a patch', () => {
       slots: 1,
       request: 1,
     });
+
     const assignments = Array.from({ length: 1000 }, (_, token) => held(token));
     const old = clusterStateOfVoters([1], { assignments });
     const next = {

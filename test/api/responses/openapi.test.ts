@@ -12,6 +12,7 @@ test('booleans are claims, and durations are in milliseconds', () => {
     readFileSync(join(import.meta.dirname, '../../../src/api/openapi.json'), 'utf8'),
   );
   const wrong: string[] = [];
+
   JSON.stringify(components.schemas, (name, schema) => {
     const types = [schema?.type].flat();
     const isClaim =

@@ -145,10 +145,12 @@ test.each([
         );
       }
     };
+
     follow(5000);
     cluster.network.lossOf = (from, to) => (from < size === to < size ? 0 : 1);
     follow(15_000);
     expect(own.suspects.size).toBe(count - size);
+
     cluster.network.lossOf = () => 0;
     follow(10_000);
     expect(versions, `seed ${seed}`).toHaveLength(1);

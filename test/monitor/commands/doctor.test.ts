@@ -65,6 +65,7 @@ test('a problem that resolves itself does not fail a check', async () => {
     '/v1/cluster': { services: [] },
     '/': disk,
   });
+
   expect(await runWithAnswer('doctor', answer)).toMatchObject({
     code: 0,
     err: 'no problems found\n',

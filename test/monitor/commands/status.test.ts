@@ -62,6 +62,7 @@ describe('the screen', () => {
       ],
       jobs: [job('backup', { state: 'failed', exitCode: 3 })],
     };
+
     const { code, out } = await runWithAnswer(
       'status',
       clusterAnswer(quorateJson(), overview, members),
@@ -108,6 +109,7 @@ describe('the screen', () => {
       memberJson({ name: evil, address: evil }),
     ]);
     const { out } = await runWithAnswer('status', answer);
+
     expect(out).not.toContain('\u001b');
     expect(out).toContain('\\u001b[2J\\nweb');
     expect((await runWithAnswer('status', answer, { isTerminal: true })).out).not.toContain(
@@ -157,6 +159,7 @@ describe('the screen', () => {
       jobs: [{ name: 'backup' }],
       hosts: [{ name: 'n1' }],
     });
+
     let count = 0;
     const ending: Answer = (request, response, body) => {
       count += 1;
@@ -266,6 +269,7 @@ describe('status NAME', () => {
     expect((await statusOf('10.0.0.2')).out).toMatch(/^n2 has been suspect for /);
     expect((await statusOf('10.0.0.2:7946')).out).toContain('  it holds the lock billing\n');
     expect((await statusOf('n3')).out).toContain('quorate leave n3\n');
+
     const problem = {
       code: 'disk-full',
       host: 'n2',
@@ -275,6 +279,7 @@ describe('status NAME', () => {
     expect((await statusOf('n2', quorateJson({ problems: [problem] }))).out).toContain(
       '→ n2: the disk is full: free some space: df -h /srv\n',
     );
+
     // A voter that is not in the member list, for example after a power failure.
     const clusterState = {
       version: 14,

@@ -13,11 +13,13 @@ test('the next agent finds the results, and how long ago the previous one was ru
     { hook: '012345', failure: 'it exited with code 127' },
   ];
   const file = new ResultFile(dir);
+
   file.save(results);
   await until(() => existsSync(path), 'it is saved');
   const anHourAgo = new Date(Date.now() - 3_600_000);
   utimesSync(path, anHourAgo, anHourAgo);
   expect(new ResultFile(dir).found).toEqual({ results, ageMs: expect.closeTo(3_600_000, -5) });
+
   file.touch();
   await until(() => new ResultFile(dir).found.ageMs < 60_000, 'it is touched');
 });

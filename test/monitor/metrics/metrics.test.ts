@@ -41,6 +41,7 @@ test('phi is reported for the other voters and for suspects', async () => {
   const voters = members.slice(0, 3).map(({ id, name }) => ({ id, name, ackAgeMs: 0 }));
   const clusterState = { version: 1, epoch: 1, maxVoters: 3, keyId: 0, voters };
   const agent = fakeAgent({ members, view: { clusterState } });
+
   expect(await scrape(agent, 'quorate_member_phi')).toEqual([
     'quorate_member_phi{member="n2"} 1.5',
     'quorate_member_phi{member="n3"} 12',

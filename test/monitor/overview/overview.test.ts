@@ -40,6 +40,7 @@ test('the overview merges the services of all hosts with the locks', async () =>
     },
     handle: { reports: { ...fakeAgent().reports, servicesOf } },
   });
+
   agent.services.report([
     serviceJson({ name: 'web', state: 'waiting' }),
     serviceJson({ name: 'mail', state: 'backing-off', reason: 'no disk' }),
@@ -71,6 +72,7 @@ test('the overview groups problems, and survives a malformed answer from another
     message: 'the disk is full',
     hint: 'df -h',
   });
+
   const problems = [full('n1'), full('n2'), missing('n8', 7), missing('n9', 12)];
   const handle = { peers: { read: askPeer, setHandler: () => {} }, problems: () => problems };
   const members = [memberView('n1'), memberView('n2'), memberView('n3')];
@@ -111,6 +113,7 @@ test('with thousands of hosts, the overview counts all, but lists this one and t
   const { hosts, status }: OverviewJson = JSON.parse(
     (await client.request('GET', '/v1/overview')).body,
   );
+
   expect(hosts).toHaveLength(1000);
   expect(hosts.slice(-2)).toMatchObject([{ name: 'lost', role: 'gossip' }, { name: 'n1' }]);
   expect(status.memberCounts).toMatchObject({ alive: 3001, suspect: 1 });

@@ -80,11 +80,13 @@ describe('the timeline', () => {
       { type: 'lock-released' as const, lock: 'web', member: `h${(i % 3) + 1}`, s: i },
     ]).flat();
     expect(timelineTexts(...loop)).toEqual(['h2 released web']);
+
     const job = Array.from({ length: 20 }, (_, i) => [
       { ...taken('backup', 'h1', 'h1'), s: 60 * i },
       { type: 'lock-released' as const, lock: 'backup', s: 60 * i + 5 },
     ]).flat();
     expect(timelineTexts(...job)).toEqual(['h1 released backup']);
+
     const ended = {
       type: 'job-failed' as const,
       lock: 'backup',

@@ -28,6 +28,7 @@ test('an agent tests connections for others at a limited rate, and only to the r
     },
     messages: peers.messagesOf('n1'),
   });
+
   const requester = peers.messagesOf('n2');
   requester.respond(CONNECTION_TESTS_CHANNEL, (_, reply) => reply({ small: 0, large: 0 }));
   for (let i = 0; i < 100; i++) {
@@ -39,6 +40,7 @@ test('an agent tests connections for others at a limited rate, and only to the r
       () => {},
     );
   }
+
   expect(new Set(peers.asked)).toEqual(new Set(['n1']));
   for (let i = 0; i < 100; i++) {
     requester.request(
@@ -49,6 +51,7 @@ test('an agent tests connections for others at a limited rate, and only to the r
       () => {},
     );
   }
+
   await new Promise(setImmediate);
   // Ten small and ten large datagrams each time.
   expect(sentCount).toBe(16 * 20);
@@ -61,6 +64,7 @@ test('a path that passes all datagrams but no full TCP segment counts as losing 
     .respond(CONNECTION_TESTS_CHANNEL, (_, reply) => reply({ small: 10, large: 10 }));
   const messages = peers.messagesOf('n1');
   const request = messages.request.bind(messages);
+
   messages.request = (channel, to, message, timeoutMs, done) => {
     if (JSON.stringify(message).length > 1400) done('no answer', 'slow');
     else request(channel, to, message, timeoutMs, done);

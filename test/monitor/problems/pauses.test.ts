@@ -44,6 +44,7 @@ test("last night's longest pause shows on another host with its cure, but is no 
     { ms: 1800, hoursAgo: 8 },
     { ms: 1600, hoursAgo: 7 },
   ]);
+
   expect(overview).toMatchObject({
     tone: 'healthy',
     title: 'All is well',

@@ -111,6 +111,7 @@ test('with every share full, there is still room for all tags, and running servi
   const waiting = range(SERVICE_LIMITS.count - 1).map((i) =>
     serviceJson({ name: nameOf(i), state: 'waiting', reason: long, warning: long }),
   );
+
   services.report([...waiting, serviceJson()]);
   writer.shareProblems(
     range(50).map((i) => ({ code: 'disk-full', subject: String(i), message: long, hint: long })),
@@ -124,6 +125,7 @@ test('with every share full, there is still room for all tags, and running servi
     tagKey(`t${i + 10}`),
     'x'.repeat(tagBytes - 3),
   ]);
+
   expect(() =>
     set({ ...Object.fromEntries(tags), fenced: 'true', unstable: '', departed: 'stopped' }),
   ).not.toThrow();

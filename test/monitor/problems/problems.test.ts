@@ -207,6 +207,7 @@ test('a service file that differs between hosts is a problem of the cluster unti
   }
   // The file may still be on its way to the other hosts.
   expect(cluster.logged).toEqual([]);
+
   cluster.time.pass(5 * MINUTE_MS);
   expect(cluster.logged).toHaveLength(3);
   cluster.services.set('n2', [serviceJson({ fileHash: 'new' })]);

@@ -70,6 +70,7 @@ describe('an encrypted packet', () => {
       asker.encrypt(packet, key, QUESTION),
     ];
     const answer = answerer.encrypt(packet, key, { kind: 'answer', question });
+
     expect(outcomeOf(receiver.decrypt(question, keyring, DATAGRAM))).toBe('forged');
     expect(outcomeOf(receiver.decrypt(answer, keyring, DATAGRAM))).toBe('forged');
     expect(outcomeOf(receiver.decrypt(answer, keyring, QUESTION))).toBe('forged');
@@ -87,6 +88,7 @@ test('random bytes never throw', () => {
   const id = Buffer.alloc(3);
   id.writeUIntBE(key.id, 0, 3);
   const question = new PacketCipher().encrypt(packet, key, QUESTION);
+
   // Start from valid bytes, since most random packets would fail the very first checks.
   const start = [0x51, PROTOCOL_VERSION];
   const heads = fc.constantFrom<number[]>(
@@ -96,6 +98,7 @@ test('random bytes never throw', () => {
     [0x4b, PROTOCOL_VERSION, ...id],
     [...start, 0, 0, 0],
   );
+
   fc.assert(
     fc.property(heads, fc.uint8Array({ maxLength: 200 }), (head, rest) => {
       const bytes = Uint8Array.from([...head, ...rest]);
@@ -236,6 +239,7 @@ describe('a nonce', () => {
           drawReplayWindowId: () => Buffer.alloc(8, 1),
         }),
     ) as [PacketCipher, PacketCipher];
+
     const used = Array.from({ length: 100 }, () => nonceOf(before.encrypt(packet, key, DATAGRAM)));
     wallClockMs += 1000;
     for (let i = 0; i < 100; i++) {

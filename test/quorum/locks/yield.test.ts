@@ -51,11 +51,13 @@ test('`locks move` succeeds once the lock is free, even if the holder has anothe
   expect(held.find(({ lock }) => lock === 'a')?.token).toBe(
     held.find(({ lock }) => lock === 'web')?.token,
   );
+
   // The holder's answer is lost, so only the cluster state shows that the lock was released.
   cluster.cutOneWay([holder, third], [other]);
   const move = other.command({ kind: 'yield', lock: 'web', to: null });
   cluster.pass(100);
   expect(mustEnd(holder)).toStrictEqual([true]);
+
   release(holder, 3);
   cluster.pass(100);
   cluster.heal();

@@ -168,8 +168,10 @@ test('a voter that refuses to end a session soon agrees, even if the member is a
         history.play(input);
       }
     }
+
     return history.hasAccepted;
   };
+
   expect(explore('none', 4, acceptsSoon)).toBeNull();
 });
 

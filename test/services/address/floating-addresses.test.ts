@@ -95,6 +95,7 @@ test.each([3000, 9000])('an address lasts as long as its lease of %i ms', async 
       );
       end(null);
     }
+
     expect(expiresAtMs).toBeGreaterThanOrEqual(leaseEndsAtMs);
   }
 });

@@ -86,6 +86,7 @@ test('services that cannot run here, or continue with an earlier file, are probl
     { warning: "its new file has an error: no 'chek'" },
     { name: 'www' },
   ];
+
   expect(
     serviceProblems(
       {

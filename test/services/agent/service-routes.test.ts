@@ -33,6 +33,7 @@ test('everybody can read the services of a host, but only admins read their outp
     status: 200,
     isDone: true,
   });
+
   const { services } = await requestJson('GET /v1/services');
   expect(services).toEqual([web, { ...mail, lastFailure: { ...mail.lastFailure, output: [] } }]);
   expect(await requestJson('GET /v1/services/mail')).toEqual({ status: 200, ...mail });
@@ -62,17 +63,20 @@ test('reported durations keep running, and 15 seconds without a report is a prob
   const { agent, requestJson } = await serve(
     fakeAgent({ handle: { nowMs: () => asMonotonic(nowMs) } }),
   );
+
   await requestJson('PUT /v1/services', { services: [serviceJson({ ...failing, forMs: 1_000 })] });
   nowMs += 15_000;
   expect((await requestJson('GET /v1/services')).services).toMatchObject([
     { state: 'backing-off', forMs: 16_000, retryInMs: 25_000 },
   ]);
+
   nowMs += 1;
   const hosts = () => [{ host: 'n1', isDrained: false, services: agent.services.list() }];
   const problems = () => serviceProblems({ hosts: hosts(), services: [], down: [] }, true);
   expect(problems()).toMatchObject([
     { host: 'n1', message: expect.stringContaining('its supervisor is not responding') },
   ]);
+
   await requestJson('PUT /v1/services', { services: [] });
   expect(problems()).toEqual([]);
 });
@@ -98,6 +102,7 @@ test('a report can contain 256 failing services, whose long output is truncated'
   const many = Array.from({ length: SERVICE_LIMITS.count }, (_, i) =>
     serviceJson({ name: `s${i}`, lastFailure }),
   );
+
   expect((await requestJson('PUT /v1/services', { services: many })).status).toBe(200);
   const shown: Partial<ServiceJson> = await requestJson('GET /v1/services/s255');
   expect(shown.lastFailure?.output).toHaveLength(SERVICE_LIMITS.outputLines);

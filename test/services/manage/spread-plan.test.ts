@@ -75,6 +75,7 @@ test('no single move makes the distribution more even', () => {
       expect([...plan.keys()].sort()).toEqual(
         services.filter(({ hosts }) => hosts.length > 0).map(({ name }) => name),
       );
+
       const loadOf = (host: string): number =>
         [...plan.values()].filter((assigned) => assigned === host).length;
       for (const { name, hosts, prefer } of services) {

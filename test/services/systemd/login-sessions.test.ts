@@ -44,11 +44,13 @@ test.each([
     });
     const command = `mount --bind ${directory}/script "$(command -v mount)" && echo ready && exec sleep 600`;
     const unit = spawn('unshare', [...options.split(' '), 'sh', '-c', command]);
+
     onTestFinished(() => {
       unit.kill();
     });
     await once(unit.stdout, 'data');
     fakePrograms({ systemctl: `echo MainPID=${unit.pid}` });
+
     // Each supervisor checks once.
     for (let i = 0; i < 2; i++) await new SessionGuard().poll(() => ['web.service']);
     expect(existsSync(join(directory, 'started'))).toBe(false);

@@ -21,6 +21,7 @@ test.each([3, 5, 8])('a pause of the whole machine causes no failure: seed %i', 
   world.run(35_000);
   expect(quorateCount(world)).toBe(24);
   expect(eventsOfType('member-failed')).toStrictEqual([]);
+
   let sent = 0;
   world.links.onSent = () => (sent += 1);
   world.run(37_000);
@@ -38,6 +39,7 @@ test('an agent with slow answers does not become quorate until they are fast eno
       .addHost({ name, isFounder: name === 'n1', seeds: name === 'n1' ? [] : [seedOf('n1')] })
       .start();
   }
+
   world.run(19_000);
   expect(quorateCount(world)).toBe(2);
   world.run(21_500);

@@ -135,6 +135,7 @@ describe('after a day of turnover', () => {
         return size > (limits[place] ?? sizeMax) ? `${place} has ${size} entries` : null;
       })
       .filter((entry) => entry !== null);
+
     expect(large).toEqual([]);
   });
 
