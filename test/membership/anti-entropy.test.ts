@@ -191,9 +191,8 @@ test('any comparison gets at most four digests, and changes nothing', () => {
 
     expect(sent.length).toBeLessThanOrEqual(4);
     expect(sent.length === 0).toBe(checksums.join() === ours.join());
-    const others = sent.flatMap((message) =>
-      message.kind === 'news' ? message.entries.slice(1) : [],
-    );
+    const news = sent.filter((message) => message.kind === 'news');
+    const others = news.flatMap(({ entries }) => entries.slice(1));
     const buckets = others.map(({ incarnation }) => bucketOf(incarnation));
     expect(buckets.filter((bucket) => checksums[bucket] === ours[bucket])).toEqual([]);
     expect([...host.list.checksums.byBucket(host.self)]).toEqual(ours);

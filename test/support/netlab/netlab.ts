@@ -111,7 +111,7 @@ export class Netlab {
   async split(...groups: readonly (readonly number[])[]): Promise<Lift> {
     const pairs = groups.flatMap((group, i) =>
       group.flatMap((from) =>
-        groups.flatMap((other, j) => (i === j ? [] : other.map((to) => [from, to] as const))),
+        groups.filter((_, j) => j !== i).flatMap((other) => other.map((to) => [from, to] as const)),
       ),
     );
     return await this.#drop(pairs, 'frames');
