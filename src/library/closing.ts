@@ -37,7 +37,7 @@ export interface Admission {
   readonly end: () => void;
 }
 
-export class Shutdown {
+export class Closing {
   #phase: Phase = 'open';
   readonly #stopJobs = new AbortController();
   readonly #stopAll = new AbortController();
