@@ -22,7 +22,7 @@ type State =
   | { readonly kind: 'starting' }
   | { readonly kind: 'running'; readonly agent: RunningAgent }
   /** The agent has finished, and its successor is starting. */
-  | { readonly kind: 'restarting'; readonly agent: RunningAgent };
+  | { readonly kind: 'restarting' };
 
 export class AgentProcess {
   readonly #io: Io;
@@ -45,7 +45,7 @@ export class AgentProcess {
   }
 
   get #agent(): RunningAgent | null {
-    return this.#state.kind === 'starting' ? null : this.#state.agent;
+    return this.#state.kind === 'running' ? this.#state.agent : null;
   }
 
   /** Returns the function that removes the handlers. */
@@ -85,7 +85,7 @@ export class AgentProcess {
 
     let finished = await agent.finished;
     while (finished.mustRestart && !this.isStopping) {
-      this.#state = { kind: 'restarting', agent };
+      this.#state = { kind: 'restarting' };
       // Its options include every reload, which those of the first start would undo.
       agent = await this.start(agent.options);
       finished = await agent.finished;
