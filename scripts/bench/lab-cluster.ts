@@ -89,7 +89,7 @@ export class LabCluster {
 }
 
 /** Which hosts each agent lists as up and as down, by name. */
-export class Lists {
+class Lists {
   /** How often any agent has begun to list a host as down. */
   alarmCount = 0;
   readonly #byAgent = new Map<string, { readonly up: Set<string>; readonly down: Set<string> }>();
