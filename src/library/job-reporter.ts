@@ -68,9 +68,10 @@ export class JobReporter {
   /** Reports the ticks after the last run that are now past their `catchUpMs`. */
   checkForExpired(lastKnownRunMs: number, tick: Date): void {
     const { name, timetable, source, stop } = this.#deps;
-    if (this.#isCheckingExpired || timetable.latestExpiredMs(Date.now()) <= lastKnownRunMs) return;
-    this.#isCheckingExpired = true;
     this.#inBackground(tick, async () => {
+      if (this.#isCheckingExpired || timetable.latestExpiredMs(Date.now()) <= lastKnownRunMs)
+        return;
+      this.#isCheckingExpired = true;
       try {
         await sleepUntil(Date.now() + CLOCK_SKEW_MS, stop);
         const last = await source.lastTick(name, stop, this.onTrouble);
