@@ -392,11 +392,13 @@ describe('run', () => {
   test("does not wait for gpg's agent", { tags: 'cgroups' }, async () => {
     const { path } = await agentWith();
     const helper = join(scratchDirectory(), 'gpg-agent');
-    const line = `cp "$(command -v sleep)" ${helper}; setsid ${helper} 60 &`;
-    expect(await runAt(path, ['--quorate', '--', 'sh', '-c', line])).toMatchObject({
-      code: 0,
-      err: '',
-    });
+    const line = `cp "$(command -v sleep)" ${helper}; setsid ${helper} 600 &`;
+    expect(await runAt(path, ['--quorate', '--grace', '1h', '--', 'sh', '-c', line])).toMatchObject(
+      {
+        code: 0,
+        err: '',
+      },
+    );
   });
 
   test('gives up after its timeout', async () => {
