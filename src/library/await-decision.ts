@@ -1,4 +1,7 @@
 // Follows the agent's answers to one request for a lock, until they amount to a decision.
+//
+// A job requests its lock with a tick, which is the scheduled time of one run. The cluster grants
+// each tick only once, and tells all other hosts that it has already run.
 
 import type { LeaseHeldJson, LeaseMessageJson } from '../api-types.ts';
 import type { LeaseClient } from '../run/lease-client.ts';
@@ -17,13 +20,12 @@ export type Decision =
 /** What one message means for this request. */
 type Answer =
   | { readonly kind: 'granted'; readonly grant: LeaseHeldJson }
-  /** The tick has run. */
-  | { readonly kind: 'done' }
+  | { readonly kind: 'already-run' }
   /**
    * Another program has got the tick, but may not have started it. A schedule keeps asking, since the
    * tick would be lost if that program hangs and nobody else is waiting for it.
    */
-  | { readonly kind: 'provisionally-done' }
+  | { readonly kind: 'provisionally-run' }
   /** We would have to wait, which `ifAvailable` rules out. */
   | { readonly kind: 'refused'; readonly reason: Unavailable }
   | { readonly kind: 'waiting' };
@@ -41,7 +43,7 @@ export async function awaitDecision(
 
   let answer: Answer = { kind: 'waiting' };
   try {
-    while (answer.kind === 'waiting' || answer.kind === 'provisionally-done') {
+    while (answer.kind === 'waiting' || answer.kind === 'provisionally-run') {
       const message = await client.next();
       if (message === null) break;
       onMessage(message);
@@ -49,8 +51,10 @@ export async function awaitDecision(
       if (answer.kind === 'waiting' || answer.kind === 'refused') explainWait(message, options);
     }
   } catch (error) {
-    // Closing the stream may break it, which must not hide that the tick is taken care of.
-    if (!signal.aborted || answer.kind !== 'provisionally-done') throw error;
+    // Canceling closes the stream, which may break it. The caller must still learn that another
+    // program has its tick, or it would report the run as missed.
+    const isTickCovered = signal.aborted && answer.kind === 'provisionally-run';
+    if (!isTickCovered) throw error;
   } finally {
     signal.removeEventListener('abort', close);
   }
@@ -65,9 +69,12 @@ function interpret(message: LeaseMessageJson, options: ObtainOptions): Answer {
     throw new LockError('wrong-clock', message.reason, hint);
   }
   if (cause === 'already-run') {
-    return { kind: options.keepsWaiting && message.isProvisional ? 'provisionally-done' : 'done' };
+    return {
+      kind: options.keepsWaiting && message.isProvisional ? 'provisionally-run' : 'already-run',
+    };
   }
   if (!options.ifAvailable || cause === 'deciding') return { kind: 'waiting' };
+  // Any other cause means that this host can't hold locks just now.
   return { kind: 'refused', reason: cause === 'taken' || cause === 'stopped' ? cause : 'fenced' };
 }
 
@@ -77,10 +84,10 @@ function explainWait(message: LeaseMessageJson, { onWait }: ObtainOptions): void
   onWait({ reason, holder }, cause === 'deciding');
 }
 
-/** A tick that is done stays done, even if the caller has stopped waiting. */
+/** That a tick has run remains true, even if the caller has stopped waiting. */
 function decide(last: Answer, isCanceled: boolean): Decision {
-  if (last.kind === 'done') return unavailable('done');
-  if (isCanceled && last.kind === 'provisionally-done') return unavailable('done');
+  if (last.kind === 'already-run') return unavailable('done');
+  if (isCanceled && last.kind === 'provisionally-run') return unavailable('done');
   if (isCanceled) return { kind: 'canceled' };
   if (last.kind === 'granted') return last;
   if (last.kind === 'refused') return unavailable(last.reason);

@@ -37,7 +37,7 @@ export async function runHolding<T>(obtained: ObtainedLock, work: Work<T>): Prom
   const { callback, stopWork, task } = work;
   const { signal } = obtained;
   const lock = publicLock(obtained);
-  const stopAborting = abortWith(stopWork, obtained, task?.finishMs);
+  const stopAborting = abortAfterStop(stopWork, obtained, task?.finishMs);
   abortWithOuterLock(task?.outerSignal, obtained);
   if (task !== null) outerSignals.add(signal);
 
@@ -76,7 +76,7 @@ export function acquiredLock(
   stop: AbortSignal,
   onEnd: () => void,
 ): AcquiredLock {
-  const stopAborting = abortWith(stop, obtained);
+  const stopAborting = abortAfterStop(stop, obtained);
   let released: Promise<void> | null = null;
   const releaseOnce = (): Promise<void> => {
     released ??= (async () => {
@@ -108,9 +108,10 @@ export function abortWithOuterLock(signal: AbortSignal | undefined, inner: Obtai
 }
 
 /**
- * Aborts the lock's signal `finishMs` after `stop` aborts, until the returned function is called.
+ * Aborts the lock's signal `finishMs` after `stop` aborts, until the returned function is called. If
+ * `stop` has aborted already, the work hasn't begun, and gets no time.
  */
-function abortWith(stop: AbortSignal, obtained: ObtainedLock, finishMs = 0): () => void {
+function abortAfterStop(stop: AbortSignal, obtained: ObtainedLock, finishMs = 0): () => void {
   let timer: NodeJS.Timeout | undefined;
   const end = (): void => obtained.abort(stoppedError(obtained.name));
   const onStop = (): void => {

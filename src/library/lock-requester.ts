@@ -47,11 +47,7 @@ export class LockRequester {
   /** Rejects if `waitSignal` aborts first. */
   async obtain(
     name: string,
-    {
-      onWait,
-      onTrouble = (error) => this.#warnOfWaitOnce(name, error),
-      ...options
-    }: RequestOptions,
+    { onWait, onTrouble = (error) => this.#warnThrottled(name, error), ...options }: RequestOptions,
     waitSignal: AbortSignal,
   ): Promise<ObtainResult> {
     this.check(name, options);
@@ -91,7 +87,7 @@ export class LockRequester {
   }
 
   /** A server that starts before its agent would otherwise print a warning for every request. */
-  #warnOfWaitOnce(name: string, error: ApiUnreachable | ApiError): void {
+  #warnThrottled(name: string, error: ApiUnreachable | ApiError): void {
     const { message, atMs } = this.#lastWarning;
     if (error.message === message && performance.now() < atMs + REPEAT_WARNING_AFTER_MS) return;
     this.#lastWarning = { message: error.message, atMs: performance.now() };

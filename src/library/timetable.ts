@@ -1,4 +1,5 @@
-// Works out when a scheduled job is due, and which runs it owes after a gap.
+// Works out when a scheduled job is due, and which runs it owes after a gap. All times are Unix
+// milliseconds. A tick is one of the times on the schedule.
 
 import { Cron } from 'croner';
 import { clearInterval, setInterval } from '../base/real-timers.ts';
@@ -12,9 +13,13 @@ const CLOCK_POLL_MS = 10_000;
 /** The longest delay that `setTimeout` accepts. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
+/** The last run of a job, as the cluster remembers it. */
 export interface LastTick {
   readonly atMs: number;
-  /** The next time on the schedule of that run, which may not be ours, or 0 if there was none. */
+  /**
+   * When its program expected the next run, or 0 for never. If the schedule has been edited since,
+   * this may not be one of our ticks.
+   */
   readonly nextMs: number;
 }
 
@@ -25,10 +30,11 @@ export interface DueRun {
 }
 
 export class Timetable {
-  /** The first scheduled time after `ms`, or infinity if there is none. */
+  /** The first tick after `ms`, or infinity if there is none. */
   readonly next: (ms: number) => number;
-  /** The last scheduled time before `ms`. */
+  /** The last tick before `ms`, or minus infinity if there is none. */
   readonly previous: (ms: number) => number;
+  /** How late a run may start. Without this, it may start until the next one is due. */
   readonly catchUpMs: number | undefined;
 
   /** Throws a TypeError or RangeError if the schedule is invalid or never comes due. */
@@ -66,7 +72,7 @@ export class Timetable {
   async *runs(lastMs: number, stop: AbortSignal): AsyncGenerator<DueRun, void, undefined> {
     let fromMs = lastMs;
     for (;;) {
-      const due = this.#after(fromMs, Date.now());
+      const due = this.#nextDueRun(fromMs, Date.now());
       if (due === null) return;
       await sleepUntil(due.atMs, stop, fromMs);
       const nowMs = Date.now();
@@ -77,18 +83,20 @@ export class Timetable {
   }
 
   /**
-   * The latest scheduled time that is past its `catchUpMs`. Without that option there is none,
-   * because the next run reports whatever was missed.
+   * The latest tick that is past its `catchUpMs`. Without that option, no tick ever expires in this
+   * sense, because the next run reports whatever was missed.
    */
   latestExpiredMs(nowMs: number): number {
-    return this.catchUpMs === undefined
-      ? Number.NEGATIVE_INFINITY
-      : this.previous(nowMs - this.catchUpMs + 1);
+    if (this.catchUpMs === undefined) return Number.NEGATIVE_INFINITY;
+    return this.#atOrBefore(nowMs - this.catchUpMs);
   }
 
   /**
-   * By when the run after the one at `atMs` has to start, or 0 if there is none. Without `catchUpMs`
-   * it may still start much later, but nobody wants to hear of a missed monthly job a month late.
+   * The time after which the agents call the job overdue, if its last run was at `atMs`. They take 0
+   * for never.
+   *
+   * Without `catchUpMs`, this is the next tick itself. That run may still start until the tick after
+   * it, but nobody wants to hear of a missed monthly job a month late.
    */
   nextDeadlineMs(atMs: number): number {
     const nextMs = this.next(atMs);
@@ -96,35 +104,48 @@ export class Timetable {
   }
 
   /**
-   * The first run that the job owes after `last`: the one that `last` expected, at the nearest of
-   * our times. If we simply took our next time, one that was added to the schedule since would count
-   * as missed, and run at once.
+   * The first tick that the job owes after its last run. That is simply the next one, unless the
+   * schedule has been edited.
+   *
+   * Suppose a daily job ran at 03:00, and a deploy at noon adds a run at 09:00. Today's 09:00 was
+   * never due, so it must not count as missed, and run at once. So we owe no tick before the one that
+   * is nearest to what the last run expected: tomorrow's 03:00.
    */
-  owedAfter({ atMs, nextMs }: LastTick): number {
-    const firstMs = this.next(atMs);
-    if (nextMs === 0 || nextMs === firstMs || !Number.isFinite(firstMs)) return firstMs;
-    const hasRun = isSameRun(
-      { at: atMs, next: nextMs },
+  owedAfter(last: LastTick): number {
+    const firstMs = this.next(last.atMs);
+    const isEdited = last.nextMs !== 0 && last.nextMs !== firstMs;
+    if (!isEdited || !Number.isFinite(firstMs)) return firstMs;
+
+    // If the edit has only moved the run, say from 03:00 to 04:00, then today's is already done.
+    const isDone = isSameRun(
+      { at: last.atMs, next: last.nextMs },
       { at: firstMs, previous: this.previous(firstMs) },
     );
-    return Math.max(hasRun ? this.next(firstMs) : firstMs, this.#nearest(nextMs));
+    return Math.max(isDone ? this.next(firstMs) : firstMs, this.#nearest(last.nextMs));
+  }
+
+  /** The first run after `lastMs` that isn't too late yet, or null if the schedule has ended. */
+  #nextDueRun(lastMs: number, nowMs: number): DueRun | null {
+    const oldestAllowedMs =
+      this.catchUpMs === undefined ? this.#atOrBefore(nowMs) : nowMs - this.catchUpMs + 1;
+    const atMs = this.#atOrAfter(Math.max(lastMs + 1, oldestAllowedMs));
+    if (atMs === Number.POSITIVE_INFINITY) return null;
+    const untilMs = this.catchUpMs === undefined ? this.next(atMs) : atMs + this.catchUpMs;
+    return { atMs, untilMs };
   }
 
   #nearest(ms: number): number {
     const beforeMs = this.previous(ms);
-    const afterMs = this.next(ms - 1);
+    const afterMs = this.#atOrAfter(ms);
     return ms - beforeMs < afterMs - ms ? beforeMs : afterMs;
   }
 
-  #after(lastMs: number, nowMs: number): DueRun | null {
-    const tooLateMs =
-      this.catchUpMs === undefined ? this.previous(nowMs + 1) - 1 : nowMs - this.catchUpMs;
-    const atMs = this.next(Math.max(lastMs, tooLateMs));
-    if (atMs === Number.POSITIVE_INFINITY) return null;
-    return {
-      atMs,
-      untilMs: this.catchUpMs === undefined ? this.next(atMs) : atMs + this.catchUpMs,
-    };
+  #atOrBefore(ms: number): number {
+    return this.previous(ms + 1);
+  }
+
+  #atOrAfter(ms: number): number {
+    return this.next(ms - 1);
   }
 }
 

@@ -42,7 +42,10 @@ export class ServiceEntry {
   #verdict: Verdict = { kind: 'unchecked' };
   /** When to read the file again, if it is refused. */
   #checkAtMs = 0;
-  /** Other names for the same service. It may only start once nobody runs it under those. */
+  /**
+   * Its name before a rename, or those of files with the same unit or address. It may only start once
+   * nobody runs it under those.
+   */
   #otherNames: readonly string[] = [];
   #service: Service | null = null;
   #ended: Promise<void> = Promise.resolve();
@@ -129,10 +132,10 @@ export class ServiceEntry {
   }
 
   /**
-   * Forgets the other names and returns true, unless some host still uses one of them. In that case,
-   * the file is refused until the next scan.
+   * Returns whether the service may start. While some host still uses one of its other names, the file
+   * is refused, and checked again at each scan.
    */
-  tryForgetOtherNames(locks: readonly LockJson[] | null): boolean {
+  checkOtherNames(locks: readonly LockJson[] | null): boolean {
     const problem = whyRenameWaits(this.#otherNames, locks);
     if (problem === null) {
       this.#otherNames = [];

@@ -95,7 +95,7 @@ export class AlertSender {
 
   update(hook: HookOptions, situation: Situation): void {
     if (this.#state.kind === 'failing') this.#lastFailingAtMs = situation.nowMs;
-    const comparison = this.#compare(this.#withoutDisproved(situation));
+    const comparison = this.#exchangeAndCompare(this.#withoutDisproved(situation));
     this.#updateReasons(comparison);
     this.#updateRetries(hook, comparison);
     if (this.#maySend(comparison)) void this.#send(hook, comparison);
@@ -119,8 +119,8 @@ export class AlertSender {
     return !isKnown && nowMs - this.#lastFailingAtMs < RECOVERY_MS;
   }
 
-  /** This also gossips our receipt, and records when each problem began and ended. */
-  #compare(situation: Situation): Comparison {
+  /** Exchanges receipts with the other hosts, and records when each problem began and ended. */
+  #exchangeAndCompare(situation: Situation): Comparison {
     const { nowMs, problems, hasMajority, silent } = situation;
     const { listed, present } = keysOf(situation);
     const exchange = this.receipts.exchange(present);
@@ -208,7 +208,7 @@ export class AlertSender {
 function isWorthRetrying(before: Circumstances, now: Circumstances, hostsAhead: number): boolean {
   // After a reload, or another host's success, the command may work again.
   if (now.hook !== before.hook || now.last !== before.last) return true;
-  // Since it may deliver although it fails, one host doesn't let news wait either.
+  // A failing hook may still deliver its message, so the first host also retries early for news.
   const isNews = now.episodeCount !== before.episodeCount || now.hasMajority !== before.hasMajority;
   return hostsAhead === 0 && isNews;
 }

@@ -51,14 +51,14 @@ export class Episodes {
     return this.#byKey.size;
   }
 
-  /** Records what a poll has found. `listed` has the current problems by key. */
+  /** Records what a poll has found. `current` has the current problems by key. */
   update(
     situation: Situation,
-    listed: ReadonlyMap<string, HostProblemJson>,
+    current: ReadonlyMap<string, HostProblemJson>,
     exchange: Exchange,
   ): void {
     this.#recordIncidents(situation);
-    this.#recordProblems(situation, listed, exchange);
+    this.#recordProblems(situation, current, exchange);
     for (const [key, episode] of this.#byKey) {
       const status = nextStatus(key, episode, exchange.last, situation);
       if (status === 'forgotten') this.#byKey.delete(key);
@@ -77,11 +77,11 @@ export class Episodes {
 
   #recordProblems(
     situation: Situation,
-    listed: ReadonlyMap<string, HostProblemJson>,
+    current: ReadonlyMap<string, HostProblemJson>,
     { stillOpen }: Exchange,
   ): void {
     const { nowMs } = situation;
-    for (const [key, problem] of listed) {
+    for (const [key, problem] of current) {
       // A problem counts once it has outlasted its grace period, or a message has listed it.
       if (!situation.lasting.has(problem) && !stillOpen.has(key)) continue;
       // Other hosts know better if we have restarted since it began.
@@ -159,7 +159,10 @@ function hasToldEnd(message: Receipt, episode: Episode): boolean {
   return message.earlier.includes(episode.id) && message.sentAtMs >= episode.untilMs - POLL_SKEW_MS;
 }
 
-/** Begins, resumes or extends an episode. Each sighting is untold until `nextStatus` says otherwise. */
+/**
+ * Begins, resumes or extends an episode. A problem that we see now is `untold` again, unless
+ * `nextStatus` finds it in the last message.
+ */
 function withSighting(before: Episode | undefined, next: Sighting): Episode {
   const begun: Episode = {
     ...next,

@@ -104,6 +104,7 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
     const { tone } = eventType(event.type);
     if (tone === null || isInternalLock(event.lock ?? '')) continue;
     const subject = subjectOf(event);
+    // Look at the earlier lines before this event supersedes them.
     const statement = statementFor(event, tone, timeline.recentTypes(subject, atMs));
     timeline.supersede(event.type, subject, atMs);
     if (statement !== null) timeline.add(statement, subject, atMs);
@@ -111,7 +112,10 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
   return timeline.lines.slice(-LINES_MAX).reverse().map(lineJson);
 }
 
-/** `recent` has the types of the recent lines about its subject. Null if it adds nothing to them. */
+/**
+ * What to say about an event, given the types of the `recent` lines about the same host or lock.
+ * Returns null if those lines already say enough.
+ */
 function statementFor(
   event: LoggedEvent,
   tone: ToneJson,
@@ -177,6 +181,7 @@ class Timeline {
   }
 }
 
+/** Whether an event at `atMs` may still supersede this line. */
 function isRecent(line: Line, atMs: number): boolean {
   return atMs - line.atMs <= SUPERSEDE_WINDOW_MS;
 }

@@ -49,7 +49,7 @@ export class AgentProcess {
   }
 
   /** Returns the function that removes the handlers. */
-  handleSignals(): () => void {
+  installHandlers(): () => void {
     const handlers = Object.entries({
       SIGINT: () => this.#stop(),
       SIGTERM: () => this.#stop(),
@@ -65,7 +65,7 @@ export class AgentProcess {
     };
   }
 
-  /** Starts an agent, and passes on the signals that arrived in the meantime. */
+  /** Starts an agent, and passes on a stop or reload that was requested in the meantime. */
   async start(options: AgentOptions, logLevel?: LogLevel): Promise<RunningAgent> {
     const agent = await startAgent(options, this.#dependencies, logLevel);
     this.#state = { kind: 'running', agent };

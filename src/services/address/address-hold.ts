@@ -6,9 +6,10 @@
 // 1250 ms for leases long enough to carry an address, so the kernel kills `ip` if it takes too long
 // (deadline.ts).
 //
-// Rounding down could cost a third of the lease, and the address would vanish in a pause that its
-// service survives. So we renew it the moment the lease is extended, when a quick `ip` can still
-// give it the lease's full length, and don't replace that with a lifetime that ends sooner.
+// Rounding the lifetime down to whole seconds could cost a third of the lease, and the address would
+// vanish in a pause that its service survives. So we renew it the moment the lease is extended, when
+// a quick `ip` can still give it the lease's full length, and don't replace that with a lifetime
+// that ends sooner.
 
 import { DEADLINE_STEP_MS } from '../../run/deadline.ts';
 import { sharedClockMs } from '../shared-clock.ts';
@@ -204,9 +205,10 @@ export class AddressHold implements HeldAddress {
 
   begin(change: IpChange | NoChange): void {
     this.#extension.isNew = false;
-    if (change.kind === 'keep') this.#countRenewal();
+    if (change.kind === 'keep') this.#announceIfDue();
     if (change.kind !== 'renew') return;
     const { lifetimeS, isUsable: wasUsable } = change;
+    // The outcome stays that of the previous run until `finish`, which needs it.
     this.#lastRun = { ...this.#lastRun, lifetimeS, wasUsable, startedAtMs: sharedClockMs() };
   }
 
@@ -240,7 +242,7 @@ export class AddressHold implements HeldAddress {
     if (this.#phase !== 'in-use' && !this.#lastRun.wasUsable) return this.#stayTentative();
     this.#phase = 'in-use';
     this.#resolveAdded();
-    this.#countRenewal();
+    this.#announceIfDue();
   }
 
   /** If an IPv6 address is a duplicate, the kernel deletes it, and our next renewal tries again. */
@@ -252,8 +254,8 @@ export class AddressHold implements HeldAddress {
     this.#rejectAdded(`another machine uses ${ip}: duplicate address detection fails on ${device}`);
   }
 
-  /** Renewals set the pace of the announcements. */
-  #countRenewal(): void {
+  /** Call this for each lifetime that is renewed or kept. Those set the pace of the announcements. */
+  #announceIfDue(): void {
     this.#renewalCount += 1;
     const isReminder = this.#renewalCount % RENEWALS_PER_REMINDER === 0;
     if (this.#renewalCount <= ANNOUNCEMENTS || isReminder) this.#deps.announce();

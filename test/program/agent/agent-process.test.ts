@@ -28,7 +28,7 @@ test('a reload during a restart reaches the new agent', async () => {
   });
 
   const agentProcess = new AgentProcess(keepingIo().io, {} as StartDependencies);
-  onTestFinished(agentProcess.handleSignals());
+  onTestFinished(agentProcess.installHandlers());
   await agentProcess.keepRunning(await agentProcess.start({} as AgentOptions));
 
   expect(old.reload).not.toHaveBeenCalled();

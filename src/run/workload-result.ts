@@ -1,0 +1,55 @@
+// How a workload has ended, and the result and exit code that follow from that.
+
+import { constants } from 'node:os';
+import type { Instant } from './deadline.ts';
+import type { ChildEnd } from './group.ts';
+
+export type RunResult =
+  /** `killed` names the processes that the command left behind, if we had to stop them. */
+  | { readonly kind: 'ended'; readonly end: ChildEnd; readonly killed?: readonly string[] }
+  | {
+      readonly kind: 'stopped';
+      readonly cause: 'lease' | 'check' | 'planned';
+      readonly reason: string;
+    }
+  | { readonly kind: 'not-started'; readonly reason: string }
+  /** Another host holds the lock, and the caller doesn't want to wait (`--if-free`). */
+  | { readonly kind: 'taken' }
+  /** A signal arrived before the command was started. */
+  | { readonly kind: 'interrupted'; readonly signal: NodeJS.Signals };
+
+export type Stopped = Extract<RunResult, { kind: 'stopped' }>;
+
+/** What has happened to the work so far. Its result follows from this alone. */
+export interface Ending {
+  /** How and when the command's main process ended. Others may still be running. */
+  exit: { readonly end: ChildEnd; readonly at: Instant } | null;
+  /** Why we stopped the command, unless it had already ended well. */
+  stopped: Stopped | null;
+  /**
+   * Whether the user sent TERM or INT, in which case a lost lease must not restart the command. HUP
+   * doesn't count, because it often means "reload".
+   */
+  wasAskedToExit: boolean;
+  /** The names of the processes that outlived the command, if we had to stop them. */
+  leftovers: readonly string[] | null;
+}
+
+/** Only valid once the command has exited with `end`, and all of its processes are gone. */
+export function finalResult(
+  end: ChildEnd,
+  { stopped, wasAskedToExit, leftovers }: Ending,
+): RunResult {
+  if (stopped !== null && !wasAskedToExit) return stopped;
+  return { kind: 'ended', end, ...(leftovers && { killed: leftovers }) };
+}
+
+/** A command has not succeeded if we had to stop the rest of its work. */
+export function exitCodeOfWork({ end, killed }: Extract<RunResult, { kind: 'ended' }>): number {
+  return exitCodeOfEnd(end) || (killed ? 128 + constants.signals.SIGKILL : 0);
+}
+
+/** The exit code that a shell would report. */
+export function exitCodeOfEnd(end: ChildEnd): number {
+  return end.kind === 'exit' ? end.code : 128 + constants.signals[end.signal];
+}
