@@ -29,6 +29,8 @@ const ROUND_GAP_MS_MIN = 1000;
 const PEERS_PER_ROUND = 3;
 /** A comparison outlives two more rounds. */
 const VALID_MS = 3 * 60_000;
+/** With a single comparison, the other clock may be the wrong one. */
+const COMPARISONS_MIN = 2;
 const TIMEOUT_MS = 3000;
 const CLOCK_OFF_MS = 2000;
 
@@ -47,8 +49,8 @@ export class ClockComparison {
   /** The names of the peers that didn't answer our last request, longest ago first. */
   readonly unanswered = new Set<string>();
   readonly #deps: Dependencies;
-  /** Relative to our monotonic clock, so that we notice at once when our wall clock jumps. */
-  readonly #offsets = new Map<string, { readonly aheadMs: number; readonly atMs: number }>();
+  /** Each peer's wall clock minus our monotonic one, so that a jump of our wall clock shows at once. */
+  readonly #offsets = new Map<string, { readonly offsetMs: number; readonly atMs: number }>();
   #roundAtMs = Number.NEGATIVE_INFINITY;
   #lastQueried: string | null = null;
 
@@ -83,15 +85,15 @@ export class ClockComparison {
    */
   compare(offMs: number): ComparedClock | 'unknown' | null {
     const peers = peersOf(this.#deps);
-    if (!this.#lacksComparisons(peers, 2)) return this.#differingClock(offMs);
+    if (!this.#lacksComparisons(peers, COMPARISONS_MIN)) return this.#differingClock(offMs);
     if (this.#deps.clock.nowMs() - this.#roundAtMs > ROUND_GAP_MS_MIN) this.#round(peers);
     return 'unknown';
   }
 
   /** Our clock is wrong if it differs from most others. */
   problems(): readonly Problem[] {
-    // With a single comparison, the other clock may be the wrong one.
-    if (this.#recentComparisons().length < Math.min(2, peersOf(this.#deps).length)) return [];
+    if (this.#recentComparisons().length < Math.min(COMPARISONS_MIN, peersOf(this.#deps).length))
+      return [];
     const other = this.#differingClock(CLOCK_OFF_MS);
     if (other === null) return [];
     const { name, aheadMs } = other;
@@ -143,7 +145,7 @@ export class ClockComparison {
       const atMs = clock.nowMs();
       const tookMs = atMs - sentMs;
       if (tookMs < CLOCK_OFF_MS) {
-        this.#offsets.set(name, { aheadMs: answer.timeMs + tookMs / 2 - atMs, atMs });
+        this.#offsets.set(name, { offsetMs: answer.timeMs + tookMs / 2 - atMs, atMs });
       }
     });
   }
@@ -158,7 +160,7 @@ export class ClockComparison {
     const nowMs = this.#deps.clock.nowMs();
     return [...this.#offsets]
       .filter(([, { atMs }]) => nowMs - atMs < VALID_MS)
-      .map(([name, { aheadMs }]) => ({ name, aheadMs: nowMs + aheadMs - this.#wallClockMs() }));
+      .map(([name, { offsetMs }]) => ({ name, aheadMs: nowMs + offsetMs - this.#wallClockMs() }));
   }
 
   #wallClockMs(): number {

@@ -6,3 +6,7 @@ export interface Finding {
   /** What to do next. Empty if the check passed. */
   readonly next: string;
 }
+
+export function hasFailed({ next }: Finding): boolean {
+  return next !== '';
+}

@@ -38,7 +38,8 @@ export function sectionsOf(pages: ReadonlyMap<string, string>): Section[] {
 /** Empty unless the paragraph is a table of definitions. */
 export function entriesOf(paragraph: string): ManualEntry[] {
   if (!paragraph.startsWith('|')) return [];
-  const [[kind = '', ...headers] = [], _rule, ...rows] = paragraph.split('\n').map(cellsOf);
+  const [head = [], _rule, ...rows] = paragraph.split('\n').map(cellsOf);
+  const [kind = '', ...headers] = head;
   if (!headers.some((header) => DEFINING_HEADERS.includes(header))) return [];
   return rows.map(([title = '', ...cells]) => ({
     kind,
