@@ -373,3 +373,13 @@ describe('for scripts, status', () => {
     }
   });
 });
+
+// `status -q db && start-db` used to succeed on every host.
+test.each(['-q db', 'db --leader', 'db --lock db', '--leader --lock db'])(
+  '`status %s` is refused, because it would ignore one of its tests',
+  async (words) => {
+    const { code, err } = await runWithAnswer(`status ${words}`, quorateJson());
+    expect(code).toBe(64);
+    expect(err).toContain('quorate status -q --lock NAME');
+  },
+);
