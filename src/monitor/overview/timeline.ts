@@ -127,6 +127,7 @@ function statementFor(
   const suffix = event.isLate ? ' while this host was away' : '';
   const text = (subjects: string, isPlural: boolean): string =>
     eventType(type).text(subjects, { ...event, isPlural }) + suffix;
+  // A lock without a previous holder wasn't taken over from anybody.
   const isTakeover = type === 'lock-acquired' && previousHolder !== member;
   if (!isTakeover) return { type, tone, text, unheldMs: 0 };
   return {

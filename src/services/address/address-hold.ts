@@ -1,15 +1,19 @@
 // One floating address, from its first check until its removal. This decides what `ip` should do
 // about it next, and floating-addresses.ts runs `ip`.
 //
-// A lifetime starts late if `ip` is slow, and the kernel removes the address up to a second late
-// if another one has just changed. Both delays must fit into T_stop plus T_lag, which is at least
-// 1250 ms for leases long enough to carry an address, so the kernel kills `ip` if it takes too long
-// (deadline.ts).
+// We give the address a lifetime that ends with the lease, and keep renewing it. If this process
+// dies or hangs, the kernel removes the address before another host may add it. Two things make
+// that harder than it sounds.
 //
-// Rounding the lifetime down to whole seconds could cost a third of the lease, and the address would
-// vanish in a pause that its service survives. So we renew it the moment the lease is extended, when
-// a quick `ip` can still give it the lease's full length, and don't replace that with a lifetime
-// that ends sooner.
+// First, the kernel may be late. A lifetime only starts when `ip` has run, and the kernel removes
+// the address up to a second late if another one has just changed. Both delays must fit into T_stop
+// plus T_lag, which is at least 1250 ms for leases long enough to carry an address. So `ip` is
+// killed if it takes too long (deadline.ts).
+//
+// Second, lifetimes are whole seconds. Rounding down could cost a third of the lease, and the
+// address would vanish in a pause that its service survives. So we renew it the moment the lease is
+// extended, when a quick `ip` can still give it the lease's full length, and don't replace that
+// with a lifetime that ends sooner.
 
 import { DEADLINE_STEP_MS } from '../../run/deadline.ts';
 import { sharedClockMs } from '../shared-clock.ts';
@@ -20,6 +24,8 @@ import type { FloatingAddress } from './parse-address.ts';
 const SLACK_MS = 250;
 /** The least time that `ip` gets, unless it has just proved to be quick. */
 export const IP_TIMEOUT_MS = 700;
+/** The least time that it gets if its last run was quick. */
+const QUICK_TIMEOUT_MS = 250;
 /** The least time that it gets if a failure would do no harm, since we could try again. */
 const HURRIED_TIMEOUT_MS = 150;
 export const RENEW_EVERY_MS = 500;
@@ -215,7 +221,7 @@ export class AddressHold implements HeldAddress {
   /** `failure` says why the batch has failed, or is null. */
   finish(change: IpChange, failure: string | null): void {
     const didSucceed = failure === null;
-    // Only a second failure in a row fails the service, since any pause makes `ip` time out.
+    // Any pause makes `ip` time out, so we forgive one failure that follows a success.
     const mayRetry = this.#lastRun.didSucceed;
     this.#lastRun = { ...this.#lastRun, didSucceed, endedAtMs: sharedClockMs() };
 
@@ -225,12 +231,12 @@ export class AddressHold implements HeldAddress {
     } else if (didSucceed || isPresent(this.address)) {
       this.#onRenewed();
     } else if (!mayRetry) {
-      this.fail(failure);
+      this.reportMissing(failure);
     }
   }
 
-  /** Reports that the address is missing, and that we can't add it. */
-  fail(problem: string): void {
+  /** The address isn't on its interface, and `ip` can't put it there. */
+  reportMissing(problem: string): void {
     if (!this.#isWanted) return;
     const reason = `cannot keep ${this.address.ip} on ${this.address.device}: ${problem}`;
     if (this.#phase === 'in-use') this.#deps.onLost(reason);
@@ -276,7 +282,7 @@ function planRenewal(
   const { lastRun, isOnInterface } = facts;
   const mustEndInMs = facts.leaseLeftMs + SLACK_MS;
   // More time for `ip` means a shorter lifetime.
-  const quickMs = facts.mayHurry && isOnInterface ? HURRIED_TIMEOUT_MS : SLACK_MS;
+  const quickMs = facts.mayHurry && isOnInterface ? HURRIED_TIMEOUT_MS : QUICK_TIMEOUT_MS;
   const timeoutMsMin = lastRun.didSucceed ? quickMs : IP_TIMEOUT_MS;
   const lifetimeS = Math.floor((mustEndInMs - timeoutMsMin) / 1000);
   if (lifetimeS < 1) return { kind: 'wait' };
