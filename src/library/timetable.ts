@@ -92,8 +92,8 @@ export class Timetable {
   }
 
   /**
-   * The time after which the agents call the job overdue, if its last run was at `atMs`. They take 0
-   * for never.
+   * By when the next run has to start, if the last one was at `atMs`, or 0 for never. Five minutes
+   * later, the agents call the job overdue.
    *
    * Without `catchUpMs`, this is the next tick itself. That run may still start until the tick after
    * it, but nobody wants to hear of a missed monthly job a month late.
