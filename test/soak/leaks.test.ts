@@ -14,7 +14,12 @@ const REPEATS = 50;
 /** Allows for whatever is in flight, but not for one object each time that a chore is done. */
 const GROWTH_MAX = 0.8 * REPEATS;
 /** These have a limit, but take more than one round to reach it. */
-const BOUNDED_FIELDS = ['EventLog.#events', 'AckTracker.#sent', 'Backoff.#attempts'];
+const BOUNDED_FIELDS = [
+  'EventLog.#events',
+  'AckTracker.#sent',
+  'Backoff.#attempts',
+  'SelfCheck.#rounds',
+];
 /** A timer keeps each run of a service in memory for a minute, which could hide a leak. */
 const LINGER_MS = 61_000;
 
