@@ -392,13 +392,11 @@ describe('run', () => {
   test("does not wait for gpg's agent", { tags: 'cgroups' }, async () => {
     const { path } = await agentWith();
     const helper = join(scratchDirectory(), 'gpg-agent');
-    const line = `cp "$(command -v sleep)" ${helper}; setsid ${helper} 600 &`;
-    expect(await runAt(path, ['--quorate', '--grace', '1h', '--', 'sh', '-c', line])).toMatchObject(
-      {
-        code: 0,
-        err: '',
-      },
-    );
+    const line = `cp "$(command -v sleep)" ${helper}; setsid ${helper} 60 &`;
+    const startedAtMs = performance.now();
+    const ran = await runAt(path, ['--quorate', '--grace', '10s', '--', 'sh', '-c', line]);
+    expect(ran).toMatchObject({ code: 0, err: '' });
+    expect(performance.now() - startedAtMs).toBeLessThan(10_000);
   });
 
   test('gives up after its timeout', async () => {
