@@ -21,7 +21,7 @@ interface Sighting extends Omit<Dated, 'isRecurring'> {
   /** What a receipt calls it under `earlier`. */
   readonly id: string;
   readonly hadMajority: boolean;
-  /** Its wording replaces that of the sightings before it. */
+  /** We have learned the cause, so this message replaces the earlier one. */
   readonly isCorrection?: boolean;
 }
 

@@ -214,7 +214,7 @@ export class AddressHold implements HeldAddress {
     if (change.kind === 'keep') this.#announceIfDue();
     if (change.kind !== 'renew') return;
     const { lifetimeS, isUsable: wasUsable } = change;
-    // The outcome stays that of the previous run until `finish`, which needs it.
+    // Keep the previous result for now, because `finish` uses it to decide whether to retry.
     this.#lastRun = { ...this.#lastRun, lifetimeS, wasUsable, startedAtMs: sharedClockMs() };
   }
 
