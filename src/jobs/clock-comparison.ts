@@ -92,8 +92,8 @@ export class ClockComparison {
 
   /** Our clock is wrong if it differs from most others. */
   problems(): readonly Problem[] {
-    if (this.#recentComparisons().length < Math.min(COMPARISONS_MIN, peersOf(this.#deps).length))
-      return [];
+    const neededCount = Math.min(COMPARISONS_MIN, peersOf(this.#deps).length);
+    if (this.#recentComparisons().length < neededCount) return [];
     const other = this.#differingClock(CLOCK_OFF_MS);
     if (other === null) return [];
     const { name, aheadMs } = other;

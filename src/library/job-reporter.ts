@@ -69,8 +69,9 @@ export class JobReporter {
   checkForExpired(lastKnownRunMs: number, tick: Date): void {
     const { name, timetable, source, stop } = this.#deps;
     this.#inBackground(tick, async () => {
-      if (this.#isCheckingExpired || timetable.latestExpiredMs(Date.now()) <= lastKnownRunMs)
+      if (this.#isCheckingExpired || timetable.latestExpiredMs(Date.now()) <= lastKnownRunMs) {
         return;
+      }
       this.#isCheckingExpired = true;
       try {
         await sleepUntil(Date.now() + CLOCK_SKEW_MS, stop);
