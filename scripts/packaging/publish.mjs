@@ -1,6 +1,6 @@
-// `node scripts/packaging/publish.mjs` publishes release/, which `npm run release` must have built from the
-// latest commit. The `release` workflow runs it for every tag. To run it by hand, log in first with
-// `docker login`, `npm login` and `gh auth login`. `--dry-run` only prints the commands.
+// `node scripts/packaging/publish.mjs` publishes release/, which `npm run release` must have built
+// from the latest commit. The `release` workflow runs it for every tag. To run it by hand, log in
+// first with `docker login`, `npm login` and `gh auth login`. `--dry-run` only prints the commands.
 //
 // If it fails halfway, it is safe to run again.
 
