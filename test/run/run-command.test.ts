@@ -389,14 +389,13 @@ describe('run', () => {
     expect(await ran).toMatchObject({ code: 0, err: '' });
   });
 
-  test("does not wait for gpg's agent", { tags: 'cgroups' }, async () => {
+  // If it counted as work, it would outlast the grace, and `run` would kill it and fail.
+  test("does not take gpg's agent for unfinished work", { tags: 'cgroups' }, async () => {
     const { path } = await agentWith();
     const helper = join(scratchDirectory(), 'gpg-agent');
     const line = `cp "$(command -v sleep)" ${helper}; setsid ${helper} 60 &`;
-    const startedAtMs = performance.now();
     const ran = await runAt(path, ['--quorate', '--grace', '10s', '--', 'sh', '-c', line]);
     expect(ran).toMatchObject({ code: 0, err: '' });
-    expect(performance.now() - startedAtMs).toBeLessThan(10_000);
   });
 
   test('gives up after its timeout', async () => {
