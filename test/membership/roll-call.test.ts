@@ -69,6 +69,25 @@ describe('when many hosts die', () => {
   });
 
   // The slowest case, because the probes may back up only when they have nearly finished.
+  // The new process hears from everybody who is probing the old one, and probes them all in turn.
+  // That used to count as a backlog, so its first doubt made the whole fleet call the roll.
+  test.for(SEEDS)('nor does a restart while the fleet is probing the crash (seed %i)', (seed) => {
+    const cluster = warmFleet(300, { seed });
+    const crashed = cluster.host(50);
+    cluster.crash(crashed);
+    const doubterCount = () =>
+      cluster.running.filter((host) => host.view(crashed)?.isDoubted).length;
+    while (doubterCount() < 30) cluster.run(20);
+    cluster.run(150);
+
+    // A few lost packets give it something to doubt.
+    cluster.network.lossOf = (_, to) => (to === crashed.number ? 0.1 : 0);
+    const calls = record(cluster, 'call');
+    cluster.start(crashed.number);
+    expect(timeUntilRight(cluster)).toBeLessThan(5000);
+    expect(calls).toHaveLength(0);
+  });
+
   test.for(SEEDS)('five are suspect within 6.5 s (seed %i)', SLOW, (seed) => {
     expect(massFailure(warmFleet(100, { seed }), 5).ms).toBeLessThanOrEqual(6500);
   });
