@@ -68,7 +68,6 @@ describe('when many hosts die', () => {
     expect(calls.length).toBe(0);
   });
 
-  // The slowest case, because the probes may back up only when they have nearly finished.
   // The new process hears from everybody who is probing the old one, and probes them all in turn.
   // That used to count as a backlog, so its first doubt made the whole fleet call the roll.
   test.for(SEEDS)('nor does a restart while the fleet is probing the crash (seed %i)', (seed) => {
@@ -88,6 +87,7 @@ describe('when many hosts die', () => {
     expect(calls).toHaveLength(0);
   });
 
+  // The slowest case, because the probes may back up only when they have nearly finished.
   test.for(SEEDS)('five are suspect within 6.5 s (seed %i)', SLOW, (seed) => {
     expect(massFailure(warmFleet(100, { seed }), 5).ms).toBeLessThanOrEqual(6500);
   });
