@@ -69,7 +69,11 @@ export class AgentCheck {
     };
     socket.on('error', () => {});
     socket.on('close', () => this.#sockets.delete(socket));
-    socket.once('data', (request) => reply(request.toString('latin1', 0, 128).trim()));
+    socket.once('data', (request) => {
+      // We read no further, or clients that never stop sending would keep the event loop busy.
+      socket.pause();
+      reply(request.toString('latin1', 0, 128).trim());
+    });
     socket.setTimeout(REQUEST_TIMEOUT_MS);
     socket.on('timeout', () => {
       if (!socket.writable) socket.destroy();
