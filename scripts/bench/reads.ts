@@ -1,5 +1,6 @@
 // What it costs a voter to answer for its member list, in CPU time, beside serf with a list of the
-// same length. The client's own time doesn't count.
+// same length. The client's own time doesn't count. For a short list we also measure how often one
+// client can read it, because limits that are meant for long lists once slowed that down too.
 
 import { createConnection, type Socket } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -18,6 +19,8 @@ const SINGLE_READS = 11;
 const CHANGE_EVERY_MS = 500;
 const CROWD_MS = 8000;
 const WATCHER_COUNT = 10;
+const SHORT_LIST_SIZE_MAX = 40;
+const STEADY_READS_PER_S = 1500;
 
 /** An agent that is being read. */
 interface Subject {
@@ -41,7 +44,9 @@ export async function compareReads(
       const reader = await serf.connect();
       // It builds every answer from scratch, so a change would make no difference.
       const changeOneTag = async (): Promise<void> => {};
-      await measureReads({ pid: serf.pids[0]!, reader, changeOneTag, record: recordFor(serf) });
+      const subject = { pid: serf.pids[0]!, reader, changeOneTag, record: recordFor(serf) };
+      await measureReads(subject);
+      if (size <= SHORT_LIST_SIZE_MAX) await measureRates(subject);
       reader.close();
       await serf.close();
     }
@@ -62,6 +67,7 @@ async function measureQuorate(
     const reader = await connectToQuorate(socketPath);
     const subject = { pid, reader, changeOneTag: () => fleet.changeTags(1), record };
     await measureReads(subject);
+    if (size <= SHORT_LIST_SIZE_MAX) await measureRates(subject);
     await measureCrowd(subject, socketPath);
     reader.close();
     record('peak of resident memory, MB', memoryMb([pid], 'VmHWM'));
@@ -84,6 +90,23 @@ async function measureReads({ pid, reader, changeOneTag, record }: Subject): Pro
     await reader.read();
     record('the first read after a change: ms of CPU', cpuMs([pid]) - beforeReadMs);
   }
+}
+
+async function measureRates({ reader, record }: Subject): Promise<void> {
+  const readCount = await repeatFor(POLL_MS, () => reader.read());
+  record('one client: lists a second', readCount / (POLL_MS / 1000));
+
+  // A delay counts from when the read was due, so a client that falls behind shows all of its lag.
+  const beganAtMs = performance.now();
+  const delaysMs: number[] = [];
+  for (let i = 0; i < STEADY_READS_PER_S * (POLL_MS / 1000); i++) {
+    const dueAtMs = beganAtMs + (i * 1000) / STEADY_READS_PER_S;
+    while (performance.now() < dueAtMs) await sleep(1);
+    await reader.read();
+    delaysMs.push(performance.now() - dueAtMs);
+  }
+  const p99Ms = delaysMs.sort((a, b) => a - b)[Math.floor(0.99 * delaysMs.length)]!;
+  record(`at ${STEADY_READS_PER_S} a second: 99 % within ms`, p99Ms);
 }
 
 async function measureCrowd(subject: Subject, socketPath: string): Promise<void> {
