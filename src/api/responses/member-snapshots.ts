@@ -2,7 +2,7 @@
 //
 // A snapshot serves a reader if nothing has changed since it was taken, or if it was taken after
 // the reader asked. So states and tags are never older than the request, and a crowd that is
-// waiting for the budget shares one list even while the fleet keeps changing. Measurements change
+// waiting for its turn shares one list even while the fleet keeps changing. Measurements change
 // all the time, so they don't count as a change, and a snapshot expires instead.
 
 import type { AgentHandle } from '../../agent/index.ts';
@@ -20,6 +20,8 @@ import {
 
 /** api.md promises this. */
 const MEASUREMENTS_AGE_MS_MAX = 1000;
+/** A client can make up a new filter for each request, so we only keep the newest snapshots. */
+const SNAPSHOTS_MAX = 32;
 /** Enough for a row with a few tags. */
 const ROW_BYTES = 600;
 const PENDING_CHARS_MAX = 16_384;
@@ -72,7 +74,8 @@ function recentSnapshots(agent: AgentHandle): Map<string, Snapshot> {
   const byFilter = snapshots.get(agent) ?? new Map<string, Snapshot>();
   snapshots.set(agent, byFilter);
   for (const [key, { takenAtMs }] of byFilter) {
-    if (performance.now() - takenAtMs < MEASUREMENTS_AGE_MS_MAX) break;
+    const isFresh = performance.now() - takenAtMs < MEASUREMENTS_AGE_MS_MAX;
+    if (isFresh && byFilter.size <= SNAPSHOTS_MAX) break;
     byFilter.delete(key);
   }
   return byFilter;

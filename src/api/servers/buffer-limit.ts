@@ -1,0 +1,72 @@
+// Caps the memory that all the clients of one listener can tie up together.
+//
+// A client can keep two kinds of large buffer in our memory: the body of a request that it doesn't
+// complete, and an answer that it doesn't read. When these add up to too much, we disconnect
+// whoever holds the oldest one.
+
+import type { Duplex } from 'node:stream';
+
+/**
+ * Buffers up to this size aren't counted, since the limit on connections bounds their total. So a
+ * client with short requests and answers is never disconnected because of others.
+ */
+const SMALL_BUFFER_BYTES = 4096;
+
+interface HeldBuffer {
+  readonly bytes: number;
+  /** There are several if the buffer is a member list that readers share. It only counts once. */
+  readonly holds: Set<{ readonly connection: Duplex }>;
+}
+
+export class BufferLimit {
+  readonly #bytesMax: number;
+  /** Oldest first. */
+  readonly #buffers = new Map<object, HeldBuffer>();
+  #bytes = 0;
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax;
+  }
+
+  /**
+   * Counts `bytes` against the limit, until the connection closes or the returned function is
+   * called. Holds that pass the same `key` share one buffer.
+   */
+  hold(connection: Duplex, bytes: number, key: object = {}): () => void {
+    if (bytes <= SMALL_BUFFER_BYTES || connection.destroyed) return () => {};
+
+    const buffer = this.#buffers.get(key) ?? this.#add(key, bytes);
+    const hold = { connection };
+    const release = (): void => {
+      connection.off('close', release);
+      buffer.holds.delete(hold);
+      if (buffer.holds.size === 0) this.#forget(key, buffer);
+    };
+    buffer.holds.add(hold);
+    connection.on('close', release);
+    this.#makeRoom();
+    return release;
+  }
+
+  #add(key: object, bytes: number): HeldBuffer {
+    const buffer: HeldBuffer = { bytes, holds: new Set() };
+    this.#buffers.set(key, buffer);
+    this.#bytes += bytes;
+    return buffer;
+  }
+
+  #forget(key: object, buffer: HeldBuffer): void {
+    if (this.#buffers.get(key) !== buffer) return;
+    this.#buffers.delete(key);
+    this.#bytes -= buffer.bytes;
+  }
+
+  /** The newest buffer always stays, so that even a list that exceeds the limit can be read. */
+  #makeRoom(): void {
+    for (const [key, buffer] of this.#buffers) {
+      if (this.#bytes <= this.#bytesMax || this.#buffers.size === 1) return;
+      this.#forget(key, buffer);
+      for (const { connection } of buffer.holds) connection.destroy();
+    }
+  }
+}

@@ -1,0 +1,32 @@
+// Makes a socket that a server has accepted read only a few kilobytes at a time.
+//
+// Node normally reads 64 KiB at once, and another 64 KiB after it was told to pause. A thousand
+// clients could thus make us hold 130 MB before we have looked at a single request. The `onread`
+// option of `net.Socket` avoids that, but `net.Server` has no way to pass it on. So we move the
+// connection's handle to a socket of our own. This is the only place where the API relies on
+// something that Node doesn't document, and test/api/floods.test.ts fails if it stops working.
+
+import { Socket, type SocketConstructorOpts } from 'node:net';
+
+/**
+ * Returns a socket that replaces `accepted`. It reads into `buffer`, passes a copy of each chunk to
+ * `onChunk`, and then reads nothing more until it is resumed. Sockets may share one buffer.
+ */
+export function withSmallReads(
+  accepted: Socket,
+  buffer: Buffer,
+  onChunk: (chunk: Buffer) => void,
+): Socket {
+  const owner = accepted as Socket & { _handle: unknown };
+  const handle = owner._handle;
+  owner._handle = null;
+
+  const callback = (length: number): boolean => {
+    onChunk(Buffer.from(buffer.subarray(0, length)));
+    return false;
+  };
+  const options = { handle, allowHalfOpen: true, onread: { buffer, callback } };
+  const socket = new Socket(options as SocketConstructorOpts);
+  // The server counts the accepted socket as open, and can't finish closing until it is destroyed.
+  return socket.once('close', () => accepted.destroy());
+}

@@ -1,0 +1,129 @@
+// What the API server does with clients that send far more than they wait for. These tests count
+// requests and bytes rather than time. e2e/api-floods.test.ts measures a real agent's memory.
+
+import { Socket } from 'node:net';
+import { setImmediate } from 'node:timers/promises';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { ReadQueue } from '../../src/api/fair-queue.ts';
+import type { CommandResult } from '../../src/quorum/index.ts';
+import { CLOSE, hasHeaders, raw, serve } from '../support/fakes/api-server.ts';
+import { fakeAgent } from '../support/fakes/fake-agent.ts';
+import { until } from '../support/until.ts';
+
+const GET = 'GET /v1/leader HTTP/1.1\r\n\r\n';
+const WATCH = 'GET /v1/events HTTP/1.1\r\n\r\n';
+
+async function passTurns(count: number): Promise<void> {
+  for (let i = 0; i < count; i++) await setImmediate();
+}
+
+describe('pipelined requests', () => {
+  test('are all answered, in their order', async () => {
+    const { path } = await serve(fakeAgent(), { access: 'read-only' });
+    const targets = Array.from({ length: 500 }, (_, i) => `/nowhere-${i}`);
+    const requests = targets.map((target) => `GET ${target} HTTP/1.1\r\n\r\n`);
+
+    const connection = raw(path, requests.join(''));
+    connection.socket.end();
+
+    expect((await connection.closed()).match(/\/nowhere-\d+/g)).toEqual(targets);
+  });
+
+  test('are not served before the answer in front of them is complete', async () => {
+    const finishers: (() => void)[] = [];
+    const answer = () =>
+      new Promise<CommandResult>((resolve) => finishers.push(() => resolve({ kind: 'done' })));
+    const { path, agent } = await serve(fakeAgent({ answer }));
+    raw(path, 'POST /v1/forget HTTP/1.1\r\nContent-Length: 13\r\n\r\n{"name":"n2"}'.repeat(3));
+
+    for (const count of [1, 2, 3]) {
+      await until(() => agent.commands.length >= count);
+      await passTurns(20);
+      expect(agent.commands).toHaveLength(count);
+      finishers.shift()!();
+    }
+  });
+
+  test.each([
+    ['ordinary requests', GET],
+    ['requests with an unknown expectation', 'GET / HTTP/1.1\r\nExpect: x\r\n\r\n'],
+    ['writes', 'POST /v1/lease/renew HTTP/1.1\r\n\r\n'],
+  ])('stay in the kernel while they wait: %s', async (_, request) => {
+    // Among the sockets that set a timeout are those of the server.
+    const setTimeout = vi.spyOn(Socket.prototype, 'setTimeout');
+    onTestFinished(() => setTimeout.mockRestore());
+    const { path } = await serve(fakeAgent(), { access: 'locks' });
+
+    await raw(path, WATCH + request.repeat(10_000)).until(hasHeaders);
+    await passTurns(100);
+
+    const sockets = setTimeout.mock.contexts as Socket[];
+    expect(Math.max(...sockets.map(({ bytesRead }) => bytesRead))).toBe(4096);
+  });
+
+  test("behind a stream don't keep it open after their client has left", async () => {
+    const { path, server } = await serve(fakeAgent(), { limits: { stallMs: 100 } });
+    const connection = raw(path, WATCH + GET.repeat(10_000));
+    await connection.until(hasHeaders);
+
+    connection.socket.destroy();
+
+    await until(() => server.connectionCount === 0 && server.streamCount === 0);
+  });
+});
+
+test('a stray line after a request does not hide that the client has left', async () => {
+  const { path, server } = await serve(fakeAgent(), { limits: { stallMs: 600_000 } });
+  const connection = raw(path, `${WATCH}\r\n`);
+  await connection.until(hasHeaders);
+
+  connection.socket.destroy();
+
+  await until(() => server.streamCount === 0);
+});
+
+describe('a body arrives intact', () => {
+  const body = `{${'\n'.repeat(5000)}"name":"n2"}`;
+  const pieces = [...body].map((character) => `1\r\n${character}\r\n`).join('');
+
+  test.each([
+    ['with thousands of lines', `Content-Length: ${body.length}\r\n`, body],
+    ['in pieces of one byte', 'Transfer-Encoding: chunked\r\n', `${pieces}0\r\n\r\n`],
+    ['after 100 Continue', `Expect: 100-continue\r\nContent-Length: ${body.length}\r\n`, body],
+  ])('%s', async (_, headers, bytes) => {
+    const { open, agent } = await serve(fakeAgent(), { limits: { requestMs: 60_000 } });
+    await open('POST /v1/forget', headers + CLOSE, bytes).closed();
+    expect(agent.commands).toEqual([{ kind: 'forget', name: 'n2' }]);
+  });
+});
+
+test('incomplete bodies cannot exceed the memory limit together', async () => {
+  const limits = { bufferedBytes: 200_000, requestMs: 600_000 };
+  const { open, server } = await serve(fakeAgent(), { access: 'locks', limits });
+  const senders = Array.from({ length: 20 }, () =>
+    open('POST /v1/tags', 'Content-Length: 60000\r\n', '{'),
+  );
+
+  await until(() => senders.filter(({ socket }) => socket.closed).length === 17);
+
+  expect(server.connectionCount).toBe(3);
+});
+
+test('quick reads never rest, however many there are', async () => {
+  // By this clock each read takes half a millisecond, and nothing else takes any time.
+  let nowMs = performance.now();
+  const clock = vi.spyOn(performance, 'now').mockImplementation(() => nowMs);
+  onTestFinished(() => clock.mockRestore());
+  const queue = new ReadQueue();
+  let readCount = 0;
+
+  for (let i = 0; i < 200; i++) {
+    void queue.wait().then(() => {
+      nowMs += 0.5;
+      readCount += 1;
+    });
+  }
+  await passTurns(210);
+
+  expect(readCount).toBe(200);
+});
