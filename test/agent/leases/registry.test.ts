@@ -4,6 +4,7 @@ import { spawnSync } from 'node:child_process';
 import { describe, expect, test, vi } from 'vitest';
 import type { NewEvent } from '../../../src/agent/events/event-log.ts';
 import { LeaseRegistry, type LeaseRequest } from '../../../src/agent/leases/registry.ts';
+import type { StartGate } from '../../../src/agent/leases/start-gate.ts';
 import type { LeaseMessageJson } from '../../../src/api-types.ts';
 import { ownProcess } from '../../../src/base/process-id.ts';
 import type { Period } from '../../../src/jobs/period.ts';
@@ -744,4 +745,110 @@ test.each([
   expect(events).toMatchObject([
     { type: 'lock-lost', reason: 'its agent was paused for at least 4.0 s' },
   ]);
+});
+
+describe('when the machine shuts down', () => {
+  const HOUR_MS = 3_600_000;
+  /** A lock with a gate counts as a job's. This one lets the job start at once. */
+  const OPEN_GATE: StartGate = {
+    whyClosed: () => null,
+    tryPass: () => true,
+    isCommitted: () => false,
+    undo: (_token, release) => release(),
+    finish: (_token, _exitCode, release) => release(),
+    grantFields: () => ({}),
+    onEnded: () => {},
+  };
+  const WORK = { ...LOCK, graceMs: HOUR_MS };
+  const JOB = { ...WORK, gate: OPEN_GATE };
+
+  test('a job is interrupted after 5 s, and loses its lease after 10 s', () => {
+    const { open, leases, keepRenewing, time } = setup({}, { held });
+    const job = open({ scope: 'lock', lock: JOB });
+    // The interruption then falls between two of the regular reminders.
+    time.pass(100);
+
+    leases.beginHostShutdown();
+    keepRenewing(4999, job);
+    expect(job.messages.at(-1)).toMatchObject({ endReason: 'n1 is shutting down' });
+    expect(job.messages.filter((message) => 'isStopped' in message)).toEqual([]);
+
+    time.pass(1);
+    expect(job.messages.at(-1)).toMatchObject({ type: 'renew', isStopped: true });
+    keepRenewing(4999, job);
+    expect(job.types()).not.toContain('revoke');
+    time.pass(1);
+    expect(leases.renew(job.client)).toMatchObject({ type: 'revoke' });
+  });
+
+  test('a job that a stopping agent has been waiting for still gets 5 s', () => {
+    const { open, leases, keepRenewing } = setup({}, { held });
+    const job = open({ scope: 'lock', lock: JOB });
+    leases.windDown(() => {});
+    keepRenewing(60_000, job);
+
+    leases.beginHostShutdown();
+    keepRenewing(4999, job);
+
+    expect(leases.renew(job.client)).not.toHaveProperty('isStopped');
+  });
+
+  test('a job gets no time beyond a grace that was about to run out', () => {
+    const { open, leases, keepRenewing } = setup({}, { held });
+    const job = open({ scope: 'lock', lock: { ...JOB, graceMs: 10_000 } });
+    leases.windDown(() => {});
+    keepRenewing(9000, job);
+
+    leases.beginHostShutdown();
+
+    expect(leases.renew(job.client)).toMatchObject({ remainingMs: 1000 });
+    keepRenewing(1000, job);
+    expect(job.types().at(-1)).toBe('revoke');
+  });
+
+  test("a job gets no time beyond the agent's own lease", () => {
+    const { open, leases, change } = setup({}, { held });
+    const job = open({ scope: 'lock', lock: JOB });
+    leases.beginHostShutdown();
+
+    change({ remainingMs: 300 });
+    expect(leases.renew(job.client)).toMatchObject({ remainingMs: 300 });
+    change({ remainingMs: 0 });
+    expect(job.types().at(-1)).toBe('revoke');
+  });
+
+  test('other work gets its 5 s from when the agent stops, however late that is', () => {
+    const { open, leases, keepRenewing, time } = setup({}, { held });
+    const work = open({ scope: 'lock', lock: WORK });
+    leases.beginHostShutdown();
+    keepRenewing(60_000, work);
+    expect(leases.renew(work.client)).not.toHaveProperty('endReason');
+
+    leases.windDown(() => {});
+    keepRenewing(4999, work);
+    expect(leases.renew(work.client)).not.toHaveProperty('isStopped');
+    time.pass(1);
+    expect(work.messages.at(-1)).toMatchObject({ isStopped: true });
+    expect(leases.runningWork()).toMatchObject([{ endsWithinMs: HOUR_MS - 5000 }]);
+  });
+
+  test('the agent stops as soon as the work has finished', () => {
+    const { open, leases } = setup({}, { held });
+    const job = open({ scope: 'lock', lock: JOB });
+    const onEnded = vi.fn();
+    leases.beginHostShutdown();
+    leases.windDown(onEnded);
+
+    leases.recordEnd(job.client);
+
+    expect(onEnded).toHaveBeenCalledOnce();
+  });
+
+  test('an idle agent stops at once', () => {
+    const { leases } = setup();
+    const onEnded = vi.fn();
+    leases.beginHostShutdown();
+    leases.windDown(onEnded);
+    expect(onEnded).toHaveBeenCalledOnce();
+  });
 });
