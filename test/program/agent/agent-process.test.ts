@@ -35,6 +35,24 @@ test('a reload during a restart reaches the new agent', async () => {
   expect(next.reload).toHaveBeenCalledOnce();
 });
 
+test('a signal during the start is logged once there is a log, and stops the agent', async () => {
+  const agent = { handle: { logSignal: vi.fn() }, stop: vi.fn() };
+  const agentProcess = new AgentProcess(keepingIo().io, {} as StartDependencies);
+  onTestFinished(agentProcess.installHandlers());
+  vi.mocked(startAgent).mockImplementationOnce(async () => {
+    process.emit('SIGTERM');
+    return agent as unknown as RunningAgent;
+  });
+  // The timer that explains a slow stop must not fire after this test.
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+
+  await agentProcess.start({} as AgentOptions);
+
+  expect(agent.handle.logSignal).toHaveBeenCalledExactlyOnceWith('SIGTERM', expect.any(String));
+  expect(agent.stop).toHaveBeenCalledOnce();
+});
+
 describe('stop signals', () => {
   test('within a second count as one, because npm forwards Ctrl-C', () => {
     const signals = new StopSignals();
