@@ -8,10 +8,11 @@ import type { HostProblemJson } from '../../api-types.ts';
 import { keyOf, keysOf, type Situation, type Span, shortHash } from './alert-content.ts';
 import { type Comparison, Reasons } from './alert-reasons.ts';
 import { alertText } from './alert-text.ts';
+import { Doubts } from './doubts.ts';
 import type { Episodes } from './episodes.ts';
 import type { HookOptions } from './hook-settings.ts';
 import type { Hooks } from './hooks.ts';
-import { RECEIPTS_PREFIX, type Receipt, Receipts } from './receipts.ts';
+import { type Exchange, RECEIPTS_PREFIX, type Receipt, Receipts } from './receipts.ts';
 import { Retries } from './retries.ts';
 
 const ALL_CLEAR_AFTER_MS = 60_000;
@@ -63,12 +64,15 @@ export class AlertSender {
   readonly episodes: Episodes;
   readonly #deps: SenderDependencies;
   readonly #downtime: Span | null;
+  readonly #doubts = new Doubts();
   readonly #reasons = new Reasons();
   readonly #retries = new Retries();
   #state: HookState;
   /** Null until the first poll. */
   #previous: Circumstances | null = null;
   #lastTroubleAtMs: number;
+  /** The last poll at which we saw nothing wrong, but a problem was in doubt. */
+  #lastUnsureAtMs = Number.NEGATIVE_INFINITY;
   #lastFailingAtMs = Number.NEGATIVE_INFINITY;
   #isRunning = false;
 
@@ -123,12 +127,27 @@ export class AlertSender {
   #exchangeAndCompare(situation: Situation): Comparison {
     const { nowMs, problems, hasMajority, silent } = situation;
     const { listed, present } = keysOf(situation);
-    const exchange = this.receipts.exchange(present);
+    const exchange = this.#withDoubts(this.receipts.exchange(present), situation, listed);
     this.episodes.update(situation, listed, exchange);
 
     if (problems.length > 0 || !hasMajority || silent.length > 0) this.#lastTroubleAtMs = nowMs;
+    else if (this.#doubts.hasAny) this.#lastUnsureAtMs = nowMs;
     const isCalm = nowMs - this.#lastTroubleAtMs >= ALL_CLEAR_AFTER_MS;
     return { ...exchange, situation, listed, isAllClear: isCalm && exchange.stillOpen.size === 0 };
+  }
+
+  /**
+   * Counts the problems that are in doubt as still open. We don't gossip that. Each new agent doubts
+   * everything at first, so a long rolling restart would keep every problem open.
+   */
+  #withDoubts(exchange: Exchange, situation: Situation, listed: Comparison['listed']): Exchange {
+    const { last, stillOpen } = exchange;
+    const lasting = [...listed].filter(([, problem]) => situation.lasting.has(problem));
+    this.#doubts.update(new Set([...stillOpen.keys(), ...lasting.map(([key]) => key)]), situation);
+    const doubted = (last?.open ?? [])
+      .filter((key) => this.#doubts.has(key))
+      .map((key) => [key, Number.POSITIVE_INFINITY] as const);
+    return { ...exchange, stillOpen: new Map([...doubted, ...stillOpen]) };
   }
 
   #updateReasons(comparison: Comparison): void {
@@ -149,7 +168,10 @@ export class AlertSender {
 
   #maySend({ situation: { nowMs }, hostsAhead }: Comparison): boolean {
     if (this.#isRunning || this.#retries.isPausing(hostsAhead, nowMs)) return false;
-    return nowMs >= this.#reasons.dueAtMs + hostsAhead * STAGGER_MS;
+    // While we are unsure, a message could neither list a problem nor say that all is well. All
+    // hosts become sure at about the same time, so they take their turns from then on.
+    const dueAtMs = Math.max(this.#reasons.dueAtMs, this.#lastUnsureAtMs + 1);
+    return nowMs >= dueAtMs + hostsAhead * STAGGER_MS;
   }
 
   async #send(hook: HookOptions, comparison: Comparison): Promise<void> {

@@ -75,8 +75,8 @@ function isFailure({ key }: Entry): boolean {
   return key.startsWith(FAILING_TAG_PREFIX);
 }
 
-/** A heartbeat counter doubles as its agent's clock. */
-function uptimeMsOf({ counter, ageMs }: Measurements): number {
+/** How long a host's agent has been running. Its heartbeat counter doubles as its clock. */
+export function uptimeMsOf({ counter, ageMs }: Measurements): number {
   return COUNTER_TICK_MS * counter + ageMs;
 }
 

@@ -55,6 +55,7 @@ function cluster(...settings: readonly HookOptions[]) {
           incidents: [],
           hasMajority: true,
           silent: [],
+          restartingHosts: () => [],
           services: [],
           setAside: '',
           isVoter: false,

@@ -3,6 +3,7 @@
 
 import type { startShortCommand } from '../../../src/agent/checks/short-command.ts';
 import type { NewEvent } from '../../../src/agent/events/event-log.ts';
+import { COUNTER_TICK_MS } from '../../../src/base/pure/monotonic.ts';
 import { entryFor } from '../../../src/jobs/last-run.ts';
 import { asMonotonic, type MemberView, type NodeView, Values } from '../../../src/quorum/index.ts';
 import { fakeView, holderView, lockView, memberView } from '../../support/fakes/fake-view.ts';
@@ -15,6 +16,7 @@ const LISTED_MS = { withSession: 24 * 3_600_000, gossipOnly: 3_600_000 };
 
 interface Heartbeat {
   readonly atMs: number;
+  readonly counter: number;
   readonly values: Values;
   readonly hasLease: boolean;
 }
@@ -59,8 +61,10 @@ export class Agent {
 
     for (const other of cluster.hosts) {
       if (other.status === 'running' && other.side === host.side) {
-        const values = other.agent === null ? Values.NONE : other.agent.#values;
-        this.#heard.set(other, { atMs: cluster.nowMs, values, hasLease: other.lease !== null });
+        const values = other.agent === null ? other.values : other.agent.#values;
+        const counter = (cluster.nowMs - other.startedAtMs) / COUNTER_TICK_MS;
+        const hasLease = other.lease !== null;
+        this.#heard.set(other, { atMs: cluster.nowMs, counter, values, hasLease });
       }
       const type = this.#updateRow(other);
       if (type !== null && other !== host) this.emit({ type, member: other.name, reason: '' });
@@ -136,6 +140,8 @@ export class Agent {
           });
     const heard = this.#heard.get(other);
     row.values = heard?.values ?? Values.NONE;
+    row.isUnstable = row.values.get('unstable') !== undefined && state !== 'stopped';
+    row.counter = heard?.counter ?? 0;
     row.ageMs = nowMs - (heard?.atMs ?? this.#startedAtMs);
     row.suspectSince = row.ageMs < SUSPECT_MS ? null : asMonotonic(nowMs - row.ageMs + SUSPECT_MS);
     row.hasSession = this.host.knownState.sessions[name]?.end === null;
@@ -154,7 +160,10 @@ export class Agent {
     if (ageMs === 0 || (ageMs < SUSPECT_MS && !session?.end)) {
       return heard?.hasLease || other.role === 'gossip-only' ? 'alive' : 'fenced';
     }
-    if (session === undefined) return ageMs < LISTED_MS.gossipOnly ? 'suspect' : null;
+    if (session === undefined) {
+      if (ageMs >= LISTED_MS.gossipOnly) return null;
+      return other.role === 'gossip-only' && other.status === 'stopped' ? 'stopped' : 'suspect';
+    }
     if (session.end === null) return 'suspect';
     return nowMs - session.sinceMs < LISTED_MS.withSession ? session.end : null;
   }

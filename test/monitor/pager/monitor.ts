@@ -54,6 +54,7 @@ export function startMonitor(agent: Agent) {
     problems: () => [
       ...(host.lease === null ? [NO_MAJORITY] : []),
       ...(host.isDiskFull ? [DISK_FULL] : []),
+      ...(host.fault && agent.uptimeMs >= host.fault.foundAfterMs ? [host.fault.problem] : []),
       ...hooks.problems(),
     ],
     services: () =>
