@@ -170,6 +170,17 @@ describe('a rolling restart', () => {
       /^All is well. Earlier, for .* from 2030-01-01 23:54 UTC: n4 is/,
     );
   });
+
+  test('does not pass for the return of a dead gossip-only host, which new agents never list', async () => {
+    const { cluster, inbox, n5 } = await boot();
+    cluster.end(n5, 'crashed');
+    await cluster.wait(10 * MINUTE);
+    await restartServers(cluster);
+    expect(inbox.map(({ text }) => text)).toEqual([
+      expect.stringMatching(/^n5 is down/),
+      expect.stringContaining('n5 never came back'),
+    ]);
+  });
 });
 
 describe('the all-clear after a real repair', () => {
