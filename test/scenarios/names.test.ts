@@ -4,7 +4,7 @@
 // @module-tag slow
 
 import { describe, expect, test } from 'vitest';
-import { ELSEWHERE } from '../simulator/script/cluster.ts';
+import { ELSEWHERE, type SimulatedAgentOptions } from '../simulator/script/cluster.ts';
 import { atRest, grown, quorate } from '../simulator/script/setups.ts';
 
 test('a host that is renamed to a name in use exits, and the running member keeps the name', () => {
@@ -111,8 +111,9 @@ describe('a gossip-only agent', () => {
 
   function mixedFleet() {
     const { cluster, seeds } = atRest(3);
-    const add = (name: string) => cluster.addAgent({ name, seeds, ...GOSSIP_ONLY });
-    const gossipers = ['g1', 'g2', 'g3'].map(add);
+    const add = (name: string, options: Partial<SimulatedAgentOptions> = {}) =>
+      cluster.addAgent({ name, seeds, ...GOSSIP_ONLY, ...options });
+    const gossipers = ['g1', 'g2', 'g3'].map((name) => add(name));
     cluster.pass(10_000);
     return { cluster, add, gossipers };
   }
@@ -128,6 +129,55 @@ describe('a gossip-only agent', () => {
 
     expect(all.map(({ memberEvents }) => memberEvents.length)).toEqual(eventCounts);
     for (const agent of [...all, intruder]) expect(agent.view(name)?.address).toBe(address);
+  });
+
+  test.each([
+    ['a day behind', { wallMs: -86_400_000 }],
+    ['a day ahead', { wallMs: 86_400_000 }],
+    ['1 % fast', { rate: 1.01 }],
+  ])('does not take the row of a running host if its own clock is %s', (_, clock) => {
+    const { cluster, add, gossipers } = mixedFleet();
+    const all = [...cluster.agents];
+    const eventCounts = all.map(({ memberEvents }) => memberEvents.length);
+
+    add('g1', clock);
+    cluster.pass(30_000);
+
+    expect(all.map(({ memberEvents }) => memberEvents.length)).toEqual(eventCounts);
+    for (const agent of all) expect(agent.view('g1')?.address).toBe(gossipers[0]!.address);
+  });
+
+  // Going by its counter, the running host began a minute later than it did.
+  test('does not take the row of a running host that was once frozen along with its clock', () => {
+    const { cluster, add, gossipers } = mixedFleet();
+    const first = gossipers[0]!;
+    first.pause();
+    cluster.pass(60_000);
+    first.host.clock.stoodStill(60_000);
+    first.resume();
+    cluster.pass(5000);
+    const observers = cluster.agents.filter((agent) => agent !== first);
+    const eventCounts = observers.map(({ memberEvents }) => memberEvents.length);
+
+    add('g1');
+    cluster.pass(30_000);
+
+    expect(observers.map(({ memberEvents }) => memberEvents.length)).toEqual(eventCounts);
+    for (const agent of observers) expect(agent.view('g1')?.address).toBe(first.address);
+  });
+
+  test('stays hidden from an agent that starts after both, whichever of them is its seed', () => {
+    const { cluster, add, gossipers } = mixedFleet();
+    const first = gossipers[0]!;
+    const second = add('g1');
+    cluster.pass(10_000);
+
+    const observers = [first, second].map(({ address }, i) =>
+      add(`late-${i}`, { seeds: [address] }),
+    );
+    cluster.pass(5000);
+
+    for (const agent of observers) expect(agent.view('g1')?.address).toBe(first.address);
   });
 
   test('gets the name once the first host has gone', () => {
