@@ -528,10 +528,14 @@ export class CommandHandler {
       !members.isOverdue(member, step.now);
     if (isRunning) return stillAlive(name);
     if (this.#self.canChangeClusterState) {
-      return (
-        failoverDelayRefusal(components, step, { id, name }) ??
-        this.#requestChange(ticket, { kind: 'forget', id }, components, step)
-      );
+      const refusal = failoverDelayRefusal(components, step, { id, name });
+      if (refusal !== null) return refusal;
+      // Gossip-only members never see the cluster state, so we also tell them through gossip.
+      if (session?.end === 'silent') {
+        const failed = this.#membership.list.get(session.incarnation);
+        if (failed?.isLive === false) this.#membership.dismiss(failed, step);
+      }
+      return this.#requestChange(ticket, { kind: 'forget', id }, components, step);
     }
     // The voters will still decide this if a majority returns before the request expires.
     paxos.request({ kind: 'forget', id }, step.now);
