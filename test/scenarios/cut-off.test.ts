@@ -2,8 +2,9 @@
 //
 // @module-tag slow
 
-import { expect, test } from 'vitest';
+import { describe, expect, test } from 'vitest';
 import { type SimulatedAgent, SimulatedCluster } from '../simulator/script/cluster.ts';
+import { atRest } from '../simulator/script/setups.ts';
 
 const GOSSIP_ONLY = { cluster: null, isGossipOnly: true, hasVoterRole: false };
 const POLL_MS = 100;
@@ -172,4 +173,42 @@ test('a host that starts beside one voter is cut off, although a delay keeps tha
   const newcomer = cluster.join('new', five[0]!, GOSSIP_ONLY);
   cluster.cut([newcomer], rest.slice(1));
   expect(changesWithin(15_000)).toEqual(['new']);
+});
+
+// Prometheus gets no targets while this is set.
+describe('the wait for the member list', () => {
+  test('lasts while a restarted voter reaches nobody, and ends when it has the tags again', () => {
+    const { cluster, all, seeds } = atRest(3);
+    all[0].command({ kind: 'set-values', changes: { 'tag/metrics': '9100' } });
+    all[2].crash();
+    const restarted = cluster.restart(all[2], { seeds });
+    cluster.isolate(restarted);
+    for (let ms = 0; ms < 60_000; ms += 100) {
+      cluster.pass(100);
+      expect(restarted.node.awaitsList).toBe(true);
+    }
+
+    cluster.heal();
+    for (let ms = 0; ms < 15_000 && restarted.node.awaitsList; ms += 10) cluster.pass(10);
+    expect(restarted.node.awaitsList).toBe(false);
+    expect(restarted.view('n1')?.tags).toEqual({ metrics: '9100' });
+  });
+
+  test('does not begin again when a running host is cut off', () => {
+    const { cluster, all } = atRest(3);
+    cluster.isolate(all[2]);
+    cluster.pass(20_000);
+    expect(all[2].node.side).toBe('minority');
+    expect(all[2].node.awaitsList).toBe(false);
+  });
+
+  test.each([0, 1])('ends for an only voter that restarts while its %i peers are down', (count) => {
+    const { cluster, all, seeds } = atRest(1);
+    if (count > 0) cluster.addAgent({ name: 'm1', cluster: null, seeds, hasVoterRole: false });
+    cluster.pass(10_000);
+    for (const agent of cluster.agents) agent.crash();
+    const restarted = cluster.restart(all[0]);
+    cluster.pass(20_000);
+    expect(restarted.node.awaitsList).toBe(false);
+  });
 });

@@ -109,6 +109,7 @@ export function fakeView(
     revision: 42,
     side: 'majority',
     isCatchingUp: false,
+    awaitsList: false,
     counts: () => counts,
     failedHosts: [],
     members: (_now, _bootMs, matches = () => true) => members.filter(matches),
