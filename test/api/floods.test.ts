@@ -97,16 +97,13 @@ describe('a body arrives intact', () => {
   });
 });
 
-test('incomplete bodies cannot exceed the memory limit together', async () => {
-  const limits = { bufferedBytes: 200_000, requestMs: 600_000 };
-  const { open, server } = await serve(fakeAgent(), { access: 'locks', limits });
-  const senders = Array.from({ length: 20 }, () =>
-    open('POST /v1/tags', 'Content-Length: 60000\r\n', '{'),
-  );
+test("the applications' socket takes a renewal of 448 leases, but not a much larger body", async () => {
+  const { requestJson } = await serve(fakeAgent(), { access: 'locks' });
+  const renew = (count: number) =>
+    requestJson('POST /v1/lease/renew', { clients: Array(count).fill('0'.repeat(32)) });
 
-  await until(() => senders.filter(({ socket }) => socket.closed).length === 17);
-
-  expect(server.connectionCount).toBe(3);
+  expect(await renew(448)).toMatchObject({ status: 200 });
+  expect(await renew(600)).toMatchObject({ status: 413 });
 });
 
 test('quick reads never rest, however many there are', async () => {

@@ -1,14 +1,11 @@
-// Caps the memory that all the clients of one listener can tie up together.
-//
-// A client can keep two kinds of large buffer in our memory: the body of a request that it doesn't
-// complete, and an answer that it doesn't read. When these add up to too much, we disconnect
-// whoever holds the oldest one.
+// Caps the memory that the clients of one listener can tie up by not reading their answers. When the
+// unread answers add up to too much, we disconnect whoever is waiting for the oldest one.
 
 import type { Duplex } from 'node:stream';
 
 /**
  * Buffers up to this size aren't counted, since the limit on connections bounds their total. So a
- * client with short requests and answers is never disconnected because of others.
+ * client with short answers is never disconnected because of others.
  */
 const SMALL_BUFFER_BYTES = 4096;
 

@@ -27,8 +27,8 @@ type WriteCallback = (error?: Error | null) => void;
 
 /** What the connections of one listener share. */
 export interface Pacing {
-  /** Its size is how much we read from a socket at once. */
-  readonly readBuffer: Buffer;
+  /** How much we read from a socket at once. */
+  readonly readBytes: number;
   readonly parseQueue: ParseQueue;
   readonly bufferLimit: BufferLimit;
 }
@@ -42,8 +42,8 @@ export class PacedConnection extends Duplex {
   #isSuspended = false;
 
   constructor(accepted: Socket, pacing: Pacing) {
-    super({ decodeStrings: false });
-    const socket = withSmallReads(accepted, pacing.readBuffer, (chunk) => {
+    super();
+    const socket = withSmallReads(accepted, pacing.readBytes, (chunk) => {
       this.#unparsed = chunk;
       this.#queueIfReady();
     });
@@ -126,13 +126,10 @@ export class PacedConnection extends Duplex {
   /** Does nothing, because the `ParseQueue` decides when we push. */
   override _read(): void {}
 
-  override _writev(
-    chunks: { chunk: Buffer | string; encoding: BufferEncoding }[],
-    done: WriteCallback,
-  ): void {
+  override _writev(chunks: { chunk: Buffer }[], done: WriteCallback): void {
     this.#socket.cork();
-    for (const [i, { chunk, encoding }] of chunks.entries()) {
-      this.#socket.write(chunk, encoding, i === chunks.length - 1 ? done : undefined);
+    for (const [i, { chunk }] of chunks.entries()) {
+      this.#socket.write(chunk, i === chunks.length - 1 ? done : undefined);
     }
     this.#socket.uncork();
   }

@@ -1,23 +1,17 @@
 // Reads the body of a request, without letting a client tie up more memory than its limits allow.
 
 import { isUtf8 } from 'node:buffer';
-import type { IncomingMessage, ServerResponse } from 'node:http';
+import type { IncomingMessage } from 'node:http';
 import { HttpError } from '../http-error.ts';
-import type { BufferLimit } from './buffer-limit.ts';
 
 /**
- * Returns the body of the request that `response` will answer, or null if the client disconnects.
- * A body that is too large is cut off one byte beyond `bytesMax`, and `decodeBody` then refuses it.
+ * Returns a request's body, or null if the client disconnects. A body that is too large is cut off
+ * one byte beyond `bytesMax`, and `decodeBody` then refuses it.
  */
-export function readBody(
-  response: ServerResponse,
-  bytesMax: number,
-  bufferLimit: BufferLimit,
-): Promise<Buffer | null> {
-  const request = response.req;
-  // We copy the pieces into one buffer, because a client can send a piece for every byte.
-  const body = Buffer.allocUnsafe(Math.min(announcedBytes(request), bytesMax + 1));
-  response.once('close', bufferLimit.hold(request.socket, body.length));
+export function readBody(request: IncomingMessage, bytesMax: number): Promise<Buffer | null> {
+  // We copy the pieces into one buffer, because a client can send a piece for every byte. The
+  // buffer isn't taken from Node's pool, because it would keep all of the pool's slab in memory.
+  const body = Buffer.allocUnsafeSlow(Math.min(announcedBytes(request), bytesMax + 1));
 
   return new Promise((resolve) => {
     let bytes = 0;

@@ -9,20 +9,21 @@
 import { Socket, type SocketConstructorOpts } from 'node:net';
 
 /**
- * Returns a socket that replaces `accepted`. It reads into `buffer`, passes a copy of each chunk to
- * `onChunk`, and then reads nothing more until it is resumed. Sockets may share one buffer.
+ * Returns a socket that replaces `accepted`. It passes a chunk of at most `bytesMax` to `onChunk`,
+ * and then reads nothing more until it is resumed. The next chunk overwrites that one.
  */
 export function withSmallReads(
   accepted: Socket,
-  buffer: Buffer,
+  bytesMax: number,
   onChunk: (chunk: Buffer) => void,
 ): Socket {
   const owner = accepted as Socket & { _handle: unknown };
   const handle = owner._handle;
   owner._handle = null;
 
+  const buffer = Buffer.allocUnsafeSlow(bytesMax);
   const callback = (length: number): boolean => {
-    onChunk(Buffer.from(buffer.subarray(0, length)));
+    onChunk(buffer.subarray(0, length));
     return false;
   };
   const options = { handle, allowHalfOpen: true, onread: { buffer, callback } };
