@@ -8,6 +8,7 @@ import { ReadQueue } from '../../src/api/fair-queue.ts';
 import type { CommandResult } from '../../src/quorum/index.ts';
 import { CLOSE, hasHeaders, raw, serve } from '../support/fakes/api-server.ts';
 import { fakeAgent } from '../support/fakes/fake-agent.ts';
+import { heldLease, leasedView, memberView } from '../support/fakes/fake-view.ts';
 import { until } from '../support/until.ts';
 
 const GET = 'GET /v1/leader HTTP/1.1\r\n\r\n';
@@ -104,6 +105,54 @@ test("the applications' socket takes a renewal of 448 leases, but not a much lar
 
   expect(await renew(448)).toMatchObject({ status: 200 });
   expect(await renew(600)).toMatchObject({ status: 413 });
+});
+
+describe('a program with many leases', () => {
+  const LEASE = 'GET /v1/lease?for=quorate';
+  const serveLeases = () => serve(fakeAgent({ view: leasedView(heldLease({ remainingMs: 0 })) }));
+
+  test('has its closed connections handled one per turn', async () => {
+    const { open, agent } = await serveLeases();
+    const connections = Array.from({ length: 50 }, () => open(LEASE));
+    await until(() => agent.leases.count === 50);
+
+    for (const { socket } of connections) socket.destroy();
+
+    for (let count = 50; count > 0; count = agent.leases.count) {
+      await setImmediate();
+      expect(count - agent.leases.count).toBeLessThanOrEqual(1);
+    }
+  });
+
+  test('cannot multiply its streams by resuming one', async () => {
+    const { open, server } = await serveLeases();
+    const first = await open(LEASE).until((text) => text.includes('}'));
+    const client = /"client":"(\w+)"/.exec(first)![1];
+
+    for (let i = 0; i < 5; i++) await open(`${LEASE}&client=${client}`).until(hasHeaders);
+
+    await until(() => server.streamCount === 1);
+  });
+});
+
+test("a crowd's reads of other hosts are limited, and leave room for other listeners", async () => {
+  const answers: ((answer: string) => void)[] = [];
+  const read = () => new Promise<string>((resolve) => answers.push(resolve));
+  const members = [memberView('n1'), memberView('n2')];
+  const agent = fakeAgent({ members, handle: { peers: { read, setHandler: () => {} } } });
+  const readOnly = await serve(agent, { access: 'read-only' });
+  const locks = await serve(agent, { access: 'locks' });
+  const request = 'GET /at/n2/v1/leader';
+  for (let i = 0; i < 16; i++) readOnly.open(request);
+  await until(() => answers.length === 16);
+
+  expect(await readOnly.requestJson(request)).toMatchObject({ status: 503, code: 'busy' });
+  locks.open(request);
+  await until(() => answers.length === 17);
+
+  for (const answer of answers) answer('it is down');
+  readOnly.open(request);
+  await until(() => answers.length === 18);
 });
 
 test('quick reads never rest, however many there are', async () => {

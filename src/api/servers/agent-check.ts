@@ -115,11 +115,9 @@ export class AgentCheck {
   #trackHeldLocks(): void {
     const { view } = this.#agent;
     const nowMs = this.#agent.nowMs();
-    const keys = view
-      .held(nowMs, this.#agent.bootMs())
-      .filter(({ mustEnd }) => !mustEnd)
-      .map(({ lock, token }) => `${lock} ${token}`);
-    for (const key of this.#heldSince.keys()) if (!keys.includes(key)) this.#heldSince.delete(key);
+    const held = view.held(nowMs, this.#agent.bootMs()).filter(({ mustEnd }) => !mustEnd);
+    const keys = new Set(held.map(({ lock, token }) => `${lock} ${token}`));
+    for (const key of this.#heldSince.keys()) if (!keys.has(key)) this.#heldSince.delete(key);
     for (const key of keys) if (!this.#heldSince.has(key)) this.#heldSince.set(key, nowMs);
   }
 }
