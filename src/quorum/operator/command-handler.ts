@@ -533,7 +533,9 @@ export class CommandHandler {
       // Gossip-only members never see the cluster state, so we also tell them through gossip.
       if (session?.end === 'silent') {
         const failed = this.#membership.list.get(session.incarnation);
-        if (failed?.isLive === false) this.#membership.dismiss(failed, step);
+        // A dismissal would overwrite a goodbye that has reached us late.
+        const isSuspect = failed?.isLive === false && failed.departed === null;
+        if (isSuspect) this.#membership.dismiss(failed, step);
       }
       return this.#requestChange(ticket, { kind: 'forget', id }, components, step);
     }
