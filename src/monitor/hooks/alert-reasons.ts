@@ -29,12 +29,14 @@ interface Facts extends Comparison {
 interface Reason {
   readonly applies: (facts: Facts) => boolean;
   readonly waitMs: number;
+  /** It doesn't wait for doubts to be settled, or more restarts could make us forget its news. */
+  readonly isSentDespiteDoubts?: true;
 }
 
 const REASONS: readonly Reason[] = [
   { applies: hasProblemBegun, waitMs: 30_000 },
   { applies: mayProblemHaveEnded, waitMs: 90_000 },
-  { applies: hasUntoldEpisode, waitMs: UNTOLD_WAIT_MS },
+  { applies: hasUntoldEpisode, waitMs: UNTOLD_WAIT_MS, isSentDespiteDoubts: true },
   { applies: mustTestHook, waitMs: 90_000 },
   { applies: isAllClearNews, waitMs: 0 },
   { applies: isReminderDue, waitMs: 0 },
@@ -84,9 +86,15 @@ export class Reasons {
     return this.#dueAtMs.size === 0;
   }
 
-  /** Infinity if there is no reason. */
-  get dueAtMs(): number {
-    return Math.min(...this.#dueAtMs.values());
+  /**
+   * Returns when the next message is due, or Infinity if there is no reason for one. Most reasons
+   * also wait until `sureSinceMs`, when the last doubt was settled (doubts.ts).
+   */
+  dueAtMs(sureSinceMs: number): number {
+    const times = [...this.#dueAtMs].map(([reason, atMs]) =>
+      reason.isSentDespiteDoubts ? atMs : Math.max(atMs, sureSinceMs),
+    );
+    return Math.min(...times);
   }
 
   update(facts: Facts): void {

@@ -133,7 +133,8 @@ export class AlertSender {
     if (problems.length > 0 || !hasMajority || silent.length > 0) this.#lastTroubleAtMs = nowMs;
     else if (this.#doubts.hasAny) this.#lastUnsureAtMs = nowMs;
     const isCalm = nowMs - this.#lastTroubleAtMs >= ALL_CLEAR_AFTER_MS;
-    return { ...exchange, situation, listed, isAllClear: isCalm && exchange.stillOpen.size === 0 };
+    const isAllClear = isCalm && exchange.stillOpen.size === 0 && !this.#doubts.hasAny;
+    return { ...exchange, situation, listed, isAllClear };
   }
 
   /**
@@ -170,7 +171,7 @@ export class AlertSender {
     if (this.#isRunning || this.#retries.isPausing(hostsAhead, nowMs)) return false;
     // While we are unsure, a message could neither list a problem nor say that all is well. All
     // hosts become sure at about the same time, so they take their turns from then on.
-    const dueAtMs = Math.max(this.#reasons.dueAtMs, this.#lastUnsureAtMs + 1);
+    const dueAtMs = this.#reasons.dueAtMs(this.#lastUnsureAtMs + 1);
     return nowMs >= dueAtMs + hostsAhead * STAGGER_MS;
   }
 

@@ -142,6 +142,24 @@ test('a message about a failover does not list the problem of the crashed host a
   expect(inbox.at(-1)).toMatchObject({ problems: [{ code: 'disk-full' }] });
 });
 
+test("a service's crash is reported in time while another problem is in doubt", async () => {
+  const { cluster, inbox, n4 } = await boot();
+  n4.fault = fault('disk-full');
+  await cluster.wait(5 * MINUTE);
+  inbox.length = 0;
+
+  cluster.end(n4, 'stopped');
+  await cluster.pass(70_000);
+  cluster.web.crash();
+  await cluster.pass(2 * MINUTE);
+  expect(inbox).toMatchObject([{ isAllClear: false, text: expect.stringContaining('crashed') }]);
+
+  cluster.start(n4);
+  await cluster.wait(10 * MINUTE);
+  expect(inbox.filter(({ isAllClear }) => isAllClear)).toEqual([]);
+  expect(inbox.at(-1)).toMatchObject({ problems: [{ code: 'disk-full' }] });
+});
+
 describe('a rolling restart', () => {
   async function restartServers(cluster: Cluster): Promise<void> {
     for (const host of cluster.servers.filter(({ status }) => status === 'running')) {
