@@ -92,8 +92,8 @@ export class FailureReported implements Checker {
       !links.isWhole ||
       links.changeCount !== this.#seenLinkChangeCount ||
       hosts.some(
-        ({ process, isRunning, disk }) =>
-          process !== null && (!isRunning || disk.health !== 'good'),
+        ({ process, isRunning, disk, datagramMs }) =>
+          process !== null && (!isRunning || disk.health !== 'good' || datagramMs > 0),
       );
     this.#seenLinkChangeCount = links.changeCount;
     if (hasFault) this.#cancelChecks();
