@@ -43,6 +43,8 @@ export class PacedConnection extends Duplex {
 
   constructor(accepted: Socket, pacing: Pacing) {
     super();
+    // The BufferLimit listens once for each unread chunk, and a stream can have over ten of those.
+    this.setMaxListeners(0);
     const socket = withSmallReads(accepted, pacing.readBytes, (chunk) => {
       this.#unparsed = chunk;
       this.#queueIfReady();
