@@ -23,7 +23,7 @@ import type { Clock } from '../agent/driver-interfaces.ts';
 import type { StartGate } from '../agent/leases/start-gate.ts';
 import type { LeaseNotHeldJson } from '../api-types.ts';
 import { rfc3339 } from '../base/time.ts';
-import { NAMESPACES, withEntry } from '../quorum/index.ts';
+import { hasRoomFor, NAMESPACES } from '../quorum/index.ts';
 import type { ClockComparison } from './clock-comparison.ts';
 import { exitText } from './job-problems.ts';
 import { entryFor, isFailing, type LastRun, lastRunOf, lastRuns } from './last-run.ts';
@@ -72,6 +72,7 @@ export class PeriodicJobs {
   /** For each lock, the run that was the last when this host acquired it. */
   readonly #before = new Map<string, LastRun | undefined>();
 
+  #newestSettled: { readonly version: number; readonly sinceS: number } | null = null;
   #lastCrashAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(deps: PeriodicJobsDependencies) {
@@ -304,7 +305,7 @@ export class PeriodicJobs {
     // If the cluster state has no room to remember the job, it could run twice (R9).
     const hasRoom =
       last !== undefined ||
-      withEntry(view().entries('period'), entryFor(this.#newRun(lock, period, 0)), 0) !== null;
+      hasRoomFor(view().entries('period'), entryFor(this.#newRun(lock, period, 0)));
     if (!hasRoom) {
       return {
         reason: `the cluster remembers ${NAMESPACES.period.countMax} periodic jobs at most. To make room: quorate locks forget NAME`,
@@ -347,15 +348,7 @@ export class PeriodicJobs {
     const entries = view().entries('period');
     if (entries.length + this.#writing.size < jobsMax) return null;
     const nowS = clock.wallClockMs(clock.nowMs()) / 1000;
-    // A period may still be given back while its lock is held.
-    const held = new Set(
-      view()
-        .locks(clock.nowMs())
-        .filter(({ holders }) => holders.length > 0)
-        .map(({ name }) => name),
-    );
-    const settled = entries.filter(({ name }) => !held.has(name));
-    const newestS = Math.max(period.startS, ...settled.map(({ sinceS }) => sinceS));
+    const newestS = Math.max(period.startS, this.#newestSettledS());
     const jobs = entries.filter(({ untilS }) => untilS > Math.min(nowS, newestS));
     if (jobs.length + this.#writing.size < jobsMax) return null;
     if (jobs.some(({ name, untilS }) => name === lock && untilS > nowS)) return null;
@@ -365,11 +358,26 @@ export class PeriodicJobs {
     };
   }
 
+  /**
+   * When the newest period began whose lock is free. A period may still be given back while its lock
+   * is held. We compute this once per version, because hundreds of waiting jobs ask in every pass.
+   */
+  #newestSettledS(): number {
+    const view = this.#deps.view();
+    const version = view.clusterState?.version ?? 0;
+    if (this.#newestSettled?.version !== version) {
+      const settled = view
+        .entries('period')
+        .filter(({ name }) => view.holdersOf(name).holders.length === 0);
+      this.#newestSettled = { version, sinceS: Math.max(...settled.map(({ sinceS }) => sinceS)) };
+    }
+    return this.#newestSettled.sinceS;
+  }
+
   /** The host that holds the lock for this period, if it has had it for less than `withinMs`. */
   #starterOf(lock: string, last: LastRun, withinMs: number): string | null {
     const nowMs = this.#deps.clock.nowMs();
-    const locks = this.#deps.view().locks(nowMs);
-    const holders = locks.find(({ name }) => name === lock)?.holders ?? [];
+    const { holders } = this.#deps.view().holdersOf(lock);
     const starter = holders.find(
       ({ token, since }) => token === last.token && since !== null && nowMs - since < withinMs,
     );

@@ -1,6 +1,13 @@
 // The replicated cluster state: which changes are valid, and how new versions are adopted and
 // passed on (R5). They are decided in consensus/.
 
-export { applyChange, ENDED_MAX, genesis, NO_CHANGE, withEntry } from './change-rules.ts';
+export {
+  applyChange,
+  ENDED_MAX,
+  genesis,
+  hasRoomFor,
+  NO_CHANGE,
+  withEntry,
+} from './change-rules.ts';
 export { type Adoption, Replica } from './replica.ts';
 export { ClusterStateReplicator } from './replicator.ts';
