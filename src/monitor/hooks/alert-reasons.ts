@@ -5,7 +5,7 @@
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { Situation } from './alert-content.ts';
-import type { Episodes } from './episodes.ts';
+import type { EpisodeKind, Episodes } from './episodes.ts';
 import type { Exchange } from './receipts.ts';
 
 const REPEAT_MS = 4 * 3_600_000;
@@ -29,14 +29,19 @@ interface Facts extends Comparison {
 interface Reason {
   readonly applies: (facts: Facts) => boolean;
   readonly waitMs: number;
-  /** It doesn't wait for doubts to be settled, or more restarts could make us forget its news. */
+  /** It is due even while a problem is in doubt. If it waited, a restart could make us forget it. */
   readonly isSentDespiteDoubts?: true;
 }
 
 const REASONS: readonly Reason[] = [
   { applies: hasProblemBegun, waitMs: 30_000 },
   { applies: mayProblemHaveEnded, waitMs: 90_000 },
-  { applies: hasUntoldEpisode, waitMs: UNTOLD_WAIT_MS, isSentDespiteDoubts: true },
+  { applies: (facts) => hasUntold('problem', facts), waitMs: UNTOLD_WAIT_MS },
+  {
+    applies: (facts) => hasUntold('incident', facts),
+    waitMs: UNTOLD_WAIT_MS,
+    isSentDespiteDoubts: true,
+  },
   { applies: mustTestHook, waitMs: 90_000 },
   { applies: isAllClearNews, waitMs: 0 },
   { applies: isReminderDue, waitMs: 0 },
@@ -56,14 +61,14 @@ function mayProblemHaveEnded({ situation, stillOpen, last }: Facts): boolean {
   return situation.hasMajority && stillOpen.size < last.open.length;
 }
 
-function hasUntoldEpisode({ situation, episodes, last }: Facts): boolean {
+function hasUntold(kind: EpisodeKind, { situation, episodes, last }: Facts): boolean {
   const hasJustToldOthers =
     last !== null &&
     last.earlier.length > 0 &&
     situation.nowMs - last.sentAtMs < INCIDENT_GAP_MS - UNTOLD_WAIT_MS;
   // After such a message, newer episodes wait for the gap to pass. Older ones don't: its sender
   // didn't know of them, and a host that keeps sending would otherwise starve ours.
-  return episodes.hasUntold(hasJustToldOthers ? last.sentAtMs : Number.POSITIVE_INFINITY);
+  return episodes.hasUntold(kind, hasJustToldOthers ? last.sentAtMs : Number.POSITIVE_INFINITY);
 }
 
 function mustTestHook({ situation, doesHookWork }: Facts): boolean {

@@ -169,8 +169,9 @@ export class AlertSender {
 
   #maySend({ situation: { nowMs }, hostsAhead }: Comparison): boolean {
     if (this.#isRunning || this.#retries.isPausing(hostsAhead, nowMs)) return false;
-    // While we are unsure, a message could neither list a problem nor say that all is well. All
-    // hosts become sure at about the same time, so they take their turns from then on.
+    // While we are unsure, a message could neither list a problem nor say that all is well, so only
+    // an incident is worth one. All hosts become sure at about the same time, and take their turns
+    // from then on.
     const dueAtMs = this.#reasons.dueAtMs(this.#lastUnsureAtMs + 1);
     return nowMs >= dueAtMs + hostsAhead * STAGGER_MS;
   }

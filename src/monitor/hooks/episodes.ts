@@ -16,6 +16,9 @@ const LISTED_KEPT_MS = 5 * 60_000;
 /** Room for as many open and as many earlier problems as one receipt can name. */
 const EPISODES_MAX = 2 * KEYS_MAX;
 
+/** A problem lasts for a while, whereas an incident, such as a failover, is a single occurrence. */
+export type EpisodeKind = 'problem' | 'incident';
+
 /** What one poll has seen of a problem. */
 interface Sighting extends Omit<Dated, 'isRecurring'> {
   /** What a receipt calls it under `earlier`. */
@@ -97,9 +100,13 @@ export class Episodes {
   }
 
   /** Whether the operator has yet to hear of something that we last saw before this time. */
-  hasUntold(beforeMs: number): boolean {
-    return [...this.#byKey.values()].some(
-      ({ problem, untilMs, status }) =>
+  hasUntold(kind: EpisodeKind, beforeMs: number): boolean {
+    // A problem's id is its key, whereas each incident has an id of its own.
+    const ofKind = [...this.#byKey].filter(
+      ([key, { id }]) => (id === key) === (kind === 'problem'),
+    );
+    return ofKind.some(
+      ([, { problem, untilMs, status }]) =>
         status === 'untold' && !kindOf(problem).isFootnote && untilMs < beforeMs,
     );
   }

@@ -160,6 +160,15 @@ test("a service's crash is reported in time while another problem is in doubt", 
   expect(inbox.at(-1)).toMatchObject({ problems: [{ code: 'disk-full' }] });
 });
 
+test('a restart just before the first message about a problem does not pass for its end', async () => {
+  const { cluster, inbox, n4 } = await boot();
+  n4.fault = fault('disk-full');
+  await cluster.pass(55_000);
+  await restart(cluster, [n4]);
+  await cluster.pass(5 * MINUTE);
+  expect(inbox).toMatchObject([{ problems: [{ code: 'disk-full' }] }]);
+});
+
 describe('a rolling restart', () => {
   async function restartServers(cluster: Cluster): Promise<void> {
     for (const host of cluster.servers.filter(({ status }) => status === 'running')) {
