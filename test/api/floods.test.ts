@@ -1,10 +1,11 @@
 // What the API server does with clients that send far more than they wait for. These tests count
 // requests and bytes rather than time. e2e/api-floods.test.ts measures a real agent's memory.
 
+import { IncomingMessage, ServerResponse } from 'node:http';
 import { Socket } from 'node:net';
-import { setImmediate } from 'node:timers/promises';
+import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { ReadQueue } from '../../src/api/fair-queue.ts';
+import { ReadQueue, UrgentQueue } from '../../src/api/fair-queue.ts';
 import type { CommandResult } from '../../src/quorum/index.ts';
 import { CLOSE, hasHeaders, raw, serve } from '../support/fakes/api-server.ts';
 import { fakeAgent } from '../support/fakes/fake-agent.ts';
@@ -60,6 +61,12 @@ describe('pipelined requests', () => {
 
     const sockets = setTimeout.mock.contexts as Socket[];
     expect(Math.max(...sockets.map(({ bytesRead }) => bytesRead))).toBe(4096);
+  });
+
+  test('may wait for a slow answer for longer than a client may stall', async () => {
+    const answer = () => sleep<CommandResult>(300, { kind: 'done' });
+    const { open } = await serve(fakeAgent({ answer }), { limits: { stallMs: 100 } });
+    await open('POST /v1/leave', '', GET).until((text) => text.endsWith('{"leader":null}\n'));
   });
 
   test("behind a stream don't keep it open after their client has left", async () => {
@@ -150,9 +157,32 @@ test("a crowd's reads of other hosts are limited, and leave room for other liste
   locks.open(request);
   await until(() => answers.length === 17);
 
+  // Our own client waits for a free place.
+  const requests = vi.spyOn(readOnly.client, 'request');
+  const locksOfN2 = readOnly.client.locks(undefined, 'n2');
+  await until(() => requests.mock.calls.length > 1);
   for (const answer of answers) answer('it is down');
-  readOnly.open(request);
   await until(() => answers.length === 18);
+  answers.at(-1)!('it is down');
+  await expect(locksOfN2).rejects.toMatchObject({ code: 'no-answer' });
+});
+
+describe.each([UrgentQueue, ReadQueue])('a $name keeps no request', (Queue) => {
+  const newResponse = () => new ServerResponse(new IncomingMessage(new Socket()));
+
+  test('whose connection closes while it waits', () => {
+    const [queue, response] = [new Queue(), newResponse()];
+    void queue.wait(response);
+    response.emit('close');
+    expect(queue.isEmpty).toBe(true);
+  });
+
+  // A malformed byte right after a body closes the connection before we have queued the request.
+  test('whose connection has already closed', () => {
+    const queue = new Queue();
+    void queue.wait(newResponse().destroy());
+    expect(queue.isEmpty).toBe(true);
+  });
 });
 
 test('quick reads never rest, however many there are', async () => {

@@ -43,7 +43,7 @@ export class PacedConnection extends Duplex {
 
   constructor(accepted: Socket, pacing: Pacing) {
     super();
-    // The BufferLimit listens once for each unread chunk, and a stream can have over ten of those.
+    // The BufferLimit adds a listener for each unread chunk, and a stream can have over ten.
     this.setMaxListeners(0);
     const socket = withSmallReads(accepted, pacing.readBytes, (chunk) => {
       this.#unparsed = chunk;

@@ -7,7 +7,8 @@ import { setFlagsFromString } from 'node:v8';
  * otherwise lets the young generation reach 50 MB, and the old one four times the size of its live
  * objects. A flood of requests then costs up to 180 MB, although only 15 MB of that is in use.
  *
- * We allow the old generation twice that size. With three times, the worst flood still cost 180 MB.
+ * We let the old generation reach twice the size of its live objects. With three times that size,
+ * the worst flood still cost over 150 MB.
  *
  * We set these flags at run time, because we don't control how Node is started from an npm package.
  */
