@@ -1,10 +1,13 @@
-# Our run-time dependencies are bundled, so users can't update them on their own.
+# Our run-time dependencies are bundled, so users can't update them on their own. The cooldown
+# gives others a week to notice a malicious release before we are offered it.
 version: 2
 updates:
   - package-ecosystem: npm
     directory: /
     schedule:
       interval: weekly
+    cooldown:
+      default-days: 7
     groups:
       minor-and-patch:
         update-types: [minor, patch]
@@ -16,7 +19,11 @@ updates:
     directory: /
     schedule:
       interval: monthly
+    cooldown:
+      default-days: 7
   - package-ecosystem: docker
     directory: /
     schedule:
       interval: monthly
+    cooldown:
+      default-days: 7
