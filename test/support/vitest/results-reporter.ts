@@ -1,0 +1,83 @@
+// Writes the results of a run to the file named by RESULTS_FILE, for the summary that
+// scripts/test.mjs prints last. Vitest's JSON reporter only has each error's stack, which lacks the
+// difference, and for a timeout even the message.
+
+import { writeFileSync } from 'node:fs';
+import { relative } from 'node:path';
+import type { SerializedError, TestError } from 'vitest';
+import type { Reporter, TestCase, TestModule, TestSuite } from 'vitest/node';
+import { shellWord } from '../../../src/base/shell-word.ts';
+
+export interface Failure {
+  readonly title: string;
+  readonly error: string;
+  /** The command that runs only what has failed. */
+  readonly command?: string;
+}
+
+export interface Results {
+  readonly passedCount: number;
+  readonly failures: readonly Failure[];
+}
+
+type Task = TestModule | TestSuite | TestCase;
+
+export default class ResultsReporter implements Reporter {
+  onTestRunEnd(files: readonly TestModule[], unhandled: readonly SerializedError[]): void {
+    const tasks = files.flatMap((file) => [
+      file,
+      ...file.children.allSuites(),
+      ...file.children.allTests(),
+    ]);
+    const results: Results = {
+      passedCount: files.flatMap((file) => [...file.children.allTests('passed')]).length,
+      failures: [
+        ...tasks.filter((task) => errorsOf(task).length > 0).map(failureOf),
+        ...unhandled.map((error) => ({
+          title: 'an error outside of any test',
+          error: describeError(error),
+        })),
+      ],
+    };
+    writeFileSync(process.env.RESULTS_FILE!, JSON.stringify(results));
+  }
+}
+
+/** A file or a suite has errors of its own if it could not be loaded, or one of its hooks threw. */
+function errorsOf(task: Task): readonly TestError[] {
+  return task.type === 'test' ? (task.result().errors ?? []) : task.errors();
+}
+
+function failureOf(task: Task): Failure {
+  const path = task.type === 'module' ? task.moduleId : task.module.moduleId;
+  const file = relative(process.cwd(), path);
+  const errors = errorsOf(task);
+  const line = errors[0]?.stacks?.find((frame) => frame.file === path)?.line;
+  const names = namesOf(task);
+  return {
+    title: [line === undefined ? file : `${file}:${line}`, ...names].join(' > '),
+    error: errors.map(describeError).join('\n'),
+    command: task.type === 'module' ? `npm test -- ${file}` : commandFor(file, task),
+  };
+}
+
+/** Returns the names of the suites around a task, followed by its own. */
+function namesOf(task: Task): string[] {
+  return task.type === 'module' ? [] : [...namesOf(task.parent), task.name];
+}
+
+/** Vitest matches `-t` against a test's names, joined by spaces. */
+function commandFor(file: string, task: TestSuite | TestCase): string {
+  const escaped = namesOf(task)
+    .join(' ')
+    .replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+  const pattern = task.type === 'test' ? `^${escaped}$` : `^${escaped} `;
+  return `npm test -- ${file} -t ${shellWord(pattern)}`;
+}
+
+/** Returns the error's message, the place in our code that threw it, and the difference, if any. */
+function describeError({ name = 'Error', message, diff, stacks = [] }: TestError): string {
+  const frame = stacks.find(({ file }) => !/node_modules|^node:/.test(file));
+  const place = frame && `  at ${relative(process.cwd(), frame.file)}:${frame.line}`;
+  return [`${name}: ${message}`, place, diff].filter(Boolean).join('\n');
+}
