@@ -5,7 +5,7 @@
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { Situation } from './alert-content.ts';
-import type { EpisodeKind, Episodes } from './episodes.ts';
+import type { Episodes } from './episodes.ts';
 import type { Exchange } from './receipts.ts';
 
 const REPEAT_MS = 4 * 3_600_000;
@@ -22,7 +22,7 @@ export interface Comparison extends Exchange {
 }
 
 interface Facts extends Comparison {
-  readonly episodes: Pick<Episodes, 'hasUntold'>;
+  readonly episodes: Pick<Episodes, 'untold'>;
   readonly doesHookWork: boolean;
 }
 
@@ -36,12 +36,8 @@ interface Reason {
 const REASONS: readonly Reason[] = [
   { applies: hasProblemBegun, waitMs: 30_000 },
   { applies: mayProblemHaveEnded, waitMs: 90_000 },
-  { applies: (facts) => hasUntold('problem', facts), waitMs: UNTOLD_WAIT_MS },
-  {
-    applies: (facts) => hasUntold('incident', facts),
-    waitMs: UNTOLD_WAIT_MS,
-    isSentDespiteDoubts: true,
-  },
+  { applies: hasUntoldEpisode, waitMs: UNTOLD_WAIT_MS },
+  { applies: hasUntoldIncident, waitMs: UNTOLD_WAIT_MS, isSentDespiteDoubts: true },
   { applies: mustTestHook, waitMs: 90_000 },
   { applies: isAllClearNews, waitMs: 0 },
   { applies: isReminderDue, waitMs: 0 },
@@ -61,14 +57,22 @@ function mayProblemHaveEnded({ situation, stillOpen, last }: Facts): boolean {
   return situation.hasMajority && stillOpen.size < last.open.length;
 }
 
-function hasUntold(kind: EpisodeKind, { situation, episodes, last }: Facts): boolean {
+function hasUntoldEpisode(facts: Facts): boolean {
+  return untoldEpisodes(facts).length > 0;
+}
+
+function hasUntoldIncident(facts: Facts): boolean {
+  return untoldEpisodes(facts).some(({ isIncident }) => isIncident);
+}
+
+function untoldEpisodes({ situation, episodes, last }: Facts) {
   const hasJustToldOthers =
     last !== null &&
     last.earlier.length > 0 &&
     situation.nowMs - last.sentAtMs < INCIDENT_GAP_MS - UNTOLD_WAIT_MS;
   // After such a message, newer episodes wait for the gap to pass. Older ones don't: its sender
   // didn't know of them, and a host that keeps sending would otherwise starve ours.
-  return episodes.hasUntold(kind, hasJustToldOthers ? last.sentAtMs : Number.POSITIVE_INFINITY);
+  return episodes.untold(hasJustToldOthers ? last.sentAtMs : Number.POSITIVE_INFINITY);
 }
 
 function mustTestHook({ situation, doesHookWork }: Facts): boolean {

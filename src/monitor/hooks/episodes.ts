@@ -16,14 +16,13 @@ const LISTED_KEPT_MS = 5 * 60_000;
 /** Room for as many open and as many earlier problems as one receipt can name. */
 const EPISODES_MAX = 2 * KEYS_MAX;
 
-/** A problem lasts for a while, whereas an incident, such as a failover, is a single occurrence. */
-export type EpisodeKind = 'problem' | 'incident';
-
 /** What one poll has seen of a problem. */
 interface Sighting extends Omit<Dated, 'isRecurring'> {
   /** What a receipt calls it under `earlier`. */
   readonly id: string;
   readonly hadMajority: boolean;
+  /** It is or began as an incident, as when a service crashes and then stays down. */
+  readonly isIncident: boolean;
   /** We have learned the cause, so this message replaces the earlier one. */
   readonly isCorrection?: boolean;
 }
@@ -74,7 +73,7 @@ export class Episodes {
       const key = keyOf(incident.problem);
       // Each occurrence has its own id, so that a message about one doesn't count for the next.
       const id = shortHash(key + occurrence);
-      this.#record(key, { ...incident, id, hadMajority: hasMajority });
+      this.#record(key, { ...incident, id, hadMajority: hasMajority, isIncident: true });
     }
   }
 
@@ -99,14 +98,10 @@ export class Episodes {
     this.#byKey.set(key, withSighting(known, sighting));
   }
 
-  /** Whether the operator has yet to hear of something that we last saw before this time. */
-  hasUntold(kind: EpisodeKind, beforeMs: number): boolean {
-    // A problem's id is its key, whereas each incident has an id of its own.
-    const ofKind = [...this.#byKey].filter(
-      ([key, { id }]) => (id === key) === (kind === 'problem'),
-    );
-    return ofKind.some(
-      ([, { problem, untilMs, status }]) =>
+  /** What the operator has yet to hear of, among the episodes that we last saw before this time. */
+  untold(beforeMs: number): Episode[] {
+    return [...this.#byKey.values()].filter(
+      ({ problem, untilMs, status }) =>
         status === 'untold' && !kindOf(problem).isFootnote && untilMs < beforeMs,
     );
   }
@@ -141,6 +136,7 @@ function sightingNow(key: string, problem: HostProblemJson, situation: Situation
     sinceMs: situation.sinceOf(problem),
     untilMs: situation.nowMs,
     hadMajority: situation.hasMajority,
+    isIncident: false,
   };
 }
 
@@ -192,5 +188,6 @@ function withSighting(before: Episode | undefined, next: Sighting): Episode {
     untilMs: Math.max(before.untilMs, next.untilMs),
     unbrokenSinceMs: Math.min(before.unbrokenSinceMs, next.sinceMs),
     isRecurring: before.isRecurring,
+    isIncident: next.isIncident || (before.isIncident && before.status === 'untold'),
   };
 }

@@ -169,6 +169,16 @@ test('a restart just before the first message about a problem does not pass for 
   expect(inbox).toMatchObject([{ problems: [{ code: 'disk-full' }] }]);
 });
 
+// The crashes are first an incident and then a problem, and that change must not restart the wait.
+test('a service that keeps crashing is reported within two minutes', async () => {
+  const { cluster, inbox } = await boot();
+  cluster.web.condition = 'crashing';
+  await cluster.pass(MINUTE);
+  cluster.web.condition = 'healthy';
+  await cluster.pass(MINUTE);
+  expect(inbox).toHaveLength(1);
+});
+
 describe('a rolling restart', () => {
   async function restartServers(cluster: Cluster): Promise<void> {
     for (const host of cluster.servers.filter(({ status }) => status === 'running')) {
