@@ -1,5 +1,5 @@
-// Sections 1 and 2 of the README: the commands for real hosts, the rest pasted into one shell, and
-// what a reader may try next.
+// Sections 1 and 2 of the README, pasted into one shell, and what a reader may try next. The first
+// test takes the same step to real hosts without systemd. real-hosts.test.ts follows section 3.
 
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
@@ -15,7 +15,8 @@ import { Netlab } from '../support/netlab/index.ts';
 import { root } from '../support/root.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
-const FOR_REAL_HOSTS = exampleOf('README', 'quorate key new');
+const WITHOUT_SYSTEMD = exampleOf('start', '--key-file');
+const CURL = ['curl', '--unix-socket', '/run/quorate/quorate.sock', 'http://q/v1/members'];
 
 test('three real hosts share a key, form a cluster, and list each other over HTTP', {
   tags: ['hosts', 'mounts', 'curl'],
@@ -23,7 +24,7 @@ test('three real hosts share a key, form a cluster, and list each other over HTT
   const net = await Netlab.open(3);
   onTestFinished(() => net.close());
   const lab = newLab();
-  const [newKey = [], agent = [], curl = []] = FOR_REAL_HOSTS.replaceAll('10.0.0.', '10.77.0.')
+  const [newKey = [], agent = []] = WITHOUT_SYSTEMD.replaceAll('10.0.0.', '10.77.0.')
     .split('\n')
     .map((line) => shellWords(line.replace(/ #.*/, '')));
   const inDirectory = ['env', `--chdir=${lab.directory}`];
@@ -42,7 +43,7 @@ test('three real hosts share a key, form a cluster, and list each other over HTT
 
   for (const { pid } of agents) {
     await lab.waitFor('curl lists three live voters', () => {
-      const { stdout } = spawnSync('nsenter', [`--target=${pid}`, '--mount', ...curl]);
+      const { stdout } = spawnSync('nsenter', [`--target=${pid}`, '--mount', ...CURL]);
       const { members = [] }: Partial<MembersJson> = JSON.parse(String(stdout) || '{}');
       return members.filter(({ state, isVoter }) => state === 'alive' && isVoter).length === 3;
     });
@@ -50,7 +51,7 @@ test('three real hosts share a key, form a cluster, and list each other over HTT
 });
 
 /**
- * The other shell blocks, and the two commands that are part of a sentence. Only the port and the
+ * The shell blocks, and the two commands that are part of a sentence. Only the port and the
  * sockets differ, because other agents may be running on this machine.
  */
 async function pastedCommands(directory: string): Promise<string> {
@@ -58,7 +59,6 @@ async function pastedCommands(directory: string): Promise<string> {
   const commands = sections.matchAll(/^```sh\n(.*?)^```$|`((?:alias|kill) .*?)`/gms);
   return [...commands]
     .map(([, block, inline]) => block ?? inline)
-    .filter((command) => command !== FOR_REAL_HOSTS)
     .join('\n')
     .replaceAll(':7001', `:${await freePort('127.0.0.1')}`)
     .replaceAll('/tmp/', `${directory}/`);
