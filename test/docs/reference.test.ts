@@ -16,6 +16,7 @@ import { lookUp } from '../../src/program/help/look-up.ts';
 import { sectionsOf } from '../../src/program/help/sections.ts';
 import { DROP_REASONS } from '../../src/quorum/index.ts';
 import { SERVICE_STATES } from '../../src/services/service-types.ts';
+import { closedSchemas } from '../support/closed-schemas.ts';
 import { run } from '../support/fakes/cli.ts';
 import { readPage } from '../support/markdown.ts';
 import { root } from '../support/root.ts';
@@ -24,7 +25,7 @@ import { commandReference } from './command-reference.ts';
 const src = join(root, 'src');
 const read = (file: string): string => readFileSync(join(src, file), 'utf8');
 const reference = readPage(read('manual/reference.md'));
-const { schemas } = JSON.parse(read('api/openapi.json')).components;
+const schemas = closedSchemas(JSON.parse(read('api/openapi.json')).components.schemas);
 const sources = readdirSync(src, { recursive: true, encoding: 'utf8' })
   .filter((file) => file.endsWith('.ts'))
   .map(read);

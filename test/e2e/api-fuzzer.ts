@@ -11,6 +11,7 @@ import { text } from 'node:stream/consumers';
 import { setTimeout } from 'node:timers/promises';
 import { Ajv2020, type ValidateFunction } from 'ajv/dist/2020.js';
 import { Random } from '../../src/base/pure/random.ts';
+import { closedSchemas } from '../support/closed-schemas.ts';
 
 /** The keywords that we draw values from. The validator also applies all the others. */
 interface Schema {
@@ -87,8 +88,8 @@ export class ApiFuzzer {
         method: method.toUpperCase(),
       })),
     );
-    // Clients must tolerate fields that aren't described, but this agent must not send any.
-    const schemas = JSON.parse(JSON.stringify(api.components.schemas), (_, value) =>
+    // Clients must tolerate fields and values that aren't described, but this agent must send none.
+    const schemas = JSON.parse(JSON.stringify(closedSchemas(api.components.schemas)), (_, value) =>
       value?.type === 'object' && value.properties
         ? { ...value, additionalProperties: false }
         : value,
