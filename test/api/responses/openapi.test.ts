@@ -35,7 +35,7 @@ test('booleans are claims, and durations are in milliseconds', () => {
 });
 
 describe('what a later version may send', () => {
-  const event = { id: 7, occurredAt: '2026-11-20T06:09:08.930Z', type: 'cut-off', reason: 'why' };
+  const event = { id: 7, occurredAt: '2026-11-20T06:09:08.930Z', type: 'lost', count: 3 };
   const wait = { type: 'wait', client: 'c', remainingMs: 0, leaseMs: 3000, stopMs: 1000 };
   const line = { ...wait, node: 'n1', reason: 'why', cause: 'taken' };
 
