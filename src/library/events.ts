@@ -34,9 +34,9 @@ export function followEvents<Type extends EventType>(
   { since, types, signal }: EventsFilter<Type>,
   closing: AbortSignal,
 ): AsyncGenerator<ClusterEvent<Type | 'lost'>, void, undefined> {
-  // A generator does nothing until it is first read, so we fix the starting point here. Otherwise
-  // the caller would miss whatever happens before its loop begins. This is also the request that
-  // fails if no agent is running.
+  // A generator does nothing until it is first read, so we ask for the starting point here.
+  // Otherwise the caller would miss whatever happens before its loop begins. This is also the
+  // request that fails if no agent is running.
   const starting = anySignal(closing, signal);
   const start = source.members({}, starting.signal).then(({ eventId }) => since ?? eventId);
   start.then(starting.unlink, starting.unlink);

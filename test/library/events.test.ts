@@ -24,6 +24,8 @@ test('changes start from now, and continue across an agent restart without gaps 
 
   // Events count even if they happen before the first read.
   const late = cluster.events({ types: ['member-stopped'] });
+  // The agent answers reads in order, so both streams have their starting point after this one.
+  await cluster.members();
   await cluster.locks.request('billing', { overrun: 'report' }, () => {});
   await until(() => seen.length > 0, 'there is an event');
 
