@@ -328,7 +328,7 @@ describe('a lease', () => {
     const entries: ClusterEntry[] = [];
     const { open, leases, commands } = setup(
       {},
-      { held: () => held().map((lock) => ({ ...lock, mustEnd })), entries: () => entries },
+      { held: () => held().map((lock) => ({ ...lock, mustEnd })), entries: () => [...entries] },
     );
     const { messages } = open({
       scope: 'lock',
@@ -401,7 +401,7 @@ describe('a lease', () => {
     const entry = entryAbout('period', 'a', { value: '60', token: 5, sinceS: 0 });
     const started = (pid: number) => {
       const entries: ClusterEntry[] = [];
-      const agent = setup({}, { held, entries: () => entries });
+      const agent = setup({}, { held, entries: () => [...entries] });
       const process = ownProcess().replace(/^\d+/, `${pid}`);
       const job = agent.open({
         scope: 'lock',
@@ -440,7 +440,7 @@ describe('a lease', () => {
       {},
       {
         held,
-        entries: () => entries,
+        entries: () => [...entries],
         lastPause: (endedAt) => ({ ms: 4000, endedAt, hasCausedFence: false }),
       },
     );
