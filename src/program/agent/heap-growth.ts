@@ -1,18 +1,14 @@
-// Keeps a busy agent from growing by a hundred megabytes of garbage.
+// Keeps a busy agent from growing by tens of megabytes of garbage.
 
 import { setFlagsFromString } from 'node:v8';
 
 /**
- * Makes V8 collect garbage rather than enlarge the heap. On a machine with plenty of memory, it
- * otherwise lets the young generation reach 50 MB, and the old one four times the size of its live
- * objects. A flood of requests then costs up to 180 MB, although only 15 MB of that is in use.
+ * Makes V8 collect its young generation rather than enlarge it. On a machine with plenty of memory,
+ * a flood of requests otherwise grows it to 50 MB.
  *
- * We let the old generation reach twice the size of its live objects. With three times that size,
- * the worst flood still cost over 150 MB.
- *
- * We set these flags at run time, because we don't control how Node is started from an npm package.
+ * The launcher of the Debian and RPM packages does the same with an option. We also set this flag
+ * at run time, because we don't control how Node is started from an npm package.
  */
 export function limitHeapGrowth(): void {
   setFlagsFromString('--semi-space-growth-factor=1');
-  setFlagsFromString('--heap-growing-percent=100');
 }
