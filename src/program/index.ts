@@ -1,10 +1,10 @@
 // The entry point of the command line: runs a command and returns its exit code.
 
 import { internalError } from '../cli/crash.ts';
-import { EXIT, type Failure, failureOf } from '../cli/failure.ts';
+import { EXIT, failureOf } from '../cli/failure.ts';
 import { escapeText, type Io } from '../cli/output.ts';
-import { type CommandLine, parse } from '../cli/parse.ts';
-import { remindOfSocket } from '../cli/same-agent.ts';
+import { parse } from '../cli/parse.ts';
+import { withSocketInMessages } from '../cli/same-agent.ts';
 import { COMMANDS, loadCommands } from './commands.ts';
 import { namesFor } from './help/complete-names.ts';
 
@@ -16,8 +16,8 @@ const COMPLETE = '--get-yargs-completions';
 
 const HELP_WORDS = ['help', '--help', '-help', '-h'];
 
-export async function main(argv: readonly string[], io: Io): Promise<number> {
-  let args: CommandLine | null = null;
+export async function main(argv: readonly string[], plainIo: Io): Promise<number> {
+  const io = withSocketInMessages(plainIo, argv);
   try {
     if (argv.every((word) => HELP_WORDS.includes(word))) {
       const { commandList } = await import('./help/command-list.ts');
@@ -31,7 +31,6 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
     // In `quorate help --join`, the option is the word to look up.
     const words = name === 'help' ? argv.map((word) => word.replace(/^-+(?=\w)/, '')) : argv;
     const parsed = parse(words, commands, io);
-    args = parsed.args;
     if (parsed.output !== '') io.out.write(`${parsed.output}\n`);
     if (argv[0] === COMPLETE) {
       io.out.write((await namesFor(argv.slice(2), io)).map((name) => `${name}\n`).join(''));
@@ -40,27 +39,20 @@ export async function main(argv: readonly string[], io: Io): Promise<number> {
   } catch (error) {
     // An error message would garble the line that the user is typing.
     if (argv[0] === COMPLETE) return EXIT.failure;
-    return report(error, io, args);
+    return report(error, io);
   }
 }
 
 /** The only place that turns an error into a message and an exit code. */
-function report(error: unknown, io: Io, args: CommandLine | null): number {
+function report(error: unknown, io: Io): number {
   const failure = failureOf(error);
   if (failure !== null) {
     const steps = failure.hint === '' ? [] : failure.hint.split('\n');
     const hint = steps.map((step) => `  → ${escapeText(step)}\n`).join('');
     // Escape each line separately, to preserve the line breaks.
     io.err.write(`quorate: ${failure.message.split('\n').map(escapeText).join('\n')}\n${hint}`);
-    if (args !== null && isAboutRunningAgent(failure, args)) remindOfSocket(args, io);
     return failure.exitCode;
   }
   io.err.write(internalError(error));
   return EXIT.failure;
-}
-
-/** For `agent` and `config`, `--socket` is where to listen, rather than whom to ask. */
-function isAboutRunningAgent({ exitCode }: Failure, { _: [command] }: CommandLine): boolean {
-  if (command === 'agent' || command === 'config') return false;
-  return exitCode !== EXIT.usage && exitCode !== EXIT.unreachable;
 }

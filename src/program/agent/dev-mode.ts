@@ -1,9 +1,9 @@
 // What `quorate agent --dev` adds to an ordinary agent: a greeting, or a command that runs beside it.
 
 import type { RunningAgent } from '../../agent/index.ts';
+import { shellWord } from '../../base/shell-word.ts';
 import { isFoundByDefault } from '../../cli/find-agent.ts';
 import { escapeText, type Io } from '../../cli/output.ts';
-import { withSocket } from '../../cli/same-agent.ts';
 import { startInForeground } from './foreground.ts';
 
 const SETTLE_TIMEOUT_MS = 2000;
@@ -55,8 +55,11 @@ export function devGreeting(
   const { view } = handle;
   const quorum = view.quorum(handle.nowMs(), handle.bootMs());
   const command = commandAsTyped();
-  const socket = isFoundByDefault(agent.socketPath, io.env, io.uid) ? undefined : agent.socketPath;
-  const suggest = (name: string): string => withSocket({ socket }, `${command} ${name}`);
+  // The user may not have chosen this socket: a second dev agent picks one by itself.
+  const option = isFoundByDefault(agent.socketPath, io.env, io.uid)
+    ? ''
+    : ` --socket ${shellWord(agent.socketPath)}`;
+  const suggest = (name: string): string => `${command} ${name}${option}`;
   const isGossipOnly = view.state === 'gossip-only';
   const votes =
     quorum === null
