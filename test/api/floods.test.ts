@@ -6,6 +6,7 @@ import { Socket } from 'node:net';
 import { setImmediate, setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ReadQueue, UrgentQueue } from '../../src/api/fair-queue.ts';
+import { Notifier } from '../../src/base/notifier.ts';
 import type { CommandResult } from '../../src/quorum/index.ts';
 import { CLOSE, hasHeaders, raw, serve } from '../support/fakes/api-server.ts';
 import { fakeAgent } from '../support/fakes/fake-agent.ts';
@@ -78,6 +79,26 @@ describe('pipelined requests', () => {
 
     await until(() => server.connectionCount === 0 && server.streamCount === 0);
   });
+});
+
+test("a watcher that doesn't read has only a few keep-alives waiting in the agent", async () => {
+  const write = vi.spyOn(ServerResponse.prototype, 'write');
+  onTestFinished(() => write.mockRestore());
+  const leaseExtensions = new Notifier();
+  const { open } = await serve(fakeAgent({ handle: { leaseExtensions } }));
+  const watcher = open('GET /v1/members?watch=true&keepalive=true');
+  await watcher.until((text) => text.includes('validForMs'));
+  watcher.socket.pause();
+
+  // Each extension makes a keep-alive. We go on until the kernel has stopped taking them.
+  const response = write.mock.contexts[0] as ServerResponse;
+  for (let idleCount = 0; idleCount < 100; ) {
+    const countBefore = write.mock.calls.length;
+    leaseExtensions.emit();
+    await setImmediate();
+    idleCount = write.mock.calls.length === countBefore ? idleCount + 1 : 0;
+  }
+  expect(response.writableLength).toBeLessThan(400);
 });
 
 test('a stray line after a request does not hide that the client has left', async () => {

@@ -22,6 +22,12 @@ const PARSE_MS_PER_TURN = 1;
  */
 const SLICE_LINES_MAX = 32;
 const NEWLINE = 0x0a;
+/**
+ * A stream stops writing once this much is waiting for room in the kernel. Each waiting line costs
+ * about 2 kB, however short it is. Node's default of 16 kB would let hundreds of keep-alives pile
+ * up on each connection, and discarding them all when the clients leave would take seconds.
+ */
+const PENDING_BYTES_MAX = 256;
 
 type WriteCallback = (error?: Error | null) => void;
 
@@ -42,7 +48,7 @@ export class PacedConnection extends Duplex {
   #isSuspended = false;
 
   constructor(accepted: Socket, pacing: Pacing) {
-    super();
+    super({ writableHighWaterMark: PENDING_BYTES_MAX });
     // The BufferLimit adds a listener for each unread chunk, and a stream can have over ten.
     this.setMaxListeners(0);
     const socket = withSmallReads(accepted, pacing.readBytes, (chunk) => {
