@@ -27,6 +27,11 @@ const FLOODS = [
     repeated: '1\r\nx\r\n',
   },
   { first: 'POST /v1/tags HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n', repeated: '1\r\nx\r\n' },
+  // The headers and the body are both nearly as large as we allow.
+  {
+    first: '',
+    repeated: `POST /v1/lease/renew HTTP/1.1\r\n${`A: ${'x'.repeat(72)}\r\n`.repeat(90)}Content-Length: 20480\r\n\r\n${' '.repeat(20_480)}`,
+  },
 ];
 
 test.each(['read-only socket', "applications' socket", 'HTTP port'] as const)(
