@@ -9,24 +9,30 @@ import { shellWord } from '../base/shell-word.ts';
 import { escapeText, type Io } from './output.ts';
 
 /** These commands talk to a running agent. A bare `quorate run` in backticks is only a mention. */
-const AGENT_COMMAND =
-  'members|tag|wait|key(?! new)|leave|run(?!`)|locks|voters|failover-delay|profile|services|move|' +
-  'stop|start|drain|status|events|ui|doctor';
+const AGENT_COMMANDS = [
+  'members|tag|wait|leave|run(?!`)|failover-delay|profile|move|stop|start|drain|status|events|ui|doctor',
+  'key(?! new)(?: (?:rotate|add|use|drop))?',
+  'locks(?: forget)?',
+  'voters(?: (?:add|remove|recover))?',
+  'services(?: (?:add|fetch|remove|spread))?',
+];
 
 /**
- * Matches the word `quorate` where it begins such a command, unless that only asks for help. The
- * text may have been wrapped between the two words.
+ * Matches such a command up to its arguments, unless it only asks for help. The text may have been
+ * wrapped after the word `quorate`.
  */
 const SUGGESTION = new RegExp(
-  `(?<![\\w/-])quorate(?=(?: |\\n +)(?:${AGENT_COMMAND})(?![\\w-])(?![\\w -]* --help))`,
+  `(?<![\\w/-])quorate(?: |\\n +)(?:${AGENT_COMMANDS.join('|')})(?![\\w-])(?![\\w -]* --help)`,
   'g',
 );
 
-/**
- * Matches the words that introduce a command for another host, such as "run this on n2: " or "on
- * each host: ". A hint has to be phrased in one of these ways, or it gets our own socket.
- */
-const ON_ANOTHER_HOST = /(?:run\s+this|\u2192|[.,;]|then)\s+on\s(?:[^:.]|\.\S)*:\s+(?:sudo )?$/i;
+// A hint for another host has to say so in one of these two ways, or it gets our own socket.
+
+/** The words before the command, as in "run this on n2: " or "on each host: ". */
+const ANOTHER_HOST_BEFORE =
+  /(?:(?:run\s+this|\u2192|[.,;]|then)\s+(?:on\s|there)|\son\s+(?:each|one\s+of)\b)(?:[^:.]|\.\S)*:\s+(?:sudo )?$/i;
+/** The rest of the command's clause, as in "quorate status on n2" or "`quorate status` there". */
+const ANOTHER_HOST_AFTER = /^[^.,;:\n]* (?:there\b|on (?!this ))/;
 
 /**
  * Returns `text` with `--socket` inserted into each command that it suggests. A command for another
@@ -35,9 +41,11 @@ const ON_ANOTHER_HOST = /(?:run\s+this|\u2192|[.,;]|then)\s+on\s(?:[^:.]|\.\S)*:
  */
 export function withSocket(socket: string | undefined, text: string): string {
   if (socket === undefined) return text;
-  return text.replace(SUGGESTION, (_, offset: number) => {
-    const isForAnotherHost = ON_ANOTHER_HOST.test(text.slice(0, offset));
-    return `quorate --socket ${isForAnotherHost ? 'PATH' : escapeText(shellWord(socket))}`;
+  return text.replace(SUGGESTION, (command: string, offset: number) => {
+    const isForAnotherHost =
+      ANOTHER_HOST_BEFORE.test(text.slice(0, offset)) ||
+      ANOTHER_HOST_AFTER.test(text.slice(offset + command.length));
+    return `${command} --socket ${isForAnotherHost ? 'PATH' : escapeText(shellWord(socket))}`;
   });
 }
 

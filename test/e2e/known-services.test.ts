@@ -34,7 +34,7 @@ test('a service whose host is gone is down until it is removed, even after a pow
   }
   expect((await survivor.run('status')).stdout).toContain('web is not running');
   expect((await survivor.run('status', 'web')).stdout).toMatch(
-    /quorate --socket \S+ services remove web/,
+    /quorate services remove --socket \S+ web/,
   );
   expect((await survivor.get('/metrics')).body).toMatch(/service="web",state="failing"/);
 

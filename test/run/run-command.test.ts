@@ -85,7 +85,7 @@ async function running(path: string, flags: readonly string[], text: string, tra
 }
 
 const ADVICE = '  → the command only runs on the leader, so start it on every voter\n';
-const seeWhy = (path: string): string => `  → to see why: quorate --socket ${path} status\n`;
+const seeWhy = (path: string): string => `  → to see why: quorate status --socket ${path}\n`;
 const FOREVER = 'while :; do sleep 0.02; done';
 const STUBBORN = [FOREVER, 'trap "" TERM'] as const;
 
@@ -167,7 +167,7 @@ describe('run', () => {
         'quorate: waiting: anna on n3 stopped the lock a\n  → to start it again: ',
       ),
     );
-    expect(err).toContain(`quorate --socket ${path} start a\n`);
+    expect(err).toContain(`quorate start --socket ${path} a\n`);
     expect(await runAt(path, ['--lock', 'a', '--if-free', '--', 'true'])).toEqual({
       code: 0,
       out: '',
@@ -208,7 +208,7 @@ describe('run', () => {
     expect(code).toBe(124);
     expect(isAlive(child.pid())).toBe(false);
     expect(err).toBe(
-      `quorate: stopped 'sh', quorum was lost: n1 has lost its lease\n  → quorate --socket ${path} events --since 1h shows what happened, and quorate --socket ${path} status what to do\n`,
+      `quorate: stopped 'sh', quorum was lost: n1 has lost its lease\n  → quorate events --socket ${path} --since 1h shows what happened, and quorate status --socket ${path} what to do\n`,
     );
     expect(stopOutcomes.at(-1)).toBe(true);
     expect(recordEnd.mock.lastCall?.[1]).toMatchObject({ wasLost: true });
@@ -239,7 +239,7 @@ describe('run', () => {
     const { code, err } = await ran;
     expect(code).toBe(9);
     expect(err).toBe(
-      `quorate: stopped 'sh', quorum was lost: n1 has lost its lease\n  → quorate --socket ${path} events --since 1h shows what happened, and quorate --socket ${path} status what to do\nquorate: waiting: n1 has lost its lease\n${seeWhy(path)}`,
+      `quorate: stopped 'sh', quorum was lost: n1 has lost its lease\n  → quorate events --socket ${path} --since 1h shows what happened, and quorate status --socket ${path} what to do\nquorate: waiting: n1 has lost its lease\n${seeWhy(path)}`,
     );
   });
 
@@ -251,7 +251,7 @@ describe('run', () => {
     expect(code).toBe(124);
     expect(isAlive(child.pid())).toBe(false);
     expect(err).toBe(
-      `quorate: stopped 'sh', leadership was lost: no agent answered at ${path}: there is no such file\n  → quorate --socket ${path} events --since 1h shows what happened, and quorate --socket ${path} status what to do\n`,
+      `quorate: stopped 'sh', leadership was lost: no agent answered at ${path}: there is no such file\n  → quorate events --socket ${path} --since 1h shows what happened, and quorate status --socket ${path} what to do\n`,
     );
   });
 
@@ -438,7 +438,7 @@ describe('run', () => {
     const { code, err } = await runAt(path, ['--leader', '--timeout', '800ms', '--', 'true']);
     expect(code).toBe(124);
     expect(err).toBe(
-      `quorate: waiting: n2 is the leader\n${ADVICE}quorate: run: timed out waiting for --leader: n2 is the leader\n  → to see why: quorate --socket ${path} status leader\n`,
+      `quorate: waiting: n2 is the leader\n${ADVICE}quorate: run: timed out waiting for --leader: n2 is the leader\n  → to see why: quorate status --socket ${path} leader\n`,
     );
   });
 
