@@ -75,9 +75,13 @@ function commandFor(file: string, task: TestSuite | TestCase): string {
   return `npm test -- ${file} -t ${shellWord(pattern)}`;
 }
 
-/** Returns the error's message, the place in our code that threw it, and the difference, if any. */
-function describeError({ name = 'Error', message, diff, stacks = [] }: TestError): string {
+/**
+ * Returns the error's message, the place in our code that threw it, and the difference, if any. The
+ * same follows for its cause, which is where a property test has the assertion that failed.
+ */
+function describeError({ name = 'Error', message, diff, stacks = [], cause }: TestError): string {
   const frame = stacks.find(({ file }) => !/node_modules|^node:/.test(file));
   const place = frame && `  at ${relative(process.cwd(), frame.file)}:${frame.line}`;
-  return [`${name}: ${message}`, place, diff].filter(Boolean).join('\n');
+  const origin = cause?.message && describeError(cause);
+  return [`${name}: ${message}`, place, diff, origin].filter(Boolean).join('\n');
 }
