@@ -52,8 +52,12 @@ function setup(leaseOverrides: Partial<FakeLease> = {}, viewOverrides: Partial<N
   /** One callback per command, which completes it. */
   const answers: (() => void)[] = [];
   /** The real core may call back into the registry before a command returns. */
-  const core = { onCommand: (_command: Command): void => {} };
+  const core = {
+    onCommand: (_command: Command): void => {},
+    refusal: null as CommandResult | null,
+  };
   const command = (submitted: Command, done: (result: CommandResult) => void): void => {
+    if (core.refusal !== null) return done(core.refusal);
     commands.push(submitted);
     answers.push(() => done({ kind: 'done' }));
     core.onCommand(submitted);
@@ -103,6 +107,21 @@ function setup(leaseOverrides: Partial<FakeLease> = {}, viewOverrides: Partial<N
   };
   return { change, time, lease, leases, commands, answers, core, events, open, stop, keepRenewing };
 }
+
+test("a resume that is refused still ends the client's earlier stream", () => {
+  const { open, core, leases } = setup();
+  // The client may not ask for the lock at first, so nobody checks its number of slots yet.
+  let mayHold = false;
+  let isEnded = false;
+  const request = { scope: 'lock', lock: LOCK, mayHold: () => mayHold } as const;
+  const { client } = open({ ...request, endStream: () => (isEnded = true) });
+
+  mayHold = true;
+  core.refusal = { kind: 'refused', code: 'lock-slots-differ', message: 'it has 2 slots' };
+  expect(() => open({ ...request, resume: client })).toThrow('it has 2 slots');
+  expect(leases.count).toBe(0);
+  expect(isEnded).toBe(true);
+});
 
 describe('a lease', () => {
   test('is granted with its remaining time and the timings of the cluster', () => {
