@@ -101,6 +101,15 @@ test("a watcher that doesn't read has only a few keep-alives waiting in the agen
   expect(response.writableLength).toBeLessThan(400);
 });
 
+test('a request keeps only the headers that the server uses', async () => {
+  const end = vi.spyOn(ServerResponse.prototype, 'end');
+  onTestFinished(() => end.mockRestore());
+  const { open } = await serve(fakeAgent());
+  await open('GET /v1/leader', '3321: a\r\nORIGIN: http://q\r\n').until(hasHeaders);
+  const { req } = end.mock.contexts[0] as ServerResponse;
+  expect({ ...req.headers }).toEqual({ host: 'q', origin: 'http://q' });
+});
+
 test('a stray line after a request does not hide that the client has left', async () => {
   const { path, server } = await serve(fakeAgent(), { limits: { stallMs: 600_000 } });
   const connection = raw(path, `${WATCH}\r\n`);

@@ -27,6 +27,8 @@ const FLOODS = [
     repeated: '1\r\nx\r\n',
   },
   { first: 'POST /v1/tags HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n', repeated: '1\r\nx\r\n' },
+  // V8 takes these names for the indexes of a large array.
+  { first: '', repeated: 'GET /v1/leader HTTP/1.1\r\n400: a\r\n1600: a\r\n3321: a\r\n\r\n' },
   // The headers and the body are both nearly as large as we allow.
   {
     first: '',

@@ -1,0 +1,24 @@
+// Keeps a request's headers from costing many times their size in memory.
+
+import { IncomingMessage } from 'node:http';
+
+/** The headers that we or Node's server look at. Add a name here before you read another one. */
+const USED_HEADERS = /^(connection|content-length|expect|host|origin|te|transfer-encoding)$/i;
+
+type AddHeaderLine = (name: string, value: string, headers: object) => void;
+
+const { _addHeaderLine: addHeaderLine } = IncomingMessage.prototype as unknown as {
+  readonly _addHeaderLine: AddHeaderLine;
+};
+
+/**
+ * A request whose `headers` object has only the headers that we use. Node would copy every name
+ * into it, and V8 treats a name such as `3321` as an array index, for which it reserves tens of
+ * kilobytes. With a thousand connections, that adds up to 300 MB.
+ */
+export class LeanRequest extends IncomingMessage {
+  /** Node calls this undocumented method for each header. If it stops, we merely keep them all. */
+  _addHeaderLine(name: string, value: string, headers: object): void {
+    if (USED_HEADERS.test(name)) addHeaderLine.call(this, name, value, headers);
+  }
+}
