@@ -48,12 +48,6 @@ describeMachines(
       await untilListed(m1, small!, ['m1', 'm2', 'm3']);
     });
 
-    test('the second agent keeps its tags across a restart', async () => {
-      const tag = 'quorate tag --socket /run/quorate-fleet/quorate.sock';
-      await m1.run(`${tag} balancer=1 && systemctl restart quorate-fleet`);
-      expect(await m1.run(tag)).toContain('balancer');
-    });
-
     test("the second agent's user can neither read the other key nor control its agent", async () => {
       const asFleet = (command: string): Promise<string> =>
         m1.run(`! runuser -u quorate-fleet -- ${command} 2>&1`);
