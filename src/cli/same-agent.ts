@@ -18,11 +18,11 @@ const AGENT_COMMANDS = [
 ];
 
 /**
- * Matches such a command up to its arguments, unless it only asks for help. The text may have been
- * wrapped after the word `quorate`.
+ * Matches such a command up to its arguments, unless it only asks for help or already has the
+ * option. The text may have been wrapped after the word `quorate`.
  */
 const SUGGESTION = new RegExp(
-  `(?<![\\w/-])quorate(?: |\\n +)(?:${AGENT_COMMANDS.join('|')})(?![\\w-])(?![\\w -]* --help)`,
+  `(?<![\\w/-])quorate(?: |\\n +)(?:${AGENT_COMMANDS.join('|')})(?![\\w-])(?![\\w -]* --(?:help|socket))`,
   'g',
 );
 
