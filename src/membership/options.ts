@@ -2,9 +2,9 @@ import type { Address } from '../base/pure/ids.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';
 import type { Random } from '../base/pure/random.ts';
 import type { Timings } from '../base/pure/timings.ts';
-import type { LocalMember } from './local-member.ts';
-import type { Member } from './member.ts';
-import type { MemberList } from './member-list.ts';
+import type { LocalMember } from './list/local-member.ts';
+import type { Member } from './list/member.ts';
+import type { MemberList } from './list/member-list.ts';
 
 export interface MembershipOptions {
   readonly clusterName: string;

@@ -2,7 +2,7 @@
 //
 // Suppose half of a fleet dies. By their own count the survivors are cut off, so a balancer would
 // drop every server that is left. They know better if they still see most voters at work. This is
-// only an opinion (membership/head-count.ts), and no lease depends on it.
+// only an opinion (membership/failure-detection/head-count.ts), and no lease depends on it.
 //
 // Each voter gossips how many voters there are. An agent that starts inside a minority never hears
 // of the others, so it would otherwise take the one voter that it sees for all of them.

@@ -1,5 +1,5 @@
 // Names the hosts that can't be reached at the address that they advertise. From outside, that looks
-// just like a firewall (membership/address-check.ts).
+// just like a firewall (membership/spreading/address-check.ts).
 
 import { setting } from '../../base/setting.ts';
 import { isMemberAddress } from '../../network/wire/index.ts';

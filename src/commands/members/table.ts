@@ -4,7 +4,7 @@ import type { IneligibleReasonJson, MemberJson, MembersJson } from '../../api-ty
 import { shortDuration } from '../../base/time.ts';
 import { alignRows, columnsOf, table, wrapText } from '../../cli/layout.ts';
 import { type Cell, type Color, hasColor, type Io, widthOf } from '../../cli/output.ts';
-import { PHI_PROBE } from '../../membership/phi.ts';
+import { PHI_PROBE } from '../../membership/failure-detection/phi.ts';
 
 const HEADER = [
   'NAME',

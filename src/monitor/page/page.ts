@@ -2,7 +2,7 @@
 // originate on the network, so we only ever insert them as text, never as HTML.
 
 import type { MembersJson, StatusJson } from '../../api-types.ts';
-import { PHI_PROBE, PHI_SUSPECT } from '../../membership/phi.ts';
+import { PHI_PROBE, PHI_SUSPECT } from '../../membership/failure-detection/phi.ts';
 import type {
   HostJson,
   IncidentJson,

@@ -1,4 +1,4 @@
-// Turns the hosts that find their own network bad (membership/self-check.ts) into one problem of
+// Turns the hosts that find their own network bad (membership/failure-detection/self-check.ts) into one problem of
 // the cluster. A rack's hosts find out one after another, and must not cause an alert each.
 
 import type { HostProblemJson } from '../../api-types.ts';

@@ -1,7 +1,7 @@
 // When hosts with a bad network are a problem of the cluster.
 
 import { expect, test } from 'vitest';
-import { UNSTABLE } from '../../../src/membership/self-check.ts';
+import { UNSTABLE } from '../../../src/membership/failure-detection/self-check.ts';
 import { keyOf } from '../../../src/monitor/hooks/alert-content.ts';
 import { unstableHosts } from '../../../src/monitor/problems/unstable-hosts.ts';
 import { Values } from '../../../src/quorum/index.ts';

@@ -11,9 +11,9 @@
 
 import { assert } from '../../../src/base/pure/assert.ts';
 import { asMonotonic, COUNTER_TICK_MS, LONG_AGO } from '../../../src/base/pure/monotonic.ts';
-import { checksumOf } from '../../../src/membership/checksums.ts';
 import { Member } from '../../../src/membership/index.ts';
-import { NOT_PROBED, type ProbeRecord } from '../../../src/membership/probe-record.ts';
+import { checksumOf } from '../../../src/membership/list/checksums.ts';
+import { NOT_PROBED, type ProbeRecord } from '../../../src/membership/list/probe-record.ts';
 import type { Roster } from './roster.ts';
 
 const [FLAGS, COUNTER, SENT_AT, BEGAN_AT, CALIBRATED_AT, DIRECT_AT, SUSPECT_SINCE] = [

@@ -3,8 +3,8 @@
 import { assert } from '../../../src/base/pure/assert.ts';
 import { shortKeyOf } from '../../../src/base/pure/hash.ts';
 import type { Address } from '../../../src/base/pure/ids.ts';
-import { bucketOf } from '../../../src/membership/checksums.ts';
 import type { Member, Values } from '../../../src/membership/index.ts';
+import { bucketOf } from '../../../src/membership/list/checksums.ts';
 
 type Identity = Pick<Member, 'id' | 'incarnation' | 'info' | 'clusterHash'>;
 

@@ -18,7 +18,6 @@ import {
 } from '../../../src/base/pure/ids.ts';
 import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../../src/base/pure/monotonic.ts';
 import { VERSION } from '../../../src/base/version.ts';
-import { bucketOf, checksumOf } from '../../../src/membership/checksums.ts';
 import {
   type DigestEntry,
   LIST_LIMITS,
@@ -28,6 +27,7 @@ import {
   shortIdOf,
   tagKey,
 } from '../../../src/membership/index.ts';
+import { bucketOf, checksumOf } from '../../../src/membership/list/checksums.ts';
 import { Key, Keyring, PacketCipher } from '../../../src/network/encryption/index.ts';
 import { Counters } from '../../../src/network/transport/counters.ts';
 import { EncryptedTransport, type Transport } from '../../../src/network/transport/index.ts';

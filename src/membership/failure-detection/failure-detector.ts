@@ -1,0 +1,529 @@
+// Decides which members are suspect.
+//
+// Suppose the link between hosts A and B is broken while everything else works. If A trusted its
+// own timeouts, it would suspect a healthy host. If it could also accuse B, as in SWIM, the whole
+// cluster would flap until B refuted the rumor. So doubt spreads here, but verdicts don't:
+//
+// 1. A probes B when a push goes unanswered, or when B's counter is unusually old. A probe is one
+//    packet. If it times out, that is a miss, and A sends the next.
+// 2. After two misses, A tells a few peers that it doubts B. They probe B too, and if they miss
+//    twice, they pass the doubt on. Soon everyone is probing, unless B answers any one of them,
+//    which ends the doubt for all (vouches.ts).
+// 3. Each agent suspects B once its own phi has reached 8. That takes at least five misses,
+//    usually six, and more on a lossy network.
+// 4. Hosts rarely fail alone, so each suspicion is followed up with probes of a few other members.
+//    If those fail too, the probes multiply and back up, and a roll call takes their place. Whoever
+//    is absent from it becomes suspect, whatever its phi (roll-call.ts).
+//
+// B has nothing to refute. It is live again when it answers us, when a peer vouches for it or
+// reports a heartbeat from after our suspicion, or when it turns up in a roll call.
+
+import { asMonotonic, COUNTER_TICK_MS, type MonotonicMs } from '../../base/pure/monotonic.ts';
+import type { Random } from '../../base/pure/random.ts';
+import type { LocalMember } from '../list/local-member.ts';
+import { type Member, MISSES_BEFORE_DOUBT } from '../list/member.ts';
+import type { MemberList } from '../list/member-list.ts';
+import type { MemberSet } from '../list/member-tables.ts';
+import {
+  NOT_PROBED,
+  type ProbeRecord,
+  type ProbeState,
+  type SuspicionEvidence,
+} from '../list/probe-record.ts';
+import type { DigestEntry, GossipStep } from '../messages.ts';
+import type { MembershipOptions } from '../options.ts';
+import { type Digests, FAN_OUT } from '../spreading/push-digests.ts';
+import { TRIES_PER_ABSENT } from './attendance.ts';
+import { PHI_PROBE, PHI_SUSPECT, Phi } from './phi.ts';
+import { ProbeTimeouts } from './probe-timeouts.ts';
+import { RollCall } from './roll-call.ts';
+
+/** We wait for this many however high phi is, so that our peers can probe and report back. */
+const MISSES_BEFORE_SUSPICION = 2 * MISSES_BEFORE_DOUBT + 1;
+/** On a clean network, a dead member is suspect after six misses, or sometimes seven. */
+const USUAL_MISSES_MAX = 7;
+/**
+ * How many members we probe at once. A packet to a dead host on our own subnet sits in the socket's
+ * send buffer for three seconds while the kernel waits for ARP. If a rack failed and we probed all
+ * of it at once, the buffer would fill up and hold back our packets to the hosts that are alive.
+ */
+const PROBES_MAX = 6;
+/** With more probes than this waiting, a roll call is quicker and cheaper. */
+const QUEUED_MAX = 8;
+const OLD_COUNTER_PROBES_PER_ROUND = 2;
+/** How many more members we probe after one has become suspect or come back. */
+export const FOLLOW_UPS = 4;
+/** A timer that fires this late means that our process was paused. */
+const PAUSE_MS = 250;
+
+/** What a peer has told us about a member. */
+interface Report {
+  readonly reporter: Member;
+  readonly member: Member;
+  readonly entry: DigestEntry;
+  /** Its counter was higher than ours. */
+  readonly isNewer: boolean;
+  /** The member has not only sent a heartbeat, but answered somebody. */
+  readonly isVouch: boolean;
+}
+
+export class FailureDetector {
+  readonly rollCall: RollCall;
+  readonly #self: LocalMember;
+  readonly #list: MemberList;
+  readonly #digests: Digests;
+  readonly #random: Random;
+  /** Called when a suspicion ends. */
+  readonly #onReturn: (now: MonotonicMs) => void;
+  readonly #phi = new Phi();
+  readonly #probeTimeouts = new ProbeTimeouts(() => this.#list.timings);
+  /** The members that have a probe ahead of them, in the order in which they got there. */
+  readonly #byState: Record<Exclude<ProbeState, 'idle'>, MemberSet>;
+  /** Those that share their name with another, and have yet to answer or miss a probe. */
+  readonly #namesakes = new Set<Member>();
+  #followUpCount = 0;
+  /** Silence counts from here. Before that, we weren't listening. */
+  #listeningSince: MonotonicMs;
+
+  constructor(
+    { self, list, random }: MembershipOptions,
+    digests: Digests,
+    onReturn: (now: MonotonicMs) => void,
+    now: MonotonicMs,
+  ) {
+    this.#self = self;
+    this.#list = list;
+    this.#digests = digests;
+    this.#random = random;
+    this.#onReturn = onReturn;
+    // When a partition heals, half of the list may be queued.
+    this.#byState = { queued: list.newSet(), probing: new Set(), deferred: new Set() };
+    this.#listeningSince = now;
+    this.rollCall = new RollCall(self, list, random, {
+      turnMs: () => this.#probeTimeouts.timeoutMs([]),
+      onPresent: (member, since, at) => this.#observePresent(member, since, at),
+      onAbsent: (absent, at) => this.#observeSomeAbsent(absent, at),
+      onEnd: (absent, at) => this.#observeAbsent(absent, at),
+    });
+  }
+
+  get nextAt(): number {
+    if (this.rollCall.isRunning) return this.rollCall.nextAt;
+    return Math.min(...Array.from(this.#inState('probing'), ({ probe }) => probe.timeoutAt));
+  }
+
+  get canStartProbe(): boolean {
+    const hasWork = this.#inState('queued').size > 0 || this.#inState('deferred').size > 0;
+    return hasWork && this.#inState('probing').size < PROBES_MAX && !this.rollCall.isRunning;
+  }
+
+  get isFollowingUp(): boolean {
+    return this.#followUpCount > 0;
+  }
+
+  isWaitingFor(member: Member): boolean {
+    return isBeingProbed(member) || this.rollCall.isRunning;
+  }
+
+  get typicalRoundTripMs(): number {
+    return this.#probeTimeouts.typicalMs;
+  }
+
+  phiOf(member: Member, now: MonotonicMs): number {
+    const { suspicion, misses } = member.probe;
+    const ofMisses = this.#phi.ofMisses(suspicion?.evidence.missedProbes ?? misses);
+    const phi = this.#phi.ofAge(this.#ageMs(member, now)) + ofMisses;
+    // A suspect's phi stays at the threshold or above. The estimates keep moving, but only a sign
+    // of life ends a suspicion.
+    return suspicion === null ? phi : Math.max(phi, PHI_SUSPECT);
+  }
+
+  /**
+   * Measures silence from now on if we have been paused.
+   *
+   * A starved agent must not blame the others for the time in which it wasn't listening. Missed
+   * probes still count, or an agent that keeps stalling would never notice a crash. It reads its
+   * socket between any two of them, so a live member gets its chance.
+   */
+  recordLateness(lateMs: number, now: MonotonicMs): void {
+    if (lateMs >= 0) this.#probeTimeouts.recordLateness(lateMs);
+    if (lateMs >= PAUSE_MS) this.#listeningSince = now;
+  }
+
+  tick(step: GossipStep): void {
+    this.rollCall.tick(step);
+    // Probes pause during a roll call, and hosts that have restarted together can't wait for its end.
+    if (this.rollCall.isRunning) {
+      for (const member of this.#namesakes) this.#checkForRestart(member);
+    }
+    for (const member of this.#inState('probing')) {
+      if (step.now >= member.probe.timeoutAt && !this.rollCall.isRunning) {
+        this.#observeMiss(member, step);
+      }
+    }
+    for (const state of ['queued', 'deferred'] as const) {
+      for (const member of this.#inState(state)) {
+        if (!this.canStartProbe) return;
+        this.#digests.sendProbe(member, step);
+        this.expectAnswer(member, step.now);
+      }
+    }
+  }
+
+  // From silence to suspicion.
+
+  /** Probes those in this round's digest whose counters are old, and now and then a suspect. */
+  review(members: readonly Member[], step: GossipStep): void {
+    const live = members.filter((member) => member.isLive && !isBeingProbed(member));
+    const old = live.filter((member) => this.phiOf(member, step.now) >= PHI_PROBE);
+    for (const member of old.slice(0, OLD_COUNTER_PROBES_PER_ROUND)) this.queueProbe(member);
+    for (const member of live) this.#phi.sampleAge(this.#ageMs(member, step.now));
+
+    // Probe a suspect as often as a random push would have picked one. They get no regular pushes,
+    // so the two sides of a partition would otherwise never meet again.
+    const share = this.#list.notLive.size / Math.max(1, this.#list.size);
+    if (share > 0 && this.#random.chance(share)) this.#probeNotLive(1, step);
+  }
+
+  /** We have just pushed to this member, which counts as the first probe. */
+  expectAnswer(member: Member, now: MonotonicMs): void {
+    if (isBeingProbed(member)) return;
+    this.#update(member, { state: 'probing', firstSentAt: now });
+    this.#startTimeout(member, now);
+  }
+
+  /** Queues a probe, which starts once there is room for it. */
+  queueProbe(member: Member): void {
+    if (!isBeingProbed(member) && member.departed === null) {
+      this.#update(member, { state: 'queued' });
+    }
+  }
+
+  /**
+   * Probes a member once the queue is empty. Such probes don't count toward `QUEUED_MAX`, or an agent
+   * that meets many new members at once would start a roll call of the whole fleet.
+   */
+  deferProbe(member: Member): void {
+    if (member.probe.state === 'idle') this.#update(member, { state: 'deferred' });
+  }
+
+  /**
+   * Probes the processes that a new member may have replaced. If two share a name, either their host
+   * has restarted at another address, or two hosts have one name. The earlier process's first miss
+   * tells which, long before any suspicion.
+   *
+   * Every agent does this at about the same time, so we only probe where a miss would decide
+   * something. That spares the new process, which is busy starting, and might answer a whole fleet
+   * so late that it would be suspected.
+   */
+  probeNamesakes({ info }: Member): void {
+    const namesakes = this.#list.named(info.name).filter(({ isLive }) => isLive);
+    if (namesakes.every((other) => other.info.address === info.address)) return;
+    for (const member of namesakes) {
+      if (!this.#isSilentSinceNamesakeBegan(member)) continue;
+      this.queueProbe(member);
+      this.#namesakes.add(member);
+    }
+  }
+
+  #checkForRestart(member: Member): void {
+    if (this.#list.named(member.info.name).includes(member)) {
+      this.#update(member, { seemsRestarted: this.#isSilentSinceNamesakeBegan(member) });
+    }
+    this.#namesakes.delete(member);
+  }
+
+  /** Whether a process with this member's name began after the last heartbeat that we know of. */
+  #isSilentSinceNamesakeBegan({ info, sentAtByAge }: Member): boolean {
+    return this.#list.named(info.name).some(({ beganAt }) => beganAt > sentAtByAge);
+  }
+
+  #startTimeout(member: Member, now: MonotonicMs): void {
+    const timeoutMs = this.#probeTimeouts.timeoutMs(member.roundTrips, member.isDoubted);
+    this.#update(member, { sentAt: now, timeoutAt: asMonotonic(now + timeoutMs) });
+    this.#self.stats.count('probes');
+  }
+
+  /** A probe has timed out. This is where a live member becomes doubted, and then suspect. */
+  #observeMiss(member: Member, step: GossipStep): void {
+    this.#self.stats.count('missed_probes');
+    const isListed = this.#list.get(member.incarnation) === member;
+    if (!isListed || !member.isLive) return this.#stopProbing(member);
+
+    const misses = member.probe.misses + 1;
+    this.#update(member, { misses });
+    this.#checkForRestart(member);
+    if (misses === MISSES_BEFORE_DOUBT) this.#doubt(member, step.now);
+
+    if (misses >= MISSES_BEFORE_SUSPICION && this.phiOf(member, step.now) >= PHI_SUSPECT) {
+      this.#suspect(member, 'missed-probes', step.now);
+      // Top the follow-ups up rather than add a full set, so that several suspicions share them.
+      this.#followUp(FOLLOW_UPS - this.#followUpsWithoutMiss);
+      this.#announceOrCallRoll(member, step.now);
+    } else {
+      if (isDueToRepeatDoubt(misses)) this.#digests.announce(member);
+      this.#digests.sendProbe(member, step);
+      this.#startTimeout(member, step.now);
+    }
+  }
+
+  #doubt(member: Member, now: MonotonicMs): void {
+    this.#update(member, { answersDirectly: false });
+    // If a follow-up fails, queue a few ordinary probes, which only multiply after the next
+    // suspicion. Where many links are broken, the list would otherwise never settle.
+    if (member.probe.isFollowUp) {
+      for (const peer of this.#list.randomPeers(FOLLOW_UPS, this.#random)) this.queueProbe(peer);
+    }
+    this.#announceOrCallRoll(member, now);
+  }
+
+  #suspect(member: Member, cause: SuspicionEvidence['cause'], now: MonotonicMs): void {
+    const evidence = {
+      cause,
+      missedProbes: member.probe.misses,
+      phi: Math.round(10 * this.phiOf(member, now)) / 10,
+      silentMs: Math.round(this.#ageMs(member, now)),
+      doubtedBy: member.probe.doubters.map(({ name }) => name),
+    };
+    this.#stopProbing(member);
+    this.#update(member, { suspicion: { since: now, evidence } });
+  }
+
+  /** Tells our peers what a probe has found. If probes have backed up, a roll call does instead. */
+  #announceOrCallRoll(member: Member, now: MonotonicMs): void {
+    if (this.#inState('queued').size > QUEUED_MAX) this.rollCall.start(now);
+    if (!this.rollCall.isRunning) this.#digests.announce(member);
+  }
+
+  /** Probes `count` more members after a suspicion. head-count.ts waits for the outcome. */
+  #followUp(count: number): void {
+    // Probes that are already queued or running become follow-ups too. In an even split, one of
+    // them may decide which side we are on.
+    const peers = this.#list.randomPeers(count, this.#random);
+    for (const member of [...this.#inState('probing'), ...this.#inState('queued'), ...peers]) {
+      if (!member.isLive) continue;
+      this.#update(member, { isFollowUp: true });
+      this.queueProbe(member);
+    }
+  }
+
+  get #followUpsWithoutMiss(): number {
+    const running = Array.from(this.#inState('probing'), ({ probe }) => probe);
+    const missed = running.filter(({ isFollowUp, misses }) => isFollowUp && misses > 0);
+    return this.#followUpCount - missed.length;
+  }
+
+  // What we hear from the member and its peers, and the way back to live.
+
+  /** The member has answered a push or call that we sent at `askedAt`, to within 10 ms. */
+  observeAnswer(member: Member, askedAt: MonotonicMs, step: GossipStep): void {
+    const { probe } = member;
+    // Only the first answer in a row is a sample of the round trip. A host that wakes from a stall
+    // answers all of our probes at once, and would fill its history with that one delay.
+    if (this.isWaitingFor(member) || probe.answersDirectly !== true) {
+      // If this answers our latest probe, measure from the exact time of that. The echoed counter
+      // is only good to 10 ms, which is far longer than a round trip on a LAN.
+      const sentAt = probe.sentAt < askedAt + COUNTER_TICK_MS ? probe.sentAt : askedAt;
+      this.#probeTimeouts.record(member, Math.max(0, step.now - Math.max(sentAt, askedAt)));
+    }
+    // An answer to our first probe cancels the misses, since it was late rather than lost. If phi
+    // took them for packet loss, we would be slow to suspect anybody after each busy spell.
+    const misses = askedAt <= probe.firstSentAt ? 0 : probe.misses;
+    this.#update(member, { answersDirectly: true, misses });
+    this.#digests.vouches.observeAnswer(member, step.now);
+    this.#observeSignOfLife(member, step);
+  }
+
+  /** Any other packet that came straight from this member. */
+  observePacket(member: Member): void {
+    // Such a packet earns a suspect a probe, but doesn't clear it. Otherwise a host that
+    // can send but not receive would flap, or never be suspected at all.
+    if (member.suspectSince !== null || member.isReplaced) this.queueProbe(member);
+  }
+
+  observeReport(report: Report, step: GossipStep): void {
+    const { reporter, member, entry } = report;
+    // Ignore what a member says about itself, and all reports from suspects. Otherwise the hosts of
+    // a rack that can only send would vouch for each other.
+    if (member === reporter || reporter.suspectSince !== null) return;
+    if (entry.isDoubted) this.#observePeerDoubt(report, step.now);
+    else if (report.isVouch) this.#observeVouch(report, step);
+    else this.#observePeerHeartbeat(report, step);
+  }
+
+  /** It counts even if the answer is older than our probes, since a doubt takes time to spread. */
+  #observeVouch(report: Report, step: GossipStep): void {
+    const { reporter, member } = report;
+    const answeredAt = heartbeatSentAt(report, step.now);
+    const isAccepted = this.#digests.vouches.accept(member, answeredAt, reporter, step.now);
+    if (isAccepted) this.#observeSignOfLife(member, step);
+    else this.#observePeerHeartbeat(report, step);
+  }
+
+  /** If a peer doubts a live member, we probe it, and remember whom to tell if it answers. */
+  #observePeerDoubt({ reporter, member }: Report, now: MonotonicMs): void {
+    const { vouches } = this.#digests;
+    if (!member.isLive || vouches.tryVouch(member, reporter.info.address, now)) return;
+    const { doubters, sharesPeerDoubt } = member.probe;
+    this.queueProbe(member);
+    vouches.recordDoubt(member, [reporter.info.address], now);
+    // Share the doubt at once if we have had no heartbeat from this member since we started or woke
+    // up, or if gossip has yet to tell us of it. It may have died long ago, and a new agent would
+    // take our word and list it as live.
+    const isUnconfirmed =
+      member.sentAtByCounter < this.#listeningSince || member.values.version === 0;
+    this.#update(member, {
+      doubters: [...new Set([...doubters, reporter.info])].slice(0, FAN_OUT),
+      sharesPeerDoubt: sharesPeerDoubt || isUnconfirmed,
+    });
+  }
+
+  /** A peer without doubts reports a heartbeat. If that is recent, it's a sign of life. */
+  #observePeerHeartbeat(report: Report, step: GossipStep): void {
+    const { member, isNewer } = report;
+    const sentAt = heartbeatSentAt(report, step.now);
+    if (member.suspectSince === null) {
+      // To end our probes, it has to be from after the first of them.
+      if (isBeingProbed(member) && sentAt >= member.probe.firstSentAt) {
+        this.#observeSignOfLife(member, step);
+      }
+      return;
+    }
+    // To clear a suspect, it has to be from after the suspicion, and after everybody's roll call
+    // has ended. A peer only begins to doubt the absent when its own roll call ends.
+    const since = Math.max(member.suspectSince, this.rollCall.endedAt + this.rollCall.skewMs);
+    if (sentAt > since) this.#observeSignOfLife(member, step);
+    else if (isNewer) this.queueProbe(member);
+  }
+
+  #observeSignOfLife(member: Member, step: GossipStep): void {
+    const { state, suspicion, firstSentAt, misses } = member.probe;
+    this.#stopProbing(member);
+    if (suspicion !== null) {
+      this.#endSuspicion(member, step.now);
+      // Probe more suspects, because a partition may have healed.
+      this.#probeNotLive(FOLLOW_UPS, step);
+      this.#announceOrCallRoll(member, step.now);
+    } else if (state === 'probing') {
+      // The misses were packet loss, unless we were paused ourselves.
+      if (firstSentAt >= this.#listeningSince) this.#phi.sampleLoss(misses);
+    }
+  }
+
+  #endSuspicion(member: Member, now: MonotonicMs): void {
+    this.#stopProbing(member);
+    this.#update(member, { suspicion: null });
+    this.#onReturn(now);
+  }
+
+  #probeNotLive(count: number, step: GossipStep): void {
+    for (const member of this.#list.notLive.next(count)) {
+      if (this.#mayRestartUnseen(member)) this.#digests.sendProbeWithEntry(member, step);
+      else this.queueProbe(member);
+    }
+  }
+
+  /**
+   * Whether we keep pushing to the address of a member that has departed, in case it restarts.
+   *
+   * A gossip-only agent saves no peer's address, and no peer saves its address. So if either of us
+   * is one and the seeds are down, the restarted agent can't find us: we have to find it. This is
+   * also how a member learns that it was dismissed by mistake.
+   */
+  #mayRestartUnseen({ departed, info }: Member): boolean {
+    if (info.meta.isGossipOnly) return departed !== null;
+    return departed === 'stopped' && this.#self.info.meta.isGossipOnly;
+  }
+
+  // What a roll call finds. We don't announce that, because our peers take part in it too.
+
+  #observePresent(member: Member, since: number, now: MonotonicMs): void {
+    if (member.suspectSince === null) {
+      this.#stopProbing(member);
+    } else if (member.suspectSince <= Math.max(since, this.rollCall.endedAt)) {
+      // The roll overrules a suspicion that is older, or that the previous roll call left behind.
+      this.#endSuspicion(member, now);
+    } else {
+      // Our own probes have failed since, so we check again.
+      this.queueProbe(member);
+    }
+  }
+
+  #observeSomeAbsent(absent: readonly Member[], now: MonotonicMs): void {
+    for (const member of absent) if (member.isLive) this.#suspect(member, 'roll-call', now);
+    // This tells head-count.ts that more may follow, so no balancer acts on half of the result.
+    this.#followUp(FOLLOW_UPS - this.#followUpsWithoutMiss);
+  }
+
+  #observeAbsent(absent: readonly Member[], now: MonotonicMs): void {
+    const hasNewSuspects = absent.some(({ isLive }) => isLive);
+    for (const member of absent) {
+      if (member.isLive) this.#suspect(member, 'roll-call', now);
+      else this.#stopProbing(member);
+    }
+    // Drop the queued probes of those who were present. Those doubts came from peers whose rolls
+    // were still incomplete.
+    for (const member of this.#inState('queued')) if (member.isLive) this.#stopProbing(member);
+    // Check that we still reach the others. We may have been cut off halfway through, with a roll
+    // that looks like a majority.
+    if (hasNewSuspects) this.#followUp(FOLLOW_UPS);
+    // Each of us retries only some of the absent, so that each gets a few more probes in all.
+    const share = TRIES_PER_ABSENT / (1 + this.#list.liveCount);
+    for (const member of absent) {
+      if (this.#random.chance(share)) this.deferProbe(member);
+    }
+  }
+
+  // Bookkeeping.
+
+  #inState(state: Exclude<ProbeState, 'idle'>): Omit<MemberSet, 'add' | 'delete'> {
+    return this.#byState[state];
+  }
+
+  /** Every change to a member's probe record goes through here. */
+  #update(member: Member, changes: Partial<ProbeRecord>): void {
+    const before = member.probe;
+    member.probe = { ...before, ...changes };
+    const { state, isFollowUp, suspicion, seemsRestarted } = member.probe;
+    if (state !== before.state && before.state !== 'idle') {
+      this.#byState[before.state].delete(member);
+    }
+    if (state !== 'idle') this.#byState[state].add(member);
+    this.#followUpCount += Number(isFollowUp) - Number(before.isFollowUp);
+    if (suspicion !== before.suspicion || seemsRestarted !== before.seemsRestarted) {
+      this.#list.markChanged(member);
+    }
+  }
+
+  /** A live member stays live, and a suspect stays suspect. */
+  #stopProbing(member: Member): void {
+    if (member.probe === NOT_PROBED) return;
+    const { suspicion, answersDirectly } = member.probe;
+    this.#namesakes.delete(member);
+    this.#update(member, { ...NOT_PROBED, suspicion, answersDirectly });
+  }
+
+  #ageMs(member: Member, now: MonotonicMs): number {
+    return now - Math.max(member.sentAtByAge, this.#listeningSince);
+  }
+}
+
+/**
+ * On a bad network, a suspicion takes more misses than usual, and we use that time to ask more
+ * peers. The first three may not have heard us, and then nobody would vouch.
+ */
+function isDueToRepeatDoubt(misses: number): boolean {
+  return misses > USUAL_MISSES_MAX && misses % MISSES_BEFORE_DOUBT === 0;
+}
+
+function isBeingProbed({ probe }: Member): boolean {
+  return probe.state === 'probing';
+}
+
+/**
+ * Dates a reported heartbeat by the earlier of our two estimates, so that neither a delayed packet
+ * nor an old counter that took a long way round passes for a sign of life.
+ */
+function heartbeatSentAt({ member, entry }: Report, now: MonotonicMs): number {
+  return Math.min(member.sentAtByCounter, now - entry.ageMs);
+}

@@ -1,0 +1,229 @@
+// The quorum check of the member list: do we reach the voters, or more than half of the fleet?
+//
+// Suppose a balancer is cut off from a thousand hosts. It would suspect them, drop healthy servers,
+// and never conclude that the fault is its own. So we count the live members in our list, and we
+// say when that list is still changing too much to act on.
+//
+// The fleet is every host in our list, except those that have departed, and those that we have
+// suspected for a minute while we were in the majority. So a fleet can shrink, but a minority keeps
+// counting its suspects until the list forgets them, an hour later. Each new host first takes a
+// suspect's place in the count, or a rollout that replaces hosts would look like a partition. Lists
+// differ, so the result is an opinion. Nothing exclusive may rely on it.
+
+import { type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
+import { roundMs } from '../../base/pure/timings.ts';
+import type { LocalMember } from '../list/local-member.ts';
+import type { MemberList } from '../list/member-list.ts';
+import type { Answer } from '../messages.ts';
+import type { MembershipOptions, UpperLayer } from '../options.ts';
+import { type FailureDetector, FOLLOW_UPS } from './failure-detector.ts';
+
+/** `unknown`: our list is still settling, so the hosts that it lacks or suspects may be fine. */
+export type Side = 'majority' | 'minority' | 'unknown';
+
+/** The states, and what each tells users. `HeadCount.#nextState` has all the transitions. */
+const SIDE_BY_STATE = {
+  /** We don't have the whole list yet. */
+  joining: 'unknown',
+  /** We reach more than half of the fleet. */
+  connected: 'majority',
+  /** We have a new suspect, and don't know yet how many will follow. */
+  checking: 'unknown',
+  /** We reach no more than half, and not the voters either. */
+  'cut-off': 'minority',
+  /** We reach no more than half. We seem to reach the voters, but that may be about to end. */
+  outnumbered: 'unknown',
+  /** We reach no more than half, but the voters have stayed on our side. */
+  'with-voters': 'majority',
+  /** We reach more than half again, and the rest may still be coming back. */
+  recovering: 'unknown',
+} as const satisfies Record<string, Side>;
+type State = keyof typeof SIDE_BY_STATE;
+
+/** How long a suspect still counts as part of the fleet. */
+const COUNTED_FOR_MS = 60_000;
+/**
+ * Our list is whole once no peer has known more members for this many rounds. One answer isn't
+ * enough, because that peer may have just started too.
+ */
+const AGREEMENT_ROUNDS = 1.5;
+/** Our peers may know members that we can't take, so we settle for our list after this long. */
+const WHOLE_AFTER_MS = 60_000;
+
+export class HeadCount {
+  readonly #above: UpperLayer;
+  readonly #self: LocalMember;
+  readonly #list: MemberList;
+  readonly #detector: FailureDetector;
+  readonly #startedAt: MonotonicMs;
+  #state: State = 'joining';
+  /** When the state last changed, or a suspect last came back. */
+  #changedAt: MonotonicMs;
+  /** Including this host. */
+  #fleetSize = 1;
+  /** A new agent never learns of suspects, so it takes the fleet's size from cut-off peers. */
+  #inherited: { readonly size: number; readonly until: number } | null = null;
+  #firstAnswerAt: number = NEVER;
+  /** The most live members that any peer has reported. */
+  #longestList = 0;
+  /** Since when no peer has known more members than we do. Under churn, checksums seldom agree. */
+  #agreedSince: number = NEVER;
+  #hasCaughtUp = false;
+  #hasWholeList = false;
+
+  constructor(options: MembershipOptions, detector: FailureDetector, now: MonotonicMs) {
+    this.#above = options.above;
+    this.#self = options.self;
+    this.#list = options.list;
+    this.#detector = detector;
+    this.#startedAt = now;
+    this.#changedAt = now;
+  }
+
+  /** As of the last `update`. */
+  get side(): Side {
+    return SIDE_BY_STATE[this.#state];
+  }
+
+  /** This agent has just started, and its peers know more members than it does. */
+  get isCatchingUp(): boolean {
+    return this.#firstAnswerAt !== NEVER && !this.#hasCaughtUp && !this.#hasWholeList;
+  }
+
+  /**
+   * This agent has never had the whole list, and has reason to think that there is more. Unlike
+   * `isCatchingUp`, this also holds while no peer answers, however long that lasts.
+   */
+  get awaitsList(): boolean {
+    return !this.#hasWholeList && this.side !== 'majority';
+  }
+
+  /** Call this at the end of each step. */
+  update(now: MonotonicMs): void {
+    this.#resizeFleet();
+    const state = this.#nextState(now);
+    if (state === this.#state) return;
+    this.#state = state;
+    this.#changedAt = now;
+    // Shrink the fleet now, and not only once per round. Where hosts crash all the time, a round
+    // may never find us between two checks.
+    this.#shrinkFleet(now);
+  }
+
+  #nextState(now: MonotonicMs): State {
+    const state = this.#state;
+    const { size, liveCount, timings } = this.#list;
+    const { isFollowingUp, rollCall } = this.#detector;
+    const hasSettled = now - this.#changedAt >= timings.failMs && !rollCall.isRunning;
+
+    if (size === 0) {
+      if (this.#above.reachesVoters() || !this.#above.expectsPeers()) return 'connected';
+      return now - this.#startedAt < timings.failMs ? 'joining' : 'cut-off';
+    }
+
+    const inheritedSize = this.#hasWholeList ? (this.#inherited?.size ?? 0) : 0;
+    if (isOutnumbered(liveCount, Math.max(this.#fleetSize, inheritedSize))) {
+      if (!this.#above.reachesVoters()) return 'cut-off';
+      if (state === 'with-voters' || (state === 'outnumbered' && hasSettled)) return 'with-voters';
+      return 'outnumbered';
+    }
+
+    if (this.#wasOutnumbered || (state === 'recovering' && !hasSettled)) return 'recovering';
+    if (!this.#hasWholeList) return 'joining';
+    // While several hosts flap, one roll call follows another, so we only wait for the first.
+    const awaitsRollCall = rollCall.isRunning && rollCall.endedAt < this.#changedAt;
+    if (isFollowingUp || (state !== 'connected' && awaitsRollCall)) return 'checking';
+    return 'connected';
+  }
+
+  /**
+   * The size of the fleet that we tell our peers, or 0 if ours may be too small. A new agent may
+   * never have seen the whole fleet, and one that reaches the voters shrinks it even on the smaller
+   * side.
+   */
+  sizeToReport(now: MonotonicMs): number {
+    if (isOutnumbered(this.#list.liveCount, this.#fleetSize)) return this.#fleetSize;
+    const isSure = this.side === 'majority' && !this.#above.reachesVoters() && !this.#isNew(now);
+    return isSure ? this.#fleetSize : 0;
+  }
+
+  observeAnswer({ liveCount, fleetSize }: Answer, now: MonotonicMs): void {
+    this.#compareLength(liveCount, now);
+
+    if (fleetSize === 0) return;
+    if (isOutnumbered(liveCount, fleetSize)) {
+      // The peer is in a minority. If we are new, we adopt its size, since we never saw the rest.
+      if (this.#isNew(now) && fleetSize > this.#fleetSize) {
+        this.#inherited = { size: fleetSize, until: now + COUNTED_FOR_MS };
+      }
+    } else if (this.#wasOutnumbered && !isOutnumbered(this.#list.liveCount, fleetSize)) {
+      // The peer's size makes us a majority, so we adopt it: the fleet shrank while we were away.
+      this.#fleetSize = fleetSize;
+      this.#inherited = null;
+    }
+  }
+
+  /**
+   * A peer with a shorter list can't tell us that ours is whole: in a mass join, it's catching up
+   * too. So we go by the longest list that we have heard of. But some of its members may have died
+   * before we learned of them, so we also settle for peers that keep reporting as many as we have.
+   */
+  #compareLength(liveCount: number, now: MonotonicMs): void {
+    const list = this.#list;
+    this.#firstAnswerAt = Math.min(this.#firstAnswerAt, now);
+    this.#longestList = Math.max(this.#longestList, liveCount);
+    this.#hasCaughtUp ||= list.size >= this.#longestList;
+
+    const expected = liveCount < list.liveCount ? this.#longestList : liveCount;
+    this.#agreedSince = expected > list.size ? NEVER : Math.min(this.#agreedSince, now);
+    this.#hasWholeList ||= now - this.#agreedSince >= AGREEMENT_ROUNDS * roundMs(list.timings);
+  }
+
+  /** A suspect has turned out to be alive. */
+  observeReturn(now: MonotonicMs): void {
+    this.#changedAt = now;
+    if (this.#wasOutnumbered || this.#state === 'recovering') this.#probeCounted(FOLLOW_UPS);
+  }
+
+  /** Once per round. */
+  review(now: MonotonicMs): void {
+    this.#hasWholeList ||= now - this.#firstAnswerAt > WHOLE_AFTER_MS;
+    if (this.#inherited !== null && now > this.#inherited.until) this.#inherited = null;
+    if (this.#state === 'cut-off') this.#probeCounted(1);
+    this.#shrinkFleet(now);
+  }
+
+  /** As of the last `update`. */
+  get #wasOutnumbered(): boolean {
+    const state = this.#state;
+    return state === 'cut-off' || state === 'outnumbered' || state === 'with-voters';
+  }
+
+  #isNew(now: MonotonicMs): boolean {
+    return now - this.#startedAt < COUNTED_FOR_MS || this.#inherited !== null;
+  }
+
+  #shrinkFleet(now: MonotonicMs): void {
+    if (this.side === 'majority') this.#list.stopCounting(now - COUNTED_FOR_MS);
+  }
+
+  /**
+   * The fleet has at least the live hosts, and at most those plus the suspects that still count.
+   */
+  #resizeFleet(): void {
+    const { liveCount, countedSuspects } = this.#list;
+    const suspectCount = countedSuspects.size - Number(countedSuspects.has(this.#self.info.name));
+    const size = Math.min(this.#fleetSize, 1 + liveCount + suspectCount);
+    this.#fleetSize = Math.max(size, 1 + liveCount);
+  }
+
+  /** Probes suspects that still count as part of the fleet. The others may have died long ago. */
+  #probeCounted(count: number): void {
+    for (const member of this.#list.nextCountedSuspects(count)) this.#detector.queueProbe(member);
+  }
+}
+
+/** `liveCount` leaves out the host itself. */
+function isOutnumbered(liveCount: number, fleetSize: number): boolean {
+  return 2 * (1 + liveCount) <= fleetSize;
+}

@@ -1,0 +1,233 @@
+// Settles the whole list at once, when too many members are in question to probe them one by one.
+//
+// Suppose 200 of 1,000 hosts die. If each survivor probed each of them, that would take half a
+// minute, and so much CPU that healthy hosts would miss probes too. So the survivors pool what they
+// learn. They don't share who is dead, which depends on who is asking. They share who has
+// *answered*, which stays true however the network is cut.
+//
+// 1. An agent whose probes back up starts with an empty roll. So does everybody that it calls.
+// 2. In each turn, we call a few members. Each answers with ids from its roll, and we add them and
+//    the member itself to ours, so a roll multiplies with every turn. Ids only travel in answers,
+//    so a host that can't both receive and send gets on nobody's roll.
+// 3. Some calls go to members that are still absent, enough that between us we try each of them in
+//    every turn. A turn that finds nobody therefore counts as a missed probe of them all.
+//    attendance.ts picks whom to call.
+//
+// Nobody coordinates this. Many agents start at about the same time, and their rolls merge.
+
+import type { Incarnation } from '../../base/pure/hash.ts';
+import { asMonotonic, LONG_AGO, type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
+import type { Random } from '../../base/pure/random.ts';
+import type { LocalMember } from '../list/local-member.ts';
+import type { Member } from '../list/member.ts';
+import type { MemberList } from '../list/member-list.ts';
+import {
+  type Call,
+  type GossipStep,
+  LIST_LIMITS,
+  type Roll,
+  type ShortId,
+  shortIdOf,
+} from '../messages.ts';
+import { patienceOf } from '../patience.ts';
+import { Attendance } from './attendance.ts';
+import { IdTable } from './id-table.ts';
+
+const { shortIdsMax, membersMax } = LIST_LIMITS;
+/** With `lan`, rolls that began within this time of each other belong to the same roll call. */
+const SKEW_MS = 2000;
+/**
+ * Long enough for a distant host to answer somebody, and for that to get around. It counts from the
+ * oldest roll that we have merged, so that we all finish together and are free for the next one.
+ */
+const AGE_MS_MIN = 3000;
+/** Even a finished roll may lack a few distant hosts, which must not keep those waiting. */
+const KEEPS_UP_SHARE = 0.9;
+const IDS_MAX = 16;
+/** Suspecting 5,000 members in one step would stall a voter for 200 ms. */
+const SLICE_SIZE = 512;
+
+/** The failure detector, which draws the conclusions. */
+interface RollCallListener {
+  /** How long to wait for answers. */
+  turnMs(): number;
+  /** The member has answered somebody, no earlier than `since`. */
+  onPresent(member: Member, since: number, now: MonotonicMs): void;
+  /** Some of the absent, ahead of the end, if there are too many for one step. */
+  onAbsent(absent: readonly Member[], now: MonotonicMs): void;
+  onEnd(absent: readonly Member[], now: MonotonicMs): void;
+}
+
+interface Running {
+  /** Our own counter when we began. */
+  readonly firstCounter: number;
+  readonly attendance: Attendance;
+  nextTurnAt: MonotonicMs;
+  /** We make no more calls, and are reporting the absent. */
+  isEnding: boolean;
+  /** A newer roll call. We finish ours first, or one sick host could keep us all starting over. */
+  next?: { readonly id: number; readonly since: number };
+}
+
+export class RollCall {
+  /** When we last finished one. */
+  endedAt = LONG_AGO;
+  readonly #self: LocalMember;
+  readonly #list: MemberList;
+  readonly #listener: RollCallListener;
+  readonly #random: Random;
+  /** We keep the roll after the end, for peers that are slower than we are. */
+  #roll = new IdTable();
+  /** The latest additions to the roll, which our peers are the least likely to have. */
+  #latest: ShortId[] = [];
+  /** Everybody on the roll has answered somebody since then. */
+  #since: number = LONG_AGO;
+  #running: Running | null = null;
+  /** Those that we have joined, newest first. */
+  #ids: readonly number[] = [];
+
+  constructor(self: LocalMember, list: MemberList, random: Random, listener: RollCallListener) {
+    this.#self = self;
+    this.#list = list;
+    this.#listener = listener;
+    this.#random = random;
+  }
+
+  get isRunning(): boolean {
+    return this.#running !== null;
+  }
+
+  get nextAt(): MonotonicMs {
+    return this.#running?.nextTurnAt ?? NEVER;
+  }
+
+  get skewMs(): number {
+    return patienceOf(this.#list.timings) * SKEW_MS;
+  }
+
+  get #ageMsMin(): number {
+    return patienceOf(this.#list.timings) * AGE_MS_MIN;
+  }
+
+  start(now: MonotonicMs): void {
+    if (!this.isRunning) this.#join(this.#random.uint32(), now, now);
+  }
+
+  tick(step: GossipStep): void {
+    const running = this.#running;
+    if (running === null || step.now < running.nextTurnAt) return;
+    const { attendance, next } = running;
+    const isOver = attendance.isExhausted && step.now - this.#since >= this.#ageMsMin;
+    // End early once all are present. A host with a loose cable starts a roll call whenever it
+    // comes back, which must be cheap.
+    running.isEnding ||= isOver || attendance.isComplete;
+    if (!running.isEnding) return this.#takeTurn(running, step);
+    if (attendance.newlyAbsentCount > SLICE_SIZE) return;
+
+    this.#running = null;
+    this.endedAt = step.now;
+    this.#listener.onEnd(this.#stillListed(attendance.absent), step.now);
+    // Join the waiting roll call only if it may still be running. A distant host finishes long
+    // after the others, and must not wake them for one that is over.
+    if (next && step.now - next.since < this.#ageMsMin + this.skewMs) {
+      this.#join(next.id, next.since, step.now);
+    }
+  }
+
+  /**
+   * Reports some of the absent, if there are too many to end the roll call at once. Call this when
+   * the timer fires, and not for packets, since one turn of the event loop can bring dozens.
+   */
+  reportSlice(now: MonotonicMs): void {
+    const running = this.#running;
+    if (!running?.isEnding || running.attendance.newlyAbsentCount <= SLICE_SIZE) return;
+    const slice = running.attendance.takeNewlyAbsent(SLICE_SIZE);
+    this.#listener.onAbsent(this.#stillListed(slice), now);
+  }
+
+  #stillListed(incarnations: readonly Incarnation[]): Member[] {
+    return incarnations
+      .map((incarnation) => this.#list.get(incarnation))
+      .filter((member) => member !== undefined);
+  }
+
+  /** Takes part if we don't already, and returns our answer. */
+  answer(caller: Member, call: Call, echo: number, now: MonotonicMs): Roll {
+    const since = now - call.ageMs;
+    if (this.#isOutdatedBy(since)) this.#join(call.id, since, now);
+    if (call.rollSize > this.#roll.size) this.#running?.attendance.observeLongerRoll(caller);
+    // If our roll is still too old, we couldn't join, because we are busy with an earlier one.
+    if (this.#isOutdatedBy(since) && !this.#ids.includes(call.id)) {
+      return { kind: 'roll', isTakingPart: false, ageMs: 0, present: [], echo };
+    }
+
+    const wanted = new Set(call.wanted.filter((id) => this.#roll.has(id)));
+    const others = this.#latest.filter((id) => !wanted.has(id));
+    const present = [...wanted, ...others].slice(0, shortIdsMax);
+    return { kind: 'roll', isTakingPart: true, ageMs: now - this.#since, present, echo };
+  }
+
+  merge(sender: Member, roll: Roll, now: MonotonicMs): void {
+    const running = this.#running;
+    // An answer that was held up in the network says nothing about who is alive now.
+    if (running === null || roll.echo < running.firstCounter) return;
+    // A peer whose roll is much shorter than ours is behind, and hasn't made its share of calls.
+    const keepsUp =
+      roll.present.length >= KEEPS_UP_SHARE * Math.min(this.#roll.size - 1, shortIdsMax);
+    if (roll.isTakingPart && keepsUp) running.attendance.observeRoll();
+    this.#since = Math.min(this.#since, now - roll.ageMs);
+
+    // We pass on ids that we don't know too, because a new host isn't in every list yet.
+    const ids = new Set([shortIdOf(sender), ...roll.present].filter((id) => !this.#roll.has(id)));
+    const added = [...ids].slice(0, membersMax - this.#roll.size);
+    for (const id of added) this.#roll.add(id);
+    this.#latest = [...added, ...this.#latest].slice(0, shortIdsMax);
+
+    for (const id of ids) {
+      const incarnation = running.attendance.markPresent(id);
+      const member = incarnation && this.#list.get(incarnation);
+      if (member !== undefined) this.#listener.onPresent(member, this.#since, now);
+    }
+  }
+
+  /** Any other packet only shows that its sender is worth a call. */
+  observePacket(sender: Member): void {
+    this.#running?.attendance.observePacket(sender);
+  }
+
+  /** Whether a roll that began at `since` belongs to a later roll call than ours. */
+  #isOutdatedBy(since: number): boolean {
+    return this.#since < since - this.skewMs;
+  }
+
+  #join(id: number, since: number, now: MonotonicMs): void {
+    // Never join the same roll call twice. A call that has waited in a slow host's socket looks
+    // new, and would echo back and forth.
+    if (this.#ids.includes(id)) return;
+    if (this.#running !== null) {
+      this.#running.next = { id, since };
+      return;
+    }
+    this.#self.stats.count('roll_calls');
+    this.#ids = [id, ...this.#ids].slice(0, IDS_MAX);
+    this.#roll = new IdTable(this.#list.size);
+    this.#latest = [];
+    this.#since = since;
+    const attendance = new Attendance(this.#list, this.#random);
+    this.#running = {
+      firstCounter: this.#self.counterAt(now),
+      attendance,
+      nextTurnAt: now,
+      isEnding: false,
+    };
+  }
+
+  #takeTurn(running: Running, step: GossipStep): void {
+    const call = { id: this.#ids[0]!, ageMs: step.now - this.#since, rollSize: this.#roll.size };
+    for (const { to, wanted } of running.attendance.nextTurn()) {
+      const address = this.#list.get(to)?.info.address;
+      if (address !== undefined) step.send([address], { kind: 'call', ...call, wanted });
+    }
+    running.nextTurnAt = asMonotonic(step.now + this.#listener.turnMs());
+  }
+}

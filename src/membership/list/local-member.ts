@@ -1,0 +1,97 @@
+// This process, as it presents itself to the others.
+
+import type { Incarnation } from '../../base/pure/hash.ts';
+import { incarnationOf, type NodeId, type RunNonce } from '../../base/pure/ids.ts';
+import { asMonotonic, COUNTER_TICK_MS, type MonotonicMs } from '../../base/pure/monotonic.ts';
+import type { Refusal } from '../../base/pure/refusal.ts';
+import type { MemberInfo } from '../messages.ts';
+import { Stats } from '../stats.ts';
+import { validateValues } from '../values/value-limits.ts';
+import { type ValueChanges, Values } from '../values/values.ts';
+
+export class LocalMember {
+  readonly id: NodeId;
+  readonly nonce: RunNonce;
+  /**
+   * Identifies this run of the agent. A restarted agent is a new member with the same name, so its
+   * counter and versions can start from zero without anything being stored on disk.
+   */
+  readonly incarnation: Incarnation;
+  readonly beganAt: MonotonicMs;
+  readonly stats = new Stats();
+  /** The host's load average per core, in percent. It rides along with every heartbeat. */
+  load = 0;
+  #info: MemberInfo;
+  #clusterHash = 0;
+  // Version 0 means "nothing received yet", so our own values start at 1.
+  #values = Values.NONE.withNextVersion();
+  #counter = 0;
+
+  constructor(id: NodeId, nonce: RunNonce, info: MemberInfo, now: MonotonicMs) {
+    this.id = id;
+    this.nonce = nonce;
+    this.incarnation = incarnationOf(id, nonce);
+    this.beganAt = now;
+    this.#info = info;
+  }
+
+  get info(): MemberInfo {
+    return this.#info;
+  }
+
+  get clusterHash(): number {
+    return this.#clusterHash;
+  }
+
+  get values(): Values {
+    return this.#values;
+  }
+
+  /** The highest counter that we have sent. */
+  get counter(): number {
+    return this.#counter;
+  }
+
+  /**
+   * The heartbeat counter for a packet sent now. It counts ticks since the start rather than
+   * packets, so a receiver can also read it as our clock and recognize a delayed packet.
+   */
+  counterAt(now: MonotonicMs): number {
+    const ticks = Math.floor((now - this.beganAt) / COUNTER_TICK_MS) + 1;
+    this.#counter = Math.max(this.#counter, ticks);
+    return this.#counter;
+  }
+
+  /** When our counter reached this value. */
+  timeOf(counter: number): MonotonicMs {
+    return asMonotonic(this.beganAt + COUNTER_TICK_MS * (counter - 1));
+  }
+
+  /** Applies all of the changes, or none. Returns the reason if other members would refuse them. */
+  setValues(changes: ValueChanges, now: MonotonicMs): Refusal {
+    const next = this.#values.with(changes, now);
+    const problem = next === this.#values ? null : validateValues(next);
+    if (problem === null) this.#values = next;
+    return problem;
+  }
+
+  /**
+   * A peer has this version of our values. If we never got that far, an operator has dismissed us,
+   * or our machine was restored from a snapshot. Our peers would then ignore our changes for good.
+   */
+  overrule(version: number): void {
+    if (version > this.#values.version) this.#values = this.#values.rewrittenAfter(version);
+  }
+
+  // Deltas carry the member's cluster and any new info, so a new version spreads these too.
+
+  protected setInfo(info: MemberInfo): void {
+    this.#info = info;
+    this.#values = this.#values.withNextVersion();
+  }
+
+  protected setClusterHash(clusterHash: number): void {
+    this.#clusterHash = clusterHash;
+    this.#values = this.#values.withNextVersion();
+  }
+}

@@ -1,0 +1,27 @@
+// Spaces out attempts that don't help. Some lists can never agree, for example because one of them
+// refuses a tag, and their agents must not keep asking each other about it.
+
+import type { MonotonicMs } from '../../base/pure/monotonic.ts';
+
+const WAIT_MS = { min: 250, max: 60_000 };
+/** Packet loss can spoil many attempts in a row, so the wait only doubles after this many. */
+const QUICK_ATTEMPTS = 16;
+const KEYS_MAX = 4096;
+
+export class Backoff {
+  readonly #attempts = new Map<number, { readonly count: number; readonly nextAt: number }>();
+
+  /** Records an attempt, unless it's too early for one. */
+  allows(key: number, now: MonotonicMs): boolean {
+    const { count, nextAt } = this.#attempts.get(key) ?? { count: 0, nextAt: now };
+    if (now < nextAt) return false;
+    if (this.#attempts.size === KEYS_MAX) this.#attempts.clear();
+    const waitMs = Math.min(WAIT_MS.min * 2 ** Math.max(0, count - QUICK_ATTEMPTS), WAIT_MS.max);
+    this.#attempts.set(key, { count: count + 1, nextAt: now + waitMs });
+    return true;
+  }
+
+  reset(key: number): void {
+    this.#attempts.delete(key);
+  }
+}

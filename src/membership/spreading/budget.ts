@@ -1,0 +1,78 @@
+// Limits what an agent sends because something has gone wrong (R14).
+//
+// Suppose the network is away for two seconds. Every host retries, probes and spreads the news, and
+// when the network is back, hosts with little CPU fall behind. Their answers are late, so everybody
+// retries again, and the outage outlives its cause: a metastable failure (Bronson et al., 2021).
+//
+// So regular messages and their answers always go out, and everything else waits until the budget
+// allows it, as with the retry budgets of Finagle and gRPC. This is a token bucket that can be
+// overdrawn, so whatever has been waiting goes out together, and a large batch only makes the next
+// one wait longer.
+
+import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
+import type { Timings } from '../../base/pure/timings.ts';
+
+/** Slower answers suggest that somebody is short of CPU. The `wan` profile expects longer ones. */
+const HEALTHY_ROUND_TRIP = { baseIntervals: 0.1, minMs: 50 };
+
+export interface Allowance {
+  readonly perSecond: number;
+  /** How much can be saved up. */
+  readonly burst: number;
+}
+
+export class Budget {
+  readonly #allowance: () => Allowance;
+  readonly #debtMax: number;
+  /** What was left when we last spent something, and the allowance at that time. */
+  #last = { at: LONG_AGO, balance: 0, perSecond: 1, burst: 0 };
+
+  /** Any debt beyond `debtMax` is forgiven. */
+  constructor(allowance: () => Allowance, debtMax = Number.POSITIVE_INFINITY) {
+    this.#allowance = allowance;
+    this.#debtMax = debtMax;
+  }
+
+  /** When the budget is no longer overdrawn. */
+  get readyAt(): MonotonicMs {
+    return this.#reachesAt(0);
+  }
+
+  isReady(now: MonotonicMs): boolean {
+    return now >= this.readyAt;
+  }
+
+  /** Pays for what was sent, in the allowance's units, whether or not the budget was ready. */
+  spend(cost: number, now: MonotonicMs): void {
+    const { at, balance, perSecond } = this.#last;
+    const allowance = this.#allowance();
+    const saved = Math.min(balance + (perSecond * (now - at)) / 1000, allowance.burst);
+    this.#last = { at: now, balance: Math.max(saved - cost, -this.#debtMax), ...allowance };
+  }
+
+  /** At least half of the budget is left. */
+  hasSpare(now: MonotonicMs): boolean {
+    return now >= this.#reachesAt(this.#last.burst / 2);
+  }
+
+  /** Pays for something optional, unless that could hold up what matters more. */
+  trySpend(cost: number, now: MonotonicMs): boolean {
+    if (!this.hasSpare(now)) return false;
+    this.spend(cost, now);
+    return true;
+  }
+
+  #reachesAt(wanted: number): MonotonicMs {
+    const { at, balance, perSecond } = this.#last;
+    return asMonotonic(at + (1000 * (wanted - balance)) / perSecond);
+  }
+}
+
+/**
+ * The share of its allowance that an agent may use. As in Lifeguard (Dadgar et al., 2018), it sends
+ * less when answers are late. Lost packets don't count, since retries are the cure for those.
+ */
+export function healthOf(roundTripMs: number, { baseIntervalMs }: Timings): number {
+  const { baseIntervals, minMs } = HEALTHY_ROUND_TRIP;
+  return Math.min(1, Math.max(baseIntervals * baseIntervalMs, minMs) / roundTripMs);
+}

@@ -1,0 +1,102 @@
+// To keep heartbeats small, a packet names its sender only by an eight-byte incarnation. If we
+// don't know that incarnation, we ask `who`, and the sender replies with a `hello` that carries its
+// id, name and address. The incarnation is a hash of the id and a nonce, so we can check the reply.
+
+import { type Incarnation, NO_INCARNATION, sameIncarnation } from '../../base/pure/hash.ts';
+import { type Address, incarnationOf } from '../../base/pure/ids.ts';
+import type { LocalMember } from '../list/local-member.ts';
+import { Member } from '../list/member.ts';
+import type { MemberList } from '../list/member-list.ts';
+import type {
+  GossipDropReason,
+  GossipMessage,
+  GossipStep,
+  Header,
+  Introduction,
+  Who,
+} from '../messages.ts';
+import { RateLimit } from './rate-limit.ts';
+
+export class Introductions {
+  readonly #rateLimit = new RateLimit();
+  readonly #clusterName: string;
+  readonly #self: LocalMember;
+  readonly #list: MemberList;
+
+  constructor(clusterName: string, self: LocalMember, list: MemberList) {
+    this.#clusterName = clusterName;
+    this.#self = self;
+    this.#list = list;
+  }
+
+  introduce(
+    to: readonly Address[],
+    { wantsAnswer }: Pick<Introduction, 'wantsAnswer'>,
+    step: GossipStep,
+  ): void {
+    const { id, nonce, info } = this.#self;
+    step.send(to, { kind: 'hello', wantsAnswer, clusterName: this.#clusterName, id, nonce, info });
+  }
+
+  /** Asks whoever is at these addresses to introduce themselves. */
+  ask(to: readonly Address[], step: GossipStep): void {
+    step.send(to, { kind: 'who', incarnation: NO_INCARNATION });
+  }
+
+  /** Drops a packet from an unknown sender, and asks who it is. */
+  requestIntroduction(sender: Incarnation, from: Address, step: GossipStep): void {
+    step.drop('unknown-sender');
+    if (this.#rateLimit.allowWho(sender, step)) {
+      step.send([from], { kind: 'who', incarnation: sender });
+    }
+  }
+
+  /** Finds the sender of a packet, and records its heartbeat. */
+  identify(
+    from: Address,
+    header: Header,
+    message: GossipMessage | null,
+    step: GossipStep,
+  ): Member | undefined {
+    this.#rateLimit.refill(this.#list.size, this.#list.timings.baseIntervalMs, step.now);
+    if (message?.kind === 'hello') {
+      const refusal = this.#admit(from, header, message, step);
+      if (refusal !== null) {
+        step.drop(refusal);
+        return undefined;
+      }
+    }
+    const member = this.#list.get(header.sender);
+    if (member !== undefined) this.#list.mergeHeader(member, header, from, step.now);
+    if (message?.kind === 'who') this.#answer(message, from, member, step);
+    else if (member === undefined) this.requestIntroduction(header.sender, from, step);
+    return member;
+  }
+
+  /** Adds the sender of a hello to the list, or returns why not. */
+  #admit(
+    from: Address,
+    header: Header,
+    hello: Introduction,
+    step: GossipStep,
+  ): GossipDropReason | null {
+    const { clusterName, id, nonce, info, wantsAnswer } = hello;
+    if (!sameIncarnation(incarnationOf(id, nonce), header.sender)) return 'false-introduction';
+    if (clusterName !== this.#clusterName) return 'foreign-cluster';
+    const member = new Member(id, header.sender, info, header.clusterHash, step.now);
+    if (this.#list.add(member, from) === null) return 'list-full';
+    if (wantsAnswer && this.#rateLimit.allow('unknown', step)) {
+      this.introduce([from], { wantsAnswer: false }, step);
+    }
+    return null;
+  }
+
+  #answer(who: Who, from: Address, asker: Member | undefined, step: GossipStep): void {
+    const isForAnyone = sameIncarnation(who.incarnation, NO_INCARNATION);
+    if (!isForAnyone && !this.#list.isSelf(who.incarnation)) return step.drop('who-for-another');
+    const isKnown = asker?.info.address === from;
+    if (this.#rateLimit.allow(isKnown ? 'known' : 'unknown', step)) {
+      this.introduce([from], { wantsAnswer: asker === undefined }, step);
+    }
+  }
+}

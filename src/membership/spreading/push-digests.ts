@@ -1,0 +1,146 @@
+// Decides which counters go into a packet.
+//
+// A digest has to fit in one datagram, so in a large cluster it covers only a slice of the list,
+// and a change would take minutes to come up. Changes therefore go to a few random peers right
+// away, who pass them on. That reaches about 19 in 20 members, and anti-entropy.ts the rest.
+
+import type { Address } from '../../base/pure/ids.ts';
+import type { MonotonicMs } from '../../base/pure/monotonic.ts';
+import type { Random } from '../../base/pure/random.ts';
+import { Rotation } from '../../base/pure/rotation.ts';
+import type { LocalMember } from '../list/local-member.ts';
+import type { Member } from '../list/member.ts';
+import type { MemberList } from '../list/member-list.ts';
+import { type DigestEntry, type GossipStep, LIST_LIMITS } from '../messages.ts';
+import { complainIfUnreachable } from './address-check.ts';
+import { Vouches } from './vouches.ts';
+
+/** How many peers get a piece of news from each member that learns it. */
+export const FAN_OUT = 3;
+/**
+ * How many suspects each push includes. The answer tells us if they said goodbye while we were cut
+ * off, which no checksum would show.
+ */
+const SUSPECTS_PER_PUSH = 12;
+/** One entry of each digest is our own. */
+export const OTHERS_MAX = LIST_LIMITS.entriesMax - 1;
+
+export class Digests {
+  readonly vouches: Vouches;
+  readonly #self: LocalMember;
+  readonly #list: MemberList;
+  readonly #random: Random;
+  readonly #urgent = new Rotation<Member>();
+  /** Walks through the list, one slice per round. */
+  #cursor: number;
+
+  constructor(self: LocalMember, list: MemberList, random: Random) {
+    this.vouches = new Vouches(list);
+    this.#self = self;
+    this.#list = list;
+    this.#random = random;
+    this.#cursor = random.below(LIST_LIMITS.membersMax);
+  }
+
+  /** Sends what we know about this member to a few peers, without waiting for the next round. */
+  announce(member: Member): void {
+    this.#urgent.add(member);
+  }
+
+  get hasNews(): boolean {
+    return this.#urgent.size > 0;
+  }
+
+  sendNews(step: GossipStep): void {
+    const batch = this.#urgent.next(OTHERS_MAX);
+    const peers = this.randomAddresses(FAN_OUT);
+    this.report(peers, batch, step);
+    for (const member of batch) {
+      this.#urgent.delete(member);
+      if (member.isDoubted) this.vouches.recordDoubt(member, peers, step.now);
+    }
+  }
+
+  sendVouches(step: GossipStep): void {
+    for (const [peer, members] of this.vouches.takeUnsent()) {
+      const entries = [...members].slice(0, LIST_LIMITS.entriesMax).map((member) => ({
+        ...digestEntryOf(member, step.now),
+        ageMs: step.now - this.vouches.answeredAt(member),
+      }));
+      step.send([peer], { kind: 'vouch', entries });
+    }
+  }
+
+  randomAddresses(count: number): Address[] {
+    return this.#list.randomPeers(count, this.#random).map(({ info }) => info.address);
+  }
+
+  /** The members for this round's push: a few recent suspects, and the next slice of the list. */
+  nextMembers(): Member[] {
+    const members = new Set(this.#list.nextCountedSuspects(SUSPECTS_PER_PUSH));
+    while (members.size < Math.min(this.#list.size, OTHERS_MAX)) {
+      this.#cursor = (this.#cursor + 1) % this.#list.size;
+      members.add(this.#list.at(this.#cursor)!);
+    }
+    return [...members];
+  }
+
+  /** A probe is a push with only our own counter. All that we want is an answer. */
+  sendProbe(to: Member, step: GossipStep): void {
+    this.sendPush(to, [], null, step);
+  }
+
+  /** Probes a member that has departed, and includes our entry for it, so that it can object. */
+  sendProbeWithEntry(to: Member, step: GossipStep): void {
+    this.sendPush(to, [to], null, step);
+  }
+
+  sendPush(
+    to: Member,
+    members: readonly Member[],
+    checksum: number | null,
+    step: GossipStep,
+  ): void {
+    complainIfUnreachable(to, this.#list, step);
+    const entries = this.#digestOf(members, step.now);
+    step.send([to.info.address], { kind: 'push', entries, checksum });
+  }
+
+  report(to: readonly Address[], members: readonly Member[], step: GossipStep): void {
+    step.send(to, { kind: 'news', entries: this.#digestOf(members, step.now) });
+  }
+
+  /** Answers a push with whatever we know better than its sender. */
+  answerTo(pushed: readonly DigestEntry[], now: MonotonicMs): DigestEntry[] {
+    const members = pushed
+      .map((entry) => {
+        const member = this.#list.get(entry.incarnation);
+        return member !== undefined && isBetter(member, entry) ? member : null;
+      })
+      .filter((member) => member !== null);
+    return this.#digestOf(members, now);
+  }
+
+  #digestOf(members: readonly Member[], now: MonotonicMs): DigestEntry[] {
+    const others = members.slice(0, OTHERS_MAX).map((member) => digestEntryOf(member, now));
+    return [this.ownEntry(now), ...others];
+  }
+
+  ownEntry(now: MonotonicMs): DigestEntry {
+    const { incarnation, load, values } = this.#self;
+    const counter = this.#self.counterAt(now);
+    return { incarnation, counter, ageMs: 0, load, version: values.version, isDoubted: false };
+  }
+}
+
+export function digestEntryOf(member: Member, now: MonotonicMs): DigestEntry {
+  const { incarnation, counter, load, values, isDoubted } = member;
+  const ageMs = Math.max(0, now - member.sentAtByAge);
+  return { incarnation, counter, ageMs, load, version: values.version, isDoubted };
+}
+
+function isBetter(ours: Member, theirs: DigestEntry): boolean {
+  // Mention a suspect that the sender doesn't doubt, so that it probes that member too.
+  if (ours.suspectSince !== null && !theirs.isDoubted) return true;
+  return ours.counter > theirs.counter || ours.values.version > theirs.version;
+}

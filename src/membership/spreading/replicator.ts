@@ -1,0 +1,219 @@
+// Copies each member's info and values to all the others, as deltas.
+//
+// A digest only says which version its sender has, and whoever is behind asks for the difference.
+// That alone would get there in the end. To make it quick, a fresh change is also sent on unasked,
+// once by each agent that learns it. A member that we have never heard of is just a delta since
+// version 0, so this is also how a new host gets into every list.
+
+import type { Address } from '../../base/pure/ids.ts';
+import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
+import type { Random } from '../../base/pure/random.ts';
+import { utf8Bytes } from '../../base/pure/text.ts';
+import { checksumOf } from '../list/checksums.ts';
+import type { LocalMember } from '../list/local-member.ts';
+import { DEPARTED, Member } from '../list/member.ts';
+import type { MemberList } from '../list/member-list.ts';
+import {
+  type DigestEntry,
+  type GossipStep,
+  LIST_LIMITS,
+  type MemberDelta,
+  type MemberDeltas,
+  type Wanted,
+} from '../messages.ts';
+import { validateValues } from '../values/value-limits.ts';
+import { type ValueChanges, Values } from '../values/values.ts';
+import { Backoff } from './backoff.ts';
+import { type Digests, digestEntryOf, FAN_OUT } from './push-digests.ts';
+
+/** What's left of a datagram after the header and the encryption. */
+const DATAGRAM_PAYLOAD_BYTES = LIST_LIMITS.datagramBytesMax - 120;
+/** Deltas that need TCP share one message. Whatever exceeds this size is requested again later. */
+const STREAM_PAYLOAD_BYTES = 256 * 1024;
+
+/** Far more changes than a member can have made since we last heard from it. */
+const OVERWRITE_VERSIONS = 2 ** 24;
+/**
+ * With a fan-out of f, news misses a share of about e^-f. After a burst, agents compare their lists
+ * anyway. But it takes them a round to notice that they lack a single change, and they don't notice
+ * a missed dismissal, because checksums only cover live members.
+ */
+const FAN_OUT_FOR = { burst: FAN_OUT, single: 4, dismissal: 12 };
+
+export class Replicator {
+  readonly #self: LocalMember;
+  readonly #list: MemberList;
+  readonly #digests: Digests;
+  readonly #random: Random;
+  /** Changes to pass on, each with the version that we had before. */
+  readonly #unsent = new Map<Member, number>();
+  /** By member and version, so that we don't ask for what is on its way, or what we refuse. */
+  readonly #requests = new Backoff();
+  #sentOwnVersion: number;
+
+  constructor(self: LocalMember, list: MemberList, digests: Digests, random: Random) {
+    this.#self = self;
+    this.#list = list;
+    this.#digests = digests;
+    this.#random = random;
+    this.#sentOwnVersion = self.values.version;
+  }
+
+  get hasChanges(): boolean {
+    return this.#unsent.size > 0 || this.#self.values.version > this.#sentOwnVersion;
+  }
+
+  /** Asks a peer for the values that it has newer than we do. Returns whether it did. */
+  request(from: Address, offered: readonly DigestEntry[], step: GossipStep): boolean {
+    const wanted = offered
+      .map(({ incarnation, version: theirs }) => {
+        const version = this.#list.get(incarnation)?.values.version ?? 0;
+        if (version >= theirs || (version === 0 && this.#list.isFull)) return null;
+        const isDue = this.#requests.allows(checksumOf(incarnation, theirs), step.now);
+        return isDue ? { incarnation, version } : null;
+      })
+      .filter((request) => request !== null);
+    if (wanted.length > 0) step.send([from], { kind: 'member-request', wanted });
+    return wanted.length > 0;
+  }
+
+  sendChanges(step: GossipStep): void {
+    const deltas: MemberDelta[] = [];
+    if (this.#self.values.version > this.#sentOwnVersion) {
+      deltas.push(this.#deltaOf(this.#self, this.#sentOwnVersion, step.now));
+    }
+    this.#sentOwnVersion = this.#self.values.version;
+    let fanOut = deltas.length + this.#unsent.size > 1 ? FAN_OUT_FOR.burst : FAN_OUT_FOR.single;
+    for (const [member, since] of this.#unsent) {
+      if (deltas.length === LIST_LIMITS.entriesMax) break;
+      deltas.push(this.#deltaOf(member, since, step.now));
+      const isDismissed = member.suspectSince !== null && member.values.get(DEPARTED) !== undefined;
+      if (isDismissed) fanOut = FAN_OUT_FOR.dismissal;
+      this.#unsent.delete(member);
+    }
+    sendDeltas(this.#digests.randomAddresses(fanOut), deltas, true, step);
+  }
+
+  /** Sends a peer one of our own values with all later changes, as if it had asked for them. */
+  offerOwn(key: string, to: Address, step: GossipStep): void {
+    const { incarnation, values } = this.#self;
+    const entry = values.entry(key);
+    if (entry !== undefined) this.serve(to, [{ incarnation, version: entry.version - 1 }], step);
+  }
+
+  /** Sends all of our values, for when we won't be around to answer a request for a gap. */
+  announceSelf(step: GossipStep): void {
+    // We read no more answers, so we can't wait for a peer that has missed a probe to be cleared.
+    const live = this.#list.all.filter(({ isLive }) => isLive);
+    const to = this.#random.sample(live, FAN_OUT).map(({ info }) => info.address);
+    sendDeltas(to, [this.#deltaOf(this.#self, 0, step.now)], true, step);
+  }
+
+  /** Changes another member's values, under a version that it can't have used itself. */
+  overwrite(member: Member, changes: ValueChanges, { now }: GossipStep): void {
+    const { values } = member;
+    member.values = values.rewrittenAfter(values.version + OVERWRITE_VERSIONS).with(changes, now);
+    this.#list.markChanged(member);
+    this.#unsent.set(member, 0);
+  }
+
+  serve(to: Address, wanted: readonly Wanted[], step: GossipStep): void {
+    const deltas = wanted
+      .map(({ incarnation, version }) => {
+        const member = this.#list.isSelf(incarnation) ? this.#self : this.#list.get(incarnation);
+        if (member === undefined || member.values.version <= version) return null;
+        return this.#deltaOf(member, version, step.now);
+      })
+      .filter((delta) => delta !== null);
+    sendDeltas([to], deltas, false, step);
+  }
+
+  apply(sender: Member, { members, isNews }: MemberDeltas, step: GossipStep): void {
+    for (const update of members) {
+      const before = this.#list.get(update.entry.incarnation)?.values ?? Values.NONE;
+      const member = this.#merge(update, before, step);
+      // What we had to fetch is old news to everyone else, unless we got it from the source.
+      if (member === null || !(isNews || member === sender)) continue;
+      if (!this.#unsent.has(member)) this.#unsent.set(member, before.version);
+    }
+  }
+
+  /** Returns the member if the delta has changed it. */
+  #merge(update: MemberDelta, before: Values, step: GossipStep): Member | null {
+    const { clusterHash, entry, delta } = update;
+    const identity = update.identity ?? this.#list.get(entry.incarnation);
+    const values = before.merge(delta, step.now);
+    if (values === before || identity === undefined) return null;
+    if (validateValues(values) !== null) {
+      step.drop('invalid-values');
+      return null;
+    }
+    const sentAtByAge = asMonotonic(step.now - entry.ageMs);
+    const row = new Member(identity.id, entry.incarnation, identity.info, clusterHash, sentAtByAge);
+    const member = this.#list.add(row);
+    if (member === null) {
+      step.drop('list-full');
+      return null;
+    }
+    member.values = values;
+    // A process joins at most one cluster, and its own packets are the better source.
+    if (member.directAt === LONG_AGO || member.clusterHash === 0) {
+      this.#list.setCluster(member, clusterHash);
+    }
+    this.#list.mergeEntry(member, entry, step.now);
+    this.#list.markChanged(member);
+    return member;
+  }
+
+  #deltaOf(member: Member | LocalMember, since: number, now: MonotonicMs): MemberDelta {
+    const { id, info, clusterHash, values } = member;
+    // We don't record when its info changed, so once it has, every delta carries it.
+    const identity = since > 0 && info.meta.version === 1 ? null : { id, info };
+    const entry =
+      member instanceof Member ? digestEntryOf(member, now) : this.#digests.ownEntry(now);
+    return { identity, clusterHash, entry, delta: values.deltaSince(since, now) };
+  }
+}
+
+/** Packs deltas into datagrams where possible, so that the list still works if TCP is blocked. */
+function sendDeltas(
+  to: readonly Address[],
+  deltas: readonly MemberDelta[],
+  isNews: boolean,
+  step: GossipStep,
+): void {
+  const small = deltas.filter((delta) => bytesAtMost(delta) <= DATAGRAM_PAYLOAD_BYTES);
+  const large = deltas.filter((delta) => !small.includes(delta));
+  const streams = batches(large, STREAM_PAYLOAD_BYTES).slice(0, 1);
+  const messages = [...batches(small, DATAGRAM_PAYLOAD_BYTES), ...streams];
+  for (const members of messages) step.send(to, { kind: 'member-deltas', isNews, members });
+}
+
+function batches(deltas: readonly MemberDelta[], bytesMax: number): MemberDelta[][] {
+  const all: MemberDelta[][] = [];
+  let roomBytes = 0;
+  for (const delta of deltas) {
+    const bytes = bytesAtMost(delta);
+    if (bytes > roomBytes) {
+      all.push([]);
+      roomBytes = bytesMax;
+    }
+    all.at(-1)!.push(delta);
+    roomBytes -= bytes;
+  }
+  return all;
+}
+
+/** The encoded size. The numbers are what the ids, ages and length prefixes of each part take. */
+function bytesAtMost({ identity, delta }: MemberDelta): number {
+  // No other version is higher than the delta's own.
+  const versionBytes = delta.version < 2 ** 7 ? 1 : 9;
+  let bytes = 43 + versionBytes * (3 + delta.changed.length + delta.kept.length);
+  for (const { key, value, ageMs } of delta.changed) {
+    const ageBytes = ageMs < 2 ** 32 ? 5 : 9;
+    bytes += 5 + ageBytes + key.length + utf8Bytes(value);
+  }
+  if (identity === null) return bytes;
+  const { name, address, meta } = identity.info;
+  return bytes + 42 + utf8Bytes(name + address + meta.zone + meta.software);
+}

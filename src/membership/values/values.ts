@@ -1,0 +1,102 @@
+// The keys and values that one member publishes, such as its tags. Only that member writes them
+// while it runs, so a single version number orders all changes, as in Scuttlebutt (van Renesse et
+// al., 2008).
+//
+// Deletions are the hard part. The usual answer is a tombstone, which has to be kept until every
+// member has seen it, and a member that was away for longer brings the key back. Our deltas instead
+// name the keys that survive. Any other key was deleted, so there is nothing to collect, and a copy
+// is always a state that the owner really had.
+
+import { asMonotonic, type MonotonicMs } from '../../base/pure/monotonic.ts';
+
+export interface Entry {
+  readonly key: string;
+  readonly value: string;
+  /** Unique within one member's values, so it also identifies the entry. */
+  readonly version: number;
+  /** When the owner set it, by our clock. */
+  readonly setAt: MonotonicMs;
+}
+
+export interface DeltaEntry extends Omit<Entry, 'setAt'> {
+  readonly ageMs: number;
+}
+
+export interface Delta {
+  /** The delta only makes sense to a receiver that has at least this version. */
+  readonly since: number;
+  readonly version: number;
+  readonly changed: readonly DeltaEntry[];
+  /** The versions of the older entries that still exist. */
+  readonly kept: readonly number[];
+}
+
+/** Null deletes a key. */
+export type ValueChanges = Readonly<Record<string, string | null>>;
+
+/** A peer's claim must not push our versions beyond what a packet can carry. */
+const REWRITE_VERSION_MAX = 2 ** 52;
+
+/** Immutable, so comparing references tells whether anything has changed. */
+export class Values {
+  static readonly NONE = new Values(0, []);
+  readonly version: number;
+  readonly entries: readonly Entry[];
+
+  private constructor(version: number, entries: readonly Entry[]) {
+    this.version = version;
+    this.entries = entries;
+  }
+
+  entry(key: string): Entry | undefined {
+    return this.entries.find((entry) => entry.key === key);
+  }
+
+  get(key: string): string | undefined {
+    return this.entry(key)?.value;
+  }
+
+  with(changes: ValueChanges, now: MonotonicMs): Values {
+    let values: Values = this;
+    for (const [key, value] of Object.entries(changes)) {
+      if ((values.get(key) ?? null) === value) continue;
+      const version = values.version + 1;
+      const entries = values.entries.filter((entry) => entry.key !== key);
+      if (value !== null) entries.push({ key, value, version, setAt: now });
+      values = new Values(version, entries);
+    }
+    return values;
+  }
+
+  /** The same entries under a new version. */
+  withNextVersion(): Values {
+    return new Values(this.version + 1, this.entries);
+  }
+
+  /** The same entries, all newer than `version`, so that they replace any copy up to that. */
+  rewrittenAfter(version: number): Values {
+    const first = Math.min(version, REWRITE_VERSION_MAX) + 1;
+    const entries = this.entries.map((entry, i) => ({ ...entry, version: first + i }));
+    return new Values(first + entries.length, entries);
+  }
+
+  deltaSince(since: number, now: MonotonicMs): Delta {
+    const changed: DeltaEntry[] = [];
+    const kept: number[] = [];
+    for (const { key, value, version, setAt } of this.entries) {
+      if (version > since) changed.push({ key, value, version, ageMs: Math.max(0, now - setAt) });
+      else kept.push(version);
+    }
+    return { since, version: this.version, changed, kept };
+  }
+
+  /** An old or duplicated delta changes nothing, and neither does one that follows a gap. */
+  merge({ since, version, changed, kept }: Delta, now: MonotonicMs): Values {
+    if (version <= this.version || since > this.version) return this;
+    const entries = this.entries.filter((entry) => kept.includes(entry.version));
+    for (const { ageMs, ...entry } of changed) {
+      entries.push({ ...entry, setAt: asMonotonic(now - ageMs) });
+    }
+    return new Values(version, entries);
+  }
+}
