@@ -10,8 +10,8 @@ import { isNativeError } from 'node:util/types';
 import { LockError, type ScheduleOptions } from './cluster.ts';
 import { hasStopped } from './holding.ts';
 import { warnOfWait } from './lock-requester.ts';
-import type { LockSource, ObtainOptions } from './lock-source.ts';
-import { type LastTick, sleepUntil, type Timetable } from './timetable.ts';
+import type { LastTick, LockSource, ObtainOptions } from './lock-source.ts';
+import { sleepUntil, type Timetable } from './timetable.ts';
 
 /** Another host's clock may be this far behind, so it may still start a run we've given up on. */
 const CLOCK_SKEW_MS = 1000;

@@ -12,7 +12,6 @@ import type {
   LockWait,
   Unavailable,
 } from './cluster.ts';
-import type { LastTick } from './timetable.ts';
 
 /** A lock that `LockSource` has obtained. */
 export interface ObtainedLock extends Omit<Lock, 'lost'> {
@@ -84,6 +83,16 @@ export interface LockSource {
     waitSignal: AbortSignal,
   ): Promise<number>;
   query(options?: Abortable): Promise<LocksSnapshot>;
+}
+
+/** The last run of a job, as the cluster remembers it. */
+export interface LastTick {
+  readonly atMs: number;
+  /**
+   * When its program expected the next run, or 0 for never. If the schedule has been edited since,
+   * this may not be one of our ticks.
+   */
+  readonly nextMs: number;
 }
 
 /** A tick's place on its schedule. A time that doesn't exist is infinite. */

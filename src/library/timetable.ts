@@ -4,6 +4,7 @@
 import { Cron } from 'croner';
 import { clearInterval, setInterval } from '../base/real-timers.ts';
 import { isSameRun } from '../jobs/period.ts';
+import type { LastTick } from './lock-source.ts';
 
 /** Agents record a job's last tick in whole seconds. */
 const INTERVAL_STEP_MS = 1000;
@@ -12,16 +13,6 @@ const CATCH_UP_MS_MIN = 1000;
 const CLOCK_POLL_MS = 10_000;
 /** The longest delay that `setTimeout` accepts. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
-
-/** The last run of a job, as the cluster remembers it. */
-export interface LastTick {
-  readonly atMs: number;
-  /**
-   * When its program expected the next run, or 0 for never. If the schedule has been edited since,
-   * this may not be one of our ticks.
-   */
-  readonly nextMs: number;
-}
 
 export interface DueRun {
   readonly atMs: number;
