@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { TAG_TTL_MS } from '../../src/api-types.ts';
-import { reportLockName } from '../../src/library/lock-source.ts';
+import { reportLockName } from '../../src/library/locks/lock-source.ts';
 import { TAG_LIMITS } from '../../src/membership/values/tags.ts';
 import { NAMESPACES } from '../../src/quorum/cluster-state-types.ts';
 import { LIMITS } from '../../src/quorum/message.ts';

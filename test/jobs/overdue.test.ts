@@ -6,7 +6,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { afterEach, expect, test, vi } from 'vitest';
 import { lastRuns } from '../../src/jobs/last-run.ts';
-import { Timetable } from '../../src/library/timetable.ts';
+import { Timetable } from '../../src/library/scheduled-jobs/timetable.ts';
 import { startedAgent } from '../support/agents/in-process.ts';
 import { PLAIN, run } from '../support/fakes/cli.ts';
 import { ran } from '../support/programs/third-party.ts';

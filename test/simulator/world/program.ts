@@ -2,7 +2,7 @@
 // its own event loop.
 //
 // The lease holder (run/lease-holder.ts) and the agent's registry are production code. We
-// simulate what library/held-lock.ts connects the holder to: the event loop, the callback and, for
+// simulate what library/locks/held-lock.ts connects the holder to: the event loop, the callback and, for
 // `overrun: 'kill'`, the guard. While the event loop is blocked, timers and answers wait for its
 // next turn.
 

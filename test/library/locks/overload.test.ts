@@ -5,9 +5,9 @@
 
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { connect } from '../../src/library/index.ts';
-import { PERMITS } from '../../src/library/permits.ts';
-import { HOST_CLOCKS, instantOf } from '../../src/run/deadline.ts';
+import { connect } from '../../../src/library/index.ts';
+import { PERMITS } from '../../../src/library/locks/permits.ts';
+import { HOST_CLOCKS, instantOf } from '../../../src/run/deadline.ts';
 
 const GRANT_STEPS = 16;
 const TIMEOUT_STEPS = 3 * GRANT_STEPS;
@@ -28,7 +28,7 @@ async function pass(steps: number): Promise<void> {
 }
 
 // An agent that grants any lock after GRANT_STEPS. Its token is the `graceMs` that was asked for.
-vi.mock('../../src/run/lease-client.ts', () => ({
+vi.mock('../../../src/run/lease-client.ts', () => ({
   LeaseClient: class {
     readonly #grant;
     close = (): void => {};

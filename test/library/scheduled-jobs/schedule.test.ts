@@ -2,14 +2,14 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { locksPath } from '../../src/client/sockets.ts';
-import type { LockHistoryJson } from '../../src/jobs/job-types.ts';
-import { type Cluster, connect, LockError, type ScheduledRun } from '../../src/library/index.ts';
-import { Timetable } from '../../src/library/timetable.ts';
-import { startedAgent, type TestAgent, threeAgents } from '../support/agents/in-process.ts';
-import { program } from '../support/agents/library-program.ts';
-import { exampleOf } from '../support/markdown.ts';
-import { until } from '../support/until.ts';
+import { locksPath } from '../../../src/client/sockets.ts';
+import type { LockHistoryJson } from '../../../src/jobs/job-types.ts';
+import { type Cluster, connect, LockError, type ScheduledRun } from '../../../src/library/index.ts';
+import { Timetable } from '../../../src/library/scheduled-jobs/timetable.ts';
+import { startedAgent, type TestAgent, threeAgents } from '../../support/agents/in-process.ts';
+import { program } from '../../support/agents/library-program.ts';
+import { exampleOf } from '../../support/markdown.ts';
+import { until } from '../../support/until.ts';
 
 function withoutAgent(): Cluster {
   const cluster = connect({ socketPath: '/nowhere/q.sock' });

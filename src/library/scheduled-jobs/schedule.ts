@@ -6,30 +6,30 @@
 // tick, so one host runs the job and the rest are told that it's done.
 
 import { setMaxListeners } from 'node:events';
-import { LOCK_NAME } from '../api-types.ts';
-import { assert } from '../base/pure/assert.ts';
-import { clearInterval, setInterval } from '../base/real-timers.ts';
-import { anySignal } from '../client/any-signal.ts';
-import { finishMsOf } from '../run/lease-holder.ts';
-import type { Closing } from './closing.ts';
+import { LOCK_NAME } from '../../api-types.ts';
+import { assert } from '../../base/pure/assert.ts';
+import { clearInterval, setInterval } from '../../base/real-timers.ts';
+import { anySignal } from '../../client/any-signal.ts';
+import { finishMsOf } from '../../run/lease-holder.ts';
 import {
   type Lock,
   LockError,
   type ScheduledJob,
   type ScheduledRun,
   type ScheduleOptions,
-} from './cluster.ts';
-import { hasStopped, isInterruption, runHolding } from './holding.ts';
-import { interruptedError, JobReporter } from './job-reporter.ts';
-import { checkUsage, SCHEDULE_OPTIONS } from './lock-arguments.ts';
-import type { LockRequester } from './lock-requester.ts';
+} from '../cluster.ts';
+import type { Closing } from '../locks/closing.ts';
+import { hasStopped, isInterruption, runHolding } from '../locks/holding.ts';
+import { checkUsage, SCHEDULE_OPTIONS } from '../locks/lock-arguments.ts';
+import type { LockRequester } from '../locks/lock-requester.ts';
 import {
   type LastTick,
   type LockSource,
   type ObtainedLock,
   type ObtainResult,
   reportLockName,
-} from './lock-source.ts';
+} from '../locks/lock-source.ts';
+import { interruptedError, JobReporter } from './job-reporter.ts';
 import { type DueRun, sleepUntil, Timetable } from './timetable.ts';
 
 /** Twice within the five minutes that the agents wait before they call a job overdue. */

@@ -4,7 +4,7 @@
 // keeps that lock from all other hosts. We can't refuse such a request, because nothing tells us
 // who awaits it: it may just as well be a follow-up, or come from an unrelated handler.
 
-import { clearTimeout, setTimeout } from '../base/real-timers.ts';
+import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
 
 const WARN_AFTER_MS = 5000;
 

@@ -1,9 +1,9 @@
 // Asks the source for a lock, and tells the program why it has to wait.
 
-import { isInternalLock, LOCK_NAME, LOCK_NAME_RULE } from '../api-types.ts';
-import { escapeText } from '../base/escape.ts';
-import type { ApiError, ApiUnreachable } from '../client/http-client.ts';
-import { LockError, type LockOptions, type LockWait } from './cluster.ts';
+import { isInternalLock, LOCK_NAME, LOCK_NAME_RULE } from '../../api-types.ts';
+import { escapeText } from '../../base/escape.ts';
+import type { ApiError, ApiUnreachable } from '../../client/http-client.ts';
+import { LockError, type LockOptions, type LockWait } from '../cluster.ts';
 import type { LockSource, ObtainOptions, ObtainResult } from './lock-source.ts';
 import { ownLocks, watchForSelfDeadlock } from './self-deadlock.ts';
 

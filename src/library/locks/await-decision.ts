@@ -3,10 +3,10 @@
 // A job requests its lock with a tick, which is the scheduled time of one run. The cluster grants
 // each tick only once, and tells all other hosts that it has already run.
 
-import type { LeaseHeldJson, LeaseMessageJson } from '../api-types.ts';
-import type { LeaseClient } from '../run/lease-client.ts';
-import { isHeld } from '../run/lease-holder.ts';
-import { LockError, type Unavailable } from './cluster.ts';
+import type { LeaseHeldJson, LeaseMessageJson } from '../../api-types.ts';
+import type { LeaseClient } from '../../run/lease-client.ts';
+import { isHeld } from '../../run/lease-holder.ts';
+import { LockError, type Unavailable } from '../cluster.ts';
 import { type ObtainOptions, type UnavailableResult, unavailable } from './lock-source.ts';
 
 export type Decision =

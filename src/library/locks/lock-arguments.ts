@@ -4,8 +4,8 @@
 // misspelled `overrun: 'kill'`, the program would seem fine until the day two hosts work at once.
 
 import { isDate } from 'node:util/types';
-import { GRACE_MS } from '../api-types.ts';
-import type { LockOptions, ScheduleOptions } from './cluster.ts';
+import { GRACE_MS } from '../../api-types.ts';
+import type { LockOptions, ScheduleOptions } from '../cluster.ts';
 
 export const HOLD_OPTIONS = ['signal', 'slots', 'priority', 'overrun', 'graceMs', 'onWait'];
 export const REQUEST_OPTIONS = [...HOLD_OPTIONS, 'ifAvailable', 'tick'];

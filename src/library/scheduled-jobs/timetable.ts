@@ -2,9 +2,9 @@
 // milliseconds. A tick is one of the times on the schedule.
 
 import { Cron } from 'croner';
-import { clearInterval, setInterval } from '../base/real-timers.ts';
-import { isSameRun } from '../jobs/period.ts';
-import type { LastTick } from './lock-source.ts';
+import { clearInterval, setInterval } from '../../base/real-timers.ts';
+import { isSameRun } from '../../jobs/period.ts';
+import type { LastTick } from '../locks/lock-source.ts';
 
 /** Agents record a job's last tick in whole seconds. */
 const INTERVAL_STEP_MS = 1000;

@@ -2,15 +2,15 @@
 
 import { setMaxListeners } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { LeaseHeldJson } from '../../src/api-types.ts';
-import { renewBlocking } from '../../src/library/blocking-renewal.ts';
-import { LockError } from '../../src/library/cluster.ts';
-import { HeldLock } from '../../src/library/held-lock.ts';
-import { HOST_CLOCKS, instantOf } from '../../src/run/deadline.ts';
-import type { LeaseClient } from '../../src/run/lease-client.ts';
+import type { LeaseHeldJson } from '../../../src/api-types.ts';
+import { LockError } from '../../../src/library/cluster.ts';
+import { renewBlocking } from '../../../src/library/locks/blocking-renewal.ts';
+import { HeldLock } from '../../../src/library/locks/held-lock.ts';
+import { HOST_CLOCKS, instantOf } from '../../../src/run/deadline.ts';
+import type { LeaseClient } from '../../../src/run/lease-client.ts';
 
-vi.mock('../../src/library/blocking-renewal.ts');
-vi.mock('../../src/base/real-timers.ts', () => ({
+vi.mock('../../../src/library/locks/blocking-renewal.ts');
+vi.mock('../../../src/base/real-timers.ts', () => ({
   setTimeout: (callback: () => void, ms: number) => setTimeout(callback, ms),
   clearTimeout: (timer?: NodeJS.Timeout) => clearTimeout(timer),
 }));

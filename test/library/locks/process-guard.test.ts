@@ -2,11 +2,11 @@
 
 import { createConnection } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
-import type { LeaseMessageJson } from '../../src/api-types.ts';
-import { startedAgent } from '../support/agents/in-process.ts';
-import { program } from '../support/agents/library-program.ts';
-import { fakeApi } from '../support/fakes/cli.ts';
-import { ended } from '../support/programs/child.ts';
+import type { LeaseMessageJson } from '../../../src/api-types.ts';
+import { startedAgent } from '../../support/agents/in-process.ts';
+import { program } from '../../support/agents/library-program.ts';
+import { fakeApi } from '../../support/fakes/cli.ts';
+import { ended } from '../../support/programs/child.ts';
 
 test('a program can both wait for a lock and hold it for longer than one lease', {
   tags: 'slow',

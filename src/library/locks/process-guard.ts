@@ -8,9 +8,9 @@
 // with the process. We start it with the first request rather than the first grant, because it
 // takes longer to start than the voters take to decide.
 
-import { hrMs } from '../base/boot-clock.ts';
-import { DeadlineGuard } from '../run/deadline-guard.ts';
-import { LockError } from './cluster.ts';
+import { hrMs } from '../../base/boot-clock.ts';
+import { DeadlineGuard } from '../../run/deadline-guard.ts';
+import { LockError } from '../cluster.ts';
 
 /** A lock whose callback is running. */
 export interface Guarded {

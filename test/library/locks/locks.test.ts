@@ -7,23 +7,23 @@ import { chmodSync, readFileSync, symlinkSync } from 'node:fs';
 import { createConnection, createServer, type Socket } from 'node:net';
 import { dirname, join } from 'node:path';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { connect as connectHttp } from '../../src/client/http-client.ts';
-import { locksPath } from '../../src/client/sockets.ts';
+import { connect as connectHttp } from '../../../src/client/http-client.ts';
+import { locksPath } from '../../../src/client/sockets.ts';
 import {
   ApiUnreachable,
   connect,
   type Lock,
   LockError,
   type LockWait,
-} from '../../src/library/index.ts';
-import { PERMITS } from '../../src/library/permits.ts';
-import { startedAgent, type TestAgent, threeAgents } from '../support/agents/in-process.ts';
-import { program } from '../support/agents/library-program.ts';
-import { serviceJson } from '../support/data/services.ts';
-import { bundleChild, ended, signalTree, startChild } from '../support/programs/child.ts';
-import { GUARD_SHELLS, pathWith } from '../support/programs/shells.ts';
-import { temporaryDir } from '../support/temporary.ts';
-import { until } from '../support/until.ts';
+} from '../../../src/library/index.ts';
+import { PERMITS } from '../../../src/library/locks/permits.ts';
+import { startedAgent, type TestAgent, threeAgents } from '../../support/agents/in-process.ts';
+import { program } from '../../support/agents/library-program.ts';
+import { serviceJson } from '../../support/data/services.ts';
+import { bundleChild, ended, signalTree, startChild } from '../../support/programs/child.ts';
+import { GUARD_SHELLS, pathWith } from '../../support/programs/shells.ts';
+import { temporaryDir } from '../../support/temporary.ts';
+import { until } from '../../support/until.ts';
 
 /**
  * A program that takes a lock and then blocks its event loop forever, logging to a file for as long

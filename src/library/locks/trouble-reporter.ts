@@ -1,7 +1,7 @@
 // Tells a program why it is waiting for its agent, once per outage: right away if it's urgent, and
 // otherwise only if the outage lasts.
 
-import type { ApiError, ApiUnreachable } from '../client/http-client.ts';
+import type { ApiError, ApiUnreachable } from '../../client/http-client.ts';
 import type { ObtainOptions } from './lock-source.ts';
 
 /** An agent that we've heard from may be down or cut off for this long before we warn. */

@@ -2,7 +2,7 @@
 // `quorate/testing`. A source only obtains locks. Everything that a program can observe about its
 // callback happens above it, so tests get the same behavior as production.
 
-import type { ApiError, ApiUnreachable } from '../client/http-client.ts';
+import type { ApiError, ApiUnreachable } from '../../client/http-client.ts';
 import type {
   Abortable,
   Lock,
@@ -11,7 +11,7 @@ import type {
   LocksSnapshot,
   LockWait,
   Unavailable,
-} from './cluster.ts';
+} from '../cluster.ts';
 
 /** A lock that `LockSource` has obtained. */
 export interface ObtainedLock extends Omit<Lock, 'lost'> {

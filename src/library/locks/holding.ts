@@ -10,9 +10,9 @@
 // `request()`, like a scheduled job, first gets time to finish (`finishMsOf`).
 
 import { setMaxListeners } from 'node:events';
-import { clearTimeout, setTimeout } from '../base/real-timers.ts';
-import { INTERRUPTED } from '../jobs/period.ts';
-import { type AcquiredLock, type Lock, LockError, type LockErrorCode } from './cluster.ts';
+import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
+import { INTERRUPTED } from '../../jobs/period.ts';
+import { type AcquiredLock, type Lock, LockError, type LockErrorCode } from '../cluster.ts';
 import type { ObtainedLock } from './lock-source.ts';
 import { ownLocks } from './self-deadlock.ts';
 

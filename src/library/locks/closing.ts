@@ -5,12 +5,12 @@
 // told to stop first, and everything else only once they are over.
 
 import { setMaxListeners } from 'node:events';
-import { GRACE_MS } from '../api-types.ts';
-import { clearTimeout, setTimeout } from '../base/real-timers.ts';
-import { describeWait } from '../base/running-work.ts';
-import { anySignal } from '../client/any-signal.ts';
-import { finishMsOf } from '../run/lease-holder.ts';
-import { LockError } from './cluster.ts';
+import { GRACE_MS } from '../../api-types.ts';
+import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
+import { describeWait } from '../../base/running-work.ts';
+import { anySignal } from '../../client/any-signal.ts';
+import { finishMsOf } from '../../run/lease-holder.ts';
+import { LockError } from '../cluster.ts';
 
 /** Most work has ended by then, so an ordinary `close` prints nothing. */
 const EXPLAIN_CLOSE_AFTER_MS = 3000;

@@ -9,10 +9,10 @@ import { join } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, onTestFinished, test } from 'vitest';
-import { connect } from '../../src/library/index.ts';
-import { PERMITS } from '../../src/library/permits.ts';
-import { temporaryDir } from '../support/temporary.ts';
-import { until } from '../support/until.ts';
+import { connect } from '../../../src/library/index.ts';
+import { PERMITS } from '../../../src/library/locks/permits.ts';
+import { temporaryDir } from '../../support/temporary.ts';
+import { until } from '../../support/until.ts';
 
 /**
  * Grants the locks that are named `free-…`. Any other name starts with the reason that it has to

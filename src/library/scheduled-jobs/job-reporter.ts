@@ -7,10 +7,10 @@
 
 import { inspect } from 'node:util';
 import { isNativeError } from 'node:util/types';
-import { LockError, type ScheduleOptions } from './cluster.ts';
-import { hasStopped } from './holding.ts';
-import { warnOfWait } from './lock-requester.ts';
-import type { LastTick, LockSource, ObtainOptions } from './lock-source.ts';
+import { LockError, type ScheduleOptions } from '../cluster.ts';
+import { hasStopped } from '../locks/holding.ts';
+import { warnOfWait } from '../locks/lock-requester.ts';
+import type { LastTick, LockSource, ObtainOptions } from '../locks/lock-source.ts';
 import { sleepUntil, type Timetable } from './timetable.ts';
 
 /** Another host's clock may be this far behind, so it may still start a run we've given up on. */

@@ -6,11 +6,11 @@
 
 import { readSync, writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
-import type { LeasesJson } from '../api-types.ts';
-import { hrMs } from '../base/boot-clock.ts';
-import { openSocket } from '../client/sockets.ts';
-import { HOST_CLOCKS, instantOf } from '../run/deadline.ts';
-import type { RenewalResult } from '../run/lease-holder.ts';
+import type { LeasesJson } from '../../api-types.ts';
+import { hrMs } from '../../base/boot-clock.ts';
+import { openSocket } from '../../client/sockets.ts';
+import { HOST_CLOCKS, instantOf } from '../../run/deadline.ts';
+import type { RenewalResult } from '../../run/lease-holder.ts';
 
 const POLL_MS = 1;
 

@@ -3,9 +3,9 @@
 // @module-tag user-namespaces
 
 import { expect, test } from 'vitest';
-import { startedAgent } from '../support/agents/in-process.ts';
-import { program } from '../support/agents/library-program.ts';
-import { until } from '../support/until.ts';
+import { startedAgent } from '../../support/agents/in-process.ts';
+import { program } from '../../support/agents/library-program.ts';
+import { until } from '../../support/until.ts';
 
 test('a job that dies with its container is reported', async () => {
   const { socketPath, cluster, api } = await startedAgent();

@@ -5,13 +5,13 @@
 // after a loss, we either print a warning or, for `overrun: 'kill'`, let the guard kill this
 // process.
 
-import type { LeaseHeldJson } from '../api-types.ts';
-import { clearTimeout, setTimeout } from '../base/real-timers.ts';
-import { HOST_CLOCKS, type Instant, instantOf } from '../run/deadline.ts';
-import type { LeaseClient } from '../run/lease-client.ts';
-import { type HolderEffect, type HolderInput, LeaseHolder } from '../run/lease-holder.ts';
+import type { LeaseHeldJson } from '../../api-types.ts';
+import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
+import { HOST_CLOCKS, type Instant, instantOf } from '../../run/deadline.ts';
+import type { LeaseClient } from '../../run/lease-client.ts';
+import { type HolderEffect, type HolderInput, LeaseHolder } from '../../run/lease-holder.ts';
+import { LockError } from '../cluster.ts';
 import { renewBlocking } from './blocking-renewal.ts';
-import { LockError } from './cluster.ts';
 import type { ObtainedLock } from './lock-source.ts';
 import { permitsFor } from './permits.ts';
 import { processGuard } from './process-guard.ts';

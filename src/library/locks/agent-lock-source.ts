@@ -6,16 +6,16 @@
 // why it is waiting.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { GRACE_MS, type LeaseHeldJson, type LeaseMessageJson } from '../api-types.ts';
-import { ownProcess } from '../base/process-id.ts';
-import { anySignal } from '../client/any-signal.ts';
-import { ApiError, ApiUnreachable, type Client, isTemporary } from '../client/http-client.ts';
-import type { LockHistoryJson } from '../jobs/job-types.ts';
-import { type LockOrJob, UNIX_S_MAX } from '../jobs/period.ts';
-import { LeaseClient } from '../run/lease-client.ts';
-import { isHeld } from '../run/lease-holder.ts';
+import { GRACE_MS, type LeaseHeldJson, type LeaseMessageJson } from '../../api-types.ts';
+import { ownProcess } from '../../base/process-id.ts';
+import { anySignal } from '../../client/any-signal.ts';
+import { ApiError, ApiUnreachable, type Client, isTemporary } from '../../client/http-client.ts';
+import type { LockHistoryJson } from '../../jobs/job-types.ts';
+import { type LockOrJob, UNIX_S_MAX } from '../../jobs/period.ts';
+import { LeaseClient } from '../../run/lease-client.ts';
+import { isHeld } from '../../run/lease-holder.ts';
+import { type Abortable, LockError, type LocksSnapshot } from '../cluster.ts';
 import { awaitDecision } from './await-decision.ts';
-import { type Abortable, LockError, type LocksSnapshot } from './cluster.ts';
 import { HeldLock } from './held-lock.ts';
 import { waitInQueue } from './lock-queue.ts';
 import {
