@@ -1,11 +1,12 @@
 // The table of all other members, with the indexes that keep every lookup independent of its size.
+// merge.ts enters the counters that we receive.
 
 import { type Incarnation, sameIncarnation, shortKeyOf } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';
-import { asMonotonic, LONG_AGO, type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
+import { LONG_AGO, type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
 import type { Random } from '../../base/pure/random.ts';
 import type { Timings } from '../../base/pure/timings.ts';
-import { type DigestEntry, type Header, LIST_LIMITS } from '../messages.ts';
+import { LIST_LIMITS } from '../messages.ts';
 import { bucketOf, Checksums } from './checksums.ts';
 import { Forgotten } from './forgotten.ts';
 import type { Member } from './member.ts';
@@ -225,25 +226,18 @@ export class MemberList {
     this.#changed.add(member);
   }
 
-  /** Records the heartbeat in a packet that came straight from the member. */
-  mergeHeader(member: Member, header: Header, source: Address, now: MonotonicMs): void {
-    if (member.source !== source) {
-      if (member.source !== null) this.#bySource.delete(member.source, member);
-      this.#bySource.add(source, member);
-      member.source = source;
-    }
-    this.setCluster(member, header.clusterHash);
-    if (header.counter >= member.counter) member.load = header.load;
-    if (member.counter === 0) this.markChanged(member);
-    const isAfterGap = !this.isHeardDirectly(member, now);
-    const isFirst = member.directAt === LONG_AGO;
-    const { sentAtByAge } = member;
-    member.mergeDirectCounter(header.counter, now, isAfterGap);
-    this.#markOvertaken(member, sentAtByAge);
-    if (!isFirst) return;
-    // A new process replaces all older ones at its address, since only one can have the port.
+  /** Records the address that the member's packets come from. */
+  setSource(member: Member, source: Address): void {
+    if (member.source === source) return;
+    if (member.source !== null) this.#bySource.delete(member.source, member);
+    this.#bySource.add(source, member);
+    member.source = source;
+  }
+
+  /** Marks the older processes at this address as replaced, since only one can have the port. */
+  replaceOlderAt(source: Address, successor: Member, now: MonotonicMs): void {
     for (const earlier of this.#bySource.get(source)) {
-      if (earlier.beganAt < member.beganAt) this.#setReplacedAt(earlier, now);
+      if (earlier.beganAt < successor.beganAt) this.#setReplacedAt(earlier, now);
     }
   }
 
@@ -263,34 +257,11 @@ export class MemberList {
     this.markChanged(member);
   }
 
-  /** Records a heartbeat that somebody else reports. Returns false if ours is at least as high. */
-  mergeEntry(member: Member, { counter, ageMs, load }: DigestEntry, now: MonotonicMs): boolean {
-    if (counter <= member.counter) return false;
-    if (member.counter === 0) this.markChanged(member);
-    const sentAt = asMonotonic(now - ageMs);
-    const { sentAtByAge } = member;
-    // The reported age calibrates the member's clock only once. If every report did, errors would
-    // feed on each other as they travel around the cluster.
-    member.mergeCounter(counter, member.calibratedAt === LONG_AGO ? sentAt : now, sentAt);
-    this.#markOvertaken(member, sentAtByAge);
-    member.load = load;
-    return true;
-  }
-
-  /** Records the heartbeat in a packet that was relayed, or came over TCP. */
-  mergeRelayed(incarnation: Incarnation, counter: number, now: MonotonicMs): void {
-    const member = this.get(incarnation);
-    if (member === undefined) return;
-    const { sentAtByAge } = member;
-    member.mergeCounter(counter, now);
-    this.#markOvertaken(member, sentAtByAge);
-  }
-
   /**
    * Marks a member as changed once its heartbeat is newer than that of another with the same name,
    * because users may be shown whichever we heard from last.
    */
-  #markOvertaken(member: Member, seenBefore: MonotonicMs): void {
+  markOvertaken(member: Member, seenBefore: MonotonicMs): void {
     for (const other of this.#byName.get(member.info.name)) {
       const isOvertaken = seenBefore <= other.sentAtByAge && other.sentAtByAge < member.sentAtByAge;
       if (isOvertaken) this.markChanged(member);

@@ -7,6 +7,7 @@ import { type Address, incarnationOf } from '../../base/pure/ids.ts';
 import type { LocalMember } from '../list/local-member.ts';
 import { Member } from '../list/member.ts';
 import type { MemberList } from '../list/member-list.ts';
+import { mergeHeader } from '../list/merge.ts';
 import type {
   GossipDropReason,
   GossipMessage,
@@ -67,7 +68,7 @@ export class Introductions {
       }
     }
     const member = this.#list.get(header.sender);
-    if (member !== undefined) this.#list.mergeHeader(member, header, from, step.now);
+    if (member !== undefined) mergeHeader(this.#list, member, header, from, step.now);
     if (message?.kind === 'who') this.#answer(message, from, member, step);
     else if (member === undefined) this.requestIntroduction(header.sender, from, step);
     return member;

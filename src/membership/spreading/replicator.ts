@@ -13,6 +13,7 @@ import { checksumOf } from '../list/checksums.ts';
 import type { LocalMember } from '../list/local-member.ts';
 import { DEPARTED, Member } from '../list/member.ts';
 import type { MemberList } from '../list/member-list.ts';
+import { mergeEntry } from '../list/merge.ts';
 import {
   type DigestEntry,
   type GossipStep,
@@ -160,7 +161,7 @@ export class Replicator {
     if (member.directAt === LONG_AGO || member.clusterHash === 0) {
       this.#list.setCluster(member, clusterHash);
     }
-    this.#list.mergeEntry(member, entry, step.now);
+    mergeEntry(this.#list, member, entry, step.now);
     this.#list.markChanged(member);
     return member;
   }

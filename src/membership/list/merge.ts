@@ -1,0 +1,62 @@
+// Merges the heartbeat counters that we receive into our list. A counter can reach us in three ways,
+// and in each of them the highest one wins (`Member.mergeCounter`).
+
+import type { Incarnation } from '../../base/pure/hash.ts';
+import type { Address } from '../../base/pure/ids.ts';
+import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
+import type { DigestEntry, Header } from '../messages.ts';
+import type { Member } from './member.ts';
+import type { MemberList } from './member-list.ts';
+
+/** Records a heartbeat that somebody else reports. Returns false if ours is at least as high. */
+export function mergeEntry(
+  list: MemberList,
+  member: Member,
+  { counter, ageMs, load }: DigestEntry,
+  now: MonotonicMs,
+): boolean {
+  if (counter <= member.counter) return false;
+  if (member.counter === 0) list.markChanged(member);
+  const sentAt = asMonotonic(now - ageMs);
+  const { sentAtByAge } = member;
+  // The reported age calibrates the member's clock only once. If every report did, errors would
+  // feed on each other as they travel around the cluster.
+  member.mergeCounter(counter, member.calibratedAt === LONG_AGO ? sentAt : now, sentAt);
+  list.markOvertaken(member, sentAtByAge);
+  member.load = load;
+  return true;
+}
+
+/** Records the heartbeat in a packet that came straight from the member. */
+export function mergeHeader(
+  list: MemberList,
+  member: Member,
+  header: Header,
+  source: Address,
+  now: MonotonicMs,
+): void {
+  list.setSource(member, source);
+  list.setCluster(member, header.clusterHash);
+  if (header.counter >= member.counter) member.load = header.load;
+  if (member.counter === 0) list.markChanged(member);
+  const isAfterGap = !list.isHeardDirectly(member, now);
+  const isFirst = member.directAt === LONG_AGO;
+  const { sentAtByAge } = member;
+  member.mergeDirectCounter(header.counter, now, isAfterGap);
+  list.markOvertaken(member, sentAtByAge);
+  if (isFirst) list.replaceOlderAt(source, member, now);
+}
+
+/** Records the heartbeat in a packet that was relayed, or came over TCP. */
+export function mergeRelayed(
+  list: MemberList,
+  incarnation: Incarnation,
+  counter: number,
+  now: MonotonicMs,
+): void {
+  const member = list.get(incarnation);
+  if (member === undefined) return;
+  const { sentAtByAge } = member;
+  member.mergeCounter(counter, now);
+  list.markOvertaken(member, sentAtByAge);
+}
