@@ -52,6 +52,16 @@ test('a core folder only imports those above it in the table, and outsiders only
   expect(inside).toEqual([]);
 });
 
+test.each([
+  ['membership', 'The member list'],
+  ['library', 'The library'],
+])('each folder in %s is in its table, and only imports those above it', (parent, heading) => {
+  const rows = foldersIn(heading);
+  const folders = new Set(files.map(dirname).filter((folder) => dirname(folder) === parent));
+  expect(new Set(rows.flat())).toEqual(folders);
+  expect(forbiddenImports(rows)).toEqual([]);
+});
+
 test('membership imports nothing but itself and base/pure', () => {
   const membershipImports = imports.filter(({ file }) => file.startsWith('src/membership/'));
   expect(
