@@ -10,12 +10,12 @@
 // suspect's place in the count, or a rollout that replaces hosts would look like a partition. Lists
 // differ, so the result is an opinion. Nothing exclusive may rely on it.
 
-import { type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
-import { roundMs } from '../../base/pure/timings.ts';
+import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { LocalMember } from '../list/local-member.ts';
 import type { MemberList } from '../list/member-list.ts';
 import type { Answer } from '../messages.ts';
 import type { MembershipOptions, UpperLayer } from '../options.ts';
+import { CatchUp } from './catch-up.ts';
 import { type FailureDetector, FOLLOW_UPS } from './failure-detector.ts';
 
 /** `unknown`: our list is still settling, so the hosts that it lacks or suspects may be fine. */
@@ -23,7 +23,7 @@ export type Side = 'majority' | 'minority' | 'unknown';
 
 /** The states, and what each tells users. `HeadCount.#nextState` has all the transitions. */
 const SIDE_BY_STATE = {
-  /** We don't have the whole list yet. */
+  /** We don't have the whole list yet (catch-up.ts). */
   joining: 'unknown',
   /** We reach more than half of the fleet. */
   connected: 'majority',
@@ -42,19 +42,13 @@ type State = keyof typeof SIDE_BY_STATE;
 
 /** How long a suspect still counts as part of the fleet. */
 const COUNTED_FOR_MS = 60_000;
-/**
- * Our list is whole once no peer has known more members for this many rounds. One answer isn't
- * enough, because that peer may have just started too.
- */
-const AGREEMENT_ROUNDS = 1.5;
-/** Our peers may know members that we can't take, so we settle for our list after this long. */
-const WHOLE_AFTER_MS = 60_000;
 
 export class HeadCount {
   readonly #above: UpperLayer;
   readonly #self: LocalMember;
   readonly #list: MemberList;
   readonly #detector: FailureDetector;
+  readonly #catchUp: CatchUp;
   readonly #startedAt: MonotonicMs;
   #state: State = 'joining';
   /** When the state last changed, or a suspect last came back. */
@@ -63,19 +57,13 @@ export class HeadCount {
   #fleetSize = 1;
   /** A new agent never learns of suspects, so it takes the fleet's size from cut-off peers. */
   #inherited: { readonly size: number; readonly until: number } | null = null;
-  #firstAnswerAt: number = NEVER;
-  /** The most live members that any peer has reported. */
-  #longestList = 0;
-  /** Since when no peer has known more members than we do. Under churn, checksums seldom agree. */
-  #agreedSince: number = NEVER;
-  #hasCaughtUp = false;
-  #hasWholeList = false;
 
   constructor(options: MembershipOptions, detector: FailureDetector, now: MonotonicMs) {
     this.#above = options.above;
     this.#self = options.self;
     this.#list = options.list;
     this.#detector = detector;
+    this.#catchUp = new CatchUp(options.list);
     this.#startedAt = now;
     this.#changedAt = now;
   }
@@ -87,7 +75,7 @@ export class HeadCount {
 
   /** This agent has just started, and its peers know more members than it does. */
   get isCatchingUp(): boolean {
-    return this.#firstAnswerAt !== NEVER && !this.#hasCaughtUp && !this.#hasWholeList;
+    return this.#catchUp.isBehind;
   }
 
   /**
@@ -95,7 +83,7 @@ export class HeadCount {
    * `isCatchingUp`, this also holds while no peer answers, however long that lasts.
    */
   get awaitsList(): boolean {
-    return !this.#hasWholeList && this.side !== 'majority';
+    return !this.#catchUp.hasWholeList && this.side !== 'majority';
   }
 
   /** Call this at the end of each step. */
@@ -121,7 +109,7 @@ export class HeadCount {
       return now - this.#startedAt < timings.failMs ? 'joining' : 'cut-off';
     }
 
-    const inheritedSize = this.#hasWholeList ? (this.#inherited?.size ?? 0) : 0;
+    const inheritedSize = this.#catchUp.hasWholeList ? (this.#inherited?.size ?? 0) : 0;
     if (isOutnumbered(liveCount, Math.max(this.#fleetSize, inheritedSize))) {
       if (!this.#above.reachesVoters()) return 'cut-off';
       if (state === 'with-voters' || (state === 'outnumbered' && hasSettled)) return 'with-voters';
@@ -129,7 +117,7 @@ export class HeadCount {
     }
 
     if (this.#wasOutnumbered || (state === 'recovering' && !hasSettled)) return 'recovering';
-    if (!this.#hasWholeList) return 'joining';
+    if (!this.#catchUp.hasWholeList) return 'joining';
     // While several hosts flap, one roll call follows another, so we only wait for the first.
     const awaitsRollCall = rollCall.isRunning && rollCall.endedAt < this.#changedAt;
     if (isFollowingUp || (state !== 'connected' && awaitsRollCall)) return 'checking';
@@ -148,7 +136,7 @@ export class HeadCount {
   }
 
   observeAnswer({ liveCount, fleetSize }: Answer, now: MonotonicMs): void {
-    this.#compareLength(liveCount, now);
+    this.#catchUp.observeAnswer(liveCount, now);
 
     if (fleetSize === 0) return;
     if (isOutnumbered(liveCount, fleetSize)) {
@@ -163,22 +151,6 @@ export class HeadCount {
     }
   }
 
-  /**
-   * A peer with a shorter list can't tell us that ours is whole: in a mass join, it's catching up
-   * too. So we go by the longest list that we have heard of. But some of its members may have died
-   * before we learned of them, so we also settle for peers that keep reporting as many as we have.
-   */
-  #compareLength(liveCount: number, now: MonotonicMs): void {
-    const list = this.#list;
-    this.#firstAnswerAt = Math.min(this.#firstAnswerAt, now);
-    this.#longestList = Math.max(this.#longestList, liveCount);
-    this.#hasCaughtUp ||= list.size >= this.#longestList;
-
-    const expected = liveCount < list.liveCount ? this.#longestList : liveCount;
-    this.#agreedSince = expected > list.size ? NEVER : Math.min(this.#agreedSince, now);
-    this.#hasWholeList ||= now - this.#agreedSince >= AGREEMENT_ROUNDS * roundMs(list.timings);
-  }
-
   /** A suspect has turned out to be alive. */
   observeReturn(now: MonotonicMs): void {
     this.#changedAt = now;
@@ -187,7 +159,7 @@ export class HeadCount {
 
   /** Once per round. */
   review(now: MonotonicMs): void {
-    this.#hasWholeList ||= now - this.#firstAnswerAt > WHOLE_AFTER_MS;
+    this.#catchUp.review(now);
     if (this.#inherited !== null && now > this.#inherited.until) this.#inherited = null;
     if (this.#state === 'cut-off') this.#probeCounted(1);
     this.#shrinkFleet(now);
