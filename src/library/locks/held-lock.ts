@@ -3,15 +3,15 @@
 // lease-holder.ts decides when the callback may start and when the lock is lost. This file connects
 // it to the agent, the clock and the callback's `signal`. If the callback is still running T_stop
 // after a loss, we either print a warning or, for `overrun: 'kill'`, let the guard kill this
-// process.
+// process. active-locks.ts has the timer, which all locks share.
 
 import type { LeaseHeldJson } from '../../api-types.ts';
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
-import { HOST_CLOCKS, type Instant, instantOf } from '../../run/deadline.ts';
+import { HOST_CLOCKS, instantOf } from '../../run/deadline.ts';
 import type { LeaseClient } from '../../run/lease-client.ts';
 import { type HolderEffect, type HolderInput, LeaseHolder } from '../../run/lease-holder.ts';
 import { LockError } from '../cluster.ts';
-import { renewBlocking } from './blocking-renewal.ts';
+import { type ActiveLock, activeLocks, recentInstant } from './active-locks.ts';
 import type { ObtainedLock } from './lock-source.ts';
 import { permitsFor } from './permits.ts';
 import { processGuard } from './process-guard.ts';
@@ -21,15 +21,10 @@ const KILL_RESERVE_MS = 100;
 /** After this many leases, we give back a grant that we haven't managed to take up. */
 const TAKE_UP_LEASES_MAX = 2;
 
-/** The locks of this thread that have been granted, and are neither lost nor released. */
-const activeLocks = new Set<HeldLock>();
-/** Those whose callbacks are running, which includes lost ones that are still stopping. */
+/** The locks whose callbacks are running, which includes lost ones that are still stopping. */
 const runningLocks = new Set<HeldLock>();
 
-export class HeldLock implements ObtainedLock {
-  /** One timer ticks for all locks, so that a hundred wake the program no more often than one. */
-  static #ticker: NodeJS.Timeout | undefined;
-
+export class HeldLock implements ObtainedLock, ActiveLock {
   readonly name: string;
   readonly token: number;
   readonly slot: number;
@@ -41,7 +36,7 @@ export class HeldLock implements ObtainedLock {
   /** How long a planned stop waits before it aborts the signal. A loss never waits. */
   finishMs: number;
   #finishTimer: NodeJS.Timeout | undefined;
-  readonly #holder = new LeaseHolder('program');
+  readonly holder = new LeaseHolder('program');
   readonly #aborting = new AbortController();
   /** Settles `begin`. Only the first call counts. */
   #onDecided: (mayStart: boolean) => void = () => {};
@@ -68,8 +63,16 @@ export class HeldLock implements ObtainedLock {
     return this.#aborting.signal;
   }
 
+  get socketPath(): string {
+    return this.#client.socketPath;
+  }
+
+  get clientId(): string {
+    return this.#grant.client;
+  }
+
   remainingMs(): number {
-    return activeLocks.has(this) ? Math.max(0, this.#holder.leftMs(instantOf(HOST_CLOCKS))) : 0;
+    return activeLocks.has(this) ? Math.max(0, this.holder.leftMs(instantOf(HOST_CLOCKS))) : 0;
   }
 
   /**
@@ -88,8 +91,8 @@ export class HeldLock implements ObtainedLock {
     // If every answer is stale when we read it, our requests would keep the lock from other hosts.
     const timeout = setTimeout(cancel, TAKE_UP_LEASES_MAX * this.#grant.leaseMs);
     activeLocks.add(this);
-    this.#step({ kind: 'message', message: this.#grant });
-    HeldLock.#scheduleTick();
+    this.step({ kind: 'message', message: this.#grant });
+    activeLocks.scheduleTick();
     void this.#listen();
 
     const mayStart = (await decided) && !this.signal.aborted && !waitSignal.aborted;
@@ -100,14 +103,14 @@ export class HeldLock implements ObtainedLock {
   }
 
   checkLease(): void {
-    this.#tick();
+    this.tick();
   }
 
-  #tick(): readonly HolderEffect[] {
+  tick(): readonly HolderEffect[] {
     // Blocking for a mere grant could keep running work from learning of a loss, or from stopping.
     // The grant is taken up along with that work's confirmations instead.
-    const mustNotBlock = this.#holder.phase === 'granted' && runningLocks.size > 0;
-    return this.#step({ kind: 'tick', mustNotBlock });
+    const mustNotBlock = this.holder.phase === 'granted' && runningLocks.size > 0;
+    return this.step({ kind: 'tick', mustNotBlock });
   }
 
   abort(reason: LockError): void {
@@ -118,7 +121,7 @@ export class HeldLock implements ObtainedLock {
   lose(error: LockError): void {
     this.#onDecided(false);
     this.abort(error);
-    this.#step({ kind: 'give-up', reason: error.message });
+    this.step({ kind: 'give-up', reason: error.message });
   }
 
   async giveBack(exitCode: number | null): Promise<void> {
@@ -126,7 +129,7 @@ export class HeldLock implements ObtainedLock {
     // lasts. After that, the release goes out even without a permit.
     const patienceMs = Math.floor(this.remainingMs());
     const giveUpAtMs = HOST_CLOCKS.hrMs() + patienceMs;
-    const wasLost = this.#holder.phase === 'lost';
+    const wasLost = this.holder.phase === 'lost';
     this.#end();
     const releasePermit = await permitsFor('release', this.#client.socketPath)
       .acquire(AbortSignal.timeout(patienceMs))
@@ -135,43 +138,17 @@ export class HeldLock implements ObtainedLock {
     releasePermit?.();
   }
 
-  static #scheduleTick(): void {
-    if (HeldLock.#ticker !== undefined || activeLocks.size === 0) return;
-    const now = recentInstant();
-    const delaysMs = [...activeLocks].map((lock) => lock.#holder.tickInMs(now));
-    HeldLock.#ticker = setTimeout(HeldLock.#tickAll, Math.min(...delaysMs));
-  }
-
-  static #tickAll(): void {
-    HeldLock.#ticker = undefined;
-    try {
-      // If one lock renews, all do, so that they share a request whenever each was granted.
-      const locks = [...activeLocks];
-      const others = locks.filter((lock) => lock.#tick()[0]?.kind !== 'renew');
-      if (others.length < locks.length) for (const lock of others) lock.#step({ kind: 'reminder' });
-    } finally {
-      HeldLock.#scheduleTick();
-    }
-  }
-
-  #deactivate(): void {
-    activeLocks.delete(this);
-    if (activeLocks.size > 0) return;
-    clearTimeout(HeldLock.#ticker);
-    HeldLock.#ticker = undefined;
-  }
-
   #end(): void {
     runningLocks.delete(this);
-    this.#deactivate();
+    activeLocks.delete(this);
     clearTimeout(this.#warningTimer);
     clearTimeout(this.#finishTimer);
     processGuard.cancelKill(this);
   }
 
-  #step(input: HolderInput): readonly HolderEffect[] {
+  step(input: HolderInput): readonly HolderEffect[] {
     if (!activeLocks.has(this)) return [];
-    const effects = this.#holder.step(input, recentInstant());
+    const effects = this.holder.step(input, recentInstant());
     // A tick or a reminder doesn't move the deadline, unless it leads to one of the other inputs.
     const isPrompt = input.kind === 'tick' || input.kind === 'reminder';
     const mayHaveMoved = !isPrompt || effects[0]?.kind === 'renew';
@@ -185,10 +162,10 @@ export class HeldLock implements ObtainedLock {
       case 'renew':
         void this.#client
           .renew(effect.timeoutMs)
-          .then((result) => this.#step({ kind: 'renewed', client: effect.client, result }));
+          .then((result) => this.step({ kind: 'renewed', client: effect.client, result }));
         return;
       case 'confirm':
-        return this.#confirmAll(effect.timeoutMs);
+        return activeLocks.confirmAll(this.socketPath, effect.timeoutMs);
       case 'wait':
       case 'reconnect':
         return this.#onDecided(false);
@@ -202,29 +179,6 @@ export class HeldLock implements ObtainedLock {
     }
   }
 
-  /**
-   * All our locks were blocked together. If each asked a hung agent in turn, we'd wait for ages.
-   */
-  #confirmAll(timeoutMs: number): void {
-    const { socketPath } = this.#client;
-    const locks = this.#locksAtAgent;
-    const clients = locks.map((lock) => lock.#grant.client);
-    // The wait holds up every callback, so the earliest deadline limits it.
-    const now = instantOf(HOST_CLOCKS);
-    const limitsMs = [...activeLocks]
-      .filter((lock) => lock.#holder.phase === 'held')
-      .map((lock) => lock.#holder.confirmWithinMs(now));
-    const results = renewBlocking(socketPath, clients, Math.min(timeoutMs, ...limitsMs));
-    for (const [i, lock] of locks.entries()) {
-      lock.#step({ kind: 'confirmed', client: lock.#grant.client, result: results[i]! });
-    }
-  }
-
-  /** The active locks that come from the same agent as this one. */
-  get #locksAtAgent(): readonly HeldLock[] {
-    return [...activeLocks].filter((lock) => lock.#client.socketPath === this.#client.socketPath);
-  }
-
   #windDown(reason: string, isUrgent: boolean): void {
     const abort = (): void => this.abort(this.#lostError(reason));
     if (isUrgent || this.finishMs === 0) abort();
@@ -232,7 +186,7 @@ export class HeldLock implements ObtainedLock {
   }
 
   #onLost(reason: string): void {
-    this.#deactivate();
+    activeLocks.delete(this);
     if (!this.#isGuarded) {
       this.#warningTimer = setTimeout(() => this.#warnOfOverrun(), Math.max(0, this.#killInMs()));
     }
@@ -241,14 +195,14 @@ export class HeldLock implements ObtainedLock {
 
   /** If the machine was paused, this may already be negative. */
   #killInMs(): number {
-    return this.#holder.stopInMs(recentInstant()) - KILL_RESERVE_MS;
+    return this.holder.stopInMs(recentInstant()) - KILL_RESERVE_MS;
   }
 
   #updateGuard(): void {
-    if (this.#holder.phase === 'waiting') return processGuard.cancelKill(this);
-    const overdueMs = -this.#holder.leftMs(recentInstant());
-    const afterLossMs = Math.max(this.#holder.stopMs - KILL_RESERVE_MS, overdueMs);
-    processGuard.killIn(this, this.#killInMs(), this.#holder.phase === 'lost' ? afterLossMs : null);
+    if (this.holder.phase === 'waiting') return processGuard.cancelKill(this);
+    const overdueMs = -this.holder.leftMs(recentInstant());
+    const afterLossMs = Math.max(this.holder.stopMs - KILL_RESERVE_MS, overdueMs);
+    processGuard.killIn(this, this.#killInMs(), this.holder.phase === 'lost' ? afterLossMs : null);
   }
 
   /** Listens on the stream, so that we learn of a loss without waiting for the next renewal. */
@@ -257,11 +211,8 @@ export class HeldLock implements ObtainedLock {
       while (true) {
         const message = await this.#client.next();
         if (message === null) break;
-        if (message.type === 'renew') {
-          for (const lock of this.#locksAtAgent) lock.#step({ kind: 'reminder' });
-        } else {
-          this.#step({ kind: 'message', message });
-        }
+        if (message.type === 'renew') activeLocks.remindAll(this.socketPath);
+        else this.step({ kind: 'message', message });
       }
     } catch {
       // The agent has exited or hung. The deadline takes care of that.
@@ -285,18 +236,4 @@ export class HeldLock implements ObtainedLock {
         'when lock.signal aborts, return from the callback, or call release() after acquire()',
     });
   }
-}
-
-let lastInstant: Instant | null = null;
-
-/**
- * The time, to within a millisecond. The boot clock comes from a file in /proc, and reading that
- * for each lock would cost more than all the rest. Only the next tick notices a suspend that began
- * within that millisecond, just as if it had begun right afterward.
- */
-function recentInstant(): Instant {
-  if (lastInstant === null || Math.floor(HOST_CLOCKS.hrMs()) !== Math.floor(lastInstant.hrMs)) {
-    lastInstant = instantOf(HOST_CLOCKS);
-  }
-  return lastInstant;
 }
