@@ -11,7 +11,7 @@
 import type { AgentStateJson } from '../api-types.ts';
 import { assert } from '../base/pure/assert.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';
-import type { ExitReason } from './effect.ts';
+import type { Departure, DeparturePlan } from './departure-state.ts';
 import type { FenceReason, FenceView } from './view-types.ts';
 
 export type State =
@@ -37,24 +37,6 @@ const TRANSITIONS: Readonly<Record<State['kind'], readonly State['kind'][]>> = {
   exiting: [],
   exited: [],
 };
-
-/**
- * A leave or a stop in progress (R7). It runs alongside the states above until the agent's
- * workloads are dead and, for a leave, its vote has been removed.
- */
-export interface Departure {
-  readonly kind: 'left' | 'stopped';
-  /** Identifies the command to answer when we are done. Null if no command is waiting. */
-  readonly ticket: number | null;
-  readonly exit: ExitReason;
-  readonly message: string;
-  phase: 'workloads' | 'vote' | 'final-messages';
-  readonly since: MonotonicMs;
-  /** Whether this agent was a voter. */
-  hadVote: boolean;
-  /** After this deadline, we only keep waiting if the others need our vote. */
-  readonly until: MonotonicMs;
-}
 
 export class AgentStateMachine {
   /** Null unless the agent is stopping or leaving. */
@@ -130,13 +112,13 @@ export class AgentStateMachine {
   /** When the agent began to leave the cluster for good. Null unless that is still in progress. */
   get leavingSince(): MonotonicMs | null {
     const { departure } = this;
-    const isLeaving = departure?.kind === 'left' && departure.phase !== 'final-messages';
-    return isLeaving ? departure.since : null;
+    const isLeaving = departure?.plan.kind === 'left' && departure.phase !== 'final-messages';
+    return isLeaving ? departure.plan.since : null;
   }
 
   /** Whether this agent has stopped or left, which its cluster state doesn't show yet. */
-  get end(): Departure['kind'] | null {
-    return this.isShuttingDown ? (this.departure?.kind ?? null) : null;
+  get end(): DeparturePlan['kind'] | null {
+    return this.isShuttingDown ? (this.departure?.plan.kind ?? null) : null;
   }
 
   /** The state as users see it, which is coarser than `State`. */

@@ -9,8 +9,8 @@
 import type { NodeId } from '../../base/pure/ids.ts';
 import { asMonotonic, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Timings } from '../../base/pure/timings.ts';
-import type { Departure } from '../agent-state.ts';
 import { type ClusterState, isVoter, majorityOf, type Session } from '../cluster-state-types.ts';
+import { Departure, type DeparturePlan } from '../departure-state.ts';
 import type { CommandResult } from '../effect.ts';
 import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
@@ -19,34 +19,33 @@ import type { ClusterComponents } from './components.ts';
 /** How long a leave may take, in multiples of T_fail. Other voter changes may be ahead of ours. */
 const LEAVE_TIMEOUT_FACTOR = 10;
 
-export function newDeparture(
-  kind: Departure['kind'],
+export function planDeparture(
+  kind: DeparturePlan['kind'],
   ticket: number | null,
   timings: Timings,
   now: MonotonicMs,
-): Departure {
+): DeparturePlan {
   const message = kind === 'left' ? 'left the cluster' : 'stopped';
   return {
     kind,
     ticket,
     exit: kind,
     message,
-    phase: 'workloads',
     since: now,
-    hadVote: false,
     until: asMonotonic(now + timings.stopMs + LEAVE_TIMEOUT_FACTOR * timings.failMs),
   };
 }
 
 /** Handles SIGTERM during a leave: the leave command fails, and the agent stops without waiting. */
-export function replaceByStop(leave: Departure, stop: Departure, step: Step): Departure {
+export function replaceByStop(leave: Departure, stop: DeparturePlan, step: Step): Departure {
   const message =
     'this agent was stopped before it could give its vote back: ' +
     'it has not left, and the cluster still counts its vote';
-  if (leave.ticket !== null) {
-    step.completeCommand(leave.ticket, { kind: 'refused', code: 'leaving', message });
+  const { ticket } = leave.plan;
+  if (ticket !== null) {
+    step.completeCommand(ticket, { kind: 'refused', code: 'leaving', message });
   }
-  return { ...stop, phase: leave.phase };
+  return new Departure(stop, leave.phase);
 }
 
 /**
@@ -116,18 +115,19 @@ export function prepareExit(
 ): boolean {
   const { replica, paxos } = components;
   const { clusterState } = replica;
+  const { plan } = departure;
   // An agent that merely stops keeps its vote.
-  if (departure.kind === 'stopped' || clusterState === null) return true;
+  if (plan.kind === 'stopped' || clusterState === null) return true;
 
   // The last voter first hands its vote to a member that stays (consensus/voters.ts).
   const mustGiveUpVote =
     isVoter(clusterState, self.id) && (clusterState.voters.length > 1 || othersRemain(components));
-  departure.hadVote ||= mustGiveUpVote;
+  if (mustGiveUpVote) departure.recordVote();
 
   // If we exited as a voter, the others might never have a majority again, so that wait has no
   // deadline. It doesn't apply to a rejoin, in which the whole cluster dissolves.
-  const isBeforeDeadline = step.now < departure.until;
-  const isNeeded = departure.exit === 'left' && departure.hadVote && othersRemain(components);
+  const isBeforeDeadline = step.now < plan.until;
+  const isNeeded = plan.exit === 'left' && departure.hadVote && othersRemain(components);
   const mayWait = isBeforeDeadline || isNeeded;
   if (mustGiveUpVote) {
     if (mayWait) paxos.request({ kind: 'remove-voter', id: self.id }, step.now);

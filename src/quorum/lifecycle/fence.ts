@@ -75,7 +75,7 @@ export class Fence {
     members.listenFrom(step.now);
     this.stopWorkloads(timings, step);
 
-    this.#hasLeft = state.departure?.kind === 'left' && this.#self.session === null;
+    this.#hasLeft = state.departure?.plan.kind === 'left' && this.#self.session === null;
     if (this.#hasLeft) return members.emitOwnEnd('left', step);
     this.#pendingMessage = message;
     // If the disk has failed, there is no point in waiting, and lifecycle.ts emits the event

@@ -1,0 +1,60 @@
+// A leave or a stop in progress (R7). It runs alongside the states in agent-state.ts, and goes
+// through three phases of its own:
+//
+//   workloads ──all are dead──▶ vote ──nobody needs our vote──▶ final-messages
+//
+// lifecycle/departure.ts decides when the second phase is over.
+
+import { assert } from '../base/pure/assert.ts';
+import type { MonotonicMs } from '../base/pure/monotonic.ts';
+import type { ExitReason } from './effect.ts';
+
+/** What is known when a departure begins. */
+export interface DeparturePlan {
+  readonly kind: 'left' | 'stopped';
+  /** Identifies the command to answer when we are done. Null if no command is waiting. */
+  readonly ticket: number | null;
+  readonly exit: ExitReason;
+  readonly message: string;
+  readonly since: MonotonicMs;
+  /** After this deadline, we only keep waiting if the others need our vote. */
+  readonly until: MonotonicMs;
+}
+
+type DeparturePhase = 'workloads' | 'vote' | 'final-messages';
+
+export class Departure {
+  readonly plan: DeparturePlan;
+  #phase: DeparturePhase;
+  #hadVote = false;
+
+  constructor(plan: DeparturePlan, phase: DeparturePhase = 'workloads') {
+    this.plan = plan;
+    this.#phase = phase;
+  }
+
+  get phase(): DeparturePhase {
+    return this.#phase;
+  }
+
+  /** Whether this agent has had a vote to give up at some time during this departure. */
+  get hadVote(): boolean {
+    return this.#hadVote;
+  }
+
+  recordVote(): void {
+    this.#hadVote = true;
+  }
+
+  /** Call this once all workloads are confirmed dead. */
+  beginVotePhase(): void {
+    assert(this.#phase === 'workloads', 'the vote phase follows that of the workloads');
+    this.#phase = 'vote';
+  }
+
+  /** Call this once the voters have decided whatever they must before we exit. */
+  beginFinalMessages(): void {
+    assert(this.#phase === 'vote', 'the final messages follow the vote phase');
+    this.#phase = 'final-messages';
+  }
+}
