@@ -32,7 +32,7 @@ import {
 } from '../list/probe-record.ts';
 import type { DigestEntry, GossipStep } from '../messages.ts';
 import type { MembershipOptions } from '../options.ts';
-import { type Digests, FAN_OUT } from '../spreading/push-digests.ts';
+import { type Digests, FAN_OUT } from '../spreading/push-counters.ts';
 import { TRIES_PER_ABSENT } from './attendance.ts';
 import { PHI_PROBE, PHI_SUSPECT, Phi } from './phi.ts';
 import { ProbeTimeouts } from './probe-timeouts.ts';

@@ -17,7 +17,7 @@ import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { LocalMember } from '../list/local-member.ts';
 import type { Member } from '../list/member.ts';
 import { type Answer, type GossipStep, LIST_LIMITS } from '../messages.ts';
-import type { Digests } from '../spreading/push-digests.ts';
+import type { Digests } from '../spreading/push-counters.ts';
 import type { Values } from '../values/values.ts';
 
 /** The key of the value that a process sets while its own network is bad. */

@@ -13,7 +13,7 @@ import type { Member } from '../list/member.ts';
 import type { MemberList } from '../list/member-list.ts';
 import type { GossipStep } from '../messages.ts';
 import { Backoff } from './backoff.ts';
-import { type Digests, OTHERS_MAX } from './push-digests.ts';
+import { type Digests, OTHERS_MAX } from './push-counters.ts';
 
 /** Each digest leads to a burst of deltas, and together they must fit in the asker's socket. */
 const DIGESTS_MAX = 4;

@@ -25,7 +25,7 @@ import {
 import { validateValues } from '../values/value-limits.ts';
 import { type ValueChanges, Values } from '../values/values.ts';
 import { Backoff } from './backoff.ts';
-import { type Digests, digestEntryOf, FAN_OUT } from './push-digests.ts';
+import { type Digests, digestEntryOf, FAN_OUT } from './push-counters.ts';
 
 /** What's left of a datagram after the header and the encryption. */
 const DATAGRAM_PAYLOAD_BYTES = LIST_LIMITS.datagramBytesMax - 120;

@@ -3,7 +3,7 @@
 import { describe, expect, test } from 'vitest';
 import { asMonotonic } from '../../../src/base/pure/monotonic.ts';
 import { Member, tagKey } from '../../../src/membership/index.ts';
-import { digestEntryOf } from '../../../src/membership/spreading/push-digests.ts';
+import { digestEntryOf } from '../../../src/membership/spreading/push-counters.ts';
 import { GossipCluster } from '../../simulator/membership/cluster.ts';
 import { crashMs, median, partition, traffic } from '../../simulator/membership/figures.ts';
 

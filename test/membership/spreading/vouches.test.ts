@@ -1,7 +1,7 @@
 // One answer ends a doubt everywhere, which bounds what the fleet sends to a half-alive host.
 
 import { expect, test } from 'vitest';
-import { digestEntryOf } from '../../../src/membership/spreading/push-digests.ts';
+import { digestEntryOf } from '../../../src/membership/spreading/push-counters.ts';
 import { GossipCluster } from '../../simulator/membership/cluster.ts';
 import { wakeSmallHost, warmFleet } from '../../simulator/membership/fleet-figures.ts';
 
