@@ -1,9 +1,10 @@
 // A leave or a stop in progress (R7). It runs alongside the states in agent-state.ts, and goes
 // through three phases of its own:
 //
-//   workloads ──all are dead──▶ vote ──nobody needs our vote──▶ final-messages
+//   workloads ──all are dead──▶ vote ──we may exit──▶ final-messages
 //
-// lifecycle/departure.ts decides when the second phase is over.
+// lifecycle/departure.ts decides when the second phase is over. A recovery (R11) has no workloads
+// and no vote to wait for, so it begins in the last phase.
 
 import { assert } from '../base/pure/assert.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';

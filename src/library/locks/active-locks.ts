@@ -7,7 +7,7 @@ import { HOST_CLOCKS, type Instant, instantOf } from '../../run/deadline.ts';
 import type { HolderEffect, HolderInput, LeaseHolder } from '../../run/lease-holder.ts';
 import { renewBlocking } from './blocking-renewal.ts';
 
-/** A lock that has been granted, and is neither lost nor released. See held-lock.ts. */
+/** What we need from a lock (held-lock.ts). It is active from its grant to its loss or release. */
 export interface ActiveLock {
   /** The socket of the agent that granted it. */
   readonly socketPath: string;
@@ -57,7 +57,7 @@ class ActiveLocks {
         const [effect] = lock.tick();
         if (effect?.kind !== 'renew') notRenewing.push(lock);
       }
-      // If one lock renews, all do, so that they share a request whenever each was granted.
+      // If one lock renews, all do, so that they share a request no matter when each was granted.
       if (notRenewing.length === locks.length) return;
       for (const lock of notRenewing) lock.step({ kind: 'reminder' });
     } finally {

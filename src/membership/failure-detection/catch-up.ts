@@ -1,5 +1,6 @@
 // Finds out when an agent that has just started has learned of all members. Every answer to a push
-// says how many live members its sender knows, and we compare that with the size of our own list.
+// says how many live members its sender knows, and we compare that with the size of our own list. The
+// lists' checksums would be of no use here, because they seldom agree while hosts come and go.
 
 import { type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
 import { roundMs } from '../../base/pure/timings.ts';
@@ -18,9 +19,9 @@ export class CatchUp {
   #firstAnswerAt: number = NEVER;
   /** The most live members that any peer has reported. */
   #longestList = 0;
-  /** Since when no peer has known more members than we do. Under churn, checksums seldom agree. */
+  /** Since when no peer has known more members than we do. */
   #agreedSince: number = NEVER;
-  /** Our list has been as long as the longest that we had heard of by then. */
+  /** Whether our list has ever been as long as the longest that any peer had reported. */
   #hasCaughtUp = false;
   #hasWholeList = false;
 
