@@ -1,4 +1,4 @@
-// The code under test, wired up as in src/monitor/add-monitor.ts.
+// The code under test, wired up as in src/monitor/monitor-layer.ts.
 
 import type { AgentContext, Problem } from '../../../src/agent/context.ts';
 import type { LoggedEvent } from '../../../src/agent/events/event-log.ts';

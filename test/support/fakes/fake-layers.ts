@@ -5,9 +5,9 @@ import type { PeriodicJobsDependencies } from '../../../src/jobs/periodic-jobs.t
 import { PeriodicJobs } from '../../../src/jobs/periodic-jobs.ts';
 import { Stats } from '../../../src/membership/index.ts';
 import type { MonitorHandle } from '../../../src/monitor/monitor-handle.ts';
-import { overridesFor } from '../../../src/services/agent/add-services.ts';
 import { Outages } from '../../../src/services/agent/outages.ts';
 import { OwnServices } from '../../../src/services/agent/own-services.ts';
+import { overridesFor } from '../../../src/services/agent/services-layer.ts';
 
 export function fakeLayers(
   context: Omit<PeriodicJobsDependencies, 'compareClock' | 'isReleasingJob'>,

@@ -4,8 +4,8 @@
 import type { Components } from '../agent/components.ts';
 import type { Startup } from '../agent/startup-types.ts';
 import type { Notifier } from '../base/notifier.ts';
-import type { JobsHandle } from '../jobs/add-jobs.ts';
-import type { ServicesHandle } from '../services/agent/add-services.ts';
+import type { JobsHandle } from '../jobs/jobs-layer.ts';
+import type { ServicesHandle } from '../services/agent/services-layer.ts';
 import type { Hooks } from './hooks/hooks.ts';
 import { collectMetrics } from './metrics/agent-metrics.ts';
 import type { MonitorHandle } from './monitor-handle.ts';
