@@ -12,31 +12,26 @@ export interface JobsHandle extends AgentHandle {
   readonly jobs: Pick<PeriodicJobs, 'gateFor'>;
 }
 
-export function addJobs<Agent extends AgentHandle>(
-  agent: Agent,
-  { core }: Components,
-  started: Notifier,
-) {
-  const { context, keys, leases, lockHistory, recorder } = core;
+export interface JobsLayer {
+  readonly periodicJobs: PeriodicJobs;
+  readonly clocks: ClockComparison;
+}
+
+export function createJobsLayer({ core }: Components, started: Notifier): JobsLayer {
+  const { context, keys, lockHistory, recorder } = core;
   const clocks = new ClockComparison({ ...context, messages: keys.messages });
   const jobs = new PeriodicJobs({
     ...context,
     compareClock: (toleranceMs) => clocks.compare(toleranceMs),
     isReleasingJob: () => [...lockHistory.locks.values()].some(isBeingReleased),
   });
-  leases.setWindDownHook((onEnded) => jobs.whenReleased(onEnded));
   // By subscribing last, we let every other listener hear of a loss before the failure it causes.
   started.subscribe(() =>
     recorder.subscribe(({ type, member, lock, slot, token }) => {
       if (type === 'lock-lost') jobs.onLockLost(member, lock!, slot!, token!);
     }),
   );
-  return Object.assign(agent, {
-    jobs,
-    clocks,
-    lastPeriods: () => jobs.lastPeriods(),
-    expectations: () => jobs.expectations(),
-  });
+  return { periodicJobs: jobs, clocks };
 }
 
 /** Only a job that ran on this host has an exit code. */

@@ -4,8 +4,6 @@
 import type { Components } from '../agent/components.ts';
 import type { Startup } from '../agent/startup-types.ts';
 import type { Notifier } from '../base/notifier.ts';
-import type { JobsHandle } from '../jobs/jobs-layer.ts';
-import type { ServicesHandle } from '../services/agent/services-layer.ts';
 import type { Hooks } from './hooks/hooks.ts';
 import { collectMetrics } from './metrics/agent-metrics.ts';
 import type { MonitorHandle } from './monitor-handle.ts';
@@ -15,14 +13,19 @@ import { createProblems, droppedPackets } from './problems/problem-sources.ts';
 
 const POLL_MS = { first: 2000, max: 8000 };
 
-export function addMonitor(
-  agent: JobsHandle & ServicesHandle & LowerParts,
+export interface MonitorLayer
+  extends Pick<MonitorHandle, 'connectionTests' | 'problems' | 'metrics'> {
+  readonly hooks: Hooks;
+}
+
+export function createMonitorLayer(
   startup: Startup,
   components: Components,
+  lowerParts: LowerParts,
   started: Notifier,
-): { readonly handle: MonitorHandle; readonly hooks: Hooks } {
+): MonitorLayer {
   const { core } = components;
-  const parts = createParts(startup, components, agent);
+  const parts = createParts(startup, components, lowerParts);
   const { problems, connections } = createProblems(startup, components, parts);
   core.pauses.subscribe(() => sharePause(core.context));
   core.recorder.subscribe((event) => {
@@ -56,10 +59,10 @@ export function addMonitor(
     pollAfter(POLL_MS.first);
   });
 
-  const handle = Object.assign(agent, {
+  return {
     connectionTests: parts.connectionTests,
     problems: () => problems.list(),
     metrics: () => collectMetrics(startup, components, parts),
-  });
-  return { handle, hooks: parts.hooks };
+    hooks: parts.hooks,
+  };
 }

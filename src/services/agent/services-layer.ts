@@ -2,7 +2,8 @@
 // unprivileged programs away from the services' locks.
 
 import type { HostContext } from '../../agent/context.ts';
-import type { AgentHandle } from '../../agent/index.ts';
+import type { AgentHandle, LayersForApi } from '../../agent/handle.ts';
+import type { LayersForLeases } from '../../agent/leases/registry.ts';
 import type { Notifier } from '../../base/notifier.ts';
 import { KnownServices } from './known-services.ts';
 import { OwnServices } from './own-services.ts';
@@ -17,11 +18,14 @@ export interface ServicesHandle extends AgentHandle {
   readonly reports: Pick<ServiceReports, 'servicesOf' | 'hasService' | 'outages'>;
 }
 
-export function addServices<Agent extends AgentHandle>(
-  agent: Agent,
-  context: HostContext,
-  started: Notifier,
-) {
+type ServiceAnswers = Pick<LayersForApi, 'isReserved' | 'moreStatus'>;
+
+export interface ServicesLayer extends ServiceAnswers, Pick<LayersForLeases, 'isService'> {
+  readonly services: OwnServices;
+  readonly reports: ServiceReports;
+}
+
+export function createServicesLayer(context: HostContext, started: Notifier): ServicesLayer {
   const services = new OwnServices(context);
   const reports = new ServiceReports({ ...context, services });
   const known = new KnownServices({ ...context, services });
@@ -31,26 +35,25 @@ export function addServices<Agent extends AgentHandle>(
   };
   services.onReport = share;
   // The entries cover the time between the agent's start and the supervisor's next report.
-  agent.leases.setServiceCheck(
-    (lock) =>
-      services.files.includes(lock) ||
-      context
-        .view()
-        .entries('service')
-        .some(({ name }) => name === lock),
-  );
+  const isService = (lock: string): boolean =>
+    services.files.includes(lock) ||
+    context
+      .view()
+      .entries('service')
+      .some(({ name }) => name === lock);
   const poll = (): void => {
     share();
     context.after(SHARE_EVERY_MS, poll);
   };
   started.subscribe(() => context.after(SHARE_EVERY_MS, poll));
-  return Object.assign(agent, { services, reports }, overridesFor({ services, reports }));
+  return { services, reports, isService, ...serviceAnswers({ services, reports }) };
 }
 
-export function overridesFor({
+/** Returns the functions with which this layer answers the questions of the API. */
+export function serviceAnswers({
   services,
   reports,
-}: Pick<ServicesHandle, 'services' | 'reports'>): Pick<AgentHandle, 'isReserved' | 'moreStatus'> {
+}: Pick<ServicesHandle, 'services' | 'reports'>): ServiceAnswers {
   return {
     isReserved: (lock) =>
       services.list().some(({ name }) => name === lock) || reports.hasService(lock),

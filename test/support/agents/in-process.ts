@@ -47,7 +47,7 @@ export async function startedAgent(options: Partial<AgentOptions> = {}): Promise
     ...options,
   };
   const { handle, socketPath, stop } = await startAgent(all, {
-    startApiServers: startLayers,
+    startLayers,
     readOptions: () => all,
   });
   renewWithoutBlocking();
@@ -73,7 +73,7 @@ export async function startedAgent(options: Partial<AgentOptions> = {}): Promise
     socketPath,
     cluster,
     api,
-    // `startLayers` has added to it.
+    // `startLayers` has built it with every layer.
     handle: handle as MonitorHandle,
     isQuorate,
     cutOffFrom,

@@ -7,7 +7,7 @@ import { Stats } from '../../../src/membership/index.ts';
 import type { MonitorHandle } from '../../../src/monitor/monitor-handle.ts';
 import { Outages } from '../../../src/services/agent/outages.ts';
 import { OwnServices } from '../../../src/services/agent/own-services.ts';
-import { overridesFor } from '../../../src/services/agent/services-layer.ts';
+import { serviceAnswers } from '../../../src/services/agent/services-layer.ts';
 
 export function fakeLayers(
   context: Omit<PeriodicJobsDependencies, 'compareClock' | 'isReleasingJob'>,
@@ -25,9 +25,10 @@ export function fakeLayers(
   return {
     jobs,
     lastPeriods: () => jobs.lastPeriods(),
+    expectations: () => new Map(),
     services,
     reports,
-    ...overridesFor({ services, reports }),
+    ...serviceAnswers({ services, reports }),
     connectionTests: {
       path: async () => ({
         address: null,
