@@ -6,14 +6,15 @@
 // all the time, so they don't count as a change, and a snapshot expires instead.
 
 import type { AgentHandle } from '../../agent/index.ts';
-import { rfc3339 } from '../../base/time.ts';
+import type { MemberJson, MembersJson } from '../../api-types.ts';
 import type { MembersFilter } from '../../client/member-filter.ts';
-import { asMonotonic, type MemberRow } from '../../quorum/index.ts';
+import { asMonotonic, type Measurements, type MemberRow } from '../../quorum/index.ts';
 import {
+  changedAtJson,
   isQuorate,
   isStarting,
+  MEASURED_FIELDS,
   type MembersHead,
-  measurementsJson,
   rowJson,
   selectMembers,
 } from './views.ts';
@@ -25,6 +26,8 @@ const SNAPSHOTS_MAX = 32;
 /** Enough for a row with a few tags. */
 const ROW_BYTES = 600;
 const PENDING_CHARS_MAX = 16_384;
+/** Closes the array of members, and the document in which it is the last field. */
+const LIST_END = ']}';
 
 export interface Snapshot {
   readonly head: MembersHead;
@@ -90,18 +93,15 @@ function takeSnapshot(agent: AgentHandle, filter: MembersFilter, ownState: strin
   const facts: unknown[] = [ownState, head.isCutOff, head.isSettling, head.isUnstable];
 
   const line = new LineBuilder(rows.length * ROW_BYTES);
-  line.append(`${JSON.stringify(head).slice(0, -1)},"members":[`);
+  const emptyList: MembersJson = { ...head, members: [] };
+  line.append(JSON.stringify(emptyList).slice(0, -LIST_END.length));
   for (const [i, row] of rows.entries()) {
-    const { fields, changedAt } = textOf(row, wallOffsetMs);
-    const { phi, load, counter, ageMs, rttMs, isDirect } = measurementsJson(view.measure(row, now));
+    const { fields, start } = textOf(row, wallOffsetMs);
+    const measurements = measurementsText(view.measure(row, now));
     facts.push(fields);
-    // JSON.stringify would take twice as long.
-    line.append(
-      `${i === 0 ? '' : ','}${fields},"changedAt":"${changedAt}","phi":${phi},"load":${load},` +
-        `"counter":${counter},"ageMs":${ageMs},"rttMs":${rttMs},"isDirect":${isDirect}}`,
-    );
+    line.append(`${i === 0 ? '' : ','}${start}${measurements}}`);
   }
-  line.append(']}\n');
+  line.append(`${LIST_END}\n`);
   return { head, ownState, line: line.finish(), facts, takenAtMs };
 }
 
@@ -139,9 +139,10 @@ class LineBuilder {
 }
 
 interface RowText {
-  /** The row as JSON, without `changedAt` and the closing brace. */
+  /** The fields of `rowJson`, without braces. */
   readonly fields: string;
-  readonly changedAt: string;
+  /** The member's JSON from its opening brace up to the measurements, including `changedAt`. */
+  readonly start: string;
   /** `changedAt` only holds until somebody sets the clock. */
   readonly wallOffsetMs: number;
 }
@@ -152,8 +153,31 @@ const texts = new WeakMap<MemberRow, RowText>();
 function textOf(row: MemberRow, wallOffsetMs: number): RowText {
   const cached = texts.get(row);
   if (cached?.wallOffsetMs === wallOffsetMs) return cached;
-  const fields = JSON.stringify(rowJson(row)).slice(0, -1);
-  const text = { fields, changedAt: rfc3339(row.since + wallOffsetMs), wallOffsetMs };
+  const fields = fieldsText(rowJson(row));
+  const changedAt = fieldsText(changedAtJson(row.since + wallOffsetMs));
+  const text = { fields, start: `{${fields},${changedAt}`, wallOffsetMs };
   texts.set(row, text);
+  return text;
+}
+
+/** Returns an object as JSON without its braces, so that several can be joined into one. */
+function fieldsText(part: Partial<MemberJson>): string {
+  return JSON.stringify(part).slice(1, -1);
+}
+
+/** A value that a template string writes as JSON does, since it needs no quotes or escaping. */
+type Scalar = number | boolean | null;
+
+const MEASURED_LABELS = Object.entries<(measured: Measurements) => Scalar>(MEASURED_FIELDS).map(
+  ([name, read]) => ({ label: `,"${name}":`, read }),
+);
+
+/**
+ * Returns the third part of `memberJson`, with a comma before each field. It can't be cached, and
+ * `JSON.stringify` would make a list noticeably slower.
+ */
+function measurementsText(measured: Measurements): string {
+  let text = '';
+  for (const { label, read } of MEASURED_LABELS) text += `${label}${read(measured)}`;
   return text;
 }
