@@ -5,8 +5,9 @@
 // waiting for its turn shares one list even while the fleet keeps changing. Measurements change
 // all the time, so they don't count as a change, and a snapshot expires instead.
 
+import { isDeepStrictEqual } from 'node:util';
 import type { AgentHandle } from '../../agent/index.ts';
-import type { MemberJson, MembersJson } from '../../api-types.ts';
+import type { MemberJson, MemberStateJson, MembersJson } from '../../api-types.ts';
 import type { MembersFilter } from '../../client/member-filter.ts';
 import { asMonotonic, type Measurements, type MemberRow } from '../../quorum/index.ts';
 import {
@@ -31,13 +32,25 @@ const LIST_END = ']}';
 
 export interface Snapshot {
   readonly head: MembersHead;
-  readonly ownState: string;
+  readonly ownState: OwnState;
   /** The whole document, on one line. */
   readonly line: Buffer;
-  /** Everything that is worth a new line to a watcher when it changes. */
-  readonly facts: readonly unknown[];
+  /** For each member, the text of `rowJson`, which leaves out `changedAt` and the measurements. */
+  readonly rowTexts: readonly string[];
   readonly takenAtMs: number;
 }
+
+/** What a list says about this agent. It can change with time alone, without a new revision. */
+interface OwnState {
+  readonly sessionNumber: number;
+  /** The state of the row that has our name, or null if there is none. */
+  readonly state: MemberStateJson | null;
+  readonly isQuorate: boolean;
+  readonly isStarting: boolean;
+}
+
+/** What a watcher remembers of a snapshot, in order to compare it with the next one. */
+export type SeenSnapshot = Omit<Snapshot, 'line'>;
 
 /** By agent, and then by filter, oldest first. */
 const snapshots = new WeakMap<AgentHandle, Map<string, Snapshot>>();
@@ -50,23 +63,44 @@ export function snapshotFor(
 ): Snapshot {
   const byFilter = recentSnapshots(agent);
   const key = JSON.stringify(filter);
-  const ownState = ownStateOf(agent);
   const last = byFilter.get(key);
-  if (last?.ownState === ownState && (last.takenAtMs > askedAtMs || isUnchanged(last, agent))) {
-    return last;
+  if (last !== undefined && isOwnStateCurrent(last, agent)) {
+    if (last.takenAtMs > askedAtMs || isUnchanged(last, agent)) return last;
   }
 
-  const snapshot = takeSnapshot(agent, filter, ownState);
+  const snapshot = takeSnapshot(agent, filter);
   byFilter.delete(key);
   byFilter.set(key, snapshot);
   return snapshot;
 }
 
+/** Whether the snapshot still describes this agent's own session, state and lease correctly. */
+export function isOwnStateCurrent({ ownState }: SeenSnapshot, agent: AgentHandle): boolean {
+  return isDeepStrictEqual(ownState, ownStateOf(agent));
+}
+
+/** Whether a watcher that has seen `before` should get a new line for `after`. */
+export function isNews(before: SeenSnapshot, after: SeenSnapshot): boolean {
+  return (
+    !isDeepStrictEqual(before.ownState, after.ownState) ||
+    before.head.isCutOff !== after.head.isCutOff ||
+    before.head.isSettling !== after.head.isSettling ||
+    before.head.isUnstable !== after.head.isUnstable ||
+    before.rowTexts.length !== after.rowTexts.length ||
+    before.rowTexts.some((text, i) => text !== after.rowTexts[i])
+  );
+}
+
 /** Cheap to compute, and right even if the node hasn't noticed yet that its lease is over (R3). */
-export function ownStateOf(agent: AgentHandle): string {
+function ownStateOf(agent: AgentHandle): OwnState {
   const { view } = agent;
   const self = view.member(view.name, agent.nowMs(), agent.bootMs());
-  return `${view.sessionNumber} ${self?.state} ${isQuorate(agent)} ${isStarting(agent)}`;
+  return {
+    sessionNumber: view.sessionNumber,
+    state: self?.state ?? null,
+    isQuorate: isQuorate(agent),
+    isStarting: isStarting(agent),
+  };
 }
 
 function isUnchanged({ head }: Snapshot, { view, events }: AgentHandle): boolean {
@@ -84,13 +118,15 @@ function recentSnapshots(agent: AgentHandle): Map<string, Snapshot> {
   return byFilter;
 }
 
-function takeSnapshot(agent: AgentHandle, filter: MembersFilter, ownState: string): Snapshot {
+function takeSnapshot(agent: AgentHandle, filter: MembersFilter): Snapshot {
+  // We read this first, so that a lease that ends while we build the list outdates the snapshot.
+  const ownState = ownStateOf(agent);
   const takenAtMs = performance.now();
   const { view } = agent;
   const now = agent.nowMs();
   const wallOffsetMs = agent.wallClockMs(asMonotonic(0));
   const { head, rows } = selectMembers(agent, filter);
-  const facts: unknown[] = [ownState, head.isCutOff, head.isSettling, head.isUnstable];
+  const rowTexts: string[] = [];
 
   const line = new LineBuilder(rows.length * ROW_BYTES);
   const emptyList: MembersJson = { ...head, members: [] };
@@ -98,11 +134,11 @@ function takeSnapshot(agent: AgentHandle, filter: MembersFilter, ownState: strin
   for (const [i, row] of rows.entries()) {
     const { fields, start } = textOf(row, wallOffsetMs);
     const measurements = measurementsText(view.measure(row, now));
-    facts.push(fields);
+    rowTexts.push(fields);
     line.append(`${i === 0 ? '' : ','}${start}${measurements}}`);
   }
   line.append(`${LIST_END}\n`);
-  return { head, ownState, line: line.finish(), facts, takenAtMs };
+  return { head, ownState, line: line.finish(), rowTexts, takenAtMs };
 }
 
 /**
