@@ -6,26 +6,31 @@
 
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
+import type { Refusal } from '../../base/pure/refusal.ts';
 import { outputOf, propertiesOf } from './systemd.ts';
 
 const POLL_INTERVAL_MS = 10_000;
 /** The kernel truncates the name of a process. */
 const NAME_LENGTH_MAX = 15;
 
+interface Copy {
+  readonly program: string;
+  readonly pid: number;
+}
+
 export class OutsideCopies {
   readonly #onFound: (warning: string) => void;
-  readonly #byUnit = new Map<string, { readonly program: string; readonly pid: number }>();
+  readonly #byUnit = new Map<string, Copy>();
   #pollAtMs = 0;
 
   constructor(onFound: (warning: string) => void) {
     this.#onFound = onFound;
   }
 
-  /** Empty if there is no copy. */
-  warningAbout(unit: string): string {
+  /** Describes the copy that runs outside this unit, or returns null if we know of none. */
+  warningAbout(unit: string): Refusal {
     const copy = this.#byUnit.get(unit);
-    if (copy === undefined) return '';
-    return `${copy.program} (PID ${copy.pid}) is running outside ${unit}: stop it, or the unit may not start`;
+    return copy === undefined ? null : warningText(unit, copy);
   }
 
   /** Call this often. It limits its own rate. */
@@ -48,7 +53,7 @@ export class OutsideCopies {
     const pid = pidFile === '' ? null : await readPid(pidFile);
     if (pid === null || !(await isRunningOutside(unit, program, pid))) return;
     this.#byUnit.set(unit, { program, pid });
-    this.#onFound(this.warningAbout(unit));
+    this.#onFound(warningText(unit, { program, pid }));
   }
 }
 
@@ -67,4 +72,8 @@ async function isRunningOutside(unit: string, program: string, pid: number): Pro
   } catch {
     return false;
   }
+}
+
+function warningText(unit: string, { program, pid }: Copy): string {
+  return `${program} (PID ${pid}) is running outside ${unit}: stop it, or the unit may not start`;
 }
