@@ -71,8 +71,8 @@ class ActiveLocks {
   }
 
   /**
-   * Renews all locks from this agent in one request, without giving the event loop a turn. They were
-   * all blocked together, and if each asked a hung agent in turn, the waits would add up.
+   * Renews all locks from this agent in one request, without giving the event loop a turn. They
+   * were all blocked together, and if each asked a hung agent in turn, the waits would add up.
    */
   confirmAll(socketPath: string, timeoutMs: number): void {
     const locks = this.#locksFrom(socketPath);

@@ -1,6 +1,6 @@
 // Finds out when an agent that has just started has learned of all members. Every answer to a push
-// says how many live members its sender knows, and we compare that with the size of our own list. The
-// lists' checksums would be of no use here, because they seldom agree while hosts come and go.
+// says how many live members its sender knows, and we compare that with the size of our own list.
+// The lists' checksums would be of no use here, because they seldom agree while hosts come and go.
 
 import { type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
 import { roundMs } from '../../base/pure/timings.ts';

@@ -1,5 +1,5 @@
-// Merges the heartbeat counters that we receive into our list. A counter can reach us in three ways,
-// and in each of them the highest one wins (`Member.mergeCounter`).
+// Merges the heartbeat counters that we receive into our list. A counter can reach us in three
+// ways, and in each of them the highest one wins (`Member.mergeCounter`).
 
 import type { Incarnation } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';

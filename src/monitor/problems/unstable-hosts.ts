@@ -1,5 +1,6 @@
-// Turns the hosts that find their own network bad (membership/failure-detection/self-check.ts) into one problem of
-// the cluster. A rack's hosts find out one after another, and must not cause an alert each.
+// Turns the hosts that find their own network bad (membership/failure-detection/self-check.ts) into
+// one problem of the cluster. A rack's hosts find out one after another, and must not cause an
+// alert each.
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { MemberRow, MonotonicMs, NodeView } from '../../quorum/index.ts';

@@ -1,4 +1,5 @@
-// How much a process may send to the voters (R14). membership/spreading/budget.ts says why there is a limit.
+// How much a process may send to the voters (R14). membership/spreading/budget.ts says why there is
+// a limit.
 //
 // Gossip spreads evenly over the cluster, but everybody's heartbeats meet at the same few voters.
 // So they have a budget of their own, in which a round is one datagram to each voter.

@@ -2,9 +2,9 @@
 // its own event loop.
 //
 // The lease holder (run/lease-holder.ts) and the agent's registry are production code. We
-// simulate what library/locks/held-lock.ts connects the holder to: the event loop, the callback and, for
-// `overrun: 'kill'`, the guard. While the event loop is blocked, timers and answers wait for its
-// next turn.
+// simulate what library/locks/held-lock.ts connects the holder to: the event loop, the callback
+// and, for `overrun: 'kill'`, the guard. While the event loop is blocked, timers and answers wait
+// for its next turn.
 
 import type { LeaseHeldJson } from '../../../src/api-types.ts';
 import { type Instant, instantOf } from '../../../src/run/deadline.ts';
