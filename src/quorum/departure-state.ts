@@ -49,7 +49,7 @@ export class Departure {
 
   /** Call this once all workloads are confirmed dead. */
   beginVotePhase(): void {
-    assert(this.#phase === 'workloads', 'the vote phase follows that of the workloads');
+    assert(this.#phase === 'workloads', 'the vote phase only begins after the workloads phase');
     this.#phase = 'vote';
   }
 
