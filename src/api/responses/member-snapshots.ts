@@ -191,7 +191,10 @@ function textOf(row: MemberRow, wallOffsetMs: number): RowText {
   if (cached?.wallOffsetMs === wallOffsetMs) return cached;
   const fields = fieldsText(rowJson(row));
   const changedAt = fieldsText(changedAtJson(row.since + wallOffsetMs));
-  const text = { fields, start: `{${fields},${changedAt}`, wallOffsetMs };
+  // `join` copies the pieces into one block of memory. A template would only link them, and every
+  // list would have to follow those links again. The slice shares that block.
+  const start = ['{', fields, ',', changedAt].join('');
+  const text = { fields: start.slice(1, 1 + fields.length), start, wallOffsetMs };
   texts.set(row, text);
   return text;
 }
