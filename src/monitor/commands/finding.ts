@@ -1,9 +1,9 @@
-/** One check of `quorate doctor`. */
+/** The result of one check of `quorate doctor`, in the form in which `--json` prints it. */
 export interface Finding {
   readonly host: string;
   readonly subject: string;
   readonly text: string;
-  /** What to do next. Empty if the check passed. */
+  /** What to do next. It is empty if the check passed, which `hasFailed` tests. */
   readonly next: string;
 }
 
