@@ -52,7 +52,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
 }
 
 function comparison(from: ProfileName, to: ProfileName): string {
-  // Only wan slows the failure detector down (membership/patience.ts).
+  // Only wan slows the failure detector down (membership/timeout-scale.ts).
   const balancers =
     to === 'wan' ? 'It also stays in load balancers about three times as long as with lan.\n' : '';
   return (

@@ -86,7 +86,9 @@ type Move =
 const someCommand: fc.Arbitrary<Command> = fc.oneof(
   {
     weight: 6,
-    arbitrary: fc.boolean().map((isFull): Command => ({ kind: 'set-full-disk', isFull })),
+    arbitrary: fc
+      .boolean()
+      .map((hasTrouble): Command => ({ kind: 'set-disk-trouble', hasTrouble })),
   },
   {
     weight: 6,

@@ -8,13 +8,13 @@ import { atRest } from '../simulator/script/setups.ts';
 test('a voter with a full disk does not count toward `can lose`', () => {
   const { cluster, all } = atRest(4, (i) => ({ maxVoters: 3, hasVoterRole: i <= 3 }));
   expect(all.map((agent) => agent.canLose())).toStrictEqual([1, 1, 1, 1]);
-  all[2].command({ kind: 'set-full-disk', isFull: true });
+  all[2].command({ kind: 'set-disk-trouble', hasTrouble: true });
   cluster.pass(5_000);
   expect(all.map((agent) => agent.canLose())).toStrictEqual([0, 0, 0, 0]);
   expect(all[3].problemLines()).toStrictEqual([
     'no-fault-tolerance: 3 of 3 voters answer, and 2 are needed, but n3 may be unable to vote: if another fails, work may stop and not fail over → keep the other voters running, and see why with quorate status on n3',
   ]);
-  all[2].command({ kind: 'set-full-disk', isFull: false });
+  all[2].command({ kind: 'set-disk-trouble', hasTrouble: false });
   cluster.pass(5_000);
   expect(all.map((agent) => agent.canLose())).toStrictEqual([1, 1, 1, 1]);
   expect(all.flatMap((agent) => agent.problems())).toStrictEqual([]);

@@ -82,7 +82,7 @@ describe('a voter that stays behind', () => {
   test('is left out only once if its disk is full too', () => {
     const { cluster, all } = atRest(5);
     leaveBehind(cluster, [all[4]], all[0]);
-    all[4].command({ kind: 'set-full-disk', isFull: true });
+    all[4].command({ kind: 'set-disk-trouble', hasTrouble: true });
     cluster.pass(10_000);
     expect(reportOf(all[0])).toBe('can lose 1, n5');
   });

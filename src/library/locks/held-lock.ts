@@ -127,12 +127,12 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   async giveBack(exitCode: number | null): Promise<void> {
     // Hanging up on a slow agent would only add to its work, so we wait for as long as the lease
     // lasts. After that, the release goes out even without a permit.
-    const patienceMs = Math.floor(this.remainingMs());
-    const giveUpAtMs = HOST_CLOCKS.hrMs() + patienceMs;
+    const timeoutMs = Math.floor(this.remainingMs());
+    const giveUpAtMs = HOST_CLOCKS.hrMs() + timeoutMs;
     const wasLost = this.holder.phase === 'lost';
     this.#end();
     const releasePermit = await permitsFor('release', this.#client.socketPath)
-      .acquire(AbortSignal.timeout(patienceMs))
+      .acquire(AbortSignal.timeout(timeoutMs))
       .catch(() => null);
     await this.#client.end({ exitCode, wasLost }, giveUpAtMs - HOST_CLOCKS.hrMs());
     releasePermit?.();

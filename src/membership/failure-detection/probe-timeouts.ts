@@ -15,7 +15,7 @@
 import { clamp, lowerMedian } from '../../base/pure/numbers.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 import type { Member, RoundTrip } from '../list/member.ts';
-import { patienceOf } from '../patience.ts';
+import { timeoutScaleOf } from '../timeout-scale.ts';
 
 /** With `lan`. A late answer still counts, so a round trip may take as long as several timeouts. */
 const TIMEOUT_MS = { min: 150, max: 1000 };
@@ -83,8 +83,8 @@ export class ProbeTimeouts {
   }
 
   get #limitsMs(): typeof TIMEOUT_MS {
-    const patience = patienceOf(this.#timings());
-    return { min: patience * TIMEOUT_MS.min, max: patience * TIMEOUT_MS.max };
+    const scale = timeoutScaleOf(this.#timings());
+    return { min: scale * TIMEOUT_MS.min, max: scale * TIMEOUT_MS.max };
   }
 
   /** In a large cluster, a member's own samples are missing or old. This is how things are now. */

@@ -29,7 +29,7 @@ import {
   type ShortId,
   shortIdOf,
 } from '../messages.ts';
-import { patienceOf } from '../patience.ts';
+import { timeoutScaleOf } from '../timeout-scale.ts';
 import { Attendance } from './attendance.ts';
 import { IdTable } from './id-table.ts';
 
@@ -102,11 +102,11 @@ export class RollCall {
   }
 
   get skewMs(): number {
-    return patienceOf(this.#list.timings) * SKEW_MS;
+    return timeoutScaleOf(this.#list.timings) * SKEW_MS;
   }
 
   get #ageMsMin(): number {
-    return patienceOf(this.#list.timings) * AGE_MS_MIN;
+    return timeoutScaleOf(this.#list.timings) * AGE_MS_MIN;
   }
 
   start(now: MonotonicMs): void {

@@ -73,7 +73,7 @@ export class AddressCheck {
 
   /** Null unless our address has proved to be wrong. */
   verdict(now: MonotonicMs): WrongAddress | null {
-    const streak = this.#standing(now);
+    const streak = this.#currentStreak(now);
     if (streak === null || streak.count < COMPLAINTS_MIN) return null;
     const worksForOthers = now - this.#lastPushAt < 2 * this.#list.timings.failMs;
     return { peer: streak.lastFrom, worksForOthers };
@@ -90,7 +90,7 @@ export class AddressCheck {
     const sincePushMs = now - (this.#pushedAt.get(sender) ?? LONG_AGO);
     if (sincePushMs < this.#list.timings.baseIntervalMs) return;
     if (complaint.address !== this.#self.info.address) return;
-    const { first, count } = this.#standing(now) ?? { first: complaint, count: 0 };
+    const { first, count } = this.#currentStreak(now) ?? { first: complaint, count: 0 };
     this.#streak = { first, count: count + 1, lastBy: sender, lastFrom: from, lastAt: now };
   }
 
@@ -102,7 +102,7 @@ export class AddressCheck {
     }
   }
 
-  #standing(now: MonotonicMs): Streak | null {
+  #currentStreak(now: MonotonicMs): Streak | null {
     const streak = this.#streak;
     if (streak?.first.address !== this.#self.info.address) return null;
     return now - streak.lastAt < STANDS_FACTOR * this.#list.timings.failMs ? streak : null;

@@ -14,7 +14,7 @@ import type { Address } from '../../base/pure/ids.ts';
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Member } from '../list/member.ts';
 import type { MemberList } from '../list/member-list.ts';
-import { patienceOf } from '../patience.ts';
+import { timeoutScaleOf } from '../timeout-scale.ts';
 
 /** We tell three peers of a doubt and three of a suspicion, and about as many tell us. */
 const PEERS_MAX = 12;
@@ -107,6 +107,6 @@ export class Vouches {
   }
 
   #isRecent(what: keyof typeof AGE_MS_MAX, at: number, now: MonotonicMs): boolean {
-    return now - at < patienceOf(this.#list.timings) * AGE_MS_MAX[what];
+    return now - at < timeoutScaleOf(this.#list.timings) * AGE_MS_MAX[what];
   }
 }

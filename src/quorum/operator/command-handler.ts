@@ -188,8 +188,8 @@ export class CommandHandler {
       case 'set-keys':
         this.#self.keyIds = command.keyIds;
         return DONE;
-      case 'set-full-disk':
-        return this.#setValues({ [DISK_TROUBLE]: command.isFull ? 'true' : null }, step);
+      case 'set-disk-trouble':
+        return this.#setValues({ [DISK_TROUBLE]: command.hasTrouble ? 'true' : null }, step);
       case 'forget':
         return this.#forget(ticket, command.name, components, step);
       case 'voters':

@@ -63,7 +63,7 @@ export function memberView(name: string, overrides: Partial<MemberView> = {}): M
     isDirect: true,
     zone: 'a',
     version: '0.1.0',
-    isDiskFull: false,
+    hasDiskTrouble: false,
     hasVoterRole: true,
     isVoterCandidate: true,
     isHeardDirectly: true,

@@ -8,6 +8,6 @@
 import { PROFILES, type Timings } from '../base/pure/timings.ts';
 
 /** The factor for a time that is given for `lan`. */
-export function patienceOf({ baseIntervalMs }: Timings): number {
+export function timeoutScaleOf({ baseIntervalMs }: Timings): number {
   return Math.max(1, baseIntervalMs / PROFILES.lan.baseIntervalMs);
 }
