@@ -1,3 +1,5 @@
+// What `Membership` needs from the code that runs it.
+
 import type { Address } from '../base/pure/ids.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';
 import type { Random } from '../base/pure/random.ts';
@@ -20,11 +22,14 @@ export interface UpperLayer {
   timings(): Timings;
   /** Where to look for other members. */
   seeds(): readonly Address[];
-  /** We were told to join somebody, so an empty list doesn't make us a fleet of one. */
+  /**
+   * Whether we were told to join other hosts. If so, an empty list means that we haven't found
+   * them, and not that we are a fleet of one.
+   */
   expectsPeers(): boolean;
   /** Whether a majority of the voters is on our side, going by our lease or their gossip. */
   reachesVoters(): boolean;
-  /** The round trip to the busiest hosts, which gossip seldom meets. */
+  /** The round trip to the busiest hosts (the voters), which random gossip seldom measures. */
   busiestRoundTripMs(): number;
   /** Whether to keep a member listed although it is no longer live. */
   isPinned(member: Member, now: MonotonicMs): boolean;

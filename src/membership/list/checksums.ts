@@ -1,6 +1,9 @@
-// Sums up which processes a list shows as live, and with which version of their values. Counters
-// are left out, since they never stop changing. So are suspect and departed members, because a new
-// agent never learns of them.
+// Checksums of the member list, with which two agents find out where their lists differ
+// (anti-entropy.ts). Members are hashed into *buckets*, and each bucket has one checksum.
+//
+// A checksum covers the live processes and the versions of their values. Counters are left out,
+// since they never stop changing. So are suspect and departed members, because a new agent never
+// learns of them.
 
 import { type Incarnation, mix32 } from '../../base/pure/hash.ts';
 import { LIST_LIMITS } from '../messages.ts';
@@ -11,13 +14,14 @@ export class Checksums {
   /** For each bucket, the XOR of its members' checksums, so that a change takes constant time. */
   readonly #sums = new Uint32Array(LIST_LIMITS.buckets);
 
+  /** Replaces the member's share of its bucket's checksum. */
   update(member: Member, isLive: boolean): void {
     const checksum = isLive ? checksumOf(member.incarnation, member.values.version) : 0;
     this.#sums[bucketOf(member.incarnation)]! ^= member.checksum ^ checksum;
     member.checksum = checksum;
   }
 
-  /** Our peers list us too, so we have to count ourselves. */
+  /** Returns each bucket's checksum. It includes this agent, because our peers' lists do. */
   byBucket({ incarnation, values }: LocalMember): Uint32Array {
     const sums = this.#sums.slice();
     sums[bucketOf(incarnation)]! ^= checksumOf(incarnation, values.version);
@@ -29,6 +33,7 @@ export function bucketOf({ hi }: Incarnation): number {
   return hi % LIST_LIMITS.buckets;
 }
 
+/** Hashes a process together with a version of its values. */
 export function checksumOf({ lo }: Incarnation, version: number): number {
   return mix32(lo ^ mix32(version));
 }

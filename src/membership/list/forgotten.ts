@@ -1,4 +1,5 @@
-// What we remember of the members that we have dropped from the list.
+// What we remember of the members that we have dropped from the list: their counters, so that we
+// don't add them again by mistake, and a few addresses, in case they come back.
 
 import { shortKeyOf } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';
@@ -9,18 +10,19 @@ import type { Member } from './member.ts';
 
 /** How long after its last heartbeat we keep a member that isn't live. */
 export const FORGET_AFTER_MS = 3_600_000;
-/** Enough for every host of a large fleet to restart a few times. */
+/** How many counters we keep: enough for every host of a large fleet to restart a few times. */
 const PROCESSES_MAX = 4096;
-/** One answer is enough to reunite two groups, so we don't need to remember everybody. */
+/** How many addresses we keep. One answer is enough to reunite two groups, so a few will do. */
 const ADDRESSES_MAX = 32;
 
 export class Forgotten {
   /**
-   * A gossip-only member has no disk, so it knows no address but those of its seeds. If a partition
-   * outlasts the list's memory and the seeds are gone, one side has to keep trying the other.
+   * Addresses of forgotten gossip-only members, which we keep trying. Such a member has no disk, so
+   * it only knows its seeds. If the seeds are gone and a partition lasts until both sides have
+   * forgotten each other, they would otherwise never meet again.
    */
   readonly addresses = new Rotation<Address>();
-  /** The counter that each process would have had when we gave up on it. */
+  /** For each process, the counter that it would have reached by the time we suspected it. */
   readonly #counters = new Map<number, number>();
 
   add({ incarnation, counter, sentAtByAge, suspectSince }: Member): void {
@@ -30,6 +32,7 @@ export class Forgotten {
     if (this.#counters.size > PROCESSES_MAX) this.#counters.delete(oldest!);
   }
 
+  /** Adds a gossip-only member to `addresses`, unless it has left. */
   keepTrying({ info, departed }: Member): void {
     if (!info.meta.isGossipOnly || departed === 'left') return;
     this.addresses.add(info.address);
@@ -37,9 +40,12 @@ export class Forgotten {
   }
 
   /**
+   * Whether an entry is too old to put its member back on our list.
+   *
    * Suppose B is paused while A restarts, and then offers us A's old process. If we took it back,
    * our peers would fetch it before we forget it again, and it could circulate for an hour. The
-   * age alone won't tell, because B also finds A's last packets in its socket when it wakes.
+   * reported age may look fresh, because B finds A's last packets in its socket when it wakes. So
+   * we check the counter too.
    */
   isOutdated({ incarnation, counter, ageMs }: DigestEntry): boolean {
     const lastCounter = this.#counters.get(shortKeyOf(incarnation)) ?? -1;

@@ -1,4 +1,4 @@
-// This process, as it presents itself to the others.
+// This process as a member: the identity, heartbeat counter and values that it gossips.
 
 import type { Incarnation } from '../../base/pure/hash.ts';
 import { incarnationOf, type NodeId, type RunNonce } from '../../base/pure/ids.ts';
@@ -19,7 +19,7 @@ export class LocalMember {
   readonly incarnation: Incarnation;
   readonly beganAt: MonotonicMs;
   readonly stats = new Stats();
-  /** The host's load average per core, in percent. It rides along with every heartbeat. */
+  /** The host's load average per core, in percent. It's sent with every heartbeat. */
   load = 0;
   #info: MemberInfo;
   #clusterHash = 0;
@@ -53,8 +53,9 @@ export class LocalMember {
   }
 
   /**
-   * The heartbeat counter for a packet sent now. It counts ticks since the start rather than
-   * packets, so a receiver can also read it as our clock and recognize a delayed packet.
+   * Advances and returns the heartbeat counter for a packet sent now. It counts ticks since the
+   * start rather than packets, so a receiver can also read it as our clock and recognize a delayed
+   * packet.
    */
   counterAt(now: MonotonicMs): number {
     const ticks = Math.floor((now - this.beganAt) / COUNTER_TICK_MS) + 1;
@@ -62,7 +63,7 @@ export class LocalMember {
     return this.#counter;
   }
 
-  /** When our counter reached this value. */
+  /** Returns when our counter reached this value. */
   timeOf(counter: number): MonotonicMs {
     return asMonotonic(this.beganAt + COUNTER_TICK_MS * (counter - 1));
   }
@@ -76,14 +77,15 @@ export class LocalMember {
   }
 
   /**
-   * A peer has this version of our values. If we never got that far, an operator has dismissed us,
-   * or our machine was restored from a snapshot. Our peers would then ignore our changes for good.
+   * Raises the version of our values above `version`, which a peer holds for us. A peer can only be
+   * ahead of us if an operator has dismissed us, or our machine was restored from a snapshot. It
+   * would then ignore our changes for good.
    */
   overrule(version: number): void {
     if (version > this.#values.version) this.#values = this.#values.rewrittenAfter(version);
   }
 
-  // Deltas carry the member's cluster and any new info, so a new version spreads these too.
+  // Our info and cluster travel in deltas, so these setters raise the version to spread them.
 
   protected setInfo(info: MemberInfo): void {
     this.#info = info;

@@ -1,5 +1,8 @@
 // The table of all other members, with the indexes that keep every lookup independent of its size.
-// merge.ts enters the counters that we receive.
+// member.ts describes one entry, and merge.ts records the counters that we receive.
+//
+// A host that has restarted has several entries with one name. A member's *source* is the address
+// that its packets come from, which may differ from the address that it advertises.
 
 import { type Incarnation, sameIncarnation, shortKeyOf } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';
@@ -12,10 +15,11 @@ import { Forgotten } from './forgotten.ts';
 import type { Member } from './member.ts';
 import { type MemberTables, newMemberTables } from './member-tables.ts';
 
-/** Restarts leave a few processes per address. The limit stops one host from filling the list. */
+/** The most members with one source. Restarts leave a few, but one host mustn't fill the list. */
 const PER_ADDRESS_MAX = 16;
-/** Random picks per peer that we need, before we conclude that few members are reachable. */
+/** How many random picks we make per wanted peer, before we settle for fewer peers. */
 const PICKS_PER_PEER = 32;
+/** How many suspects one call of `expireCountedSuspects` checks. */
 const RECOUNTS_MAX = 32;
 
 export class MemberList {
@@ -62,7 +66,7 @@ export class MemberList {
     return this.#all.length;
   }
 
-  /** Members that aren't live don't count, because a new one takes their place (`#makeRoom`). */
+  /** Whether live members fill the list. Others can make way for new ones (`#makeRoom`). */
   get isFull(): boolean {
     return this.liveCount >= LIST_LIMITS.membersMax;
   }
@@ -72,7 +76,7 @@ export class MemberList {
     return this.#notLive;
   }
 
-  /** By name, the suspects that still count as part of the fleet (head-count.ts). */
+  /** The suspects that still count toward the size of the fleet (head-count.ts), keyed by name. */
   get countedSuspects(): Omit<MemberTables['countedSuspects'], 'set' | 'delete'> {
     return this.#countedSuspects;
   }
@@ -93,7 +97,7 @@ export class MemberList {
     return this.#all.at(position);
   }
 
-  /** After a restart, several processes have the same name for a while. */
+  /** Returns the processes with this name. After a restart, there are several for a while. */
   named(name: string): Member[] {
     return [...this.#byName.get(name)];
   }
@@ -102,23 +106,26 @@ export class MemberList {
     return this.#byBucket.get(bucket);
   }
 
-  /** The members that have joined some other cluster than this one. */
+  /** Returns the members that have joined a cluster other than `clusterHash`. */
   outside(clusterHash: number): Member[] {
     const others = [...this.#byCluster.keys()].filter((hash) => hash !== 0 && hash !== clusterHash);
     return others.flatMap((hash) => [...this.#byCluster.get(hash)]);
   }
 
-  // The layer above must not depend on phi, so these two use a fixed timeout.
+  // The layer above must not depend on the failure detector, so the next two methods use a fixed
+  // timeout, T_fail. Both return false for a member that has been replaced.
 
+  /** Whether the member has sent a heartbeat recently, however that reached us. */
   isFresh({ sentAtByCounter, isReplaced }: Member, now: MonotonicMs): boolean {
     return !isReplaced && now - sentAtByCounter < this.timings.failMs;
   }
 
+  /** Whether a packet has come straight from the member recently. */
   isHeardDirectly({ directAt, isReplaced }: Member, now: MonotonicMs): boolean {
     return !isReplaced && now - directAt < this.timings.failMs;
   }
 
-  /** Up to `count` different live members whose current probe, if any, has had no miss. */
+  /** Returns up to `count` different live members, skipping any that have just missed a probe. */
   randomPeers(count: number, random: Random): Member[] {
     const peers = new Set<Member>();
     const wanted = Math.min(count, this.liveCount);
@@ -129,7 +136,7 @@ export class MemberList {
     return [...peers];
   }
 
-  /** Returns them in turn, up to `count` at a time. */
+  /** Returns up to `count` of `countedSuspects`, continuing where the last call stopped. */
   nextCountedSuspects(count: number): Member[] {
     return Array.from({ length: Math.min(count, this.#countedSuspects.size) }, () => {
       const [name, member] = this.#countedSuspects.entries().next().value!;
@@ -139,13 +146,16 @@ export class MemberList {
     });
   }
 
-  /** Stops counting the hosts that have been suspect since before this time, some at each call. */
+  /** Stops counting the hosts that have been suspect since before this time, a batch per call. */
   stopCounting(before: number): void {
     this.#countedSince = before;
     for (const member of this.nextCountedSuspects(RECOUNTS_MAX)) this.#updateCounted(member);
   }
 
-  /** Counts a host as suspect unless its agent has restarted, or has said goodbye. */
+  /**
+   * Updates the host's entry in `countedSuspects`. A host doesn't count if one of its processes is
+   * live, if the latest has said goodbye, or if the suspicion is too old.
+   */
   #updateCounted(member: Member): void {
     const { name } = member.info;
     const processes = [member, ...this.#byName.get(name)];
@@ -158,12 +168,15 @@ export class MemberList {
     else this.#countedSuspects.delete(name);
   }
 
-  /** Returns the member as it's listed now, or null if there is no room for it. */
+  /**
+   * Adds a member, or updates its info if we already list it. Returns the listed object, or null if
+   * there is no room or the member is this process.
+   */
   add(member: Member, source: Address | null = null): Member | null {
     const known = this.get(member.incarnation);
     if (known !== undefined) {
       const isNewer = member.info.meta.version > known.info.meta.version;
-      // The index relies on the name, which an honest process never changes.
+      // `#byName` is keyed by the name, so we refuse a new one. An honest process never changes it.
       if (isNewer && member.info.name === known.info.name) {
         known.info = member.info;
         this.markChanged(known);
@@ -183,8 +196,9 @@ export class MemberList {
   }
 
   /**
-   * If the address is at its limit, drops the oldest member there that isn't live. Containers reuse
-   * addresses under ever new names, and would otherwise be locked out by their predecessors.
+   * Returns whether another member fits at this source, after dropping the oldest one that isn't
+   * live if necessary. Containers reuse addresses under ever new names, and would otherwise be
+   * locked out by their predecessors.
    */
   #makeRoomAt(source: Address): boolean {
     const present = this.#bySource.get(source);
@@ -195,8 +209,9 @@ export class MemberList {
   }
 
   /**
-   * If the list is at its limit, drops a member that isn't live. Those stay for an hour, so when a
-   * large fleet is replaced, its old hosts would otherwise lock out the new ones.
+   * Returns whether another member fits in the list, after dropping one that isn't live if
+   * necessary. Such members stay for an hour, so when a large fleet is replaced, its old hosts
+   * would otherwise lock out the new ones.
    */
   #makeRoom(): boolean {
     if (this.size < LIST_LIMITS.membersMax) return true;
@@ -242,8 +257,9 @@ export class MemberList {
   }
 
   /**
-   * A replaced member gets its address back if it answers a push that we sent after it was
-   * replaced. A late packet can make a dead process look like the successor of a running one.
+   * Gives a replaced member its address back if it has answered a push that we sent after the
+   * replacement, at `askedAt`. This corrects a mistake: a late packet can make a dead process look
+   * like the successor of a running one.
    */
   reclaimSource(member: Member, source: Address, askedAt: MonotonicMs): void {
     if (askedAt < member.replacedAt) return;
@@ -258,8 +274,8 @@ export class MemberList {
   }
 
   /**
-   * Marks a member as changed once its heartbeat is newer than that of another with the same name,
-   * because users may be shown whichever we heard from last.
+   * Marks a member as changed if its new heartbeat has overtaken that of another process with the
+   * same name. Users may be shown whichever of the two we heard from last.
    */
   markOvertaken(member: Member, seenBefore: MonotonicMs): void {
     for (const other of this.#byName.get(member.info.name)) {
@@ -276,7 +292,10 @@ export class MemberList {
     this.markChanged(member);
   }
 
-  /** Call this after changing anything about a member that a user could see. */
+  /**
+   * Updates the indexes and checksums for a member, and queues it for `takeChanged`. Call this
+   * after changing anything about the member that a user could see.
+   */
   markChanged(member: Member): void {
     if (member.isLive) this.#notLive.delete(member);
     else this.#notLive.add(member);
@@ -285,7 +304,7 @@ export class MemberList {
     this.#changed.add(member);
   }
 
-  /** The members that were added, changed or removed since the last call. */
+  /** Returns the members that were added, changed or removed since the last call. */
   takeChanged(): Member[] {
     if (this.#changed.size === 0) return [];
     const changed = [...this.#changed];

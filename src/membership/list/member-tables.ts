@@ -1,5 +1,6 @@
-// Where a `MemberList` keeps its members. The simulator brings denser tables of its own, since it
-// has to hold 10,000 lists of 10,000 members each.
+// The containers in which a `MemberList` keeps its members and indexes. They are behind an
+// interface so that the simulator can supply more compact ones: it has to hold 10,000 lists of
+// 10,000 members each.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { MultiMap } from '../../base/pure/multi-map.ts';
@@ -10,16 +11,19 @@ export interface MemberTables {
   readonly all: Pick<Sequence, keyof Sequence>;
   readonly byIncarnation: Table<number>;
   readonly byName: Index<string>;
+  /** Members by the address that their packets come from. */
   readonly bySource: Index<Address, ReadonlySet<Member>>;
   readonly byCluster: Index<number>;
+  /** Members by their checksum bucket (checksums.ts). */
   readonly byBucket: Index<number>;
   readonly notLive: MemberSet & Pick<Rotation<Member>, 'next'>;
+  /** The suspects that still count toward the size of the fleet, keyed by name. */
   readonly countedSuspects: Table<string> & {
     readonly size: number;
     has(name: string): boolean;
     entries(): Iterator<[string, Member], undefined>;
   };
-  /** For whoever may have to remember most of the list. */
+  /** Creates a set for a caller that may have to put most of the list into it. */
   newSet(): MemberSet;
 }
 
@@ -30,12 +34,14 @@ export interface MemberSet extends Iterable<Member> {
   delete(member: Member): void;
 }
 
+/** Maps each key to one member. */
 interface Table<Key> {
   get(key: Key): Member | undefined;
   set(key: Key, member: Member): void;
   delete(key: Key): void;
 }
 
+/** Maps each key to any number of members. */
 interface Index<Key, Found = Iterable<Member>> {
   keys(): Iterable<Key>;
   get(key: Key): Found;

@@ -1,22 +1,24 @@
-// Another process, as this agent knows it. It's always one of these:
+// Another process, as this agent knows it. A member is always one of these:
 //
-// - **live:** we take it to be running. Users see `alive`.
-// - **suspect:** it has missed too many probes, or a roll call (failure-detector.ts).
-// - **departed:** it has said goodbye, or an operator has done so for it.
+// - *live:* we take it to be running. Users see `alive`.
+// - *suspect:* it has missed too many probes, or a roll call (failure-detector.ts). Unlike in SWIM,
+//   each agent reaches this verdict for itself, and there is no later state `dead`.
+// - *departed:* it has said goodbye, or an operator has done so for it.
 //
-// **Doubted** is what we tell our peers about a member that we can't vouch for. It isn't live, or
-// it has missed two probes in a row, or a peer doubts it and we have no recent word of it
-// ourselves. A doubt only asks the peers to probe it too.
+// A *doubt* is a flag in our gossip that means "I can't confirm that this member is running, so
+// please probe it too". It does the job of SWIM's ping-req. Unlike SWIM's suspect message, it
+// accuses nobody, so the member has nothing to refute. `isDoubted` says whom we doubt, and
+// vouches.ts explains how a doubt ends.
 //
 // These are our opinions. Comments say that a host is alive or dead when they mean the truth.
-//
-// Neither doubt nor suspicion makes a host **overdue** or **failed**. Those belong to the quorum
+// Neither doubt nor suspicion makes a host *overdue* or *failed*. Those states belong to the quorum
 // layer, and rest on fixed timeouts (quorum/RULES.md).
 //
-// A member is identified by its **incarnation**, which stands for one run of an agent. Unlike
-// SWIM's, it's never incremented: a restarted agent is a new member with the same name.
+// A member is identified by its *incarnation*, which stands for one run of an agent. Unlike SWIM's,
+// it's never incremented: a restarted agent is a new member with the same name.
 //
-// We keep two estimates of when it last sent a heartbeat, because they fail in different ways:
+// We keep two estimates of when a member last sent a heartbeat, because they fail in different
+// ways:
 //
 // - `sentAtByAge` believes the age that comes with a counter. It's accurate, and drives the failure
 //   detector, but it's fooled by a packet that sat in a queue for a minute.
@@ -39,11 +41,12 @@ import { NOT_PROBED } from './probe-record.ts';
 
 /** The key of the value that a process sets just before it exits. */
 export const DEPARTED = 'departed';
+/** How a process has departed: its agent has `stopped`, or its host has `left` the cluster. */
 export type Departed = 'stopped' | 'left';
 /** An operator sets `DEPARTED` to this to have a suspect forgotten. It doesn't count as a goodbye. */
 export const REMOVED = 'removed';
 
-/** After this many unanswered probes, we ask others to try. */
+/** After this many unanswered probes in a row, we doubt a member. */
 export const MISSES_BEFORE_DOUBT = 2;
 
 /** How fast two clocks can drift apart. An old calibration loses its weight at this rate. */
@@ -54,11 +57,11 @@ const NO_ROUND_TRIPS: readonly RoundTrip[] = [];
 
 export interface RoundTrip {
   readonly ms: number;
-  /** How long even the quickest of the other members took at that time. */
+  /** The quickest recent round trip to any other member, which shows a delay that all share. */
   readonly sharedMs: number;
 }
 
-/** How a member's counter maps to our own clock, and when the member last told us itself. */
+/** How a member's counter maps to our own clock, and when its last direct packet arrived. */
 interface Calibration {
   readonly counter: number;
   readonly beganAt: MonotonicMs;
@@ -83,7 +86,7 @@ export class Member {
 
   // Only a heartbeat changes these, through the two `merge` methods below. The invariants:
   //
-  // - `counter` never decreases, except that the first direct packet overrules all hearsay.
+  // - `counter` never decreases, except that the first direct packet overrules what peers reported.
   // - `sentAtByAge` never decreases.
   // - `sentAtByCounter <= calibratedAt`: a heartbeat was sent before we learned of it.
   // - `directSince <= directAt`, from the first direct packet on.
@@ -107,7 +110,7 @@ export class Member {
   /** When another process began to send from the same address. NEVER if none has. */
   replacedAt: MonotonicMs = NEVER;
 
-  /** What it adds to the list's checksums. `Checksums` owns this. */
+  /** This member's current share of its bucket's checksum. `Checksums` owns this. */
   checksum = 0;
 
   constructor(
@@ -164,7 +167,9 @@ export class Member {
     return this.#directSince;
   }
 
-  /** Another process has its address, so this one seems to have exited. */
+  /**
+   * Whether another process has taken over the member's address, so that it seems to have exited.
+   */
   get isReplaced(): boolean {
     return this.replacedAt !== NEVER;
   }
@@ -174,24 +179,27 @@ export class Member {
     return value === 'stopped' || value === 'left' ? value : null;
   }
 
-  /** Null unless we suspect it. */
+  /** When we began to suspect the member, or null if we don't. */
   get suspectSince(): MonotonicMs | null {
     return this.probe.suspicion?.since ?? null;
   }
 
-  /** It's neither suspect nor departed. */
   get isLive(): boolean {
     return this.suspectSince === null && this.departed === null;
   }
 
+  /**
+   * Whether we doubt this member: it isn't live, it has missed two probes in a row, or a peer
+   * doubts it and we have no recent heartbeat of it either.
+   */
   get isDoubted(): boolean {
     const { sharesPeerDoubt, misses } = this.probe;
     return !this.isLive || sharesPeerDoubt || misses >= MISSES_BEFORE_DOUBT;
   }
 
   /**
-   * The merge rule: the highest counter wins. The two times only date that heartbeat, one for each
-   * of the estimates at the top of this file.
+   * Records a heartbeat, unless we already have a counter at least as high. `sentNoLaterThan`
+   * calibrates `sentAtByCounter`, and the last argument updates `sentAtByAge`.
    */
   mergeCounter(counter: number, sentNoLaterThan: MonotonicMs, sentAtByAge = sentNoLaterThan): void {
     if (this.#isCalibrated && counter <= this.#counter) return;
@@ -205,8 +213,9 @@ export class Member {
   }
 
   /**
-   * Keeps the earliest estimate of when its counter began, since delay only ever makes that look
-   * later. The old estimate slips as fast as two clocks can drift apart.
+   * Updates `beganAt`. Network delay only ever makes that time look later, so we keep the earliest
+   * estimate. The old estimate is first moved forward by as much as the two clocks may have
+   * drifted.
    */
   #calibrate(sentAt: MonotonicMs): void {
     const old = this.#isCalibrated ? this.#beganAt + DRIFT * (sentAt - this.#calibratedAt) : NEVER;
@@ -214,7 +223,7 @@ export class Member {
     this.#calibratedAt = sentAt;
   }
 
-  /** A counter in a packet from the member itself. */
+  /** Records the counter of a packet that came straight from the member. */
   mergeDirectCounter(counter: number, now: MonotonicMs, isAfterGap: boolean): void {
     // Discard the calibration at the first direct packet. It came from others, and may be wrong.
     if (this.#directAt === LONG_AGO) this.#calibratedAt = LONG_AGO;
@@ -222,8 +231,9 @@ export class Member {
     this.mergeCounter(counter, now);
     this.#directAt = now;
     if (isAfterGap) this.#directSince = now;
-    // Direct packets are rarely late, so we also follow them when they look late. Otherwise a
-    // virtual machine that was paused together with its clock would look old for minutes.
+    // Direct packets are rarely delayed, so if one looks late, we move the calibration toward it.
+    // Otherwise a virtual machine that was paused together with its clock would seem silent for
+    // minutes.
     if (isNewer) this.#beganAt = asMonotonic(this.#beganAt + GAIN * (now - this.sentAtByCounter));
   }
 }

@@ -19,8 +19,8 @@ export function mergeEntry(
   if (member.counter === 0) list.markChanged(member);
   const sentAt = asMonotonic(now - ageMs);
   const { sentAtByAge } = member;
-  // The reported age calibrates the member's clock only once. If every report did, errors would
-  // feed on each other as they travel around the cluster.
+  // The reported age calibrates the member's clock only once. If every report did, each agent's
+  // error would add to the next one's as the counter travels around the cluster.
   member.mergeCounter(counter, member.calibratedAt === LONG_AGO ? sentAt : now, sentAt);
   list.markOvertaken(member, sentAtByAge);
   member.load = load;

@@ -1,4 +1,6 @@
-// What the failure detector's probes have found out about one member, and the probe in progress.
+// What the failure detector's probes have found out about one member, and the probe in progress. A
+// *probe* is a packet that asks for an answer, and a *miss* is a probe that has timed out.
+// member.ts defines live, suspect and doubt.
 
 import { type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
 import type { MemberInfo } from '../messages.ts';
@@ -12,8 +14,9 @@ export type ProbeState =
   /** We are waiting for an answer. A live member gets several probes, and a suspect gets one. */
   | 'probing'
   /**
-   * The probe starts once the queue is empty. Either the member is new to us, or it has missed a roll
-   * call: a small minority can't call everybody in time, and may have overlooked one of its own hosts.
+   * The probe has low priority, and starts once the queue is empty. Either the member is new to us,
+   * or it was absent from a roll call. We recheck such members because a small minority can't call
+   * everybody in time, and may have overlooked a host on its own side.
    */
   | 'deferred';
 
@@ -23,31 +26,45 @@ export interface SuspicionEvidence {
   readonly missedProbes: number;
   readonly phi: number;
   readonly silentMs: number;
+  /** The names of some peers that doubted the member too. */
   readonly doubtedBy: readonly string[];
 }
 
 export interface ProbeRecord {
   readonly state: ProbeState;
-  /** Null unless the member is suspect. It stays while we probe that suspect again. */
+  /** Since when and why we suspect the member, or null. A new probe doesn't reset this. */
   readonly suspicion: { readonly since: MonotonicMs; readonly evidence: SuspicionEvidence } | null;
-  /** True after a direct answer, and false after two misses in a row. Null until we know. */
+  /**
+   * Whether the member answers our own probes: true after an answer, false after two misses in a
+   * row, and null until either has happened.
+   */
   readonly answersDirectly: boolean | null;
 
-  // The rest is reset when we stop probing.
+  // The remaining fields are reset when we stop probing.
 
-  /** We probe it to find out whether our latest suspects are the only ones. */
+  /**
+   * We are probing the member because another has just become suspect, and more may have failed.
+   */
   readonly isFollowUp: boolean;
   /** Some peers that doubt this member too, for the log. */
   readonly doubters: readonly MemberInfo[];
-  /** We share their doubt, because we have no recent word of this member ourselves. */
+  /**
+   * We have adopted a peer's doubt without waiting for misses of our own, because we have no recent
+   * heartbeat of this member either.
+   */
   readonly sharesPeerDoubt: boolean;
   /** How many probes in a row have timed out. */
   readonly misses: number;
-  /** It has not answered in time, and has been silent since another process with its name began. */
+  /**
+   * The member has not answered in time, and has been silent since another process with its name
+   * began.
+   */
   readonly seemsRestarted: boolean;
-  /** When we sent the first and the latest probe, and when the latest counts as a miss. */
+  /** When we sent the first of the current series of probes. */
   readonly firstSentAt: MonotonicMs;
+  /** When we sent the latest probe. */
   readonly sentAt: MonotonicMs;
+  /** When the latest probe counts as a miss. */
   readonly timeoutAt: MonotonicMs;
 }
 

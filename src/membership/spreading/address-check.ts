@@ -1,12 +1,13 @@
 // Finds out whether the others can reach us at the address that we advertise.
 //
-// Host A starts before its VPN, and advertises its uplink. Once the VPN is up, all looks well from
-// A, because answers return to wherever a packet came from. But nothing that B sends of its own
-// accord ever arrives. Only B can see that, and only A can fix it.
+// Host A starts before its VPN, and advertises its uplink's address. Once the VPN is up, all looks
+// well from A, because answers return to wherever a packet came from. But whatever B sends to the
+// advertised address is lost. Only B can see that, and only A can fix it.
 //
-// So if B's probes go unanswered while A's packets come from somewhere else, B sends a complaint
-// there along with each probe. A crash, a pause or a partition affects both alike. If only the
-// complaints arrive, the address is wrong. A then gossips that, and its agent looks for another.
+// So if B's probes go unanswered while A's packets come from another address, B sends a *complaint*
+// there along with each probe. A crash, a pause or a partition would stop probes and complaints
+// alike. If only the complaints arrive, the advertised address is wrong. A then gossips that, and
+// its agent looks for another address.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -15,22 +16,22 @@ import type { Member } from '../list/member.ts';
 import type { MemberList } from '../list/member-list.ts';
 import type { Complaint, GossipStep } from '../messages.ts';
 
-/** The key of a value that says where a member's packets come from, if its address is wrong. */
+/** The key that a member sets if its address is wrong. The value is where its packets come from. */
 export const MISADDRESSED = 'misaddressed';
 
-/** Packet loss hardly ever drops this many probes in a row, and spares their complaints. */
+/** How many complaints prove an address wrong. Chance hardly ever drops just their probes. */
 const COMPLAINTS_MIN = 6;
-/** How long a complaint stands, in multiples of T_fail. */
+/** How long a complaint stays valid, in multiples of T_fail. */
 const STANDS_FACTOR = 4;
 
 export interface WrongAddress {
   /** A peer that can't reach us. */
   readonly peer: Address;
-  /** Some other peer can, so another address might do more harm than good. */
+  /** Another peer can reach us, so changing our address might do more harm than good. */
   readonly worksForOthers: boolean;
 }
 
-/** Complaints whose probes have not arrived. */
+/** A series of complaints that arrived without their probes. */
 interface Streak {
   readonly first: Complaint;
   readonly count: number;
@@ -42,7 +43,7 @@ interface Streak {
 export class AddressCheck {
   readonly #self: LocalMember;
   readonly #list: MemberList;
-  /** Pushes always go to the advertised address, so each proves that it works for the sender. */
+  /** When each member's last push arrived. A push proves that our address works for its sender. */
   readonly #pushedAt = new WeakMap<Member, MonotonicMs>();
   /** The members that say that their own address is wrong. */
   readonly #misaddressed = new Set<Member>();
@@ -61,7 +62,7 @@ export class AddressCheck {
     else this.#misaddressed.delete(member);
   }
 
-  /** The members that say that their address is wrong, unless they have fallen silent since. */
+  /** Returns the members that say that their address is wrong, unless they have gone silent. */
   misaddressed(now: MonotonicMs): Member[] {
     return [...this.#misaddressed].filter(
       ({ departed, isReplaced, sentAtByAge }) =>
@@ -71,7 +72,7 @@ export class AddressCheck {
     );
   }
 
-  /** Null unless our address has proved to be wrong. */
+  /** Returns who can't reach us if our address has proved to be wrong, and otherwise null. */
   verdict(now: MonotonicMs): WrongAddress | null {
     const streak = this.#currentStreak(now);
     if (streak === null || streak.count < COMPLAINTS_MIN) return null;
@@ -86,7 +87,7 @@ export class AddressCheck {
   }
 
   observeComplaint(sender: Member, from: Address, complaint: Complaint, now: MonotonicMs): void {
-    // The probe may have overtaken its complaint.
+    // Ignore a complaint whose probe has arrived just ahead of it.
     const sincePushMs = now - (this.#pushedAt.get(sender) ?? LONG_AGO);
     if (sincePushMs < this.#list.timings.baseIntervalMs) return;
     if (complaint.address !== this.#self.info.address) return;
@@ -94,7 +95,7 @@ export class AddressCheck {
     this.#streak = { first, count: count + 1, lastBy: sender, lastFrom: from, lastAt: now };
   }
 
-  /** Gossips the verdict, or the others would blame a firewall. */
+  /** Gossips the verdict as `MISADDRESSED`, so that other hosts don't blame a firewall. */
   publish(now: MonotonicMs): void {
     const source = this.verdict(now) === null ? undefined : this.#streak?.first.source;
     if (source !== this.#self.values.get(MISADDRESSED)) {
@@ -102,6 +103,7 @@ export class AddressCheck {
     }
   }
 
+  /** Returns the streak, or null if it has expired or is about an address that we no longer use. */
   #currentStreak(now: MonotonicMs): Streak | null {
     const streak = this.#streak;
     if (streak?.first.address !== this.#self.info.address) return null;
@@ -109,7 +111,10 @@ export class AddressCheck {
   }
 }
 
-/** Call this along with every push to a member. */
+/**
+ * Sends a complaint to a member that doesn't answer at its advertised address, but whose packets
+ * arrive from another. Call this along with every push.
+ */
 export function complainIfUnreachable(member: Member, list: MemberList, step: GossipStep): void {
   const { source, info, probe, suspectSince } = member;
   if (source === null || source === info.address) return;

@@ -2,8 +2,9 @@
 //
 // Each piece of news misses about one host in twenty, and a host that is new, paused or cut off
 // misses all of it. So each round's push and its answer carry a checksum of the list. If ours
-// differs, we send that peer one checksum per bucket, and it answers with ordinary digests of the
-// buckets that differ. While those teach us something, we go on with other peers.
+// differs, we start a *comparison*: we send that peer one checksum per bucket of the list
+// (checksums.ts), and it answers with ordinary digests of the buckets that differ. As long as those
+// digests show us something new, we go on with other peers.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
@@ -15,9 +16,9 @@ import type { GossipStep } from '../messages.ts';
 import { Backoff } from './backoff.ts';
 import { type Digests, OTHERS_MAX } from './push-counters.ts';
 
-/** Each digest leads to a burst of deltas, and together they must fit in the asker's socket. */
+/** The most digests in one reply. The deltas that they lead to must fit in the asker's socket. */
 const DIGESTS_MAX = 4;
-/** A comparison may be lost, or go to a peer that knows no more than we do. */
+/** How many peers we try, since a comparison may be lost, or the peer may know nothing new. */
 const TRIES = 2;
 
 export class AntiEntropy {
@@ -25,12 +26,15 @@ export class AntiEntropy {
   readonly #list: MemberList;
   readonly #digests: Digests;
   readonly #random: Random;
-  /** By the XOR of the two checksums, which stays the same when both lists get the same news. */
+  /**
+   * Backs off from differences that persist. Its key is the XOR of our checksum and the peer's,
+   * which stays the same when both lists get the same news.
+   */
   readonly #backoff = new Backoff();
   #lastChecksum = 0;
   /** Whom to compare our list with, in this order. */
   #peers: Address[] = [];
-  /** Since when we have meant to compare. */
+  /** Since when a comparison has been pending, or NEVER if none is. */
   dueSince: number = NEVER;
 
   constructor(self: LocalMember, list: MemberList, digests: Digests, random: Random) {
@@ -44,11 +48,13 @@ export class AntiEntropy {
     return this.#list.checksums.byBucket(this.#self).reduce((a, b) => a ^ b) >>> 0;
   }
 
+  /** Schedules a comparison with the peer if its checksum differs from ours. */
   observeChecksum(peer: Member, checksum: number | null, now: MonotonicMs): void {
     if (checksum === null || !peer.isLive || this.#list.isFull) return;
     const ours = this.checksum;
-    // Only back off from differences that comparing doesn't resolve. If our checksum has changed by
-    // exactly such a difference, it was resolved. A flapping host causes the same one every time.
+    // If our own checksum has changed by exactly a known difference, that difference was resolved,
+    // so we reset its backoff. A flapping host causes the same difference every time, and would
+    // otherwise be repaired ever more slowly.
     this.#backoff.reset(ours ^ this.#lastChecksum);
     this.#lastChecksum = ours;
     const difference = checksum ^ ours;
@@ -57,19 +63,23 @@ export class AntiEntropy {
     this.#peers[0] = peer.info.address;
   }
 
-  /** We have turned out to be behind, so we may lack more. */
+  /** Schedules comparisons with random peers. Call this when our list turns out to be behind. */
   keepComparing(now: MonotonicMs): void {
     this.#peers = this.#digests.randomAddresses(TRIES);
     this.dueSince = Math.min(this.dueSince, now);
   }
 
+  /** Sends our checksums to the next scheduled peer. */
   compare(step: GossipStep): void {
     const checksums = [...this.#list.checksums.byBucket(this.#self)];
     step.send(this.#peers.splice(0, 1), { kind: 'compare', checksums });
     this.dueSince = this.#peers.length > 0 ? step.now : NEVER;
   }
 
-  /** We start at a random bucket, so that differences that last can't hide the others. */
+  /**
+   * Answers a comparison with digests of the buckets that differ. They may not all fit, so we start
+   * at a random bucket, or permanent differences could hide the others.
+   */
   serve(to: Address, theirs: readonly number[], step: GossipStep): void {
     const ours = this.#list.checksums.byBucket(this.#self);
     if (ours.every((checksum, bucket) => checksum === theirs[bucket])) return;
@@ -79,7 +89,7 @@ export class AntiEntropy {
       const bucket = (first + i) % ours.length;
       if (ours[bucket] !== theirs[bucket]) members.push(...this.#list.inBucket(bucket));
     }
-    // Even a digest without members has our own entry.
+    // Send at least one digest, because the difference may be our own entry, which each includes.
     for (let i = 0; i < DIGESTS_MAX && (i === 0 || members.length > 0); i++) {
       this.#digests.report([to], members.splice(0, OTHERS_MAX), step);
     }

@@ -1,5 +1,6 @@
-// Spaces out attempts that don't help. Some lists can never agree, for example because one of them
-// refuses a tag, and their agents must not keep asking each other about it.
+// Exponential backoff for requests that don't help, tracked per key. Some member lists can never
+// agree, for example because one agent refuses a tag, and the agents must not keep asking each
+// other about it.
 
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 
@@ -11,7 +12,7 @@ const KEYS_MAX = 4096;
 export class Backoff {
   readonly #attempts = new Map<number, { readonly count: number; readonly nextAt: number }>();
 
-  /** Records an attempt, unless it's too early for one. */
+  /** Records an attempt and returns true, or returns false if it's too early for one. */
   allows(key: number, now: MonotonicMs): boolean {
     const { count, nextAt } = this.#attempts.get(key) ?? { count: 0, nextAt: now };
     if (now < nextAt) return false;

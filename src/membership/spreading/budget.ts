@@ -12,12 +12,15 @@
 import { asMonotonic, LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 
-/** Slower answers suggest that somebody is short of CPU. The `wan` profile expects longer ones. */
+/**
+ * The longest round trip that counts as healthy. A slower one suggests that a host is short of CPU.
+ * The limit grows with the base interval, because `wan` expects slower answers.
+ */
 const HEALTHY_ROUND_TRIP = { baseIntervals: 0.1, minMs: 50 };
 
+/** The refill rate and the capacity of a budget. */
 export interface Allowance {
   readonly perSecond: number;
-  /** How much can be saved up. */
   readonly burst: number;
 }
 
@@ -50,18 +53,19 @@ export class Budget {
     this.#last = { at: now, balance: Math.max(saved - cost, -this.#debtMax), ...allowance };
   }
 
-  /** At least half of the budget is left. */
+  /** Whether at least half of the burst is available. */
   hasSpare(now: MonotonicMs): boolean {
     return now >= this.#reachesAt(this.#last.burst / 2);
   }
 
-  /** Pays for something optional, unless that could hold up what matters more. */
+  /** Pays for something optional and returns true, unless less than half of the burst is left. */
   trySpend(cost: number, now: MonotonicMs): boolean {
     if (!this.hasSpare(now)) return false;
     this.spend(cost, now);
     return true;
   }
 
+  /** Returns when the balance reaches `wanted`, if we spend nothing more. */
   #reachesAt(wanted: number): MonotonicMs {
     const { at, balance, perSecond } = this.#last;
     return asMonotonic(at + (1000 * (wanted - balance)) / perSecond);
@@ -69,8 +73,8 @@ export class Budget {
 }
 
 /**
- * The share of its allowance that an agent may use. As in Lifeguard (Dadgar et al., 2018), it sends
- * less when answers are late. Lost packets don't count, since retries are the cure for those.
+ * Returns the share of its allowance that an agent may use. As in Lifeguard (Dadgar et al., 2018),
+ * it sends less when answers are late. Lost packets don't count, since loss calls for more retries.
  */
 export function healthOf(roundTripMs: number, { baseIntervalMs }: Timings): number {
   const { baseIntervals, minMs } = HEALTHY_ROUND_TRIP;

@@ -1,3 +1,5 @@
+// Finds out who has sent us a packet, and tells others who we are.
+//
 // To keep heartbeats small, a packet names its sender only by an eight-byte incarnation. If we
 // don't know that incarnation, we ask `who`, and the sender replies with a `hello` that carries its
 // id, name and address. The incarnation is a hash of the id and a nonce, so we can check the reply.
@@ -52,7 +54,10 @@ export class Introductions {
     }
   }
 
-  /** Finds the sender of a packet, and records its heartbeat. */
+  /**
+   * Returns the sender of a packet and records its heartbeat, or returns undefined if the sender is
+   * unknown or refused. This also handles `who` and `hello`.
+   */
   identify(
     from: Address,
     header: Header,
@@ -92,6 +97,7 @@ export class Introductions {
     return null;
   }
 
+  /** Replies to a `who` with a `hello`, which asks for one in return if we don't know the asker. */
   #answer(who: Who, from: Address, asker: Member | undefined, step: GossipStep): void {
     const isForAnyone = sameIncarnation(who.incarnation, NO_INCARNATION);
     if (!isForAnyone && !this.#list.isSelf(who.incarnation)) return step.drop('who-for-another');

@@ -1,8 +1,9 @@
-// Decides which counters go into a packet.
+// Builds and sends *digests*, the messages that list members with their heartbeat counters.
 //
-// A digest has to fit in one datagram, so in a large cluster it covers only a slice of the list,
-// and a change would take minutes to come up. Changes therefore go to a few random peers right
-// away, who pass them on. That reaches about 19 in 20 members, and anti-entropy.ts the rest.
+// A digest has to fit in one datagram, so in a large cluster each round's push covers only a slice
+// of the list, and a member would take minutes to come up. Urgent changes, such as a doubt,
+// therefore go to a few random peers right away as *news*, and those peers pass them on. That
+// reaches about 19 in 20 members, and anti-entropy.ts the rest.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -22,7 +23,7 @@ export const FAN_OUT = 3;
  * off, which no checksum would show.
  */
 const SUSPECTS_PER_PUSH = 12;
-/** One entry of each digest is our own. */
+/** How many other members fit in a digest. One entry is our own. */
 export const OTHERS_MAX = LIST_LIMITS.entriesMax - 1;
 
 export class Digests {
@@ -31,7 +32,7 @@ export class Digests {
   readonly #list: MemberList;
   readonly #random: Random;
   readonly #urgent = new Rotation<Member>();
-  /** Walks through the list, one slice per round. */
+  /** Our position in the list. Each round's push continues from here. */
   #cursor: number;
 
   constructor(self: LocalMember, list: MemberList, random: Random) {
@@ -42,7 +43,9 @@ export class Digests {
     this.#cursor = random.below(LIST_LIMITS.membersMax);
   }
 
-  /** Sends what we know about this member to a few peers, without waiting for the next round. */
+  /**
+   * Queues news about this member, which goes to a few peers without waiting for the next round.
+   */
   announce(member: Member): void {
     this.#urgent.add(member);
   }
@@ -51,6 +54,7 @@ export class Digests {
     return this.#urgent.size > 0;
   }
 
+  /** Sends a batch of queued news to random peers, and notes whom we have told of each doubt. */
   sendNews(step: GossipStep): void {
     const batch = this.#urgent.next(OTHERS_MAX);
     const peers = this.randomAddresses(FAN_OUT);
@@ -61,6 +65,7 @@ export class Digests {
     }
   }
 
+  /** Sends each peer the vouches that are queued for it (vouches.ts). */
   sendVouches(step: GossipStep): void {
     for (const [peer, members] of this.vouches.takeUnsent()) {
       const entries = [...members].slice(0, LIST_LIMITS.entriesMax).map((member) => ({
@@ -75,7 +80,9 @@ export class Digests {
     return this.#list.randomPeers(count, this.#random).map(({ info }) => info.address);
   }
 
-  /** The members for this round's push: a few recent suspects, and the next slice of the list. */
+  /**
+   * Returns the members for this round's push: a few recent suspects, and the list's next slice.
+   */
   nextMembers(): Member[] {
     const members = new Set(this.#list.nextCountedSuspects(SUSPECTS_PER_PUSH));
     while (members.size < Math.min(this.#list.size, OTHERS_MAX)) {
@@ -85,12 +92,14 @@ export class Digests {
     return [...members];
   }
 
-  /** A probe is a push with only our own counter. All that we want is an answer. */
+  /** Sends a probe, which is a push with only our own entry. All that we want is an answer. */
   sendProbe(to: Member, step: GossipStep): void {
     this.sendPush(to, [], null, step);
   }
 
-  /** Probes a member that has departed, and includes our entry for it, so that it can object. */
+  /**
+   * Probes a member that we list as departed, and includes that entry so that it can correct us.
+   */
   sendProbeWithEntry(to: Member, step: GossipStep): void {
     this.sendPush(to, [to], null, step);
   }
@@ -110,7 +119,7 @@ export class Digests {
     step.send(to, { kind: 'news', entries: this.#digestOf(members, step.now) });
   }
 
-  /** Answers a push with whatever we know better than its sender. */
+  /** Returns the entries for our answer to a push: whatever we know better than its sender. */
   answerTo(pushed: readonly DigestEntry[], now: MonotonicMs): DigestEntry[] {
     const members = pushed
       .map((entry) => {
@@ -139,6 +148,7 @@ export function digestEntryOf(member: Member, now: MonotonicMs): DigestEntry {
   return { incarnation, counter, ageMs, load, version: values.version, isDoubted };
 }
 
+/** Whether we know something about a member that the pushed entry lacks. */
 function isBetter(ours: Member, theirs: DigestEntry): boolean {
   // Mention a suspect that the sender doesn't doubt, so that it probes that member too.
   if (ours.suspectSince !== null && !theirs.isDoubted) return true;

@@ -1,13 +1,14 @@
-// Limits introductions, so that nobody can use this agent to flood another host. Known members have
-// a budget of their own, which a flood from unknown senders can't use up.
+// Limits the `who` and `hello` packets that we send in reply (introductions.ts), so that nobody can
+// use this agent to flood another host. Known members have a quota of their own, which a flood from
+// unknown senders can't use up.
 
 import { type Incarnation, shortKeyOf } from '../../base/pure/hash.ts';
 import { LONG_AGO } from '../../base/pure/monotonic.ts';
 import type { GossipStep } from '../messages.ts';
 
-/** Per base interval. Known members get this many, plus one each. */
+/** Each quota, per base interval. The quota for known members grows by one for each member. */
 const BUDGET = 64;
-/** Within this time, the answer to our last `who` may still be on its way. */
+/** How long we wait for an answer before we ask the same sender `who` again. */
 const WHO_GAP_MS = 50;
 const REMEMBERED_MAX = 1024;
 
@@ -16,13 +17,14 @@ export class RateLimit {
   #refillAt = 0;
   readonly #askedAt = new Map<number, number>();
 
+  /** Resets both quotas, at most once per interval. */
   refill(memberCount: number, intervalMs: number, now: number): void {
     if (now < this.#refillAt) return;
     this.#refillAt = now + intervalMs;
     this.#left = { unknown: BUDGET, known: BUDGET + memberCount };
   }
 
-  /** Spends one packet from the budget, if there is any left. */
+  /** Takes one packet from a quota. If the quota is used up, counts a drop and returns false. */
   allow(whom: 'unknown' | 'known', step: GossipStep): boolean {
     if (this.#left[whom] === 0) {
       step.drop('too-many-questions');
@@ -32,6 +34,7 @@ export class RateLimit {
     return true;
   }
 
+  /** Like `trySpend`, but also returns false if we have only just asked this sender. */
   allowWho(sender: Incarnation, step: GossipStep): boolean {
     const askedAt = this.#askedAt.get(shortKeyOf(sender)) ?? LONG_AGO;
     if (step.now - askedAt < WHO_GAP_MS || !this.allow('unknown', step)) return false;

@@ -1,8 +1,8 @@
-// Copies each member's info and values to all the others, as deltas.
+// Copies each member's info and values to all the others, as deltas (values.ts).
 //
 // A digest only says which version its sender has, and whoever is behind asks for the difference.
-// That alone would get there in the end. To make it quick, a fresh change is also sent on unasked,
-// once by each agent that learns it. A member that we have never heard of is just a delta since
+// That alone would spread every change, but slowly. So each agent that learns of a fresh change
+// also forwards it once, unasked. A member that we have never heard of is just a delta since
 // version 0, so this is also how a new host gets into every list.
 
 import type { Address } from '../../base/pure/ids.ts';
@@ -32,12 +32,15 @@ const DATAGRAM_PAYLOAD_BYTES = LIST_LIMITS.datagramBytesMax - 120;
 /** Deltas that need TCP share one message. Whatever exceeds this size is requested again later. */
 const STREAM_PAYLOAD_BYTES = 256 * 1024;
 
-/** Far more changes than a member can have made since we last heard from it. */
+/** How far `overwrite` skips ahead: far more versions than the member can have used meanwhile. */
 const OVERWRITE_VERSIONS = 2 ** 24;
 /**
- * With a fan-out of f, news misses a share of about e^-f. After a burst, agents compare their lists
- * anyway. But it takes them a round to notice that they lack a single change, and they don't notice
- * a missed dismissal, because checksums only cover live members.
+ * How many peers we forward changes to. With a fan-out of f, news misses a share of about e^-f.
+ *
+ * After a burst of changes, agents compare their lists anyway. A single change gets more peers,
+ * because it takes an agent a round to notice that it has missed one. A dismissal
+ * (`Membership.dismiss`) gets the most, because checksums only cover live members and wouldn't
+ * reveal the gap.
  */
 const FAN_OUT_FOR = { burst: FAN_OUT, single: 4, dismissal: 12 };
 
@@ -48,7 +51,7 @@ export class Replicator {
   readonly #random: Random;
   /** Changes to pass on, each with the version that we had before. */
   readonly #unsent = new Map<Member, number>();
-  /** By member and version, so that we don't ask for what is on its way, or what we refuse. */
+  /** Keeps us from asking again and again for a version that is on its way, or that we refuse. */
   readonly #requests = new Backoff();
   #sentOwnVersion: number;
 
@@ -64,7 +67,7 @@ export class Replicator {
     return this.#unsent.size > 0 || this.#self.values.version > this.#sentOwnVersion;
   }
 
-  /** Asks a peer for the values that it has newer than we do. Returns whether it did. */
+  /** Asks a peer for the values of which it has a newer version. Returns whether we asked. */
   request(from: Address, offered: readonly DigestEntry[], step: GossipStep): boolean {
     const wanted = offered
       .map(({ incarnation, version: theirs }) => {
@@ -78,6 +81,7 @@ export class Replicator {
     return wanted.length > 0;
   }
 
+  /** Sends our own changes, and a batch of those that we have to pass on, to random peers. */
   sendChanges(step: GossipStep): void {
     const deltas: MemberDelta[] = [];
     if (this.#self.values.version > this.#sentOwnVersion) {
@@ -102,9 +106,13 @@ export class Replicator {
     if (entry !== undefined) this.serve(to, [{ incarnation, version: entry.version - 1 }], step);
   }
 
-  /** Sends all of our values, for when we won't be around to answer a request for a gap. */
+  /**
+   * Sends all of our values to a few peers before we exit. A peer that lacked an earlier version
+   * couldn't apply a smaller delta, and couldn't ask us for the rest.
+   */
   announceSelf(step: GossipStep): void {
-    // We read no more answers, so we can't wait for a peer that has missed a probe to be cleared.
+    // Unlike `randomPeers`, include members that have missed a probe. We no longer read answers, so
+    // their misses would never be cleared.
     const live = this.#list.all.filter(({ isLive }) => isLive);
     const to = this.#random.sample(live, FAN_OUT).map(({ info }) => info.address);
     sendDeltas(to, [this.#deltaOf(this.#self, 0, step.now)], true, step);
@@ -118,6 +126,7 @@ export class Replicator {
     this.#unsent.set(member, 0);
   }
 
+  /** Answers a request with the deltas that the asker lacks. */
   serve(to: Address, wanted: readonly Wanted[], step: GossipStep): void {
     const deltas = wanted
       .map(({ incarnation, version }) => {
@@ -129,17 +138,21 @@ export class Replicator {
     sendDeltas([to], deltas, false, step);
   }
 
+  /** Applies the deltas that we have received, and queues the fresh ones to be passed on. */
   apply(sender: Member, { members, isNews }: MemberDeltas, step: GossipStep): void {
     for (const update of members) {
       const before = this.#list.get(update.entry.incarnation)?.values ?? Values.NONE;
       const member = this.#merge(update, before, step);
-      // What we had to fetch is old news to everyone else, unless we got it from the source.
+      // Don't pass on a delta that we had to request, since the others probably have it already,
+      // unless it came from the member itself.
       if (member === null || !(isNews || member === sender)) continue;
       if (!this.#unsent.has(member)) this.#unsent.set(member, before.version);
     }
   }
 
-  /** Returns the member if the delta has changed it. */
+  /**
+   * Applies one delta, adding its member if necessary. Returns the member, or null if unchanged.
+   */
   #merge(update: MemberDelta, before: Values, step: GossipStep): Member | null {
     const { clusterHash, entry, delta } = update;
     const identity = update.identity ?? this.#list.get(entry.incarnation);
@@ -157,7 +170,7 @@ export class Replicator {
       return null;
     }
     member.values = values;
-    // A process joins at most one cluster, and its own packets are the better source.
+    // A process joins at most one cluster, and we trust its own packets over a peer's report.
     if (member.directAt === LONG_AGO || member.clusterHash === 0) {
       this.#list.setCluster(member, clusterHash);
     }
@@ -168,7 +181,8 @@ export class Replicator {
 
   #deltaOf(member: Member | LocalMember, since: number, now: MonotonicMs): MemberDelta {
     const { id, info, clusterHash, values } = member;
-    // We don't record when its info changed, so once it has, every delta carries it.
+    // We don't record at which version a member's info changed, so after any change, every delta
+    // carries the info.
     const identity = since > 0 && info.meta.version === 1 ? null : { id, info };
     const entry =
       member instanceof Member ? digestEntryOf(member, now) : this.#digests.ownEntry(now);
@@ -176,7 +190,7 @@ export class Replicator {
   }
 }
 
-/** Packs deltas into datagrams where possible, so that the list still works if TCP is blocked. */
+/** Sends deltas, in datagrams where possible, so that the list still works if TCP is blocked. */
 function sendDeltas(
   to: readonly Address[],
   deltas: readonly MemberDelta[],
@@ -205,7 +219,7 @@ function batches(deltas: readonly MemberDelta[], bytesMax: number): MemberDelta[
   return all;
 }
 
-/** The encoded size. The numbers are what the ids, ages and length prefixes of each part take. */
+/** Returns an upper bound on the encoded size. The numbers cover ids, ages and length prefixes. */
 function bytesAtMost({ identity, delta }: MemberDelta): number {
   // No other version is higher than the delta's own.
   const versionBytes = delta.version < 2 ** 7 ? 1 : 9;

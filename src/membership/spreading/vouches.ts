@@ -1,14 +1,16 @@
-// Sends the news that a member has answered along the paths that the doubt about it has taken.
+// Ends a doubt (list/member.ts) once the doubted member has answered somebody. A *vouch* is the
+// message that says "this member has just answered, so stop probing it". It corresponds to the ack
+// that SWIM forwards after a ping-req, but it travels along every path that the doubt has taken.
 //
-// Host B loses 80 % of its packets. A doubts it and tells three peers, two of which miss their
-// probes too, and tell three more each. If an answer only helped whoever got it, the doubt would
-// reach the whole fleet and never end. A host that wakes from a pause would fare worse: the fleet's
-// probes overflow its socket, and each one that is lost there makes new doubts.
+// Suppose host B loses 80 % of its packets. A doubts B and tells three peers. B misses the probes
+// of two of them, who each tell three more. If an answer only helped whoever got it, the doubt
+// would reach the whole fleet and never end. A host that wakes from a pause would fare worse: the
+// fleet's probes overflow its socket, and each one that is lost there makes new doubts.
 //
-// So one answer ends a doubt everywhere. Whoever gets it vouches for B to each peer that it has
-// exchanged the doubt with, and those do the same. A doubt takes two timeouts per hop, and a vouch
-// none, so the vouch catches up. B gets about as many probes as it takes to get one answer through,
-// whatever the size of the fleet.
+// So whoever gets an answer vouches for B to each peer that it has exchanged the doubt with, and
+// those peers do the same. A doubt takes two timeouts per hop, and a vouch none, so the vouch
+// catches up. B gets about as many probes as it takes to get one answer through, whatever the size
+// of the fleet.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -16,23 +18,26 @@ import type { Member } from '../list/member.ts';
 import type { MemberList } from '../list/member-list.ts';
 import { timeoutScaleOf } from '../timeout-scale.ts';
 
-/** We tell three peers of a doubt and three of a suspicion, and about as many tell us. */
+/**
+ * How many peers we remember per doubt. We tell three of the doubt and three of the suspicion, and
+ * about as many tell us.
+ */
 const PEERS_MAX = 12;
-/** With `lan`. */
+/** How long doubts and answers stay relevant with the `lan` profile (see timeout-scale.ts). */
 const AGE_MS_MAX = {
   /**
-   * An older doubt is owed no vouch, because those peers have stopped probing. When a partition
-   * heals, such vouches would take the budget of the probes that clear the suspects.
+   * We send no vouch for an older doubt, because its peers have stopped probing. When a partition
+   * heals, such vouches would use up the budget that we need to probe the suspects.
    */
   doubt: 4000,
-  /** An answer also ends the doubts that were still on their way, or each would spread anew. */
+  /** For this long after an answer, we reply to late doubts with a vouch, or they would spread. */
   offeredAnswer: 500,
-  /** A vouch needs time to travel. If it was held up any longer, the member may have died since. */
+  /** We accept a vouch for an answer up to this age. After that, the member may have died. */
   acceptedAnswer: 1000,
 };
 
 interface SharedDoubt {
-  /** Those that have told us of it, or that we have told. */
+  /** The peers that have told us of the doubt, or that we have told. */
   readonly peers: readonly Address[];
   readonly lastSharedAt: number;
 }
@@ -49,24 +54,27 @@ export class Vouches {
     this.#list = list;
   }
 
+  /** Remembers with whom we have exchanged a doubt, so that we can send them a vouch later. */
   recordDoubt(member: Member, sharedWith: readonly Address[], now: MonotonicMs): void {
     const peers = new Set([...sharedWith, ...this.#peersInDoubt(member, now)]);
     this.#doubts.set(member, { peers: [...peers].slice(0, PEERS_MAX), lastSharedAt: now });
   }
 
-  /** The member has answered us. */
+  /** Vouches for a member that has answered us, if we have recently exchanged a doubt about it. */
   observeAnswer(member: Member, now: MonotonicMs): void {
     if (this.#peersInDoubt(member, now).length > 0) this.#endDoubt(member, now, member, now);
   }
 
-  /** Passes a peer's vouch on. Returns false if it's too old to count. */
+  /** Accepts a peer's vouch and passes it on. Returns false if it's too old to count. */
   accept(member: Member, answeredAt: number, reporter: Member, now: MonotonicMs): boolean {
     if (!this.#isRecent('acceptedAnswer', answeredAt, now)) return false;
     this.#endDoubt(member, answeredAt, reporter, now);
     return true;
   }
 
-  /** Replies to a peer's doubt with a vouch. Returns false unless a doubt has only just ended. */
+  /**
+   * Replies to a peer's doubt with a vouch if the member has just answered. Returns whether we did.
+   */
   tryVouch(member: Member, doubter: Address, now: MonotonicMs): boolean {
     if (member.isDoubted || !this.#isRecent('offeredAnswer', this.answeredAt(member), now)) {
       return false;
@@ -89,6 +97,7 @@ export class Vouches {
     return unsent;
   }
 
+  /** Queues a vouch for each peer that shares the doubt, except `source`, which told us. */
   #endDoubt(member: Member, answeredAt: number, source: Member, now: MonotonicMs): void {
     this.#answeredAt.set(member, Math.max(answeredAt, this.answeredAt(member)));
     for (const peer of this.#peersInDoubt(member, now)) {

@@ -17,11 +17,12 @@ const NAME_PATTERN = /^[A-Za-z0-9][A-Za-z0-9._-]*$/;
 /** Control characters, line breaks, and invisible characters such as changes of direction. */
 const UNPRINTABLE = /[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/u;
 
+/** Returns the key under which a tag is stored among a member's values. */
 export function tagKey(name: string): string {
   return PREFIX + name;
 }
 
-/** Names and values, sorted by name. */
+/** Returns the tags among a member's values, sorted by name. */
 export function tagsOf(values: Values): [name: string, value: string][] {
   return values.entries
     .filter(({ key }) => key.startsWith(PREFIX))

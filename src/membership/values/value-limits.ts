@@ -1,5 +1,6 @@
-// Every agent stores every member's values, so they have to be bounded. The owner and the receivers
-// run the same check: an agent can never publish something that its peers would drop.
+// Limits on the values that one member publishes, which are needed because every agent stores every
+// member's values. The owner and the receivers run the same check, so an agent can't publish
+// something that its peers would drop.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { utf8Bytes, validateEncoding } from '../../base/pure/text.ts';

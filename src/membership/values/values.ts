@@ -1,18 +1,18 @@
 // The keys and values that one member publishes, such as its tags. Only that member writes them
 // while it runs, so a single version number orders all changes, as in Scuttlebutt (van Renesse et
-// al., 2008).
+// al., 2008). Other agents update their copies with *deltas*, the changes since some version.
 //
 // Deletions are the hard part. The usual answer is a tombstone, which has to be kept until every
 // member has seen it, and a member that was away for longer brings the key back. Our deltas instead
-// name the keys that survive. Any other key was deleted, so there is nothing to collect, and a copy
-// is always a state that the owner really had.
+// list the entries that survive. Any other entry was deleted, so there are no tombstones to clean
+// up, and a copy is always a state that the owner really had.
 
 import { asMonotonic, type MonotonicMs } from '../../base/pure/monotonic.ts';
 
 export interface Entry {
   readonly key: string;
   readonly value: string;
-  /** Unique within one member's values, so it also identifies the entry. */
+  /** The version at which the entry was set. No two entries of a member share one. */
   readonly version: number;
   /** When the owner set it, by our clock. */
   readonly setAt: MonotonicMs;
@@ -31,13 +31,13 @@ export interface Delta {
   readonly kept: readonly number[];
 }
 
-/** Null deletes a key. */
+/** New values by key. Null deletes a key. */
 export type ValueChanges = Readonly<Record<string, string | null>>;
 
-/** A peer's claim must not push our versions beyond what a packet can carry. */
+/** Caps `rewrittenAfter`, so that a peer can't push our versions beyond what a packet can carry. */
 const REWRITE_VERSION_MAX = 2 ** 52;
 
-/** Immutable, so comparing references tells whether anything has changed. */
+/** One member's values. They are immutable, so comparing references detects a change. */
 export class Values {
   static readonly NONE = new Values(0, []);
   readonly version: number;
@@ -56,6 +56,7 @@ export class Values {
     return this.entry(key)?.value;
   }
 
+  /** Returns a copy with these changes, or the same object if they change nothing. */
   with(changes: ValueChanges, now: MonotonicMs): Values {
     let values: Values = this;
     for (const [key, value] of Object.entries(changes)) {
@@ -68,18 +69,18 @@ export class Values {
     return values;
   }
 
-  /** The same entries under a new version. */
   withNextVersion(): Values {
     return new Values(this.version + 1, this.entries);
   }
 
-  /** The same entries, all newer than `version`, so that they replace any copy up to that. */
+  /** Renumbers all entries above `version`, so that they replace any copy up to that version. */
   rewrittenAfter(version: number): Values {
     const first = Math.min(version, REWRITE_VERSION_MAX) + 1;
     const entries = this.entries.map((entry, i) => ({ ...entry, version: first + i }));
     return new Values(first + entries.length, entries);
   }
 
+  /** Returns the delta that brings a copy at version `since` up to date. */
   deltaSince(since: number, now: MonotonicMs): Delta {
     const changed: DeltaEntry[] = [];
     const kept: number[] = [];
@@ -90,7 +91,10 @@ export class Values {
     return { since, version: this.version, changed, kept };
   }
 
-  /** An old or duplicated delta changes nothing, and neither does one that follows a gap. */
+  /**
+   * Returns the values after a delta. Returns the same object if the delta is outdated, or starts
+   * from a version that we don't have yet.
+   */
   merge({ since, version, changed, kept }: Delta, now: MonotonicMs): Values {
     if (version <= this.version || since > this.version) return this;
     const entries = this.entries.filter((entry) => kept.includes(entry.version));
