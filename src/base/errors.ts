@@ -65,10 +65,7 @@ export interface Finished {
   readonly message: string;
   /** The next step. Can be empty. */
   readonly hint: string;
-  /**
-   * R11: the agent has to start again in the same process, because it now belongs to another
-   * cluster.
-   */
+  /** Set if the agent has to restart in the same process, because its cluster has changed (R11). */
   readonly mustRestart?: true;
 }
 
@@ -79,7 +76,9 @@ export function errnoOf(thrown: unknown): string {
     : '';
 }
 
-/** For example, `permission denied (EACCES)`. Unknown codes keep the system's own message. */
+/**
+ * Describes an error, as in `permission denied (EACCES)`. An unknown code keeps its own message.
+ */
 export function describeErrno(thrown: unknown): string {
   const code = errnoOf(thrown);
   const description = ERRNO_DESCRIPTIONS[code];

@@ -1,15 +1,17 @@
-// Reads the output of `ip -o address show`, which knows more than `os.networkInterfaces()`.
+// Parses the output of `ip -o address show`, which has more detail than `os.networkInterfaces()`.
 
 import { PROFILES } from './pure/timings.ts';
 
-/** An address that outlasts this isn't a service's. */
+/** The longest lifetime that a service's floating address can have. */
 export const LIFETIME_MS_MAX = PROFILES.wan.failMs;
 
 export interface ListedAddress {
   readonly ip: string;
-  /** It's a service's. Only the lifetime tells, since those from DHCP aren't permanent either. */
+  /**
+   * Whether it belongs to a service. We go by the short lifetime, since DHCP addresses expire too.
+   */
   readonly isFloating: boolean;
-  /** It's an IPv6 privacy address, which the kernel replaces every day. */
+  /** Whether it is an IPv6 privacy address, which the kernel replaces every day. */
   readonly isTemporary: boolean;
 }
 

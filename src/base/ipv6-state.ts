@@ -1,4 +1,4 @@
-// What the kernel knows about an IPv6 address beyond `os.networkInterfaces()`.
+// Reads the state of an IPv6 address from /proc, since `os.networkInterfaces()` doesn't report it.
 
 import { SocketAddress } from 'node:net';
 import { readText } from './text-file.ts';
@@ -7,11 +7,16 @@ import { readText } from './text-file.ts';
 const IFA_F_TENTATIVE = 0x40;
 
 export interface Ipv6State {
-  /** Duplicate address detection hasn't passed, so nothing can bind to it. */
+  /**
+   * Whether duplicate address detection has yet to pass. Until then, nothing can bind to the
+   * address.
+   */
   readonly isTentative: boolean;
 }
 
-/** Null if the interface has no such IPv6 address, or if this isn't Linux. `ip` is canonical. */
+/**
+ * Returns null if the device lacks this address, or if this isn't Linux. `ip` must be canonical.
+ */
 export function ipv6StateOf(ip: string, device: string): Ipv6State | null {
   for (const line of readText('/proc/net/if_inet6').split('\n')) {
     const [hex = '', , , , flagsHex = '', name] = line.split(/\s+/);

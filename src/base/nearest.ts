@@ -3,11 +3,12 @@
 /** Longer input is truncated, to bound the cost of the comparison. */
 const LENGTH_MAX = 64;
 
-/** Returns null if no candidate is close enough. */
+/** Returns the candidate that is most like `word`, or null if none is close enough. */
 export function nearest(word: string, candidates: Iterable<string>): string | null {
   const typed = word.slice(0, LENGTH_MAX);
   let best: string | null = null;
-  // A third of the letters may differ, or two, but not two of four: `list` does not mean `disk`.
+  // We allow two edits, or a third of the letters. `isPlausible` is stricter with short words, so
+  // that `list` doesn't suggest `disk`.
   let bestDistance = Math.max(2, Math.floor(typed.length / 3)) + 1;
   for (const candidate of candidates) {
     const isPrefix = typed.length >= 3 && candidate.startsWith(typed);
@@ -29,7 +30,8 @@ export function didYouMean(word: string, candidates: readonly string[]): string 
 }
 
 /**
- * The optimal string alignment distance: insertions, deletions, substitutions and transpositions.
+ * Counts the insertions, deletions, substitutions and transpositions that turn `a` into `b`
+ * (optimal string alignment).
  */
 function editDistance(a: string, b: string): number {
   let rowBeforePrevious: number[] = [];

@@ -1,5 +1,5 @@
-// With a plain `perl -e`, `ps` and `systemctl status` would show a script's whole source. So we
-// pass it in the environment, and give the process a name.
+// Builds the command line for our Perl scripts. With a plain `perl -e`, `ps` and `systemctl status`
+// would show the whole source, so we pass it in the environment, and give the process a name.
 
 export interface PerlInvocation {
   readonly args: readonly string[];

@@ -12,8 +12,8 @@ export class Quota {
   }
 
   /**
-   * Counts a packet against the quota, and returns whether it may be sent. It has to leave room for
-   * `reserved` more important ones.
+   * Returns whether a packet may be sent, and counts it if so. The packet has to leave room in the
+   * quota for `reserved` more important ones.
    */
   allows(to: string, nowMs: number, reserved = 0): boolean {
     if (nowMs - this.#windowStartMs >= 1000) {

@@ -1,5 +1,5 @@
-// The timers as they were when the library was loaded. A user's tests may have faked the globals
-// before that, and may fake `node:timers` afterward. A lease runs out in real time either way.
+// Node's real timers, for leases, which expire in real time even in a user's tests. Tests may fake
+// the globals before we are loaded, and `node:timers` afterward, so we copy the latter at once.
 
 import timers from 'node:timers';
 

@@ -1,11 +1,11 @@
-// Tells whoever stops or drains a host which work it is waiting for, and for how long at most.
+// Describes the work that stopping or draining a host has to wait for, and the longest wait.
 
 import { shortListOf } from './pure/text.ts';
 import { exactDuration } from './time.ts';
 
 export interface RunningWork {
   readonly name: string;
-  /** What is left of its grace. */
+  /** What is left of the work's grace period. */
   readonly endsWithinMs: number;
 }
 

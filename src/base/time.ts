@@ -8,7 +8,7 @@ const UNIT_MS: Readonly<Record<string, number>> = {
   d: 86_400_000,
 };
 
-/** A bare number means seconds. Returns null if the text is not a duration. */
+/** Parses a duration, or returns null if the text isn't one. A bare number means seconds. */
 export function parseDurationMs(text: string): number | null {
   const match = /^(\d{1,9}(?:\.\d{1,3})?)(ms|s|m|h|d)?$/.exec(text);
   if (match === null) return null;
@@ -32,7 +32,7 @@ export function startTimer(ms: number, callback: () => void): () => void {
 
 const YEAR_10000_MS = 253_402_300_800_000;
 
-/** Never throws: a time outside the valid range is clamped to it. */
+/** Formats a time as in `2030-01-31T14:03:20.000Z`. A time that is out of range is clamped. */
 export function rfc3339(wallClockMs: number): string {
   const ms = Number.isNaN(wallClockMs) ? 0 : Math.min(Math.max(wallClockMs, 0), YEAR_10000_MS - 1);
   return new Date(ms).toISOString();
@@ -54,7 +54,7 @@ export function exactDuration(ms: number): string {
   );
 }
 
-/** For example, `14:03:20`, in this host's time zone. */
+/** Formats a time as in `14:03:20`, in this host's time zone. */
 export function timeOfDay(time: number | string): string {
   return new Date(time).toTimeString().slice(0, 8);
 }

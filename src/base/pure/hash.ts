@@ -12,6 +12,7 @@ export interface Incarnation {
   readonly hi: number;
 }
 
+/** Stands for any process, in a packet to an address whose agent we don't know yet. */
 export const NO_INCARNATION: Incarnation = { lo: 0, hi: 0 };
 
 export function sameIncarnation(a: Incarnation, b: Incarnation): boolean {
@@ -60,14 +61,14 @@ export function hashOfData(data: unknown): number {
   return hash;
 }
 
-/** The incarnation as the key of a Map. */
+/** Returns a string for the incarnation, to use as the key of a Map. */
 export function keyOf({ lo, hi }: Incarnation): string {
   return `${hi} ${lo}`;
 }
 
 /**
- * A faster key that uses 53 of the 64 bits. The odds of a collision among 16,384 members are about
- * 1 in 70 million.
+ * Like `keyOf`, but returns a number, which is faster. It has 53 of the 64 bits, so the odds of a
+ * collision among 16,384 members are about 1 in 70 million.
  */
 export function shortKeyOf({ lo, hi }: Incarnation): number {
   return (hi & (2 ** 21 - 1)) * 2 ** 32 + lo;

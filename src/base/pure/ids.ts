@@ -34,14 +34,18 @@ export function runNonce(text: string): RunNonce {
   return text as RunNonce;
 }
 
-/** How many of an id's last digits survive when its host goes over to another cluster. */
+/** How many of an id's last digits a host keeps when it moves to another cluster. */
 const INHERITED_DIGITS = 8;
 
-/** A new id, by which this host can still recognize the cluster that it has left (R11). */
+/**
+ * Returns a new id for a host that moves to another cluster. It ends like the former id, so that
+ * the host can still recognize the cluster that it has left (R11).
+ */
 export function idAfterRejoin(former: NodeId, random: string): NodeId {
   return nodeId(random.slice(0, -INHERITED_DIGITS) + former.slice(-INHERITED_DIGITS));
 }
 
+/** Whether `id` seems to come from `former` by way of `idAfterRejoin`. */
 export function hasRejoinedAs(former: NodeId, id: NodeId): boolean {
   return id.endsWith(former.slice(-INHERITED_DIGITS));
 }
@@ -55,8 +59,9 @@ export function hasRejoinedAs(former: NodeId, id: NodeId): boolean {
 /** The leading digits, which all generations of a cluster share. */
 const CREATION_DIGITS = 18;
 /**
- * After `recover`, the first version modulo this is a hash of the recovering host. Versions start
- * from the time in milliseconds, so that only blurs their order by about a minute.
+ * We choose the first version after `recover` so that its remainder by this is a hash of the
+ * recovering host. Versions start from the time in milliseconds, so this only blurs their order
+ * by about a minute.
  */
 const RECOVERED_BY = 2 ** 16;
 
@@ -68,23 +73,23 @@ export function nextGeneration(cluster: ClusterId, version: number): ClusterId {
   return clusterId(`${cluster.slice(0, CREATION_DIGITS)}${hexOf(version, 14)}`);
 }
 
-/** The version with which this generation began. */
+/** Returns the version with which this generation began. */
 export function firstVersionOf(cluster: ClusterId): number {
   return Number.parseInt(cluster.slice(CREATION_DIGITS), 16);
 }
 
-/** The first version for a new generation. It exceeds `above`, and depends on who recovers. */
+/** Returns the first version for a new generation. It exceeds `above`, and encodes who recovers. */
 export function versionAfter(above: number, by: NodeId): number {
   return (Math.floor(above / RECOVERED_BY) + 1) * RECOVERED_BY + (hash64(by).lo % RECOVERED_BY);
 }
 
-/** Whether this host began this generation. */
+/** Whether the host `by` began this generation with `recover`. */
 export function hasRecovered(cluster: string, by: NodeId): boolean {
   const firstVersion = Number.parseInt(cluster.slice(CREATION_DIGITS), 16);
   return firstVersion % RECOVERED_BY === hash64(by).lo % RECOVERED_BY;
 }
 
-/** Whether this is a later generation, which didn't begin with the cluster's very first version. */
+/** Whether `recover` began this generation, so that its first version isn't the cluster's. */
 export function wasRecovered(cluster: ClusterId): boolean {
   return cluster.slice(0, 11) !== cluster.slice(-11);
 }
@@ -98,7 +103,7 @@ function hexOf(value: number, digits: number): string {
   return Math.floor(value).toString(16).padStart(digits, '0').slice(-digits);
 }
 
-/** The text must already be canonical. See `formatAddress`. */
+/** Brands text that is already in canonical form, as `formatAddress` produces it. */
 export function address(text: string): Address {
   return text as Address;
 }

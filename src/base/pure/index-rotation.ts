@@ -1,7 +1,7 @@
-// A `Rotation` of the numbers below some bound, in four bytes for each.
+// A compact `Rotation` (rotation.ts) of the integers below some bound, at four bytes each.
 //
-// It's a doubly linked ring. Index i is node i + 1, and node 0 stands between the last and the
-// first, so arrays full of zeros are an empty rotation.
+// It's a circular doubly linked list in two arrays. Index i is node i + 1, and node 0 is a sentinel
+// between the last and the first, so arrays full of zeros are an empty list.
 
 import { assert } from './assert.ts';
 
@@ -23,7 +23,7 @@ export class IndexRotation {
   }
 
   has(index: number): boolean {
-    // A node outside the ring links to ENDS, which doesn't link back.
+    // A node that isn't in the list points back to the sentinel, which doesn't point to it.
     return this.#after[this.#before[index + 1]!] === index + 1;
   }
 
@@ -34,7 +34,7 @@ export class IndexRotation {
     this.#size += 1;
   }
 
-  /** Returns whether it was there. */
+  /** Returns whether the index was present. */
   delete(index: number): boolean {
     if (!this.has(index)) return false;
     this.#link(this.#before[index + 1]!, this.#after[index + 1]!);
@@ -43,7 +43,7 @@ export class IndexRotation {
     return true;
   }
 
-  /** Returns up to `count` indexes, starting with the one that has waited longest. */
+  /** Returns up to `count` indexes from the front, and moves them to the back. */
   next(count: number): number[] {
     const indexes: number[] = [];
     while (indexes.length < Math.min(count, this.#size)) {
@@ -55,7 +55,7 @@ export class IndexRotation {
     return indexes;
   }
 
-  /** A loop may delete the index that it has come to, but must change nothing else. */
+  /** While iterating, you may delete the current index, but must change nothing else. */
   *[Symbol.iterator](): Generator<number> {
     for (let node = this.#after[ENDS]!; node !== ENDS; node = this.#after[node]!) yield node - 1;
   }

@@ -12,5 +12,5 @@ export function asMonotonic(ms: number): MonotonicMs {
   return ms as MonotonicMs;
 }
 
-/** The unit of heartbeat counters, which count the time since their process started. */
+/** A heartbeat counter rises by one this often, from the start of its process. */
 export const COUNTER_TICK_MS = 10;

@@ -2,7 +2,7 @@ export function clamp(value: number, { min, max }: { min: number; max: number })
   return Math.min(Math.max(value, min), max);
 }
 
-/** The middle value, or the lower of the middle two. Null if there are none. */
+/** Returns the middle value, the lower of the middle two, or null for an empty list. */
 export function lowerMedian(values: readonly number[]): number | null {
   return values.toSorted((a, b) => a - b)[(values.length - 1) >> 1] ?? null;
 }

@@ -24,7 +24,7 @@ export class Random {
     this.#d = next() | 1;
   }
 
-  /** xoshiro128**, 32 bits. */
+  /** Returns 32 random bits, using the xoshiro128** algorithm. */
   uint32(): number {
     const product = Math.imul(this.#b, 5);
     const result = Math.imul((product << 7) | (product >>> 25), 9) >>> 0;
@@ -66,7 +66,7 @@ export class Random {
     }
   }
 
-  /** Yields 0 to `count` - 1 in random order. It only does the work for those that are taken. */
+  /** Yields 0 to `count` - 1 in random order. It is lazy, so taking only a few is cheap. */
   *permutation(count: number): Generator<number> {
     const swapped = new Map<number, number>();
     for (let i = 0; i < count; i++) {
@@ -76,7 +76,7 @@ export class Random {
     }
   }
 
-  /** The same order as `permutation`, and quicker if all are needed. */
+  /** Returns the same order as `permutation`, and is quicker if you need all the numbers. */
   wholePermutation(count: number): Uint32Array {
     const items = new Uint32Array(count).map((_, i) => i);
     for (let i = 0; i < count; i++) {
@@ -88,12 +88,12 @@ export class Random {
     return items;
   }
 
-  /** Returns up to `count` different items, in random order. It doesn't look at the others. */
+  /** Returns up to `count` different items in random order, without scanning the list. */
   sample<Item>(items: ArrayLike<Item>, count: number): Item[] {
     const picked: Item[] = [];
     const takenAscending: number[] = [];
     while (picked.length < Math.min(count, items.length)) {
-      // Draw among those that are left, and then skip over those that are taken.
+      // Draw a rank among the remaining items, and skip the taken ones to find its position.
       const rank = this.below(items.length - picked.length);
       let skipped = 0;
       while (skipped < picked.length && takenAscending[skipped]! <= rank + skipped) skipped += 1;

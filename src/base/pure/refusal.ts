@@ -1,5 +1,5 @@
-// A plain `string | null` is a value that may be missing, so null is the bad case. A function that
-// returns a complaint means the opposite, and says so with this type.
-
-/** Why something isn't allowed or didn't work, in words for the user. Null if all is well. */
+/**
+ * Why something isn't allowed or didn't work, in words for the user, or null if all is well. The
+ * name warns that null means success here, unlike in a plain `string | null`.
+ */
 export type Refusal = string | null;

@@ -1,6 +1,6 @@
-/** A set whose items take turns. */
+/** A set that hands out its items in round-robin order. */
 export class Rotation<Item> extends Set<Item> {
-  /** Returns up to `count` items, starting with the one that has waited longest. */
+  /** Returns up to `count` items from the front, and moves them to the back. */
   next(count: number): Item[] {
     const items: Item[] = [];
     for (const item of this) {

@@ -1,4 +1,4 @@
-// Checks on text that is about to be sent to other hosts.
+// Checks text that is about to be sent to other hosts, and formats lists of names.
 
 import type { Refusal } from './refusal.ts';
 
@@ -24,7 +24,7 @@ export function utf8Bytes(text: string): number {
   return bytes;
 }
 
-/** `a`, `a and b`, or `a, b and c`. */
+/** Joins names as `a`, `a and b`, or `a, b and c`. */
 export function listOf(names: readonly string[]): string {
   return names.length < 2 ? names.join() : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
 }

@@ -1,4 +1,10 @@
-// Who is still absent from a running roll call, and whom we call in the next turn.
+// Tracks who is still absent from one running roll call, and picks the members to call in each
+// turn. Read roll-call.ts first, which explains the protocol and sends the calls. (Whether we are
+// cut off is decided in head-count.ts.)
+//
+// A member is *absent* until we learn that it has answered us or another agent, and *present* from
+// then on. In each turn we call a few absent members to see whether they answer, and a few present
+// ones to ask whom they have found. A turn is *quiet* if no absent member turns up in it.
 
 import type { Incarnation } from '../../base/pure/hash.ts';
 import { IndexRotation } from '../../base/pure/index-rotation.ts';
@@ -10,46 +16,48 @@ import { LIST_LIMITS, type ShortId, shortIdOf } from '../messages.ts';
 import { IdTable } from './id-table.ts';
 
 /**
- * How many of us try each absent member. With random picks, three leave it out in one turn of
- * twenty. If we all tried, we would swamp a slow host.
+ * How many calls an absent member should get per turn, from all agents together. They pick at
+ * random, so it still gets none in one turn of twenty. If they all called, they would swamp a slow
+ * host.
  */
 export const TRIES_PER_ABSENT = 3;
 /** Per turn, we call at most this many absent members, and at most this many present ones. */
 const CALLS_MAX = 8;
 const ABSENT_CALLS = { base: 2, perMember: 1 / 75 };
-/** In this many turns, we ask our peers about every absent member. */
+/** We try to ask our peers about every absent member within this many turns. */
 const TURNS_PER_SWEEP = 2;
 /**
- * We give up after this many turns that find nobody. A turn in which no peer shows us its roll
- * proves little, because the network may be lossy or everybody busy, so it takes more of those.
- * If all are present, we wait for slow hosts to drain their queues, or probes would swamp them.
+ * How many quiet turns in a row end the search. `withRoll` counts only turns in which a peer sent
+ * us its roll, since others prove little on a lossy or busy network. `allPresent` applies when
+ * nobody is absent, and lets slow hosts drain their queues before probes resume.
  */
 const QUIET_TURNS = { withRoll: 6, total: 17, allPresent: 3 };
 
 export interface PlannedCall {
   readonly to: Incarnation;
+  /** The absent members that the receiver should look for on its roll. */
   readonly wanted: readonly ShortId[];
 }
 
 export class Attendance {
   readonly #random: Random;
   /**
-   * Those that had not departed when we began. Whoever joins later is left to the probes. All other
-   * fields refer to a member by its index in here.
+   * The members that hadn't departed when we began. Ordinary probes cover any that join later. The
+   * fields below refer to a member by its index in this table.
    */
   readonly #members: IdTable;
   readonly #incarnations: { readonly hi: Uint32Array; readonly lo: Uint32Array };
-  /** In the order in which we found them. Only the first `#presentCount` are in use. */
+  /** The members that we have found. Only the first `#presentCount` entries are in use. */
   readonly #present: Uint16Array;
   readonly #absent: IndexRotation;
-  // The absent again, in the order in which we call them: those that have sent us a packet, those
-  // that were live when we began, and those that were already suspect.
+  // Three subsets of `#absent`, in the order in which we call them: members that have sent us a
+  // packet, that were live when we began, and that were already suspect.
   readonly #heard = new Rotation<number>();
   readonly #live: IndexRotation;
   readonly #suspects: IndexRotation;
   #betterInformed: Incarnation | null = null;
   #turns = 0;
-  /** Since we last found somebody. */
+  /** How many turns have begun since we last found an absent member. */
   #quietTurns = { withRoll: 0, total: 0 };
   #lastTurnWithRoll = 0;
 
@@ -82,6 +90,7 @@ export class Attendance {
     return { hi: this.#incarnations.hi[index]!, lo: this.#incarnations.lo[index]! };
   }
 
+  /** Whether every member is present, and slow hosts have had time to catch up. */
   get isComplete(): boolean {
     return this.#absent.size === 0 && this.#quietTurns.total >= QUIET_TURNS.allPresent;
   }
@@ -92,8 +101,9 @@ export class Attendance {
   }
 
   /**
-   * True once turns find nobody new, or too few of us are present to call all the absent. A tiny
-   * minority would otherwise keep finding one more of its hosts, and not learn that it's cut off.
+   * Whether we should give up on the absent members. We do after enough quiet turns, or when a long
+   * search has found too few agents to call them all. Without the second test, a tiny minority
+   * would keep finding one more of its own hosts, and be slow to learn that it is cut off.
    */
   get isExhausted(): boolean {
     const callsMax = (1 + this.#presentCount) * CALLS_MAX * QUIET_TURNS.withRoll;
@@ -104,25 +114,31 @@ export class Attendance {
     return Array.from(this.#absent, (index) => this.#incarnationAt(index));
   }
 
-  /** How many of the absent were live when we began, and haven't been taken yet. */
+  /** How many members `takeNewlyAbsent` has left to return. */
   get newlyAbsentCount(): number {
     return this.#live.size;
   }
 
-  /** They remain in `absent`. */
+  /**
+   * Returns up to `count` absent members that were live when we began, so that they can be
+   * suspected in batches. Each is returned only once, but stays in `absent`.
+   */
   takeNewlyAbsent(count: number): Incarnation[] {
     const indexes = this.#live.next(count);
     for (const index of indexes) this.#live.delete(index);
     return indexes.map((index) => this.#incarnationAt(index));
   }
 
-  /** Call this before marking those on the roll as present. */
+  /**
+   * Notes that a peer has sent us its roll in this turn. Call this before `markPresent`, or a turn
+   * that found somebody would count as quiet.
+   */
   observeRoll(): void {
     if (this.#lastTurnWithRoll < this.#turns) this.#quietTurns.withRoll += 1;
     this.#lastTurnWithRoll = this.#turns;
   }
 
-  /** Returns the member if it was absent until now. */
+  /** Returns the member's incarnation if it was absent until now. */
   markPresent(id: ShortId): Incarnation | undefined {
     const index = this.#members.indexOf(id);
     if (index === undefined || !this.#absent.has(index)) return undefined;
@@ -136,8 +152,8 @@ export class Attendance {
   }
 
   /**
-   * An absent member that sends us anything is called first. Three hosts among a thousand dead ones
-   * would hardly find each other by chance.
+   * Moves an absent `sender` to the front of our calls, because three live hosts among a thousand
+   * dead ones would hardly find each other by chance.
    */
   observePacket(sender: Member): void {
     const index = this.#members.indexOf(shortIdOf(sender));
@@ -145,12 +161,14 @@ export class Attendance {
   }
 
   /**
-   * We ask this caller next, because it may be the only host that reaches the rest of the fleet.
+   * Makes us ask for the caller's roll in the next turn, because the caller may be the only host
+   * that reaches the rest of the fleet.
    */
   observeLongerRoll(caller: Member): void {
     this.#betterInformed = caller.incarnation;
   }
 
+  /** Begins a new turn, and returns the calls to make in it. */
   nextTurn(): PlannedCall[] {
     this.#turns += 1;
     this.#quietTurns.total += 1;
@@ -173,11 +191,11 @@ export class Attendance {
     );
     const indexes = new Set(this.#heard.next(limit / 2));
     for (const index of indexes) this.#heard.delete(index);
-    // Once the turns are quiet, call only those that we have heard from. All others have had their
-    // calls, and we are just waiting for distant hosts.
+    // After enough quiet turns we are only waiting for answers from distant hosts, so we call an
+    // absent member only if we have heard from it.
     if (this.#isQuiet) return [...indexes];
     for (const candidates of [this.#live, this.#suspects]) {
-      // Those present divide the calls between them. Each rounds its share up or down at random.
+      // We split the calls evenly with the present members, and round our share at random.
       const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#presentCount);
       const count = Math.min(Math.floor(share + this.#random.unit()), limit - indexes.size);
       for (const index of candidates.next(count)) indexes.add(index);
@@ -185,7 +203,7 @@ export class Attendance {
     return [...indexes];
   }
 
-  /** The present members whose rolls we ask for: enough to cover all the absent in one sweep. */
+  /** Picks the present members whose rolls we ask for. We pick more if many are absent. */
   #nextPeers(): Incarnation[] {
     const count = 1 + Math.floor(this.#absent.size / LIST_LIMITS.shortIdsMax / TURNS_PER_SWEEP);
     const present = this.#present.subarray(0, this.#presentCount);
@@ -198,14 +216,17 @@ export class Attendance {
 }
 
 /**
- * We begin with two calls, and make more the longer we find nobody. At first nearly everybody is
- * absent, so a few calls are enough to get the rolls growing.
+ * Returns a limit on our calls to absent members that starts at two and grows with each quiet turn.
+ * At first everybody is absent, so a few calls get the rolls growing.
  */
 function rampedCalls(turns: number, quietTurns: number): number {
   return Math.ceil(turns / 2) * quietTurns + 1;
 }
 
-/** A short list gets few calls. Otherwise late answers would make overloaded hosts call more. */
+/**
+ * Returns a second limit, which keeps the calls few in a small cluster. Under overload, late
+ * answers make turns look quiet, and the first limit alone would add to the load.
+ */
 function callsForList(memberCount: number): number {
   return ABSENT_CALLS.base + Math.floor(ABSENT_CALLS.perMember * memberCount);
 }

@@ -1,27 +1,31 @@
-// Finds out when an agent that has just started has learned of all members. Every answer to a push
-// says how many live members its sender knows, and we compare that with the size of our own list.
-// The lists' checksums would be of no use here, because they seldom agree while hosts come and go.
+// Decides when an agent that has just started knows all members, so that its list is *complete*.
+//
+// Every answer to a gossip push says how many live members its sender knows, and we compare that
+// with the size of our own list. We can't use the lists' checksums, because they seldom agree while
+// hosts come and go.
 
 import { type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
 import { roundMs } from '../../base/pure/timings.ts';
 import type { MemberList } from '../list/member-list.ts';
 
 /**
- * Our list is whole once no peer has known more members for this many rounds. One answer isn't
- * enough, because that peer may have just started too.
+ * Our list is complete once no peer has known more members for this many gossip rounds. One answer
+ * isn't enough, because that peer may have just started too.
  */
 const AGREEMENT_ROUNDS = 1.5;
-/** Our peers may know members that we can't take, so we settle for our list after this long. */
+/**
+ * This long after the first answer, we treat our list as complete anyway. It might never catch up,
+ * for example if we reject a member because its tags are invalid.
+ */
 const WHOLE_AFTER_MS = 60_000;
 
 export class CatchUp {
   readonly #list: MemberList;
   #firstAnswerAt: number = NEVER;
-  /** The most live members that any peer has reported. */
   #longestList = 0;
-  /** Since when no peer has known more members than we do. */
+  /** Since when no peer has known more members than we do, or NEVER if the last one did. */
   #agreedSince: number = NEVER;
-  /** Whether our list has ever been as long as the longest that any peer had reported. */
+  /** Whether our list has ever reached `#highestLiveCount`. */
   #hasCaughtUp = false;
   #hasWholeList = false;
 
@@ -29,7 +33,7 @@ export class CatchUp {
     this.#list = list;
   }
 
-  /** Whether we have had the whole list. Once this is true, it stays true. */
+  /** Once our list is complete, this stays true. */
   get hasWholeList(): boolean {
     return this.#hasWholeList;
   }
@@ -42,9 +46,9 @@ export class CatchUp {
   /**
    * Compares our list with that of a peer that knows `liveCount` live members.
    *
-   * A peer with a shorter list can't tell us that ours is whole: in a mass join, it's catching up
-   * too. So we go by the longest list that we have heard of. But some of its members may have died
-   * before we learned of them, so we also settle for peers that keep reporting as many as we have.
+   * If the peer knows fewer than we do, it may still be catching up itself, so we compare with the
+   * highest count that any peer has reported. Otherwise we use the peer's own count, because the
+   * highest one may include members that have died since.
    */
   observeAnswer(liveCount: number, now: MonotonicMs): void {
     const list = this.#list;
@@ -57,7 +61,7 @@ export class CatchUp {
     this.#hasWholeList ||= now - this.#agreedSince >= AGREEMENT_ROUNDS * roundMs(list.timings);
   }
 
-  /** Settles for the list that we have, if we have waited long enough. Call this once per round. */
+  /** Ends the wait after `CATCH_UP_TIMEOUT_MS`. Call this once per round. */
   review(now: MonotonicMs): void {
     this.#hasWholeList ||= now - this.#firstAnswerAt > WHOLE_AFTER_MS;
   }

@@ -1,19 +1,19 @@
-// Decides which members are suspect.
+// Decides which members are suspect. list/member.ts defines live, doubted and departed.
 //
 // Suppose the link between hosts A and B is broken while everything else works. If A trusted its
 // own timeouts, it would suspect a healthy host. If it could also accuse B, as in SWIM, the whole
-// cluster would flap until B refuted the rumor. So doubt spreads here, but verdicts don't:
+// cluster would flap until B refuted the rumor. So agents share doubts, but not verdicts:
 //
-// 1. A probes B when a push goes unanswered, or when B's counter is unusually old. A probe is one
-//    packet. If it times out, that is a miss, and A sends the next.
+// 1. A probes B when a gossip push goes unanswered, or when B's heartbeat counter is unusually old.
+//    A *probe* is one packet. If it times out, that is a *miss*, and A sends the next.
 // 2. After two misses, A tells a few peers that it doubts B. They probe B too, and if they miss
 //    twice, they pass the doubt on. Soon everyone is probing, unless B answers any one of them,
 //    which ends the doubt for all (vouches.ts).
-// 3. Each agent suspects B once its own phi has reached 8. That takes at least five misses,
-//    usually six, and more on a lossy network.
-// 4. Hosts rarely fail alone, so each suspicion is followed up with probes of a few other members.
-//    If those fail too, the probes multiply and back up, and a roll call takes their place. Whoever
-//    is absent from it becomes suspect, whatever its phi (roll-call.ts).
+// 3. Each agent suspects B once its own phi (phi.ts) has reached 8. That takes at least five
+//    misses, usually six, and more on a lossy network.
+// 4. Hosts rarely fail alone, so after each suspicion we send *follow-up* probes to a few other
+//    members. If those fail too, the probes multiply and back up, and a roll call replaces them.
+//    Whoever is absent from it becomes suspect, whatever its phi (roll-call.ts).
 //
 // B has nothing to refute. It is live again when it answers us, when a peer vouches for it or
 // reports a heartbeat from after our suspicion, or when it turns up in a roll call.
@@ -38,7 +38,7 @@ import { PHI_PROBE, PHI_SUSPECT, Phi } from './phi.ts';
 import { ProbeTimeouts } from './probe-timeouts.ts';
 import { RollCall } from './roll-call.ts';
 
-/** We wait for this many however high phi is, so that our peers can probe and report back. */
+/** However high phi is, we wait for this many misses, so that our peers can probe too. */
 const MISSES_BEFORE_SUSPICION = 2 * MISSES_BEFORE_DOUBT + 1;
 /** On a clean network, a dead member is suspect after six misses, or sometimes seven. */
 const USUAL_MISSES_MAX = 7;
@@ -61,9 +61,9 @@ interface Report {
   readonly reporter: Member;
   readonly member: Member;
   readonly entry: DigestEntry;
-  /** Its counter was higher than ours. */
+  /** Whether the reported counter was higher than ours. */
   readonly isNewer: boolean;
-  /** The member has not only sent a heartbeat, but answered somebody. */
+  /** Whether the member has answered somebody, rather than just sent a heartbeat. */
   readonly isVouch: boolean;
 }
 
@@ -73,16 +73,15 @@ export class FailureDetector {
   readonly #list: MemberList;
   readonly #digests: Digests;
   readonly #random: Random;
-  /** Called when a suspicion ends. */
   readonly #onReturn: (now: MonotonicMs) => void;
   readonly #phi = new Phi();
   readonly #probeTimeouts = new ProbeTimeouts(() => this.#list.timings);
-  /** The members that have a probe ahead of them, in the order in which they got there. */
+  /** The members in each probe state, in the order in which they entered it. */
   readonly #byState: Record<Exclude<ProbeState, 'idle'>, MemberSet>;
-  /** Those that share their name with another, and have yet to answer or miss a probe. */
+  /** The members that `probeNamesakes` has queued, until they answer or miss a probe. */
   readonly #namesakes = new Set<Member>();
   #followUpCount = 0;
-  /** Silence counts from here. Before that, we weren't listening. */
+  /** When we started, or last woke from a pause. We don't count silence before that. */
   #listeningSince: MonotonicMs;
 
   constructor(
@@ -107,6 +106,7 @@ export class FailureDetector {
     });
   }
 
+  /** When the next probe times out, or the roll call takes its next turn. */
   get nextAt(): number {
     if (this.rollCall.isRunning) return this.rollCall.nextAt;
     return Math.min(...Array.from(this.#inState('probing'), ({ probe }) => probe.timeoutAt));
@@ -139,20 +139,21 @@ export class FailureDetector {
   }
 
   /**
-   * Measures silence from now on if we have been paused.
+   * Records how late our timer is, and restarts the measurement of silence if we were paused.
    *
-   * A starved agent must not blame the others for the time in which it wasn't listening. Missed
-   * probes still count, or an agent that keeps stalling would never notice a crash. It reads its
-   * socket between any two of them, so a live member gets its chance.
+   * An agent that was starved of CPU must not blame the others for the time in which it wasn't
+   * listening. Missed probes still count, or an agent that keeps stalling would never notice a
+   * crash. We read the socket between two misses, so a live member's answer gets through.
    */
   recordLateness(lateMs: number, now: MonotonicMs): void {
     if (lateMs >= 0) this.#probeTimeouts.recordLateness(lateMs);
     if (lateMs >= PAUSE_MS) this.#listeningSince = now;
   }
 
+  /** Handles the probes that have timed out, and starts waiting ones. */
   tick(step: GossipStep): void {
     this.rollCall.tick(step);
-    // Probes pause during a roll call, and hosts that have restarted together can't wait for its end.
+    // A roll call pauses the probes, but we can't wait for its end to recognize restarted hosts.
     if (this.rollCall.isRunning) {
       for (const member of this.#namesakes) this.#checkForRestart(member);
     }
@@ -172,20 +173,20 @@ export class FailureDetector {
 
   // From silence to suspicion.
 
-  /** Probes those in this round's digest whose counters are old, and now and then a suspect. */
+  /** Probes the members of this round's digest whose counters are old, and sometimes a suspect. */
   review(members: readonly Member[], step: GossipStep): void {
     const live = members.filter((member) => member.isLive && !isBeingProbed(member));
     const old = live.filter((member) => this.phiOf(member, step.now) >= PHI_PROBE);
     for (const member of old.slice(0, OLD_COUNTER_PROBES_PER_ROUND)) this.queueProbe(member);
     for (const member of live) this.#phi.sampleAge(this.#ageMs(member, step.now));
 
-    // Probe a suspect as often as a random push would have picked one. They get no regular pushes,
-    // so the two sides of a partition would otherwise never meet again.
+    // Suspects get no regular pushes, so we probe one as often as a random push would pick it.
+    // Otherwise the two sides of a partition would never meet again.
     const share = this.#list.notLive.size / Math.max(1, this.#list.size);
     if (share > 0 && this.#random.chance(share)) this.#probeNotLive(1, step);
   }
 
-  /** We have just pushed to this member, which counts as the first probe. */
+  /** Starts the timeout for a packet that we have just sent. A push counts as the first probe. */
   expectAnswer(member: Member, now: MonotonicMs): void {
     if (isBeingProbed(member)) return;
     this.#update(member, { state: 'probing', firstSentAt: now });
@@ -200,21 +201,20 @@ export class FailureDetector {
   }
 
   /**
-   * Probes a member once the queue is empty. Such probes don't count toward `QUEUED_MAX`, or an agent
-   * that meets many new members at once would start a roll call of the whole fleet.
+   * Probes a member once the queue is empty. Such probes don't count toward `QUEUED_PROBES_MAX`, or
+   * an agent that meets many new members at once would start a roll call.
    */
   deferProbe(member: Member): void {
     if (member.probe.state === 'idle') this.#update(member, { state: 'deferred' });
   }
 
   /**
-   * Probes the processes that a new member may have replaced. If two share a name, either their host
-   * has restarted at another address, or two hosts have one name. The earlier process's first miss
-   * tells which, long before any suspicion.
+   * Probes the processes that have the same name as a new member. Either their host has restarted
+   * at another address, or two hosts share a name. One miss by the older process tells us that it
+   * was a restart, long before any suspicion.
    *
-   * Every agent does this at about the same time, so we only probe where a miss would decide
-   * something. That spares the new process, which is busy starting, and might answer a whole fleet
-   * so late that it would be suspected.
+   * We skip the new process. Every agent does this at about the same time, and a process that is
+   * busy starting might answer a whole fleet so late that it would be suspected.
    */
   probeNamesakes({ info }: Member): void {
     const namesakes = this.#list.named(info.name).filter(({ isLive }) => isLive);
@@ -226,6 +226,7 @@ export class FailureDetector {
     }
   }
 
+  /** Sets `seemsRestarted` if a newer process with the same name has apparently taken over. */
   #checkForRestart(member: Member): void {
     if (this.#list.named(member.info.name).includes(member)) {
       this.#update(member, { seemsRestarted: this.#isSilentSinceNamesakeBegan(member) });
@@ -244,7 +245,7 @@ export class FailureDetector {
     this.#self.stats.count('probes');
   }
 
-  /** A probe has timed out. This is where a live member becomes doubted, and then suspect. */
+  /** Counts a timed-out probe, and either suspects the member or probes it again. */
   #observeMiss(member: Member, step: GossipStep): void {
     this.#self.stats.count('missed_probes');
     const isListed = this.#list.get(member.incarnation) === member;
@@ -257,7 +258,7 @@ export class FailureDetector {
 
     if (misses >= MISSES_BEFORE_SUSPICION && this.phiOf(member, step.now) >= PHI_SUSPECT) {
       this.#suspect(member, 'missed-probes', step.now);
-      // Top the follow-ups up rather than add a full set, so that several suspicions share them.
+      // We only top up the follow-ups, so that several suspicions can share them.
       this.#followUp(FOLLOW_UPS - this.#followUpsWithoutMiss);
       this.#announceOrCallRoll(member, step.now);
     } else {
@@ -269,8 +270,8 @@ export class FailureDetector {
 
   #doubt(member: Member, now: MonotonicMs): void {
     this.#update(member, { answersDirectly: false });
-    // If a follow-up fails, queue a few ordinary probes, which only multiply after the next
-    // suspicion. Where many links are broken, the list would otherwise never settle.
+    // A failed follow-up leads to ordinary probes, not to more follow-ups. Where many links are
+    // broken, follow-ups would otherwise keep multiplying, and the list would never settle.
     if (member.probe.isFollowUp) {
       for (const peer of this.#list.randomPeers(FOLLOW_UPS, this.#random)) this.queueProbe(peer);
     }
@@ -289,7 +290,7 @@ export class FailureDetector {
     this.#update(member, { suspicion: { since: now, evidence } });
   }
 
-  /** Tells our peers what a probe has found. If probes have backed up, a roll call does instead. */
+  /** Tells our peers what a probe has found, or starts a roll call if probes have backed up. */
   #announceOrCallRoll(member: Member, now: MonotonicMs): void {
     if (this.#inState('queued').size > QUEUED_MAX) this.rollCall.start(now);
     if (!this.rollCall.isRunning) this.#digests.announce(member);
@@ -297,8 +298,8 @@ export class FailureDetector {
 
   /** Probes `count` more members after a suspicion. head-count.ts waits for the outcome. */
   #followUp(count: number): void {
-    // Probes that are already queued or running become follow-ups too. In an even split, one of
-    // them may decide which side we are on.
+    // Queued and running probes become follow-ups too. In an even split, a single one of them may
+    // decide whether we are in the majority.
     const peers = this.#list.randomPeers(count, this.#random);
     for (const member of [...this.#inState('probing'), ...this.#inState('queued'), ...peers]) {
       if (!member.isLive) continue;
@@ -315,13 +316,13 @@ export class FailureDetector {
 
   // What we hear from the member and its peers, and the way back to live.
 
-  /** The member has answered a push or call that we sent at `askedAt`, to within 10 ms. */
+  /** Handles an answer to a push or call that we sent at `askedAt`, to within 10 ms. */
   observeAnswer(member: Member, askedAt: MonotonicMs, step: GossipStep): void {
     const { probe } = member;
-    // Only the first answer in a row is a sample of the round trip. A host that wakes from a stall
-    // answers all of our probes at once, and would fill its history with that one delay.
+    // We sample only the first of several answers. A host that wakes from a stall answers all of
+    // our probes at once, and would fill its history with that one delay.
     if (this.isWaitingFor(member) || probe.answersDirectly !== true) {
-      // If this answers our latest probe, measure from the exact time of that. The echoed counter
+      // We prefer the exact time of our latest probe, if that is the one being answered. `askedAt`
       // is only good to 10 ms, which is far longer than a round trip on a LAN.
       const sentAt = probe.sentAt < askedAt + COUNTER_TICK_MS ? probe.sentAt : askedAt;
       this.#probeTimeouts.record(member, Math.max(0, step.now - Math.max(sentAt, askedAt)));
@@ -334,10 +335,10 @@ export class FailureDetector {
     this.#observeSignOfLife(member, step);
   }
 
-  /** Any other packet that came straight from this member. */
+  /** Handles a packet from the member that isn't an answer. */
   observePacket(member: Member): void {
-    // Such a packet earns a suspect a probe, but doesn't clear it. Otherwise a host that
-    // can send but not receive would flap, or never be suspected at all.
+    // We probe a suspect that sends us something, but don't clear it. Otherwise a host that can
+    // send but not receive would flap, or never be suspected at all.
     if (member.suspectSince !== null || member.isReplaced) this.queueProbe(member);
   }
 
@@ -351,7 +352,10 @@ export class FailureDetector {
     else this.#observePeerHeartbeat(report, step);
   }
 
-  /** It counts even if the answer is older than our probes, since a doubt takes time to spread. */
+  /**
+   * Clears the member unless the vouch has expired. The answer behind it may be older than our
+   * probes, because a doubt takes time to reach us.
+   */
   #observeVouch(report: Report, step: GossipStep): void {
     const { reporter, member } = report;
     const answeredAt = heartbeatSentAt(report, step.now);
@@ -367,9 +371,9 @@ export class FailureDetector {
     const { doubters, sharesPeerDoubt } = member.probe;
     this.queueProbe(member);
     vouches.recordDoubt(member, [reporter.info.address], now);
-    // Share the doubt at once if we have had no heartbeat from this member since we started or woke
-    // up, or if gossip has yet to tell us of it. It may have died long ago, and a new agent would
-    // take our word and list it as live.
+    // We share the doubt at once if we have had no heartbeat from the member since we started or
+    // woke up, or don't have its values yet. It may have died long ago, and a new agent would take
+    // our word and list it as live.
     const isUnconfirmed =
       member.sentAtByCounter < this.#listeningSince || member.values.version === 0;
     this.#update(member, {
@@ -378,19 +382,19 @@ export class FailureDetector {
     });
   }
 
-  /** A peer without doubts reports a heartbeat. If that is recent, it's a sign of life. */
+  /** Treats a heartbeat that a peer reports as a sign of life, if it is recent enough. */
   #observePeerHeartbeat(report: Report, step: GossipStep): void {
     const { member, isNewer } = report;
     const sentAt = heartbeatSentAt(report, step.now);
     if (member.suspectSince === null) {
-      // To end our probes, it has to be from after the first of them.
+      // To end our probes, the heartbeat has to be from after the first probe.
       if (isBeingProbed(member) && sentAt >= member.probe.firstSentAt) {
         this.#observeSignOfLife(member, step);
       }
       return;
     }
-    // To clear a suspect, it has to be from after the suspicion, and after everybody's roll call
-    // has ended. A peer only begins to doubt the absent when its own roll call ends.
+    // To clear a suspect, the heartbeat has to be from after the suspicion, and after everybody's
+    // roll call has ended. Until then, a peer doesn't doubt the members that are absent.
     const since = Math.max(member.suspectSince, this.rollCall.endedAt + this.rollCall.skewMs);
     if (sentAt > since) this.#observeSignOfLife(member, step);
     else if (isNewer) this.queueProbe(member);
@@ -424,34 +428,34 @@ export class FailureDetector {
   }
 
   /**
-   * Whether we keep pushing to the address of a member that has departed, in case it restarts.
+   * Whether a departed member could restart without finding us, so that we keep probing it.
    *
-   * A gossip-only agent saves no peer's address, and no peer saves its address. So if either of us
-   * is one and the seeds are down, the restarted agent can't find us: we have to find it. This is
-   * also how a member learns that it was dismissed by mistake.
+   * A gossip-only agent saves no peer's address, and no peer saves its address. So if either side
+   * is gossip-only and the seeds are down, we have to find the restarted agent. The probes also
+   * tell a member if an operator has dismissed it by mistake.
    */
   #mayRestartUnseen({ departed, info }: Member): boolean {
     if (info.meta.isGossipOnly) return departed !== null;
     return departed === 'stopped' && this.#self.info.meta.isGossipOnly;
   }
 
-  // What a roll call finds. We don't announce that, because our peers take part in it too.
+  // The results of a roll call. We don't announce them, because our peers take part in it too.
 
   #observePresent(member: Member, since: number, now: MonotonicMs): void {
     if (member.suspectSince === null) {
       this.#stopProbing(member);
     } else if (member.suspectSince <= Math.max(since, this.rollCall.endedAt)) {
-      // The roll overrules a suspicion that is older, or that the previous roll call left behind.
+      // The member answered after we suspected it, or the suspicion dates from the last roll call.
       this.#endSuspicion(member, now);
     } else {
-      // Our own probes have failed since, so we check again.
+      // Our suspicion may be newer than the member's answer, so we check again.
       this.queueProbe(member);
     }
   }
 
   #observeSomeAbsent(absent: readonly Member[], now: MonotonicMs): void {
     for (const member of absent) if (member.isLive) this.#suspect(member, 'roll-call', now);
-    // This tells head-count.ts that more may follow, so no balancer acts on half of the result.
+    // Follow-ups keep the head count unsettled, so that no balancer acts on a partial result.
     this.#followUp(FOLLOW_UPS - this.#followUpsWithoutMiss);
   }
 
@@ -461,13 +465,13 @@ export class FailureDetector {
       if (member.isLive) this.#suspect(member, 'roll-call', now);
       else this.#stopProbing(member);
     }
-    // Drop the queued probes of those who were present. Those doubts came from peers whose rolls
-    // were still incomplete.
+    // Drop the queued probes of present members. They were doubted by peers whose rolls were still
+    // incomplete.
     for (const member of this.#inState('queued')) if (member.isLive) this.#stopProbing(member);
     // Check that we still reach the others. We may have been cut off halfway through, with a roll
     // that looks like a majority.
     if (hasNewSuspects) this.#followUp(FOLLOW_UPS);
-    // Each of us retries only some of the absent, so that each gets a few more probes in all.
+    // Each agent retries a random share of the absent, so that each gets a few more probes in all.
     const share = TRIES_PER_ABSENT / (1 + this.#list.liveCount);
     for (const member of absent) {
       if (this.#random.chance(share)) this.deferProbe(member);
@@ -480,7 +484,7 @@ export class FailureDetector {
     return this.#byState[state];
   }
 
-  /** Every change to a member's probe record goes through here. */
+  /** Changes a member's probe record, and keeps our indexes in step with it. */
   #update(member: Member, changes: Partial<ProbeRecord>): void {
     const before = member.probe;
     member.probe = { ...before, ...changes };
@@ -495,7 +499,7 @@ export class FailureDetector {
     }
   }
 
-  /** A live member stays live, and a suspect stays suspect. */
+  /** Resets the member's probes. A live member stays live, and a suspect stays suspect. */
   #stopProbing(member: Member): void {
     if (member.probe === NOT_PROBED) return;
     const { suspicion, answersDirectly } = member.probe;
@@ -509,8 +513,8 @@ export class FailureDetector {
 }
 
 /**
- * On a bad network, a suspicion takes more misses than usual, and we use that time to ask more
- * peers. The first three may not have heard us, and then nobody would vouch.
+ * Whether to tell more peers of our doubt. On a bad network, a suspicion takes extra misses, and
+ * the first three peers may not have heard us, so that nobody would vouch.
  */
 function isDueToRepeatDoubt(misses: number): boolean {
   return misses > USUAL_MISSES_MAX && misses % MISSES_BEFORE_DOUBT === 0;
@@ -521,8 +525,8 @@ function isBeingProbed({ probe }: Member): boolean {
 }
 
 /**
- * Dates a reported heartbeat by the earlier of our two estimates, so that neither a delayed packet
- * nor an old counter that took a long way round passes for a sign of life.
+ * Returns when a reported heartbeat was sent. We take the earlier of two estimates, so that neither
+ * a delayed packet nor an old counter passes for a sign of life.
  */
 function heartbeatSentAt({ member, entry }: Report, now: MonotonicMs): number {
   return Math.min(member.sentAtByCounter, now - entry.ageMs);

@@ -1,14 +1,15 @@
-// The quorum check of the member list: do we reach the voters, or more than half of the fleet?
+// Decides whether this host is *cut off*: it reaches neither the voters nor more than half of the
+// fleet. Unlike a roll call (roll-call.ts), which asks the other hosts who is alive, the *head
+// count* only counts the live members in our own list.
 //
-// Suppose a balancer is cut off from a thousand hosts. It would suspect them, drop healthy servers,
-// and never conclude that the fault is its own. So we count the live members in our list, and we
-// say when that list is still changing too much to act on.
+// A balancer that is cut off from a thousand hosts would otherwise suspect them all, drop healthy
+// servers, and never conclude that the fault is its own.
 //
-// The fleet is every host in our list, except those that have departed, and those that we have
-// suspected for a minute while we were in the majority. So a fleet can shrink, but a minority keeps
-// counting its suspects until the list forgets them, an hour later. Each new host first takes a
-// suspect's place in the count, or a rollout that replaces hosts would look like a partition. Lists
-// differ, so the result is an opinion. Nothing exclusive may rely on it.
+// The *fleet* is every host in our list, except those that have departed, and those that we have
+// suspected for a minute while we were in the majority. A minority keeps counting its suspects
+// until the list forgets them, an hour later. Each new host first takes a suspect's place in the
+// count, or a rollout that replaces hosts would look like a partition. Lists differ between hosts,
+// so nothing that must be exclusive may rely on the result.
 
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { LocalMember } from '../list/local-member.ts';
@@ -18,12 +19,12 @@ import type { MembershipOptions, UpperLayer } from '../options.ts';
 import { CatchUp } from './catch-up.ts';
 import { type FailureDetector, FOLLOW_UPS } from './failure-detector.ts';
 
-/** `unknown`: our list is still settling, so the hosts that it lacks or suspects may be fine. */
+/** Our side of a partition. `unknown` means that our list is still changing too much to act on. */
 export type Side = 'majority' | 'minority' | 'unknown';
 
-/** The states, and what each tells users. `HeadCount.#nextState` has all the transitions. */
+/** The states, and the side that users see in each. `HeadCount.#nextState` has the transitions. */
 const SIDE_BY_STATE = {
-  /** We don't have the whole list yet (catch-up.ts). */
+  /** Our list isn't complete yet (catch-up.ts). */
   joining: 'unknown',
   /** We reach more than half of the fleet. */
   connected: 'majority',
@@ -31,7 +32,7 @@ const SIDE_BY_STATE = {
   checking: 'unknown',
   /** We reach no more than half, and not the voters either. */
   'cut-off': 'minority',
-  /** We reach no more than half. We seem to reach the voters, but that may be about to end. */
+  /** We reach no more than half. We still seem to reach the voters, but that may not last. */
   outnumbered: 'unknown',
   /** We reach no more than half, but the voters have stayed on our side. */
   'with-voters': 'majority',
@@ -53,9 +54,12 @@ export class HeadCount {
   #state: State = 'joining';
   /** When the state last changed, or a suspect last came back. */
   #changedAt: MonotonicMs;
-  /** Including this host. */
+  /** The number of hosts in the fleet, including this one. */
   #fleetSize = 1;
-  /** A new agent never learns of suspects, so it takes the fleet's size from cut-off peers. */
+  /**
+   * The fleet size that a cut-off peer reported. A new agent needs it, because it never learns of
+   * hosts that are already suspect.
+   */
   #inherited: { readonly size: number; readonly until: number } | null = null;
 
   constructor(options: MembershipOptions, detector: FailureDetector, now: MonotonicMs) {
@@ -68,33 +72,32 @@ export class HeadCount {
     this.#changedAt = now;
   }
 
-  /** As of the last `update`. */
   get side(): Side {
     return SIDE_BY_STATE[this.#state];
   }
 
-  /** This agent has just started, and its peers know more members than it does. */
+  /** Whether this agent has just started, and its peers know more members than it does. */
   get isCatchingUp(): boolean {
     return this.#catchUp.isBehind;
   }
 
   /**
-   * This agent has never had the whole list, and has reason to think that there is more. Unlike
+   * Whether our list has never been complete, and we aren't known to be in the majority. Unlike
    * `isCatchingUp`, this also holds while no peer answers, however long that lasts.
    */
   get awaitsList(): boolean {
     return !this.#catchUp.hasWholeList && this.side !== 'majority';
   }
 
-  /** Call this at the end of each step. */
+  /** Recomputes the state. Call this at the end of each step. */
   update(now: MonotonicMs): void {
     this.#resizeFleet();
     const state = this.#nextState(now);
     if (state === this.#state) return;
     this.#state = state;
     this.#changedAt = now;
-    // Shrink the fleet now, and not only once per round. Where hosts crash all the time, a round
-    // may never find us between two checks.
+    // `review` also shrinks the fleet, but where hosts crash all the time, it may always find us in
+    // `checking`.
     this.#shrinkFleet(now);
   }
 
@@ -125,9 +128,9 @@ export class HeadCount {
   }
 
   /**
-   * The size of the fleet that we tell our peers, or 0 if ours may be too small. A new agent may
-   * never have seen the whole fleet, and one that reaches the voters shrinks it even on the smaller
-   * side.
+   * Returns the fleet size to tell our peers, or 0 if our count may be too low. A new agent may
+   * never have seen the whole fleet, and an agent that reaches the voters stops counting suspects
+   * even on the smaller side of a partition.
    */
   sizeToReport(now: MonotonicMs): number {
     if (isOutnumbered(this.#list.liveCount, this.#fleetSize)) return this.#fleetSize;
@@ -151,13 +154,13 @@ export class HeadCount {
     }
   }
 
-  /** A suspect has turned out to be alive. */
+  /** Notes that a suspect is back. If a partition may be healing, we probe more suspects. */
   observeReturn(now: MonotonicMs): void {
     this.#changedAt = now;
     if (this.#wasOutnumbered || this.#state === 'recovering') this.#probeCounted(FOLLOW_UPS);
   }
 
-  /** Once per round. */
+  /** Call this once per gossip round. */
   review(now: MonotonicMs): void {
     this.#catchUp.review(now);
     if (this.#inherited !== null && now > this.#inherited.until) this.#inherited = null;
@@ -165,7 +168,7 @@ export class HeadCount {
     this.#shrinkFleet(now);
   }
 
-  /** As of the last `update`. */
+  /** Whether the last `update` found that we reach no more than half of the fleet. */
   get #wasOutnumbered(): boolean {
     const state = this.#state;
     return state === 'cut-off' || state === 'outnumbered' || state === 'with-voters';
@@ -180,7 +183,8 @@ export class HeadCount {
   }
 
   /**
-   * The fleet has at least the live hosts, and at most those plus the suspects that still count.
+   * Keeps the fleet size between the number of live hosts and that number plus the counted
+   * suspects.
    */
   #resizeFleet(): void {
     const { liveCount, countedSuspects } = this.#list;
@@ -195,7 +199,7 @@ export class HeadCount {
   }
 }
 
-/** `liveCount` leaves out the host itself. */
+/** Whether a host and its `liveCount` live peers make up no more than half of the fleet. */
 function isOutnumbered(liveCount: number, fleetSize: number): boolean {
   return 2 * (1 + liveCount) <= fleetSize;
 }

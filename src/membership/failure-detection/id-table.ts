@@ -1,22 +1,24 @@
-// A set of short ids that numbers them 0, 1, 2 and so on, in the order in which they were added.
+// A compact hash set of short ids, the 31-bit numbers that stand for members in a roll call.
 //
-// A roll call needs a few facts about every member. Kept in a `Set` or `Map` each, those would take
-// megabytes among 10,000 members. With a number for each id, they fit in typed arrays.
+// Each id gets an *index*: 0 for the first one added, 1 for the second, and so on. Callers use it
+// to keep their data about a member in typed arrays. With 10,000 members, the `Set`s and `Map`s for
+// a roll call would take megabytes.
 
 import { assert } from '../../base/pure/assert.ts';
 import { mix32 } from '../../base/pure/hash.ts';
 import type { ShortId } from '../messages.ts';
 
 const EMPTY = 0;
+/** The most ids that the 16-bit slots can number. */
 const SIZE_MAX = 2 ** 16 - 1;
-/** Keeps a third of the slots empty, so that a search soon comes to one. */
+/** We keep a third of the slots empty, so that a lookup soon reaches an empty one. */
 const SLOTS_PER_ID = 1.5;
 
 export class IdTable {
   #size = 0;
-  /** By index. */
+  /** The ids, each at its index. */
   #ids: Uint32Array;
-  /** A hash table with linear probing. Each slot is EMPTY, or holds an index plus one. */
+  /** A hash table with linear probing. A slot holds an id's index plus one, since 0 is EMPTY. */
   #slots: Uint16Array;
 
   /** The table grows as needed. */
@@ -43,7 +45,7 @@ export class IdTable {
     return this.#ids[index]!;
   }
 
-  /** Returns the id's index, whether or not it's new. */
+  /** Adds the id if it is new, and returns its index. */
   add(id: ShortId): number {
     if (this.#size === this.#ids.length) this.#grow();
     const slot = this.#slotOf(id);
@@ -56,7 +58,7 @@ export class IdTable {
     return this.#slots[slot]! - 1;
   }
 
-  /** The slot that has this id, or else the empty one where it belongs. */
+  /** Returns the slot that refers to this id, or else the empty slot where it belongs. */
   #slotOf(id: ShortId): number {
     const slots = this.#slots;
     const mask = slots.length - 1;

@@ -1,15 +1,16 @@
-// Phi accrual (Hayashibara, Défago, Yared and Katayama, 2004).
+// Computes *phi*, which says how unlikely a member's silence is. This is the phi accrual failure
+// detector (Hayashibara, Défago, Yared and Katayama, 2004).
 //
 // No fixed timeout suits every network: one that is quick on a clean LAN raises false alarms all
-// day under packet loss. Phi asks instead how likely a live member is to be this silent, given what
-// the network has been doing lately. A probability of 10^-phi is reported as phi.
+// day under packet loss. We ask instead how likely a live member is to be this silent, given how
+// the network has behaved lately. A probability of 10^-phi is reported as phi.
 //
 // The paper looks only at the time since the last heartbeat. With gossip that time varies so much
 // that a verdict takes 10 s with five members and minutes with a thousand, so we add a second kind
 // of evidence: unanswered probes. Probabilities multiply, so the two phis add up.
 //
-// These estimates serve all members, because their counters reach us by the same random paths.
-// Round trips differ from one member to the next: see probe-timeouts.ts.
+// One set of estimates serves all members, because their counters reach us by the same random
+// paths. Round trips differ from one member to the next: see probe-timeouts.ts.
 
 import { clamp } from '../../base/pure/numbers.ts';
 
@@ -18,32 +19,37 @@ export const PHI_PROBE = 3;
 /** At this phi, a member that keeps missing probes becomes suspect. */
 export const PHI_SUSPECT = 8;
 
-/** Keeps a very regular network from making us hair-triggered. */
+/** A floor for the deviation, so that a slight delay on a very regular network raises no alarm. */
 const AGE_DEVIATION_MS_MIN = 250;
-/** We never trust a network to lose less than `min`, and a miss always counts for something. */
+/**
+ * Bounds on the estimated packet loss. Near 0, one miss would be decisive, and near 1, none would
+ * count.
+ */
 const LOSS = { min: 0.05, max: 0.7 };
 
 export class Phi {
   readonly #ageMs = new MovingAverage({ mean: 2000, deviation: 1000, gain: 1 / 64 });
   readonly #loss = new MovingAverage({ mean: LOSS.min, deviation: 0, gain: 1 / 32 });
 
-  /** The ages of gossiped counters have an exponential tail, so phi grows linearly. */
+  /** Returns the phi of a counter's age. Ages have an exponential tail, so phi grows linearly. */
   ofAge(ageMs: number): number {
     const deviationMs = Math.max(this.#ageMs.deviation, AGE_DEVIATION_MS_MIN);
     return Math.max(0, ageMs - this.#ageMs.mean) / (deviationMs * Math.LN10);
   }
 
-  /** A live member misses n probes in a row with a probability of loss^n. */
+  /** Returns the phi of n misses in a row, which a live member has with a probability of loss^n. */
   ofMisses(misses: number): number {
     return misses * -Math.log10(clamp(this.#loss.mean, LOSS));
   }
 
-  /** The current age of a healthy member's counter. */
+  /** Records the current age of a live member's counter. */
   sampleAge(ageMs: number): void {
     this.#ageMs.add(ageMs);
   }
 
-  /** A member turned out to be alive after this many misses. Dead ones teach us nothing. */
+  /**
+   * Records that a member proved alive after this many misses, which were therefore packet loss.
+   */
   sampleLoss(misses: number): void {
     for (let i = 0; i < misses; i++) this.#loss.add(1);
     this.#loss.add(0);

@@ -1,48 +1,48 @@
 // Decides how long a probe waits for its answer. The timeout is 1.5 times the largest of three
-// estimates: the member's round trip, the network's typical round trip, and our own CPU delay. It
-// stays between 150 ms and a second with `lan`, so on a healthy network it's simply 150 ms.
+// estimates: the member's round trip, the network's typical round trip, and our own CPU delay. With
+// the profile `lan`, it stays between 150 ms (on a healthy network) and a second.
 //
 // Suppose one estimate served all members. Host A stalls for four seconds, and then answers all of
-// our probes. From then on we would give every member seconds to answer, and take five times as
-// long to notice that B has crashed. A host on another continent would do the same, for good. So
-// each member has its own round trips, and only what most of them share counts for all.
+// our probes. We would then give every member far too long, and take five times as long to notice
+// that B has crashed. A host on another continent would have that effect permanently. So we keep
+// round trips per member, and use the median of several members for the network.
 //
-// Now suppose the whole network is slow for a while. In a fleet, we only ask B every few minutes,
-// so its slow round trips would outlast their cause, and delay the news of its crash. If they
-// simply expired, a host that really is slow would flap. So we note how much of each round trip
-// all members shared, and deduct that part once the network has recovered.
+// Now suppose the whole network is slow for a while. In a fleet, we only contact B every few
+// minutes, so its slow samples would linger, and we would be late to notice its crash. If samples
+// simply expired, a host that really is slow would flap. So we note how much of each round trip all
+// members shared, and deduct that part once the network has recovered.
 
 import { clamp, lowerMedian } from '../../base/pure/numbers.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 import type { Member, RoundTrip } from '../list/member.ts';
 import { timeoutScaleOf } from '../timeout-scale.ts';
 
-/** With `lan`. A late answer still counts, so a round trip may take as long as several timeouts. */
+/** The limits with `lan`. A late answer still counts, so a round trip may span several timeouts. */
 const TIMEOUT_MS = { min: 150, max: 1000 };
-/** The timeout, as a multiple of a slow round trip. */
+/** The timeout, as a multiple of the largest estimate. */
 const MARGIN = 1.5;
 /**
- * If our timers are late, we expect a round trip to take this many times as long: a timer waits for
- * the CPU once, and a socket's queue many times. Late answers would only tell us of a busy CPU
- * after our retries had made it worse.
+ * We expect a round trip to take this many times as long as our timers are late, because a timer
+ * waits for the CPU once, and a packet in the socket's queue many times. Late answers would only
+ * reveal a busy CPU after our retries had made it worse.
  */
 const ROUND_TRIP_PER_LATENESS = 10;
 /**
- * Under a CPU quota, timers run late although answers are prompt. We learn that lateness, and
- * ignore up to `margin` times as much.
+ * Under a CPU quota, timers run late although answers are prompt. We keep a moving average of that
+ * harmless lateness, and ignore up to `margin` times as much.
  */
 const HARMLESS = { gain: 1 / 16, margin: 4 };
 const SAMPLES_PER_MEMBER = 5;
-/** How many different members we take the state of the network from. */
+/** The typical round trip comes from at most this many members. */
 const RECENT_MAX = 7;
 
 export class ProbeTimeouts {
   readonly #timings: () => Timings;
   /** The members that have answered most recently, oldest first. */
   readonly #recent = new Set<Member>();
-  /** How late we were in the last three steps that found a timer due. */
+  /** How late our last three timers fired, newest first. */
   #latenessMs: readonly number[] = [0, 0, 0];
-  /** A moving average of how late we may be without delaying any answer. */
+  /** How late our timers may be without lengthening the timeout. */
   #harmlessMs = 0;
 
   constructor(timings: () => Timings) {
@@ -55,6 +55,7 @@ export class ProbeTimeouts {
 
   record(member: Member, roundTripMs: number): void {
     this.#recent.delete(member);
+    // The quickest of the other members shows how much of the delay everybody shares.
     const [sharedMs = 0] = this.#recentMs.toSorted((a, b) => a - b);
     const roundTrip = { ms: roundTripMs, sharedMs };
     member.roundTrips = [roundTrip, ...member.roundTrips].slice(0, SAMPLES_PER_MEMBER);
@@ -64,7 +65,7 @@ export class ProbeTimeouts {
     if (this.#recent.size > RECENT_MAX) this.#recent.delete(oldest!);
   }
 
-  /** For a member with these round trips. */
+  /** Returns the timeout for a member with these round trips. */
   timeoutMs(roundTrips: readonly RoundTrip[], isDoubted = false): number {
     const { typicalMs } = this;
     const ownMs = slowRoundTripMs(roundTrips, typicalMs, isDoubted);
@@ -75,7 +76,7 @@ export class ProbeTimeouts {
     return ROUND_TRIP_PER_LATENESS * (lowerMedian(this.#latenessMs)! - this.#harmlessMs);
   }
 
-  /** An answer was prompt, so our latest lateness did no harm, unless it was a whole stall. */
+  /** After a prompt answer, counts our latest lateness as harmless, unless it was a real stall. */
   #learnHarmlessLateness(): void {
     const lateMs = this.#latenessMs[0]!;
     if (lateMs >= this.#limitsMs.min) return;
@@ -87,7 +88,10 @@ export class ProbeTimeouts {
     return { min: scale * TIMEOUT_MS.min, max: scale * TIMEOUT_MS.max };
   }
 
-  /** In a large cluster, a member's own samples are missing or old. This is how things are now. */
+  /**
+   * The median round trip of the members that answered last, or 0 if there are none. In a large
+   * cluster, a single member's samples are often missing or old.
+   */
   get typicalMs(): number {
     return lowerMedian(this.#recentMs) ?? 0;
   }
@@ -99,9 +103,9 @@ export class ProbeTimeouts {
 }
 
 /**
- * A member's second slowest round trip, because one slow answer says nothing about the next. Once
- * we doubt it, we take the third slowest: two may date from a busy moment long ago, and must not
- * stretch every timeout. Each sample first loses the part that the network has since recovered.
+ * Returns a member's second slowest round trip, because one slow answer says nothing about the
+ * next. For a doubted member we take the third slowest, since two samples from an old busy spell
+ * must not stretch every timeout. We first deduct any network-wide delay that has since ended.
  */
 function slowRoundTripMs(
   roundTrips: readonly RoundTrip[],

@@ -1,17 +1,18 @@
-// Settles the whole list at once, when too many members are in question to probe them one by one.
+// The *roll call* finds out who is alive when too many members are in question to probe them one by
+// one. This file exchanges its messages, and attendance.ts picks whom to call. (head-count.ts is
+// separate: it counts our list to tell whether we are cut off.)
 //
 // Suppose 200 of 1,000 hosts die. If each survivor probed each of them, that would take half a
 // minute, and so much CPU that healthy hosts would miss probes too. So the survivors pool what they
-// learn. They don't share who is dead, which depends on who is asking. They share who has
-// *answered*, which stays true however the network is cut.
+// learn. They don't share who is dead, which depends on who is asking. Each shares its *roll*, the
+// members that have answered somebody, which stays true however the network is split.
 //
 // 1. An agent whose probes back up starts with an empty roll. So does everybody that it calls.
-// 2. In each turn, we call a few members. Each answers with ids from its roll, and we add them and
-//    the member itself to ours, so a roll multiplies with every turn. Ids only travel in answers,
-//    so a host that can't both receive and send gets on nobody's roll.
-// 3. Some calls go to members that are still absent, enough that between us we try each of them in
-//    every turn. A turn that finds nobody therefore counts as a missed probe of them all.
-//    attendance.ts picks whom to call.
+// 2. In each *turn*, which lasts one probe timeout, we call a few members. Each answers with ids
+//    from its roll, and we add them and the member itself to ours, so rolls grow exponentially. Ids
+//    only travel in answers, so a host that can't both receive and send gets on nobody's roll.
+// 3. Some calls go to members that are still absent, enough that all agents together try each of
+//    them in every turn. A turn that finds nobody therefore counts as a missed probe of them all.
 //
 // Nobody coordinates this. Many agents start at about the same time, and their rolls merge.
 
@@ -37,40 +38,48 @@ const { shortIdsMax, membersMax } = LIST_LIMITS;
 /** With `lan`, rolls that began within this time of each other belong to the same roll call. */
 const SKEW_MS = 2000;
 /**
- * Long enough for a distant host to answer somebody, and for that to get around. It counts from the
- * oldest roll that we have merged, so that we all finish together and are free for the next one.
+ * How long we wait for absent members at least, so that a distant host's answer can get around. We
+ * count from the oldest roll that we have merged, so that all agents finish together.
  */
 const AGE_MS_MIN = 3000;
-/** Even a finished roll may lack a few distant hosts, which must not keep those waiting. */
+/**
+ * A peer keeps up if its roll has this share of our roll's length. It's below 1 because even a
+ * finished roll may lack a few distant hosts, which would wait in vain for it to grow.
+ */
 const KEEPS_UP_SHARE = 0.9;
 const IDS_MAX = 16;
-/** Suspecting 5,000 members in one step would stall a voter for 200 ms. */
+/**
+ * We report absent members in batches, since suspecting 5,000 at once stalls a voter for 200 ms.
+ */
 const SLICE_SIZE = 512;
 
 /** The failure detector, which draws the conclusions. */
 interface RollCallListener {
   /** How long to wait for answers. */
   turnMs(): number;
-  /** The member has answered somebody, no earlier than `since`. */
+  /** Reports that the member has answered somebody, no earlier than `since`. */
   onPresent(member: Member, since: number, now: MonotonicMs): void;
-  /** Some of the absent, ahead of the end, if there are too many for one step. */
+  /** Reports some absent members ahead of `onEnd`, if there are too many for one step. */
   onAbsent(absent: readonly Member[], now: MonotonicMs): void;
   onEnd(absent: readonly Member[], now: MonotonicMs): void;
 }
 
 interface Running {
-  /** Our own counter when we began. */
+  /** Our heartbeat counter when we began. Answers that echo a lower one are stale. */
   readonly firstCounter: number;
   readonly attendance: Attendance;
   nextTurnAt: MonotonicMs;
-  /** We make no more calls, and are reporting the absent. */
+  /** Whether we have stopped calling, and are reporting the absent members. */
   isEnding: boolean;
-  /** A newer roll call. We finish ours first, or one sick host could keep us all starting over. */
+  /**
+   * A newer roll call to join after ours. If we switched at once, one sick host could keep
+   * everybody starting over.
+   */
   next?: { readonly id: number; readonly since: number };
 }
 
 export class RollCall {
-  /** When we last finished one. */
+  /** When our last roll call ended. */
   endedAt = LONG_AGO;
   readonly #self: LocalMember;
   readonly #list: MemberList;
@@ -80,10 +89,10 @@ export class RollCall {
   #roll = new IdTable();
   /** The latest additions to the roll, which our peers are the least likely to have. */
   #latest: ShortId[] = [];
-  /** Everybody on the roll has answered somebody since then. */
+  /** When the roll began. Everybody on it has answered somebody since then. */
   #since: number = LONG_AGO;
   #running: Running | null = null;
-  /** Those that we have joined, newest first. */
+  /** The ids of the last roll calls that we have joined, newest first. */
   #ids: readonly number[] = [];
 
   constructor(self: LocalMember, list: MemberList, random: Random, listener: RollCallListener) {
@@ -101,6 +110,7 @@ export class RollCall {
     return this.#running?.nextTurnAt ?? NEVER;
   }
 
+  /** `SKEW_MS`, scaled to the timing profile. */
   get skewMs(): number {
     return timeoutScaleOf(this.#list.timings) * SKEW_MS;
   }
@@ -113,13 +123,14 @@ export class RollCall {
     if (!this.isRunning) this.#join(this.#random.uint32(), now, now);
   }
 
+  /** Takes the next turn if it is due, or ends the roll call. */
   tick(step: GossipStep): void {
     const running = this.#running;
     if (running === null || step.now < running.nextTurnAt) return;
     const { attendance, next } = running;
     const isOver = attendance.isExhausted && step.now - this.#since >= this.#ageMsMin;
-    // End early once all are present. A host with a loose cable starts a roll call whenever it
-    // comes back, which must be cheap.
+    // We end early once all are present. A host with a loose cable starts a roll call whenever it
+    // comes back, so that case must be cheap.
     running.isEnding ||= isOver || attendance.isComplete;
     if (!running.isEnding) return this.#takeTurn(running, step);
     if (attendance.newlyAbsentCount > SLICE_SIZE) return;
@@ -127,16 +138,16 @@ export class RollCall {
     this.#running = null;
     this.endedAt = step.now;
     this.#listener.onEnd(this.#stillListed(attendance.absent), step.now);
-    // Join the waiting roll call only if it may still be running. A distant host finishes long
-    // after the others, and must not wake them for one that is over.
+    // Join the newer roll call only if it may still be running. A distant host finishes long after
+    // the others, and must not draw them into a roll call that is over.
     if (next && step.now - next.since < this.#ageMsMin + this.skewMs) {
       this.#join(next.id, next.since, step.now);
     }
   }
 
   /**
-   * Reports some of the absent, if there are too many to end the roll call at once. Call this when
-   * the timer fires, and not for packets, since one turn of the event loop can bring dozens.
+   * Reports one batch of absent members, if there are too many to end the roll call at once. Call
+   * this only when the timer fires, since one turn of the event loop can bring dozens of packets.
    */
   reportSlice(now: MonotonicMs): void {
     const running = this.#running;
@@ -151,12 +162,13 @@ export class RollCall {
       .filter((member) => member !== undefined);
   }
 
-  /** Takes part if we don't already, and returns our answer. */
+  /** Joins the caller's roll call if it is newer than ours, and returns our answer to the call. */
   answer(caller: Member, call: Call, echo: number, now: MonotonicMs): Roll {
     const since = now - call.ageMs;
     if (this.#isOutdatedBy(since)) this.#join(call.id, since, now);
     if (call.rollSize > this.#roll.size) this.#running?.attendance.observeLongerRoll(caller);
-    // If our roll is still too old, we couldn't join, because we are busy with an earlier one.
+    // If our roll is still outdated, we couldn't join, because we are busy with an earlier roll
+    // call.
     if (this.#isOutdatedBy(since) && !this.#ids.includes(call.id)) {
       return { kind: 'roll', isTakingPart: false, ageMs: 0, present: [], echo };
     }
@@ -167,6 +179,7 @@ export class RollCall {
     return { kind: 'roll', isTakingPart: true, ageMs: now - this.#since, present, echo };
   }
 
+  /** Adds the sender and its roll to our roll, and reports the members that were absent so far. */
   merge(sender: Member, roll: Roll, now: MonotonicMs): void {
     const running = this.#running;
     // An answer that was held up in the network says nothing about who is alive now.
@@ -177,7 +190,7 @@ export class RollCall {
     if (roll.isTakingPart && keepsUp) running.attendance.observeRoll();
     this.#since = Math.min(this.#since, now - roll.ageMs);
 
-    // We pass on ids that we don't know too, because a new host isn't in every list yet.
+    // We also pass on ids that we don't know, because a new host isn't in every list yet.
     const ids = new Set([shortIdOf(sender), ...roll.present].filter((id) => !this.#roll.has(id)));
     const added = [...ids].slice(0, membersMax - this.#roll.size);
     for (const id of added) this.#roll.add(id);
@@ -190,7 +203,7 @@ export class RollCall {
     }
   }
 
-  /** Any other packet only shows that its sender is worth a call. */
+  /** Notes that the sender is worth a call. Only an answer puts it on the roll. */
   observePacket(sender: Member): void {
     this.#running?.attendance.observePacket(sender);
   }
@@ -201,8 +214,8 @@ export class RollCall {
   }
 
   #join(id: number, since: number, now: MonotonicMs): void {
-    // Never join the same roll call twice. A call that has waited in a slow host's socket looks
-    // new, and would echo back and forth.
+    // We never join the same roll call twice. A call that has waited in a slow host's socket looks
+    // new, so that host and its peers would keep restarting each other.
     if (this.#ids.includes(id)) return;
     if (this.#running !== null) {
       this.#running.next = { id, since };

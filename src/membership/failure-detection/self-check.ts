@@ -1,14 +1,14 @@
 // Finds out whether this host's own network is much worse than its peers'.
 //
-// Host A loses 80 % of its packets, or its link goes down every few seconds. Some of its answers
-// always get through, so its peers keep it, or drop it again and again. Each of them only meets it
-// now and then, so they would never agree. A sees all of its own losses, so A decides.
+// Suppose host A loses 80 % of its packets, or its link goes down every few seconds. Some of its
+// answers still get through, so its peers either list it as live or see it flap. Each peer contacts
+// A too rarely to judge it. A sees all of its own losses, so A decides.
 //
-// 1. A round whose push gets no answer is **missed**. That may be the fault of the peer, or of the
-//    link to its site, so the next round also probes two **controls**: the peers that have answered
-//    most recently. If one of those doesn't answer either, the miss is our own.
-// 2. Every answer says how many rounds its sender has missed. If our own misses far exceed that, we
-//    gossip that we are **unstable**. A network that is bad for all therefore blames nobody.
+// 1. A gossip round whose push gets no answer is *missed*. That may be the fault of the peer or of
+//    the link to it, so the next round also probes two *controls*: the peers that have answered
+//    most recently. If one of those doesn't answer either, we count an *own miss*.
+// 2. Every answer reports how many rounds its sender has missed. If our own misses far exceed that,
+//    we gossip that we are *unstable*. So if the network is bad for everybody, nobody is unstable.
 //
 // Only balancers and operators act on this. An unstable member is probed and suspected like any
 // other, and keeps its lease and its locks.
@@ -23,20 +23,22 @@ import type { Values } from '../values/values.ts';
 /** The key of the value that a process sets while its own network is bad. */
 export const UNSTABLE = 'unstable';
 
-/** How many rounds we remember, and how many it takes before our peers can go by them. */
+/** How many rounds we remember, and how many we need before we report on them. */
 const ROUNDS = { max: LIST_LIMITS.missedRoundsMax, min: 16 };
 /** We are unstable with this many own misses, plus twice the missed rounds of a typical peer. */
 const EXCESS_MISSES = 6;
 /**
- * And this share of our missed rounds must be our own. Behind a broken link we miss so many that
- * even slight loss would silence enough controls by chance.
+ * To be unstable, this share of our missed rounds must also be own misses. Behind a broken link we
+ * probe controls so often that even slight loss would add up to `EXCESS_MISSES`.
  */
 const OWN_SHARE_MIN = 1 / 2;
-/** We stop counting after this many rounds without any answer, so one outage is never enough. */
+/**
+ * We stop counting after this many rounds without any answer, so one outage can't make us unstable.
+ */
 const SILENT_ROUNDS_MAX = 4;
-/** These probes are part of the round, since a lossy host has no budget left (R14). */
+/** How many controls we probe. They bypass the budget (R14), since a lossy host has none left. */
 const CONTROLS = 2;
-/** How many different peers we compare ourselves with. */
+/** How many peers' reports we keep, and how many of them `typicalMissedRounds` treats as new. */
 const PEERS = { max: 8, newest: 3 };
 /** For this many rounds after we have become unstable, we tell everybody who probes us. */
 const NEWS_ROUNDS = 20;
@@ -44,9 +46,9 @@ const NEWS_ROUNDS = 20;
 type Report = Pick<Answer, 'missedRounds'>;
 
 interface Round {
-  /** Our counter at the time. Answers echo it, so even a late one finds its round. */
+  /** Our counter when the round began. Answers echo it, so we can match even late ones. */
   readonly counter: number;
-  /** Undefined if nobody was left to push to. */
+  /** The peer that we pushed to, or undefined if none was left. */
   readonly peer: Member | undefined;
   isMissed: boolean;
   silentControls: readonly Member[];
@@ -62,9 +64,13 @@ interface PeerReport {
 export class SelfCheck {
   readonly #self: LocalMember;
   readonly #digests: Digests;
-  /** Newest first. The first is still waiting for its answers, so it doesn't count yet. */
+  /**
+   * Our recent rounds, newest first. The first still awaits its answers, so it doesn't count yet.
+   */
   #rounds: readonly Round[] = [];
-  /** The peers that have answered most recently, newest first. One is a spare. */
+  /**
+   * The peers that answered last, newest first. We keep a spare, in case one of them misses a push.
+   */
   #controls: readonly Member[] = [];
   /** What our peers have said about their own rounds, newest first. */
   #peerReports: readonly PeerReport[] = [];
@@ -77,17 +83,19 @@ export class SelfCheck {
     this.#digests = digests;
   }
 
-  /** What our answers say about our rounds. */
+  /** The count of missed rounds that we include in our answers. */
   get report(): Report {
     return this.#report;
   }
 
-  /** We have only just become unstable. Most packets that say so are lost, so we repeat them. */
+  /**
+   * Whether we have only just become unstable. We then repeat that news, since most of it is lost.
+   */
   get hasNews(): boolean {
     return this.#newsRoundsLeft > 0;
   }
 
-  /** Call this along with the round's push to `peer`. */
+  /** Records this round's push to `peer`, and probes the controls if the last round was missed. */
   beginRound(peer: Member | undefined, step: GossipStep): void {
     if (this.hasNews) this.#newsRoundsLeft -= 1;
     this.#silentRounds += 1;
@@ -112,7 +120,10 @@ export class SelfCheck {
     return this.#controls.filter((control) => control !== last.peer).slice(0, CONTROLS);
   }
 
-  /** A control may itself be dead or out of reach, so we only ask it again if nobody answers. */
+  /**
+   * Drops the controls that didn't answer, since they may be dead, unless nobody else answered
+   * either.
+   */
   #dropSilentControls({ silentControls }: Round): void {
     const hasHeardAnybody = this.#silentRounds === 1;
     if (!hasHeardAnybody) return;
@@ -133,7 +144,7 @@ export class SelfCheck {
       ];
     }
 
-    // We only decide on a fresh report. While we hear nobody, all may be as badly off as we are.
+    // We only decide on a fresh report. While we hear nobody, our peers may be just as badly off.
     if (missedRounds === undefined) return;
     const oldest = this.#rounds.at(-1)?.counter ?? 0;
     const others = this.#peerReports.filter(
@@ -143,7 +154,9 @@ export class SelfCheck {
     this.#decide(now);
   }
 
-  /** It's much harder to become unstable than to stay so, or a borderline host would flap. */
+  /**
+   * Sets or clears `UNSTABLE`. The two thresholds are far apart, or a borderline host would flap.
+   */
   #decide(now: MonotonicMs): void {
     const peerMisses = this.#peerReports.map(({ missedRounds }) => missedRounds);
     if (isUnstable(this.#self)) {
@@ -159,11 +172,15 @@ export class SelfCheck {
     this.#newsRoundsLeft = NEWS_ROUNDS;
   }
 
-  /** The missed rounds after which a stable control that `counts` was silent too. */
+  /**
+   * Counts the missed rounds after which a stable control was silent too. `isRelevant` filters the
+   * controls.
+   */
   #countOwnMisses(counts: (control: Member) => boolean): number {
     const isConfirmedBy = ({ silentControls }: Round): boolean =>
       silentControls.some((control) => !isUnstable(control) && counts(control));
     const rounds = this.#rounds;
+    // The controls for round i are in round i - 1, and round 0 is still waiting for answers.
     return rounds.filter(
       (round, i) => i > 1 && isUnexplainedMiss(round) && isConfirmedBy(rounds[i - 1]!),
     ).length;
@@ -175,8 +192,9 @@ export function isUnstable({ values }: { readonly values: Values }): boolean {
 }
 
 /**
- * A young agent extrapolates, or says nothing. Otherwise a rolling restart on a lossy network would
- * make the hosts that have yet to restart look bad.
+ * Returns our missed rounds, scaled up to a full history, or nothing if we have too few rounds.
+ * Otherwise restarted agents would report few misses on a lossy network, and make the others look
+ * bad.
  */
 function reportOn(rounds: readonly Round[]): Report {
   if (rounds.length < ROUNDS.min) return {};
@@ -184,14 +202,17 @@ function reportOn(rounds: readonly Round[]): Report {
 }
 
 /**
- * An unstable peer explains a miss, even in hindsight. That goes for our report and our own misses
- * alike, or healthy hosts would look worse than their peers once a sick zone has been named.
+ * Whether the round was missed although its peer isn't unstable. Our report and our own misses both
+ * use this test, or healthy hosts would look worse than their peers once a zone became unstable.
  */
 function isUnexplainedMiss({ isMissed, peer }: Round): boolean {
   return isMissed && !(peer !== undefined && isUnstable(peer));
 }
 
-/** The worst peer only counts like the next, or a sick host among three would make all look bad. */
+/**
+ * Counts the unexplained misses. The worst peer only counts as much as the second worst, or one
+ * sick host among three would make the others look bad.
+ */
 function countMissed(rounds: readonly Round[]): number {
   const missed = rounds.filter(isUnexplainedMiss);
   const byPeer = new Map<Member, number>();
@@ -203,8 +224,9 @@ function countMissed(rounds: readonly Round[]): number {
 }
 
 /**
- * The median of these reports. When loss hits everybody, most are from before it began, so the
- * newest can raise it. But only a little, or the hosts behind one uplink would excuse each other.
+ * Returns the median of our peers' reports. When loss hits everybody, most reports are from before
+ * it began, so the newest ones can raise the result. They only raise it to `EXCESS_MISSES`, or the
+ * hosts behind one bad uplink would excuse each other.
  */
 function typicalOf(newestFirst: readonly number[]): number {
   const median = newestFirst.toSorted((a, b) => a - b)[Math.floor(newestFirst.length / 2)]!;
