@@ -1,12 +1,13 @@
-// The states that an agent goes through (R4, R11).
+// The states that an agent goes through, from the search for a cluster to its exit. R4 and R11 in
+// RULES.md have the rules.
 //
 //   seeking ──has a cluster──▶ entering ──on disk──▶ joining ──session and lease──▶ quorate
 //                                                       ▲                             │
 //                                                 workloads dead                  lease lost
 //                                                       └────────── fencing ◀─────────┘
 //
-// Any state can change to `exiting` or `exited`. No arrow leads from `fencing` back to `quorate`:
-// a session has a single, uninterrupted lease (I7).
+// Any state can change to `exiting` or `exited`. No arrow leads from `fencing` back to `quorate`,
+// because a session has a single, uninterrupted lease (I7).
 
 import type { AgentStateJson } from '../api-types.ts';
 import { assert } from '../base/pure/assert.ts';
@@ -17,14 +18,14 @@ import type { FenceReason, FenceView } from './view-types.ts';
 export type State =
   /** The agent has no cluster. */
   | { readonly kind: 'seeking' }
-  /** It has chosen a cluster, and is writing that choice to disk. */
+  /** The agent has chosen a cluster, and is writing that choice to disk. */
   | { readonly kind: 'entering' }
-  /** It's waiting for a session or a lease. */
+  /** The agent is waiting for a session or a lease. */
   | { readonly kind: 'joining' }
   | { readonly kind: 'quorate'; readonly since: MonotonicMs }
-  /** Its workloads are being stopped. `hasFailed` means that one didn't die in time. */
+  /** The workloads are being stopped. `hasFailed` means that one of them didn't die in time. */
   | { readonly kind: 'fencing'; readonly hasFailed: boolean }
-  /** It's sending its last messages and making its last write, and ignores packets. */
+  /** The agent is sending its last messages and making its last write, and ignores packets. */
   | { readonly kind: 'exiting' }
   | { readonly kind: 'exited' };
 
@@ -39,17 +40,18 @@ const TRANSITIONS: Readonly<Record<State['kind'], readonly State['kind'][]>> = {
 };
 
 export class AgentStateMachine {
-  /** Null unless the agent is stopping or leaving. */
+  /** The stop or leave that is in progress, or null if there is none. */
   departure: Departure | null = null;
   #state: State = { kind: 'seeking' };
   #lastFence: FenceView | null;
-  /** This process was fenced, and hasn't been quorate since. */
+  /** Whether this process was fenced, and hasn't been quorate since. */
   #isFenced = false;
 
   constructor(lastFence: FenceView | null) {
     this.#lastFence = lastFence;
   }
 
+  /** Moves to the next state, and asserts that the diagram above allows it. */
   become(next: State): void {
     const isExit = next.kind === 'exiting' || next.kind === 'exited';
     assert(
@@ -61,8 +63,8 @@ export class AgentStateMachine {
   }
 
   /**
-   * R4: the first thing to do when a lease is over. This bypasses `become`, because a crash can
-   * fence the agent in any state.
+   * Enters `fencing` and records why. This is the first thing to do when a lease is over (R4). It
+   * bypasses `become`, because a crash can fence the agent in any state.
    */
   beginFence(
     reason: FenceReason,
@@ -104,19 +106,28 @@ export class AgentStateMachine {
     return this.#isFenced;
   }
 
-  /** After a fence or a start, what the agent learns may have happened long ago. */
+  /**
+   * Whether our cluster state may be far behind, as it is after a fence or a start. The changes
+   * that we then learn of may have happened long ago.
+   */
   get isCatchingUp(): boolean {
     return this.#isFenced || this.is('joining');
   }
 
-  /** When the agent began to leave the cluster for good. Null unless that is still in progress. */
+  /**
+   * When the agent began to leave the cluster for good, or null if it isn't leaving or has only its
+   * final messages left to send.
+   */
   get leavingSince(): MonotonicMs | null {
     const { departure } = this;
     const isLeaving = departure?.plan.kind === 'left' && departure.phase !== 'final-messages';
     return isLeaving ? departure.plan.since : null;
   }
 
-  /** Whether this agent has stopped or left, which its cluster state doesn't show yet. */
+  /**
+   * Whether this agent is exiting because it has `stopped` or `left`, or null if neither. Its own
+   * cluster state may not show that yet.
+   */
   get end(): DeparturePlan['kind'] | null {
     return this.isShuttingDown ? (this.departure?.plan.kind ?? null) : null;
   }

@@ -1,11 +1,12 @@
-// How long our cluster has existed, up to the ten minutes after which it is established (R11).
+// Tracks how long our cluster has existed. For its first ten minutes a cluster is *young*, and from
+// then on it is *established* (R11).
 //
-// A young cluster erases itself when it meets an older one, so we must never take an old cluster
-// for a young one. The creation time in its id won't do, because that came from another host's wall
-// clock. Neither will a timer in memory, which every restart would reset, or an entry in the cluster
-// state, which a host that was down would have missed.
+// A young cluster erases itself when it meets an older one, so we must never mistake an established
+// cluster for a young one. We can't use the creation time in the cluster's id, which came from
+// another host's wall clock. A timer in memory would be reset by every restart, and a host that was
+// down would miss an entry in the cluster state.
 //
-// So each host counts for itself, keeps the count on its disk, and adopts any higher one that it
+// So each host counts for itself, keeps the count on its disk, and adopts any higher count that it
 // hears from a member. The wall clock only measures how long the agent was down.
 
 import { CLOCK_RESOLUTION_MS } from '../base/pure/timings.ts';
@@ -14,7 +15,7 @@ export const ESTABLISHED_MS = 600_000;
 
 export interface StoredAge {
   readonly ms: number;
-  /** This host's Unix time at that age. */
+  /** This host's Unix time when the cluster had that age. */
   readonly atWallMs: number;
 }
 
@@ -24,7 +25,7 @@ export function isEstablished(ageMs: number): boolean {
 
 export class ClusterAge {
   #ms: number;
-  /** Null before the first step, if no earlier process has stored an age. */
+  /** The Unix time at which we last advanced the age, or null if no process has done so yet. */
   #atWallMs: number | null;
   #lastStep: { readonly now: number; readonly bootMs: number } | null = null;
 
@@ -41,7 +42,7 @@ export class ClusterAge {
     return { ms: this.ms, atWallMs: Math.floor(this.#atWallMs ?? 0) };
   }
 
-  /** Runs at the start of every step. */
+  /** Adds the time since the last step, or on the first call, the time that the agent was down. */
   advance(now: number, bootMs: number, wallMs: number): void {
     if (isEstablished(this.#ms)) return;
     const last = this.#lastStep;
@@ -54,13 +55,16 @@ export class ClusterAge {
     this.#atWallMs = wallMs;
   }
 
-  /** If the wall clock has gone back, we can't tell how long we were down, so we assume long. */
+  /**
+   * Returns how long the agent was down. If the wall clock has gone back, we can't tell, so we
+   * assume that the cluster has become established.
+   */
   #downtimeMs(wallMs: number): number {
     const ms = wallMs - (this.#atWallMs ?? wallMs);
     return ms >= 0 ? ms : ESTABLISHED_MS;
   }
 
-  /** Another member has counted this far. */
+  /** Adopts the age that another member has counted, if it is higher than ours. */
   raiseTo(ms: number): void {
     this.#ms = Math.max(this.#ms, ms);
   }

@@ -1,8 +1,10 @@
-// The timings that this agent goes by right now (R1).
+// The durations that this agent uses right now, which come from the cluster's timing *profile*,
+// such as `lan` (R1).
 //
-// A cluster can take a longer profile while it runs. Suppose voter B had copied T_fail at its start.
-// After the change, A would keep its lease for 9 s, and B would replace it after 4.5 s. So everything
-// holds on to this one object, and reads a duration only when it needs it.
+// A cluster can switch to a longer profile while it runs. Suppose voter B had copied T_fail at its
+// start. After the switch, host A would keep its lease for 9 s, but B would declare A failed after
+// 4.5 s. So components keep a reference to this one object, and read a duration each time that they
+// need it.
 
 import {
   isLongerProfile,
@@ -14,7 +16,7 @@ import {
 import type { Member } from '../membership/index.ts';
 import type { LocalNode } from './local-node.ts';
 
-/** The gossiped value in which voters name their profile, for hosts without a cluster state. */
+/** The key under which voters gossip their profile, for hosts that have no cluster state. */
 export const PROFILE = 'profile';
 
 export class CurrentTimings implements Timings {
@@ -27,7 +29,10 @@ export class CurrentTimings implements Timings {
     this.#fallback = configured;
   }
 
-  /** Takes a voter's profile if it is longer. Otherwise we would suspect hosts that it tolerates. */
+  /**
+   * Adopts the profile that a live member gossips, if it is longer than ours. Otherwise a
+   * gossip-only host would suspect hosts that the voters still tolerate.
+   */
   follow({ values, isLive }: Member): void {
     const theirs = values.get(PROFILE);
     if (isLive && isProfileName(theirs) && isLongerProfile(theirs, this.#fallback)) {
@@ -35,7 +40,10 @@ export class CurrentTimings implements Timings {
     }
   }
 
-  /** The failure detector treats all profiles up to `lan` alike, so only a longer one is news. */
+  /**
+   * The profile that a voter should gossip. It is null for profiles up to `lan`, because the
+   * failure detector treats those alike.
+   */
   get gossiped(): ProfileName | null {
     return isLongerProfile(this.profile, 'lan') ? this.profile : null;
   }

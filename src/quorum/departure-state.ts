@@ -1,10 +1,11 @@
-// A leave or a stop in progress (R7). It runs alongside the states in agent-state.ts, and goes
-// through three phases of its own:
+// The state of a *departure*, in which an agent either stops or leaves the cluster for good (R7).
+// It runs alongside the states in agent-state.ts, and has three phases:
 //
 //   workloads ──all are dead──▶ vote ──we may exit──▶ final-messages
 //
-// lifecycle/departure.ts decides when the second phase is over. A recovery (R11) has no workloads
-// and no vote to wait for, so it begins in the last phase.
+// The agent stops its workloads, gives up its vote if it is leaving, and says goodbye.
+// lifecycle/departure.ts decides when the second phase is over. `quorate recover` (R11) has no
+// workloads and no vote to wait for, so it begins in the last phase.
 
 import { assert } from '../base/pure/assert.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';

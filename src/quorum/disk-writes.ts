@@ -1,8 +1,8 @@
 // Holds messages back until the state that they depend on is on disk (R5).
 //
 // A voter that says "accepted" and then crashes before the write has finished would come back
-// without that promise. So callers queue a continuation, which runs once everything up to that
-// point has been written. Only one write is in flight at a time. It starts at the end of a step,
+// without that promise. So callers queue a *continuation*, a callback that runs once the current
+// state has been written. Only one write is in flight at a time. It starts at the end of a step,
 // and whatever changes in the meantime is batched into the next one.
 
 import type { Continuation, Step } from './step.ts';
@@ -12,11 +12,12 @@ const WAITING_MAX = 1000;
 
 export class DiskWrites {
   /**
-   * The write count that is on disk. Other voters remember it, to detect a restored backup (R6).
+   * The number of writes, as stored on disk. Other voters remember it, so that they notice if our
+   * disk is restored from a backup (R6).
    */
   writeCount: number;
   #isCounting = false;
-  /** Each write gets a ticket, by which the driver reports that it has finished. */
+  /** The next *ticket*, the id by which the driver reports that a write has finished. */
   #nextTicket = 1;
   /** The write in progress, and the continuations that run when it has finished. */
   #inFlight: {
@@ -32,8 +33,8 @@ export class DiskWrites {
   }
 
   /**
-   * Writes are only counted while this process may vote. Otherwise a process on an old disk could
-   * write its way up to the count that the others remember, and pass for current.
+   * Makes later writes raise `writeCount`. We only count while this process may vote. Otherwise a
+   * process on an old disk could reach the count that the others remember, and seem up to date.
    */
   startCounting(): void {
     this.#isCounting = true;
@@ -43,7 +44,9 @@ export class DiskWrites {
     this.#isCounting = false;
   }
 
-  /** Makes the next write mark the state directory, so that no agent starts from it again. */
+  /**
+   * Makes the next write store a count of 0. Agents refuse to start from such a state directory.
+   */
   markAbandoned(): void {
     this.writeCount = 0;
     this.stopCounting();
@@ -53,6 +56,7 @@ export class DiskWrites {
     return this.#waiting.length >= WAITING_MAX;
   }
 
+  /** Requests a write, and runs `continuation` once it has finished. */
   write(after: Continuation): void {
     this.#waiting.push(after);
   }
@@ -66,7 +70,7 @@ export class DiskWrites {
     this.#waiting = [after];
   }
 
-  /** Called at the end of a step. Returns the write to start now, or null. */
+  /** Returns the write to start now, or null if none is needed or one is already in flight. */
   begin(): { readonly ticket: number; readonly writeCount: number } | null {
     if (this.#inFlight !== null || this.#waiting.length === 0) return null;
     const ticket = this.#nextTicket++;
@@ -76,10 +80,11 @@ export class DiskWrites {
     return { ticket, writeCount };
   }
 
+  /** Completes the write with this ticket, and runs its continuations. */
   onPersisted(ticket: number, step: Step): void {
     if (this.#inFlight?.ticket !== ticket) return;
     const { writeCount, after } = this.#inFlight;
-    // Don't bring the count back if the state directory was given up during the write.
+    // If `markAbandoned` was called during the write, the count has to stay at 0.
     if (this.#isCounting) this.writeCount = Math.max(this.writeCount, writeCount);
     this.#inFlight = null;
     for (const continuation of after) continuation(step);

@@ -6,7 +6,7 @@ import type { Refusal } from '../base/pure/refusal.ts';
 import { utf8Bytes, validateEncoding } from '../base/pure/text.ts';
 import { LIMITS, type MemberInfo, NAME_PATTERN } from './message.ts';
 
-/** Returns what is wrong, or null if nothing is. */
+/** Returns what is wrong with the name or the zone, or null if both are valid. */
 export function validateInfo(info: MemberInfo): Refusal {
   if (!NAME_PATTERN.test(info.name)) return `the name ${JSON.stringify(info.name)} is not valid`;
   return validateText('the zone', info.meta.zone, LIMITS.zoneLengthMax);

@@ -1,21 +1,23 @@
-// Tells a gossip-only host whether the voters are on its side, as a lease tells other hosts.
+// Tells a gossip-only host whether it can still see most of the voters. Other hosts know that from
+// their lease, but a gossip-only host has none.
 //
-// Suppose half of a fleet dies. By their own count the survivors are cut off, so a balancer would
-// drop every server that is left. They know better if they still see most voters at work. This is
-// only an opinion (membership/failure-detection/head-count.ts), and no lease depends on it.
+// Suppose half of a fleet dies. The survivors no longer reach a majority of the hosts, so they
+// would conclude that they are cut off, and a balancer would drop every server that is left. Seeing
+// most voters at work prevents that (membership/failure-detection/head-count.ts). No lease depends
+// on it.
 //
 // Each voter gossips how many voters there are. An agent that starts inside a minority never hears
-// of the others, so it would otherwise take the one voter that it sees for all of them.
+// of the other voters, so it would otherwise assume that those it sees are all of them.
 
 import type { Member, MemberList } from '../membership/index.ts';
 import { FENCED } from './operator/index.ts';
 
-/** The key of that value. */
+/** The key under which a voter gossips the number of voters. */
 export const VOTER_COUNT = 'voter-count';
 
 export class VisibleVoters {
   readonly #list: MemberList;
-  /** The working voters by name, with the count that each of them gossips. */
+  /** The count that each *working* (live and unfenced) voter gossips, by name. */
   readonly #counts = new Map<string, number>();
   #isNeeded = false;
 
@@ -23,7 +25,9 @@ export class VisibleVoters {
     this.#list = list;
   }
 
-  /** Whether we have ever listed a gossip-only host. Nobody else reads the count. */
+  /**
+   * Whether we have ever listed a gossip-only host. Until then, voters needn't gossip the count.
+   */
   get isNeeded(): boolean {
     return this.#isNeeded;
   }
@@ -32,7 +36,7 @@ export class VisibleVoters {
     return 2 * this.#counts.size > Math.max(0, ...this.#counts.values());
   }
 
-  /** Call this for each member that was added, changed or removed. A heartbeat is no change. */
+  /** Call this for each member that was added, changed or removed, but not for a mere heartbeat. */
   update({ info: { name, meta } }: Member): void {
     this.#isNeeded ||= meta.isGossipOnly;
     // After a restart, a host has several processes in the list.

@@ -1,8 +1,11 @@
-// Where votes may go, both at a first start (R11) and later (R7).
+// Helps choose which hosts become voters, both when a cluster is created (R11) and later (R7).
 
 import { type Address, hostOf } from '../base/pure/ids.ts';
 
-/** Spreads voters over zones, so that losing a zone costs as few votes as possible. */
+/**
+ * Returns the first candidate whose zone has the fewest voters, so that losing a zone costs as few
+ * votes as possible.
+ */
 export function fromEmptiestZone<Candidate>(
   eligible: readonly Candidate[],
   votersInZoneOf: (candidate: Candidate) => number,
@@ -11,7 +14,10 @@ export function fromEmptiestZone<Candidate>(
   return eligible[counts.indexOf(Math.min(...counts))];
 }
 
-/** One host must not gain a majority by running several agents. Loopback clusters are exempt. */
+/**
+ * Returns whether `address` shares its IP address with no voter, so that one host can't gain a
+ * majority by running several agents. Always true on loopback or with `mayShareHost`.
+ */
 export function isSeparate(
   address: Address,
   seats: readonly Address[],
