@@ -1,5 +1,5 @@
-// This agent's copy of the cluster state (R5). It advances by single decided changes, or by a whole
-// snapshot if it has fallen too far behind.
+// This agent's copy of the cluster state (R5). It advances by single decided changes (*deltas*), or
+// by a whole *snapshot* if it has fallen too far behind. To *adopt* a version is to start using it.
 //
 // Most changes take effect at once and are written later. A majority already has them on disk, so a
 // failover needn't wait for our disk too. Changes of the voters, the key or the profile, and
@@ -24,6 +24,7 @@ import type { NodeOptions } from '../options.ts';
 import type { Step } from '../step.ts';
 import { applyChange } from './change-rules.ts';
 
+/** One set of voters. Each change of the voters begins a new epoch (R7). */
 export interface Epoch {
   readonly epoch: number;
   readonly voters: readonly NodeId[];
@@ -34,7 +35,7 @@ export interface Epoch {
 /** A new cluster state that is in use now. It may not be on this disk yet. */
 export interface Adoption {
   readonly clusterState: ClusterState;
-  /** Null if this is our first cluster state. */
+  /** The cluster state that we used until now, or null if we had none. */
   readonly before: ClusterState | null;
   /** This agent proposed the change. */
   readonly isOwn: boolean;
@@ -43,19 +44,21 @@ export interface Adoption {
 export class Replica {
   /** When we entered the current epoch, or when this process started if that was later (R7). */
   epochSince: MonotonicMs;
-  /** The same for the current failover delay (R13). */
+  /** When we adopted the current failover delay, or when this process started if later (R13). */
   failoverDelaySince: MonotonicMs;
   /**
-   * A majority of the voters has different contents for our version (see `verify` in
+   * True if a majority of the voters has different contents for our version (see `compareHash` in
    * replicator.ts). We don't vote until our copy has been replaced.
    */
   hasDiverged = false;
-  /** The versions adopted during this step. node.ts announces them afterward. */
+  /**
+   * The versions adopted during this step. The other components are told at the end of the step.
+   */
   readonly adoptions: Adoption[] = [];
   readonly #self: LocalNode;
-  /** The cluster state that is being written to disk. */
+  /** The cluster state that we will use once it is on disk, or null if there is none. */
   #adopting: ClusterState | null = null;
-  /** Sessions or locks have changed since the last call of `writeLate`. */
+  /** Whether we have deferred writing a change since the last call of `flushDeferredWrite`. */
   #isUnwritten = false;
   /** The current epoch, followed by the previous one if its acks still count. */
   #epochs: readonly Epoch[];
@@ -88,7 +91,9 @@ export class Replica {
     return this.#self.stateVersion;
   }
 
-  /** The same on every agent that has this version. 0 without a cluster state. */
+  /**
+   * The hash of our cluster state, or 0 if we have none. Agents at one version should agree on it.
+   */
   get hash(): number {
     return this.clusterState === null ? 0 : hashOfData(this.clusterState);
   }
@@ -115,7 +120,8 @@ export class Replica {
   }
 
   /**
-   * Whether we understand the feature level in these entries. If not, we must not use them (R10).
+   * Whether this release understands the feature level in these entries. If not, we must not use
+   * the cluster state or change that they belong to (R10).
    */
   understands(entries: readonly Pick<EntryChange, 'namespace' | 'name' | 'value'>[]): boolean {
     return featureLevelOf(entries) <= this.#self.info.meta.featureLevel;
@@ -126,13 +132,14 @@ export class Replica {
     this.#applyDecided(version, change, true, step);
   }
 
+  /** Applies those of a peer's decided changes that follow on from our newest version. */
   receiveDeltas({ base, changes }: Deltas, step: Step): void {
     for (const [i, change] of changes.entries()) {
       this.#applyDecided(base + 1 + i, change, false, step);
     }
   }
 
-  /** Handles a whole cluster state from a peer. */
+  /** Adopts a whole cluster state from a peer, if it should replace ours and we understand it. */
   receiveSnapshot(clusterState: ClusterState | null, step: Step): void {
     if (clusterState === null || !this.#replaces(clusterState, this.newest)) return;
     if (!this.understands(clusterState.entries)) return step.drop('newer-state');
@@ -140,7 +147,8 @@ export class Replica {
   }
 
   /**
-   * The changes after `version`. If some are gone we return none, and the peer asks for a snapshot.
+   * Returns the changes after `version`. If we no longer have them all, the list is empty, and the
+   * peer has to ask for a snapshot.
    */
   deltasAfter(version: number): Deltas {
     const changes: Change[] = [];
@@ -153,13 +161,15 @@ export class Replica {
   }
 
   /**
-   * Only a newer version replaces ours, unless ours has diverged. Then the same version will do.
+   * Whether `next` should replace `current`. It has to be newer, unless our copy has diverged, in
+   * which case the same version will do.
    */
   #replaces(next: ClusterState, current: ClusterState | null): boolean {
     const version = current?.version ?? 0;
     return this.hasDiverged ? next.version >= version : next.version > version;
   }
 
+  /** Applies a decided change if it is the next one that we need, and otherwise ignores it. */
   #applyDecided(version: number, change: Change, isOwn: boolean, step: Step): void {
     const base = this.newest;
     if (base === null || version !== base.version + 1 || this.hasDiverged) return;
@@ -186,7 +196,10 @@ export class Replica {
     }
   }
 
-  /** Writes the changes that are already in use. Any other write includes them as well. */
+  /**
+   * Writes the changes that we began to use without waiting for the disk. This is called with our
+   * heartbeats, and any other write includes those changes as well.
+   */
   writeLate(step: Step): void {
     if (this.#isUnwritten) step.persist(() => {});
     this.#isUnwritten = false;
@@ -201,6 +214,7 @@ export class Replica {
     });
   }
 
+  /** Makes this the cluster state that we act on, unless ours is already as new. */
   #use(clusterState: ClusterState, isOwn: boolean, step: Step): void {
     const before = this.#self.clusterState;
     if (before !== null && !this.#replaces(clusterState, before)) return;

@@ -2,8 +2,9 @@
 //
 // The proposer pushes a decided change to the members, and if the voters have changed, each voter
 // also pushes it to the other voters. Those packets can be lost, so every packet carries its
-// sender's version. A voter or a bridge that sees an older one resends the missing changes, and a
-// member that keeps seeing a newer one fetches a snapshot over TCP.
+// sender's version. A voter that sees an older version resends the missing changes, and so does a
+// member that relays the sender's heartbeats. A member that keeps seeing a newer version fetches
+// the whole cluster state, a *snapshot*, over TCP.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -17,12 +18,19 @@ import { type Step, TCP_REQUEST_COST } from '../step.ts';
 import type { Adoption, Replica } from './replica.ts';
 import { VoterProgress } from './voter-progress.ts';
 
-/** A change is pushed to the voters and this many members. The rest get it after a heartbeat. */
+/**
+ * A change is pushed to the voters and up to this many random members. The others get it when their
+ * next heartbeat shows that they are behind.
+ */
 const RECEIVERS_MAX = 256;
-/** The least wait, in base intervals, before we resend changes or fetch a snapshot. */
+/** The least time, in base intervals, between two sends of changes to the same member. */
 const RESEND_AFTER_INTERVALS = 1 / 2;
+/** The least time, in base intervals, that we stay behind before we fetch a snapshot. */
 const SYNC_AFTER_INTERVALS = 1 / 2;
-/** How many voters resend changes to a member, on average, once their budgets are spent. */
+/**
+ * How many voters, on average, resend changes to a member even if they have no budget left for
+ * extra traffic (R14).
+ */
 const RESENDERS = 2;
 
 export class ClusterStateReplicator {
@@ -34,7 +42,9 @@ export class ClusterStateReplicator {
   readonly #budget: Budget;
   readonly #timings: Timings;
   readonly #random: Random;
-  /** Since when we have known that a peer has a newer version. */
+  /**
+   * When we noticed that a peer has a newer version, or last asked for it. Null if we know of none.
+   */
   #behindSince: MonotonicMs | null = null;
 
   constructor(
@@ -56,6 +66,10 @@ export class ClusterStateReplicator {
     this.#random = random;
   }
 
+  /**
+   * Pushes a newly adopted change to the members if we proposed it. Otherwise, if it changes the
+   * voters and we are one, pushes it to the old and new voters.
+   */
   onAdopted({ clusterState, before, isOwn }: Adoption, step: Step): void {
     this.#behindSince = null;
     const isNewEpoch = clusterState.epoch !== before?.epoch;
@@ -106,7 +120,10 @@ export class ClusterStateReplicator {
     this.requestSync(voter.info.address, step);
   }
 
-  /** Compares our version with the one in a member's packet, and helps whoever is behind. */
+  /**
+   * Compares our version with the one in a member's packet. If the member is behind, we may resend
+   * the changes that it lacks. If we are behind, we eventually ask it for a snapshot.
+   */
   compareVersion(member: ClusterMember, theirs: number, from: Address, step: Step): void {
     const { now } = step;
     if (theirs >= this.#replica.version) member.behindSince = null;
@@ -116,7 +133,8 @@ export class ClusterStateReplicator {
     this.progress.observe(member, now);
 
     if (this.#replica.isVoter && this.#needsChanges(member, theirs, now)) {
-      // Every voter sees that this member is behind, and long changes take a TCP connection each.
+      // Every voter sees that this member is behind, and a large change takes a TCP connection to
+      // send. So only a few random voters resend for free, and the others need budget.
       const isOurTurn = this.#random.chance(RESENDERS / this.#replica.voterIds.length);
       if (isOurTurn || this.#budget.trySpend(1, now)) this.resendChanges(member, theirs, step);
     }
@@ -128,6 +146,7 @@ export class ClusterStateReplicator {
       SYNC_AFTER_INTERVALS * this.#timings.baseIntervalMs,
     );
     if (now - this.#behindSince < waitMs) return;
+    // If we stay behind for another heartbeat interval, we ask even without budget (R14).
     const isStuck = now - this.#behindSince >= heartbeatMs(this.#timings) + waitMs;
     if (!isStuck && !this.#budget.trySpend(TCP_REQUEST_COST, now)) return;
     this.#behindSince = now;
@@ -141,6 +160,7 @@ export class ClusterStateReplicator {
     step.send([member.info.address], this.#replica.deltasAfter(theirs));
   }
 
+  /** Whether the member is behind, and the changes that it lacks aren't already on their way. */
   #needsChanges(member: ClusterMember, theirs: number, now: MonotonicMs): boolean {
     // A version that was decided in this step is pushed at the end of the step anyway.
     if (theirs >= this.#replica.version || this.#replica.adoptions.length > 0) return false;

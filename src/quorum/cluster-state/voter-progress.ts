@@ -1,11 +1,12 @@
-// Notices a voter that stays behind the cluster state. This is only reported, and decides nothing.
+// Notices a voter that is stuck at an old version of the cluster state. We only report this to
+// operators, and no decision of the protocol depends on it.
 //
 // Suppose voter C can't read a change that A and B have decided. It still acknowledges heartbeats,
 // so it looks healthy. But it can't vote on any later version, and if A fails, nothing fails over.
 //
-// Being behind isn't enough to tell: while locks change hands, healthy voters nearly always are. So
-// we measure how long a voter stays at one version while a newer one exists. That needn't be ours,
-// because we may be stuck too, or be C.
+// Merely being behind proves nothing: while locks change hands, healthy voters nearly always are.
+// So we measure a voter's *stall*, the time for which it stays at one version while a newer one
+// exists. We compare with the newest version of any voter, because this agent may be stuck itself.
 
 import type { NodeId } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -30,7 +31,7 @@ export class VoterProgress {
     return this.#members.get(id)?.stateVersion ?? 0;
   }
 
-  /** Whether we still hear from this voter, and it has made no progress for T_fail. */
+  /** Whether we still hear from this voter, and it has been stalled for longer than T_fail. */
   isBehind(id: NodeId, now: MonotonicMs): boolean {
     const stall = this.#members.get(id)?.stall;
     if (stall?.version !== this.versionOf(id)) return false;
@@ -38,7 +39,10 @@ export class VoterProgress {
     return stall.forMs > failMs && now - stall.seenAt <= failMs;
   }
 
-  /** Call this once the version in a packet from `sender` has been recorded. */
+  /**
+   * Updates the stall of `sender`, and our own, if `sender` is a voter. Call this once the version
+   * in its packet has been recorded.
+   */
   observe(sender: ClusterMember, now: MonotonicMs): void {
     const { voterIds, version } = this.#replica;
     if (!voterIds.includes(sender.id)) return;
@@ -50,7 +54,8 @@ export class VoterProgress {
   #measure(member: ClusterMember, newest: number, now: MonotonicMs): void {
     const { stall } = member;
     const version = this.versionOf(member.id);
-    // A voter that was cut off had no chance to catch up, so a silence counts as one heartbeat.
+    // A voter that was cut off had no chance to catch up, so a gap between its packets counts as
+    // one heartbeat interval at most.
     const forMs =
       stall?.version === version
         ? stall.forMs + Math.min(now - stall.seenAt, heartbeatMs(this.#timings))

@@ -16,12 +16,13 @@ import { assert } from '../../base/pure/assert.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
 import { type Ballot, type Change, compareBallots, majorityOf } from '../cluster-state-types.ts';
 
+/** One voter's answer to phase 1. */
 export interface PromiseFrom {
   /** The last value that the voter accepted for this version, if any. */
   readonly accepted: { readonly ballot: Ballot; readonly change: Change } | null;
-  /** How much longer it refuses to change the voters (R7). */
+  /** How much longer the voter refuses to change the set of voters (R7). */
   readonly reconfigDelayLeftMs: number;
-  /** For each session in the poll, how much longer it refuses to end it (R2). */
+  /** For each session in the poll, how much longer the voter refuses to end it (R2). */
   readonly leftMs: readonly number[];
 }
 
@@ -29,21 +30,27 @@ export interface PromiseFrom {
 export interface Poll {
   /** The members whose sessions the proposer would like to end as silent. */
   readonly silentIds: readonly NodeId[];
-  /** T_reconfig is over for a majority, so the voters can be changed. */
+  /** Whether a majority has waited out T_reconfig, the least time between changes of the voters. */
   readonly isReconfigDelayOver: boolean;
   /** For each of `silentIds`, how long until a majority would end its session. 0 means now. */
   readonly leftMs: readonly number[];
 }
 
-/** For changes that do not depend on a poll. */
+/**
+ * An empty poll, for when we skip phase 1. It allows no silent ends and no change of the voters.
+ */
 export const NO_POLL: Poll = { silentIds: [], isReconfigDelayOver: false, leftMs: [] };
 
 /**
+ * The progress of an attempt. `preparing` is phase 1, `accepting` is phase 2, and `chosen` means
+ * that the value is decided.
+ *
  * `idle` means that the promises so far allow no change. A later promise still may: a voter that
  * has restarted waits longer than the others, so a majority without it could agree sooner.
  */
 export type Phase = 'preparing' | 'accepting' | 'chosen' | 'idle';
 
+/** An attempt to decide one version with one ballot. */
 export class Attempt {
   readonly version: number;
   readonly ballot: Ballot;
@@ -59,7 +66,7 @@ export class Attempt {
    */
   #change: Change | null;
 
-  /** With a `change`, the attempt skips phase 1. */
+  /** Starts in phase 1, or directly in phase 2 if `change` is given. */
   constructor(
     version: number,
     ballot: Ballot,
@@ -84,7 +91,10 @@ export class Attempt {
     return this.#change;
   }
 
-  /** A majority has promised, but we are still in phase 1 because removing a voter takes more. */
+  /**
+   * Whether a majority has promised, but we are still in phase 1. That happens when we want to
+   * remove a voter, which also takes promises from a majority of the voters that would remain.
+   */
   get isPromised(): boolean {
     return this.#phase === 'preparing' && this.#promises.size >= majorityOf(this.#voters.length);
   }
@@ -95,7 +105,10 @@ export class Attempt {
     return this.#voters.filter((id) => !answered.has(id));
   }
 
-  /** Returns true once enough voters have promised for us to pick a value, or to go idle. */
+  /**
+   * Records a promise. Returns true if there are now enough promises, so that we have either picked
+   * a value or gone idle. `choose` supplies the value unless Paxos binds us to an earlier one.
+   */
   receivePromise(
     from: NodeId,
     promise: PromiseFrom,
@@ -118,7 +131,8 @@ export class Attempt {
   }
 
   /**
-   * Stops waiting for the remaining voters if there is something else to decide in the meantime.
+   * If we are only waiting for the extra promises that a voter's removal needs, moves on to phase 2
+   * with another change. Does nothing if there is no other change to make.
    */
   stopWaiting(choose: (poll: Poll) => Change | null): void {
     if (!this.isPromised) return;
@@ -128,7 +142,7 @@ export class Attempt {
     this.#phase = 'accepting';
   }
 
-  /** Returns true if this acceptance decides the value. */
+  /** Records an acceptance. Returns true if it completes a majority, which decides the value. */
   receiveAccepted(from: NodeId): boolean {
     if (this.#phase !== 'accepting' || !this.#voters.includes(from)) return false;
     this.#acceptances.add(from);
@@ -138,6 +152,7 @@ export class Attempt {
     return true;
   }
 
+  /** Whether a majority of the voters other than `id` has promised. */
   #isPromisedWithout(id: NodeId): boolean {
     return (
       this.#promises.size - Number(this.#promises.has(id)) >= majorityOf(this.#voters.length - 1)
@@ -145,7 +160,8 @@ export class Attempt {
   }
 
   /**
-   * The accepted value with the highest ballot. It may have been decided, so we must propose it.
+   * Returns the accepted value with the highest ballot, or null if no promise reports one. That
+   * value may have been decided, so we must propose it.
    */
   #boundValue(): Change | null {
     let bound: PromiseFrom['accepted'] = null;
@@ -156,6 +172,7 @@ export class Attempt {
     return bound?.change ?? null;
   }
 
+  /** Works out from the promises so far what a majority would accept, and when. */
   #poll(): Poll {
     const promises = [...this.#promises.values()];
     const needed = majorityOf(this.#voters.length);

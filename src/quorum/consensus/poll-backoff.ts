@@ -1,4 +1,5 @@
-// Slows down polls about silent sessions that keep coming to nothing.
+// Backs off from *polls*, in which we ask the other voters whether they would declare a silent host
+// failed (paxos-proposer.ts). A poll is *fruitless* if it leads to no proposal.
 //
 // Suppose host A's packets reach every voter except B. To B, A looks silent forever, so B would
 // poll the others every few seconds, and every poll costs each voter a disk write.
@@ -7,6 +8,7 @@ import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 import type { Session } from '../cluster-state-types.ts';
 
+/** After this many fruitless polls, each further one doubles the pause before the next. */
 const POLLS_BEFORE_BACKOFF = 3;
 /** The longest pause between two polls, in base intervals. */
 const BACKOFF_INTERVALS_MAX = 16;
@@ -15,7 +17,7 @@ export class PollBackoff {
   readonly #timings: Timings;
   /** Identifies the set of sessions that we have been polling about. */
   #subject = '';
-  /** How many polls about `#subject` have come to nothing. */
+  /** How many polls about those sessions have been fruitless. */
   #fruitlessPolls = 0;
   /** The earliest time for the next poll. */
   #nextPollAt = 0;
@@ -28,7 +30,7 @@ export class PollBackoff {
     return now >= this.#nextPollAt;
   }
 
-  /** Notes which sessions are silent. A different set is polled without delay. */
+  /** Records which sessions are silent now, and resets the backoff if that set has changed. */
   track(silent: readonly Session[]): void {
     const subject = silent.map(({ id, number }) => `${id} ${number}`).join();
     if (subject === this.#subject) return;

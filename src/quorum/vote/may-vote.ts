@@ -1,4 +1,5 @@
-// May this process cast its voter's vote (R6)?
+// Decides whether this process may vote on behalf of its id (R6). vote-checker.ts gathers the
+// facts.
 //
 // A voter's promises to lease holders live only in memory. Suppose voter A hangs, and a second
 // process starts with A's id. If both voted, A would count on both sides of a partition, and each
@@ -8,17 +9,21 @@
 // A process with a session is safe, because the cluster state allows one open session per id. After
 // a power failure, though, nobody has a session until a majority votes again. So a process without
 // one asks the other voters whether they hear another process with its id, and how many disk writes
-// they remember from it. This function turns their answers into a verdict.
+// they remember from that id. `voteVerdict` turns their answers into a verdict.
 
 import { majorityOf } from '../cluster-state-types.ts';
 import type { VoteCheckReply } from '../message.ts';
 
 export interface VoteFacts {
   readonly otherVoterCount: number;
-  /** What other voters have said about our id within T_fail, one answer from each at most. */
+  /**
+   * What other voters have said about our id within T_fail, one answer from each at most. Both
+   * `free` and `new` mean that the voter hears only us, and `free` adds that it has for T_fail.
+   */
   readonly answers: readonly VoteCheckReply['use'][];
   /** Some member, voter or not, has heard another process with our id within T_fail. */
   readonly isIdInUse: boolean;
+  /** The number of writes that our state on disk has counted. */
   readonly writesOnDisk: number;
   /** The most writes that any voter remembers from an earlier process with our id. */
   readonly writesRemembered: number;
@@ -46,9 +51,10 @@ export function voteVerdict({
   const hearOnlyUs = answers.filter((use) => use === 'free' || use === 'new').length;
   if (hearOnlyUs >= majorityOf(otherVoterCount)) return 'may-vote';
 
-  // With one of three voters dead, that can never happen, and the cluster would stay down. So we
-  // also accept a majority that includes ourselves. Two processes could each find one, which is why
-  // these voters must have heard us, and nobody else with our id, for a whole T_fail.
+  // With one of three voters dead, we could never get a majority of the others, and the cluster
+  // would stay down. So we also accept a majority that includes ourselves. Two processes could each
+  // find such a majority, which is why its voters must have heard us, and nobody else with our id,
+  // for a whole T_fail.
   const heardUsLong = answers.filter((use) => use === 'free').length;
   return heardUsLong + 1 >= majorityOf(otherVoterCount + 1) ? 'may-vote' : 'too-few-answers';
 }

@@ -39,6 +39,7 @@ interface ReportedWrites {
   readonly count: number;
 }
 
+/** One member's answer to whether another process uses our id, and when we asked it. */
 interface Answer {
   readonly use: VoteCheckReply['use'];
   readonly askedAt: MonotonicMs;
@@ -61,7 +62,9 @@ export class VoteChecker {
   readonly #writesByVoter = new Map<NodeId, readonly ReportedWrites[]>();
   /** The most writes that any voter remembers from another process with our id. */
   #writesRemembered = 0;
-  /** Another process may have cast our vote while this one was running. */
+  /**
+   * Whether another process may have cast our vote while we ran. `#startVoting` resets this.
+   */
   #wasInUse = false;
   /** When we next ask the other voters whether we may vote. */
   #queryAt: MonotonicMs = asMonotonic(0);
@@ -89,11 +92,12 @@ export class VoteChecker {
     if (writeCount === 0 && clusterState === null) acceptor.startVoting();
   }
 
-  /** Our disk is older than the others remember, so we can't vote yet. */
+  /** Whether we can't vote yet because our disk is older than the other voters remember. */
   get isOutdated(): boolean {
     return !this.#acceptor.ownsIdentity && this.#writesRemembered > this.#diskWrites.writeCount;
   }
 
+  /** When `tick` should next ask without waiting for a heartbeat, or NEVER. */
   get nextAt(): MonotonicMs {
     return this.#isSettled || !this.#isVoter ? NEVER : this.#queryAt;
   }
@@ -102,7 +106,9 @@ export class VoteChecker {
     return isVoter(this.#self.clusterState, this.#self.id);
   }
 
-  /** There is nothing to ask outside a cluster, or while we hold our id's only session. */
+  /**
+   * Whether there is nothing to ask, because we hold our id's only session or aren't in a cluster.
+   */
   get #isSettled(): boolean {
     return this.#self.session !== null || this.#self.clusterState === null;
   }
@@ -119,14 +125,16 @@ export class VoteChecker {
     if (isNewVoter) this.#acceptor.restartWaitsAt(now);
 
     const session = clusterState.sessions.find((session) => session.id === id);
+    // A new session for our id shows which process may vote: the one that the session belongs to.
     if (session === undefined || session.number <= (before?.version ?? 0)) return;
     if (sameIncarnation(session.incarnation, incarnation)) this.#startVoting(now);
     else this.#startOver();
   }
 
   /**
-   * Repeats the question until we have a session. It shares a heartbeat's datagram often enough to
-   * keep the answers fresh. A voter also asks in between, as far as the budget allows (R14).
+   * Sends a `vote-check` when one is due, until we have a session. The question shares a
+   * heartbeat's datagram often enough to keep the answers fresh. A voter also asks between
+   * heartbeats, as far as its budget for extra traffic allows (R14).
    */
   tick(isHeartbeatDue: boolean, step: Step): void {
     if (this.#isSettled) return;
@@ -146,6 +154,7 @@ export class VoteChecker {
     step.send(this.#members.addressesOf(recipients), { kind: 'vote-check' });
   }
 
+  /** Records an answer to our `vote-check`, and starts or stops voting accordingly. */
   receive(
     from: NodeId,
     { asked, incarnation, writeCount, use }: VoteCheckReply,
@@ -173,7 +182,9 @@ export class VoteChecker {
     );
   }
 
-  /** During a long pause, the others may have given our vote to another process. */
+  /**
+   * Stops voting after a long pause, because the others may have given our vote to another process.
+   */
   onPause(pausedMs: number): void {
     if (pausedMs >= this.#timings.failMs) this.#startOver();
   }
@@ -191,7 +202,10 @@ export class VoteChecker {
     this.#writesByVoter.set(id, updated.sort((a, b) => b.count - a.count).slice(0, 2));
   }
 
-  /** Tells a member what we know about other processes with its id. */
+  /**
+   * Returns the answer to a member's `vote-check`: what we know about other processes with its id.
+   * `asked` is the heartbeat counter that the question carried.
+   */
   answerTo(member: ClusterMember, asked: number, now: MonotonicMs): VoteCheckReply {
     const { id, incarnation } = member;
     const otherProcesses = (this.#writesByVoter.get(id) ?? []).filter(
@@ -206,6 +220,7 @@ export class VoteChecker {
     };
   }
 
+  /** Starts or stops voting if the answers that are still fresh call for it. */
   #evaluate(now: MonotonicMs): void {
     const voters = this.#otherVoters;
     const freshAnswers = voters
@@ -223,6 +238,10 @@ export class VoteChecker {
     else if (verdict === 'may-vote' && !this.#acceptor.ownsIdentity) this.#startVoting(now);
   }
 
+  /**
+   * Starts voting, after restarting the acceptor's waits to cover any leases that another process
+   * may have granted in our name.
+   */
   #startVoting(now: MonotonicMs): void {
     this.#diskWrites.writeCount = Math.max(this.#diskWrites.writeCount, this.#writesRemembered);
 
@@ -243,7 +262,7 @@ export class VoteChecker {
     this.#wasInUse = false;
   }
 
-  /** Another process may be casting our vote. */
+  /** Stops voting, and remembers that another process may be casting our vote. */
   #stopVoting(): void {
     this.#acceptor.stopVoting();
     this.#wasInUse = true;
