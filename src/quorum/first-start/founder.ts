@@ -1,5 +1,8 @@
-// What a founder knows about its cluster until that has formed (R11). verdicts.ts draws the
-// conclusions. The only voter of a recovered cluster is a founder too.
+// Tracks how far a new cluster has got with forming (R11). Read verdicts.ts first, which explains
+// the protocol and turns the facts gathered here into decisions.
+//
+// The *founders* are a cluster's first voters, and the cluster has *formed* once they have decided
+// its first sessions. The only voter of a recovered cluster is a founder too.
 
 import type { ClusterId, NodeId } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -12,7 +15,10 @@ import type { FirstStartWait } from '../view-types.ts';
 import type { Acceptor } from '../vote/index.ts';
 import { type FounderFacts, type FounderVerdict, founderVerdict, mayDisown } from './verdicts.ts';
 
-/** A cluster forms in milliseconds. After this many times T_fail, we say that it hasn't. */
+/**
+ * We report a cluster as stalled if it hasn't formed after this many times T_fail. Forming normally
+ * takes milliseconds.
+ */
 const STALLED_FACTOR = 3;
 
 export class Founder {
@@ -20,11 +26,11 @@ export class Founder {
   readonly #list: MemberList;
   readonly #acceptor: Acceptor;
   readonly #heartbeats: Heartbeats;
-  /** The founders that have made us a promise, and so can no longer walk away. */
+  /** The founders that have made us a Paxos promise, and so are committed to this cluster. */
   readonly #promisedBy = new Set<NodeId>();
   /** Since when this process has been in the cluster. */
   #since: MonotonicMs | null = null;
-  /** Since when some founder has been missing. */
+  /** Since when some founder has been missing. Null while all are present. */
   #incompleteSince: MonotonicMs | null = null;
   #isDisowned = false;
 
@@ -41,17 +47,23 @@ export class Founder {
     this.#incompleteSince = isComplete ? null : (this.#incompleteSince ?? now);
   }
 
-  /** Any ballot will do, so a founder with a slow disk counts even if that attempt is long over. */
+  /**
+   * Records a founder's Paxos promise. A promise for any of our ballots counts, so a founder with a
+   * slow disk may answer long after we have moved on to another ballot.
+   */
   recordPromise(from: NodeId): void {
     if (this.#isActive) this.#promisedBy.add(from);
   }
 
-  /** Takes note of the clusters that a new host has disowned. */
+  /**
+   * Checks whether our cluster is among those that a new host has *disowned*, which means that the
+   * host has given them up as a founder, and that they can never form.
+   */
   recordDisowned(clusters: readonly ClusterId[]): void {
     if (clusters.some((cluster) => cluster === this.#self.clusterId)) this.#isDisowned = true;
   }
 
-  /** Null unless we are a founder of a cluster that hasn't formed. */
+  /** Returns what to do next, or null unless we are a founder of a cluster that hasn't formed. */
   verdict(step: Step): FounderVerdict | null {
     return this.#isActive ? founderVerdict(this.#facts(step)) : null;
   }
@@ -61,7 +73,7 @@ export class Founder {
     return this.#isActive && mayDisown(this.#facts(step));
   }
 
-  /** The other founders that we haven't heard from in this cluster within T_fail. */
+  /** Returns the other founders that we haven't heard from in this cluster within T_fail. */
   missing(now: MonotonicMs): readonly Voter[] {
     if (!this.#isActive) return [];
     const { id, clusterHash } = this.#self;
@@ -71,7 +83,7 @@ export class Founder {
     return this.#founders.filter((founder) => founder.id !== id && !present.includes(founder.id));
   }
 
-  /** Null unless we are waiting for something that may need an operator. */
+  /** Returns what holds up the cluster, to show to the operator, or null if nothing does. */
   waitsFor(now: MonotonicMs): FirstStartWait | null {
     if (!this.#isActive || this.#founders.length === 1) return null;
     const missing = this.missing(now).map(({ name }) => name);
@@ -87,6 +99,7 @@ export class Founder {
     return isStalled ? { kind: 'founders-stalled', founders } : null;
   }
 
+  /** Whether we are a founder of a cluster that is still forming, or was dissolved instead. */
   get #isActive(): boolean {
     const { id, clusterState, isForming, isDissolved } = this.#self;
     return (isForming || isDissolved) && isVoter(clusterState, id);

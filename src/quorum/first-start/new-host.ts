@@ -1,5 +1,6 @@
-// What a host without a cluster knows about its seeds and the other new hosts, and when it is its
-// turn to create one (R11). verdicts.ts draws the conclusions.
+// Tracks what a *new host*, one without a cluster, knows about its seeds and the other new hosts,
+// and when it is its turn to create a cluster (R11). The *seeds* are the hosts that the `join`
+// setting names. Read verdicts.ts first, which turns the facts gathered here into decisions.
 
 import { hash32, type Incarnation } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';
@@ -14,20 +15,23 @@ import { type NewHostVerdict, newHostVerdict, type Seed } from './verdicts.ts';
 /** The key of the value that a host gossips while it is on its way to an established cluster. */
 export const REJOINING = 'rejoining';
 
-/** How long the candidates listen to each other before the first of them creates the cluster. */
+/**
+ * How many base intervals the first host in line waits before it creates the cluster, so that the
+ * new hosts have time to hear each other.
+ */
 const LISTEN_INTERVALS = 1;
-/** Candidates take turns in the order of their ids. Each gives the one before it this long. */
+/** Hosts take turns in the order of their ids. Each turn lasts this many base intervals. */
 const TURN_INTERVALS = 4;
 
 export class NewHost {
   readonly #options: NodeOptions;
   readonly #self: LocalNode;
   readonly #list: MemberList;
-  /** The hosts behind each entry of `join` that has been looked up, each with its addresses. */
+  /** The hosts that each entry of `join` has resolved to. Each host is a list of addresses. */
   readonly #hostsByEntry = new Map<string, readonly (readonly Address[])[]>();
   /** The process that last answered a request to join at each of those addresses. */
   readonly #answeredBy = new Map<Address, Incarnation>();
-  /** Since when we have been allowed to create a cluster. */
+  /** Since when we have been allowed to create a cluster. Null while we aren't. */
   #allowedSince: MonotonicMs | null = null;
   #createAt: MonotonicMs = NEVER;
 
@@ -37,15 +41,16 @@ export class NewHost {
     this.#list = list;
   }
 
-  /** When it's our turn to create the cluster. */
+  /** When it's our turn to create the cluster. NEVER while we may not create one. */
   get createAt(): MonotonicMs {
     return this.#createAt;
   }
 
-  /** A failed lookup has no addresses. */
+  /** Records the addresses that an entry of `join` resolved to. A failed lookup has none. */
   recordLookup(entry: string, addresses: readonly Address[]): void {
     const hosts = hostsAmong(addresses);
-    // A name that lists only healthy hosts shrinks during a partition, just when its size matters.
+    // Keep the longest answer. A DNS name that lists only healthy hosts shrinks during a partition,
+    // and a minority of the seeds could then pass for a majority.
     if (hosts.length < (this.#hostsByEntry.get(entry)?.length ?? 0)) return;
     this.#hostsByEntry.set(entry, hosts);
     for (const address of this.#answeredBy.keys()) {
@@ -53,7 +58,10 @@ export class NewHost {
     }
   }
 
-  /** The answer may be our own, if this address leads back to us. */
+  /**
+   * Records which process answered our request to join at a seed's address. That process may be our
+   * own, if the address leads back to us.
+   */
   recordAnswer(address: Address, sender: Incarnation): void {
     if (this.#isBehindJoin(address)) this.#answeredBy.set(address, sender);
   }
@@ -75,13 +83,13 @@ export class NewHost {
     return verdict.founders.map(({ id, info }) => ({ id, name: info.name }));
   }
 
-  /** Null if we are only waiting for our turn. */
+  /** Returns what keeps us from creating a cluster, or null if we only have to wait our turn. */
   waitsFor(now: MonotonicMs): FirstStartWait | null {
     const verdict = this.#verdict(now);
     return verdict.kind === 'create' ? null : verdict;
   }
 
-  /** The other hosts without a cluster that we hear directly. */
+  /** Returns the other new hosts that we hear directly. */
   others(now: MonotonicMs): readonly Member[] {
     const list = this.#list;
     return list.all.filter(
@@ -103,12 +111,14 @@ export class NewHost {
     });
   }
 
+  /** Returns the seeds in hash order, or null until every entry of `join` has been looked up. */
   #behindJoin(): readonly Seed[] | null {
     const entries = inHashOrder([...new Set(this.#options.seeds)]);
     if (entries.some((entry) => !this.#hostsByEntry.has(entry))) return null;
     return entries.flatMap((entry) => {
       const hosts = this.#hostsByEntry.get(entry) ?? [];
-      // Some platforms publish a host's name only while it's up, so a failed lookup counts as one.
+      // A name that doesn't resolve still counts as one seed, because some platforms publish a
+      // host's name only while the host is up.
       if (hosts.length === 0) {
         return [{ name: { entry, address: null }, addresses: [], answeredBy: [] }];
       }
@@ -132,8 +142,9 @@ function isNew({ clusterHash, values }: Member): boolean {
 }
 
 /**
- * Splits the answer for one name into hosts. A dual-stack host has an address in each family and
- * must not count twice, so we go by the larger family. Every host has to choose the same one.
+ * Groups the addresses that one name resolved to into hosts. A dual-stack host has both an IPv4 and
+ * an IPv6 address and must not count twice, so we go by the family with more addresses. IPv4 wins a
+ * tie, because every agent has to choose the same family.
  */
 function hostsAmong(addresses: readonly Address[]): readonly (readonly Address[])[] {
   const ipv6 = addresses.filter((address) => address.startsWith('['));
@@ -142,7 +153,10 @@ function hostsAmong(addresses: readonly Address[]): readonly (readonly Address[]
   return family.length === 1 ? [addresses] : inHashOrder(family).map((address) => [address]);
 }
 
-/** In alphabetical order, the first few would often all be in one zone. */
+/**
+ * Returns the texts sorted by their hash. The first few seeds become the anchors (verdicts.ts), and
+ * in alphabetical order they would often all be in one zone.
+ */
 function inHashOrder<Text extends string>(texts: readonly Text[]): Text[] {
   return texts.toSorted().sort((a, b) => hash32(a, 0) - hash32(b, 0));
 }

@@ -1,13 +1,15 @@
-// How new hosts become exactly one cluster (R11). Everything here is a function of its facts, which
-// new-host.ts and founder.ts gather.
+// Decides how new hosts become exactly one cluster (R11). These are pure functions of the facts
+// that new-host.ts and founder.ts gather.
 //
-// Six new hosts start with the seeds A, B and C, while a firewall separates A, B and D from C, E
-// and F. If each side created a cluster, both would run every service. So the first voters, or
-// *founders*, must include most of the seeds, and any two attempts share a founder.
+// The *seeds* are the hosts that the `join` setting names. Six new hosts start with the seeds A, B
+// and C, while a firewall separates A, B and D from C, E and F. If each side created a cluster,
+// both would run every service. So the first voters, or *founders*, must include most of the seeds,
+// and any two attempts share a founder. If there are too many seeds for that, the founders include
+// most of the first few, the *anchors*.
 //
 // Sharing isn't enough, though. If A, B and D try, and a moment later B, C and E do, then A and D
-// are a majority of the first attempt, and C and E of the second. So a cluster forms only when
-// *all* its founders have committed to it, and B can only commit to one.
+// are a majority of the first attempt, and C and E of the second. So a cluster forms only when all
+// its founders have committed to it, and B can only commit to one.
 //
 // There has to be a way out, or a founder that never comes would block the others forever. But B
 // can't always just walk away: A and D might form the cluster without its knowing, and B would be
@@ -30,7 +32,7 @@ export interface Host {
   readonly info: MemberInfo;
 }
 
-/** One host behind `join`. */
+/** One of the hosts that the entries of `join` resolve to. */
 export interface Seed {
   readonly name: SeedName;
   /** Empty if its name has never resolved. */
@@ -45,7 +47,7 @@ export interface NewHostFacts {
   readonly isRejoining: boolean;
   readonly maxVoters: number;
   readonly mayShareHost: boolean;
-  /** In hash order, which is the same on every host. Null until each entry has been looked up. */
+  /** The seeds in hash order, the same on every host. Null until all of `join` is looked up. */
   readonly behindJoin: readonly Seed[] | null;
   /** Everybody on the member list, alive or not. */
   readonly listed: readonly Host[];
@@ -60,11 +62,11 @@ export type NewHostVerdict =
   | { readonly kind: 'create'; readonly founders: readonly Host[]; readonly turn: number }
   | FirstStartWait;
 
-/** Whether a host without a cluster may create one, or else what it is waiting for. */
+/** Decides whether a host without a cluster may create one, or else what it is waiting for. */
 export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   const { self, maxVoters, behindJoin, withCluster } = facts;
-  // We should join that cluster instead. After a recovery, most seeds may be on their way to it
-  // at once, and a partition at that moment would otherwise let them found a second one.
+  // If a cluster exists, we should join it instead. After a recovery, most seeds may be rejoining
+  // at once, and a partition at that moment would otherwise let them found a second cluster.
   if (facts.isRejoining) return { kind: 'rejoining' };
   if (withCluster.length > 0) return { kind: 'cluster-heard', hosts: withCluster.map(nameOf) };
   if (maxVoters < FOUNDERS_MIN) return { kind: 'too-few-voters', maxVoters };
@@ -80,7 +82,8 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   const shortfall = shortfallOf(seeds, candidates) ?? shortfallOf(anchors, candidates);
   if (shortfall !== null) return shortfall;
 
-  // Only founders commit. Any other candidate remains free to found a second cluster.
+  // The founders themselves must include most of the anchors, because only founders commit. Any
+  // other candidate remains free to found a second cluster.
   const founders = self.info.meta.hasVoterRole ? chooseFounders(facts, candidates, anchors) : [];
   if (founders.length < FOUNDERS_MIN || shortfallOf(anchors, founders) !== null) {
     const needed = Math.max(FOUNDERS_MIN, founders.length + 2);
@@ -92,7 +95,10 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
   return { kind: 'create', founders, turn };
 }
 
-/** A host with several addresses, or behind NAT, may advertise another one than its seed has. */
+/**
+ * Whether this host is that seed. A host that has several addresses, or is behind NAT, may not
+ * advertise the seed's address, so it also counts if it has answered us there.
+ */
 function isAt({ info, incarnation }: Host, { addresses, answeredBy }: Seed): boolean {
   return (
     addresses.includes(info.address) ||
@@ -100,15 +106,19 @@ function isAt({ info, incarnation }: Host, { addresses, answeredBy }: Seed): boo
   );
 }
 
-/** An address may have passed from one host to another. If in doubt, the seed counts. */
+/**
+ * Whether we know the host at this seed, and its role keeps it from voting. An address may have
+ * passed from one host to another, so every host that we know there must be such a host.
+ */
 function isKnownNeverToVote(seed: Seed, hosts: readonly Host[]): boolean {
   const there = hosts.filter((host) => isAt(host, seed));
   return there.length > 0 && there.every(({ info }) => !info.meta.hasVoterRole);
 }
 
 /**
- * The seeds of which the founders must include most. There are few enough of them that a majority
- * fits among the founders, along with a creator that isn't one of them.
+ * Returns the anchors, the seeds of which the founders must include most. With at most f founders,
+ * we take the first 2f − 3 seeds. A majority of those is f − 1, which leaves a seat for a creator
+ * that isn't an anchor.
  */
 function anchorsOf(seeds: readonly Seed[], maxVoters: number): readonly Seed[] {
   const foundersMax = maxVoters % 2 === 1 ? maxVoters : maxVoters - 1;
@@ -120,8 +130,9 @@ function hasSeveralEntries(seeds: readonly Seed[]): boolean {
 }
 
 /**
- * Every host has to arrive at the same anchors. If a name took one place for each of its addresses,
- * a host that can't resolve it would count on to other seeds.
+ * Merges the seeds of each entry of `join` into one, so that every host arrives at the same
+ * anchors. Otherwise a name with three addresses would be three anchors for most hosts, but only
+ * one for a host that can't resolve it, which would fill the other two places with other seeds.
  */
 function onePerEntry(seeds: readonly Seed[]): readonly Seed[] {
   return [...new Set(seeds.map(({ name }) => name.entry))].map((entry) => {
@@ -135,8 +146,9 @@ function onePerEntry(seeds: readonly Seed[]): readonly Seed[] {
 }
 
 /**
- * Null if `hosts` include more than half of `seeds`. A host counts once, however many entries lead
- * to it, but each entry that leads to none of them may be another host.
+ * Returns which seeds are missing and how many more we need, or null if `hosts` include more than
+ * half of `seeds`. A host counts once, however many seeds lead to it. Each missing seed counts as
+ * well, since it may be a host of its own.
  */
 function shortfallOf(seeds: readonly Seed[], hosts: readonly Host[]): FirstStartWait | null {
   const found = seeds.map((seed) => hosts.find((host) => isAt(host, seed)));
@@ -148,8 +160,8 @@ function shortfallOf(seeds: readonly Seed[], hosts: readonly Host[]): FirstStart
 }
 
 /**
- * An odd number of candidates, beginning with ourselves. Anchors come next until we have most of
- * them, and the remaining seats go to the emptiest zones.
+ * Returns an odd number of founders, beginning with ourselves. Anchors come next until we have most
+ * of them, and the remaining seats go to the zones with the fewest founders.
  */
 function chooseFounders(
   { self, maxVoters, mayShareHost }: NewHostFacts,
@@ -211,7 +223,7 @@ export function founderVerdict(facts: FounderFacts): FounderVerdict {
   const { hasPromised, isFounderOverdue } = facts;
   // The cluster can never form, so even a founder that has promised is free to go.
   if (facts.isDissolved || facts.isDisowned) return 'give-up';
-  // It can't form without our promise, so we leave nothing running behind us.
+  // The cluster can't form without our promise, so it is safe to leave.
   if (isFounderOverdue && !hasPromised) return 'give-up';
   // Any rival cluster shares a founder with ours, and that founder has now committed to us.
   if (facts.haveAllPromised) return 'form';
@@ -222,10 +234,10 @@ export function founderVerdict(facts: FounderFacts): FounderVerdict {
 }
 
 /**
- * Whether a founder that leaves now knows that the cluster can never form. It then says so from
- * now on, because a founder that has promised might otherwise wait forever for a majority that has
- * moved on. One that has promised, and leaves for a working cluster, doesn't know: its own may have
- * formed as well.
+ * Whether a founder that leaves now may *disown* its cluster, that is, tell other hosts that it can
+ * never form. That frees founders that have promised, which might otherwise wait forever. A founder
+ * that has promised, and leaves for a working cluster, may not disown its own, which may have
+ * formed without its knowing.
  */
 export function mayDisown({ hasPromised, isDissolved, isDisowned }: FounderFacts): boolean {
   return !hasPromised || isDissolved || isDisowned;

@@ -35,7 +35,7 @@ interface StoredAck {
   readonly sent: Instant;
 }
 
-/** How many heartbeats we remember. That is more than we can send within one lease. */
+/** How many sent heartbeats we remember. That is more than we can send within one lease. */
 const SENT_MAX = 256;
 /** A lease can rest on the current epoch or the previous one. */
 const EPOCHS_KEPT = 2;
@@ -86,7 +86,7 @@ export class AckTracker {
     return kept.includes(ack);
   }
 
-  /** Forgets former voters, which would otherwise pile up as hosts are replaced. */
+  /** Forgets the acks of former voters, which would otherwise pile up as hosts are replaced. */
   keepOnly(voters: readonly NodeId[]): void {
     for (const id of this.#acks.keys()) if (!voters.includes(id)) this.#acks.delete(id);
   }
@@ -96,8 +96,8 @@ export class AckTracker {
   }
 
   /**
-   * When we sent the newest heartbeat that `needed` voters have acknowledged for this session and
-   * epoch, or null if there is none. The session's lease runs from that moment.
+   * Returns when we sent the newest heartbeat that `needed` voters have acknowledged for this
+   * session and epoch, or null if there is none. The session's lease runs from that moment.
    */
   leaseStart(
     voters: readonly NodeId[],
@@ -109,19 +109,19 @@ export class AckTracker {
     return majoritySentAt(supporting, needed);
   }
 
-  /** Like `leaseStart`, but every ack counts, so this only shows that a majority hears us. */
+  /** Like `leaseStart`, but counts acks for any session or none, so it proves no lease. */
   majorityHeardAt(voters: readonly NodeId[], epoch: number, needed: number): Instant | null {
     return majoritySentAt(this.#acksIn(voters, epoch), needed);
   }
 
-  /** What is left of a lease that began at `sentAt`. Zero or less means that there is no lease. */
+  /** Returns the time left on a lease that began at `sentAt`. Zero or less means no lease. */
   remainingMs(sentAt: Instant | null, now: Instant): number {
     return sentAt === null
       ? Number.NEGATIVE_INFINITY
       : this.#timings.leaseMs - msBetween(sentAt, now);
   }
 
-  /** Which of these voters have acknowledged a heartbeat that we sent within T_lease. */
+  /** Returns the voters that have acknowledged a heartbeat that we sent within T_lease. */
   freshVoters(voters: readonly NodeId[], epoch: number, now: Instant): NodeId[] {
     return voters.filter((voter) => {
       const ack = this.#ackOf(voter, epoch);
@@ -129,6 +129,7 @@ export class AckTracker {
     });
   }
 
+  /** Returns the age of the newest heartbeat that `voter` has acknowledged, or null if none. */
   ackAgeMs(voter: NodeId, now: Instant): number | null {
     const newest = this.#acks.get(voter)?.[0];
     return newest === undefined ? null : msBetween(newest.sent, now);
@@ -147,21 +148,25 @@ export class AckTracker {
   }
 }
 
-/** When we sent the newest heartbeat that at least `needed` of these acks cover. */
+/** Returns when we sent the newest heartbeat that `needed` of these acks cover, or null. */
 function majoritySentAt(acks: readonly StoredAck[], needed: number): Instant | null {
   assert(needed >= 1, 'a lease needs at least one acknowledgement');
   const newestFirst = acks.toSorted((a, b) => b.counter - a.counter);
   return newestFirst[needed - 1]?.sent ?? null;
 }
 
-/** Two heartbeats within one tick share a counter, so the later session breaks the tie. */
+/**
+ * Whether `ack` is newer than `previous`. Two heartbeats that are sent within the same 10 ms can
+ * share a counter, and then the ack for the later session wins.
+ */
 function supersedes(ack: StoredAck, previous: StoredAck): boolean {
   if (ack.counter !== previous.counter) return ack.counter > previous.counter;
   return ack.session > previous.session;
 }
 
 /**
- * The elapsed time by whichever clock has advanced more, so that a lease can only end early (R1).
+ * Returns the elapsed time by whichever clock has advanced more, so that a lease can end early but
+ * not late (R1).
  */
 export function msBetween(from: Instant, to: Instant): number {
   return Math.max(to.monoMs - from.monoMs, to.bootMs - from.bootMs);

@@ -1,6 +1,6 @@
-// The voter's side of a heartbeat (R3): records what it says about its sender, and sends back an
-// acknowledgement. Whether that acknowledgement supports a lease is up to vote/acceptor.ts. The
-// sender's side is in heartbeats.ts.
+// The voter's side of a heartbeat (R3): records what the heartbeat says about its sender, and sends
+// back an acknowledgement. vote/acceptor.ts decides whether that acknowledgement supports a lease.
+// The sender's side is in heartbeats.ts.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -23,7 +23,7 @@ interface Dependencies {
   readonly acceptor: Acceptor;
   readonly voteChecker: VoteChecker;
   readonly router: PeerRouter;
-  /** Renews the member's lock requests (R8). Returns false if our copy doesn't match the hash. */
+  /** Renews the member's lock requests (R8). Returns false if our copy of them has another hash. */
   readonly renewRequests: (member: ClusterMember, hash: number, now: MonotonicMs) => boolean;
 }
 
@@ -35,7 +35,8 @@ export class HeartbeatResponder {
   }
 
   /**
-   * Handles a heartbeat, and returns whether it calls for a session to be opened or ended.
+   * Records and acknowledges a heartbeat. Returns true if it newly asks for a session or reports
+   * one as over, which the voters then have to decide.
    *
    * `from` is the packet's source address, or null if it was forwarded. We reply there, because the
    * member may have moved without the cluster knowing yet. `nextHeartbeatInMs` is the time until
@@ -65,8 +66,8 @@ export class HeartbeatResponder {
   }
 
   /**
-   * Records a heartbeat unless a newer one has overtaken it. Returns whether it calls for a session
-   * to be opened or ended.
+   * Updates `member` from a heartbeat, unless a newer one has already arrived. Returns true if the
+   * heartbeat newly asks for a session or reports one as over.
    */
   recordHeartbeat(
     member: ClusterMember,
@@ -78,8 +79,8 @@ export class HeartbeatResponder {
     if (now - member.heartbeat.at > 2 * heartbeatMs(this.#deps.timings)) member.steadySince = now;
     if (counter > member.heartbeat.counter) member.heartbeat = { counter, at: now };
 
-    // A process that has seen its session in the cluster state, yet names none, has given it up.
-    // A session's number is the version of the cluster state that opened it.
+    // A session's number is the version of the cluster state that opened it, so a sender with that
+    // version knows of its session. If the sender still names none, it has given the session up.
     const sessionNumber = member.session?.number ?? NO_SESSION;
     const hasSeenSession = stateVersion >= sessionNumber;
     const isOver = hasSeenSession && session === NO_SESSION && sessionNumber > member.endedSession;
@@ -90,7 +91,10 @@ export class HeartbeatResponder {
     return hasNews;
   }
 
-  /** Makes the promise and builds the acknowledgement. Returns null if we may not answer. */
+  /**
+   * Builds the acknowledgement for a heartbeat, and has the acceptor record the promise not to end
+   * the sender's session for a while (R2). Returns null if we may not answer.
+   */
   acknowledge(
     member: ClusterMember,
     { session }: Heartbeat,
@@ -100,8 +104,8 @@ export class HeartbeatResponder {
   ): Ack | null {
     const { members, acceptor, replica } = this.#deps;
     const { id, incarnation, info } = member;
-    // Another process has taken over this member's id (R6). If we stay silent, the old process
-    // stops supporting leases and loses its own.
+    // Another process has taken over this member's id (R6). Without our answers, the old process
+    // loses its lease, and stops supporting the leases of others.
     if (member.hasSession && !members.holdsId(member)) return null;
     const acknowledged = acceptor.acknowledge(
       { id, incarnation, featureLevel: info.meta.featureLevel },
@@ -111,8 +115,8 @@ export class HeartbeatResponder {
     );
     if (acknowledged === null) return null;
 
-    // A process that is waiting for its predecessor's session to end can't know how long that will
-    // take, so we tell it (R13).
+    // A restarted agent gets no session until that of its previous process has ended. It can't know
+    // how long the voters will wait, so we tell it (R13).
     const predecessor = member.hasSession ? null : openSessionOf(replica.clusterState, id);
     const waitLeftMs =
       predecessor === null

@@ -1,10 +1,10 @@
-// Decides when a departing agent may move on to its next step (R7). It stops its workloads,
-// releases its locks, gives up its vote if it's leaving for good, and finally tells the others.
-// lifecycle.ts carries these steps out.
+// Decides when a departing agent may move on to its next step (R7). A *departure* is a stop, or a
+// leave for good. The agent stops its workloads, releases its locks, gives up its vote if it's
+// leaving, and finally tells the others. lifecycle.ts carries these steps out.
 //
 // The vote is the delicate part. Suppose A, B and C are the voters, and A and B leave without
 // giving up their votes. C is healthy, but it will never have a majority again. So a voter that
-// leaves stays until a cluster state without its vote is safely in the hands of the others.
+// leaves stays until a majority of the others has a cluster state without its vote.
 
 import type { NodeId } from '../../base/pure/ids.ts';
 import { asMonotonic, type MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -19,6 +19,7 @@ import type { ClusterComponents } from './components.ts';
 /** How long a leave may take, in multiples of T_fail. Other voter changes may be ahead of ours. */
 const LEAVE_TIMEOUT_FACTOR = 10;
 
+/** Returns the plan for a stop or a leave. `ticket` is the command to answer at the end, if any. */
 export function planDeparture(
   kind: DeparturePlan['kind'],
   ticket: number | null,
@@ -36,7 +37,10 @@ export function planDeparture(
   };
 }
 
-/** Handles SIGTERM during a leave: the leave command fails, and the agent stops without waiting. */
+/**
+ * Turns a leave that is in progress into a stop, as on SIGTERM, and returns the new departure. The
+ * leave command fails, and the agent no longer waits for its vote to be removed.
+ */
 export function replaceByStop(leave: Departure, stop: DeparturePlan, step: Step): Departure {
   const message =
     'this agent was stopped before it could give its vote back: ' +
@@ -49,8 +53,8 @@ export function replaceByStop(leave: Departure, stop: DeparturePlan, step: Step)
 }
 
 /**
- * Why we may not leave now, or null if we may. A voter needs a majority to remove its vote, and
- * must leave a majority behind.
+ * Returns why we may not leave now, or null if we may. A voter needs a majority to remove its vote,
+ * and a majority of the remaining voters must be alive.
  */
 export function leaveRefusal(
   self: LocalNode,
@@ -80,7 +84,10 @@ export function leaveRefusal(
   );
 }
 
-/** The only voter may leave if it has a successor, or if nobody is left to need one. */
+/**
+ * Returns why the only voter may not leave, or null if it may. It may leave if another member can
+ * take over its vote, or if no other host is here or expected back.
+ */
 function soleVoterRefusal(
   clusterState: ClusterState,
   members: ClusterComponents['members'],
@@ -106,7 +113,10 @@ function soleVoterRefusal(
   );
 }
 
-/** Asks the voters for whatever must be decided before we exit. Returns true once nothing is. */
+/**
+ * Asks the voters for any decision that we need before we exit, such as the removal of our vote.
+ * Returns true if we may exit now. Until then, the caller calls this again on each tick.
+ */
 export function prepareExit(
   departure: Departure,
   self: LocalNode,
@@ -124,8 +134,8 @@ export function prepareExit(
     isVoter(clusterState, self.id) && (clusterState.voters.length > 1 || othersRemain(components));
   if (mustGiveUpVote) departure.recordVote();
 
-  // If we exited as a voter, the others might never have a majority again, so that wait has no
-  // deadline. It doesn't apply to a rejoin, in which the whole cluster dissolves.
+  // If we exited as a voter, the others might never have a majority again, so we wait even past the
+  // deadline. A rejoin (R11) doesn't wait, because all members are abandoning the cluster.
   const isBeforeDeadline = step.now < plan.until;
   const isNeeded = plan.exit === 'left' && departure.hadVote && othersRemain(components);
   const mayWait = isBeforeDeadline || isNeeded;
@@ -134,8 +144,8 @@ export function prepareExit(
     return !mayWait;
   }
 
-  // A sole voter may just have given us a vote, and would be stuck without us. So we stay until the
-  // cluster state shows that our session has ended.
+  // A sole voter may be about to make us a voter too, and would then have no majority without us.
+  // So we stay until the cluster state shows that our session has ended.
   const { session } = self;
   const hasSoleVoter = clusterState.voters.length === 1;
   if (hasSoleVoter && isBeforeDeadline && self.state.isQuorate && session !== null) {
@@ -157,7 +167,7 @@ function othersRemain({ members, replica }: ClusterComponents): boolean {
   );
 }
 
-/** A host whose session has ended, but that hasn't left for good. */
+/** Returns the ended session of a host that may come back, because it hasn't left for good. */
 function absentHost(clusterState: ClusterState | null): Session | undefined {
   return clusterState?.sessions.find(({ end }) => end !== null && end !== 'left');
 }

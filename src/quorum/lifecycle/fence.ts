@@ -23,18 +23,19 @@ import type { FenceReason } from '../view-types.ts';
 import type { CurrentCluster } from './components.ts';
 
 export class Fence {
-  /** The session whose workloads we have ordered to stop, until they're confirmed dead. */
+  /** The session whose workloads we have ordered to stop. Null once they're confirmed dead. */
   dyingSession: number | null = null;
   readonly #self: LocalNode;
   readonly #cluster: Readonly<CurrentCluster>;
   readonly #lateness: Lateness;
-  /** The reason for a fence whose event we still have to emit. */
+  /** The reason to put in the `fenced` event, while we still have to emit that event. */
   #pendingMessage: string | null = null;
-  /** Whether `fence-done` is waiting for that event. */
+  /** Whether the `fence-done` event is waiting for `fenced` to be emitted first. */
   #isDonePending = false;
   /**
-   * A host that leaves may ask the voters to end its session (departure.ts). Its work has stopped by
-   * then, and `fenced` would page somebody for a planned change.
+   * Whether we lost the lease because we are leaving, and asked the voters to end our session
+   * (departure.ts). We then emit neither `fenced` nor `fence-done`: our work has already stopped,
+   * and the events would page somebody for a planned change.
    */
   #hasLeft = false;
 
@@ -44,7 +45,7 @@ export class Fence {
     this.#lateness = lateness;
   }
 
-  /** R3: fences if the lease has run out. This runs before any packet or timer is handled. */
+  /** Fences if the lease has run out (R3). This runs before any packet or timer is handled. */
   check(remainingMs: number, step: Step): void {
     if (!this.#self.state.isQuorate || remainingMs > 0) return;
     if (this.#lateness.explainsExpiry(remainingMs, step.now)) return this.beginAfterPause(step);
@@ -52,11 +53,15 @@ export class Fence {
     this.begin('lease-lapsed', message, step);
   }
 
+  /** Fences, and gives the agent's last pause as the reason. */
   beginAfterPause(step: Step): void {
     if (this.#self.state.isQuorate) this.begin('lease-lapsed', this.#lateness.blamePause(), step);
   }
 
-  /** Does nothing unless the agent is quorate: otherwise there is no lease to give up. */
+  /**
+   * Fences: gives up the lease, and orders all workloads to stop. Does nothing unless the agent is
+   * quorate.
+   */
   begin(reason: FenceReason, message: string, step: Step): void {
     const { state } = this.#self;
     const { components } = this.#cluster;
@@ -78,11 +83,11 @@ export class Fence {
     this.#hasLeft = state.departure?.plan.kind === 'left' && this.#self.session === null;
     if (this.#hasLeft) return members.emitOwnEnd('left', step);
     this.#pendingMessage = message;
-    // If the disk has failed, there is no point in waiting, and lifecycle.ts emits the event
-    // itself.
+    // If the disk has failed, we can't store the reason, so lifecycle.ts emits the event at once.
     if (reason !== 'storage') step.persist((later) => this.emitEvent(later));
   }
 
+  /** Orders the driver to stop our session's workloads. A departure uses this too. */
   stopWorkloads({ stopMs }: Timings, step: Step): void {
     this.dyingSession = this.#self.sessionNumber;
     step.addEffect({ kind: 'stop-workloads', sessionNumber: this.dyingSession, stopMs });
@@ -97,7 +102,10 @@ export class Fence {
     if (this.#isDonePending) this.emitDone(step);
   }
 
-  /** Emits `fence-done`, but never ahead of `fenced`: the commands may be faster than the disk. */
+  /**
+   * Emits `fence-done`. If the workloads have died before the disk write finished, the event is
+   * held back until `fenced` has been emitted.
+   */
   emitDone(step: Step): void {
     if (this.#hasLeft) return;
     if (this.#pendingMessage !== null) {

@@ -1,10 +1,11 @@
-// The processes in our own cluster: those with a session, and those that have introduced themselves
-// and are waiting for one. The member list (membership/) also has everybody else.
+// Tracks the processes in our own cluster: those with a session, and those that have introduced
+// themselves and are waiting for one. The member list (membership/) is wider, and also has
+// gossip-only hosts and those of other clusters.
 //
 // One id can belong to two processes. Suppose voter A hangs and is restarted, or somebody boots a
-// copy of its disk. If we listened to both, A would have two votes. So one process holds each id,
-// and any other is a duplicate, which only takes over once the holder has ended or has been silent
-// for T_fail (R6).
+// copy of its disk. If we listened to both, A would have two votes. So each id has one *holder*,
+// and any other process with that id is a *duplicate*. A duplicate takes over once the holder has
+// ended or has been silent for T_fail, or when the voters give the duplicate a session (R6).
 
 import { assert } from '../../base/pure/assert.ts';
 import { type Incarnation, keyOf, sameIncarnation } from '../../base/pure/hash.ts';
@@ -54,7 +55,7 @@ export class ClusterMembers {
   #listeningSince: MonotonicMs;
   /** The process that holds each id, including our own. */
   readonly #byId = new Map<NodeId, ClusterMember>();
-  /** The holders and the duplicates, by `keyOf` their incarnation. */
+  /** The holders and the duplicates, keyed by `keyOf(incarnation)`. */
   readonly #byIncarnation = new Map<string, ClusterMember>();
   /**
    * Processes whose id is held by another. They have no vote while they wait for a session. A
@@ -66,7 +67,7 @@ export class ClusterMembers {
   /** Hosts that were already talking to us again when we learned that they had failed. */
   readonly #backAtVerdict = new Set<NodeId>();
   #own: ClusterMember | null = null;
-  /** Cached until a member is added or removed. */
+  /** The cache behind `others`. Adding or removing a member resets it to null. */
   #others: readonly ClusterMember[] | null = null;
 
   constructor(self: LocalNode, list: MemberList, timings: Timings, now: MonotonicMs) {
@@ -77,7 +78,7 @@ export class ClusterMembers {
     this.#listeningSince = now;
   }
 
-  /** This agent. Null until it is in a cluster. */
+  /** The member that stands for this agent. Null until we are in a cluster. */
   get own(): ClusterMember | null {
     return this.#own;
   }
@@ -118,10 +119,11 @@ export class ClusterMembers {
 
   /**
    * Whether a member has been silent for so long that it may have failed. This is a fixed timeout,
-   * since no decision of the quorum may depend on phi.
+   * since no decision of the quorum may depend on the failure detector's estimates.
    *
-   * With a lease, we trust the cluster state instead, which names failed members after T_fail.
-   * Without one it may be stale, and with a failover delay its verdicts come late (R13).
+   * While we have a lease, we normally return false, because our cluster state is current and names
+   * failed members after T_fail. Without a lease the state may be stale, and with a failover delay
+   * it names them late (R13), so then we go by the timeout.
    */
   isOverdue(member: ClusterMember, now: MonotonicMs): boolean {
     const { id, clusterState, state, hasBaseLease } = this.#self;
@@ -137,16 +139,20 @@ export class ClusterMembers {
     );
   }
 
-  /** Whether it has shown a sign of life since we last started, resumed or lost our lease. */
+  /** Whether the member has shown a sign of life since we started, resumed or lost our lease. */
   wasHeardSinceListening(member: ClusterMember): boolean {
     return member.knownAliveAt > this.#listeningSince;
   }
 
-  /** R13: how much longer some silent member may be using its lease. 0 without a failover delay. */
+  /**
+   * Returns how much longer some silent member may still be using its lease, thanks to the failover
+   * delay (R13). Returns 0 if there is no such delay.
+   */
   silentMs(now: MonotonicMs): number {
     const extraMs = extraWaitOf(this.#self.clusterState);
     if (extraMs === 0) return 0;
-    // We lose our majority before the voters become overdue, so then we need a shorter limit.
+    // When we are cut off, our base lease ends before anybody is overdue. So without that lease, we
+    // use a shorter timeout.
     const isSilent = (member: ClusterMember): boolean =>
       this.#self.hasBaseLease
         ? this.isOverdue(member, now)
@@ -173,7 +179,7 @@ export class ClusterMembers {
     return this.#byId.get(member.id) === member;
   }
 
-  /** Up to `count` other members, chosen at random. */
+  /** Returns up to `count` other members, chosen at random. */
   sample(count: number, random: Random): ClusterMember[] {
     return random.sample(
       this.others.filter((member) => member.info.address !== this.#self.info.address),
@@ -181,7 +187,7 @@ export class ClusterMembers {
     );
   }
 
-  /** The best addresses that we have for these ids, leaving out our own. */
+  /** Returns the best address that we have for each id. Our own id and unknown ids are skipped. */
   addressesOf(ids: readonly NodeId[]): Address[] {
     const { id: own, clusterState } = this.#self;
     return ids
@@ -197,7 +203,7 @@ export class ClusterMembers {
       .filter((address) => address !== null);
   }
 
-  /** Starts with ourselves and the open sessions of our cluster state. We have heard nobody yet. */
+  /** Adds ourselves, and the processes with open sessions, none of which we have heard yet. */
   begin(step: Step): void {
     const { id, incarnation, info, clusterState } = this.#self;
     this.#own = new ClusterMember(id, incarnation, info, this.#list, step.now);
@@ -209,7 +215,8 @@ export class ClusterMembers {
   }
 
   /**
-   * A new process starts out as a duplicate. `receiveDirectPacket` promotes it if its id is free.
+   * Records a process's introduction. A new process starts out as a duplicate, and
+   * `receiveDirectPacket` then makes it the holder if its id is free.
    */
   receiveHello({ id, info, endedSession }: Hello, incarnation: Incarnation, step: Step): void {
     if (id === this.#self.id) return;
@@ -244,19 +251,21 @@ export class ClusterMembers {
     { id, endedSession, hasSession, hasLostVote }: ClusterMember,
     now: MonotonicMs,
   ): boolean {
-    // Its session would let it vote at once, without knowing what the other process promised.
+    // The duplicate's session would let it vote at once, without knowing what another process has
+    // promised under its id.
     if (hasSession && hasLostVote) return false;
     const current = this.#byId.get(id);
     if (current === undefined || current.hasEnded) return true;
-    // After a full shutdown, the new process's disk may vouch that the old one ended cleanly.
+    // After a restart of the whole cluster, the holder may be a process that we only know from our
+    // stored state. If the new process reports that holder's session as over, it needn't wait.
     const hasEndedCleanly = endedSession >= (current.session?.number ?? 0);
     if (hasEndedCleanly && !this.#wasAliveSinceStart(current)) return true;
     return now - Math.max(current.knownAliveAt, this.#startedAt) >= this.#timings.failMs;
   }
 
   /**
-   * R6: call this before telling `member` whether its id is free. If it holds a voter's id, it may
-   * start voting on our word, so no duplicate may take that vote back with an old session.
+   * Bars the duplicates of a voter's id from taking the vote back with an old session (R6). Call
+   * this before telling `member` whether its id is free, because it may start voting on our answer.
    */
   revokeVotesOfDuplicates(member: ClusterMember): void {
     if (!this.holdsId(member) || !isVoter(this.#self.clusterState, member.id)) return;
@@ -265,31 +274,35 @@ export class ClusterMembers {
     }
   }
 
-  /** R6: whether another process uses this member's id. */
+  /**
+   * Returns our answer to a member that asks whether another process uses its id (R6).
+   * `VoteCheckReply` explains the values.
+   */
   useOfId(member: ClusterMember, now: MonotonicMs): VoteCheckReply['use'] {
     if (this.holdsId(member)) {
       return now - member.directSince >= this.#timings.failMs ? 'free' : 'new';
     }
     const current = this.#byId.get(member.id);
     if (current === undefined || !this.#wasAliveSinceStart(current)) return 'unclear';
-    // Learning of a session is no proof that its process still runs, and a restarted voter that is
-    // taken for a copy gives up its state directory for good.
+    // We go by the holder's own counter, because merely learning of its session doesn't prove that
+    // it still runs. A wrong `in-use` is costly: a restarted voter that is mistaken for a copy
+    // gives up its state directory for good.
     const heardAt = this.#list.get(current.incarnation)?.sentAtByCounter ?? LONG_AGO;
     return now - heardAt < this.#timings.failMs ? 'in-use' : 'unclear';
   }
 
-  /** Gossip also reports signs of life from before we started, which don't count here. */
+  /** Whether the member's last sign of life is from after our start. Gossip has older ones too. */
   #wasAliveSinceStart({ knownAliveAt }: ClusterMember): boolean {
     return knownAliveAt >= this.#startedAt;
   }
 
-  /** Promotes a duplicate whose id has become free, unless this packet is an old one. */
+  /** Makes the sender the holder of its id if it may take over, unless the packet is outdated. */
   receiveDirectPacket(member: ClusterMember, counter: number, now: MonotonicMs): void {
     if (this.holdsId(member) || counter < member.counter) return;
     if (this.#mayTakeOverId(member, now)) this.#makeHolder(member);
   }
 
-  /** When we learned that this host's last session had ended. */
+  /** Returns when we learned that this host's last session had ended. */
   endedAt(id: NodeId): MonotonicMs | undefined {
     return this.#endedAt.get(id);
   }
@@ -303,7 +316,7 @@ export class ClusterMembers {
     );
   }
 
-  /** Brings the members in line with a new cluster state. */
+  /** Adds, updates and removes members to match the sessions in a new cluster state. */
   applySessions(clusterState: ClusterState, before: ClusterState | null, step: Step): void {
     if (clusterState.sessions === before?.sessions) return;
     const earlier = new Map(before?.sessions.map((session) => [session.id, session]));
@@ -317,8 +330,8 @@ export class ClusterMembers {
       if (hasChanged(session, last)) this.#applySession(session, step);
     }
 
-    // What's left has dropped out of the cluster state: the host came back with a new disk, or its
-    // session ended long ago.
+    // The remaining sessions have dropped out of the cluster state, either because the host came
+    // back with a new disk or because they ended long ago.
     for (const session of earlier.values()) {
       const { id } = session;
       this.#endedAt.delete(id);
@@ -330,8 +343,8 @@ export class ClusterMembers {
   }
 
   /**
-   * The cluster state no longer has this host under this name. Unless we drop its dead processes
-   * from the member list too, they reappear there as hosts without a session.
+   * Removes a host's dead processes from the member list, once the cluster state no longer has the
+   * host under this name. Otherwise they would reappear as hosts without a session.
    */
   #unlist({ id, name, incarnation }: Session, now: MonotonicMs): void {
     for (const listed of this.#list.named(name)) {
@@ -341,20 +354,25 @@ export class ClusterMembers {
   }
 
   /**
+   * Removes a replaced process from the member list, unless we have heard it since we started.
+   *
    * After a restart, we list the processes in our stored cluster state and assume that they're
    * alive. If one was replaced while we were down, it would pass for a host that has just come
-   * back, and turn its successor's `failed` or `stopped` into `alive` until our probes time out.
+   * back. Users would see `alive` instead of its successor's `failed` or `stopped`, until our
+   * probes time out.
    */
   #unlistIfNeverHeard({ incarnation }: Session): void {
     const listed = this.#list.get(incarnation);
     if (listed !== undefined && listed.sentAtByCounter < this.#startedAt) this.#list.remove(listed);
   }
 
+  /** Updates the member for a session that has opened, ended or otherwise changed. */
   #applySession(session: Session, step: Step): void {
     const { id, end } = session;
     if (end !== null) this.#endedAt.set(id, step.now);
     const member = this.ofIncarnation(session.incarnation);
-    // Only its own recent packets count. A gossiped counter can look seconds younger than it is.
+    // The process only counts as back if we have lately heard it directly, because a gossiped
+    // counter can look seconds younger than it is.
     const listed = this.#list.get(session.incarnation);
     const isBack =
       member !== undefined &&
@@ -374,11 +392,12 @@ export class ClusterMembers {
     if (isGone && member !== this.#own) this.#remove(member);
   }
 
-  /** Whether this session's process was already talking to us again when we heard the verdict. */
+  /** Whether this session's host was already talking to us again when we learned it had failed. */
   wasBackAtVerdict({ id }: Session): boolean {
     return this.#backAtVerdict.has(id);
   }
 
+  /** Makes the process with this open session the holder of its id, and adds it if it is new. */
   #applyOpenSession(session: Session, openedAt: MonotonicMs, now: MonotonicMs): void {
     const { id, incarnation, name, address, meta } = session;
     this.#list.add(

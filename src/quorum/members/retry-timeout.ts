@@ -12,7 +12,7 @@
 import { heartbeatMs, type Timings } from '../../base/pure/timings.ts';
 import type { ClusterMember } from './cluster-member.ts';
 
-/** Allows for answers that are a little slower than usual. */
+/** The timeout is this multiple of the round trip, to allow for slightly slower answers. */
 const MARGIN_FACTOR = 1.25;
 /**
  * The longest timeout, in heartbeat intervals. Beyond that the lease is about to run out, and a
@@ -30,20 +30,24 @@ export class RetryTimeout {
     this.#timings = timings;
   }
 
-  /** Not smoothed, because a queue builds up and drains within a few heartbeats. */
+  /**
+   * The latest round trip to a majority. It isn't smoothed, because callers use it to detect
+   * overload, which can come and go within a few heartbeats.
+   */
   get latestRoundTripMs(): number {
     return this.#latestRoundTripMs;
   }
 
-  /** How long to wait for an answer. `minMs` is the caller's timeout on a fast network. */
+  /** Returns how long to wait for an answer. `minMs` is the caller's timeout on a fast network. */
   timeoutMs(minMs: number): number {
     const maxMs = TIMEOUT_HEARTBEATS_MAX * heartbeatMs(this.#timings);
     return Math.max(minMs, Math.min(MARGIN_FACTOR * this.#majorityMs, maxMs));
   }
 
   /**
-   * Updates the estimate after the heartbeat from `sentAt` was answered. A majority takes `needed`
-   * answers from `voters`. Those that have fallen silent don't count, however fast they once were.
+   * Updates the estimates after a voter has answered the heartbeat sent at `sentAt`. A majority
+   * takes `needed` answers from `voters`. Voters that have fallen silent don't count, however fast
+   * they once were.
    */
   update(voters: readonly ClusterMember[], needed: number, sentAt: number): void {
     const answering = voters.filter(

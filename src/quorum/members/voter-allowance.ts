@@ -1,29 +1,34 @@
-// How much a process may send to the voters (R14). membership/spreading/budget.ts says why there is
-// a limit.
+// Works out how much a process may send to the voters (R14). membership/spreading/budget.ts says
+// why there is a limit.
 //
-// Gossip spreads evenly over the cluster, but everybody's heartbeats meet at the same few voters.
-// So they have a budget of their own, in which a round is one datagram to each voter.
+// Gossip spreads evenly over the cluster, but everybody's heartbeats go to the same few voters, so
+// that traffic has a budget of its own. We count it in *rounds* per heartbeat interval, where a
+// round is one datagram to each voter.
 
 import { heartbeatMs, type Timings } from '../../base/pure/timings.ts';
 import type { Allowance } from '../../membership/index.ts';
 
-/** Per heartbeat interval. Jitter makes regular heartbeats slightly more frequent than that. */
+/** The rounds for regular heartbeats. Jitter makes them slightly more frequent than one. */
 const REGULAR_ROUNDS = 1.05;
 /**
- * A process that has lost its lease has nothing left to save, and hurrying would only keep the
- * voters from recovering.
+ * The rounds for retries and relays. A process without a lease gets few: it has no lease to save,
+ * and its retries would only keep overloaded voters from recovering.
  */
 const SPARE_ROUNDS = { withLease: 1.95, withoutLease: 0.2 };
-/** Retries save leases, so they only shrink once health has fallen below this. */
+/** The spare rounds only shrink once `health` is below this, because retries save leases. */
 const SPARE_HEALTH_MIN = 1 / 4;
 /**
- * A few hosts can afford to try every route at once, which costs a voter the square of their
- * number. They get this many more rounds, divided by that square: 16 for five hosts, and 1 for
- * twenty.
+ * The extra rounds that small clusters get, before division by the square of the number of hosts:
+ * 16 rounds for five hosts, and 1 for twenty. They let a host try every route at once. If all hosts
+ * do that, the load on a voter grows with that square.
  */
 const SHARED_ROUNDS = 400;
-/** Every lease depends on those of the voters, so theirs stop shrinking at this many hosts. */
+/**
+ * A voter counts at most this many hosts when it works out its extra rounds, because every other
+ * lease depends on the voters keeping theirs.
+ */
 const VOTER_SHARERS_MAX = 9;
+/** How many rounds can be saved up, in addition to the extra rounds. */
 const BURST_ROUNDS = 1;
 
 interface Conditions {
@@ -31,9 +36,11 @@ interface Conditions {
   readonly hostCount: number;
   readonly voterCount: number;
   readonly hasLease: boolean;
+  /** 1 while answers are prompt, and closer to 0 the later they come. */
   readonly health: number;
 }
 
+/** Returns the rate and the burst size for the budget, in datagrams. */
 export function voterAllowance(
   { isVoter, hostCount, voterCount, hasLease, health }: Conditions,
   timings: Timings,
