@@ -21,9 +21,11 @@ import type { LeaderView } from '../view-types.ts';
 /** The most hosts that one event lists by name. */
 const NAMED_MAX = 8;
 
-/** Emits `leader-changed`. That includes losing sight of the leader when we lose our lease. */
+/**
+ * Emits `leader-changed` when the leader changes, or when we lose our lease and no longer know it.
+ */
 export class LeaderEvents {
-  /** Identifies the leader of our last event. Null if there was none. */
+  /** Identifies the leader that we last reported. Null if we reported no leader, or nothing yet. */
   #reported: string | null = null;
 
   update(leader: LeaderView | null, step: Step): void {
@@ -35,7 +37,10 @@ export class LeaderEvents {
   }
 }
 
-/** Emits an event for each lock that has changed, except `leader`, which has its own. */
+/**
+ * Emits an event for each lock that a new version has changed. `LeaderEvents` reports the holder of
+ * `leader`.
+ */
 export function emitLockEvents(
   { clusterState, before }: Adoption,
   { self }: ClusterComponents,
@@ -47,7 +52,7 @@ export function emitLockEvents(
     token,
     member: nameOf(clusterState, id),
     isSelf: id === self.id,
-    // The event gets the current time, although this may have happened long ago.
+    // The event gets the current time, so we flag a change that may have happened long ago.
     ...(self.state.isCatchingUp && {
       isLate: true,
       reason: `${self.info.name} was away, and only learned of this now`,
@@ -75,8 +80,9 @@ export function emitLockEvents(
 }
 
 /**
- * Whether a host's session has ended without a goodbye. An agent that stops or leaves releases its
- * locks first, but the voters may decide both at once, and that must not pass for a failover.
+ * Returns whether a host's session has ended other than by a clean stop or leave. An agent that
+ * stops or leaves releases its locks first, but the voters may decide the release and the session's
+ * end in one version, and that must not look like a failover.
  */
 function hasLostSession(id: NodeId, before: ClusterState, after: ClusterState): boolean {
   const number = openSessionOf(before, id)?.number;
@@ -84,7 +90,7 @@ function hasLostSession(id: NodeId, before: ClusterState, after: ClusterState): 
   return session === undefined || session.end === 'fenced' || session.end === 'silent';
 }
 
-/** The entries of a namespace that are in `clusterState` but not in `other`. */
+/** Returns the entries of a namespace that are in `clusterState` but not in `other`. */
 function newEntries(
   wanted: Namespace,
   clusterState: ClusterState,
@@ -95,9 +101,13 @@ function newEntries(
   );
 }
 
+/** The reason that `describeChange` gives for this host's first cluster state. */
 export const FIRST_VERSION = 'the first version that this host has seen';
 
-/** The reason for a `cluster-state-changed` event. Locks and sessions have their own events. */
+/**
+ * Returns the reason for a `cluster-state-changed` event. It is empty for changes such as locks and
+ * sessions, which have their own events.
+ */
 export function describeChange({ clusterState, before }: Adoption): string {
   if (before === null) return FIRST_VERSION;
   if (clusterState.version === before.version) {

@@ -1,9 +1,14 @@
-// Carries out the operator's commands, and answers each of them exactly once.
+// Carries out the commands that reach the quorum layer (`Command` in input.ts), and answers each of
+// them exactly once.
 //
 // Suppose an operator stops a service, is told "done" as soon as the request is sent, and starts
 // working on its disk. If the request was lost, the service is still running. So "done" means that
 // a decided cluster state shows the change (I12). When we can't tell, we answer `not-confirmed`,
 // which says that the change may still happen.
+//
+// Each command comes with a *ticket*, a number that its answer repeats. A method here returns
+// either the answer, or null if the answer comes later. Such a command waits in `#pending`, which
+// we check after each step, except that lifecycle/ answers `leave`, `stop` and `recover` itself.
 
 import { assertNever } from '../../base/pure/assert.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
@@ -90,6 +95,7 @@ export class CommandHandler {
     this.#membership = membership;
   }
 
+  /** Starts a command, and answers it now unless it has to wait. */
   execute(ticket: number, command: Command, timings: Timings, step: Step): void {
     const result = this.#execute(ticket, command, timings, step);
     if (result !== null) step.completeCommand(ticket, result);
@@ -99,7 +105,7 @@ export class CommandHandler {
     return asMonotonic(Math.min(...this.#pending.map(({ until }) => until), NEVER));
   }
 
-  /** Runs at the end of each step, and answers the commands that have finished or timed out. */
+  /** Answers the commands that have finished or timed out. It runs at the end of each step. */
   answerPending(step: Step): void {
     if (this.#pending.length === 0) return;
     this.#pending = this.#pending.filter(({ ticket, result, until, timeoutResult }) => {
@@ -109,7 +115,10 @@ export class CommandHandler {
     });
   }
 
-  /** Asks the voters for a change, and answers once the cluster state has settled the request. */
+  /**
+   * Asks the voters for a change, and answers once the cluster state shows either that change or a
+   * conflicting one. If we lose our lease or time out first, the answer is `not-confirmed`.
+   */
   #requestChange(
     ticket: number,
     request: ChangeRequest,
@@ -132,6 +141,7 @@ export class CommandHandler {
     );
   }
 
+  /** Queues a command until `result` returns an answer, or until it times out. */
   #answerLater(
     ticket: number,
     result: PendingCommand['result'],
@@ -142,11 +152,11 @@ export class CommandHandler {
     return null;
   }
 
-  /** Returns null if the command is answered later. */
+  /** Refuses a command that this agent can't take now, or else passes it to its handler. */
   #execute(ticket: number, command: Command, timings: Timings, step: Step): CommandResult | null {
     const { state, isDeparting, isMember, canChangeClusterState } = this.#self;
     const components = isMember ? this.#lifecycle.components : null;
-    // A leave can get stuck, and `stop` and `forget` are the ways out.
+    // A leave can get stuck, so we still accept `stop` and `forget`, which can end it.
     const isWayOut =
       (command.kind === 'stop' || command.kind === 'forget') && state.leavingSince !== null;
     // Releases stay allowed, so that another host can take over before we have exited.
@@ -157,7 +167,8 @@ export class CommandHandler {
       return onlyGossips(info.name);
     }
 
-    // Without a majority, a change would only happen later, when it may no longer be wanted.
+    // Without a majority we refuse changes. They could only take effect later, when they may no
+    // longer be wanted.
     const mayChange = components !== null && canChangeClusterState;
     switch (command.kind) {
       case 'leave': {
@@ -254,6 +265,10 @@ export class CommandHandler {
     }
   }
 
+  /**
+   * Asks a lock's holder to hand it over, preferably to the host `to`. We answer once the holder
+   * has agreed, which may be before the lock has moved.
+   */
   #moveLock(
     ticket: number,
     { lock, to }: Extract<Command, { readonly kind: 'yield' }>,
@@ -299,8 +314,9 @@ export class CommandHandler {
   }
 
   /**
-   * R9: we write an entry even if it already seems to have this value. Our cluster state may be
-   * stale, and another operator may have changed the entry a moment ago.
+   * Writes or removes an entry of the cluster state (R9). We do so even if the entry already seems
+   * to have this value, because our copy may be stale, and another operator may have changed the
+   * entry a moment ago.
    */
   #changeEntry(
     ticket: number,
@@ -325,7 +341,7 @@ export class CommandHandler {
       return nobodyNamed(name);
     }
 
-    // Repeating an order doesn't change who gave it, or when.
+    // Repeating a stop or drain doesn't change who ordered it, or when.
     const original = isOrder(entry) && current?.value === value ? current : entry;
     const { by, sinceS = this.#self.clockS(step.now) } = original;
     const change = { token: 0, untilS: 0, ...entry, by, sinceS };
@@ -348,12 +364,12 @@ export class CommandHandler {
   }
 
   /**
-   * Writes an order, whatever the entry held before (R9).
+   * Writes the entry for a stop or drain, whatever the entry held before (R9).
    *
    * Suppose our cluster state is stale: `web` was stopped in version 11 and started again in 12,
    * and we're still at 10. If we asked to stop it now, we would take version 11 for our own success
-   * while `web` is running. So we first learn a majority's version, and catch up to it. Every later
-   * version was the newest at some point after the command began.
+   * while `web` is running. So we first learn a majority's version, and catch up to it. Any version
+   * after that one is decided after the command began, so it is safe to take as our answer.
    */
   #writeOrder(
     ticket: number,
@@ -371,8 +387,8 @@ export class CommandHandler {
       if (request !== null && isSettled(request, clusterState)) {
         if (!isOverruled(request, clusterState)) return DONE;
         if (entryOf(clusterState, entry.namespace, entry.name) !== null) return OVERRULED;
-        // Removing any other entry voids a request to create one (`lastRemovalVersion`), so we
-        // retry.
+        // The entry doesn't exist, so nobody has overruled us. A request to create an entry is also
+        // void if any other entry was removed meanwhile (`lastRemovalVersion`), so we retry.
         request = null;
       }
       if (isConfirmed()) {
@@ -393,6 +409,7 @@ export class CommandHandler {
     );
   }
 
+  /** R13: sets the failover delay, permanently or for `forMs`. */
   #setFailoverDelay(
     ticket: number,
     { ms, forMs }: Extract<Command, { readonly kind: 'failover-delay' }>,
@@ -415,21 +432,24 @@ export class CommandHandler {
     );
   }
 
-  /** The change reaches the cluster state once the voters have heard of it. */
+  /** Changes the values that this agent gossips, such as its tags. */
   #setValues(changes: ValueChanges, step: Step): CommandResult {
     const problem = this.#self.setValues(changes, step.now);
     return problem === null ? DONE : refused('invalid', problem);
   }
 
+  /**
+   * Changes our advertised address. It reaches the cluster state once the voters have heard of it.
+   */
   #changeAddress(address: Address): CommandResult {
     this.#self.changeAddress(address);
-    // If we're the only voter, it's up to us to propose it.
+    // We update our own member record too, because a lone voter has to propose the change itself.
     const own = this.#lifecycle.components?.members.own;
     if (own) own.info = this.#self.info;
     return DONE;
   }
 
-  /** R7: changes the voters, which may have to wait for T_reconfig. */
+  /** R7: adds or removes a voter. The change may have to wait for T_reconfig. */
   #changeVoters(
     ticket: number,
     command: Extract<Command, { readonly kind: 'voters' }>,
@@ -473,7 +493,10 @@ export class CommandHandler {
     return this.#requestChange(ticket, { kind: 'remove-voter', id }, components, step);
   }
 
-  /** Removes a host that is gone. One that has changed its role may be listed in both ways. */
+  /**
+   * Removes a host that is gone. A host that has changed its role may be both a gossip-only member
+   * and in the cluster state, so we check both.
+   */
   #forget(
     ticket: number,
     name: string,
@@ -533,7 +556,8 @@ export class CommandHandler {
       // Gossip-only members never see the cluster state, so we also tell them through gossip.
       if (session?.end === 'silent') {
         const failed = this.#membership.list.get(session.incarnation);
-        // A dismissal would overwrite a goodbye that has reached us late.
+        // If the host's goodbye has reached us late, we don't dismiss it, which would overwrite
+        // that.
         const isSuspect = failed?.isLive === false && failed.departed === null;
         if (isSuspect) this.#membership.dismiss(failed, step);
       }
@@ -545,7 +569,9 @@ export class CommandHandler {
   }
 }
 
-/** R9: whether a settled request has lost to another. */
+/**
+ * R9: returns whether the cluster state shows a conflicting change instead of this settled request.
+ */
 function isOverruled(request: ChangeRequest, clusterState: ClusterState): boolean {
   if (request.kind === 'failover-delay') {
     return (
@@ -559,15 +585,15 @@ function isOverruled(request: ChangeRequest, clusterState: ClusterState): boolea
   return (entryOf(clusterState, namespace, name)?.value ?? null) !== value;
 }
 
-/** An order is an operator's stop or drain. It overwrites whatever is there. */
+/** Returns whether this entry is an *order*: an operator's stop of a lock or drain of a host. */
 function isOrder({ namespace }: Pick<EntryChange, 'namespace'>): boolean {
   return namespace === 'stopped' || namespace === 'drained';
 }
 
 /**
- * R13: with a long failover delay, the voters would forget a request before they were allowed to
- * accept it, so we refuse up front. `removed` is the host to forget; without it, the request is for
- * a change of the voters.
+ * R13: returns a refusal if the failover delay would hold up a request for longer than the voters
+ * remember it, or else null. `removed` is the host to forget. Without it, the request is for a
+ * change of the voters.
  */
 function failoverDelayRefusal(
   components: ClusterComponents,
@@ -594,7 +620,10 @@ function sessionNamed(clusterState: ClusterState | null, name: string): Session 
   return clusterState?.sessions.find((session) => session.name === name);
 }
 
-/** A voter can be in the cluster state without having a session. */
+/**
+ * Returns the id of the host with this name. We also search the voters, since one may have no
+ * session.
+ */
 function idNamed(clusterState: ClusterState | null, name: string): NodeId | undefined {
   const voter = clusterState?.voters.find((candidate) => candidate.name === name);
   return (sessionNamed(clusterState, name) ?? voter)?.id;

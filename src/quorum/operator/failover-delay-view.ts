@@ -1,10 +1,13 @@
-// Builds the API's view of the failover delay: what it costs, and what it's holding up (R13).
+// Builds the API's view of the failover delay: what it costs, and what it's holding up (R13). An
+// operator sets that delay to ride out network outages. It lengthens every lease, and also the
+// voters' wait before they declare a silent host failed.
 
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import { type ClusterState, extraWaitOf, majorityOf } from '../cluster-state-types.ts';
 import type { ClusterComponents } from '../lifecycle/index.ts';
 import type { FailoverDelayView } from '../view-types.ts';
 
+/** Returns the view, or null if we have no cluster state yet. */
 export function failoverDelayOf(
   components: ClusterComponents,
   now: MonotonicMs,
@@ -35,8 +38,9 @@ export function failoverDelayOf(
 }
 
 /**
- * How long until a majority of the voters is willing to end a session or change the voters. They
- * don't all wait equally long: one that has restarted begins its wait again.
+ * Returns how long until a majority of the voters is willing to end a session or change the voters,
+ * or 0 if we hear no majority. Their waits differ, because a voter that restarts begins its wait
+ * again.
  */
 function majorityWaitMs(
   clusterState: ClusterState,
@@ -55,8 +59,8 @@ function majorityWaitMs(
 }
 
 /**
- * The silent hosts, and when their sessions will end. For one that we have never heard, we assume
- * the latest possible time.
+ * Returns the silent hosts with open sessions, and when those sessions will end. If we have never
+ * heard a host, we count its silence from our own start, which gives the latest possible time.
  */
 function silentHosts(
   clusterState: ClusterState,

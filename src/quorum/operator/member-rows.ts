@@ -1,12 +1,13 @@
-// The rows of the member list as of the last step, sorted by name. `MemberEvents` needs them to
-// tell what has changed, and readers share them instead of building 10,000 rows of their own.
+// Caches the rows of the member list as of the last step, sorted by name. `MemberEvents` needs them
+// to tell what has changed, and readers share them instead of building 10,000 rows of their own.
 //
-// Even a look at each of 10,000 rows takes 20 ms, and the check for problems asks five questions
-// about them, such as who is unstable. So we also keep the answers, and update them row by row.
+// Even scanning 10,000 rows takes 20 ms, and the check for problems needs five subsets of them,
+// such as the unstable members. So we also cache each such *selection*, and update it row by row.
 
 import { assert } from '../../base/pure/assert.ts';
 import type { MemberMatcher, MemberRow } from '../view-types.ts';
 
+/** Selections are never evicted, so this limit catches a caller that keeps creating matchers. */
 const SELECTIONS_MAX = 16;
 
 export const EVERY_ROW: MemberMatcher = () => true;
@@ -20,14 +21,17 @@ export class MemberRows {
     return this.#byName.get(name);
   }
 
-  /** Null removes the row. */
+  /** Stores a row, or removes it if `row` is null, and updates every selection. */
   set(name: string, row: MemberRow | null): void {
     if (row === null) this.#byName.delete(name);
     else this.#byName.set(name, row);
     for (const [matches, sorted] of this.#selections) updateSelection(sorted, matches, name, row);
   }
 
-  /** Only the first call with each matcher walks the list. */
+  /**
+   * Returns the rows that `matches` accepts. Pass the same function every time, because it is the
+   * cache key. Only the first call with it scans the list.
+   */
   select(matches: MemberMatcher): readonly MemberRow[] {
     const selection = this.#selections.get(matches) ?? this.select(EVERY_ROW).filter(matches);
     this.#selections.set(matches, selection);
@@ -36,7 +40,9 @@ export class MemberRows {
   }
 }
 
-/** Puts a name's new row in place of its old one, if it matches. */
+/**
+ * Replaces the row for `name` in `sorted`, or removes it if the new row is null or doesn't match.
+ */
 export function updateSelection(
   sorted: MemberRow[],
   matches: MemberMatcher,
@@ -49,7 +55,7 @@ export function updateSelection(
   else if (oldCount > 0) sorted.splice(index, oldCount);
 }
 
-/** Where this name is, or where it would go. */
+/** Returns the index of the row with this name, or the index at which to insert it. */
 function positionOf(sorted: readonly MemberRow[], name: string): number {
   let low = 0;
   let high = sorted.length;
