@@ -5,13 +5,14 @@ import type { Address, DurableState, Effect, MonotonicMs } from '../quorum/index
 
 export type { ExchangeAnswer, Receiver, Transport } from '../network/transport/index.ts';
 
-/** Leases and timeouts never depend on the wall clock. */
+/** The clocks that the agent reads. Leases and timeouts never depend on the wall clock. */
 export interface Clock {
+  /** Returns the monotonic time. */
   nowMs(): MonotonicMs;
   /**
-   * Milliseconds since boot, including time spent suspended. It has a resolution of 10 ms on Linux,
-   * and equals `nowMs` elsewhere. The lease goes by whichever of the two clocks has advanced
-   * further (R1), while timeouts only use `nowMs`.
+   * Returns the milliseconds since boot, including time spent suspended. This clock has a
+   * resolution of 10 ms on Linux, and equals `nowMs` elsewhere. The lease goes by whichever of the
+   * two clocks has advanced further (R1), while timeouts only use `nowMs`.
    */
   bootMs(): number;
   /** Converts a monotonic instant to Unix time, according to this host's current wall clock. */
@@ -25,15 +26,18 @@ export interface Timer {
 }
 
 export interface Store {
-  /** Calls `done(null)` once the state is durable. Writes happen one at a time, in order. */
+  /**
+   * Writes the state to disk, and calls `done` with null once it is durable, or with the reason why
+   * the write failed. Writes happen one at a time, in order.
+   */
   save(state: DurableState, done: (problem: string | null) => void): void;
 }
 
-/** The commands that run under this agent's lease (R4). */
+/** The services, commands and programs that run under this agent's lease (R4). */
 export interface Workloads {
   /**
-   * Stops them all, and calls `ended(true)` once they are dead. If that takes a second longer than
-   * `stopMs`, it calls `ended(false)` first.
+   * Stops all workloads, and calls `onEnded(true)` once they are dead. If that takes a second
+   * longer than `stopMs`, it calls `onEnded(false)` first.
    */
   stop(request: StopRequest, ended: (areDead: boolean) => void): void;
 }
@@ -43,7 +47,7 @@ export type StopRequest = Pick<
   'sessionNumber' | 'stopMs'
 >;
 
-/** Resolves names. Results are not cached. */
+/** Resolves host names to addresses. Results are not cached. */
 export interface Resolver {
   /** `seed` is HOST, HOST:PORT, ADDRESS or [ADDRESS]:PORT. The results are in canonical form. */
   resolve(

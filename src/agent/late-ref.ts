@@ -1,8 +1,8 @@
 // A reference that is filled in during startup.
 //
-// A few components really do need each other. The lease registry sends commands through the driver,
-// for example, and the driver tells the registry when to stop its workloads. Whichever is built
-// first gets one of these, so that each cycle is visible where it is closed.
+// A few components need each other. For example, the lease registry sends commands through the
+// driver, and the driver tells the registry when to stop its workloads. The component that is built
+// first gets a `LateRef` to the other, so each call of `set` marks a dependency cycle.
 
 import { assert } from '../quorum/index.ts';
 

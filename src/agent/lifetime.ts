@@ -24,8 +24,8 @@ export class Lifetime {
   }
 
   /**
-   * A timer for periodic checks. It stops calling back once the agent is ending, so the checks
-   * don't need a shutdown of their own.
+   * Starts a timer that doesn't fire once the agent is ending. Periodic checks use it, so they need
+   * no shutdown of their own.
    */
   readonly after: AgentContext['after'] = (ms, callback) => {
     const timeout = setTimeout(() => {
@@ -34,15 +34,22 @@ export class Lifetime {
     return () => clearTimeout(timeout);
   };
 
+  /**
+   * Registers a function that closes a resource. If it returns a promise, `close` waits for that.
+   */
   onClose(close: () => unknown): void {
     this.#closers.push(close);
   }
 
+  /** Closes the registered resources one after another, the newest first. */
   async close(): Promise<void> {
     for (const close of this.#closers.splice(0).reverse()) await close();
   }
 
-  /** Only the first call counts. */
+  /**
+   * Logs that the agent has ended, closes everything, and resolves `finished` with `result`.
+   * Further calls have no effect.
+   */
   async end(result: Finished): Promise<void> {
     if (this.#isEnding) return;
     this.#isEnding = true;

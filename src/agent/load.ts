@@ -6,7 +6,10 @@ import type { AgentContext } from './context.ts';
 /** Linux recomputes the load average every five seconds, so sampling faster would add nothing. */
 const SAMPLE_EVERY_MS = 5000;
 
-/** Reports the one-minute load average per core, in percent, until `after` stops calling back. */
+/**
+ * Tells the node the one-minute load average per core, in percent, now and every five seconds. The
+ * sampling ends when the `after` timer stops firing, as it does when the agent ends.
+ */
 export function sampleLoad({ command, after }: Pick<AgentContext, 'command' | 'after'>): void {
   // The load average covers the whole machine, even inside a container. Dividing it by the cores
   // that this process may use would make a pinned agent on a quiet host look overloaded.

@@ -6,17 +6,22 @@ import type { AgentOptions } from '../settings/agent-options.ts';
 import type { AgentLog } from './log/log.ts';
 
 export interface ReloadResult {
+  /** The names of the settings whose new values are now in effect. */
   readonly changed: readonly string[];
+  /** The names of the settings whose new values only take effect after a restart. */
   readonly needsRestart: readonly string[];
-  /** Why the new settings were rejected, or null. It may quote them, so it's only for the log. */
+  /**
+   * Why the new settings were rejected, or null if they were accepted. The text may quote their
+   * values, so it must only go to the log.
+   */
   readonly problem: string | null;
 }
 
 interface ReloaderDependencies {
   readonly log: AgentLog;
-  /** Throws an Error whose message is meant for the operator. */
+  /** Rereads all settings. If they are invalid, it throws an Error meant for the operator. */
   readonly readOptions: () => AgentOptions;
-  /** Applies the settings that can be reloaded. Throws an OperationalError. */
+  /** Applies the settings that can be reloaded. Throws an OperationalError if that fails. */
   readonly apply: (options: AgentOptions) => Promise<void>;
 }
 
@@ -40,6 +45,7 @@ export class Reloader {
     return this.#hasFailed;
   }
 
+  /** Rereads the settings and applies the reloadable ones. The result reports invalid settings. */
   async reload(): Promise<ReloadResult> {
     const { log, readOptions, apply } = this.#deps;
     let next: AgentOptions;
@@ -75,7 +81,7 @@ export class Reloader {
   }
 }
 
-/** Takes what can be reloaded from `next`, and the rest from `current`. */
+/** Returns `current` with the values of the reloadable settings taken from `next`. */
 function withReloaded(current: AgentOptions, next: AgentOptions): AgentOptions {
   const reloadable = [...next.reloadable];
   const values = Object.fromEntries(reloadable.map(([, option]) => [option, next[option]]));

@@ -1,5 +1,6 @@
-// The three ways in which an agent ends: it is asked to stop, the core decides to exit, or we hit a
-// bug. In each case, the work under our lease is told to stop before the process goes away.
+// Ends an agent. That happens in three ways: it is asked to stop (`stop`), the protocol's state
+// machine decides to exit (`exit`), or we hit a bug (`crash`). In each case, the work under our
+// lease is told to stop before the process goes away.
 
 import type { Finished } from '../base/errors.ts';
 import { setting } from '../base/setting.ts';
@@ -11,7 +12,10 @@ import type { LeaseRegistry } from './leases/registry.ts';
 import type { Lifetime } from './lifetime.ts';
 import { OWN_DIRECTORY } from './state/identity.ts';
 
-/** After this long plus T_stop, the process exits anyway. Our peers will notice the silence. */
+/**
+ * How long the node may take to stop, on top of the time to stop the workloads (T_stop). After that
+ * we exit anyway, and our peers will notice the silence.
+ */
 const STOP_TIMEOUT_MS = 5000;
 const STOP_OVERDUE = {
   reason:
@@ -55,12 +59,15 @@ export class Shutdown {
     clearTimeout(timeout);
   }
 
-  /** Called when the core has decided to exit. */
+  /** Ends the agent after the node has decided to exit. */
   exit(reason: ExitReason, message: string): void {
     void this.#deps.lifetime.end(resultOf(reason, message));
   }
 
-  /** After a bug we can't trust the core to fence this host, so we do it ourselves. */
+  /**
+   * Ends the agent with code 1 after a bug. We can no longer trust the node to fence this host, so
+   * we stop the workloads ourselves.
+   */
   crash(thrown: unknown): void {
     const { leases, lifetime, emit } = this.#deps;
     if (this.#hasCrashed || lifetime.isEnding) return;
@@ -78,6 +85,7 @@ export class Shutdown {
   }
 }
 
+/** Returns the exit code, message and hint with which the agent ends for this reason. */
 function resultOf(reason: ExitReason, message: string): Finished {
   if (reason === 'left' || reason === 'stopped') return DONE;
   const failure: Finished = { code: 1, message, hint: hintFor(reason) };

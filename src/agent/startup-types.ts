@@ -1,4 +1,4 @@
-// What startup has to work with before any component exists.
+// The types that start-agent.ts shares with the code that builds the components and the API.
 
 import type { Address } from '../quorum/index.ts';
 import type { AgentOptions } from '../settings/agent-options.ts';
@@ -8,16 +8,18 @@ import type { Lifetime } from './lifetime.ts';
 import type { AgentLog } from './log/log.ts';
 import type { OpenedHost } from './open-host.ts';
 
+/** What a starting agent has at hand before any of its components exists. */
 export interface Startup {
   readonly options: AgentOptions;
+  /** Rereads all settings, for a reload. */
   readonly readOptions: () => AgentOptions;
   readonly log: AgentLog;
   readonly lifetime: Lifetime;
   readonly host: OpenedHost;
   readonly clock: HostClock;
-  /** The API is opened last, because it serves everything else. */
+  /** The API's servers. This is set last, because the API needs all the other components. */
   readonly api: LateRef<ApiServers>;
-  /** The path of the API's socket. Empty until the API is open. */
+  /** Returns the path of the API's Unix socket, or an empty string until the API is open. */
   readonly socketPath: () => string;
 }
 
@@ -25,7 +27,10 @@ export interface ApiServers {
   readonly socketPath: string;
   /** The TCP addresses that the API listens on, keyed by the setting that configures each. */
   readonly listeners: Readonly<Record<string, Address>>;
-  /** Moves the TCP listeners. On failure, it keeps the old ones and throws an OperationalError. */
+  /**
+   * Moves the TCP listeners to the addresses in `options`. If that fails, it keeps the old
+   * listeners and throws an OperationalError.
+   */
   reload(options: AgentOptions): Promise<void>;
   close(): Promise<void>;
 }

@@ -9,27 +9,36 @@ import type { CheckTest } from '../../settings/check-settings.ts';
 import { startShortCommand } from './short-command.ts';
 
 export interface CheckFailure {
-  /** Shown on all hosts. */
+  /** Why the check failed, in words that are shown on all hosts. */
   readonly reason: string;
-  /** What the command printed. It may contain secrets, so only this host's admins get to see it. */
+  /**
+   * The last lines that the command printed. They may contain secrets, so only this host's admins
+   * get to see them.
+   */
   readonly output: readonly string[];
 }
 
 export interface CheckRun {
-  /** Null if the check passed. */
+  /** Resolves with the failure, or with null if the check passed. */
   readonly ended: Promise<CheckFailure | null>;
   kill(): void;
 }
 
+/** The time from SIGTERM to SIGKILL for a command that has timed out. */
 const KILL_GRACE_MS = 1000;
 const OUTPUT_LINES = 10;
+/** We hang up on an HTTP server once it has sent more than this. */
 const RESPONSE_BYTES_MAX = 64 * 1024;
 /**
- * Reads the command from standard input. It may contain secrets, and any user can see arguments.
+ * A shell that runs the command that it reads from standard input. We don't pass the command as an
+ * argument, because it may contain secrets, and any user can see a process's arguments.
  */
 const SHELL = ['/bin/sh', '-c', 'command=$(cat) && exec </dev/null && eval "$command"'];
 
-/** `launcher` is a command prefix, such as `env -i`, through which a shell check is started. */
+/**
+ * Starts a check, which fails if it takes longer than `timeoutMs`. `launcher` is a command prefix,
+ * such as `env -i`, through which a shell check is started.
+ */
 export function startCheck(
   test: CheckTest,
   timeoutMs: number,
@@ -69,7 +78,10 @@ export function startCheck(
   }
 }
 
-/** Redirects count as success, as they do for most load balancers. */
+/**
+ * Starts a check that passes if a GET request is answered with a 2xx or 3xx status. Redirects count
+ * as success, as they do for most load balancers.
+ */
 function checkHttp(url: string, timeoutMs: number): CheckRun {
   // Most agents never need TLS, so they don't pay for loading it.
   const { get } = /^https:/i.test(url) ? process.getBuiltinModule('node:https') : http;
@@ -102,7 +114,11 @@ function checkHttp(url: string, timeoutMs: number): CheckRun {
   });
 }
 
-/** Runs a network check. The first of a result, an error, a close or the timeout decides it. */
+/**
+ * Waits for the outcome of a network check on `stream`. `listen` gets a callback, which it calls
+ * with null on success, or else with the reason for the failure. The check also fails if the stream
+ * errors, closes or times out before that.
+ */
 function awaitResult(
   stream: Duplex | Writable,
   timeoutMs: number,

@@ -1,5 +1,9 @@
-// Asks the core for the locks of this agent's clients, and gives them back (R8). It's up to the
-// caller to know that a client's work has ended before it releases the lock.
+// Requests locks from the core (the protocol's state machine) on behalf of the lease registry's
+// clients, and releases them again (R8). The caller has to make sure that a client's work has ended
+// before it releases the lock.
+//
+// A job's lock comes with a *gate*, which can hold back both the request and the release. See
+// start-gate.ts.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { FIRST_INNER_REQUEST, FIRST_PROGRAM_REQUEST } from '../../quorum/index.ts';
@@ -13,7 +17,7 @@ import {
 } from './registered-client.ts';
 import type { Explanation } from './why-waiting.ts';
 
-/** `exitCode` is absent unless the client has reported the end of its work. */
+/** How the client's work ended. `exitCode` is absent unless the client reported the end itself. */
 type ReleaseOptions = Omit<LeaseEnd, 'client'>;
 
 export class ClientLocks {
@@ -27,11 +31,15 @@ export class ClientLocks {
   }
 
   /**
-   * Asks the core for the client's lock. Returns the message if the slot counts clash, or null.
-   * `isInner` asks the voters to serve the request although this host is drained.
+   * Requests the client's lock, unless the client already has a request or may not have the lock
+   * now. Returns the core's refusal if the lock is in use with a different number of slots, and
+   * otherwise null.
+   *
+   * `isInner` makes it an *inner request*, which the voters serve although this host is drained.
    */
   request(client: RegisteredClient, isInner: boolean): Refusal {
-    // Voters tell an inner request by its number, so a change takes a new request.
+    // Voters recognize an inner request by the range that its number is in. So to change whether a
+    // request is inner, we have to withdraw it and make a new one.
     if (client.phase === 'waiting' && hasInnerRequest(client) !== isInner) this.release(client);
     if (client.lock === null || client.requestNumber !== null) return null;
     if (!client.mayHold() || this.whyClosed(client) !== null) return null;
@@ -60,8 +68,9 @@ export class ClientLocks {
   }
 
   /**
-   * Takes the request away from the client, so that its lock can't be granted to it again. Returns
-   * the call that tells the core.
+   * Takes the request away from the client, so that the lock can't be granted to it again. Returns
+   * a function that releases the lock in the core. If the client's gate has committed to the work,
+   * that function first has the gate undo the start, or record a reported result.
    */
   detachRequest(
     client: RegisteredClient,
@@ -82,10 +91,12 @@ export class ClientLocks {
     return exitCode === undefined ? release : () => gate.finish(token!, exitCode, release);
   }
 
+  /** Returns why the client's gate is closed, or null if it is open or there is no gate. */
   whyClosed(client: RegisteredClient): Explanation | null {
     return client.lock?.gate?.whyClosed(this.#snapshot.tokenOf(client)) ?? null;
   }
 
+  /** Returns whether we hold the client's lock and its gate has committed to starting the work. */
   isCommitted(client: RegisteredClient): boolean {
     const gate = client.lock?.gate ?? null;
     const token = gate === null ? null : this.#snapshot.tokenOf(client);

@@ -1,8 +1,9 @@
-// The lease registry's view of the node: how much lease it has left, and which locks it holds.
+// The lease registry's view of the node: how much lease the node has left, and which locks it
+// holds.
 //
 // Both are costly to compute, and a pass over hundreds of clients would ask for them several times
-// per client. So the registry freezes the snapshot for the length of a pass. At any other time,
-// every read goes to the node.
+// per client. So the registry *freezes* the snapshot for the length of a pass, which caches the
+// answers. At any other time, every read goes to the node.
 
 import {
   type HeldView,
@@ -25,7 +26,7 @@ export class NodeSnapshot {
   readonly #view: () => NodeView;
   readonly #clock: Clock;
   #frozen: Reading | null = null;
-  /** Keyed by request number. */
+  /** The lock slots that this host held when we froze, by request number. Null unless frozen. */
   #frozenSlots: ReadonlyMap<number, HeldView> | null = null;
 
   constructor(view: () => NodeView, clock: Clock) {
@@ -33,7 +34,10 @@ export class NodeSnapshot {
     this.#clock = clock;
   }
 
-  /** Always takes a new reading. Passes can nest, and the outer one may have changed the node. */
+  /**
+   * Caches the node's lease and locks until `thaw`. This takes a new reading even if we are already
+   * frozen, because passes can nest, and the outer pass may have changed the node.
+   */
   freeze(): void {
     this.thaw();
     this.#frozen = this.current();
@@ -46,6 +50,7 @@ export class NodeSnapshot {
     this.#frozenSlots = null;
   }
 
+  /** Returns the time and what is left of the lease, from the cache if we are frozen. */
   current(): Reading {
     if (this.#frozen !== null) return this.#frozen;
     const view = this.#view();
@@ -54,23 +59,30 @@ export class NodeSnapshot {
     return { nowMs, bootMs, leaseLeftMs: view.leaseRemainingMs(nowMs, bootMs) };
   }
 
-  /** Says that the agent has just been paused, or null if it hasn't. */
+  /** Returns a sentence that says how long the agent was paused, or null if it wasn't recently. */
   pauseReason(): string | null {
     const pause = recentPause(this.#view(), this.#clock.nowMs(), this.#clock.bootMs());
     return pause === null ? null : pauseText('its agent', pause.ms);
   }
 
-  /** The lock slot that this host holds for a client. `--leader` work shares the agent's own. */
+  /**
+   * Returns the lock slot that this host holds for a client, or null. For work under `--leader`,
+   * that is the agent's own slot of the leader lock.
+   */
   slotOf(client: RegisteredClient): HeldView | null {
     const request = client.scope === 'leader' ? LEADER_REQUEST : client.requestNumber;
     return request === null ? null : this.slotFor(request);
   }
 
-  /** Null if this host doesn't hold the client's lock, or if its scope needs none. */
+  /**
+   * Returns the fencing token of the client's lock. Returns null if this host doesn't hold that
+   * lock, or if the client's scope needs no lock.
+   */
   tokenOf(client: RegisteredClient): number | null {
     return this.slotOf(client)?.token ?? null;
   }
 
+  /** Returns the lock slot that this host holds for the request with this number, or null. */
   slotFor(request: number): HeldView | null {
     if (this.#frozenSlots !== null) return this.#frozenSlots.get(request) ?? null;
     return this.#view().heldFor(request, this.#clock.nowMs(), this.#clock.bootMs());

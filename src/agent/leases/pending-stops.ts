@@ -1,13 +1,15 @@
-// Requests to stop the workloads that we haven't been able to confirm yet (R4).
+// Tracks the requests to stop all workloads that the lease registry hasn't confirmed yet (R4).
 //
-// Each is answered with `true` once all work is dead. If that takes too long, it is first answered
-// with `false`, which raises `fence-failed`, and keeps waiting for its `true`.
+// Each request is answered with `true` once all work is dead. If that takes too long, the request
+// is *overdue*. We then answer it with `false`, which raises the event `fence-failed`, and still
+// answer with `true` if the work ends later.
 
 import type { MonotonicMs } from '../../quorum/index.ts';
 
 /**
- * Extra time for a late report. On a busy host, news of a killed command can be slow to arrive, and
- * a false alarm is expensive: operators may reboot a host over `fence-failed`.
+ * How long we wait beyond `stopMs` before a stop is overdue. On a busy host, the report that a
+ * command was killed can be slow to arrive, and a false alarm is expensive: operators may reboot a
+ * host over `fence-failed`.
  */
 const REPORT_GRACE_MS = 1000;
 
@@ -20,7 +22,7 @@ interface PendingStop {
 export class PendingStops {
   #stops: PendingStop[] = [];
 
-  /** When the next stop becomes overdue, or infinity. */
+  /** When the next stop becomes overdue, or Infinity if none will. */
   get nextDueAt(): number {
     const onTime = this.#stops.filter(({ isOverdue }) => !isOverdue);
     return Math.min(...onTime.map(({ dueAt }) => dueAt));
@@ -30,7 +32,10 @@ export class PendingStops {
     this.#stops.push({ dueAt: now + stopMs + REPORT_GRACE_MS, ended, isOverdue: false });
   }
 
-  /** Returns the answers that are due, for the caller to deliver. */
+  /**
+   * Returns the answers that are due, as functions for the caller to call. If all work is dead,
+   * they confirm every stop. Otherwise they report the stops that have just become overdue.
+   */
   takeDue(now: MonotonicMs, isAllWorkDead: boolean): (() => void)[] {
     if (isAllWorkDead) return this.#stops.splice(0).map((stop) => () => stop.ended(true));
 

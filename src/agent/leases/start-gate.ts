@@ -1,29 +1,42 @@
-// How a layer above adds a condition to the start of work, besides holding the lock.
+// A *gate* lets a higher layer add a condition for starting work, besides holding the lock.
+//
+// Periodic jobs use a gate to run at most once per period (jobs/periodic-jobs.ts). Their gate is
+// *closed* if the job has already run in this period. Otherwise it *commits* to the work by writing
+// the period into the cluster state, and lets the work start once that write has succeeded.
 
 import type { LeaseHeldJson, LeaseNotHeldJson } from '../../api-types.ts';
 
-/** `token` is the lock's fencing token, which tells one turn with the lock from the next. */
+/** In all methods, `token` is the lock's fencing token, which identifies one turn with the lock. */
 export interface StartGate {
-  /** Why the lock shouldn't be requested or kept now. `token` is null unless this host holds it. */
+  /**
+   * Returns why the lock shouldn't be requested or kept now, or null if the gate is open. `token`
+   * is null unless this host holds the lock.
+   */
   whyClosed(
     token: number | null,
   ): Pick<LeaseNotHeldJson, 'reason' | 'cause' | 'isProvisional'> | null;
-  /** Whether the work may start. If not, we ask again whenever the cluster state changes. */
+  /**
+   * Commits to the work if necessary, and returns whether the work may start. If it may not, the
+   * registry asks again whenever the cluster state changes.
+   */
   tryPass(token: number): boolean;
   /**
-   * Whether the gate has done something that keeps other hosts from starting the work. It then
-   * starts here even if the lock is supposed to move.
+   * Returns whether the gate has done something that keeps other hosts from starting the work. If
+   * so, the work starts here even if the lock is supposed to move.
    */
   isCommitted(token: number): boolean;
-  /** The work won't start after all. Calls `release` once another host could start it. */
+  /**
+   * Takes back the commitment, because the work won't start after all. Calls `release` once another
+   * host could start the work, or once the attempt has failed.
+   */
   undo(token: number, release: () => void): void;
-  /** The client has reported the end of its work. Calls `release` once that is on record. */
+  /** Records the result that the client has reported for its work, and then calls `release`. */
   finish(token: number, exitCode: number | null, release: () => void): void;
-  /** What the grant should say in addition. */
+  /** Returns further fields for the `grant` message. */
   grantFields(): Partial<LeaseHeldJson>;
   /**
-   * `exitCode` is null if the work's program has exited or hung without reporting one. `cause` says
-   * why the work was stopped, if we know.
+   * Called when the work has ended. `exitCode` is null if the work's program has exited or hung
+   * without reporting one. `cause` says why the work was stopped, if we know.
    */
   onEnded(
     turn: { readonly slot: number; readonly token: number },

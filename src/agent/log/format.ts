@@ -15,6 +15,9 @@ const STYLES: Readonly<Record<string, Parameters<typeof styleText>[0]>> = {
   debug: 'gray',
 };
 
+/**
+ * Converts one of pino's JSON lines to the format above. Fields with an empty string are omitted.
+ */
 export function readableLine(json: string, isColored: boolean): string {
   const { time, level, msg, ...fields } = JSON.parse(json) as Readonly<Record<string, unknown>>;
   const word = String(level).toUpperCase().padEnd(5);
@@ -30,7 +33,10 @@ export function readableLine(json: string, isColored: boolean): string {
   return `${parts.join(' ')}\n`;
 }
 
-/** Escapes C1 control characters. JSON.stringify doesn't, and some terminals act on them. */
+/**
+ * Returns the JSON line with its C1 control characters escaped. JSON.stringify leaves those alone,
+ * and some terminals act on them.
+ */
 export function sanitizedLine(json: string): string {
   return `${escapeText(json.trimEnd())}\n`;
 }
