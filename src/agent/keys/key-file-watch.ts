@@ -1,9 +1,12 @@
-// A gossip-only agent has nowhere to store a key. If it took one from a peer or a command, it would
-// go back to its key file at the next restart, and be locked out. So that file is its only source
-// of keys, and it follows the file while it runs: a restart never changes which keys it has.
+// Polls the key file that the operator provided. What we do with it depends on the kind of agent.
 //
-// Other agents only go back to their key file if they lose their state. They can't write it, so they
-// report a key that is left in it after an operator has replaced that key, perhaps after a leak.
+// A gossip-only agent *follows* the file: whenever the file changes, its keys replace the agent's.
+// Such an agent has nowhere to store a key. If it took one from a peer or a command, it would fall
+// back on the file at its next restart, and be locked out.
+//
+// Other agents keep their keys in the state directory, and only fall back on the key file if they
+// lose that directory. But the file may still hold a key that an operator has replaced, perhaps
+// after a leak. The agent can't write to the file, so it reports the leftover key as a problem.
 
 import { stat } from 'node:fs/promises';
 import { OperationalError } from '../../base/errors.ts';
@@ -17,6 +20,7 @@ const POLL_INTERVAL_MS = 2000;
 
 interface KeyFileWatchDependencies extends Pick<AgentContext, 'after'> {
   readonly path: string;
+  /** Whether the file's keys replace the agent's, as they do on a gossip-only agent. */
   readonly isFollowed: boolean;
   readonly manager: KeyManager;
   readonly logger: Pick<Logger, 'warn'>;
@@ -24,9 +28,11 @@ interface KeyFileWatchDependencies extends Pick<AgentContext, 'after'> {
 
 export class KeyFileWatch {
   readonly #deps: KeyFileWatchDependencies;
-  /** Identifies the version of the file that we last read. */
+  /** The file's inode, size and ctime at the last poll, by which we notice a change. */
   #version: string | null = null;
+  /** The keys in the file, or null if we couldn't read it. */
   #content: Keyring | null = null;
+  /** Why we can't use the file that we follow, or null if we can. */
   #problem: Problem | null = null;
 
   constructor(deps: KeyFileWatchDependencies) {
@@ -37,7 +43,10 @@ export class KeyFileWatch {
     return this.#deps.isFollowed ? this.#problem : this.#leftoverProblem();
   }
 
-  /** A hung file server must not stall the agent, so we only read a file that has changed. */
+  /**
+   * Reads the file if it has changed or was unusable, and schedules the next poll. Reading blocks,
+   * and a hung file server must not stall the agent, so we begin with an asynchronous `stat`.
+   */
   async poll(): Promise<void> {
     const version = await stat(this.#deps.path).then(
       ({ ino, size, ctimeMs }) => `${ino} ${size} ${ctimeMs}`,
@@ -62,12 +71,14 @@ export class KeyFileWatch {
     }
   }
 
+  /** Returns a problem if the file contains a key that this agent doesn't accept. */
   #leftoverProblem(): Problem | null {
     const { path, manager } = this.#deps;
     const { keyring } = manager;
     const inFile = this.#content?.withoutExpired(Date.now()).all ?? [];
     const leftover = inFile.find(({ id }) => keyring.get(id) === undefined);
-    // Rotation is routine, and leaves every key file behind.
+    // If our key came from a rotation, the file is expected to be out of date. Rotation is routine
+    // and never updates key files, so we don't report that.
     if (leftover === undefined || keyring.first.isShared) return null;
     return {
       code: 'key-leftover',

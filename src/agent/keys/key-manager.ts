@@ -1,5 +1,8 @@
 // Owns the keyring of a running agent. Every change is written to disk before it takes effect, so
-// that a restart doesn't lose a key that is in use. Only `follow` survives a failed write.
+// that a restart doesn't lose a key that is in use. If the write fails, the change is abandoned,
+// except in `followCluster`.
+//
+// network/encryption/keyring.ts defines the kinds of keys: offered, pending, retired and shared.
 
 import { OperationalError } from '../../base/errors.ts';
 import {
@@ -14,7 +17,7 @@ import type { Logger } from '../log/log.ts';
 import { writeKeyring } from '../state/keyring-file.ts';
 
 export interface KeyManagerDependencies {
-  /** Null if changes only last until the agent exits. */
+  /** Where the keyring is saved. If null, changes only last until the agent exits. */
   readonly stateDir: string | null;
   readonly keyring: Keyring;
   readonly logger: Pick<Logger, 'info' | 'warn'>;
@@ -36,7 +39,7 @@ export class KeyManager {
     return this.#keyring;
   }
 
-  /** Throws `key-refused` if this agent does not have the key. */
+  /** Returns the entry for a key. Throws `key-refused` if this agent does not have the key. */
   require(id: number): KeyringEntry {
     return requireKey(this.#keyring, id);
   }
@@ -55,7 +58,13 @@ export class KeyManager {
     await this.#update((keyring) => withKey(keyring, held), 'added');
   }
 
-  /** Stores a key for a rotation. It's only as trustworthy as the key that it came `under`. */
+  /**
+   * Adds the new key of a rotation, which expires unless the cluster chooses it. Throws
+   * `key-refused` while a key that was added by hand is pending.
+   *
+   * `receivedUnder` is the key that we were encrypting with when we got the new one. If we have
+   * switched away from it since, perhaps because it leaked, we ignore the new key.
+   */
   async receive(key: Key, under: Key): Promise<void> {
     await this.#update((keyring) => {
       if (keyring.pending !== undefined) {
@@ -66,13 +75,15 @@ export class KeyManager {
         );
       }
       if (keyring.first.key !== under) return keyring;
-      // Any key that we accept is enough to ask us for the new one, so a leaked one has to go.
+      // Whoever has any key that we accept can ask us for the new one. So we first drop the key
+      // that an operator has replaced by hand, which may have leaked.
       const { replacedByHand } = keyring;
       const trusted = replacedByHand === undefined ? keyring : keyring.drop(replacedByHand.id);
       return withKey(trusted, Keyring.offer(key, Date.now()));
     }, 'added');
   }
 
+  /** Starts to encrypt with a key that we already have. `reason` is for the log. */
   async use(id: number, reason: string): Promise<void> {
     await this.#update((keyring) => {
       requireKey(keyring, id);
@@ -81,8 +92,9 @@ export class KeyManager {
   }
 
   /**
-   * Switches to the key that the cluster has chosen, even if the keyring can't be saved. After a
-   * restart, the cluster state tells us about the choice again.
+   * Applies `next`, which switches to the key that the cluster has chosen. The switch takes effect
+   * even if the keyring can't be saved, because after a restart the cluster state tells us about
+   * the choice again.
    */
   async follow(next: (keyring: Keyring) => Keyring): Promise<void> {
     await this.#update(next, 'the cluster state names it', { mustBeWritten: false });
@@ -98,7 +110,7 @@ export class KeyManager {
     }, 'dropped');
   }
 
-  /** Takes over the keys of a key file. Those that we already had keep their age. */
+  /** Replaces our keys with those of a key file. An undated key keeps the date that it had. */
   async replace({ all }: Keyring): Promise<void> {
     await this.#update((keyring) => {
       const next = new Keyring(
@@ -111,6 +123,10 @@ export class KeyManager {
     }, 'the key file has changed');
   }
 
+  /**
+   * Queues a change. When its turn comes, `next` gets the current keyring, and we save and adopt
+   * the result. To change nothing, `next` returns its argument.
+   */
   #update(
     next: (keyring: Keyring) => Keyring,
     reason: string,
@@ -145,7 +161,7 @@ export class KeyManager {
   }
 }
 
-/** Throws `key-refused` if the text is not a key id. */
+/** Parses a key id that a user typed. Throws `key-refused` if the text is not a key id. */
 export function keyIdIn(text: string): number {
   const id = parseKeyId(text);
   if (id !== null) return id;
@@ -159,6 +175,7 @@ export function keyRefusedError(message: string, hint: string): OperationalError
   return new OperationalError('key-refused', message, hint);
 }
 
+/** Returns the keyring with `entry` added. Throws `key-refused` if there is no room. */
 function withKey(keyring: Keyring, held: KeyringEntry): Keyring {
   const next = keyring.add(held);
   if (next !== null) return next;

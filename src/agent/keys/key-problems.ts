@@ -1,5 +1,7 @@
-// What can go wrong in a key change. We can't tell a forgotten host from an intruder that is being
-// locked out, so no hint says to copy a key. The manual covers both cases.
+// The problems that `quorate status` shows when a key change goes wrong or is left unfinished.
+//
+// No hint tells the operator to copy a key to a host that lacks it, because we can't tell a
+// forgotten host from an intruder that is being locked out. The manual covers both cases.
 
 import { shortListOf } from '../../base/pure/text.ts';
 import { keyIdText } from '../../network/encryption/index.ts';
@@ -16,7 +18,10 @@ export function missingKeyProblem(id: number): Problem {
   };
 }
 
-/** An intruder can change the cluster state for as long as one host accepts its key. */
+/**
+ * Reports that the cluster state names a key that no running member has. That can be the work of an
+ * intruder, who can change the cluster state for as long as one host accepts the leaked key.
+ */
 export function unusedKeyProblem(id: number, ownId: number): Problem {
   return {
     code: 'key-missing',
@@ -25,6 +30,7 @@ export function unusedKeyProblem(id: number, ownId: number): Problem {
   };
 }
 
+/** Reports a key that was offered for a rotation, but that the cluster hasn't chosen since. */
 export function unexpectedKeyProblem(id: number): Problem {
   return {
     code: 'key-unexpected',
@@ -37,6 +43,7 @@ export function unexpectedKeyProblem(id: number): Problem {
   };
 }
 
+/** Reports that `hosts` still accept a second key, because a change by hand isn't finished. */
 export function extraKeyProblem(id: number, hosts: readonly string[]): Problem {
   return {
     code: 'key-change-unfinished',

@@ -1,5 +1,5 @@
-// Translates the reason why a request failed into words. A reason is either an OS error code or
-// comes from `transport` or `wire`.
+// Explains to the operator why a request to another agent failed. A *reason* is either an error
+// code of the operating system, or a code from network/transport or network/wire.
 
 const SILENT = 'no answer: is there a firewall, or is the host down?';
 const RESET = 'the connection was reset';
@@ -47,7 +47,7 @@ export function connectionError(reason: string): string {
   return MESSAGES[reason] ?? `the request failed (${reason})`;
 }
 
-/** Whether the host did not answer at all. */
+/** Whether the reason means that the host did not answer at all. */
 export function isSilence(reason: string): boolean {
   return SILENCE_REASONS.has(reason);
 }

@@ -1,16 +1,19 @@
-// Every change to a tag is gossiped to every host, and may reload a load balancer there. This token
-// bucket keeps one looping script from doing that to the whole cluster.
+// Limits how often this host's tags can change, with a token bucket. Every change is gossiped to
+// every host, and may reload a load balancer there, so one looping script could otherwise keep the
+// whole cluster busy.
 
 export const CHANGES_PER_SECOND = 5;
 const BURST = 15;
-/** Applications can't spend these, so a runaway program never locks the operator out. */
+/** Tokens that only admins can spend, so that a runaway application can't lock the operator out. */
 const RESERVED_FOR_ADMINS = 5;
 
 export class ChangeBudget {
   #tokens = BURST;
   #refilledAtMs = Number.NEGATIVE_INFINITY;
 
-  /** Returns false, and spends nothing, if the budget is used up. */
+  /**
+   * Takes a token for one change. Returns false, and takes nothing, if the caller has none left.
+   */
   spend(isAdmin: boolean, nowMs: number): boolean {
     const earned = ((nowMs - this.#refilledAtMs) / 1000) * CHANGES_PER_SECOND;
     this.#tokens = Math.min(BURST, this.#tokens + earned);

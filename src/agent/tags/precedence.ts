@@ -1,16 +1,18 @@
-// Decides which tags are published when their sources disagree, or want more than the limits allow.
+// Decides which tags are published when several sources set the same name, or when there are more
+// tags than the limits allow. host-tags.ts describes the sources.
 //
-// Requests that would conflict are refused (host-tags.ts), but refusals aren't enough. Suppose an
+// Requests that would conflict are refused (tag-refusals.ts), but that isn't enough. Suppose an
 // application fills all 32 slots, and the operator then adds a tag to the settings. Refusing that
-// would let any program block a reload, or keep the agent from starting. So room is handed out in
-// order of rank, and it is the application's tag that goes.
+// tag would let any program block a reload, or keep the agent from starting. So we hand out room in
+// order of rank, and drop one of the application's tags.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { utf8Bytes } from '../../base/pure/text.ts';
 import { validateTagList } from '../../membership/index.ts';
 
 /**
- * Highest first. `admin` and `application` tags have a TTL, and differ in the socket that set them.
+ * The sources of tags, from the highest rank to the lowest. `admin` and `application` tags both
+ * have a TTL, and differ in the socket that they were set through.
  */
 const RANKS = ['settings', 'stored', 'admin', 'application'] as const;
 
@@ -20,11 +22,12 @@ export interface TagEntry {
   readonly rank: (typeof RANKS)[number];
 }
 
+/** What became of a tag: it won, lost to another tag of the same name, or didn't fit. */
 export type Placement = 'chosen' | 'overridden' | 'no-room';
 
 /**
- * `entries` is ordered oldest first. Within a rank, older tags get room first, and a name's newest
- * value wins.
+ * Returns the placement of each entry. `entries` must be ordered oldest first. Within a rank, older
+ * tags get room first, and the newest value of a name wins.
  */
 export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement> {
   const placements = new Map<TagEntry, Placement>();
@@ -51,7 +54,7 @@ export function placeTags(entries: readonly TagEntry[]): Map<TagEntry, Placement
   return placements;
 }
 
-/** Returns why these tags don't all fit, or null. */
+/** Returns why these tags don't all fit within the limits, or null if they do. */
 export function validateRoom(entries: readonly TagEntry[]): Refusal {
   const reserved = new Map<string, string>();
   for (const entry of entries) {
@@ -60,7 +63,10 @@ export function validateRoom(entries: readonly TagEntry[]): Refusal {
   return validateTagList([...reserved]);
 }
 
-/** A name reserves room for its longest value, since any of them may be the last to expire. */
+/**
+ * Whether this entry has a new name, or a longer value than we have `reserved` room for. A name
+ * needs room for its longest value, since any of its values may be the last to expire.
+ */
 function needsMoreRoom(reserved: ReadonlyMap<string, string>, { name, value }: TagEntry): boolean {
   const longest = reserved.get(name);
   return longest === undefined || utf8Bytes(value) > utf8Bytes(longest);

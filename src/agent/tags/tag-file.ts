@@ -1,4 +1,4 @@
-// Keeps the tags that were set without a TTL in the state directory.
+// Saves the tags that were set without a TTL to a file in the state directory, and loads them.
 
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -17,12 +17,15 @@ const schema = list(
 export class TagFile {
   readonly #path: string | null;
 
-  /** Without a state directory, tags last until the agent exits. */
+  /** If `stateDir` is null, nothing is saved, and the tags only last until the agent exits. */
   constructor(stateDir: string | null) {
     this.#path = stateDir === null ? null : join(stateDir, 'tags.json');
   }
 
-  /** A damaged file only costs its tags. It's no reason to keep a voter from starting. */
+  /**
+   * Returns the stored tags. If the file is damaged, we log a warning and return none, because lost
+   * tags are no reason to keep a voter from starting.
+   */
   load(logger: Pick<Logger, 'warn'>): readonly TagEntry[] {
     if (this.#path === null) return [];
     try {
@@ -39,12 +42,13 @@ export class TagFile {
     }
   }
 
-  /** Throws an OperationalError. */
+  /** Replaces the stored tags. Throws an OperationalError if the file can't be written. */
   async save(tags: readonly TagEntry[]): Promise<void> {
     if (this.#path === null) return;
     const json = `${JSON.stringify(tags.map(({ name, value }) => ({ name, value })))}\n`;
     try {
-      // The state directory's reserved space is for votes, so we don't free it for tags.
+      // The state directory has space reserved for a full disk. That space is for votes, so we
+      // don't free it for tags.
       await replaceDurably(SYSTEM_FILES, this.#path, json);
     } catch (thrown) {
       const message = `the tags cannot be saved in ${this.#path}: ${describeErrno(thrown)}`;

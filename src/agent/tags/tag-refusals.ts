@@ -1,4 +1,5 @@
-// Why a change to the tags is refused. Each check returns null if it has no objection.
+// The reasons for refusing a change to this host's tags, with their messages. Each check returns
+// null if the change is allowed. precedence.ts explains the ranks of tags.
 
 import { didYouMean } from '../../base/nearest.ts';
 import { validateTag } from '../../membership/index.ts';
@@ -17,7 +18,10 @@ export interface TagRefusal {
   readonly hint: string;
 }
 
-/** Many processes can hold the same tag, so the limit on names doesn't bound our memory. */
+/**
+ * How many entries we keep, counting a tag once for each process that holds it. The limit on names
+ * alone wouldn't bound our memory, since many processes can hold the same name.
+ */
 const ENTRIES_MAX = 1024;
 
 export const TOO_FAST: TagRefusal = {
@@ -39,7 +43,11 @@ export function refuseMalformed({ name, value }: TagEntry): TagRefusal | null {
     : { code: 'invalid-tag', message, hint: 'see the rules for tags: quorate help members' };
 }
 
-/** Without this, the request would succeed and have no effect. */
+/**
+ * Refuses a tag whose name is taken by the settings or by a tag of a higher rank. Otherwise the
+ * request would succeed and have no effect. An application may repeat an admin's expiring tag, if
+ * the value is the same.
+ */
 export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): TagRefusal | null {
   for (const other of existing.filter(({ name }) => name === tag.name)) {
     const isOutranked =
@@ -51,7 +59,10 @@ export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): T
   return null;
 }
 
-/** `entries`: the tags as they would be after the change. Applications take no room from admins. */
+/**
+ * Refuses a change that would exceed the limits. `entries` are the tags as they would be after the
+ * change. For an admin we don't count the applications' tags, which have to make room.
+ */
 export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): TagRefusal | null {
   const counted = entries.filter(({ rank }) => !isAdmin || rank !== 'application');
   const message =
@@ -63,7 +74,7 @@ export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): 
     : { code: 'too-many-tags', message, hint: 'remove or shorten some. To list them: quorate tag' };
 }
 
-/** The caller has no tag of this name to remove. */
+/** Returns the refusal for a caller that wants to remove a tag, but holds none of that name. */
 export function refuseRemoval(name: string, existing: readonly TagEntry[]): TagRefusal {
   const other = existing.find((entry) => entry.name === name);
   if (other !== undefined) return tagTakenRefusal(other);
