@@ -1,14 +1,20 @@
-// Names the hosts that can't be reached at the address that they advertise. From outside, that looks
-// just like a firewall (membership/spreading/address-check.ts).
+// Reports hosts that advertise the wrong address. To an operator, such a host looks as if a
+// firewall were blocking it, so these problems name the real cause.
+// membership/spreading/address-check.ts explains how a host finds out that its address is wrong.
 
 import { setting } from '../../base/setting.ts';
 import { isMemberAddress } from '../../network/wire/index.ts';
 import { type Address, type Diagnosis, hostOf, type NodeView, portOf } from '../../quorum/index.ts';
 import type { Problem } from '../context.ts';
 
-/** A whole fleet may have the same mistake. */
+/** The most hosts that we report, since a whole fleet may have made the same mistake. */
 const NAMED_MAX = 8;
 
+/**
+ * Returns a problem for each host, including this one, that says that it can't be reached at its
+ * advertised address. `source` is where that host's packets really come from. We learn it by
+ * gossip, so we validate it first.
+ */
 export function addressProblems({ misaddressed }: Diagnosis): Problem[] {
   return misaddressed
     .filter(({ source }) => isMemberAddress(source))
@@ -20,7 +26,10 @@ export function addressProblems({ misaddressed }: Diagnosis): Problem[] {
     }));
 }
 
-/** Our address works, but `alternative` is the one that leads to the seeds. */
+/**
+ * Reports that we advertise one address, but reach our seeds from another. That other address is
+ * `alternative`, which is null if there is no such mismatch.
+ */
 export function routeProblems({ name, address }: NodeView, alternative: Address | null): Problem[] {
   if (alternative === null) return [];
   const [current, better] = [hostOf(address), hostOf(alternative)];
@@ -34,6 +43,9 @@ export function routeProblems({ name, address }: NodeView, alternative: Address 
   ];
 }
 
+/**
+ * Returns the message and the hint for a host that advertises `address`, but sends from `source`.
+ */
 function explain(name: string, address: Address, source: Address): Omit<Problem, 'code'> {
   const [host, port] = [hostOf(source), portOf(address)];
   const symptom = `${name} advertises ${address}, where it doesn't answer`;
@@ -46,7 +58,9 @@ function explain(name: string, address: Address, source: Address): Omit<Problem,
         "In a container, use the host's network. If the advertised address is right, check its firewall",
     };
   }
-  // NAT keeps the port of an outgoing packet unless some other flow still occupies it.
+  // The IP address is right, so it's the port that doesn't reach the agent. NAT normally keeps the
+  // source port of an outgoing packet, and only changes it if another flow still occupies that
+  // port. That is why we suspect a stale conntrack entry.
   return {
     message: `${symptom}: NAT there has a stale conntrack entry, or doesn't forward that UDP port`,
     hint:

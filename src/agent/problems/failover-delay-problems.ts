@@ -1,9 +1,17 @@
-// Tells the operator what the failover delay (R13) is holding up, and until when.
+// Tells the operator what the failover delay is holding up, and until when.
+//
+// The *failover delay* (R13) is extra time that an operator adds to every lease, so that services
+// survive a short network outage. The price is that the voters wait that much longer before they
+// replace a silent host.
 
 import { exactDuration, timeOfDay } from '../../base/time.ts';
 import type { FailoverDelayView } from '../../quorum/index.ts';
 import type { Problem } from '../context.ts';
 
+/**
+ * Returns the problems that the delay causes or hides: silent hosts that can't be replaced yet, our
+ * own lease if only the delay keeps it alive, and the wait after `quorate voters recover`.
+ */
 export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): Problem[] {
   if (failoverDelay === null || failoverDelay.longestMs === 0) return [];
   const { isLivingOffDelay, isHeardByMajority, leaseLeftMs, silent, recoversInMs } = failoverDelay;
@@ -49,6 +57,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
   return problems;
 }
 
+/** Formats the moment `inMs` from now, both as a time of day and as a duration. */
 function deadlineText(inMs: number): string {
   return `at ${timeOfDay(Date.now() + inMs)}, in ${exactDuration(inMs)}`;
 }

@@ -8,9 +8,10 @@ import { pidOf } from '../../base/process-id.ts';
 import type { Problem } from '../context.ts';
 import type { ProgramHolder } from '../leases/registry.ts';
 
-/** How many leases a program may be silent for before we report it. */
+/** We report a program once it has been silent for this many times the length of a lease. */
 const SILENT_LEASES_MAX = 3;
 
+/** Returns a problem for each of `holders` that has not renewed its lock for too long. */
 export function holderProblems(holders: readonly ProgramHolder[], leaseMs: number): Problem[] {
   return holders
     .filter(({ silentMs }) => silentMs >= SILENT_LEASES_MAX * leaseMs)

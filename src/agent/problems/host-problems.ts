@@ -1,5 +1,5 @@
-// Problems that are local to this host: its disk, settings that aren't in effect, and a recent
-// reset.
+// Finds the problems that concern only this host: a failing disk, settings that aren't in effect, a
+// recent reset, and an upgrade that still needs a restart.
 
 import { statSync } from 'node:fs';
 import { isLongerProfile, type ProfileName } from '../../base/pure/timings.ts';
@@ -10,23 +10,28 @@ import type { Problem } from '../context.ts';
 import type { DiskTrouble } from '../state/store.ts';
 
 /**
- * Written just before a service with `or-reboot` resets this host (services/systemd/reset.ts). It
- * has three lines: the id of the boot that is ending, the time, and the reason.
+ * The file that is written just before a service with `or-reboot` resets this host
+ * (services/systemd/reset.ts). It has three lines: the id of the boot that is ending, the time, and
+ * the reason.
  */
 const RESET_FILE = '/var/log/quorate-reset';
 
 /**
- * The package touches this file when it has installed a new version (host/usr/lib/quorate/setup).
+ * The package's setup script touches this file when it has installed a new version
+ * (host/usr/lib/quorate/setup).
  */
 const UPGRADE_FILE = '/run/quorate-upgraded';
 
 export interface HostFacts {
-  /** The disk of the state directory, if there is one. */
+  /** The state directory and the condition of its disk. Null if this agent stores no state. */
   readonly disk: { readonly directory: string; readonly trouble: DiskTrouble | null } | null;
+  /** Whether the last attempt to reload the settings was rejected. */
   readonly hasReloadFailed: boolean;
+  /** The timing profile in this host's settings, and the one that the cluster really uses. */
   readonly profile: { readonly configured: ProfileName; readonly used: ProfileName };
 }
 
+/** Returns the problems with this host's disk and with its settings. */
 export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): readonly Problem[] {
   const { directory, trouble } = disk ?? {};
   const problems: Problem[] = [];
@@ -50,8 +55,9 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
       hint: `check the directory (ls -la ${directory}) and its disk (journalctl -k). If it does not recover, restart this host`,
     });
   }
-  // Otherwise a typo made today would go unnoticed until it keeps the agent from starting at the
-  // next boot. The reason stays in the log: it may quote a password, and every host shows problems.
+  // If we didn't report a failed reload, a typo made today would go unnoticed until it keeps the
+  // agent from starting at the next boot. We leave the reason in the log, because it may quote a
+  // password, and problems are shown on every host.
   if (hasReloadFailed) {
     problems.push({
       code: 'settings-refused',
@@ -60,7 +66,9 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
       hint: 'see why, on that host: quorate config check. If that finds nothing, look for "not reloaded" in the agent\'s log. Then reload again',
     });
   }
-  // A shorter setting is no problem. After `quorate profile`, every host has one.
+  // We don't report a configured profile that is shorter than the cluster's. That is the normal
+  // state of every host after an operator has lengthened the cluster's profile with `quorate
+  // profile`.
   if (isLongerProfile(profile.configured, profile.used)) {
     problems.push({
       code: 'profile-differs',
@@ -76,7 +84,9 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
 }
 
 /**
- * Reports a reset until the agent is restarted. `earlierBoot` is the boot id of its previous run.
+ * Returns a problem if quorate reset this host during the boot in which the agent last ran.
+ * `previousBootId` is the boot id of that run. After one more restart of the agent, the two boot
+ * ids are equal, and the problem disappears.
  */
 export function hostResetProblems(
   earlierBoot: string | null,
@@ -98,8 +108,9 @@ export function hostResetProblems(
 }
 
 /**
- * Call this at startup. The result reports an upgrade that was installed since then, but held back
- * the restart. Otherwise the only trace of that would be a warning in the output of apt.
+ * Returns a function that reports whether a new version has been installed since this call, so call
+ * this at startup. The setup script doesn't restart the agent when that would be unsafe. Without
+ * this problem, the only trace of the unfinished upgrade would be a warning in the output of apt.
  */
 export function watchUpgrades(path = UPGRADE_FILE): () => readonly Problem[] {
   const upgradedAtMs = (): number | undefined => statSync(path, { throwIfNoEntry: false })?.mtimeMs;

@@ -10,19 +10,26 @@ import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from 'nod
 import { join } from 'node:path';
 import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
 
-/** Never deleted. A process that already had it open would lock a file that nobody else can see. */
+/**
+ * The file that we lock. The agent never deletes it, because a process that already had it open
+ * would then lock the deleted file, while the next agent would create and lock a new one.
+ */
 const LOCK_FILE = 'lock';
 
 export interface StateLock {
   /** Why the directory could not be locked. Null if it is locked. */
   readonly warning: string | null;
-  /** Call this last, because another agent can take over the directory at once. */
+  /**
+   * Unlocks the directory. Call this after the last write, because another agent can take over at
+   * once.
+   */
   release(): void;
 }
 
 /**
- * `dir` must exist. Throws `state-locked` if another agent is using it, and `state-unwritable` if
- * it can't be locked.
+ * Locks the existing directory `dir`. Throws `state-locked` if another agent is using it, and
+ * `state-unwritable` if it can't be locked. On systems other than Linux, a missing `flock` program
+ * only results in a warning.
  */
 export async function acquireLock(dir: string): Promise<StateLock> {
   const path = join(dir, LOCK_FILE);
@@ -64,10 +71,14 @@ export async function acquireLock(dir: string): Promise<StateLock> {
   }
 }
 
+/** `held` means that another process has the lock, and `missing` that `flock` isn't installed. */
 type LockResult =
   | { readonly kind: 'locked' | 'held' | 'missing' }
   | { readonly kind: 'failed'; readonly reason: string };
 
+/**
+ * Runs `flock` on an open file, which the child sees as descriptor 3. Doesn't wait for the lock.
+ */
 function lockFile(file: number): Promise<LockResult> {
   return new Promise((resolve) => {
     const child = spawn('flock', ['-n', '3'], { stdio: ['ignore', 'ignore', 'pipe', file] });
@@ -92,7 +103,8 @@ function lockFile(file: number): Promise<LockResult> {
   });
 }
 
-// The process id only serves to improve an error message, so a failed write doesn't matter.
+// Writes our process id into the lock file. The id only serves to improve the error message of a
+// second agent, so we ignore a failed write.
 function writeOwner(file: number): void {
   try {
     ftruncateSync(file);

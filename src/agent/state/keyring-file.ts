@@ -1,6 +1,7 @@
-// Reads and writes key files: the keyring in the state directory, and files that are copied
-// between hosts. Both have the same format (network/encryption/keyring.ts), and files that every
-// user can read are rejected. keys/choose-keys.ts decides which file is used.
+// Reads and writes key files. There are two kinds: the *keyring* in the state directory, which the
+// agent updates when the cluster's keys change, and the files that operators copy between hosts.
+// Both have the same format (network/encryption/keyring.ts). keys/choose-keys.ts decides which file
+// is used.
 
 import { closeSync, constants, fstatSync, openSync, readFileSync, writeFileSync } from 'node:fs';
 import { dirname, join, resolve } from 'node:path';
@@ -9,11 +10,14 @@ import { Key, Keyring, keyIdText } from '../../network/encryption/index.ts';
 import { makeDirectories } from './directory.ts';
 import { replaceDurably, SYSTEM_FILES } from './store.ts';
 
-/** Not a `.json` file, so that `rm DIR/*.json` deletes the state but keeps the key. */
+/**
+ * The name of the keyring in the state directory. It doesn't end in `.json`, so that `rm
+ * DIR/*.json` deletes the state but keeps the key.
+ */
 const KEYRING_FILE = 'key';
 /** The state directory of the agent that systemd starts. */
 export const STATE_DIR = '/var/lib/quorate';
-/** The default location of the first key. */
+/** Where an agent looks by default for the key that it needs at its first start. */
 export const DEFAULT_KEY_FILE = '/etc/quorate/key';
 
 const FILE_BYTES_MAX = 64 * 1024;
@@ -22,11 +26,14 @@ export function keyringPath(stateDir: string): string {
   return join(stateDir, KEYRING_FILE);
 }
 
-/** Returns null if the file does not exist. Throws `key-unusable`. */
+/**
+ * Reads a key file of either kind, and returns null if it does not exist. Throws `key-unusable` if
+ * the file is unreadable or malformed, or if every user of this host has access to it.
+ */
 export function readKeyring(path: string): Keyring | null {
   let file: number;
   try {
-    // Opening a FIFO would block forever.
+    // Without O_NONBLOCK, opening a FIFO would block forever.
     file = openSync(path, constants.O_RDONLY | constants.O_NONBLOCK);
   } catch (thrown) {
     if (errnoOf(thrown) === 'ENOENT') return null;
@@ -63,7 +70,10 @@ export function readKeyring(path: string): Keyring | null {
   }
 }
 
-/** Resolves when the file is on disk. Throws `state-unwritable`. */
+/**
+ * Replaces the keyring in the state directory, and resolves once it is on disk. Throws
+ * `state-unwritable`.
+ */
 export async function writeKeyring(stateDir: string, keyring: Keyring): Promise<void> {
   const path = keyringPath(stateDir);
   try {
@@ -106,7 +116,11 @@ export function makeKeyFile(path: string, key = Key.generate()): string {
 const REPLACE_HINT =
   'copy the file from a host of the cluster, or create a new one: quorate key new FILE';
 
-/** A secret's files belong to root, so the mode alone would lock the agent out as well. */
+/**
+ * The hint for wrong permissions in Kubernetes. The files of a secret belong to root, so a stricter
+ * mode alone would lock out the agent too. `fsGroup` gives the files to a group that the agent is
+ * in.
+ */
 const KUBERNETES_HINT =
   "set defaultMode: 0440 on the secret volume, and fsGroup in the pod's securityContext. See: quorate help kubernetes";
 
@@ -114,6 +128,7 @@ function isInKubernetes(): boolean {
   return process.env.KUBERNETES_SERVICE_HOST !== undefined;
 }
 
+/** Returns the hint for a key file that every user can read. */
 function permissionsHint(path: string, owner: number): string {
   if (isInKubernetes()) return KUBERNETES_HINT;
   const uid = process.getuid?.();
@@ -122,6 +137,7 @@ function permissionsHint(path: string, owner: number): string {
     : `ask its owner to run: chmod o= ${path}. ${credentialHint(path)}`;
 }
 
+/** Returns the hint for a key file that the agent isn't allowed to read. */
 function accessHint(path: string): string {
   if (isInKubernetes()) return KUBERNETES_HINT;
   return `let the agent's user or group read it. ${credentialHint(path)}`;

@@ -1,9 +1,16 @@
-// Describes one state in terms of the previous one, for the state log (state-log.ts).
+// Computes and applies *patches*, which describe a state by how it differs from the previous one.
+// The state log (state-log.ts) stores one patch for each write.
 //
 // States are immutable and share the parts that haven't changed, so we compare by identity and
-// never look inside those parts. Granting a lock serializes one assignment, however many others
-// there are. A patch knows nothing about the meaning of a field, so an older agent can replay a log
-// with fields that it has never heard of.
+// never look inside those parts. When a lock is granted, for example, the patch contains that one
+// assignment, however many others there are. Here is an example:
+//
+//   old:    { epoch: 1, locks: [a, b, c] }
+//   next:   { epoch: 1, locks: [a, x, c] }
+//   patch:  { fields: { locks: { items: [[0, 1], { value: x }, [2, 3]] } } }
+//
+// A patch knows nothing about the meaning of a field, so an older agent can replay a log with
+// fields that it has never heard of.
 
 export type Patch =
   | Replacement
@@ -12,9 +19,11 @@ export type Patch =
   /** An array, pieced together from new items and slices of the old one. */
   | { readonly items: readonly (Replacement | Slice)[] };
 
+/** A new value, stored in full. */
 interface Replacement {
   readonly value: unknown;
 }
+/** A range of the old array that is kept. `end` is exclusive. */
 type Slice = [start: number, end: number];
 
 /**
@@ -23,6 +32,7 @@ type Slice = [start: number, end: number];
  */
 const LOOKAHEAD_ITEMS = 256;
 
+/** Returns a patch that turns `old` into `next`. An object whose keys differ is stored in full. */
 export function createPatch(old: unknown, next: unknown): Patch {
   if (Array.isArray(old) && Array.isArray(next)) return { items: itemsOf(old, next) };
   if (!isObject(old) || !isObject(next) || !haveSameKeys(old, next)) return { value: next };
@@ -33,7 +43,7 @@ export function createPatch(old: unknown, next: unknown): Patch {
   };
 }
 
-/** Throws if the patch doesn't fit `old`. */
+/** Returns the result of patching `old`, which isn't modified. Throws if the patch doesn't fit. */
 export function applyPatch(old: unknown, patch: Patch): unknown {
   if ('value' in patch) return patch.value;
   if ('items' in patch && Array.isArray(old)) {
@@ -49,7 +59,10 @@ export function applyPatch(old: unknown, patch: Patch): unknown {
   throw new Error('the patch does not fit the state');
 }
 
-/** Our arrays are sorted, so the items that remain are in the same order as before. */
+/**
+ * Describes `next` as slices of `old` and new items. We only search forward in `old`, because our
+ * arrays are sorted, so the items that remain keep their order.
+ */
 function itemsOf(old: readonly unknown[], next: readonly unknown[]): (Replacement | Slice)[] {
   const items: (Replacement | Slice)[] = [];
   let oldIndex = 0;
@@ -73,13 +86,14 @@ function itemsOf(old: readonly unknown[], next: readonly unknown[]): (Replacemen
   return items;
 }
 
+/** Whether the JSON of both objects would have the same keys, in the same order. */
 function haveSameKeys(a: Record<string, unknown>, b: Record<string, unknown>): boolean {
   const aKeys = storedKeys(a);
   const bKeys = storedKeys(b);
   return aKeys.length === bKeys.length && aKeys.every((key, i) => key === bKeys[i]);
 }
 
-/** JSON leaves out fields that are undefined. */
+/** Returns the keys that JSON would store, which are those whose values aren't undefined. */
 function storedKeys(object: Record<string, unknown>): string[] {
   return Object.keys(object).filter((key) => object[key] !== undefined);
 }

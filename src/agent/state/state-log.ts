@@ -1,4 +1,5 @@
-// The format of the log that follows the snapshot in the state file: one record for each write.
+// Encodes and replays the log that follows the snapshot in the state file (state-file.ts). Each
+// write adds one *record*, which holds a patch to the previous state (patch.ts) and a checksum.
 //
 // Most logs drop a last record that fails its checksum, on the theory that a crash interrupted the
 // write. We can't. Suppose voter A writes a promise, sends it, and a bit of that record flips
@@ -9,7 +10,8 @@
 // To that end the log is written out in advance, filled with tabs, and records overwrite them.
 // Disks write whole sectors, in any order, so an interrupted write leaves a record in which some
 // sector is still all tabs, with no other record after it. Damage produces zeros, ones or noise,
-// but not a sector of tabs. We drop a record in the first case, and reject the file in all others.
+// but not a sector of tabs. So we drop an invalid record if it looks like an interrupted write, and
+// otherwise reject the file.
 //
 // Each record starts on a block of its own, so a write never touches a block that holds an earlier
 // promise. And because the file's size never changes, truncation is always detected, and the file
@@ -23,22 +25,29 @@ export const BLOCK_BYTES = 4096;
 /** The smallest unit that a disk writes either completely or not at all. */
 export const SECTOR_BYTES = 512;
 
-/** JSON.stringify never emits a raw tab, and tools such as jq skip it as white space. */
+/**
+ * Fills the unused part of the log. JSON.stringify never emits a raw tab, and tools such as jq skip
+ * it as white space.
+ */
 const UNUSED = '\t';
 const UNUSED_SECTOR = UNUSED.repeat(SECTOR_BYTES);
 
-/** JSON.stringify emits no raw line breaks either, so these can't occur inside a record. */
+/**
+ * The delimiters of a record. They can't occur inside one, because JSON.stringify emits no raw line
+ * breaks.
+ */
 const RECORD_START = '\n{';
 const RECORD_END = '}\n';
 const RECORD_HEADER = /^\n\{"bytes":(\d+),"sha256":"([0-9a-f]{64})","record":/;
 
-/** Later versions may add fields. */
+/** The content of a record. Later versions may add fields. */
 interface RecordBody {
   readonly patch: Patch;
 }
 
 /** The end of a log, which is all that we need to know in order to add a record. */
 export interface LogHead<State> {
+  /** The state after the last record, which the next patch is relative to. */
   readonly state: State;
   /**
    * The checksum of the last record, or of the snapshot. The next record's checksum covers it, so a
@@ -69,7 +78,10 @@ export type Replayed<State> =
   | { readonly kind: 'state'; readonly state: State }
   | { readonly kind: 'damaged'; readonly offset: number };
 
-/** Applies the records that follow `snapshot` in the text of a state file. */
+/**
+ * Applies the records that follow `snapshot` in the text of a state file. Returns the final state,
+ * or the offset of the first damaged record.
+ */
 export function replayLog<State>(file: string, snapshot: LogHead<State>): Replayed<State> {
   let { state, sha256, offset } = snapshot;
   while (offset < file.length) {
@@ -91,6 +103,7 @@ export function replayLog<State>(file: string, snapshot: LogHead<State>): Replay
   return { kind: 'state', state };
 }
 
+/** A record whose checksum has not been verified yet. */
 interface UncheckedRecord {
   readonly sha256: string;
   readonly body: string;
@@ -98,6 +111,7 @@ interface UncheckedRecord {
   readonly bytes: number;
 }
 
+/** Parses the record at the start of `text`, or returns null if there is no record header. */
 function parseRecord(text: string): UncheckedRecord | null {
   const match = RECORD_HEADER.exec(text);
   if (match === null) return null;
@@ -106,26 +120,40 @@ function parseRecord(text: string): UncheckedRecord | null {
   return { sha256, body: text.slice(header.length, bodyEnd), bytes: bodyEnd + RECORD_END.length };
 }
 
-/** Whether `rest`, which starts with no valid record, is unused or holds an interrupted write. */
+/**
+ * Whether `tail`, which doesn't start with a valid record, is unused space or an interrupted write.
+ * False means that the log is damaged. `record` is what we could parse there, if anything.
+ */
 function isEndOfLog(rest: string, record: UncheckedRecord | null): boolean {
-  // A write only starts once the previous one is durable.
+  // A write only starts once the previous one is durable. So if another record follows, this one
+  // was once complete, and has been damaged since.
   const hasLaterRecord = rest.includes(RECORD_START, 1);
   if (hasLaterRecord) return false;
+  // Without a header, the first sector must be unused: either no write began, or it missed that
+  // sector.
   if (record === null) return rest.startsWith(UNUSED_SECTOR);
 
   for (let offset = 0; offset < Math.min(record.bytes, rest.length); offset += SECTOR_BYTES) {
-    // If the record ends before the gap, it was written in full and its length is what's damaged.
+    // An unused sector within the record shows that the write was interrupted, unless the record's
+    // end comes before it. In that case the record was written in full, and the length in its
+    // header is damaged.
     if (rest.startsWith(UNUSED_SECTOR, offset)) return !rest.slice(0, offset).includes(RECORD_END);
   }
   return false;
 }
 
-/** The prefix ties the checksum to the file format, or to the previous record. */
+/**
+ * Returns the SHA-256 of `prefix` and `body`. The prefix is the format version for a snapshot, and
+ * the previous checksum for a record.
+ */
 export function checksumOf(prefix: string | number, body: string): string {
   return createHash('sha256').update(`${prefix} ${body}`).digest('hex');
 }
 
-/** Escapes all other characters, so that an index into the text is also an offset into the file. */
+/**
+ * Escapes every character that isn't printable ASCII, so that an index into the text is also an
+ * offset into the file.
+ */
 export function toAscii(json: string): string {
   return json.replace(
     /[^ -~]/g,
