@@ -1,4 +1,5 @@
-// The handlers of /v1/tags. The rules are in agent/tags.
+// The handlers for /v1/tags. agent/tags decides whether a change is allowed, and we convert its
+// refusals to HTTP errors.
 
 import type { TagRefusal } from '../agent/index.ts';
 import type { TagsJson } from '../api-types.ts';

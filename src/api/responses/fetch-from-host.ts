@@ -6,21 +6,22 @@ import type { MemberView } from '../../quorum/index.ts';
 import type { RouteContext } from '../handler.ts';
 import { HttpError } from '../http-error.ts';
 
-/** An unresponsive host must not hold up the whole response for long. */
+/** How long we wait for each host, so that an unresponsive one can't hold up the whole response. */
 const VIEW_TIMEOUT_MS = 1500;
 
 const BODY_LENGTH_MAX = 1024 * 1024;
 
 /**
- * How many reads from one listener without privileges may wait for other hosts at once. An agent
- * accepts 128 connections from its peers, so a host's three such listeners can't fill them all.
+ * How many reads from one unprivileged listener (a socket or port) may wait for other hosts at
+ * once. A host has up to three such listeners, so together they stay well below the 128 connections
+ * that an agent accepts from its peers.
  */
 const READS_AT_OTHER_HOSTS_MAX = 16;
 
 /**
- * Runs `read`, which asks other hosts, or throws an HttpError if this listener has too many such
- * reads under way. Their cost falls outside their turn, and largely on the other hosts, so the
- * queues (fair-queue.ts) can't limit it.
+ * Runs `read`, which asks other hosts. Throws an HttpError instead if the request is unprivileged
+ * and its listener has too many such reads under way. The queues of fair-queue.ts can't limit these
+ * reads, because they only measure the time until a read starts to wait for the network.
  */
 export async function askOtherHosts<T>(
   { queues: { atOtherHosts }, isUnprivileged }: RouteContext,
@@ -39,7 +40,10 @@ export async function askOtherHosts<T>(
   }
 }
 
-/** Returns undefined unless a valid answer arrives in time. */
+/**
+ * Sends a GET of `target` to another member, and returns its JSON answer. Returns undefined unless
+ * a successful answer that matches `schema` arrives in time.
+ */
 export async function fetchFromHost<T>(
   agent: AgentHandle,
   member: MemberView,

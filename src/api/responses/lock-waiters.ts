@@ -1,4 +1,5 @@
-// Only voters know which hosts are waiting for a lock. This validates a voter's answer.
+// Only voters know which hosts are waiting for a lock, so other hosts ask a voter for GET
+// /v1/locks. `parseWaiters` validates that answer, and extracts each lock's waiting hosts.
 
 import { list, object, orNull, text } from '../../base/schema.ts';
 import { LIMITS } from '../../quorum/index.ts';

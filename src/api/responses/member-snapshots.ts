@@ -1,9 +1,12 @@
-// The member list as bytes, shared by everybody who reads or watches it with the same filter.
+// Serializes and caches the member list. A *snapshot* is the JSON for GET /v1/members as bytes,
+// shared by all clients that read or watch the list with the same filter.
 //
-// A snapshot serves a reader if nothing has changed since it was taken, or if it was taken after
-// the reader asked. So states and tags are never older than the request, and a crowd that is
-// waiting for its turn shares one list even while the fleet keeps changing. Measurements change
-// all the time, so they don't count as a change, and a snapshot expires instead.
+// We reuse a snapshot if nothing has changed since it was taken, or if it was taken after the
+// request arrived. So states and tags are never older than the request, and clients that are
+// waiting in a queue share one snapshot even while the fleet keeps changing.
+//
+// *Measurements*, such as phi and the age of the last heartbeat, change all the time. They don't
+// count as a change, and a snapshot expires after a second instead.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { AgentHandle } from '../../agent/index.ts';
@@ -20,17 +23,19 @@ import {
   selectMembers,
 } from './views.ts';
 
-/** api.md promises this. */
+/** Snapshots expire after this long, because api.md promises that measurements are no older. */
 const MEASUREMENTS_AGE_MS_MAX = 1000;
-/** A client can make up a new filter for each request, so we only keep the newest snapshots. */
+/** How many snapshots we keep. We need a limit because each request can have a new filter. */
 const SNAPSHOTS_MAX = 32;
-/** Enough for a row with a few tags. */
+/** The buffer space that we reserve per member, which is enough for a row with a few tags. */
 const ROW_BYTES = 600;
+/** `LineBuilder` collects this much text before it encodes the text into its buffer. */
 const PENDING_CHARS_MAX = 16_384;
 /** Closes the array of members, and the document in which it is the last field. */
 const LIST_END = ']}';
 
 export interface Snapshot {
+  /** The fields of the document other than `members`. */
   readonly head: MembersHead;
   readonly ownState: OwnState;
   /** The whole document, on one line. */
@@ -40,7 +45,10 @@ export interface Snapshot {
   readonly takenAtMs: number;
 }
 
-/** What a list says about this agent. It can change with time alone, without a new revision. */
+/**
+ * What a snapshot says about this agent. We check it separately, because it can change without a
+ * new `view.revision`, for example when the lease runs out.
+ */
 interface OwnState {
   readonly sessionNumber: number;
   /** The state of the row that has our name, or null if there is none. */
@@ -52,10 +60,13 @@ interface OwnState {
 /** What a watcher remembers of a snapshot, in order to compare it with the next one. */
 export type SeenSnapshot = Omit<Snapshot, 'line'>;
 
-/** By agent, and then by filter, oldest first. */
+/** The cached snapshots of each agent, keyed by filter and ordered from oldest to newest. */
 const snapshots = new WeakMap<AgentHandle, Map<string, Snapshot>>();
 
-/** `askedAtMs` is a time from `performance.now()`. */
+/**
+ * Returns a snapshot of the members that match `filter`, from the cache if possible. `askedAtMs` is
+ * when the client asked for the list, by `performance.now()`.
+ */
 export function snapshotFor(
   agent: AgentHandle,
   filter: MembersFilter,
@@ -91,7 +102,10 @@ export function isNews(before: SeenSnapshot, after: SeenSnapshot): boolean {
   );
 }
 
-/** Cheap to compute, and right even if the node hasn't noticed yet that its lease is over (R3). */
+/**
+ * Returns this agent's current state. It is cheap to compute, and is right even if the lease has
+ * run out and the state machine hasn't noticed yet (R3).
+ */
 function ownStateOf(agent: AgentHandle): OwnState {
   const { view } = agent;
   const self = view.member(view.name, agent.nowMs(), agent.bootMs());
@@ -107,6 +121,7 @@ function isUnchanged({ head }: Snapshot, { view, events }: AgentHandle): boolean
   return head.revision === view.revision && head.eventId === events.lastId;
 }
 
+/** Returns the agent's cached snapshots by filter, after evicting expired and excess ones. */
 function recentSnapshots(agent: AgentHandle): Map<string, Snapshot> {
   const byFilter = snapshots.get(agent) ?? new Map<string, Snapshot>();
   snapshots.set(agent, byFilter);
@@ -119,7 +134,8 @@ function recentSnapshots(agent: AgentHandle): Map<string, Snapshot> {
 }
 
 function takeSnapshot(agent: AgentHandle, filter: MembersFilter): Snapshot {
-  // We read this first, so that a lease that ends while we build the list outdates the snapshot.
+  // We read our own state first. If the lease ends while we build the list, the snapshot then has
+  // the old state, and `isOwnStateCurrent` rejects it.
   const ownState = ownStateOf(agent);
   const takenAtMs = performance.now();
   const { view } = agent;
@@ -142,8 +158,9 @@ function takeSnapshot(agent: AgentHandle, filter: MembersFilter): Snapshot {
 }
 
 /**
- * Encodes text as it comes. If 10,000 strings were all kept until the end, they would outlive the
- * young generation, and each list would leave 20 MB of garbage.
+ * Builds a long line in a buffer, and encodes the text in batches as it is appended. If we kept the
+ * strings of 10,000 members until the end, they would survive V8's young-generation collections,
+ * and each list would leave 20 MB of garbage.
  */
 class LineBuilder {
   #buffer: Buffer;
@@ -174,16 +191,17 @@ class LineBuilder {
   }
 }
 
+/** The part of a member's JSON that we can reuse from one snapshot to the next. */
 interface RowText {
   /** The fields of `rowJson`, without braces. */
   readonly fields: string;
   /** The member's JSON from its opening brace up to the measurements, including `changedAt`. */
   readonly start: string;
-  /** `changedAt` only holds until somebody sets the clock. */
+  /** The wall clock's offset when we computed `changedAt`. It changes if the clock is set. */
   readonly wallOffsetMs: number;
 }
 
-/** Safe to cache, because a row that changes is replaced. */
+/** The text of each row. It can't go stale, because a row that changes becomes a new object. */
 const texts = new WeakMap<MemberRow, RowText>();
 
 function textOf(row: MemberRow, wallOffsetMs: number): RowText {
@@ -191,8 +209,8 @@ function textOf(row: MemberRow, wallOffsetMs: number): RowText {
   if (cached?.wallOffsetMs === wallOffsetMs) return cached;
   const fields = fieldsText(rowJson(row));
   const changedAt = fieldsText(changedAtJson(row.since + wallOffsetMs));
-  // `join` copies the pieces into one block of memory. A template would only link them, and every
-  // list would have to follow those links again. The slice shares that block.
+  // `join` copies the pieces into one flat string, whose memory the slice below shares. With a
+  // template literal, V8 would only link the pieces, and would follow the links for every list.
   const start = ['{', fields, ',', changedAt].join('');
   const text = { fields: start.slice(1, 1 + fields.length), start, wallOffsetMs };
   texts.set(row, text);
@@ -212,8 +230,8 @@ const MEASURED_LABELS = Object.entries<(measured: Measurements) => Scalar>(MEASU
 );
 
 /**
- * Returns the third part of `memberJson`, with a comma before each field. It can't be cached, and
- * `JSON.stringify` would make a list noticeably slower.
+ * Returns a member's measurements as JSON fields, with a comma before each. They change too often
+ * to be cached, and we format them by hand because `JSON.stringify` is noticeably slower.
  */
 function measurementsText(measured: Measurements): string {
   let text = '';

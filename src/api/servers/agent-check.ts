@@ -13,19 +13,23 @@ import type { Bind } from '../../settings/agent-options.ts';
 import { logOrRethrow } from '../http-error.ts';
 import { isQuorate } from '../responses/views.ts';
 
-/** HAProxy sends its line right after connecting, so we needn't wait long. */
+/** How long we wait for the optional line, which HAProxy sends right after it connects. */
 const REQUEST_TIMEOUT_MS = 100;
-/** A load balancer needs one connection per check. */
+/** The most connections that we accept at once. A load balancer needs only one per check. */
 const CONNECTIONS_MAX = 256;
 /**
- * How long a new holder waits before it reports itself as up. Load balancers may not have noticed
- * yet that the old holder is down, and would send traffic to both. The manual has HAProxy timings
- * to match.
+ * How long a lock's new holder waits before it reports itself as up. A load balancer that hasn't
+ * noticed yet that the old holder is down would otherwise send traffic to both. With the timings
+ * that monitor.md recommends, HAProxy notices within 2 seconds.
  */
 export const TAKE_OVER_MS = 2500;
-/** At 0 % HAProxy would drain the host, and a busy cluster would drain all of its hosts at once. */
+/**
+ * The lowest weight that we report. HAProxy drains a host at 0 %, so without this floor a busy
+ * cluster would have all of its hosts drained at once.
+ */
 const WEIGHT_MIN_PERCENT = 10;
 
+/** The TCP server behind `--agent-check`. */
 export class AgentCheck {
   readonly #agent: AgentHandle;
   readonly #server: Server;
@@ -39,7 +43,8 @@ export class AgentCheck {
     this.#server = createServer((socket) => this.#answer(socket));
     this.#server.maxConnections = CONNECTIONS_MAX;
     this.#unsubscribe = agent.events.subscribe(({ type }) => {
-      // Going through our locks for each host of a mass failure could take as long as the lease.
+      // We skip member events. A mass failure causes one for each host, and going through our locks
+      // for every one of them could take as long as the lease.
       if (!type.startsWith('member-')) this.#trackHeldLocks();
     });
   }
@@ -83,6 +88,7 @@ export class AgentCheck {
     });
   }
 
+  /** Returns the answer to a check. The text after `#` is a description that HAProxy displays. */
   #lineFor(request: string): string {
     const { view } = this.#agent;
     const self = view.member(view.name, this.#agent.nowMs());
@@ -95,8 +101,8 @@ export class AgentCheck {
     if (lock !== undefined && !this.#hasHeldLongEnough(lock)) {
       return lock === LEADER_LOCK ? 'down #not-the-leader' : 'down #lock-not-held';
     }
-    // `drain` lets open connections finish, and `ready` cancels it. A lock's holder never drains,
-    // because no other host can take its requests until the lock has moved.
+    // `drain` lets open connections finish, and `ready` cancels a drain. A check for a lock never
+    // gets `drain`, because no other host can take the requests until the lock has moved.
     return lock === undefined && self.drained !== null ? 'up drain' : 'ready up 100%';
   }
 
@@ -109,8 +115,8 @@ export class AgentCheck {
   }
 
   /**
-   * Records when this host acquired each lock. It also runs on events, so that TAKE_OVER_MS counts
-   * from the takeover rather than from the first check.
+   * Updates `#heldSince` from the locks that this host holds now. We call this on events as well as
+   * on checks, so that TAKEOVER_DELAY_MS counts from the takeover rather than from the first check.
    */
   #trackHeldLocks(): void {
     const { view } = this.#agent;
@@ -123,8 +129,9 @@ export class AgentCheck {
 }
 
 /**
- * HAProxy multiplies the configured weight by this and rounds down. With its default weight of 1,
- * anything below 100 % drains the host, which is why a load balancer has to ask for weights.
+ * Returns the weight to report for a host with this load. HAProxy multiplies the configured weight
+ * by the percentage and rounds down, so with its default weight of 1, anything below 100 % drains
+ * the host. That is why only the `load` check gets a reduced weight.
  */
 function weightPercent(load: number | null): number {
   return Math.max(WEIGHT_MIN_PERCENT, 100 - Math.round(load ?? 0));

@@ -1,5 +1,6 @@
-// Caps the memory that the clients of one listener can tie up by not reading their answers. When the
-// unread answers add up to too much, we disconnect whoever is waiting for the oldest one.
+// Caps the memory that the clients of one socket or port can tie up by not reading their responses.
+// Each unsent buffer has a *hold* for every connection that it was written to. When the buffers add
+// up to too much, we disconnect the clients that hold the oldest one.
 
 import type { Duplex } from 'node:stream';
 
@@ -11,13 +12,13 @@ const SMALL_BUFFER_BYTES = 4096;
 
 interface HeldBuffer {
   readonly bytes: number;
-  /** There are several if the buffer is a member list that readers share. It only counts once. */
+  /** The holds on this buffer. A member list that readers share has several, but counts once. */
   readonly holds: Set<{ readonly connection: Duplex }>;
 }
 
 export class BufferLimit {
   readonly #bytesMax: number;
-  /** Oldest first. */
+  /** The buffers that count against the limit, by the key passed to `hold`, oldest first. */
   readonly #buffers = new Map<object, HeldBuffer>();
   #bytes = 0;
 
@@ -58,7 +59,10 @@ export class BufferLimit {
     this.#bytes -= buffer.bytes;
   }
 
-  /** The newest buffer always stays, so that even a list that exceeds the limit can be read. */
+  /**
+   * Drops the oldest buffers, and closes their connections, until we are within the limit. The
+   * newest buffer always stays, so that even a member list that exceeds the limit can be read.
+   */
   #makeRoom(): void {
     for (const [key, buffer] of this.#buffers) {
       if (this.#bytes <= this.#bytesMax || this.#buffers.size === 1) return;

@@ -1,9 +1,10 @@
 // Keeps other websites from reading the API through an operator's browser.
 //
-// Any page can make a browser send requests to this agent, but the `Origin` header gives that away.
-// To get around it, an attacker can point their own domain at our address (DNS rebinding), and then
-// only the `Host` header shows it. So we accept only hosts that an outsider can't register: IP
-// addresses, short names, local domains, and the names that the operator has allowed.
+// Any page can make a browser send requests to this agent, but we can recognize those by their
+// `Origin` header. An attacker can get around that check by pointing their own domain at our
+// address (DNS rebinding), and then only the `Host` header reveals the attack. So we accept only
+// host names that an outsider can't register: IP addresses, names without a dot, local domains,
+// this machine's own name, and the names that the operator has allowed.
 
 import type { IncomingHttpHeaders } from 'node:http';
 import { hostname } from 'node:os';
@@ -12,7 +13,10 @@ import { HttpError, quoteUntrusted } from '../http-error.ts';
 /** Domains of local networks, which cannot be registered publicly. */
 const LOCAL_DOMAIN = /\.(localhost|local|internal|lan|home\.arpa)$/;
 
-/** Throws an HttpError for a foreign host or origin. `names` are the extra DNS names to allow. */
+/**
+ * Throws an HttpError unless the request's `Host` is one that we accept, and its `Origin`, if any,
+ * is that same host. `allowedNames` are the DNS names that the operator has allowed.
+ */
 export function refuseOtherOrigins(
   { host = '', origin }: IncomingHttpHeaders,
   names: readonly string[],

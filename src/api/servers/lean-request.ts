@@ -2,7 +2,7 @@
 
 import { IncomingMessage } from 'node:http';
 
-/** The headers that we or Node's server look at. Add a name here before you read another one. */
+/** The headers that we or Node's server use. To read another header, add its name here first. */
 const USED_HEADERS = /^(connection|content-length|expect|host|origin|te|transfer-encoding)$/i;
 
 type AddHeaderLine = (name: string, value: string, headers: object) => void;
@@ -17,7 +17,10 @@ const { _addHeaderLine: addHeaderLine } = IncomingMessage.prototype as unknown a
  * kilobytes. With a thousand connections, that adds up to 300 MB.
  */
 export class LeanRequest extends IncomingMessage {
-  /** Node calls this undocumented method for each header. If it stops, we merely keep them all. */
+  /**
+   * Stores a header if we use it. Node calls this undocumented method for each header. If a later
+   * version of Node stops doing so, requests still work, and only use more memory.
+   */
   _addHeaderLine(name: string, value: string, headers: object): void {
     if (USED_HEADERS.test(name)) addHeaderLine.call(this, name, value, headers);
   }

@@ -1,13 +1,14 @@
-// Stands between a client's socket and Node's HTTP parser, and passes the input on in small slices.
+// Sits between a client's socket and Node's HTTP parser, and passes the input on in small slices.
 //
-// Left alone, Node parses whatever it can read in one go, and creates objects for every request and
+// By default, Node parses whatever it can read in one go, and creates objects for every request and
 // for every piece of a body. One read can hold thousands of requests, and a thousand clients can
 // send at the same moment, which would stall the agent for longer than its lease.
 //
-// So a connection waits in its listener's `ParseQueue` for each slice, and a slice ends where the
-// headers of a request end. That lets the server suspend the input as soon as it sees a request
-// that it can't answer yet. Whatever else the client has sent stays in the kernel, and the client's
-// writes block. fair-queue.ts takes over from here, and decides when each request is answered.
+// So a connection waits for each *slice* in the `ParseQueue` of its listener (the socket or port
+// that accepted it). A slice is a few lines long, and never goes past the end of a request's
+// headers. That lets the server suspend the input as soon as it sees a request that it can't answer
+// yet. Whatever we haven't read stays in the kernel, and the client's writes block. Once a request
+// is parsed, fair-queue.ts decides when it is answered.
 
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
@@ -17,15 +18,17 @@ import { withSmallReads } from './small-reads.ts';
 /** Each listener may spend this long on parsing in one turn of the event loop. */
 const PARSE_MS_PER_TURN = 1;
 /**
- * The parser's work grows with the lines rather than the bytes, because every header and every
- * piece of a chunked body takes a line. This many are enough for a browser's request.
+ * The most lines in a slice, which is enough for a browser's request. We count lines rather than
+ * bytes because the parser does work for every header and every piece of a chunked body, and each
+ * of those takes a line.
  */
 const SLICE_LINES_MAX = 32;
 const NEWLINE = 0x0a;
 /**
- * A stream stops writing once this much is waiting for room in the kernel. Each waiting line costs
- * about 2 kB, however short it is. Node's default of 16 kB would let hundreds of keep-alives pile
- * up on each connection, and discarding them all when the clients leave would take seconds.
+ * The high-water mark for output. A streaming response stops writing once this much is waiting for
+ * room in the kernel. Each waiting line costs about 2 kB, however short it is. Node's default of 16
+ * kB would let hundreds of keep-alives pile up on each connection, and discarding them all when the
+ * clients leave would take seconds.
  */
 const PENDING_BYTES_MAX = 256;
 
@@ -39,17 +42,18 @@ export interface Pacing {
   readonly bufferLimit: BufferLimit;
 }
 
-/** What the HTTP server gets instead of the socket. Output passes straight through. */
+/** The stream that the HTTP server uses in place of the client's socket. Output isn't paced. */
 export class PacedConnection extends Duplex {
   readonly #socket: Socket;
   readonly #pacing: Pacing;
-  /** The rest of the last chunk that we read. We read the next one once this is empty. */
+  /** The unparsed part of the last chunk. We read the next chunk only once this is empty. */
   #unparsed: Buffer = Buffer.alloc(0);
   #isSuspended = false;
 
   constructor(accepted: Socket, pacing: Pacing) {
     super({ writableHighWaterMark: PENDING_BYTES_MAX });
-    // The BufferLimit adds a listener for each unread chunk, and a stream can have over ten.
+    // The BufferLimit adds a `close` listener for each unsent chunk. A streaming response can have
+    // more than ten of those, at which Node would warn of a leak.
     this.setMaxListeners(0);
     const socket = withSmallReads(accepted, pacing.readBytes, (chunk) => {
       this.#unparsed = chunk;
@@ -104,7 +108,7 @@ export class PacedConnection extends Duplex {
     return this.readable && this.writable && !this.isPaused() && !this.#isSuspended;
   }
 
-  /** Writes like any stream, and counts the chunk as held until the kernel has taken it. */
+  /** Writes a chunk, and counts it against the BufferLimit until the kernel has accepted it. */
   override write(
     chunk: Buffer | string,
     encoding?: BufferEncoding | WriteCallback,
@@ -129,7 +133,7 @@ export class PacedConnection extends Duplex {
     this.end(() => this.destroy());
   }
 
-  // The rest is what every Duplex has to implement.
+  // The remaining methods implement Duplex.
 
   /** Does nothing, because the `ParseQueue` decides when we push. */
   override _read(): void {}

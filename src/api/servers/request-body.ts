@@ -5,12 +5,12 @@ import type { IncomingMessage } from 'node:http';
 import { HttpError } from '../http-error.ts';
 
 /**
- * Returns a request's body, or null if the client disconnects. A body that is too large is cut off
- * one byte beyond `bytesMax`, and `decodeBody` then refuses it.
+ * Returns a request's body, or null if the client disconnects. A body that is too large is
+ * truncated to `bytesMax + 1` bytes, so that `decodeBody` refuses it.
  */
 export function readBody(request: IncomingMessage, bytesMax: number): Promise<Buffer | null> {
-  // We copy the pieces into one buffer, because a client can send a piece for every byte. The
-  // buffer isn't taken from Node's pool, because it would keep all of the pool's slab in memory.
+  // We copy the chunks into one buffer, because a client could send every byte as its own chunk.
+  // `allocUnsafeSlow` avoids Node's buffer pool, where a small buffer keeps a whole slab in memory.
   const body = Buffer.allocUnsafeSlow(Math.min(announcedBytes(request), bytesMax + 1));
 
   return new Promise((resolve) => {
@@ -19,7 +19,8 @@ export function readBody(request: IncomingMessage, bytesMax: number): Promise<Bu
       if (bytes < body.length) chunk.copy(body, bytes);
       bytes += chunk.length;
       if (bytes > bytesMax) resolve(body);
-      // Discard the rest, within reason, so that the client gets to read our response.
+      // We keep reading an oversized body for a while, so that the client can finish sending it and
+      // read our error response.
       if (bytes > 16 * bytesMax) request.destroy();
     });
     request.on('end', () => resolve(body.subarray(0, bytes)));
@@ -28,13 +29,13 @@ export function readBody(request: IncomingMessage, bytesMax: number): Promise<Bu
   });
 }
 
-/** Returns the size of a body according to its headers. A chunked body can have any size. */
+/** Returns the size of a body according to its headers, or infinity if the body is chunked. */
 function announcedBytes({ headers }: IncomingMessage): number {
   if (headers['transfer-encoding'] !== undefined) return Number.POSITIVE_INFINITY;
   return Number(headers['content-length'] ?? 0);
 }
 
-/** Drops whatever body a read has, so that it doesn't pile up, and returns an empty one. */
+/** Discards a request's body as it arrives, so that it doesn't pile up. Returns an empty body. */
 export function discardBody(request: IncomingMessage): Buffer {
   request.resume();
   return Buffer.alloc(0);

@@ -1,16 +1,17 @@
-// Makes a socket that a server has accepted read only a few kilobytes at a time.
+// Limits how much Node reads at a time from a socket that a server has accepted.
 //
 // Node normally reads 64 KiB at once, and another 64 KiB after it was told to pause. A thousand
 // clients could thus make us hold 130 MB before we have looked at a single request. The `onread`
 // option of `net.Socket` avoids that, but `net.Server` has no way to pass it on. So we move the
-// connection's handle to a socket of our own. This is the only place where the API relies on
-// something that Node doesn't document, and test/api/floods.test.ts fails if it stops working.
+// connection's handle to a socket of our own. Node doesn't document this use of handles, and
+// test/api/floods.test.ts fails if it stops working.
 
 import { Socket, type SocketConstructorOpts } from 'node:net';
 
 /**
  * Returns a socket that replaces `accepted`. It passes a chunk of at most `bytesMax` to `onChunk`,
- * and then reads nothing more until it is resumed. The next chunk overwrites that one.
+ * and then reads nothing more until it is resumed. All chunks share one buffer, so finish with a
+ * chunk before you resume the socket.
  */
 export function withSmallReads(
   accepted: Socket,
