@@ -2,7 +2,7 @@
 //
 // Taking and releasing a lock is two requests, and setting up a connection for each costs the agent
 // more than answering them. The agent also accepts only one connection per turn of its event loop,
-// so new connections limit how many locks can share a decision.
+// so opening new connections would limit how many lock requests it can batch into one decision.
 //
 // A lease still has a connection to itself for as long as it lasts. That is how the agent learns at
 // once that a program has died, and it lets the agent count and queue every request separately.
@@ -14,15 +14,16 @@ import { Agent, type ClientRequest } from 'node:http';
 import type { Socket } from 'node:net';
 import { openSocket } from './sockets.ts';
 
-/** An idle connection is closed after this long. It doesn't keep the program from exiting. */
+/** How long an idle connection stays open. Idle connections don't keep the program running. */
 const IDLE_MS = 2000;
 
-/** Keyed by purpose and socket path. */
+/** The pools by purpose and socket path. `Agent` is Node's connection pool, not our agent. */
 const pools = new Map<string, Agent>();
 
 /**
- * Renewals have a pool of their own. A burst of requests would otherwise take their connection, and
- * a new one waits behind all others that the agent has yet to accept.
+ * Returns the pool for a request to the URL path `target`. Renewals have a pool of their own.
+ * Otherwise a burst of lock requests could take their connection, and a renewal would have to open
+ * a new one, which waits behind all the others that the agent has yet to accept.
  */
 export function poolFor(socketPath: string, target: string): Agent {
   const key = `${target === '/v1/lease/renew' ? 'renewals' : 'leases'} ${socketPath}`;
@@ -37,6 +38,9 @@ export function poolFor(socketPath: string, target: string): Agent {
   return pool;
 }
 
+/**
+ * Returns whether a request seems to have failed because the agent closed its pooled connection.
+ */
 export function wasClosedWhileIdle(
   { reusedSocket }: ClientRequest,
   { code }: NodeJS.ErrnoException,

@@ -1,9 +1,12 @@
 // Makes `instanceof` work across copies of this package.
 //
-// A program can load it several times over: as an ES module, as CommonJS, and inside
+// A program can load the package several times over: as an ES module, as CommonJS, and inside
 // `quorate/testing`. Each copy has its own error classes, so we compare names, not prototypes.
 
-/** Whether `thrown` is our error called `name`. Ours always have a `hint`, unlike namesakes. */
+/**
+ * Returns whether `thrown` is our error called `name`. We also require a `hint`, which our errors
+ * always have, so that another package's error with the same name doesn't match.
+ */
 export function isError(thrown: unknown, name: string): boolean {
   const { name: thrownName, hint } = Object(thrown) as {
     readonly name?: unknown;

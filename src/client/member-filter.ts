@@ -2,7 +2,10 @@
 
 import { MEMBER_STATES, type MemberJson } from '../api-types.ts';
 
-/** `reachable` is not a state: it selects the hosts that answer, with or without a lease. */
+/**
+ * The values that a filter's `state` can have. Besides the member states there is `reachable`,
+ * which selects the hosts that answer, with or without a lease.
+ */
 export const STATE_FILTERS = [...MEMBER_STATES, 'reachable'] as const;
 export type StateFilter = (typeof STATE_FILTERS)[number];
 
@@ -19,6 +22,7 @@ export interface MembersFilter {
 /** The fields that a filter looks at. */
 type Candidate = Pick<MemberJson, 'state' | 'isReachable' | 'tags'>;
 
+/** Returns a predicate that tests whether a member matches the filter. */
 export function memberMatcher({ tag = [], state }: MembersFilter): (member: Candidate) => boolean {
   const states = typeof state === 'string' ? state.split(',') : state;
   const wanted = [...new Set([tag].flat())].map(splitTag);
@@ -41,7 +45,7 @@ export function splitTag(text: string): { readonly name: string; readonly value:
     : { name: text.slice(0, equals), value: text.slice(equals + 1) };
 }
 
-/** Whether the value of a tag can be used as a port. */
+/** Returns whether the value of a tag is a valid port number. */
 export function isPort(value: string): boolean {
   return /^[1-9]\d{0,4}$/.test(value) && Number(value) <= 65_535;
 }

@@ -7,10 +7,13 @@ import { accessSync, closeSync, constants, existsSync, fstatSync, openSync } fro
 import { createConnection, type Socket } from 'node:net';
 import { basename, dirname } from 'node:path';
 
-/** Any user could create this directory first and impersonate the agent, so we check its owner. */
+/**
+ * Matches the socket directories in /tmp, and captures the uid in their name. Any user could create
+ * such a directory first and impersonate the agent, so we check who owns it.
+ */
 const DIRECTORY_IN_TMP = /^\/tmp\/quorate-(\d+)(?:\/quorate-locks)?$/;
 
-/** The default paths, in the order that agents and clients try them. */
+/** Returns the default socket paths, in the order that agents and clients try them. */
 export function defaultSockets(
   env: Readonly<Record<string, string | undefined>>,
   uid: number,
@@ -24,7 +27,8 @@ export function defaultSockets(
 }
 
 /**
- * The local agent's socket: `QUORATE_SOCKET`, or the first default path that exists and is safe.
+ * Returns the path of the local agent's socket. That is `QUORATE_SOCKET` if it is set, or else the
+ * first default path that exists and is trusted. If there is none, it is the first default.
  */
 export function findSocket(env: Readonly<Record<string, string | undefined>>, uid: number): string {
   const usual = defaultSockets(env, uid);
@@ -34,22 +38,22 @@ export function findSocket(env: Readonly<Record<string, string | undefined>>, ui
 }
 
 /**
- * The most privileged of the agent's sockets that is good for `purpose` and isn't forbidden to this
- * user, or null if there is none. A socket that doesn't exist yet counts as allowed, so this works
- * while the agent is down.
+ * Returns the most privileged of the agent's sockets that supports `purpose` and that this user may
+ * open, or null if there is none. `path` is the socket with full access. A socket that doesn't
+ * exist yet counts as allowed, so this works while the agent is down.
  */
 export function findOwnSocket(path: string, purpose: 'locks' | 'reads'): string | null {
   const paths = [path, locksPath(path), ...(purpose === 'reads' ? [readOnlyPath(path)] : [])];
   return paths.find((candidate) => !isForbidden(candidate)) ?? null;
 }
 
-/** The path of the read-only socket: `quorate.sock` → `quorate-ro.sock`. */
+/** Returns the path of the read-only socket: `quorate.sock` → `quorate-ro.sock`. */
 export function readOnlyPath(socketPath: string): string {
   return socketPath.endsWith('.sock') ? `${stem(socketPath)}-ro.sock` : `${socketPath}-ro`;
 }
 
 /**
- * The path of the socket for programs that only hold locks: `quorate.sock` →
+ * Returns the path of the socket for programs that only hold locks: `quorate.sock` →
  * `quorate-locks/quorate.sock`. It has a directory to itself, which can be mounted into a container
  * or opened up to a group.
  */
@@ -71,8 +75,9 @@ function isForbidden(path: string): boolean {
 }
 
 /**
- * Every connection to an agent is opened here. Throws an ErrnoException, or an error with code
- * `foreign-directory`.
+ * Connects to the agent's socket at `path`. If the socket is in one of our directories in /tmp, we
+ * check the directory's owner first. That check throws an ErrnoException if it can't open the
+ * directory, or an error with the code `foreign-directory` if the owner is wrong.
  */
 export function openSocket(path: string, timeoutMs?: number): Socket {
   const options = timeoutMs === undefined ? {} : { timeout: timeoutMs };
@@ -90,6 +95,7 @@ export function openSocket(path: string, timeoutMs?: number): Socket {
   }
 }
 
+/** Returns false if `path` is in one of our directories in /tmp that fails the owner check. */
 function isTrusted(path: string): boolean {
   if (!DIRECTORY_IN_TMP.test(dirname(path))) return true;
   try {
@@ -100,7 +106,10 @@ function isTrusted(path: string): boolean {
   }
 }
 
-/** Opens a directory, provided that it belongs to root or to the user whose id is in its name. */
+/**
+ * Opens a directory and returns its file descriptor. Throws unless the directory belongs to root or
+ * to the user whose id is in its name.
+ */
 function openTrusted(path: string): number {
   const directory = openSync(
     path,

@@ -1,11 +1,11 @@
 // A cluster key and its short id. The id is what appears on the wire, in the cluster state and in
-// commands, and it reveals nothing about the key. The key itself is only ever written to key files
-// or sent to other members. It never appears in a log or an API response.
+// commands, and it reveals nothing about the key. The key itself never appears in a log or an API
+// response. The agent only writes it to key files and sends it to other members.
 
 import { createHmac, randomBytes } from 'node:crypto';
 import { KEY_BYTES, KeyDerivation } from './xaes.ts';
 
-/** The cluster has not chosen a key yet. */
+/** The id that stands for "no key", as when the cluster has not chosen one yet. No key has it. */
 export const NO_KEY = 0;
 export const KEY_ID_BYTES = 3;
 
@@ -40,20 +40,23 @@ export class Key {
     return key.id === NO_KEY ? null : key;
   }
 
+  /** Returns the secret itself, in the base64 form that `parse` reads. */
   reveal(): string {
     return this.#secret.toString('base64');
   }
 
+  /** Derives the AES-GCM key for nonces that begin with `firstHalf` (see xaes.ts). */
   derive(firstHalf: Uint8Array): Uint8Array {
     return this.#derivation.derive(firstHalf);
   }
 }
 
+/** Formats a key id as the six hex digits that users see. */
 export function keyIdText(id: number): string {
   return id.toString(16).padStart(2 * KEY_ID_BYTES, '0');
 }
 
-/** Returns null if it is not a key id. */
+/** Parses the output of `keyIdText`. Returns null if `text` is not a key id. */
 export function parseKeyId(text: string): number | null {
   return /^[0-9a-f]{6}$/i.test(text) ? Number.parseInt(text, 16) : null;
 }

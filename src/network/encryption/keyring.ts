@@ -1,6 +1,11 @@
 // The keyring holds every key that we accept. We encrypt with the first one. Having several lets a
 // cluster change its key without all hosts switching at the same instant.
 //
+// A new key arrives in one of two ways. In a rotation, a member generates the key and the agents
+// pass it to each other. Such a key is *shared*, and counts as *offered* until the cluster chooses
+// it. Or an operator copies the key to each host *by hand*, where it is *pending* until the switch.
+// Either way, the previous key is then *retired*: we accept it until it expires.
+//
 // The text format, used both in the state directory and for key files, has one line per key:
 //
 //   BASE64 since=2026-12-21T04:16:00.000Z drop=2026-12-22T04:16:00.000Z shared
@@ -14,17 +19,21 @@ export interface KeyringEntry {
   readonly key: Key;
   /** When the key was added, in wall-clock time, or null if we don't know. */
   readonly sinceMs: number | null;
-  /** When the key expires, in wall-clock time. */
+  /** When the key expires, in wall-clock time, or null if it doesn't expire. */
   readonly dropAtMs: number | null;
   /**
-   * The key was created by a rotation, and is sent to members that lack it. A key that was copied
-   * by hand is never sent, or an attacker with a leaked key could simply ask for its replacement.
+   * Whether we send the key to members that lack it, as we do after a rotation. A key that was
+   * copied by hand is never sent, or an attacker with a leaked key could simply ask for its
+   * replacement.
    */
   readonly isShared: boolean;
 }
 
 export const KEYS_MAX = 8;
-/** How long a replaced key is still accepted. A host that's back by then catches up by itself. */
+/**
+ * How long a retired key is still accepted. A host that was down during a rotation can use its old
+ * key to fetch the new one, if it comes back within this time.
+ */
 export const KEPT_MS = 24 * 60 * 60 * 1000;
 /** How long we accept an offered key that the cluster hasn't chosen. A rotation takes seconds. */
 const OFFERED_MS = 10 * 60 * 1000;
@@ -40,18 +49,20 @@ export class Keyring {
     this.all = all;
   }
 
+  /** Creates a keyring with a single key, which isn't shared and doesn't expire. */
   static of(key: Key, sinceMs: number | null): Keyring {
     return new Keyring([{ id: key.id, key, sinceMs, dropAtMs: null, isShared: false }]);
   }
 
   /**
-   * A key that a member has generated for a rotation. It expires unless the cluster chooses it,
-   * because an attacker with a leaked key can make offers too.
+   * Creates the entry for a key that a member has generated for a rotation. The entry expires
+   * unless the cluster chooses the key, because an attacker with a leaked key can make offers too.
    */
   static offer(key: Key, nowMs: number): KeyringEntry {
     return { id: key.id, key, sinceMs: nowMs, dropAtMs: nowMs + OFFERED_MS, isShared: true };
   }
 
+  /** Parses the text format. Empty lines and lines that start with `#` are skipped. */
   static parse(text: string): KeyringText {
     const all: KeyringEntry[] = [];
     for (const [i, line] of text.split('\n').entries()) {
@@ -81,6 +92,7 @@ export class Keyring {
     return { kind: 'keyring', keyring: new Keyring(all) };
   }
 
+  /** Returns the keyring in the text format, which includes the secrets. */
   print(): string {
     const lines = this.all.map(({ key, sinceMs, dropAtMs, isShared }) => {
       const words = [key.reveal()];
@@ -92,6 +104,7 @@ export class Keyring {
     return `${lines.join('\n')}\n`;
   }
 
+  /** The key that we encrypt with. */
   get first(): KeyringEntry {
     return this.all[0]!;
   }
@@ -101,8 +114,9 @@ export class Keyring {
   }
 
   /**
-   * Adds a key. One that was copied by hand replaces an existing key with the same id. A full
-   * keyring makes room by dropping the key that expires soonest, or returns null if none expires.
+   * Returns the keyring with `entry` added. If a key with that id is already there, an entry that
+   * was copied by hand replaces it, and a shared entry is ignored. A full keyring makes room by
+   * dropping the key that expires soonest. If none of its keys expires, the result is null.
    */
   add(held: KeyringEntry): Keyring | null {
     const existing = this.get(held.id);
@@ -120,9 +134,11 @@ export class Keyring {
   }
 
   /**
-   * Switches encryption to this key. The previous one is still accepted for a day. Switching to a
-   * key that was copied by hand is how operators respond to a leak, so in that case the previous
-   * one is no longer shared, and all others are dropped at once.
+   * Returns a keyring that encrypts with the key `id`, and accepts the previous key for another
+   * day. Nothing changes if we don't have that key.
+   *
+   * Switching to a key that was copied by hand is how operators respond to a leak. In that case we
+   * stop sharing the previous key, and drop all other keys at once.
    */
   use(id: number, nowMs: number): Keyring {
     const next = this.get(id);
@@ -133,12 +149,15 @@ export class Keyring {
     return new Keyring([first, previous, ...this.drop(id).all.slice(1)]);
   }
 
-  /** The first key cannot be dropped. */
+  /** Returns the keyring without the key `id`. The first key is never dropped. */
   drop(id: number): Keyring {
     return new Keyring(this.all.filter((held) => held === this.first || held.id !== id));
   }
 
-  /** Keys that members have offered, but that the cluster hasn't chosen. */
+  /**
+   * The keys that members have offered, but that the cluster hasn't chosen. We tell them from
+   * retired keys by their short lifetime.
+   */
   get offered(): readonly KeyringEntry[] {
     return this.all
       .slice(1)
@@ -163,7 +182,7 @@ export class Keyring {
     return this.all.slice(1).find(({ dropAtMs }) => dropAtMs === null);
   }
 
-  /** The keyring without expired keys. */
+  /** Returns the keyring without the keys that have expired. */
   withoutExpired(nowMs: number): Keyring {
     const left = this.all.filter(
       (held) => held === this.first || held.dropAtMs === null || held.dropAtMs > nowMs,
@@ -176,6 +195,10 @@ function unreadable(reason: string): KeyringText {
   return { kind: 'unreadable', reason };
 }
 
+/**
+ * Parses the time in the attribute that starts with `prefix`, such as `since=`. Returns null if
+ * there is no such attribute, and NaN if its time is invalid.
+ */
 function instantIn(notes: readonly string[], name: string): number | null {
   const note = notes.find((word) => word.startsWith(name));
   return note === undefined ? null : Date.parse(note.slice(name.length));

@@ -2,22 +2,23 @@
 // consecutive integers, so the sliding bitmap of IPsec won't work. Instead we remember the 64
 // highest numbers, and reject any number that is among them or below them all.
 //
-// Only pass in authenticated packets. One forged high number after another would lock out the real
-// sender.
+// Only pass in the numbers of authenticated packets. Otherwise an attacker could fill the filter
+// with high numbers, and we would reject everything from the real sender.
 
 const REMEMBERED_COUNT = 64;
-/** Allows for reordering. A packet further than this behind its sender's newest is rejected. */
+/** How far a packet's number may lag behind its sender's highest, to allow for reordering. */
 export const OVERTAKEN_US = 10_000_000;
 
 export class ReplayFilter {
   readonly #newest = new Float64Array(REMEMBERED_COUNT);
+  /** The index of the smallest number in `#highest`, which is the next to be replaced. */
   #smallestAt = 0;
 
   constructor(first: number) {
     this.#newest.fill(first - OVERTAKEN_US);
   }
 
-  /** Records a number. Returns false if we have seen it before, or it's too old to tell. */
+  /** Records a packet number, and returns false if it is a duplicate or too old to tell. */
   accept(number: number): boolean {
     const newest = this.#newest;
     if (number <= newest[this.#smallestAt]! || newest.includes(number)) return false;

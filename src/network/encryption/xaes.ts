@@ -30,7 +30,7 @@ export class KeyDerivation {
   derive(firstHalf: Uint8Array): Uint8Array {
     const blocks = new Uint8Array(2 * BLOCK_BYTES);
     for (const [i, at] of [0, BLOCK_BYTES].entries()) {
-      // A 16-bit counter, the label, and a terminating 0.
+      // Each block starts with a 16-bit counter, the label 'X', and a zero byte.
       blocks.set([0, i + 1, 0x58, 0], at);
       blocks.set(firstHalf, at + 4);
       for (let j = 0; j < BLOCK_BYTES; j++) blocks[at + j]! ^= this.#subkey[j]!;
@@ -47,7 +47,10 @@ function doubleBlock(block: Uint8Array): Uint8Array {
   return result;
 }
 
-/** Writes ciphertext and tag to `into` at offset `at`. `key` is a derived key. */
+/**
+ * Encrypts `plaintext`, and writes the ciphertext and tag to `target` at `offset`. `gcmKey` is
+ * derived from the first half of the nonce, and `secondHalf` is the rest of the nonce.
+ */
 export function encryptInto(
   into: Uint8Array,
   at: number,
@@ -62,7 +65,10 @@ export function encryptInto(
   into.set(cipher.getAuthTag(), at + plaintext.length);
 }
 
-/** `encrypted` is the ciphertext followed by the tag. Returns null if authentication fails. */
+/**
+ * Decrypts `encrypted`, which is the ciphertext followed by the tag. Returns null if authentication
+ * fails.
+ */
 export function decrypt(
   key: Uint8Array,
   secondHalf: Uint8Array,

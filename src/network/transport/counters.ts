@@ -1,8 +1,10 @@
-// Counts traffic, and also network errors, since throwing them would help nobody. A name is made up
-// of fixed words and OS error codes, never of received bytes, so the maps can't grow without bound.
+// Counts network traffic and socket errors. We count errors rather than throw them, because the
+// caller could do nothing about them. A counter's name consists of fixed words and OS error codes,
+// never of received bytes, so the maps can't grow without bound.
 
 import { errnoOf } from '../../base/errors.ts';
 
+/** The kinds of error that we count. manual/reference.md explains each of them. */
 export const TRANSPORT_ERROR_REASONS = [
   'udp-receive-failed',
   'udp-send-failed',
@@ -24,7 +26,7 @@ type SocketOperation = 'udp-receive' | 'udp-send' | 'tcp-accept' | 'tcp-in';
 
 type Direction = 'sent' | 'received';
 
-/** A packet is a datagram, or a request or answer over TCP. */
+/** The totals in each direction. A packet is a datagram, or a request or answer over TCP. */
 export type Traffic = Readonly<Record<'packets' | 'bytes', Readonly<Record<Direction, number>>>>;
 
 export class Counters {
@@ -32,16 +34,17 @@ export class Counters {
   readonly #all = new Map<string, number>();
   readonly #byReason = new Map<TransportErrorReason, number>();
 
-  /** For the log, with the OS error code in the name, as in `udp-send-EACCES`. */
+  /** The error counts for the log. A name includes any OS error code, as in `udp-send-EACCES`. */
   get all(): ReadonlyMap<string, number> {
     return this.#all;
   }
 
-  /** For the metrics, whose labels have to be known before the first error. */
+  /** The error counts for the metrics, whose labels must be known in advance and so omit codes. */
   get byReason(): ReadonlyMap<TransportErrorReason, number> {
     return this.#byReason;
   }
 
+  /** Counts an error that we have detected ourselves, such as a timeout. */
   count(reason: TransportErrorReason): void {
     increment(this.#all, reason);
     increment(this.#byReason, reason);
@@ -52,6 +55,7 @@ export class Counters {
     this.traffic.bytes[direction] += bytes.length;
   }
 
+  /** Counts an error that the operating system has reported. */
   countFailure(operation: SocketOperation, error: Error): void {
     increment(this.#all, `${operation}-${errnoOf(error)}`);
     increment(this.#byReason, `${operation}-failed`);

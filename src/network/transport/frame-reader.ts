@@ -1,11 +1,15 @@
-// Reads one length-prefixed frame from a stream. The buffer grows with the bytes that actually
-// arrive, so a peer can't make us allocate memory just by claiming a huge length.
+// Reads one *frame* from a TCP stream: a four-byte big-endian length, followed by that many bytes.
+// The buffer grows with the bytes that actually arrive, so a peer can't make us allocate memory
+// just by claiming a huge length.
 
 const PREFIX_BYTES = 4;
 
 const INITIAL_BUFFER_BYTES = 4096;
 
-/** `excess` means that bytes follow the frame, which no real agent would send. */
+/**
+ * The state of a frame: still incomplete (`partial`), complete (`whole`), longer than the limit
+ * (`too-long`), or followed by more bytes (`excess`), which no real agent would send.
+ */
 type ReadState = 'partial' | 'whole' | 'too-long' | 'excess';
 
 export class FrameReader {
@@ -19,15 +23,17 @@ export class FrameReader {
     this.#frameBytesMax = frameBytesMax;
   }
 
+  /** How much memory the reader has allocated for the frame. */
   get heldBytes(): number {
     return this.#buffer.length;
   }
 
-  /** Valid after `push` has returned `whole`. */
+  /** The frame without its length prefix. It is complete once `push` has returned `whole`. */
   get frame(): Uint8Array {
     return this.#buffer.subarray(0, this.#arrivedBytes);
   }
 
+  /** Consumes the next chunk of the stream, and returns the state of the frame. */
   push(chunk: Uint8Array): ReadState {
     let at = 0;
     while (this.#prefixBytes < PREFIX_BYTES) {
@@ -45,6 +51,7 @@ export class FrameReader {
     return arrivedBytes === this.#claimedBytes ? 'whole' : 'partial';
   }
 
+  /** Grows the buffer to hold at least `bytes`, but never beyond the frame's claimed length. */
   #reserve(bytes: number): void {
     if (bytes <= this.#buffer.length) return;
     const buffer = new Uint8Array(
@@ -55,6 +62,7 @@ export class FrameReader {
   }
 }
 
+/** Returns the length prefix that must be sent before `frame`. */
 export function prefixOf(frame: Uint8Array): Uint8Array {
   const prefix = new Uint8Array(PREFIX_BYTES);
   new DataView(prefix.buffer).setUint32(0, frame.length);

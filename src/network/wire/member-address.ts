@@ -2,14 +2,15 @@
 // That way equal addresses are equal strings, and a malicious member can't make us flood a network
 // by advertising a broadcast address.
 
-/** Multicast, broadcast, unspecified and IPv4-mapped addresses. */
+/** Matches multicast, broadcast, unspecified and IPv4-mapped addresses. */
 const UNSUITABLE =
   /^(22[4-9]\.|23\d\.|0\.0\.0\.0$|255\.255\.255\.255$|\[ff[\da-f]{2}:|\[::(?!1\]))/;
 
-/** A cache, since the same few addresses appear in most packets. */
+/** Caches the addresses that have passed, since the same few appear in most packets. */
 const valid = new Set<string>();
 const VALID_MAX = 2048;
 
+/** Returns whether `text` is an acceptable address, such as `10.0.0.1:9000` or `[::1]:9000`. */
 export function isMemberAddress(text: string): boolean {
   if (valid.has(text)) return true;
   const [, host = '', port = ''] = /^([\d.]+|\[[\da-f:]+\]):([1-9]\d{0,4})$/.exec(text) ?? [];
