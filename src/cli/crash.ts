@@ -6,6 +6,7 @@ import { escapeText } from './output.ts';
 
 const FRAMES_MAX = 5;
 
+/** Returns the text to print for an unexpected error, including a request to report the bug. */
 export function internalError(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
   const lines = [
@@ -17,8 +18,9 @@ export function internalError(error: unknown): string {
 }
 
 /**
- * The top stack frames. The executable is a single bundle, so we translate them back to the
- * original files if its source map is available.
+ * Returns the top frames of the error's stack trace, leaving out those inside Node. The executable
+ * is a single bundle, so we translate the frames back to the original files if its source map is
+ * available.
  */
 export function topFramesOf(error: unknown): string[] {
   const stack = error instanceof Error ? (error.stack ?? '') : '';

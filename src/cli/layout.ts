@@ -1,18 +1,18 @@
-// Lays out text and tables to fit the terminal. Everything is escaped, since it may have come from
-// the network.
+// Lays out text and tables to fit the terminal. The text may have come from the network, so its
+// control characters are escaped, except in `wrapWords`.
 
 import { type Cell, escapeText, hasColor, type Io, paint, widthOf } from './output.ts';
 
 const COLUMNS_DEFAULT = 80;
 
-/** Some terminals report 0 columns. */
+/** Returns the terminal's width, or a default if there is no terminal or it reports 0 columns. */
 export function columnsOf({ out }: Io): number {
   return out.columns || COLUMNS_DEFAULT;
 }
 
 /**
- * Aligned columns with a header on a terminal, and tab-separated values without one elsewhere.
- * Empty cells are shown as `-`.
+ * Formats rows as a table. A terminal gets aligned columns with a header, whereas a pipe or a file
+ * gets tab-separated values without one. Empty cells are shown as `-`.
  */
 export function table(io: Io, head: readonly string[], rows: readonly (readonly Cell[])[]): string {
   const filled = rows.map((row) => row.map((cell) => ({ ...cell, text: cell.text || '-' })));
@@ -25,6 +25,8 @@ export function table(io: Io, head: readonly string[], rows: readonly (readonly 
 /** The last column is never wrapped to a narrower width than this. */
 const WRAPPED_COLUMNS_MIN = 20;
 
+// These patterns find the commands in a sentence: a `systemctl … && …` chain, a short command in
+// backticks, and a short command after a colon.
 const COMMAND_CHAIN = /`?systemctl [\w -]+ && [^`]+(?:`\S*|$)/;
 const QUOTED_COMMAND = /(?<= )`quorate [^`]{1,40}`\S*/;
 const SHORT_COMMAND = /(?<=: )(?:quorate|systemctl) [^.;:,]{1,40}[.;]?(?= |$)/;
@@ -32,7 +34,10 @@ const COMMAND = new RegExp(
   `(${COMMAND_CHAIN.source}|${QUOTED_COMMAND.source}|${SHORT_COMMAND.source})`,
 );
 
-/** Commands have to work when they are pasted, so a line only breaks after their `&&`. */
+/**
+ * Splits text at the places where a line may break. A command has to work when it is pasted, so we
+ * keep it in one piece, except that a line may break after `&&`.
+ */
 function wordsOf(text: string): string[] {
   return text
     .split(COMMAND)
@@ -40,7 +45,7 @@ function wordsOf(text: string): string[] {
     .filter((word) => word !== '');
 }
 
-/** Wraps at spaces. The first line starts with `label`, and the rest are indented to match. */
+/** Wraps text into lines. The first starts with `label`, and the others are indented to match. */
 export function wrapText(text: string, columns: number, label = ''): string[] {
   return wrapWords(wordsOf(escapeText(text)), columns, label);
 }
@@ -63,8 +68,9 @@ export function wrapWords(words: readonly string[], columns: number, label: stri
 }
 
 /**
- * Aligns rows under a header, and drops empty columns. If a row is shorter than the header, its
- * last cell takes up the remaining width.
+ * Returns the lines of a table with aligned columns under a header. Empty columns are dropped, and
+ * the last cell of each row is wrapped to fit into `columns`. If a row has fewer cells than the
+ * header, its last cell spans the remaining width.
  */
 export function alignRows(
   head: readonly string[],

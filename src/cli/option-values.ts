@@ -1,12 +1,12 @@
-// Parses option values with the same readers as the settings. Errors name the command and the
-// option.
+// Parses the values of command-line options. An invalid value becomes a usage error that names the
+// command and the option.
 
 import { invalid, ok, type ParseResult } from '../base/parse-result.ts';
 import { parseDurationMs, shortDuration } from '../base/time.ts';
 import { EXIT, Failure } from './failure.ts';
 import type { CommandLine } from './parse.ts';
 
-/** Returns null if the option is not set. */
+/** Returns the value of `--flag` as parsed by `parseValue`, or null if the option is not set. */
 export function optionOf<Line extends CommandLine, T>(
   args: Line,
   flag: keyof Line & string,
@@ -16,7 +16,10 @@ export function optionOf<Line extends CommandLine, T>(
   return typeof text === 'string' ? unwrapOption(args, parseValue(text), `--${flag}: `) : null;
 }
 
-/** Returns null if the option is not set. A bare number means seconds. */
+/**
+ * Returns the duration given with `--flag` in milliseconds, or null if the option is not set. A
+ * bare number on the command line means seconds. `min` and `max` are in milliseconds.
+ */
 export function durationOf<Line extends CommandLine>(
   args: Line,
   flag: keyof Line & string,
@@ -34,7 +37,7 @@ export function durationOf<Line extends CommandLine>(
   });
 }
 
-/** Unwraps `result`, or throws a usage error. `prefix` says which option was wrong. */
+/** Returns the value in `result`, or throws a usage error. `prefix` names the wrong option. */
 export function unwrapOption<T>(args: CommandLine, result: ParseResult<T>, prefix = ''): T {
   if (result.kind === 'ok') return result.value;
   throw new Failure(EXIT.usage, `${args._[0]}: ${prefix}${result.reason}`, result.hint);

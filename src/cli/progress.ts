@@ -11,6 +11,7 @@ const REDRAW_INTERVAL_MS = 1000;
 const POLL_INTERVAL_MS = 200;
 const CLEAR_LINE = '\r\u001b[K';
 
+/** Whether a progress line is on the screen, and has to be erased before we print anything. */
 let isShown = false;
 
 /** Prints a sentence for the user, above the progress line. */
@@ -18,7 +19,10 @@ export function printNotice({ err }: Io, sentence: string): void {
   err.write(`${isShown ? CLEAR_LINE : ''}${escapeText(sentence)}\n`);
 }
 
-/** Runs `work` behind a progress line. `activity` supplies its text, and is called every second. */
+/**
+ * Runs `work`, and shows a progress line meanwhile. `activity` is called every second for the
+ * line's text. `timeoutMs` is only displayed, so `work` has to enforce it.
+ */
 export async function withProgress<T>(
   { err }: Io,
   activity: () => string,
@@ -43,8 +47,9 @@ export async function withProgress<T>(
 }
 
 /**
- * Polls `check` until it returns null. Until then, it returns what is still missing, which we show
- * as progress. Resolves with null on success, or with the last such text on a timeout.
+ * Polls `check` until it returns null or `timeoutMs` has passed. As long as its condition isn't
+ * met, `check` returns a text that says what is missing, which we show as progress. Resolves with
+ * null on success, or with the last such text on a timeout.
  */
 export function waitFor(
   io: Io,

@@ -3,7 +3,10 @@
 import { EXIT, Failure } from './failure.ts';
 import { escapeText, type Io } from './output.ts';
 
-/** Throws a Failure if there is nobody to answer, suggesting `command` with `--yes`. */
+/**
+ * Asks a yes-or-no question, and returns whether the user said yes. If the input ends without an
+ * answer, this throws a Failure that suggests running `command` with `--yes`.
+ */
 export async function askToConfirm(io: Io, question: string, command: string): Promise<boolean> {
   io.err.write(`${escapeText(question)} [y/N] `);
   const answer = await io.readLine();

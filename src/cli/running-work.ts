@@ -1,4 +1,4 @@
-// Says what a drain or a leave has to wait for.
+// Tells the user which running work `quorate drain` or `quorate leave` has to wait for.
 
 import { GRACE_MS } from '../api-types.ts';
 import { describeWait, longestWaitMs } from '../base/running-work.ts';
@@ -7,7 +7,11 @@ import type { Io } from './output.ts';
 import type { CommandLine } from './parse.ts';
 import { printNotice } from './progress.ts';
 
-/** Returns how long the host's work may take. Only its own agent knows, and that may be down. */
+/**
+ * Returns how many milliseconds the work on `host` (by default this host) may take to stop, and
+ * prints a notice if that exceeds the default grace period. Only that host's own agent knows the
+ * time, so we return 0 if we can't ask it.
+ */
 export async function announceWait(args: CommandLine, io: Io, host?: string): Promise<number> {
   const { locks } = await withAgent(args, io, (agent) => agent.locks(undefined, host)).catch(
     () => ({

@@ -8,7 +8,10 @@
 import { shellWord } from '../base/shell-word.ts';
 import { escapeText, type Io } from './output.ts';
 
-/** These commands talk to a running agent. A bare `quorate run` in backticks is only a mention. */
+/**
+ * Patterns for the commands that talk to a running agent, and therefore need `--socket`. We skip
+ * `quorate run` if a backtick follows, because then the text only mentions the command.
+ */
 const AGENT_COMMANDS = [
   'members|tag|wait|leave|run(?!`)|failover-delay|profile|move|stop|start|drain|status|events|ui|doctor',
   'key(?! new)(?: (?:rotate|add|use|drop))?',
@@ -18,26 +21,27 @@ const AGENT_COMMANDS = [
 ];
 
 /**
- * Matches such a command up to its arguments, unless it only asks for help or already has the
- * option. The text may have been wrapped after the word `quorate`.
+ * Matches one of AGENT_COMMANDS up to its arguments, unless it only asks for help or already has
+ * `--socket`. The text may have been wrapped after the word `quorate`.
  */
 const SUGGESTION = new RegExp(
   `(?<![\\w/-])quorate(?: |\\n +)(?:${AGENT_COMMANDS.join('|')})(?![\\w-])(?![\\w -]* --(?:help|socket))`,
   'g',
 );
 
-// A hint for another host has to say so in one of these two ways, or it gets our own socket.
+// We recognize a hint for another host by its wording. When you write such a hint, make it match
+// one of the next two patterns, or it will get this host's socket.
 
-/** The words before the command, as in "run this on n2: " or "on each host: ". */
+/** Matches words before a command, as in "run this on n2: " or "on each host: ". */
 const ANOTHER_HOST_BEFORE =
   /(?:(?:run\s+this|\u2192|[.,;]|then)\s+(?:on\s|there)|\son\s+(?:each|one\s+of)\b)(?:[^:.]|\.\S)*:\s+(?:sudo )?$/i;
-/** The rest of the command's clause, as in "quorate status on n2" or "`quorate status` there". */
+/** Matches words after a command, as in "quorate status on n2" or "`quorate status` there". */
 const ANOTHER_HOST_AFTER = /^[^.,;:\n]* (?:there\b|on (?!this ))/;
 
 /**
  * Returns `text` with `--socket` inserted into each command that it suggests. A command for another
- * host gets the placeholder PATH, because we don't know that host's socket. If several agents share
- * a machine, ours would be harmful: a `leave` that is meant for n2 would remove n1.
+ * host gets the placeholder PATH, because we don't know that host's socket. Inserting our own path
+ * could do harm if several agents share a machine: a `leave` that is meant for n2 would remove n1.
  */
 export function withSocket(socket: string | undefined, text: string): string {
   if (socket === undefined) return text;
@@ -69,7 +73,10 @@ export function withSocketInMessages(io: Io, argv: readonly string[]): Io {
   };
 }
 
-/** We look for the option ourselves, because a command line that can't be parsed gets hints too. */
+/**
+ * Returns the value of `--socket` in `argv`. We can't rely on yargs for this, because the hints for
+ * a command line that fails to parse need the option too.
+ */
 function socketIn(argv: readonly string[]): string | undefined {
   const words = argv.includes('--') ? argv.slice(0, argv.indexOf('--')) : argv;
   const index = words.findLastIndex((word) => /^--socket(=|$)/.test(word));

@@ -5,11 +5,13 @@
 import { execFile } from 'node:child_process';
 import { escapeText, type Io } from './output.ts';
 
-/** We ping several times per watchdog interval, so that one lost ping isn't fatal. */
+/** We ping several times per watchdog interval, so that one lost ping doesn't get us killed. */
 const PINGS_PER_INTERVAL = 4;
 
+/** Sends notifications to systemd, or does nothing if NOTIFY_SOCKET isn't set. */
 export class SystemdNotifier {
   readonly #socket: string | undefined;
+  /** The unit's WatchdogSec= in milliseconds, or 0 if it has no watchdog. */
   readonly #watchdogMs: number;
   readonly #err: Io['err'];
 
@@ -17,16 +19,16 @@ export class SystemdNotifier {
     this.#socket = env.NOTIFY_SOCKET;
     this.#watchdogMs = Number(env.WATCHDOG_USEC ?? 0) / 1000;
     this.#err = err;
-    // Our child processes must not send notifications on our behalf.
+    // We remove systemd's variables, so that our child processes don't notify it on our behalf.
     for (const name of ['NOTIFY_SOCKET', 'WATCHDOG_USEC', 'WATCHDOG_PID']) delete env[name];
   }
 
   /**
-   * Reports readiness, and then pings the watchdog for as long as `progress` keeps growing. If it
-   * stalls, so do the pings, and systemd restarts the agent.
+   * Reports that we are ready, and then pings the watchdog for as long as `progress` keeps
+   * returning new values. If the value stops changing, the pings stop, and systemd restarts us.
    *
    * Stopping can take up to an hour, because commands get the grace period that they asked for. So
-   * while the agent is stopping, each ping also extends TimeoutStopSec=.
+   * while `isStopping` returns true, each ping also extends TimeoutStopSec=.
    */
   notifyReady(progress: () => number, isStopping: () => boolean): void {
     if (this.#socket === undefined) return;

@@ -50,7 +50,10 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
 
 const HEADER = ['LOCK', 'STATE', 'HOLDER', 'TOKEN', 'HELD FOR', 'WAITING'];
 
-/** Only voters know who is waiting, so another agent has to ask one. */
+/**
+ * Returns the locks, including the hosts that wait for each. Only voters know who is waiting, so if
+ * our agent is a quorate non-voter, we ask the leader. If that fails, `waiting` is null.
+ */
 async function locksWithWaiters(
   agent: AgentClient,
   { state, quorum, leader }: StatusJson,
@@ -62,11 +65,12 @@ async function locksWithWaiters(
   return locks.map((lock) => ({ ...lock, waiting: waiting.get(lock.name) ?? null }));
 }
 
-/** One row for each holder, or a single one if there is none. */
+/** Returns a lock's table rows: one for each holder, or a single row if nobody holds it. */
 function rowsOf({ name, holders, stopped, waiting }: LockJson, self: StatusJson): Cell[][] {
   const waiters = waiting === null ? '?' : waiting.join(',');
   const held = holders.map(({ member, token, heldMs }) => {
-    // A fenced host can't learn who holds its locks now, but it knows that it doesn't.
+    // A fenced host's list is out of date. It can't learn who holds its former locks now, but it
+    // does know that it has lost them.
     if (self.state === 'fenced' && member === self.name) return ['lost', member, String(token), ''];
     const heldFor = heldMs === null ? '' : shortDuration(heldMs);
     return [stopped === null ? 'held' : 'stopping', member, String(token), heldFor];

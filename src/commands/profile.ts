@@ -1,4 +1,8 @@
-// `quorate profile [PROFILE]`: shows the cluster's timing profile, or changes it to a longer one (R1).
+// `quorate profile [PROFILE]`: shows the cluster's timing profile, or changes it to a longer one.
+//
+// A *profile* is a named set of timings, such as the length of a lease (base/pure/timings.ts). With
+// a longer one, work survives longer pauses, but failover is slower. A cluster can't go back to a
+// shorter profile (R1), so we ask for confirmation.
 
 import type { Argv } from 'yargs';
 import {
@@ -35,7 +39,8 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   const { profile: current, state } = await withAgent(args, io, (agent) => agent.status());
 
   if (wanted !== null) {
-    // The agent refuses anything else with the reason, or has nothing to change.
+    // We only ask if the change can happen. Otherwise we send the request right away, and the agent
+    // either explains why it refuses or has nothing to change.
     const mayChange =
       state !== 'gossip-only' && isProfileName(current) && isLongerProfile(wanted, current);
     if (mayChange && args.yes !== true) {
@@ -51,8 +56,9 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   return EXIT.done;
 }
 
+/** Describes what the user gains and loses by changing the profile. */
 function comparison(from: ProfileName, to: ProfileName): string {
-  // Only wan slows the failure detector down (membership/timeout-scale.ts).
+  // Only the `wan` profile slows the failure detector down (membership/timeout-scale.ts).
   const balancers =
     to === 'wan' ? 'It also stays in load balancers about three times as long as with lan.\n' : '';
   return (
@@ -63,7 +69,7 @@ function comparison(from: ProfileName, to: ProfileName): string {
   );
 }
 
-/** A newer agent may have a profile that we don't know. */
+/** Describes a profile. If a newer agent reports one that we don't know, we only give its name. */
 function summary(profile: string): string {
   if (!isProfileName(profile)) return `The profile is ${escapeText(profile)}.\n`;
   return (

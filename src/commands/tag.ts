@@ -1,4 +1,5 @@
-// `quorate tag`: lists, sets or removes this host's tags.
+// `quorate tag`: lists, sets or removes this host's tags. A tag is a name with an optional value,
+// such as `web=8080`, which gossip spreads to the other members.
 
 import type { Argv } from 'yargs';
 import { TAG_TTL_MS, type TagJson } from '../api-types.ts';
@@ -82,7 +83,11 @@ export async function handler(args: TagArgs): Promise<number> {
   return EXIT.done;
 }
 
-/** Users who can't open the admin socket may still be allowed to use the one for applications. */
+/**
+ * Returns the options that make `withAgent` use a socket on which this user can change tags. A user
+ * who can't open the admin socket may still be allowed to use the one for applications, which also
+ * serves locks (client/sockets.ts).
+ */
 function applicationSocket({ socket, io }: TagArgs): { readonly only: string | null } {
   const admin = socket ?? findSocket(io.env, io.uid);
   const own = findOwnSocket(admin, 'locks');
@@ -101,6 +106,7 @@ async function list(args: TagArgs): Promise<void> {
   } else io.err.write('this host has no tags\n');
 }
 
+/** Describes what a tag depends on: its expiry time or its health check. Returns '' if neither. */
 function conditionOf({ state, check, expiresInMs }: TagJson): string {
   if (expiresInMs !== null) return `expires in ${shortDuration(expiresInMs)}`;
   if (check === null) return '';

@@ -32,8 +32,9 @@ export function withSettings(yargs: Argv, table: SettingsTable) {
 }
 
 /**
- * Throws a Failure or an OperationalError. The exit code is 64 for a bad flag, and 78 for a bad
- * environment variable or settings file.
+ * Reads and validates the agent's settings from all three sources. If one is invalid, this throws a
+ * Failure or an OperationalError. The exit code is 64 for a bad flag, and 78 for a bad environment
+ * variable or settings file.
  */
 export function readAgentOptions(
   args: SettingArgs,
@@ -48,7 +49,7 @@ export function readAgentOptions(
   sources.set('dev', dev);
 
   const join = settings.get('join')?.[0];
-  // An empty list, perhaps from a template, would leave the agent waiting forever.
+  // With an empty `join` list, perhaps from a template, the agent would wait for peers forever.
   if (Array.isArray(join?.given) && join.given.length === 0) {
     throw new Failure(EXIT.config, `${join.label}: has no host name`, 'for example: 10.0.0.1');
   }

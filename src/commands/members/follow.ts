@@ -1,4 +1,4 @@
-// `quorate members --watch`, and the warnings that it shares with --write.
+// Implements `quorate members --watch`, and has the warnings that it shares with --write.
 
 import type { MembersJson } from '../../api-types.ts';
 import type { AgentClient } from '../../cli/find-agent.ts';
@@ -9,6 +9,10 @@ import { listUpdates } from '../../client/watch-members.ts';
 export const AGENT_LOST = 'the agent is not answering; waiting for it';
 export const CUT_OFF = 'this host is cut off, so its list may be out of date';
 
+/**
+ * Prints the member list, and prints it again whenever the formatted text changes. If the agent
+ * goes away, we print a warning and wait for it to return.
+ */
 export async function printChanges(
   agent: AgentClient,
   filter: MembersFilter,
@@ -26,7 +30,10 @@ export async function printChanges(
   }
 }
 
-/** Returns a function that takes the current warnings, and prints those that are new. */
+/**
+ * Returns a function that takes all current warnings, and prints those that weren't in its previous
+ * call. A warning that goes away and comes back is printed again.
+ */
 export function warnOnce(io: Io): (warnings: readonly string[]) => void {
   let previous = new Set<string>();
   return (warnings) => {

@@ -1,14 +1,17 @@
-// Keeps root from being led into another directory.
+// Protects a process that runs as root from being redirected to another directory by a symlink.
 //
 // Suppose root writes /home/app/conf/peers. The user `app` can turn `conf` into a link to /etc at
-// any moment, even between two of our system calls. So we open the directory, check where that has
-// taken us, and from then on only refer to it by its descriptor. Node has no `openat`, but a path
-// through /proc does the same.
+// any moment, even between two of our system calls. So we open the directory, check which one we
+// really got, and from then on only refer to it by its descriptor. Node has no `openat`, but a path
+// through /proc/self/fd has the same effect.
 
 import { closeSync, constants, existsSync, mkdirSync, openSync, readlinkSync } from 'node:fs';
 import { basename, dirname, join, resolve } from 'node:path';
 
-/** Creates the directory if necessary. Throws if any part of its path is a link. */
+/**
+ * Calls `work` with a path that keeps referring to `directory` even if someone replaces it. Creates
+ * the directory if necessary, and throws if any part of its path is a link.
+ */
 export function inRealDirectory<T>(directory: string, work: (pinned: string) => T): T {
   const path = resolve(directory);
   if (!existsSync(path)) {

@@ -1,4 +1,6 @@
-// The table that `quorate members` prints.
+// Formats the table that `quorate members` prints. A terminal gets colors and only the columns that
+// have something to say, whereas a script gets a fixed set of tab-separated columns. `quorate help
+// columns` explains what each one means.
 
 import type { IneligibleReasonJson, MemberJson, MembersJson } from '../../api-types.ts';
 import { shortDuration } from '../../base/time.ts';
@@ -18,7 +20,10 @@ const HEADER = [
   'SERVICES',
   'TAGS',
 ];
-/** With less room than this beside the other columns, a host's tags get a line of their own. */
+/**
+ * If fewer characters than this are left for the TAGS column, tags that don't fit go below the
+ * rows.
+ */
 const TAGS_COLUMNS_MIN = 24;
 
 const COLORS: Readonly<Record<MemberJson['state'], Color>> = {
@@ -30,6 +35,7 @@ const COLORS: Readonly<Record<MemberJson['state'], Color>> = {
   stopped: 'dim',
 };
 
+/** What the SERVICES column shows for each reason why a host can't run services. */
 const NO_SERVICES_LABELS: Readonly<Record<IneligibleReasonJson, string>> = {
   'gossip-only': 'no: gossip',
   'no-cluster': 'no: joining',
@@ -42,12 +48,15 @@ const NO_SERVICES_LABELS: Readonly<Record<IneligibleReasonJson, string>> = {
   unknown: 'unknown',
 };
 
-/** Phi grows without limit while a host stays silent, and the digits say nothing more. */
+/**
+ * The highest phi (the failure detector's suspicion level) that we print in digits. Phi grows
+ * without limit while a host stays silent, so larger values would add nothing.
+ */
 const PHI_SHOWN_MAX = 99;
 
 export function membersTable(io: Io, { members, self }: MembersJson): string {
   if (!io.out.isTerminal) return table(io, HEADER, members.map(scriptRow));
-  // Tags need the room, so SERVICES only appears when it says something that STATE doesn't.
+  // To leave room for the tags, we only show SERVICES if it says something that STATE doesn't.
   const hasServices = members.some(
     ({ ineligibleReason }) => ineligibleReason !== null && ineligibleReason !== 'ended',
   );
@@ -63,11 +72,18 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
   return lines.map((line) => `${line}\n`).join('');
 }
 
-/** Such an agent can't tell where services may run. */
+/**
+ * Whether a member is gossip-only, fenced or not yet in a cluster. The agent on such a host can't
+ * tell where services may run.
+ */
 function isOutsideQuorum({ isGossipOnly, state, ineligibleReason }: MemberJson): boolean {
   return isGossipOnly || state === 'fenced' || ineligibleReason === 'no-cluster';
 }
 
+/**
+ * Returns the table's lines. The tags form the last column if there is room, and otherwise each
+ * host's tags go on lines of their own below its row.
+ */
 function withTags(
   rows: readonly Cell[][],
   tags: readonly string[],
@@ -88,7 +104,7 @@ function withTags(
   ];
 }
 
-/** The same columns as on a terminal, but with bare names and states, and none left out. */
+/** Returns a member's row for a pipe. It has all columns, and no extras such as `(this)`. */
 function scriptRow(member: MemberJson): Cell[] {
   return [
     { text: member.name },
@@ -99,6 +115,7 @@ function scriptRow(member: MemberJson): Cell[] {
   ];
 }
 
+/** Returns the cells from HEARTBEAT to ZONE, which are the same for a terminal and a pipe. */
 function measuredCells(member: MemberJson): Cell[] {
   const { counter, load, address, zone } = member;
   return [
@@ -112,10 +129,12 @@ function measuredCells(member: MemberJson): Cell[] {
   ];
 }
 
+/** Returns the STATE cell. For an unreachable host, it also says how long it has been down. */
 function stateCell(member: MemberJson): Cell {
   const { state, isReachable, isUnstable } = member;
   if (isReachable && isUnstable) return { text: `${state}, unstable`, color: 'yellow' };
-  // In a fleet, a gossip-only host's heartbeat may have been minutes old when it went down.
+  // In a large cluster, even a healthy gossip-only host's latest heartbeat can be minutes old. So
+  // we count its downtime from when its state changed.
   const downMs = member.isGossipOnly ? Date.now() - Date.parse(member.changedAt) : member.ageMs;
   return { text: isReachable ? state : `${state} ${shortDuration(downMs)}`, color: COLORS[state] };
 }
@@ -126,7 +145,10 @@ function phiCell({ phi }: MemberJson): Cell {
   return phi < PHI_PROBE ? { text } : { text, color: 'yellow' };
 }
 
-/** A broken link would otherwise go unnoticed, since the host stays alive through its peers. */
+/**
+ * Returns the RTT cell, which says `indirect` if the host is reachable but doesn't answer our own
+ * probes. The broken link would otherwise go unnoticed, since other peers keep the host alive.
+ */
 function roundTripCell({ isReachable, isDirect, rttMs }: MemberJson): Cell {
   if (isReachable && isDirect === false) return { text: 'indirect', color: 'yellow' };
   if (!isReachable || rttMs === null) return { text: '-' };
@@ -143,7 +165,7 @@ function servicesCell({ ineligibleReason }: MemberJson): Cell {
   return { text, color: isExpected ? 'dim' : 'yellow' };
 }
 
-/** Each tag as `NAME=VALUE`, or only its name if it has no value. */
+/** Returns each of a member's tags as `NAME=VALUE`, or as `NAME` if it has no value. */
 export function tagWords({ tags }: MemberJson): string[] {
   return Object.entries(tags).map(([name, value]) => (value === '' ? name : `${name}=${value}`));
 }

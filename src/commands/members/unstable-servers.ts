@@ -1,16 +1,22 @@
-// Decides which unstable hosts a load balancer leaves out.
+// Decides which unstable hosts a load balancer leaves out. A host is *unstable* if it reports that
+// it loses far more packets than its peers, or that its link keeps going down.
 //
-// A web server with a bad cable should get no requests. But suppose all three lose packets because
-// they are overloaded. They turn unstable one after another, and the last would get all of the
-// traffic. So we only leave them out while at least half of the servers remain, like Envoy with its
-// panic threshold. And a balancer that is unstable itself leaves nobody out, because it may well
-// sit behind the same bad uplink, and reach those hosts better than any others.
+// A web server with a bad cable should get no requests. But suppose that A, B and C all lose
+// packets because they are overloaded. If we left out A and then B, C would get all of the traffic.
+// So we only leave out unstable servers while at least half of all servers remain, like Envoy with
+// its panic threshold.
+//
+// A balancer that is unstable itself leaves nobody out. It may well sit behind the same bad uplink
+// as the unstable servers, and reach them better than any others.
 
 import type { MemberJson } from '../../api-types.ts';
 
 type Server = Pick<MemberJson, 'state' | 'isReachable' | 'isUnstable'>;
 
-/** `servers` includes those that are down, since the rest carry their traffic too. */
+/**
+ * Returns the servers to leave out, which are either all unstable ones or none. `servers` must
+ * include those that are down, since the remaining ones have to carry their traffic too.
+ */
 export function unstableToLeaveOut<S extends Server>(
   servers: readonly S[],
   balancer: { readonly isUnstable: boolean },
