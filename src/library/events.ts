@@ -26,6 +26,7 @@ export type ClusterEvent<Type extends EventType = EventType> = ClusterEventJson 
   readonly type: Type;
 };
 
+/** The calls that we need from the agent's client. `quorate/testing` provides them from memory. */
 type Source = Pick<Client, 'members' | 'events'>;
 
 /** Streams events until `signal` or `closing` aborts. */
@@ -34,9 +35,9 @@ export function followEvents<Type extends EventType>(
   { since, types, signal }: EventsFilter<Type>,
   closing: AbortSignal,
 ): AsyncGenerator<ClusterEvent<Type | 'lost'>, void, undefined> {
-  // A generator does nothing until it is first read, so we ask for the starting point here.
-  // Otherwise the caller would miss whatever happens before its loop begins. This is also the
-  // request that fails if no agent is running.
+  // A generator does nothing until it is first read, so we ask for the current event id here,
+  // outside the generator. Otherwise the caller would miss whatever happens before its loop begins.
+  // This is also the request that fails if no agent is running.
   const starting = anySignal(closing, signal);
   const start = source.members({}, starting.signal).then(({ eventId }) => since ?? eventId);
   start.then(starting.unlink, starting.unlink);
@@ -46,6 +47,10 @@ export function followEvents<Type extends EventType>(
   ]) as AsyncGenerator<ClusterEvent<Type | 'lost'>, void, undefined>;
 }
 
+/**
+ * Yields the events after `startAfterId`, and reconnects whenever the agent's stream ends or fails
+ * temporarily. An empty `types` means all types.
+ */
 async function* streamEvents(
   source: Source,
   start: Promise<number>,

@@ -1,20 +1,23 @@
-// Does the work that the locks of one thread share: a single timer ticks for all of them, and they
-// renew and confirm their leases together. Otherwise a hundred locks would wake the program a
-// hundred times as often as one.
+// Drives all the locks of one thread from a single timer, and has them renew their leases together.
+// Otherwise a hundred locks would wake the program a hundred times as often as one.
+//
+// Each lock has a *holder*, the state machine in run/lease-holder.ts. A *tick* has the holder check
+// its deadline, and a *reminder* has it renew now. To *confirm* a lease is to renew it while
+// blocking the event loop, which a holder asks for after the program has been unresponsive.
 
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
 import { HOST_CLOCKS, type Instant, instantOf } from '../../run/deadline.ts';
 import type { HolderEffect, HolderInput, LeaseHolder } from '../../run/lease-holder.ts';
 import { renewBlocking } from './blocking-renewal.ts';
 
-/** What we need from a lock (held-lock.ts). It is active from its grant to its loss or release. */
+/** What we need from a `HeldLock`. A lock is active from its grant to its loss or release. */
 export interface ActiveLock {
-  /** The socket of the agent that granted it. */
+  /** The socket of the agent that granted the lock. */
   readonly socketPath: string;
-  /** The id by which that agent knows it. */
+  /** The id that the agent has assigned to this lock's request. */
   readonly clientId: string;
   readonly holder: Pick<LeaseHolder, 'phase' | 'tickInMs' | 'confirmWithinMs'>;
-  /** Lets the holder check its deadline. Returns the effects, which have been carried out. */
+  /** Has the holder check its deadline. Carries out the holder's effects, and returns them. */
   tick(): readonly HolderEffect[];
   /** Passes an input to the holder, and carries out its effects. */
   step(input: HolderInput): void;
@@ -28,7 +31,7 @@ class ActiveLocks {
     return this.#locks.has(lock);
   }
 
-  /** Adds a lock. Call `scheduleTick` once its holder knows of the grant. */
+  /** Adds a lock. Pass the grant to its holder next, and then call `scheduleTick`. */
   add(lock: ActiveLock): void {
     this.#locks.add(lock);
   }
@@ -40,7 +43,7 @@ class ActiveLocks {
     this.#timer = undefined;
   }
 
-  /** Sets the timer for the first lock that needs a tick, unless it is already set. */
+  /** Sets the timer for the earliest tick that any lock needs, unless the timer is already set. */
   scheduleTick(): void {
     if (this.#timer !== undefined || this.#locks.size === 0) return;
     const now = recentInstant();
@@ -65,19 +68,21 @@ class ActiveLocks {
     }
   }
 
-  /** Reminds all locks from this agent to renew their leases. */
+  /** Reminds all locks from the agent at `socketPath` to renew their leases. */
   remindAll(socketPath: string): void {
     for (const lock of this.#locksFrom(socketPath)) lock.step({ kind: 'reminder' });
   }
 
   /**
-   * Renews all locks from this agent in one request, without giving the event loop a turn. They
-   * were all blocked together, and if each asked a hung agent in turn, the waits would add up.
+   * Renews all locks from the agent at `socketPath` in one blocking request. A blocked event loop
+   * delays all locks alike, so they tend to need this at the same time. If each one asked a hung
+   * agent separately, the timeouts would add up.
    */
   confirmAll(socketPath: string, timeoutMs: number): void {
     const locks = this.#locksFrom(socketPath);
     const clients = locks.map(({ clientId }) => clientId);
-    // The wait holds up every callback, so the earliest deadline limits it.
+    // No callback can run while we block, so the lock with the earliest deadline limits the
+    // timeout.
     const now = instantOf(HOST_CLOCKS);
     const limitsMs = [...this.#locks]
       .filter(({ holder }) => holder.phase === 'held')
@@ -98,9 +103,11 @@ export const activeLocks = new ActiveLocks();
 let lastInstant: Instant | null = null;
 
 /**
- * The time, to within a millisecond. The boot clock comes from a file in /proc, and reading that
- * for each lock would cost more than all the rest. Only the next tick notices a suspend that began
- * within that millisecond, just as if it had begun right afterward.
+ * Returns the current time, cached for up to a millisecond. The boot clock comes from a file in
+ * /proc, and reading it for each lock would cost more than the rest of a tick.
+ *
+ * If the machine is suspended within that millisecond, the cached time doesn't show it. The next
+ * tick does, just as if the suspend had begun a moment later.
  */
 export function recentInstant(): Instant {
   if (lastInstant === null || Math.floor(HOST_CLOCKS.hrMs()) !== Math.floor(lastInstant.hrMs)) {

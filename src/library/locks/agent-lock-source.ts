@@ -1,9 +1,14 @@
-// Obtains locks from the local agent. This is the `LockSource` behind `connect()`.
+// Obtains locks from the local agent. This is the `LockSource` behind `connect()`, and
+// lock-source.ts documents its public methods.
 //
-// Most of the work is in riding out the agent's absence. At boot, a program may well start before
-// its agent, and an upgrade restarts the agent under it. Neither should make a request fail, so we
-// retry. But a program that waits forever in silence is hard to debug, so trouble-reporter.ts says
-// why it is waiting.
+// A request first waits behind this program's other requests for the same lock (lock-queue.ts), and
+// then for a permit to contact the agent (permits.ts). It reads the agent's answers until it is
+// granted the lock (await-decision.ts), and finally takes up the grant (held-lock.ts).
+//
+// Much of this file deals with an agent that is unavailable. At boot, a program may well start
+// before its agent, and an upgrade restarts the agent while the program runs. Neither should make a
+// request fail, so we retry. But a program that waits forever in silence is hard to debug, so
+// trouble-reporter.ts says why it is waiting.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GRACE_MS, type LeaseHeldJson, type LeaseMessageJson } from '../../api-types.ts';
@@ -37,8 +42,9 @@ const BUSY_RETRY_MS = 1000;
 /** How long a request with `ifAvailable` waits for an answer. */
 const IF_AVAILABLE_TIMEOUT_MS = 5000;
 /**
- * How often to check whether a job on another host has finished. It must be shorter than the
- * agent's LINGER_AFTER_CRASH_MS.
+ * How often we check whether a job on another host has finished. This must be shorter than
+ * `LINGER_AFTER_CRASH_MS` (jobs/periodic-jobs.ts), or that host's agent could shut down before we
+ * have learned from it that the job crashed.
  */
 const POLL_INTERVAL_MS = 2000;
 
@@ -49,7 +55,8 @@ type Attempt =
   | ObtainResult
   | { readonly kind: 'retry'; readonly afterMs: number }
   /**
-   * The agent has started since we chose the path, and this user must use another of its sockets.
+   * We chose the socket before the agent had started, and this user turns out to have no access to
+   * it. The next attempt uses another of the agent's sockets.
    */
   | { readonly kind: 'wrong-socket' };
 
@@ -57,19 +64,20 @@ type Attempt =
 interface RequestObserver {
   readonly onAnswer: (message: LeaseMessageJson) => void;
   readonly onTemporaryError: (error: ApiUnreachable | ApiError) => void;
-  /** The lock was granted, but we didn't take it up in time. */
+  /** Called when the lock was granted, but we didn't take up the grant in time. */
   readonly onLapse: () => void;
 }
 
 export class AgentLockSource implements LockSource {
-  /** Queries use this client, so they also work for users who aren't allowed to hold locks. */
+  /** The client for queries, which also works for users who aren't allowed to hold locks. */
   readonly #reader: Client;
   readonly #client: Client;
+  /** Whether the agent has ever answered us. */
   #hasAnswered = false;
   #hasWarnedOfLapses = false;
   /**
-   * Keyed by callback. A scheduled job requests its lock anew for every run, and shouldn't warn
-   * about the same outage each time.
+   * One reporter for each `onTrouble` callback. A scheduled job makes a new request for every run
+   * but passes the same callback, so it doesn't warn about the same outage each time.
    */
   readonly #reporters = new WeakMap<OnTrouble, TroubleReporter>();
 
@@ -86,7 +94,7 @@ export class AgentLockSource implements LockSource {
         'start this program with node instead of bun',
       );
     }
-    // This throws if the user isn't allowed to hold locks.
+    // This getter throws if the user isn't allowed to hold locks.
     void this.#client.socketPath;
     if (overrun === 'kill') processGuard.requireKillable();
   }
@@ -103,13 +111,15 @@ export class AgentLockSource implements LockSource {
       return await this.#obtain(name, options, signal);
     } catch (error) {
       if (error !== timeout.reason) throw error;
-      // To the caller, an agent that can't decide in time is as good as one without a lease.
+      // An agent that doesn't decide in time is of no more use than one that has lost its lease, so
+      // the caller gets the same reason.
       return unavailable('fenced');
     } finally {
       unlink();
     }
   }
 
+  /** Obtains the lock after this program's earlier requests for it (lock-queue.ts). */
   async #obtainInOrder(
     name: string,
     options: ObtainOptions,
@@ -117,21 +127,24 @@ export class AgentLockSource implements LockSource {
   ): Promise<ObtainResult> {
     const { onWait, finishMs = 0, keepsWaiting } = options;
     const { slots, priority, atS, graceMs, overrun } = lockTerms(name, options);
-    // A request can only take the place of one with the same options, so each kind has its own queue.
-    // In a mixed queue, every canceled request would start over, and none would last until its grant.
+    // When a request is canceled, the next one takes over its place at the agent, but only if both
+    // have the same options. So each set of options gets its own queue. In a mixed queue, each
+    // cancellation could mean starting over, and no request would last until its grant.
     const key = [this.#client.socketPath, name, slots, priority, atS, graceMs, overrun].join(' ');
     const result = await waitInQueue(key, {
-      // Even when it is canceled, a request for a tick must learn whether that tick has run.
+      // A request for a tick never hands over its place. Even when it is canceled, it must learn
+      // from the agent whether that tick has run.
       terms: atS === undefined ? String(keepsWaiting) : null,
       onWait,
       waitSignal,
       obtain: (notify, signal) => this.#obtain(name, { ...options, onWait: notify }, signal),
     }).catch((error) => {
-      // Its stack trace would end in the queue, instead of leading back to the program's call.
+      // The error's stack trace ends in the queue. Capture a new one, which leads back to the
+      // program's call.
       if (error instanceof Error && error !== waitSignal.reason) Error.captureStackTrace(error);
       throw error;
     });
-    // The lock may have been requested for another caller, who has given up since.
+    // If we took over a canceled request, the lock was created with that request's `finishMs`.
     if (result.kind === 'obtained' && result.lock instanceof HeldLock) {
       result.lock.finishMs = finishMs;
     }
@@ -139,7 +152,8 @@ export class AgentLockSource implements LockSource {
   }
 
   /**
-   * Retries until it gets an answer, since the agent may be busy, restarting or not yet running.
+   * Asks the agent for the lock, and retries until it gets a decision. The agent may be busy,
+   * restarting or not yet running.
    */
   async #obtain(
     name: string,
@@ -170,6 +184,7 @@ export class AgentLockSource implements LockSource {
     }
   }
 
+  /** Requests the lock over one connection, and takes up the grant if there is one. */
   async #tryOnce(
     lock: LockOrJob,
     options: ObtainOptions,
@@ -207,8 +222,9 @@ export class AgentLockSource implements LockSource {
       const isDenied = error instanceof ApiUnreachable && error.code === 'permission-denied';
       if (isDenied && this.#client.socketPath !== socketPath) return { kind: 'wrong-socket' };
 
-      // A plain request fails at the host's lease limit, since the caller can ask for fewer locks.
-      // `hold` and `schedule` wait instead: other programs shouldn't be able to end their work.
+      // If this host has reached its limit of leases, a plain request fails, since the caller can
+      // ask for fewer locks. `hold` and `schedule` retry instead, because other programs on the
+      // host shouldn't be able to end their work by using up the leases.
       if (!isTemporary(error) || (hasTooManyLeases(error) && !options.keepsWaiting)) throw error;
       observer.onTemporaryError(error);
       return { kind: 'retry', afterMs: error instanceof ApiError ? BUSY_RETRY_MS : RETRY_MS };
@@ -229,6 +245,7 @@ export class AgentLockSource implements LockSource {
       onAnswer: (message) => {
         this.#hasAnswered = true;
         lastError = null;
+        // Without a cause, the problem is the agent rather than this lock: it may not be quorate.
         if (isHeld(message) || message.cause !== undefined) trouble.end();
         else this.#reportTrouble(trouble, notQuorateError(message.reason));
       },
@@ -238,7 +255,8 @@ export class AgentLockSource implements LockSource {
         this.#reportTrouble(trouble, error);
       },
       onLapse: () => {
-        // A single grant may have been revoked because the host was fenced just then.
+        // Warn only the second time. One missed grant needn't be the program's fault, since the
+        // host may have been fenced just then.
         lapseCount += 1;
         if (lapseCount === 2) this.#warnOfLapses(name);
       },
@@ -260,6 +278,10 @@ export class AgentLockSource implements LockSource {
     return reporter;
   }
 
+  /**
+   * Passes an error to the reporter. It is urgent if the host has too many leases, or if we have
+   * never heard from the agent and it doesn't seem to be running.
+   */
   #reportTrouble(trouble: TroubleReporter, error: ApiUnreachable | ApiError): void {
     trouble.report(error, hasTooManyLeases(error) || (!this.#hasAnswered && !isBusy(error)));
   }
@@ -274,8 +296,8 @@ export class AgentLockSource implements LockSource {
       try {
         const { name: host, state, fence } = await this.#client.status(waitSignal);
         this.#hasAnswered = true;
-        // A gossip-only agent never becomes quorate. It will refuse the lock, and that error says
-        // why.
+        // A gossip-only agent never becomes quorate, so don't wait for that. It will refuse the
+        // job's lock, and that error tells the program why.
         if (state === 'gossip-only') return null;
         // Until it is quorate, the agent may not know about the latest run.
         if (state !== 'quorate') {
@@ -310,14 +332,16 @@ export class AgentLockSource implements LockSource {
     for (;;) {
       try {
         const { turns, lastRun } = await this.#history(name);
-        // Keep following the same run, even if a later one starts.
+        // Keep following the run that we saw first, even if a later one starts. In the lock's
+        // history, a run is the turn that has its fencing token.
         run ??= lastRun;
         const turn = turns.find(({ token }) => token === run);
         if (turn === undefined) return false;
         if (turn.isLost) return true;
         if (turn.endedAt !== null) {
-          // Only the host that ran the job knows whether the program crashed. We ask it directly,
-          // so that silence is an error that we retry rather than a "no".
+          // Only the agent on the host that ran the job knows whether the program crashed, so we
+          // ask that agent. If it doesn't answer, we get an error and retry, rather than concluding
+          // that the run was fine.
           const atHolder = await this.#history(name, turn.member);
           return atHolder.turns.some(({ token, isLost }) => token === run && isLost);
         }
@@ -328,6 +352,7 @@ export class AgentLockSource implements LockSource {
     }
   }
 
+  /** Returns the lock's recent holders, as known to the agent of `member`, or else to ours. */
   #history(name: string, member?: string): Promise<LockHistoryJson> {
     return this.#reader.read(`/v1/locks/${encodeURIComponent(name)}`, member);
   }
@@ -362,6 +387,7 @@ export class AgentLockSource implements LockSource {
   }
 }
 
+/** Converts the library's options into the agent's form of a request, and fills in defaults. */
 export function lockTerms(name: string, options: Partial<ObtainOptions>): LockOrJob {
   const { tick, slots = 1, priority = 0, graceMs = GRACE_MS.default, overrun = 'report' } = options;
   const nextByS = unixS(options.nextByMs ?? 0);
@@ -370,11 +396,12 @@ export function lockTerms(name: string, options: Partial<ObtainOptions>): LockOr
     previousAtS: unixS(context.previousMs),
     ...(Number.isFinite(context.nextMs) && { nextAtS: unixS(context.nextMs) }),
   };
-  // To the agent, a tick is a period that lasts one second.
+  // The agent grants a job's lock once per period, so we send a tick as a period of one second.
   const period = tick && { everyS: 1, atS: Math.floor(tick.getTime() / 1000), nextByS };
   return { name, slots, priority, graceMs, overrun, ...period, ...adjacent };
 }
 
+/** Converts to Unix seconds, rounding up and clamping to the range that the agent accepts. */
 function unixS(unixMs: number): number {
   return Math.max(0, Math.min(UNIX_S_MAX, Math.ceil(unixMs / 1000)));
 }
@@ -385,7 +412,10 @@ function lastTickOf(job: Pick<LeaseHeldJson, 'lastPeriodAt' | 'expectedAt'> = {}
   return { atMs: Date.parse(lastPeriodAt), nextMs: expectedAt ? Date.parse(expectedAt) : 0 };
 }
 
-/** A request keeps its permit (permits.ts) while it makes work for the agent, and no longer. */
+/**
+ * Holds a request's permit (permits.ts) while the request keeps the agent busy, and releases it
+ * early if the request has to wait.
+ */
 class RequestPermit {
   readonly #release: () => void;
   #timer: NodeJS.Timeout | undefined;
@@ -395,9 +425,11 @@ class RequestPermit {
   }
 
   onMessage(message: LeaseMessageJson): void {
-    // Waiting for a holder with the permit would deadlock if that holder needs another lock.
+    // Don't keep the permit while we wait for the lock's current holder. That holder may be in this
+    // program and need a permit for another lock, which would be a deadlock.
     if (!isHeld(message) && message.cause !== 'deciding') this.#release();
-    // A decision can depend on other holders too, as when the cluster is full of locks.
+    // Even a request that is `deciding` may depend on other holders, as when the cluster has
+    // reached its limit of locks. So we keep the permit for one more lease at most.
     this.#timer ??= setTimeout(this.#release, message.leaseMs);
   }
 
@@ -420,6 +452,7 @@ function hasTooManyLeases(error: ApiUnreachable | ApiError): boolean {
   return error.code === 'too-many-leases';
 }
 
+/** Whether the error suggests an agent that is running, but can't serve us right now. */
 function isBusy(error: ApiUnreachable | ApiError): boolean {
   return error instanceof ApiError || error.code === 'broken' || error.code === 'no-answer';
 }

@@ -1,6 +1,6 @@
-// Follows the agent's answers to one request for a lock, until they amount to a decision.
+// Reads the agent's stream of answers to one request for a lock, until they amount to a decision.
 //
-// A job requests its lock with a tick, which is the scheduled time of one run. The cluster grants
+// A job requests its lock with a *tick*, which is the scheduled time of one run. The cluster grants
 // each tick only once, and tells all other hosts that it has already run.
 
 import type { LeaseHeldJson, LeaseMessageJson } from '../../api-types.ts';
@@ -22,8 +22,8 @@ type Answer =
   | { readonly kind: 'granted'; readonly grant: LeaseHeldJson }
   | { readonly kind: 'already-run' }
   /**
-   * Another program has got the tick, but may not have started it. A schedule keeps asking, since the
-   * tick would be lost if that program hangs and nobody else is waiting for it.
+   * Another program was granted the tick, but may not have started the job yet. A schedule keeps
+   * waiting, because the run would be missed if that program hangs and nobody else wants the tick.
    */
   | { readonly kind: 'provisionally-run' }
   /** We would have to wait, which `ifAvailable` rules out. */
@@ -51,8 +51,8 @@ export async function awaitDecision(
       if (answer.kind === 'waiting' || answer.kind === 'refused') explainWait(message, options);
     }
   } catch (error) {
-    // Canceling closes the stream, which may break it. The caller must still learn that another
-    // program has its tick, or it would report the run as missed.
+    // Canceling closes the stream, which may make `next` throw. If another program has the tick, we
+    // ignore that error. The caller has to learn of that run, or it would report it as missed.
     const isTickCovered = signal.aborted && answer.kind === 'provisionally-run';
     if (!isTickCovered) throw error;
   } finally {
@@ -61,6 +61,7 @@ export async function awaitDecision(
   return decide(answer, signal.aborted);
 }
 
+/** Returns what a message means for this request. Throws if this host's clock is wrong. */
 function interpret(message: LeaseMessageJson, options: ObtainOptions): Answer {
   if (isHeld(message)) return { kind: 'granted', grant: message };
   const { cause } = message;
@@ -84,7 +85,10 @@ function explainWait(message: LeaseMessageJson, { onWait }: ObtainOptions): void
   onWait({ reason, holder }, cause === 'deciding');
 }
 
-/** That a tick has run remains true, even if the caller has stopped waiting. */
+/**
+ * Turns the last answer into a decision. Cancellation overrides every answer except that the tick
+ * has run, which the caller needs to know even if it has stopped waiting.
+ */
 function decide(last: Answer, isCanceled: boolean): Decision {
   if (last.kind === 'already-run') return unavailable('done');
   if (isCanceled && last.kind === 'provisionally-run') return unavailable('done');

@@ -1,8 +1,8 @@
-// Renews leases without giving the event loop a turn, for a program that has to confirm its locks
-// before its callbacks run again (lease-holder.ts says why).
+// Renews leases synchronously. A program whose event loop was blocked uses this to confirm that it
+// still holds its locks before any of its callbacks run again (run/lease-holder.ts says why).
 //
 // Node has no blocking sockets. But a Unix socket connects at once, so we can write the request to
-// its file descriptor, and poll that for the answer.
+// its file descriptor, and poll the descriptor for the answer.
 
 import { readSync, writeSync } from 'node:fs';
 import type { Socket } from 'node:net';
@@ -14,7 +14,10 @@ import type { RenewalResult } from '../../run/lease-holder.ts';
 
 const POLL_MS = 1;
 
-/** Returns a result for each client, in order. */
+/**
+ * Renews the leases with these client ids, and returns a result for each, in the same order. If the
+ * request fails or times out, every result is `silence`.
+ */
 export function renewBlocking(
   socketPath: string,
   clients: readonly string[],
@@ -30,7 +33,10 @@ export function renewBlocking(
   }
 }
 
-/** Returns the response's body. With HTTP/1.0, that is whatever precedes the end of the stream. */
+/**
+ * Sends a blocking POST request, and returns the response's body. We use HTTP/1.0, where the body
+ * simply runs to the end of the stream.
+ */
 function post(socketPath: string, path: string, body: string, timeoutMs: number): string {
   const giveUpAtMs = hrMs() + timeoutMs;
   const socket = openSocket(socketPath, timeoutMs).on('error', () => {});
@@ -45,6 +51,7 @@ function post(socketPath: string, path: string, body: string, timeoutMs: number)
   }
 }
 
+/** Reads until the stream ends. Throws if we are still waiting for data at `giveUpAtMs`. */
 function readToEnd(fd: number, giveUpAtMs: number): string {
   const chunks: Buffer[] = [];
   const buffer = Buffer.allocUnsafe(16_384);
@@ -57,6 +64,7 @@ function readToEnd(fd: number, giveUpAtMs: number): string {
       chunks.push(Buffer.from(buffer.subarray(0, length)));
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'EAGAIN' || isLastTry) throw error;
+      // Sleep without returning to the event loop.
       Atomics.wait(neverNotified, 0, 0, POLL_MS);
     }
   }

@@ -1,8 +1,10 @@
-// How `cluster.close()` ends a program's work under locks, and waits for it.
+// Implements `cluster.close()` for locks: it cancels the requests that are waiting, tells running
+// work to stop, and waits for that work to end.
 //
-// Suppose a job is running when the program closes, and needs a second lock to finish. If all
-// requests were refused at once, the job would fail halfway, and nobody would repeat it. So jobs are
-// told to stop first, and everything else only once they are over.
+// This happens in two phases. Suppose a job is running when the program closes, and needs a second
+// lock to finish. If all requests were refused at once, the job would fail halfway, and nobody
+// would repeat it. So jobs are told to stop first, and everything else only once the jobs have
+// ended or used up their time to finish.
 
 import { setMaxListeners } from 'node:events';
 import { GRACE_MS } from '../../api-types.ts';
@@ -12,7 +14,10 @@ import { anySignal } from '../../client/any-signal.ts';
 import { finishMsOf } from '../../run/lease-holder.ts';
 import { LockError } from '../cluster.ts';
 
-/** Most work has ended by then, so an ordinary `close` prints nothing. */
+/**
+ * After this long, `close` prints what it is waiting for. Most work has ended by then, so an
+ * ordinary `close` prints nothing.
+ */
 const EXPLAIN_CLOSE_AFTER_MS = 3000;
 
 type Phase =
@@ -21,13 +26,16 @@ type Phase =
   | 'finishing-jobs'
   | 'closed';
 
-/** Something that `close` waits for. */
+/** A request, job or schedule that `close` waits for. `name` is the name of its lock. */
 interface Pending {
   readonly name: string;
   readonly graceMs?: number | undefined;
 }
 
-/** There are two signals, because a caller that gives up waiting must not abort running work. */
+/**
+ * What a request gets from `admit`. It has two separate signals, because a caller that gives up
+ * waiting must not abort running work.
+ */
 export interface Admission {
   /** Aborts when the caller or `close` no longer wants to wait for the lock. */
   readonly cancelWait: AbortSignal;
@@ -37,10 +45,12 @@ export interface Admission {
   readonly end: () => void;
 }
 
+/** Tracks all requests and jobs of one `Cluster`, so that `close` can stop them and wait. */
 export class Closing {
   #phase: Phase = 'open';
   readonly #stopJobs = new AbortController();
   readonly #stopAll = new AbortController();
+  /** Each key is a promise that resolves when its work has ended. */
   readonly #pending = new Map<Promise<void>, Pending>();
   #runningJobCount = 0;
 
@@ -58,7 +68,10 @@ export class Closing {
     this.#stopAll.signal.throwIfAborted();
   }
 
-  /** Makes `close` cancel this request, and wait for its `end`. `signal` is the caller's own. */
+  /**
+   * Registers a request, so that `close` cancels it and waits until its `end` is called. `signal`
+   * is the one that the program passed with the request.
+   */
   admit(kind: 'job' | 'request', pending: Pending, signal: AbortSignal | undefined): Admission {
     const stopWork = kind === 'job' ? this.#stopJobs.signal : this.#stopAll.signal;
     const { signal: cancelWait, unlink } = anySignal(stopWork, signal);
@@ -83,7 +96,10 @@ export class Closing {
     };
   }
 
-  /** While the job runs, `close` leaves all other requests alone. */
+  /**
+   * Runs a job's callback. Meanwhile, `close` holds off canceling other requests, in case the job
+   * needs them to finish.
+   */
   async runJob<T>(pending: Pending, job: () => T | PromiseLike<T>): Promise<T> {
     const untrack = this.track(pending);
     this.#runningJobCount += 1;
@@ -96,7 +112,10 @@ export class Closing {
     }
   }
 
-  /** Each wait has a limit, because our caller may be one of the callbacks that we wait for. */
+  /**
+   * Stops the jobs and then all other work, and waits for both. Each wait has a timeout, because
+   * `close` may have been called from one of the callbacks that we wait for.
+   */
   async close(): Promise<void> {
     if (this.#phase === 'open') this.#beginClosing();
     this.#closeIfJobsAreOver();
@@ -128,6 +147,7 @@ export class Closing {
     this.#stopAll.abort(this.#stopJobs.signal.reason);
   }
 
+  /** The longest grace period of any pending work, but at least the default. */
   get #longestGraceMs(): number {
     return [...this.#pending.values()].reduce<number>(
       (max, { graceMs = 0 }) => Math.max(max, graceMs),

@@ -1,9 +1,13 @@
 // A lock that this process holds, from the grant until it is released (R4).
 //
-// lease-holder.ts decides when the callback may start and when the lock is lost. This file connects
-// it to the agent, the clock and the callback's `signal`. If the callback is still running T_stop
-// after a loss, we either print a warning or, for `overrun: 'kill'`, let the guard kill this
-// process. active-locks.ts has the timer, which all locks share.
+// The lock's *holder*, the state machine in run/lease-holder.ts, decides when the callback may
+// start and when the lock is lost. This file connects the holder to the agent, the clock and the
+// callback's `signal`. The timer that drives it is in active-locks.ts.
+//
+// A grant alone doesn't let the callback start. We first have to *take up* the grant, by renewing
+// the lease once. After a loss, the callback has the cluster's stop time, T_stop, to return. If it
+// runs on, we print a warning or, for `overrun: 'kill'`, the *guard* kills this process
+// (process-guard.ts).
 
 import type { LeaseHeldJson } from '../../api-types.ts';
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
@@ -18,7 +22,7 @@ import { processGuard } from './process-guard.ts';
 
 /** The part of T_stop that is reserved for killing the process (R4). */
 const KILL_RESERVE_MS = 100;
-/** After this many leases, we give back a grant that we haven't managed to take up. */
+/** We give up on a grant that we haven't managed to take up within this many lease durations. */
 const TAKE_UP_LEASES_MAX = 2;
 
 /** The locks whose callbacks are running, which includes lost ones that are still stopping. */
@@ -33,12 +37,15 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   readonly #client: LeaseClient;
   /** True for `overrun: 'kill'`. */
   readonly #isGuarded: boolean;
-  /** How long a planned stop waits before it aborts the signal. A loss never waits. */
+  /**
+   * How long the work may continue before we abort its signal in a planned stop, such as a move of
+   * the lock. If the lock is lost, the signal aborts at once.
+   */
   finishMs: number;
   #finishTimer: NodeJS.Timeout | undefined;
   readonly holder = new LeaseHolder('program');
   readonly #aborting = new AbortController();
-  /** Settles `begin`. Only the first call counts. */
+  /** Tells `takeUp` whether the callback may start. Only the first call counts. */
   #onDecided: (mayStart: boolean) => void = () => {};
   #warningTimer: NodeJS.Timeout | undefined;
 
@@ -76,8 +83,9 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   /**
-   * Takes up the grant. Returns false if the lock is already lost or the request was canceled, and
-   * throws a LockError if the guard can't start.
+   * Takes up the grant, and returns whether the callback may start. Returns false if the lock was
+   * lost first, the request was canceled, or we timed out. Throws a LockError if the guard can't
+   * start.
    */
   async begin(waitSignal: AbortSignal): Promise<boolean> {
     if (this.#isGuarded) await processGuard.ready();
@@ -88,7 +96,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     });
     const cancel = (): void => this.#onDecided(false);
     waitSignal.addEventListener('abort', cancel);
-    // If every answer is stale when we read it, our requests would keep the lock from other hosts.
+    // In a slow program, every renewal may have expired by the time we read the answer. Without a
+    // timeout, we would never start, while our renewals kept the lock from other hosts.
     const timeout = setTimeout(cancel, TAKE_UP_LEASES_MAX * this.#grant.leaseMs);
     activeLocks.add(this);
     this.step({ kind: 'message', message: this.#grant });
@@ -107,8 +116,10 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   tick(): readonly HolderEffect[] {
-    // Blocking for a mere grant could keep running work from learning of a loss, or from stopping.
-    // The grant is taken up along with that work's confirmations instead.
+    // A tick may make the holder confirm its lease, which blocks the event loop. That could keep
+    // the callbacks of other locks from learning of a loss, or from stopping in time. So while any
+    // are running, a lock that we haven't taken up yet must not block. It is still included
+    // whenever one of those locks confirms.
     const mustNotBlock = this.holder.phase === 'granted' && runningLocks.size > 0;
     return this.step({ kind: 'tick', mustNotBlock });
   }
@@ -117,7 +128,7 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     this.#aborting.abort(reason);
   }
 
-  /** Called if the guard has failed. */
+  /** Treats the lock as lost. Called if the guard has failed. */
   lose(error: LockError): void {
     this.#onDecided(false);
     this.abort(error);
@@ -125,8 +136,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   async giveBack(exitCode: number | null): Promise<void> {
-    // Hanging up on a slow agent would only add to its work, so we wait for as long as the lease
-    // lasts. After that, the release goes out even without a permit.
+    // Hanging up on a slow agent would only add to its work, so we wait for a permit and for the
+    // answer as long as the lease lasts. If we have no permit by then, we send the release anyway.
     const timeoutMs = Math.floor(this.remainingMs());
     const giveUpAtMs = HOST_CLOCKS.hrMs() + timeoutMs;
     const wasLost = this.holder.phase === 'lost';
@@ -138,6 +149,7 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     releasePermit?.();
   }
 
+  /** Stops renewing the lock, and cancels its timers and the guard's deadline for it. */
   #end(): void {
     runningLocks.delete(this);
     activeLocks.delete(this);
@@ -149,7 +161,9 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   step(input: HolderInput): readonly HolderEffect[] {
     if (!activeLocks.has(this)) return [];
     const effects = this.holder.step(input, recentInstant());
-    // A tick or a reminder doesn't move the deadline, unless it leads to one of the other inputs.
+    // Update the guard only if the time of the kill may have moved. Ticks and reminders are
+    // frequent, and normally leave it unchanged. The exception is when they send a renewal, because
+    // until the callback starts, that time counts from our latest request.
     const isPrompt = input.kind === 'tick' || input.kind === 'reminder';
     const mayHaveMoved = !isPrompt || effects[0]?.kind === 'renew';
     if (this.#isGuarded && mayHaveMoved) this.#updateGuard();
@@ -179,6 +193,7 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     }
   }
 
+  /** Handles a planned stop: aborts the signal after `finishMs`, or at once if it's urgent. */
   #windDown(reason: string, isUrgent: boolean): void {
     const abort = (): void => this.abort(this.#lostError(reason));
     if (isUrgent || this.finishMs === 0) abort();
@@ -193,11 +208,15 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     this.abort(this.#lostError(reason));
   }
 
-  /** If the machine was paused, this may already be negative. */
+  /**
+   * Returns how long until the guard should kill the process or, without a guard, we should warn.
+   * If the machine was paused, the result may already be negative.
+   */
   #killInMs(): number {
     return this.holder.stopInMs(recentInstant()) - KILL_RESERVE_MS;
   }
 
+  /** Tells the guard when to kill the process for this lock, or that there is no need to. */
   #updateGuard(): void {
     if (this.holder.phase === 'waiting') return processGuard.cancelKill(this);
     const overdueMs = -this.holder.leftMs(recentInstant());
@@ -205,7 +224,10 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     processGuard.killIn(this, this.#killInMs(), this.holder.phase === 'lost' ? afterLossMs : null);
   }
 
-  /** Listens on the stream, so that we learn of a loss without waiting for the next renewal. */
+  /**
+   * Reads the agent's messages until the stream ends, so that we learn of a loss without waiting
+   * for the next renewal.
+   */
   async #listen(): Promise<void> {
     try {
       while (true) {
@@ -215,7 +237,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
         else this.step({ kind: 'message', message });
       }
     } catch {
-      // The agent has exited or hung. The deadline takes care of that.
+      // The agent has exited or hung. Unless a renewal succeeds, the holder's deadline ends the
+      // lock.
     }
     this.#onDecided(false);
   }

@@ -1,13 +1,13 @@
-// What happens between obtaining a lock and releasing it.
+// Runs a program's work under a lock that it has obtained, and releases the lock afterward.
 //
-// Work that lost its lock must never look like a success. Suppose a
-// callback on host A sees its signal abort, skips its remaining writes, and returns normally. If
-// `request()` resolved, the caller would believe that the work was done. So it rejects whenever the
-// signal has aborted, whatever the callback returned.
+// Work that lost its lock must never look like a success. Suppose a callback on host A sees its
+// signal abort, skips its remaining writes, and returns normally. If `request()` resolved, the
+// caller would believe that the work was done. So `request()` rejects whenever the signal has
+// aborted, whatever the callback returned.
 //
-// The reverse matters too. If a planned stop aborted the signal at once, a payment that finishes a
-// moment later would look like a failure, and its caller would repeat it. So the callback of
-// `request()`, like a scheduled job, first gets time to finish (`finishMsOf`).
+// The reverse matters too. If a planned stop, such as `close()`, aborted the signal at once, a
+// payment that finishes a moment later would look like a failure, and its caller would repeat it.
+// So the callback of `request()`, like a scheduled job, first gets time to finish (`finishMsOf`).
 
 import { setMaxListeners } from 'node:events';
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
@@ -18,21 +18,27 @@ import { ownLocks } from './self-deadlock.ts';
 
 export interface Work<T> {
   readonly callback: (lock: Lock) => T | PromiseLike<T>;
-  /** Asks the work to stop, which aborts the lock's signal. */
+  /** Aborts when the program wants the work to stop. We then abort the lock's signal. */
   readonly stopWork: AbortSignal;
-  /** Null for the work of `hold`, which only ends when it is told to. */
+  /**
+   * Extra settings for a request or a job. Null for the work of `hold`, which gets no time to
+   * finish.
+   */
   readonly task: Task | null;
 }
 
 /** Work that ends by itself: a request or a job. It may request further locks. */
 interface Task {
-  /** How long it may go on undisturbed after `stopWork`. */
+  /** How long the work may continue after `stopWork` aborts, before we abort the lock's signal. */
   readonly finishMs: number;
-  /** The caller's signal, which may belong to an outer lock. */
+  /** The signal passed with the request. It may be an outer lock's (see `abortWithOuterLock`). */
   readonly outerSignal?: AbortSignal | undefined;
 }
 
-/** Runs the callback, and releases the lock once it has returned. */
+/**
+ * Runs the callback, releases the lock, and returns the callback's result. Rejects if the callback
+ * throws, or if the lock's signal aborted before it returned.
+ */
 export async function runHolding<T>(obtained: ObtainedLock, work: Work<T>): Promise<T> {
   const { callback, stopWork, task } = work;
   const { signal } = obtained;
@@ -60,7 +66,8 @@ export async function runHolding<T>(obtained: ObtainedLock, work: Work<T>): Prom
     if (signal.aborted) exitCode = INTERRUPTED;
     const isOverrun = cause instanceof LockError && cause.code === 'overrun';
     if (!signal.aborted || cause === signal.reason || isOverrun) throw cause;
-    // The callback probably failed because of the abort, so lead with that.
+    // The callback probably failed because of the abort. So we throw the reason for the abort, with
+    // the callback's error as its cause.
     const { code, message, hint } = signal.reason as LockError;
     throw new LockError(code, message, hint, { cause });
   } finally {
@@ -70,7 +77,7 @@ export async function runHolding<T>(obtained: ObtainedLock, work: Work<T>): Prom
   }
 }
 
-/** Implements `acquire`, whose caller releases the lock. `onEnd` is called after that. */
+/** Builds the lock that `acquire` returns. `onEnd` is called once the program has released it. */
 export function acquiredLock(
   obtained: ObtainedLock,
   stop: AbortSignal,
@@ -89,12 +96,19 @@ export function acquiredLock(
   return { ...publicLock(obtained), release: releaseOnce, [Symbol.asyncDispose]: releaseOnce };
 }
 
-/** The signals of running jobs and requests. A planned stop gives those time before it aborts them. */
+/**
+ * The lock signals of the jobs and requests that are running. The signal of `hold` or `acquire`
+ * isn't included, because a planned stop aborts it without giving the work time to finish.
+ */
 const outerSignals = new WeakSet<AbortSignal>();
 
 /**
- * A request that is given such a signal is part of that work, and is aborted along with it.
- * Otherwise a job that only watches its inner lock would carry on beside the next holder.
+ * Makes `inner` abort along with `signal`, if `signal` belongs to the lock of a running job or
+ * request. Does nothing for any other signal.
+ *
+ * Suppose a job requests a second lock, passes its own signal to that request, and then watches
+ * only the inner lock's signal. Without this link, it wouldn't notice the loss of the job's lock,
+ * and would keep running alongside the next holder.
  */
 export function abortWithOuterLock(signal: AbortSignal | undefined, inner: ObtainedLock): void {
   if (signal === undefined || !outerSignals.has(signal) || inner.signal.aborted) return;
@@ -108,8 +122,9 @@ export function abortWithOuterLock(signal: AbortSignal | undefined, inner: Obtai
 }
 
 /**
- * Aborts the lock's signal `finishMs` after `stop` aborts, until the returned function is called. If
- * `stop` has aborted already, the work hasn't begun, and gets no time.
+ * Arranges for the lock's signal to abort `finishMs` after `stop` does, and returns a function that
+ * cancels this. If `stop` has already aborted, the signal aborts at once, since there is no work to
+ * finish yet.
  */
 function abortAfterStop(stop: AbortSignal, obtained: ObtainedLock, finishMs = 0): () => void {
   let timer: NodeJS.Timeout | undefined;
@@ -126,7 +141,10 @@ function abortAfterStop(stop: AbortSignal, obtained: ObtainedLock, finishMs = 0)
   };
 }
 
-/** Aborts the signal first, so that a timer that the work left behind doesn't outlive the lock. */
+/**
+ * Releases the lock. We abort its signal first, so that anything that the work left running, such
+ * as a timer, is told to stop before another host can get the lock.
+ */
 async function release(obtained: ObtainedLock, exitCode: number | null): Promise<void> {
   ownLocks.delete(obtained);
   obtained.abort(
@@ -139,6 +157,7 @@ async function release(obtained: ObtainedLock, exitCode: number | null): Promise
   await obtained.giveBack(exitCode);
 }
 
+/** Returns the `Lock` that the program sees, without our internal methods. */
 function publicLock(obtained: ObtainedLock): Lock {
   const { name, token, slot, lastTick, signal } = obtained;
   const lost = new Promise<LockError>((resolve) => {
@@ -161,12 +180,15 @@ export function hasStopped(error: unknown, stop: AbortSignal): boolean {
   return stop.aborted && (error === stop.reason || isInterruption(error, 'closed'));
 }
 
-/** Whether the callback ended only because its signal aborted, with no error of its own. */
+/**
+ * Whether `error` only says that the lock's signal aborted with `code`. That is the case if the
+ * callback returned normally or threw an abort error, rather than an error of its own.
+ */
 export function isInterruption(error: unknown, code: LockErrorCode): boolean {
   if (!(error instanceof LockError) || error.code !== code) return false;
   // Each of several nested locks wraps the error once more.
   if (isInterruption(error.cause, code)) return true;
-  // The second name is the one that axios uses.
+  // `CanceledError` is what axios throws when its signal aborts.
   const name = (error.cause as Error | null | undefined)?.name;
   return error.cause === undefined || name === 'AbortError' || name === 'CanceledError';
 }

@@ -33,11 +33,15 @@ export function checkUsage(
   checkOptions(name, options, allowedOptions);
 }
 
-/** Redlock takes an array of names. Without this check, `['billing']` would pass as a string. */
+/**
+ * Throws a TypeError unless `name` is a string. Users of the Redlock library are used to passing an
+ * array, and `['billing']` would otherwise be silently converted to a string.
+ */
 export function checkName(name: unknown): void {
   if (typeof name !== 'string') throw new TypeError(`the lock name is not a string: ${USAGE}`);
 }
 
+/** Throws a TypeError if an option isn't in `allowed`, or has an invalid value. */
 export function checkOptions(name: string, options: unknown, allowed: readonly string[]): void {
   const optionError = (problem: string): TypeError =>
     new TypeError(`${problem} for the lock ${name}`);

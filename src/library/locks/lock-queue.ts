@@ -2,18 +2,23 @@
 //
 // A program may request one lock a thousand times at once, and each request that waits at the agent
 // costs a connection. So only the oldest goes to the agent, and the rest wait here. Each lock has
-// its own queue. A shared one could deadlock, because a program may hold on to one lock until it
+// its own queue. A shared queue could deadlock, because a program may hold on to one lock until it
 // gets another.
 //
-// In a long queue, the oldest request is always about to time out. If each one started over, none
-// would last until its grant. So if the oldest is canceled, the next takes its place at the agent.
+// If the requests in a long queue have timeouts, each has little time left when it reaches the
+// front. If it then had to start over at the agent, it would time out before its grant, and so
+// would all that follow. So when the oldest request is canceled, the next one *takes over* its
+// place at the agent.
 
 import type { ObtainOptions, ObtainResult } from './lock-source.ts';
 
 type OnWait = ObtainOptions['onWait'];
 
 interface QueuedRequest {
-  /** Requests with the same terms can take each other's place. Null if this one is unique. */
+  /**
+   * A request can take over from another that has the same key. Null if it must not take over or be
+   * taken over.
+   */
   readonly terms: string | null;
   readonly onWait: OnWait;
   readonly waitSignal: AbortSignal;
@@ -22,20 +27,25 @@ interface QueuedRequest {
 }
 
 interface Waiter extends QueuedRequest {
+  /** Removes the request from the queue, and passes the result to its caller. */
   readonly settle: (result: Promise<ObtainResult>) => void;
 }
 
 interface Queue {
-  /** Oldest first. */
+  /** The waiting requests, oldest first. */
   readonly waiters: Set<Waiter>;
+  /** The arguments of the latest call to `onWait`, which we repeat for requests that join later. */
   lastNotice: Parameters<OnWait> | null;
-  /** Withdraws what we have asked of the agent. */
+  /** Cancels the request that is currently at the agent. */
   withdrawal: AbortController;
 }
 
 const queues = new Map<string, Queue>();
 
-/** Resolves with the agent's decision, after all earlier requests with the same key. */
+/**
+ * Adds a request to the queue named `key`. Resolves with the agent's decision, once all earlier
+ * requests in that queue have ended.
+ */
 export function waitInQueue(key: string, request: QueuedRequest): Promise<ObtainResult> {
   const { onWait, waitSignal } = request;
   const queue: Queue = queues.get(key) ?? {
@@ -62,6 +72,9 @@ export function waitInQueue(key: string, request: QueuedRequest): Promise<Obtain
   });
 }
 
+/**
+ * Sends the queue's requests to the agent one at a time, and deletes the queue once it is empty.
+ */
 async function serve(key: string, queue: Queue): Promise<void> {
   const notify: OnWait = (...notice) => {
     queue.lastNotice = notice;
@@ -72,12 +85,17 @@ async function serve(key: string, queue: Queue): Promise<void> {
     queue.withdrawal = new AbortController();
     const result = obtain(notify, queue.withdrawal.signal);
     await result.catch(() => {});
+    // This may not be the request that we sent, if that one was canceled and taken over.
     const [oldest] = queue.waiters;
     oldest!.settle(result);
   }
   queues.delete(key);
 }
 
+/**
+ * Handles a canceled request. If it is at the agent and nobody can take over, we withdraw it there,
+ * and `serve` settles it. Otherwise it just leaves the queue.
+ */
 function cancel(queue: Queue, waiter: Waiter): void {
   const [oldest, next] = queue.waiters;
   const { terms, waitSignal } = waiter;

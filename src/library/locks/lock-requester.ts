@@ -1,4 +1,5 @@
-// Asks the source for a lock, and tells the program why it has to wait.
+// Requests a lock from a `LockSource` on the program's behalf. It checks the lock's name first, and
+// tells the program why it has to wait, through `onWait`, warnings and the message of a timeout.
 
 import { isInternalLock, LOCK_NAME, LOCK_NAME_RULE } from '../../api-types.ts';
 import { escapeText } from '../../base/escape.ts';
@@ -9,7 +10,10 @@ import { ownLocks, watchForSelfDeadlock } from './self-deadlock.ts';
 
 const REPEAT_WARNING_AFTER_MS = 10_000;
 
-/** Like `ObtainOptions`, but with the program's own `onWait`, and warnings by default. */
+/**
+ * Like `ObtainOptions`, except that `onWait` is the program's own callback, and `onTrouble` is
+ * optional. Without `onTrouble`, we print warnings.
+ */
 export type RequestOptions = Omit<ObtainOptions, 'onWait' | 'onTrouble'> &
   Pick<LockOptions, 'onWait'> &
   Partial<Pick<ObtainOptions, 'onTrouble'>>;
@@ -44,7 +48,10 @@ export class LockRequester {
     }
   }
 
-  /** Rejects if `waitSignal` aborts first. */
+  /**
+   * Waits until the lock is obtained or turns out to be unavailable. Rejects if `waitSignal` aborts
+   * first. If the signal timed out, the error is a `LockError` that says what we were waiting for.
+   */
   async obtain(
     name: string,
     { onWait, onTrouble = (error) => this.#warnThrottled(name, error), ...options }: RequestOptions,
@@ -59,7 +66,8 @@ export class LockRequester {
       try {
         if (!isBrief) onWait?.({ reason: escapeText(reason), holder });
       } catch (thrown) {
-        // Don't let it escape: our other requests for this lock are notified from the same loop.
+        // Don't rethrow. One loop in lock-queue.ts notifies all requests for this lock, and an
+        // error here would affect the others.
         process.emitWarning(`onWait for the lock ${name} failed: ${thrown}`, {
           code: 'QUORATE_WORK_FAILED',
         });
@@ -86,7 +94,10 @@ export class LockRequester {
     }
   }
 
-  /** A server that starts before its agent would otherwise print a warning for every request. */
+  /**
+   * Warns that we are waiting, unless we have just warned of the same error. A server that starts
+   * before its agent would otherwise print a warning for every request.
+   */
   #warnThrottled(name: string, error: ApiUnreachable | ApiError): void {
     const { message, atMs } = this.#lastWarning;
     if (error.message === message && performance.now() < atMs + REPEAT_WARNING_AFTER_MS) return;

@@ -1,6 +1,9 @@
-// Where a program's locks come from: the agent (agent-lock-source.ts), or memory in
-// `quorate/testing`. A source only obtains locks. Everything that a program can observe about its
-// callback happens above it, so tests get the same behavior as production.
+// Defines `LockSource`, which is where a program's locks come from: the agent
+// (agent-lock-source.ts), or memory in `quorate/testing`. A source doesn't run callbacks. The code
+// that does is shared by both sources, so tests get the same behavior as production.
+//
+// A *tick* is the scheduled time of one run of a job. The cluster grants a job's lock once per
+// tick.
 
 import type { ApiError, ApiUnreachable } from '../../client/http-client.ts';
 import type {
@@ -16,30 +19,36 @@ import type {
 /** A lock that `LockSource` has obtained. */
 export interface ObtainedLock extends Omit<Lock, 'lost'> {
   /**
-   * Only in `quorate/testing`: rejects if the callback runs on for so long after a loss that
-   * another host may hold the lock.
+   * Rejects if the callback keeps running for so long after a loss that another host may hold the
+   * lock. Only the locks of `quorate/testing` have this.
    */
   readonly overrun?: Promise<never>;
   /** Aborts the signal if the lock was lost while the event loop was blocked. */
   checkLease(): void;
-  /** Aborts the holder's signal. The lock stays held until the callback returns. */
+  /** Aborts the lock's signal. The lock stays held until `release` is called. */
   abort(reason: LockError): void;
-  /** Releases the lock once the work has stopped. `exitCode` is the result, or null if unknown. */
+  /**
+   * Releases the lock. Call this once the work has stopped. `exitCode` is 0 if the work succeeded,
+   * another number if it failed or was interrupted, and null if we don't know.
+   */
   giveBack(exitCode: number | null): void | Promise<void>;
 }
 
 export interface ObtainOptions extends Omit<LockOptions, 'signal' | 'onWait'> {
   /** True for `hold` and `schedule`, which wait rather than fail at the host's lease limit. */
   readonly keepsWaiting: boolean;
-  /** How long a planned stop waits before it aborts the signal. Default: 0. */
+  /** How long the work may continue in a planned stop before its signal aborts. Default: 0. */
   readonly finishMs?: number;
-  /** With `tick`: by when the next run has to start. */
+  /** The Unix time by which the run after `tick` has to start, or 0 if none is expected. */
   readonly nextByMs?: number;
-  /** With a `tick` that comes from a schedule. */
+  /** The ticks before and after `tick`, if it comes from a schedule. */
   readonly context?: TickContext;
-  /** `isBrief` means that the request will probably be decided in a moment. */
+  /**
+   * Called with the reason why the request is waiting. `isBrief` means that the request will
+   * probably be decided in a moment.
+   */
   readonly onWait: (wait: LockWait, isBrief: boolean) => void;
-  /** Called once if the agent stays silent for a while, or can't accept the request. */
+  /** Called once per outage, if the agent doesn't answer or can't accept the request. */
   readonly onTrouble: (error: ApiUnreachable | ApiError) => void;
 }
 
@@ -62,19 +71,24 @@ export interface LockSource {
   check(options: Pick<ObtainOptions, 'overrun'>): void;
   /** Waits for the lock. With `ifAvailable` or `tick`, it may return why it is unavailable. */
   obtain(name: string, options: ObtainOptions, waitSignal: AbortSignal): Promise<ObtainResult>;
-  /** The last tick for which the job ran, or null if it never has. Waits until that is known. */
+  /** Returns the job's last run, or null if it has never run. Waits until that is known. */
   lastTick(
     name: string,
     waitSignal: AbortSignal,
     onTrouble: ObtainOptions['onTrouble'],
   ): Promise<LastTick | null>;
-  /** Postpones the deadline that the job's last run has set, unless `deadlineAfter` returns null. */
+  /**
+   * Postpones the deadline for the job's next run, which the agents use to tell whether it is
+   * overdue. `deadlineAfter` computes the new deadline from the last run, or returns null to keep
+   * the old one.
+   */
   postpone(name: string, deadlineAfter: (last: LastTick) => number | null): Promise<void>;
-  /** Waits for the job's latest run to end, and says whether its program or host failed. */
+  /** Waits for the job's latest run to end, and returns whether its program or host failed. */
   wasInterrupted(name: string, waitSignal: AbortSignal): Promise<boolean>;
   /**
-   * Claims the right to report a problem, so that only one program in the cluster does. Returns the
-   * last tick already reported, in milliseconds. Stay silent unless that is before `tick`.
+   * Claims the right to report a problem with `tick`, so that only one program in the cluster does.
+   * Returns the last tick that was already reported, in Unix milliseconds. The claim has succeeded
+   * only if that time is before `tick`.
    */
   claimReport(
     name: string,
@@ -87,15 +101,19 @@ export interface LockSource {
 
 /** The last run of a job, as the cluster remembers it. */
 export interface LastTick {
+  /** The run's tick, in Unix milliseconds. */
   readonly atMs: number;
   /**
-   * When its program expected the next run, or 0 for never. If the schedule has been edited since,
-   * this may not be one of our ticks.
+   * When the program that ran the job expected the next run, or 0 for never. If the schedule has
+   * been edited since, this may not be a tick of the current schedule.
    */
   readonly nextMs: number;
 }
 
-/** A tick's place on its schedule. A time that doesn't exist is infinite. */
+/**
+ * The ticks on either side of a given tick, in Unix milliseconds. They are minus or plus infinity
+ * if the schedule has no such tick.
+ */
 export interface TickContext {
   readonly previousMs: number;
   readonly nextMs: number;
@@ -103,7 +121,10 @@ export interface TickContext {
 
 export type JobProblem = 'failed' | 'missed';
 
-/** The name of the lock that deduplicates reports about a job. Its ticks are the reported times. */
+/**
+ * Returns the name of the internal lock behind `claimReport`. A program claims a report by
+ * requesting this lock with the affected tick, which is granted only once.
+ */
 export function reportLockName(name: string, problem: JobProblem): string {
   return `:${problem}:${name}`;
 }

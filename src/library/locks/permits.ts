@@ -1,22 +1,29 @@
-// Limits how much work this program gives its agent at a time.
+// Limits how many lock requests and releases this program sends to its agent at a time.
 //
 // A hundred requests at once keep a slow agent too busy to renew the locks that we already hold,
-// and so do the hundred releases that follow. So each needs a permit, and the rest wait here, where
-// they cost the agent nothing. Renewals need none.
+// and so do the hundred releases that follow. So each request or release needs a *permit*, and
+// waits here until one is free. Renewals need no permit.
 //
-// If requests arrive faster than the agent grants them, the oldest is always about to time out.
-// Served in order, each would be canceled just before its grant, and the program would get no locks
-// at all. So while requests are being canceled, most permits go to the newest, as in the "adaptive
-// LIFO" of Maurer's "Fail at Scale". Requests for the same lock are kept in order by lock-queue.ts.
+// If requests with timeouts arrive faster than the agent grants them, the oldest is always about to
+// time out. Served in order, each would be canceled just before its grant, and the program would
+// get no locks at all. So while requests are being canceled, most permits go to the newest, as in
+// the "adaptive LIFO" of Maurer's "Fail at Scale". Requests for the same lock are kept in order by
+// lock-queue.ts.
 
-/** With more, the voters decide more locks at once, but a slow agent answers renewals later. */
+/**
+ * The number of permits in each semaphore. More would let the voters decide more locks at once, but
+ * a slow agent would answer renewals later.
+ */
 export const PERMITS = 8;
-/** A request without a timeout must not starve, so the oldest gets a turn after this many. */
+/** After this many permits for the newest waiters, the oldest gets one, so that it can't starve. */
 const NEWEST_TURNS_MAX = 7;
 
 const semaphores = new Map<string, Semaphore>();
 
-/** Releases have permits of their own, because the requests may be waiting for one of them. */
+/**
+ * Returns the semaphore for requests or releases to one agent. Releases have their own, because the
+ * requests that hold all the permits may be waiting for a release.
+ */
 export function permitsFor(purpose: 'request' | 'release', socketPath: string): Semaphore {
   const key = `${purpose} ${socketPath}`;
   const semaphore = semaphores.get(key) ?? new Semaphore();
@@ -27,7 +34,7 @@ export function permitsFor(purpose: 'request' | 'release', socketPath: string): 
 class Semaphore {
   readonly #holders = new Set<() => void>();
   readonly #waiters: (() => void)[] = [];
-  /** Whether a request has been canceled since the oldest last had its turn. */
+  /** Whether a request has been canceled since the oldest waiter last had its turn. */
   #hasCanceled = false;
   #newestTurnsLeft = 0;
 

@@ -12,7 +12,7 @@ import { hrMs } from '../../base/boot-clock.ts';
 import { DeadlineGuard } from '../../run/deadline-guard.ts';
 import { LockError } from '../cluster.ts';
 
-/** A lock whose callback is running. */
+/** What the guard needs from a lock that has `overrun: 'kill'`. */
 export interface Guarded {
   readonly name: string;
   /** Called if the guard has failed. */
@@ -20,24 +20,29 @@ export interface Guarded {
 }
 
 interface KillDeadline {
-  /** On the clock of `hrMs()`. */
+  /** When the guard kills the process, on the clock of `hrMs()`. */
   readonly killsAtMs: number;
   /** How long the callback will have outlived the lock by then, or null while the lock is held. */
   readonly afterLossMs: number | null;
 }
 
-// Our pid may have been reused by now, so the guard kills it only if it is still the guard's parent
-// (the second field after the name in stat).
+// The shell script with which the guard kills us. If we have already exited, our pid may have been
+// reused. So the script first checks that the pid is still that of the guard's parent, which is the
+// second field after the name in /proc/PID/stat.
 const KILL_SCRIPT = `read -r line <"/proc/$$/stat"
 set -- \${line##*) }
 [ "\${2:-$program}" = "$program" ] && kill -s KILL "$program" && echo "$killed: $note
   → $hint" >&3`;
 
+/** The same script in JavaScript, for hosts without a suitable shell. */
 const KILL_IN_NODE = `const { program, killed, hint } = process.env;
 if (process.ppid === Number(program)) process.kill(process.ppid, 'SIGKILL');
 console.error(killed + ': ' + note + '\\n  → ' + hint);`;
 
-/** Passed in the environment, so that `pkill -f` with our name doesn't match the guard. */
+/**
+ * The text that the guard prints. We pass it in the environment rather than in the script, so that
+ * `pkill -f quorate` doesn't match the guard's command line.
+ */
 const MESSAGES = {
   killed: `quorate: killed process ${process.pid}`,
   hint: 'stop the work when lock.signal aborts, and move anything that blocks the event loop to a worker thread',
@@ -52,6 +57,7 @@ class ProcessGuard {
   /** The deadline that we last sent to the guard. */
   #sentDeadlineMs = Number.POSITIVE_INFINITY;
 
+  /** Starts the guard, unless we already have one. */
   start(): void {
     this.#guard ??= new DeadlineGuard({
       kill: KILL_SCRIPT,
@@ -82,7 +88,9 @@ class ProcessGuard {
     }
   }
 
-  /** Resolves once the guard is running. */
+  /**
+   * Starts the guard if necessary, and waits until it runs. Throws a LockError if it can't start.
+   */
   async ready(): Promise<void> {
     this.start();
     const guard = this.#guard;
@@ -94,12 +102,14 @@ class ProcessGuard {
   }
 
   /**
-   * Arranges for this process to be killed in `ms`, unless the lock's deadline is moved or removed.
+   * Arranges for this process to be killed in `ms`, unless the lock's deadline is moved or removed
+   * first. Pass `afterLossMs` (see `KillDeadline`) if the lock is already lost.
    */
   killIn(lock: Guarded, ms: number, afterLossMs: number | null = null): void {
     this.#deadlines.set(lock, { killsAtMs: hrMs() + ms, afterLossMs });
     this.start();
-    // A loss barely moves the deadline, but it changes the reason, so always send it.
+    // A loss may barely move the deadline, but it changes the message that the guard prints. So
+    // after a loss, we always send an update.
     if (afterLossMs === null) this.#updateGuard();
     else this.#guard?.sendDeadline();
   }
@@ -108,6 +118,7 @@ class ProcessGuard {
     if (this.#deadlines.delete(lock)) this.#updateGuard();
   }
 
+  /** Sends the earliest deadline to the guard, unless it is the same or only negligibly later. */
   #updateGuard(): void {
     const killsAtMs = this.#earliest()?.[1].killsAtMs ?? Number.POSITIVE_INFINITY;
     if (killsAtMs < this.#sentDeadlineMs || killsAtMs > this.#sentDeadlineMs + NEGLIGIBLE_MS) {

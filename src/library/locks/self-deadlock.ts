@@ -10,10 +10,16 @@ const WARN_AFTER_MS = 5000;
 
 /** The locks that this thread has obtained and not yet released. */
 export const ownLocks = new Set<{ readonly name: string }>();
-/** A thousand requests behind one slow callback get a single warning. */
+/**
+ * The held locks that we have already warned about, so that a thousand requests behind one slow
+ * callback get a single warning.
+ */
 const reportedLocks = new WeakSet<object>();
 
-/** Call this when a request starts to wait, and the returned function when the wait is over. */
+/**
+ * Warns after `WARN_AFTER_MS` if this thread has held all slots of the lock for that whole time.
+ * Call this when a request starts to wait, and call the returned function when the wait is over.
+ */
 export function watchForSelfDeadlock(name: string, slots: number): () => void {
   const holders = [...ownLocks].filter((lock) => lock.name === name);
   if (holders.length < slots) return () => {};

@@ -1,15 +1,17 @@
-// Tells a program why it is waiting for its agent, once per outage: right away if it's urgent, and
-// otherwise only if the outage lasts.
+// Tells a program why it is waiting for its agent, by calling `onTrouble` once per outage. An
+// *outage* is a period in which the agent is unreachable or can't grant locks.
 
 import type { ApiError, ApiUnreachable } from '../../client/http-client.ts';
 import type { ObtainOptions } from './lock-source.ts';
 
-/** An agent that we've heard from may be down or cut off for this long before we warn. */
+/** How long an outage may last before we report it, unless the error is urgent. */
 const WARN_AFTER_MS = 10_000;
 
 export class TroubleReporter {
   readonly #onTrouble: ObtainOptions['onTrouble'];
+  /** When the current outage began, or infinity if there is none. */
   #sinceMs = Number.POSITIVE_INFINITY;
+  /** When the program stopped waiting for the agent, or infinity while it waits. */
   #pausedAtMs = Number.POSITIVE_INFINITY;
   #hasReported = false;
   #timer: NodeJS.Timeout | undefined;
@@ -18,9 +20,14 @@ export class TroubleReporter {
     this.#onTrouble = onTrouble;
   }
 
+  /**
+   * Records a failed attempt. Unless this outage has already been reported, calls `onTrouble` right
+   * away if `isUrgent`, and otherwise once the outage has lasted for `WARN_AFTER_MS`.
+   */
   report(error: ApiUnreachable | ApiError, isUrgent: boolean): void {
     const nowMs = performance.now();
-    // We haven't asked for a while, so this may well be a new outage.
+    // If the program hasn't tried the agent for a while, the earlier outage may have ended
+    // unnoticed. So we count this as a new one.
     if (nowMs - this.#pausedAtMs > WARN_AFTER_MS) this.end();
     this.#pausedAtMs = Number.POSITIVE_INFINITY;
     this.#sinceMs = Math.min(this.#sinceMs, nowMs);
@@ -36,14 +43,17 @@ export class TroubleReporter {
     else this.#timer = setTimeout(report, leftMs).unref();
   }
 
-  /** The outage is over. */
+  /** Records that the outage is over, so that the next one is reported again. */
   end(): void {
     this.pause();
     this.#sinceMs = Number.POSITIVE_INFINITY;
     this.#hasReported = false;
   }
 
-  /** The program has stopped waiting, though the outage may not be over. */
+  /**
+   * Cancels any pending report, because the program has stopped waiting. The outage may not be
+   * over, so we remember when it began.
+   */
   pause(): void {
     clearTimeout(this.#timer);
     this.#pausedAtMs = performance.now();

@@ -1,9 +1,13 @@
 // Tells the program what went wrong with a scheduled job, through its `onError` or a warning.
 //
-// Nobody may be around when a run is missed, so problems are reported after the fact. Whichever
-// host runs the job next reports the ticks that nobody ran. If a run dies with its program or host,
-// the other programs notice, or else the next one to start does. Several programs may notice the
-// same thing, so each claims its report first (`LockSource.claimReport`).
+// There may be no program running when a run is missed, so problems are reported after the fact.
+// Whichever host runs the job next reports the ticks (scheduled times) that nobody ran. With
+// `catchUpMs`, a tick is also reported once it is too late to start it. If a run dies with its
+// program or host, the other programs with this schedule notice, or else the next one to start
+// does.
+//
+// Several programs may notice the same problem, so they claim the report first
+// (`LockSource.claimReport`), and only the winner delivers it.
 
 import { inspect } from 'node:util';
 import { isNativeError } from 'node:util/types';
@@ -13,7 +17,10 @@ import { warnOfWait } from '../locks/lock-requester.ts';
 import type { LastTick, LockSource, ObtainOptions } from '../locks/lock-source.ts';
 import { sleepUntil, type Timetable } from './timetable.ts';
 
-/** Another host's clock may be this far behind, so it may still start a run we've given up on. */
+/**
+ * How far behind ours another host's clock may be. That host could still start a run that looks
+ * expired to us, so we wait this long before we report it.
+ */
 const CLOCK_SKEW_MS = 1000;
 
 interface ReporterDependencies {
@@ -25,7 +32,10 @@ interface ReporterDependencies {
   readonly stop: AbortSignal;
 }
 
-/** Its checks run in the background, so that they can't delay the next run. */
+/**
+ * Finds and reports the problems of one job. The `checkFor…` methods work in the background, so
+ * that they can't delay the next run.
+ */
 export class JobReporter {
   readonly #deps: ReporterDependencies;
   #isCheckingExpired = false;
@@ -34,22 +44,29 @@ export class JobReporter {
     this.#deps = deps;
   }
 
-  /** Reports that the job can't ask for its lock. The source tells outages apart by this function. */
+  /**
+   * Reports that the agent is unavailable. All requests of the job must pass this same function,
+   * because the lock source uses its identity to report each outage only once.
+   */
   readonly onTrouble: ObtainOptions['onTrouble'] = (error) => {
     if (this.#deps.onError === undefined) warnOfWait(this.#deps.name, error);
     else void this.#deliver(error, new Date());
   };
 
+  /** Reports an error, unless it only says that the program has stopped the schedule. */
   reportError(thrown: unknown, tick: Date): void {
     if (!hasStopped(thrown, this.#deps.stop)) void this.#deliver(asError(thrown), tick);
   }
 
-  /** Waits for the run of this tick to end, and reports it if its program or host failed. */
+  /**
+   * Waits for the run that was due at `due` to end, and reports it if its program or host failed.
+   */
   checkForInterruption(due: Date): void {
     const { name, source, stop } = this.#deps;
     this.#inBackground(due, async () => {
       if (!(await source.wasInterrupted(name, stop))) return;
-      // Go by the run's own tick. If it ran earlier on another schedule, we would report it again.
+      // Claim the report under the tick at which the job really ran. After an edit of the schedule,
+      // that may be earlier than `due`, and a claim under `due` would report the same run twice.
       const last = await source.lastTick(name, stop, this.onTrouble);
       const tick = new Date(Math.min(due.getTime(), last?.atMs ?? due.getTime()));
       const reportedMs = await source.claimReport(name, 'failed', tick, stop);
@@ -59,13 +76,16 @@ export class JobReporter {
     });
   }
 
-  /** Reports the ticks between `last` and the `tick` that has just started here. */
+  /** Reports any ticks that were skipped between `last` and `tick`, which has just started here. */
   checkForGap(last: LastTick, tick: Date): void {
     const previousMs = this.#deps.timetable.previous(tick.getTime());
     this.#inBackground(tick, () => this.#reportMissed(last, previousMs));
   }
 
-  /** Reports the ticks after the last run that are now past their `catchUpMs`. */
+  /**
+   * Reports the ticks since the last run that can no longer start, because they are more than
+   * `catchUpMs` late.
+   */
   checkForExpired(lastKnownRunMs: number, tick: Date): void {
     const { name, timetable, source, stop } = this.#deps;
     this.#inBackground(tick, async () => {
@@ -84,15 +104,15 @@ export class JobReporter {
     });
   }
 
-  /** Reports the ticks after `last`, up to and including `untilMs`. */
+  /** Reports the ticks after `last` as missed, up to and including `untilMs`. */
   async #reportMissed(last: LastTick, untilMs: number): Promise<void> {
     const { name, timetable, source, stop } = this.#deps;
     const owedMs = timetable.owedAfter(last);
     if (owedMs > untilMs) return;
 
     const tick = new Date(untilMs);
-    // Without `catchUpMs`, only the next run notices the gap, so there is nothing to claim. Waiting
-    // for the agent could even lose the report, if the program exits first.
+    // Without `catchUpMs`, only the program that runs the job next notices the gap, so it needn't
+    // claim the report. Waiting for a claim could even lose the report, if the program exits first.
     const mustClaim = timetable.catchUpMs !== undefined;
     const reportedMs = mustClaim ? await source.claimReport(name, 'missed', tick, stop) : last.atMs;
     const firstMs = Math.max(owedMs, timetable.next(Math.max(last.atMs, reportedMs)));
@@ -105,7 +125,10 @@ export class JobReporter {
     });
   }
 
-  /** The schedule must go on even if the program's `onError` throws. */
+  /**
+   * Passes the error to the program's `onError`, or prints a warning if it has none. If `onError`
+   * throws, we only warn, because the schedule must go on.
+   */
   async #deliver(error: Error, tick: Date): Promise<void> {
     const { name, onError } = this.#deps;
     if (onError === undefined) return warnOfJob(name, tick, error);
@@ -137,7 +160,7 @@ export function interruptedError(name: string, tick: Date, why: string): LockErr
   );
 }
 
-/** The default for `onError`. */
+/** Prints a job's error as a warning. This is the default for `onError`. */
 function warnOfJob(name: string, tick: Date, error: Error): void {
   const isMissed =
     error instanceof LockError && (error.code === 'missed' || error.code === 'wrong-clock');
@@ -151,7 +174,11 @@ function warnOfJob(name: string, tick: Date, error: Error): void {
   });
 }
 
-/** Neither check is enough: a DOMException isn't native, and Jest has an `Error` of its own. */
+/**
+ * Returns `thrown` if it is an error, and otherwise wraps it in one. We need both checks: a
+ * DOMException isn't a native error, and `instanceof` can fail under Jest, which has an `Error`
+ * class of its own.
+ */
 function asError(thrown: unknown): Error {
   if (thrown instanceof Error || isNativeError(thrown)) return thrown;
   return new Error(typeof thrown === 'string' ? thrown : inspect(thrown), { cause: thrown });

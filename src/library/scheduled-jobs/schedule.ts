@@ -1,9 +1,9 @@
-// Implements `cluster.schedule`: runs a job each time that it is due (timetable.ts), and has the runs
-// that went wrong reported (job-reporter.ts).
+// Implements `cluster.schedule`, which runs a job each time that it is due. timetable.ts computes
+// those times, and job-reporter.ts reports the runs that failed or were missed.
 //
-// There is no central scheduler. Every host computes the same times on its own, and at each of them
-// requests the job's lock with that time as its `tick`. The cluster grants the lock only once per
-// tick, so one host runs the job and the rest are told that it's done.
+// There is no central scheduler. Every host computes the same times, called *ticks*, on its own. At
+// each tick, it requests the job's lock with that time as the `tick` option. The cluster grants the
+// lock only once per tick, so one host runs the job and the rest are told that it's done.
 
 import { setMaxListeners } from 'node:events';
 import { LOCK_NAME } from '../../api-types.ts';
@@ -32,7 +32,10 @@ import {
 import { interruptedError, JobReporter } from './job-reporter.ts';
 import { type DueRun, sleepUntil, Timetable } from './timetable.ts';
 
-/** Twice within the five minutes that the agents wait before they call a job overdue. */
+/**
+ * How often we check whether the job's deadline needs postponing (see `#postponeDeadline`). The
+ * agents call a job overdue five minutes after its deadline, so we check twice in that time.
+ */
 const DEADLINE_POLL_MS = 120_000;
 
 interface SchedulerDependencies {
@@ -41,7 +44,7 @@ interface SchedulerDependencies {
   readonly closing: Closing;
 }
 
-/** All schedules of one program. */
+/** Starts the scheduled jobs of one `Cluster`, and makes sure that their names are unique. */
 export class Scheduler {
   readonly #deps: SchedulerDependencies;
   readonly #names = new Set<string>();
@@ -50,6 +53,7 @@ export class Scheduler {
     this.#deps = deps;
   }
 
+  /** Validates a schedule and starts it. The arguments are those of `cluster.schedule`. */
   add(
     name: string,
     when: string | number,
@@ -69,7 +73,8 @@ export class Scheduler {
     const stop = anySignal(this.#deps.closing.stopJobs, stopping.signal).signal;
     setMaxListeners(0, stop);
     const job = new Job({ name, timetable, terms, callback, onError, stop }, this.#deps);
-    // Track the schedule without its grace, so that an idle job doesn't raise the limit of `close`.
+    // Leave out `graceMs` here, or even an idle job would extend the timeout of `close`. A run
+    // registers its own grace period when it starts.
     const untrack = this.#deps.closing.track({ name });
     void job.runWhenDue().finally(untrack);
 
@@ -87,6 +92,7 @@ export class Scheduler {
   }
 
   #checkName(name: string): void {
+    // The lock for the job's reports has a longer name than the job, and has to be valid too.
     if (!LOCK_NAME.test(reportLockName(name, 'missed'))) {
       throw new LockError(
         'invalid-name',
@@ -94,7 +100,8 @@ export class Scheduler {
         'use up to 56 characters',
       );
     }
-    // A second schedule would pass for an edit of the first, and its runs for repeats.
+    // The cluster would take a second schedule with this name for an edit of the first, and could
+    // skip its runs as repeats.
     if (this.#names.has(name)) {
       throw new LockError(
         'invalid-name',
@@ -108,7 +115,7 @@ export class Scheduler {
 interface JobDefinition {
   readonly name: string;
   readonly timetable: Timetable;
-  /** The options of its lock. */
+  /** The options with which we request the job's lock. */
   readonly terms: Omit<ScheduleOptions, 'timeZone' | 'catchUpMs' | 'onError'>;
   readonly callback: (run: ScheduledRun) => unknown;
   readonly onError: ScheduleOptions['onError'];
@@ -119,13 +126,14 @@ interface JobDefinition {
 type TickOutcome =
   | { readonly kind: 'ran' }
   | { readonly kind: 'ran-elsewhere' }
-  /** Its time was up before we got the lock. */
+  /** The time to start the run had passed before we got the lock. */
   | { readonly kind: 'too-late' }
-  /** It started here, so no other host will repeat it. */
+  /** The run started here and failed. No other host will repeat it. */
   | { readonly kind: 'failed'; readonly error: unknown }
-  /** Another host may still run it. */
+  /** An error kept the run from starting here. Another host may still run it. */
   | { readonly kind: 'not-started'; readonly error: unknown };
 
+/** Runs one scheduled job on this host, competing with the other hosts for each tick. */
 class Job {
   readonly #job: JobDefinition;
   readonly #deps: SchedulerDependencies;
@@ -139,7 +147,7 @@ class Job {
     this.#finishMs = finishMsOf(job.terms.graceMs);
   }
 
-  /** Resolves once `stop` has aborted, or the timetable has no more runs. */
+  /** Runs the job on its schedule. Resolves once `stop` has aborted, or there are no more ticks. */
   async runWhenDue(): Promise<void> {
     const { name, stop } = this.#job;
     const deadlinePoll = setInterval(() => this.#postponeDeadline(), DEADLINE_POLL_MS).unref();
@@ -171,6 +179,9 @@ class Job {
     }
   }
 
+  /**
+   * Tries to run each tick after the job's last run as it comes due, and reports what goes wrong.
+   */
   async #runTicksAfter(last: LastTick | null): Promise<void> {
     const { timetable, stop } = this.#job;
     const reporter = this.#reporter;
@@ -179,7 +190,8 @@ class Job {
     let lastKnownRunMs = last?.atMs ?? Date.now();
     reporter.checkForExpired(lastKnownRunMs, new Date());
 
-    // Begin no later than now, because a last run in the future means that a clock was wrong.
+    // Start just before the first tick that is due, but no later than now. If the last run is in
+    // the future, a clock was wrong, and we shouldn't wait until then.
     for await (const due of timetable.runs(Math.min(owedMs - 1, Date.now()), stop)) {
       const tick = new Date(due.atMs);
       const outcome = await this.#runOneTick(due);
@@ -190,6 +202,7 @@ class Job {
     }
   }
 
+  /** Requests the lock for one tick, and runs the job if we get it. */
   async #runOneTick({ atMs, untilMs }: DueRun): Promise<TickOutcome> {
     const tick = new Date(atMs);
     const deadline = new StartDeadline(untilMs, this.#job.stop);
@@ -247,7 +260,11 @@ class Job {
     });
   }
 
-  /** Nobody will repeat this run, so even an orderly interruption has to be reported. */
+  /**
+   * Returns the error to report for a run that has started. If the run was stopped or lost its
+   * lock, that is a `missed` error. Nobody will repeat the run, so even an orderly interruption has
+   * to be reported.
+   */
   #explainFailure(error: unknown, tick: Date): unknown {
     const { name, stop } = this.#job;
     if (hasStopped(error, stop)) {
@@ -258,8 +275,11 @@ class Job {
   }
 
   /**
-   * If the job has moved to a later time, this moves its deadline too, or it would be overdue. We
-   * keep checking, because during a rolling deploy an old program may run it and set the old one.
+   * Postpones the job's deadline if our schedule has its next run later than the last run expected.
+   * Otherwise the agents would call the job overdue after such an edit.
+   *
+   * We call this periodically, because during a rolling deploy, a program with the old schedule may
+   * run the job and set an early deadline again.
    */
   #postponeDeadline(): void {
     const { name, timetable } = this.#job;

@@ -1,12 +1,12 @@
-// Works out when a scheduled job is due, and which runs it owes after a gap. All times are Unix
-// milliseconds. A tick is one of the times on the schedule.
+// Works out when a scheduled job is due, and which runs it should catch up on after a gap. A *tick*
+// is one of the times on the schedule. All times are Unix milliseconds.
 
 import { Cron } from 'croner';
 import { clearInterval, setInterval } from '../../base/real-timers.ts';
 import { isSameRun } from '../../jobs/period.ts';
 import type { LastTick } from '../locks/lock-source.ts';
 
-/** Agents record a job's last tick in whole seconds. */
+/** An interval must be a multiple of this, because agents record ticks in whole seconds. */
 const INTERVAL_STEP_MS = 1000;
 const CATCH_UP_MS_MIN = 1000;
 /** The wall clock can jump, so we reread it this often while the next run is far off. */
@@ -15,17 +15,18 @@ const CLOCK_POLL_MS = 10_000;
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export interface DueRun {
+  /** The run's tick. */
   readonly atMs: number;
   /** The run is missed if it hasn't started by this time. */
   readonly untilMs: number;
 }
 
 export class Timetable {
-  /** The first tick after `ms`, or infinity if there is none. */
+  /** Returns the first tick after `ms`, or infinity if there is none. */
   readonly next: (ms: number) => number;
-  /** The last tick before `ms`, or minus infinity if there is none. */
+  /** Returns the last tick before `ms`, or minus infinity if there is none. */
   readonly previous: (ms: number) => number;
-  /** How late a run may start. Without this, it may start until the next one is due. */
+  /** How late a run may start. If undefined, a run may start until the next one is due. */
   readonly catchUpMs: number | undefined;
 
   /** Throws a TypeError or RangeError if the schedule is invalid or never comes due. */
@@ -43,8 +44,8 @@ export class Timetable {
       this.next = (ms) => (Math.floor(ms / when) + 1) * when;
       this.previous = (ms) => (Math.ceil(ms / when) - 1) * when;
     } else {
-      // This throws if the time zone doesn't exist. Cron must always get one, or it would use local
-      // time, and the hosts would disagree.
+      // `DateTimeFormat` throws if the time zone doesn't exist. We always give `Cron` a time zone,
+      // or it would use local time, and the hosts would disagree.
       new Intl.DateTimeFormat('en', { timeZone });
       const cron = new Cron(when, { paused: true, timezone: timeZone });
       this.next = (ms) => cron.nextRun(new Date(ms))?.getTime() ?? Number.POSITIVE_INFINITY;
@@ -74,8 +75,8 @@ export class Timetable {
   }
 
   /**
-   * The latest tick that is past its `catchUpMs`. Without that option, no tick ever expires in this
-   * sense, because the next run reports whatever was missed.
+   * Returns the latest tick that is at least `catchUpMs` old, and so too late to start. Without
+   * that option, it returns minus infinity, because the next run reports whatever was missed.
    */
   latestExpiredMs(nowMs: number): number {
     if (this.catchUpMs === undefined) return Number.NEGATIVE_INFINITY;
@@ -83,11 +84,11 @@ export class Timetable {
   }
 
   /**
-   * By when the next run has to start, if the last one was at `atMs`, or 0 for never. Five minutes
-   * later, the agents call the job overdue.
+   * Returns the time by which the run after `atMs` has to start, or 0 if there is no such run. Five
+   * minutes after that deadline, the agents call the job overdue.
    *
-   * Without `catchUpMs`, this is the next tick itself. That run may still start until the tick after
-   * it, but nobody wants to hear of a missed monthly job a month late.
+   * Without `catchUpMs`, the deadline is the next tick itself. That run may still start until the
+   * tick after it, but nobody wants to hear of a missed monthly job a month late.
    */
   nextDeadlineMs(atMs: number): number {
     const nextMs = this.next(atMs);
@@ -95,19 +96,20 @@ export class Timetable {
   }
 
   /**
-   * The first tick that the job owes after its last run. That is simply the next one, unless the
-   * schedule has been edited.
+   * Returns the first tick at which the job should run after `last`. That is simply the next tick,
+   * unless the schedule has been edited.
    *
    * Suppose a daily job ran at 03:00, and a deploy at noon adds a run at 09:00. Today's 09:00 was
-   * never due, so it must not count as missed, and run at once. So we owe no tick before the one that
-   * is nearest to what the last run expected: tomorrow's 03:00.
+   * never due, so we must neither report it as missed nor catch up on it. The last run expected the
+   * next one tomorrow at 03:00, so we skip all ticks before the one that is nearest to that time.
    */
   owedAfter(last: LastTick): number {
     const firstMs = this.next(last.atMs);
     const isEdited = last.nextMs !== 0 && last.nextMs !== firstMs;
     if (!isEdited || !Number.isFinite(firstMs)) return firstMs;
 
-    // If the edit has only moved the run, say from 03:00 to 04:00, then today's is already done.
+    // If the edit has only moved the run, say from 03:00 to 04:00, then today's run is already
+    // done.
     const isDone = isSameRun(
       { at: last.atMs, next: last.nextMs },
       { at: firstMs, previous: this.previous(firstMs) },
@@ -115,7 +117,9 @@ export class Timetable {
     return Math.max(isDone ? this.next(firstMs) : firstMs, this.#nearest(last.nextMs));
   }
 
-  /** The first run after `lastMs` that isn't too late yet, or null if the schedule has ended. */
+  /**
+   * Returns the first run after `lastMs` that may still start, or null if the schedule has ended.
+   */
   #nextDueRun(lastMs: number, nowMs: number): DueRun | null {
     const oldestAllowedMs =
       this.catchUpMs === undefined ? this.#atOrBefore(nowMs) : nowMs - this.catchUpMs + 1;
@@ -163,7 +167,8 @@ export function sleepUntil(
       stop.removeEventListener('abort', check);
       settle();
     };
-    // A real timer, or a test that skips ahead would have to sit through thousands of polls.
+    // This poll notices when the wall clock jumps. It uses a real timer, or a test that skips ahead
+    // with fake timers would have to run thousands of polls.
     const clock = setInterval(check, CLOCK_POLL_MS).unref();
     stop.addEventListener('abort', check);
     check();
