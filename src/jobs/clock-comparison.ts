@@ -1,8 +1,10 @@
-// Compares this host's wall clock with those of three peers a minute, taking them in turn.
+// Detects a wrong wall clock on this host, which could make a periodic job run in the wrong period.
+// About once a minute, in a *round*, we ask the next three peers for their time.
 //
-// Gossip can't do this, because a gossiped timestamp doesn't say how long it was on its way. A
-// request and its answer do. They also travel over TCP, which a calm cluster otherwise never uses,
-// so this is how we notice a firewall that only lets UDP through before an alert depends on it.
+// Gossip can't do this, because a gossiped timestamp doesn't say how long it was on its way,
+// whereas we can time a request and its answer. These requests also use TCP, which a calm cluster
+// otherwise never does. So they reveal a firewall that only lets UDP through, before an alert
+// depends on TCP.
 
 import type { AgentContext, Problem } from '../agent/context.ts';
 import type { Clock } from '../agent/driver-interfaces.ts';
@@ -27,11 +29,12 @@ export const CLOCK_CHANNEL = {
 const ROUND_MS = 55_000;
 const ROUND_GAP_MS_MIN = 1000;
 const PEERS_PER_ROUND = 3;
-/** A comparison outlives two more rounds. */
+/** How long a comparison stays valid: through the next two rounds. */
 const VALID_MS = 3 * 60_000;
-/** With a single comparison, the other clock may be the wrong one. */
+/** How many comparisons we want before we judge. With only one, the peer's clock may be wrong. */
 const COMPARISONS_MIN = 2;
 const TIMEOUT_MS = 3000;
+/** We report a clock that is off by more than this, and ignore an answer that took this long. */
 const CLOCK_OFF_MS = 2000;
 
 /** How far another host's clock is ahead of ours. */
@@ -46,10 +49,15 @@ interface Dependencies extends Pick<AgentContext, 'view'> {
 }
 
 export class ClockComparison {
-  /** The names of the peers that didn't answer our last request, longest ago first. */
+  /**
+   * The names of the peers that didn't answer our last request, in the order in which they failed.
+   */
   readonly unanswered = new Set<string>();
   readonly #deps: Dependencies;
-  /** Each peer's wall clock minus our monotonic one, so that a jump of our wall clock shows at once. */
+  /**
+   * Each peer's wall clock minus our monotonic clock, by name. We don't subtract our wall clock
+   * here, so that a later jump in it shows at once.
+   */
   readonly #offsets = new Map<string, { readonly offsetMs: number; readonly atMs: number }>();
   #roundAtMs = Number.NEGATIVE_INFINITY;
   #lastQueried: string | null = null;
@@ -62,7 +70,7 @@ export class ClockComparison {
     );
   }
 
-  /** Call this every few seconds. */
+  /** Retries unanswered peers, and starts a round if one is due. Call this every few seconds. */
   poll(): void {
     const nowMs = this.#deps.clock.nowMs();
     const peers = peersOf(this.#deps);
@@ -80,8 +88,9 @@ export class ClockComparison {
   }
 
   /**
-   * Returns another clock if ours differs from most by more than `offMs`. `unknown` means that we
-   * have too few comparisons, and have asked for more.
+   * Checks our clock against the recent comparisons. If most differ by more than `toleranceMs`,
+   * returns one of those clocks, and otherwise null. Returns `unknown` if we have too few
+   * comparisons, and then asks for more.
    */
   compare(offMs: number): ComparedClock | 'unknown' | null {
     const peers = peersOf(this.#deps);
@@ -90,7 +99,7 @@ export class ClockComparison {
     return 'unknown';
   }
 
-  /** Our clock is wrong if it differs from most others. */
+  /** Returns the problem `clock-wrong` if our clock differs from most of those that we compared. */
   problems(): readonly Problem[] {
     const neededCount = Math.min(COMPARISONS_MIN, peersOf(this.#deps).length);
     if (this.#recentComparisons().length < neededCount) return [];
@@ -116,7 +125,10 @@ export class ClockComparison {
     return this.#recentComparisons().length < Math.min(wanted, answering.length);
   }
 
-  /** Each agent starts after its own name, which spreads the requests evenly. */
+  /**
+   * Asks the next few peers, in order of name, for their time. Each agent begins after its own
+   * name, which spreads the requests evenly.
+   */
   #round(peers: readonly MemberView[]): void {
     const { view, clock } = this.#deps;
     this.#roundAtMs = clock.nowMs();
@@ -137,7 +149,7 @@ export class ClockComparison {
     const sentMs = clock.nowMs();
     messages.request(CLOCK_CHANNEL, address, { by: view().id }, TIMEOUT_MS, (answer) => {
       this.unanswered.delete(name);
-      // Another agent may have this address by now.
+      // A string is an error. A different id means that another agent has this address by now.
       if (typeof answer === 'string' || answer.by !== id) {
         this.unanswered.add(name);
         return;
@@ -150,6 +162,7 @@ export class ClockComparison {
     });
   }
 
+  /** Returns a clock that differs from ours by more than `toleranceMs`, but only if most do. */
   #differingClock(offMs: number): ComparedClock | null {
     const compared = this.#recentComparisons();
     const differing = compared.filter(({ aheadMs }) => Math.abs(aheadMs) > offMs);

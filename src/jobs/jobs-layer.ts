@@ -1,5 +1,5 @@
-// What the agent does for periodic jobs: it compares clocks, and records each period in the cluster
-// state before the job starts.
+// Sets up the agent's part in periodic jobs: comparing clocks (clock-comparison.ts), and recording
+// each period in the cluster state before the job starts (periodic-jobs.ts).
 
 import type { Components } from '../agent/components.ts';
 import type { LockRecord } from '../agent/events/lock-history.ts';
@@ -25,7 +25,7 @@ export function createJobsLayer({ core }: Components, started: Notifier): JobsLa
     compareClock: (toleranceMs) => clocks.compare(toleranceMs),
     isReleasingJob: () => [...lockHistory.locks.values()].some(isBeingReleased),
   });
-  // By subscribing last, we let every other listener hear of a loss before the failure it causes.
+  // We subscribe last, so that other listeners get `lock-lost` before the `job-failed` it causes.
   started.subscribe(() =>
     recorder.subscribe(({ type, member, lock, slot, token }) => {
       if (type === 'lock-lost') jobs.onLockLost(member, lock!, slot!, token!);
@@ -34,7 +34,10 @@ export function createJobsLayer({ core }: Components, started: Notifier): JobsLa
   return { periodicJobs: jobs, clocks };
 }
 
-/** Only a job that ran on this host has an exit code. */
+/**
+ * Whether a job has finished on this host, but its lock isn't free yet. The lock history only has
+ * exit codes for jobs that ran here.
+ */
 function isBeingReleased({ turns }: LockRecord): boolean {
   const last = turns.at(-1);
   return last !== undefined && last.exitCode !== null && last.toMs === null;

@@ -4,15 +4,16 @@
 // backup and releases it. B's timer fires at 03:00:02, finds the lock free, and runs it again.
 //
 // So before starting, the holder writes the period into the cluster state, in an entry that carries
-// its token. The entry is only accepted while the lock is held with that token (R9), and the work
-// only starts once the holder sees the entry and still has the lock. It follows that:
+// its fencing token. The entry is only accepted while the lock is held with that token (R9), and
+// the work only starts once the holder sees the entry and still has the lock. It follows that:
 //
 // - The work never starts twice, because every later holder sees the entry.
 // - A fenced holder doesn't use up the period, because its late entry is void. A holder that gets
 //   no answer simply writes the same entry again.
-// - If the work never starts, because the program exited or was too late, its host restores the
-//   previous period so that another host can run the job. If the program hangs, that takes a few
-//   seconds, during which the others are told that `already-run` is provisional.
+// - If the work never starts, because the program exited or was too late, its host *gives back* the
+//   period: it restores the previous entry, so that another host can run the job. If the program
+//   hangs, that takes a few seconds, during which other clients are told that `already-run` is
+//   provisional.
 // - If the holder fails after its entry was decided, nobody can tell whether the work started, so
 //   the job is not run again in this period.
 //
@@ -40,9 +41,9 @@ export interface PeriodicJobsDependencies
 }
 
 /**
- * Clocks may be off by one period, or by this much if that is more. A period never starts twice,
- * whatever the clocks say. But if a host whose clock is ahead fails, the job pauses for as long as
- * that clock was ahead.
+ * Our clock may differ from the others by one period, or by this much if that is more. A period
+ * never starts twice, whatever the clocks say. But if a host whose clock is ahead fails, the job
+ * pauses for as long as that clock was ahead.
  */
 const CLOCK_TOLERANCE_MS_MIN = 60_000;
 /** If a program exits just as it gets the lock, its host gives the period back within this time. */
@@ -51,8 +52,9 @@ const GIVE_BACK_MS = 1000;
 const RELEASE_MS_MAX = 2000;
 const RELEASE_POLL_MS = 20;
 /**
- * Only this agent knows that a job's program has crashed. If it stopped before the other programs
- * had asked, which they do every two seconds, nobody would report the interrupted run.
+ * After a job's program has crashed, the agent stays up for at least this long. Only this agent
+ * knows of the crash, and the job's other programs ask about the run every two seconds. If it
+ * stopped sooner, none of them would report the interrupted run.
  */
 const LINGER_AFTER_CRASH_MS = 3000;
 const RESULT_RETRY_MS = 1000;
@@ -67,11 +69,14 @@ interface AdjacentTimes {
 
 export class PeriodicJobs {
   readonly #deps: PeriodicJobsDependencies;
-  /** The entries still being written, keyed by lock and token, each with its continuation. */
+  /** The writes in flight, keyed by lock and token, each with the callback to run afterward. */
   readonly #writing = new Map<string, () => void>();
-  /** For each lock, the run that was the last when this host acquired it. */
+  /** For each lock, the run before the one that this host last began. `#giveBack` restores it. */
   readonly #before = new Map<string, LastRun | undefined>();
 
+  /**
+   * The cached result of `#newestSettledStartS`, and the version of the cluster state it is for.
+   */
   #newestSettled: { readonly version: number; readonly sinceS: number } | null = null;
   #lastCrashAtMs = Number.NEGATIVE_INFINITY;
 
@@ -80,8 +85,8 @@ export class PeriodicJobs {
   }
 
   /**
-   * What the lease registry consults for a client that wants to run the job in this period. If the
-   * job is new, it waits while the cluster remembers `jobsMax` others.
+   * Returns the gate that the lease registry consults before it lets a client run the job in this
+   * period. A new job has to wait while the cluster already remembers `jobsMax` others.
    */
   gateFor(
     lock: string,
@@ -121,18 +126,21 @@ export class PeriodicJobs {
     };
   }
 
-  /** When the last period of each job began, by the name of its lock. */
+  /** Returns when the last period of each job began, by the name of its lock. */
   lastPeriods(): ReadonlyMap<string, string> {
     const runs = lastRuns(this.#deps.view());
     return new Map(runs.map(({ job, period }) => [job, rfc3339(1000 * beginningOf(period))]));
   }
 
-  /** When the last run of each job expected the next one, by the name of its lock. */
+  /** Returns when each job is next due according to its last run, by the name of its lock. */
   expectations(): ReadonlyMap<string, { expectedAt?: string }> {
     return new Map(lastRuns(this.#deps.view()).map((run) => [run.job, expectationOf(run)]));
   }
 
-  /** The host that lost the lock may be down, so it falls to the others to report its job. */
+  /**
+   * Emits `job-failed` if a lost lock has interrupted a run. Every host does this, because the one
+   * that ran the job may be down.
+   */
   onLockLost(member: string, lock: string, slot: number, token: number): void {
     const last = this.#lastOf(lock);
     if (last?.token !== token || last.result !== 'interrupted') return;
@@ -155,7 +163,10 @@ export class PeriodicJobs {
     return false;
   }
 
-  /** A program that generates its jobs' names would otherwise make `#before` grow forever. */
+  /**
+   * Drops the jobs that the cluster has forgotten from `#previousRuns`, which would otherwise grow
+   * forever if a program generates its jobs' names.
+   */
   #forgetExpiredJobs(): void {
     const entries = this.#deps.view().entries('period');
     const known = new Set(entries.map(({ name }) => name));
@@ -195,8 +206,9 @@ export class PeriodicJobs {
   }
 
   /**
-   * Returns a period whose work will never start with this token. Calls `release` once another host
-   * could start it, or once the write has failed.
+   * Gives back a period whose work will never start with this token, by restoring the previous run.
+   * A new job has none, so we make one up that is a second earlier. Calls `release` once another
+   * host could start the job, or once the write has failed.
    */
   #giveBack(run: LastRun, release: () => void): void {
     const { job: lock, period, token } = run;
@@ -204,7 +216,7 @@ export class PeriodicJobs {
     const before: LastRun = this.#before.get(lock) ?? {
       ...run,
       period: { ...period, startS: Math.max(0, period.startS - 1) },
-      // Leave out the schedule, or this would pass for the same run, a second earlier.
+      // Leave out the schedule, or `isSameRun` would take the real run for a repeat of this one.
       nextAtS: undefined,
       result: 'unknown',
     };
@@ -214,9 +226,9 @@ export class PeriodicJobs {
   }
 
   /**
-   * Call this before the agent stops. If a finished job's lock ended along with our session, the
-   * other hosts would report that the job had failed with its host. It also waits until they have
-   * had time to learn of a recent crash.
+   * Calls `done` once the agent may stop. We wait briefly for the locks of finished jobs to be
+   * released. If such a lock ended along with our session, the other hosts would report that the
+   * job had failed with its host. We also wait out `LINGER_AFTER_CRASH_MS`.
    */
   whenReleased(done: () => void, untilMs = this.#deps.clock.nowMs() + RELEASE_MS_MAX): void {
     const { clock, isReleasingJob, after } = this.#deps;
@@ -229,21 +241,23 @@ export class PeriodicJobs {
   }
 
   /**
-   * The period in which the job last ran before this host got the lock, or null if it never has.
+   * Returns the start of the job's last period before this host got the lock, or null for a new
+   * job.
    */
   #previousRunOf(lock: string): string | null {
     const last = this.#before.get(lock);
     return last === undefined ? null : timeOf(1000 * beginningOf(last.period));
   }
 
+  /** Writes a run to the cluster state, and calls `onSettled` whether or not that succeeds. */
   #write(run: LastRun, then: () => void): void {
     const key = `${run.job} ${run.token}`;
     this.#writing.set(key, then);
     const entry = entryFor(run);
     const entries = this.#deps.view().entries('period');
     const current = entries.find(({ name }) => name === run.job);
-    // Otherwise a request with a short period could make us forget a weekly job before its week
-    // ends.
+    // Never bring the expiry forward, or a request with a short period could make the cluster
+    // forget a weekly job before its week ends.
     const untilS = Math.max(entry.untilS, current?.untilS ?? 0);
     this.#deps.command({ kind: 'entry', entry: { ...entry, untilS } }, () => {
       const next = this.#writing.get(key);
@@ -261,8 +275,8 @@ export class PeriodicJobs {
   }
 
   /**
-   * Why this host shouldn't request the lock for this period, or should release it. `token` is null
-   * unless it holds the lock.
+   * Returns why this host shouldn't request or keep the lock for this period, or null if it may.
+   * `token` is null unless this host holds the lock.
    */
   #whyNot(
     lock: string,
@@ -284,16 +298,16 @@ export class PeriodicJobs {
         return { reason: `${holder} is starting the job with the lock ${lock}`, cause: 'deciding' };
       }
       const beganMs = 1000 * beginningOf(last.period);
-      // Most clocks must have been wrong back then. Without this message, nobody would notice that
-      // the job has stopped running.
+      // If the last run is in the future, most clocks must have been wrong when it started. Without
+      // this message, nobody would notice that the job has stopped running.
       if (beganMs > nowMs + toleranceMs) {
         return {
           reason: `the last run of the job with the lock ${lock} was at ${timeOf(beganMs)}, which is in the future`,
           cause: 'clock-skew',
         };
       }
-      // A grant that nobody takes up is given back after a lease, T_stop and T_lag. The second
-      // lease leaves time to write both entries.
+      // The period may yet be given back. If the holder's client never takes up its grant, that
+      // happens after a lease, T_stop and T_lag. We add a second lease for writing both entries.
       const { leaseMs, stopMs, lagMs } = view().timings;
       const isProvisional = this.#starterOf(lock, last, 2 * leaseMs + stopMs + lagMs) !== null;
       return {
@@ -313,14 +327,14 @@ export class PeriodicJobs {
     }
 
     const startMs = 1000 * beginningOf(period);
-    // Otherwise a program could claim next month's period, and block the job until then.
+    // Refuse a future period, or a program could claim next month's and block the job until then.
     if (startMs > nowMs + CLOCK_TOLERANCE_MS_MIN) {
       return {
         reason: `this period only begins at ${timeOf(startMs)}, and the clock of ${view().name} says ${timeOf(nowMs)}`,
         cause: 'clock-skew',
       };
     }
-    // So could a host whose clock is a month ahead.
+    // A host whose clock is a month ahead would block the job in the same way, so check our clock.
     const other = compareClock(toleranceMs);
     if (other === null) return null;
     if (other === 'unknown') {
@@ -334,9 +348,11 @@ export class PeriodicJobs {
   }
 
   /**
-   * `withEntry` goes by the newest period rather than a clock, and a program can influence that. So
-   * an entry counts until it has expired by both measures. Entries that are still being written
-   * count too, or a burst of requests would all get in.
+   * Returns a reason if this job would take the cluster beyond `jobsMax` jobs, and otherwise null.
+   *
+   * The cluster state expires entries by the newest period rather than by a clock (`withEntry`),
+   * and a program can influence that period. So we count an entry until it has expired by both
+   * measures. Writes in flight count too, or a burst of requests would all get in.
    */
   #whyOverQuota(
     lock: string,
@@ -359,8 +375,8 @@ export class PeriodicJobs {
   }
 
   /**
-   * When the newest period began whose lock is free. A period may still be given back while its lock
-   * is held. We compute this once per version, because hundreds of waiting jobs ask in every pass.
+   * Returns the start of the newest *settled* period: one whose lock is free, so that it can no
+   * longer be given back. We cache this per version, because hundreds of waiting jobs may ask.
    */
   #newestSettledS(): number {
     const view = this.#deps.view();
@@ -374,7 +390,7 @@ export class PeriodicJobs {
     return this.#newestSettled.sinceS;
   }
 
-  /** The host that holds the lock for this period, if it has had it for less than `withinMs`. */
+  /** Returns the host that holds the lock for this run, if it got it less than `withinMs` ago. */
   #starterOf(lock: string, last: LastRun, withinMs: number): string | null {
     const nowMs = this.#deps.clock.nowMs();
     const { holders } = this.#deps.view().holdersOf(lock);
@@ -389,6 +405,7 @@ export class PeriodicJobs {
   }
 }
 
+/** Whether this period repeats the last run after a change of schedule (see `isSameRun`). */
 function wasMoved(last: LastRun, period: Period, previousAtS: number | undefined): boolean {
   if (previousAtS === undefined) return false;
   return isSameRun(

@@ -22,7 +22,7 @@
 
 import { bootMs, hrMs } from '../base/boot-clock.ts';
 
-/** A deadline is only passed on once it is at least this much later than the previous one. */
+/** We pass a new deadline on to a guard or the kernel only if it is at least this much later. */
 export const DEADLINE_STEP_MS = 100;
 
 export interface Clocks {
@@ -32,6 +32,7 @@ export interface Clocks {
   bootMs(): number;
 }
 
+/** A reading of both clocks. */
 export interface Instant {
   readonly hrMs: number;
   readonly bootMs: number;
@@ -43,7 +44,7 @@ export function instantOf(clocks: Clocks): Instant {
   return { hrMs: clocks.hrMs(), bootMs: clocks.bootMs() };
 }
 
-/** The time elapsed on whichever clock has advanced further. */
+/** Returns the time between two instants, on whichever clock has advanced further. */
 export function msBetween(since: Instant, now: Instant): number {
   return Math.max(now.hrMs - since.hrMs, now.bootMs - since.bootMs);
 }
@@ -56,7 +57,9 @@ export class Deadline {
   #sentAt: Instant | null = null;
   #remainingMs = 0;
 
-  /** Negative once the deadline has passed, and −∞ before the first lease. */
+  /**
+   * Returns the time left: negative once the deadline has passed, and −∞ before the first lease.
+   */
   leftMs(now: Instant): number {
     return this.#sentAt === null
       ? Number.NEGATIVE_INFINITY

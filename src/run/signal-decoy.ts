@@ -14,10 +14,11 @@ const SIGNALS_APART_MS = 50;
 export class SignalDecoy {
   #decoy = startDecoy();
 
-  /** Call this for each signal. `onResult` learns whether the command received it too. */
+  /** Finds out whether the command also got a signal that we received, and tells `onResult`. */
   check(name: NodeJS.Signals, onResult: (isSentToAll: boolean) => void): void {
     setTimeout(() => {
-      // If we were paused, our timers fire before we learn of the decoy's death.
+      // If we were paused, the timer fires before Node reports the decoy's exit, so we let it
+      // handle pending events first.
       setImmediate(() => {
         const isSentToAll = this.#decoy.signalCode === name;
         if (isSentToAll) this.#decoy = startDecoy();
@@ -31,7 +32,7 @@ export class SignalDecoy {
   }
 }
 
-/** Like the command, the decoy has its own session, out of reach of the terminal's signals. */
+/** Spawns a decoy. Like the command, it has its own session, so the terminal's signals miss it. */
 function startDecoy(): ChildProcess {
   const decoy = spawn('cat', { stdio: ['pipe', 'ignore', 'ignore'], detached: true });
   decoy.on('error', () => {});

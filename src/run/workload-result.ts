@@ -5,8 +5,9 @@ import type { Instant } from './deadline.ts';
 import type { ChildEnd } from './group.ts';
 
 export type RunResult =
-  /** `killed` names the processes that the command left behind, if we had to stop them. */
+  /** The command has ended. `killed` names the processes that it left behind, if we stopped any. */
   | { readonly kind: 'ended'; readonly end: ChildEnd; readonly killed?: readonly string[] }
+  /** We stopped the work: its lease ended, its health check failed, or our caller asked us to. */
   | {
       readonly kind: 'stopped';
       readonly cause: 'lease' | 'check' | 'planned';
@@ -20,11 +21,11 @@ export type RunResult =
 
 export type Stopped = Extract<RunResult, { kind: 'stopped' }>;
 
-/** What has happened to the work so far. Its result follows from this alone. */
+/** What has happened to the work so far. The supervisor fills this in for `finalResult`. */
 export interface Ending {
   /** How and when the command's main process ended. Others may still be running. */
   exit: { readonly end: ChildEnd; readonly at: Instant } | null;
-  /** Why we stopped the command, unless it had already ended well. */
+  /** Why we stopped the command. Null if we didn't, or if it had already ended well. */
   stopped: Stopped | null;
   /**
    * Whether the user sent TERM or INT, in which case a lost lease must not restart the command. HUP
@@ -35,7 +36,9 @@ export interface Ending {
   leftovers: readonly string[] | null;
 }
 
-/** Only valid once the command has exited with `end`, and all of its processes are gone. */
+/**
+ * Returns the work's result. Call this once the command has exited and all its processes are gone.
+ */
 export function finalResult(
   end: ChildEnd,
   { stopped, wasAskedToExit, leftovers }: Ending,
@@ -44,7 +47,9 @@ export function finalResult(
   return { kind: 'ended', end, ...(leftovers && { killed: leftovers }) };
 }
 
-/** A command has not succeeded if we had to stop the rest of its work. */
+/**
+ * Returns the command's exit code, but 137 instead of 0 if we had to stop processes that it left.
+ */
 export function exitCodeOfWork({ end, killed }: Extract<RunResult, { kind: 'ended' }>): number {
   return exitCodeOfEnd(end) || (killed ? 128 + constants.signals.SIGKILL : 0);
 }
