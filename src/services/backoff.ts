@@ -1,8 +1,12 @@
 // Decides how long a host waits before retrying a service that failed on it.
 
-/** A host that failed is chosen last, so even the shortest pause lets another one take over. */
+/**
+ * The pauses after the first, second and later failed turns (see service.ts). The last value
+ * repeats. A host that has failed goes to the back of the lock's queue, so even the shortest pause
+ * lets another host take over.
+ */
 const PAUSES_MS = [1000, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000];
-/** A service that has run this long starts over with a clean record. */
+/** Once a service has run for this long, its earlier failures are forgotten. */
 export const STABLE_AFTER_MS = 600_000;
 
 export class Backoff {
@@ -15,8 +19,9 @@ export class Backoff {
   }
 
   /**
-   * Call this whenever the service stops running, for whatever reason. By the time that a failed
-   * check counts as a failure, the service has already been stopped.
+   * Resets the failure count and the pauses if the run that has just ended was long enough. Call
+   * this whenever the service stops running, for whatever reason. It can't wait for
+   * `recordFailure`, because a failed health check is only recorded after the service has stopped.
    */
   recordRun(ranMs: number): void {
     if (ranMs < STABLE_AFTER_MS) return;
@@ -24,7 +29,10 @@ export class Backoff {
     this.#pauseCount = 0;
   }
 
-  /** A turn can have several failures, because a unit is restarted in place a few times. */
+  /**
+   * Counts one failure. A turn can have several, because a unit that fails is restarted on the same
+   * host a few times before the turn ends.
+   */
   recordFailure(): void {
     this.#failureCount += 1;
   }

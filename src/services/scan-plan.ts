@@ -1,5 +1,5 @@
-// What the supervisor does about the service files that one scan has found. These functions only
-// decide, and supervise.ts carries it out.
+// Decides what the supervisor should do about the service files that it has found in one scan of
+// /etc/quorate/services. The functions here are pure, and supervise.ts carries out the plan.
 
 import type { LockJson } from '../api-types.ts';
 import type { Refusal } from '../base/pure/refusal.ts';
@@ -9,27 +9,32 @@ import type { ServiceFile } from './service-file.ts';
 /** One file of the services' directory, as a scan has found it. */
 export interface ScannedFile {
   readonly name: string;
-  /** Null if it is invalid. */
+  /** The file's contents, or null if it is invalid. */
   readonly file: ServiceFile | null;
-  /** The version that should take effect now, if there is one. */
+  /** The contents that should take effect now, or null if there is nothing to apply. */
   readonly toApply: ServiceFile | null;
-  /** Whether this host has the lock for it, perhaps through an earlier supervisor. */
+  /** Whether this host has the service's lock, which an earlier supervisor may have obtained. */
   readonly isRunning: boolean;
 }
 
+/** The file `name` uses a unit or an address that other files use too. */
 export interface Conflict {
   readonly name: string;
-  /** A unit or an address. */
+  /** The unit or address that the files share. */
   readonly resource: string;
-  /** The other files that name it. */
+  /** The names of the other files. */
   readonly rivals: readonly string[];
 }
 
-/** No file is in more than one list. */
+/** What to do with the scanned files. No file is in more than one list. */
 export interface ScanPlan {
   readonly toRefuse: readonly Conflict[];
-  /** A service that is already running must get its lease back, and can't wait for the checks. */
+  /**
+   * The files of services that are already running here. They skip the unit checks, because such a
+   * service may need its lease back urgently after the supervisor has restarted.
+   */
   readonly toApplyAtOnce: readonly ServiceFile[];
+  /** The files that take effect only after their units have been checked. */
   readonly toCheck: readonly ServiceFile[];
 }
 
@@ -39,8 +44,8 @@ export function planScan(scanned: readonly ScannedFile[]): ScanPlan {
   const toCheck: ServiceFile[] = [];
   const users = namesByResource(scanned);
   for (const { name, file, toApply, isRunning } of scanned) {
-    // The locks of two files differ, so two hosts could use what they share at once. A running
-    // service is left alone.
+    // Each file has its own lock. If two files named the same unit or address, two hosts could
+    // therefore use it at once. We refuse both files, but leave a running service alone.
     const shared = exclusiveResources(file).find((resource) => users.get(resource)!.length > 1);
     if (shared !== undefined && !isRunning) {
       const rivals = users.get(shared)!.filter((other) => other !== name);
@@ -54,6 +59,7 @@ export function planScan(scanned: readonly ScannedFile[]): ScanPlan {
   return { toRefuse, toApplyAtOnce, toCheck };
 }
 
+/** Maps each unit and address to the names of the files that use it. */
 function namesByResource(scanned: readonly ScannedFile[]): ReadonlyMap<string, readonly string[]> {
   const names = new Map<string, string[]>();
   for (const { name, file } of scanned) {
@@ -64,7 +70,7 @@ function namesByResource(scanned: readonly ScannedFile[]): ReadonlyMap<string, r
   return names;
 }
 
-/** The unit and the addresses, which only one service may have. */
+/** Returns the file's unit and addresses, which no other service may use. */
 function exclusiveResources(file: ServiceFile | null): readonly string[] {
   if (file === null) return [];
   const ips = new Set(exclusiveIps(file.addresses));
@@ -72,8 +78,9 @@ function exclusiveResources(file: ServiceFile | null): readonly string[] {
 }
 
 /**
- * A renamed service waits while the lock of an old name is still held or requested by a host that
- * has the old file. Returns null once it may start. `locks` is null if the agent didn't answer.
+ * Returns why a renamed service must not start yet, or null if it may. It has to wait while some
+ * host still holds or requests the lock of one of its `oldNames`, because that host could run a
+ * second copy. `locks` is null if the agent didn't answer, and then the service waits too.
  */
 export function whyRenameWaits(
   oldNames: readonly string[],
@@ -89,10 +96,12 @@ export function whyRenameWaits(
   return explain(used.name, [...used.holders.map(({ member }) => member), ...(used.waiting ?? [])]);
 }
 
+/** Returns whether some host holds the lock or may still get it. */
 function isInUse({ holders, waiting, stopped }: LockJson): boolean {
   if (holders.length > 0) return true;
   // After `quorate services remove`, hosts that wait under the old name can never get it.
   if (stopped?.isRemoved === true) return false;
-  // Only voters know who is waiting.
+  // Only voters know who is waiting. On other hosts `waiting` is null, and we assume that somebody
+  // is.
   return waiting === null || waiting.length > 0;
 }

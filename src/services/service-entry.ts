@@ -1,4 +1,8 @@
-// What the supervisor knows about one service file, and the service that it runs for it.
+// Tracks one service file for the supervisor (supervise.ts). An entry notices when its file
+// changes, remembers whether the file could be used, and owns the `Service` (service.ts) that runs
+// it. An edit may replace that `Service`, while the entry stays the same.
+//
+// To *refuse* a file is to report that this host can't use it, and why.
 
 import { statSync } from 'node:fs';
 import type { LockJson } from '../api-types.ts';
@@ -11,18 +15,26 @@ import type { ServiceJson } from './service-types.ts';
 import { isBound } from './systemd/drop-ins.ts';
 import { resetObstacle } from './systemd/reset.ts';
 
-/** How often we retry a file that has a problem. A missing unit may have been installed since. */
+/**
+ * How often we reread a refused file. Its problem may have been fixed without any change to the
+ * file, for example by installing a missing unit.
+ */
 const CHECK_AGAIN_MS = 30_000;
 
-/** What became of the file. While a new version is being checked, the last verdict stands. */
+/**
+ * The outcome of checking the file. While an edit is being checked, the previous verdict stands.
+ */
 type Verdict =
-  /** Its first check is not over, so there is no service yet, and nothing to report. */
+  /** The first check hasn't finished, so there is no service yet, and nothing to report. */
   | { readonly kind: 'unchecked' }
-  /** It can't be used. A service from an earlier version carries on, unless there is a conflict. */
+  /**
+   * The file can't be used. If an earlier version of it was accepted, that service carries on,
+   * unless the problem is a conflict with another file.
+   */
   | { readonly kind: 'refused'; readonly problem: string }
-  /** The service has its settings. */
+  /** The service uses the file's current settings. */
   | { readonly kind: 'applied' }
-  /** The service is running, and only gets `next` once it has stopped. */
+  /** The edit needs a restart, so we apply `next` only once the running service has stopped. */
   | { readonly kind: 'deferred'; readonly next: ServiceFile };
 
 export interface EntryDependencies {
@@ -35,7 +47,7 @@ export interface EntryDependencies {
 export class ServiceEntry {
   readonly name: string;
   readonly #deps: EntryDependencies;
-  /** Changes whenever the file does. Null if it has to be read in any case. */
+  /** The result of `readStamp` when we last read the file. Null makes the next scan read it. */
   #stamp: string | null = null;
   /** The file's contents, or null if it is invalid. */
   #file: ServiceFile | null = null;
@@ -43,8 +55,9 @@ export class ServiceEntry {
   /** When to read the file again, if it is refused. */
   #checkAtMs = 0;
   /**
-   * Its name before a rename, or those of files with the same unit or address. It may only start once
-   * nobody runs it under those.
+   * The other names under which some host may be running this service: its name before a rename, or
+   * the names of files with the same unit or address. The service may only start once the locks of
+   * those names are unused.
    */
   #otherNames: readonly string[] = [];
   #service: Service | null = null;
@@ -59,7 +72,7 @@ export class ServiceEntry {
     return this.#file;
   }
 
-  /** The unit that runs now, which an edited file may no longer name. */
+  /** The unit of the active service, or null. After an edit, the file may name another unit. */
   get runningUnit(): string | null {
     return this.#service?.isActive ? this.#service.file.unit : null;
   }
@@ -73,7 +86,7 @@ export class ServiceEntry {
     return this.#otherNames.length > 0;
   }
 
-  /** Reads the file, unless nothing has changed. */
+  /** Returns the file's current state for `planScan`, and rereads the file if necessary. */
   scan(): ScannedFile {
     const toApply = this.#mustRead() ? this.read() : this.#dueEdit();
     const { name } = this;
@@ -84,19 +97,20 @@ export class ServiceEntry {
     if (this.#stamp !== readStamp(this.name)) return true;
     if (this.#verdict.kind === 'refused' && performance.now() >= this.#checkAtMs) return true;
 
-    // `systemctl revert` or a restore of /etc may have removed the drop-in, and then systemd could
-    // start the unit without the lock.
+    // Our drop-in ties the unit to its lease (systemd/drop-ins.ts). If `systemctl revert` or a
+    // restore of /etc has removed it, systemd could start the unit without the lock. Reading the
+    // file again makes the supervisor rewrite the drop-in.
     const unit = this.#file?.unit ?? null;
     return unit !== null && !isBound(unit);
   }
 
-  /** The edit that was deferred, once the service has stopped. */
+  /** Returns the deferred edit if the service has stopped by now, and otherwise null. */
   #dueEdit(): ServiceFile | null {
     if (this.#verdict.kind !== 'deferred' || this.#service?.isActive) return null;
     return this.#verdict.next;
   }
 
-  /** Returns null if the file can't be used. */
+  /** Reads and validates the file. Returns null if it is gone, or if we had to refuse it. */
   read(): ServiceFile | null {
     this.#stamp = readStamp(this.name);
     this.#checkAtMs = performance.now() + CHECK_AGAIN_MS;
@@ -124,7 +138,10 @@ export class ServiceEntry {
     this.#stamp = null;
   }
 
-  /** A new file that equals one that has just disappeared is that service under a new name. */
+  /**
+   * Detects a rename. If this new file has the same settings as one that has just been `removed`,
+   * it is the same service, and we remember the old name.
+   */
   inheritNames(removed: readonly ServiceEntry[]): void {
     const hash = this.#file?.hash;
     if (hash === undefined) return;
@@ -132,8 +149,8 @@ export class ServiceEntry {
   }
 
   /**
-   * Returns whether the service may start. While some host still uses one of its other names, the file
-   * is refused, and checked again at each scan.
+   * Returns whether the service may start. While some host still uses one of the service's other
+   * names, we refuse the file, and check it again at each scan.
    */
   checkOtherNames(locks: readonly LockJson[] | null): boolean {
     const problem = whyRenameWaits(this.#otherNames, locks);
@@ -146,6 +163,9 @@ export class ServiceEntry {
     return false;
   }
 
+  /**
+   * Refuses the file because others name the same unit or address, and stops requesting its lock.
+   */
   refuseConflict({ resource, rivals }: Conflict): void {
     this.#otherNames = rivals;
     this.stop(`another file names ${resource}`);
@@ -154,7 +174,10 @@ export class ServiceEntry {
     );
   }
 
-  /** Every host shows `problem`, whereas `details` only goes to our log. */
+  /**
+   * Marks the file as unusable. `problem` is shown on every host, whereas `details`, which may
+   * quote the file, only goes to our log.
+   */
   refuse(problem: string, details = problem): void {
     if (this.#verdict.kind === 'refused' && this.#verdict.problem === problem) return;
     this.#verdict = { kind: 'refused', problem };
@@ -163,8 +186,9 @@ export class ServiceEntry {
   }
 
   /**
-   * Creates or replaces the service and runs it. A running one only takes the settings that need no
-   * restart.
+   * Puts the file's settings into effect. If the service isn't active, we start a new `Service`
+   * with them. An active service is updated in place, unless the edit needs a restart and has to
+   * wait.
    */
   apply(file: ServiceFile): void {
     if (!this.#service?.isActive) {
@@ -178,6 +202,7 @@ export class ServiceEntry {
     }
   }
 
+  /** Stops the current service, and runs a new one as soon as the old one has ended. */
   #replaceService(file: ServiceFile): void {
     this.stop('its file has changed');
     const service = this.#deps.createService(file);
@@ -189,7 +214,9 @@ export class ServiceEntry {
     this.#service?.stop(reason);
   }
 
-  /** Null while the file is still being checked. */
+  /**
+   * Returns what we tell the agent about the service, or null until the file's first check is over.
+   */
   report(): ServiceJson | null {
     const verdict = this.#verdict;
     switch (verdict.kind) {
@@ -208,6 +235,7 @@ export class ServiceEntry {
     }
   }
 
+  /** Reports `problem` as a warning if the service is still active, and otherwise as `invalid`. */
   #reportRefusal(problem: string): ServiceJson {
     if (this.#service?.isActive) {
       const warning = this.#file === null ? `its new file cannot be used: ${problem}` : problem;
@@ -218,6 +246,7 @@ export class ServiceEntry {
   }
 }
 
+/** The report's fields for a file that has never had a service. */
 const NO_SERVICE = {
   unit: null,
   addresses: [],
@@ -231,7 +260,10 @@ const NO_SERVICE = {
   retryInMs: null,
 } as const;
 
-/** Null if the file doesn't exist. */
+/**
+ * Returns a string that changes when the file is edited or replaced, or becomes public or private.
+ * Returns null if the file doesn't exist.
+ */
 function readStamp(name: string): string | null {
   try {
     const { mtimeMs, size, ino } = statSync(serviceFilePath(name));

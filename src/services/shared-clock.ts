@@ -1,9 +1,10 @@
-// The clock on which we give deadlines to our Perl helpers.
+// The clock in which we express the deadlines that we pass to our Perl helper processes.
 //
-// The uptime won't do. In a container, /proc/uptime comes from a daemon, and shows the host's
-// uptime while that restarts. Two processes could then disagree by days, and a lease wouldn't end.
+// We can't use /proc/uptime for that. In a container, a daemon provides that file, and it shows the
+// host's uptime while the daemon restarts. Two processes could then disagree by days, and a lease
+// wouldn't end.
 
-/** CLOCK_MONOTONIC, which every process gets straight from the kernel. */
+/** Returns the time on CLOCK_MONOTONIC, which every process gets straight from the kernel. */
 export function sharedClockMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }

@@ -1,9 +1,12 @@
-// Suppose that only A and B have web's file. A is shut down, and B loses power. Nobody reports on
-// web any more, so it would vanish just when it needs an alert. Hence every service has an entry in
-// the cluster state (R9), which outlasts its hosts and any restart.
+// Keeps the name of every service in the cluster state (R9), so that the cluster remembers a
+// service even when all of its hosts are gone.
 //
-// A host adds the entry if it has the file, and removes it when that file is deleted. If other
-// running hosts still have theirs, they add it again.
+// Suppose that only A and B have the file of the service `web`. A is shut down, and B loses power.
+// Nobody reports on `web` any more, so without its entry in the cluster state, it would vanish just
+// when it needs an alert.
+//
+// A host adds the entry if it has the file, and removes the entry when that file is deleted. If
+// other running hosts still have the file, they add the entry again.
 
 import type { HostContext } from '../../agent/context.ts';
 import { stoppedJson } from '../../api/responses/views.ts';
@@ -14,15 +17,18 @@ interface Dependencies extends Pick<HostContext, 'view' | 'command' | 'after' | 
   readonly services: Pick<OwnServices, 'list' | 'files'>;
 }
 
+/** A change to one service's entry in the cluster state. */
 interface Write {
   readonly name: string;
-  /** Null removes the entry. */
+  /** An empty string adds the entry, and null removes it. */
   readonly value: '' | null;
 }
 
 export class KnownServices {
   readonly #deps: Dependencies;
-  /** The services that this host has reported, until we have removed their entries. */
+  /**
+   * The services that this host has reported. A name stays here until we have removed its entry.
+   */
   readonly #reported = new Set<string>();
   #isWriting = false;
 
@@ -30,7 +36,10 @@ export class KnownServices {
     this.#deps = dependencies;
   }
 
-  /** Writes one entry at a time. Call it after each report, and regularly to retry. */
+  /**
+   * Adds and removes entries, one at a time, until they match this host's files. Call this after
+   * each report from the supervisor, and also regularly, to retry writes that have failed.
+   */
   update(): void {
     const { view, command, after, clock } = this.#deps;
     for (const name of this.#ownNames()) this.#reported.add(name);
@@ -47,7 +56,10 @@ export class KnownServices {
     });
   }
 
-  /** Removals come first, or a full namespace would stay full. */
+  /**
+   * Returns the next change to make, or null if there is none. Removals come first, because the
+   * number of entries is limited. At the limit, we would otherwise retry an addition forever.
+   */
   #nextWrite(): Write | null {
     const { clock, services } = this.#deps;
     const view = this.#deps.view();
@@ -58,7 +70,8 @@ export class KnownServices {
       .map((stop) => stop.name);
 
     const deleted = [...this.#reported].filter((name) => !services.files.includes(name));
-    // The hosts of a removed service may be gone for good, so the leader cleans up for them.
+    // After `quorate services remove`, the hosts that had the file may be gone for good, so the
+    // leader removes the entry for them.
     const isLeader = view.leader(clock.nowMs(), clock.bootMs())?.isSelf === true;
     const [obsolete] = [...deleted, ...(isLeader ? removed.filter((name) => known.has(name)) : [])];
     if (obsolete !== undefined) return { name: obsolete, value: null };
@@ -67,6 +80,7 @@ export class KnownServices {
     return missing === undefined ? null : { name: missing, value: '' };
   }
 
+  /** Returns the valid names of the services that the supervisor reports and has a file for. */
   #ownNames(): string[] {
     const { services } = this.#deps;
     // A service whose file was deleted is still listed while it stops.

@@ -1,11 +1,16 @@
-// A service that is starting may be in the middle of an ordinary move, or may have been down for an
-// hour. Its state doesn't say which. If every new attempt ended the problem, an outage whose cause
-// keeps changing would never become an alert. So once a service is down, it stays down until it
-// runs or an operator stops it.
+// Decides which services count as *down*, and so need an alert.
+//
+// The state alone doesn't tell us. A service that is `starting` may be in the middle of an ordinary
+// move, or may have been failing for an hour. If every new attempt cleared the problem, an outage
+// whose cause keeps changing would never last long enough to become an alert. So once a service is
+// down, it stays down until it runs or an operator stops it.
 
 import type { ClusterServiceJson } from '../service-types.ts';
 
-/** How long an ordinary start or move may take. Longer than a stop with the default `grace`. */
+/**
+ * How long a service may be starting, stopping or waiting before it counts as down. This leaves
+ * time for an ordinary move, including a stop with the default `grace`.
+ */
 export const SLOW_MS = 15_000;
 
 export class Outages {
@@ -25,7 +30,7 @@ export class Outages {
   }
 }
 
-/** What to do about a service that no host reports. */
+/** Returns advice for the operator about a service that no host reports. */
 export function noHostHint(name: string): string {
   return `start quorate-services on a host with its file, or retire it: quorate services remove ${name}`;
 }

@@ -1,5 +1,7 @@
-// What the agent does for services: it holds the supervisor's report, gossips it, and keeps
-// unprivileged programs away from the services' locks.
+// Puts together the part of the services layer that runs inside the agent. It holds the
+// supervisor's report (own-services.ts), gossips it (service-reports.ts), records the services'
+// names in the cluster state (known-services.ts), and keeps unprivileged programs away from their
+// locks.
 
 import type { HostContext } from '../../agent/context.ts';
 import type { AgentHandle, LayersForApi } from '../../agent/handle.ts';
@@ -9,9 +11,13 @@ import { KnownServices } from './known-services.ts';
 import { OwnServices } from './own-services.ts';
 import { ServiceReports } from './service-reports.ts';
 
-/** The supervisor may hang, and then nothing else would make us publish that. */
+/**
+ * How often we publish our services without a new report. If the supervisor hangs, no report
+ * arrives, and peers still have to learn that the last one is stale.
+ */
 const SHARE_EVERY_MS = 8000;
 
+/** The agent's handle, with what the routes for services need. */
 export interface ServicesHandle extends AgentHandle {
   readonly services: OwnServices;
   /** What the other hosts have published about their services. */
@@ -34,7 +40,8 @@ export function createServicesLayer(context: HostContext, started: Notifier): Se
     known.update();
   };
   services.onReport = share;
-  // The entries cover the time between the agent's start and the supervisor's next report.
+  // After the agent starts, `services.files` is empty until the supervisor's next report, so we
+  // also look for the name in the cluster state.
   const isService = (lock: string): boolean =>
     services.files.includes(lock) ||
     context
@@ -49,7 +56,10 @@ export function createServicesLayer(context: HostContext, started: Notifier): Se
   return { services, reports, isService, ...serviceAnswers({ services, reports }) };
 }
 
-/** Returns the functions with which this layer answers the questions of the API. */
+/**
+ * Returns the functions that the API calls to find out whether a lock belongs to a service, and to
+ * add this layer's fields to the status.
+ */
 export function serviceAnswers({
   services,
   reports,
