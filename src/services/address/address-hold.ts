@@ -1,19 +1,20 @@
-// One floating address, from its first check until its removal. This decides what `ip` should do
-// about it next, and floating-addresses.ts runs `ip`.
+// Tracks one floating address from its first check until its removal, and plans the `ip` commands
+// that add, renew and remove it. floating-addresses.ts runs those commands in batches.
 //
-// We give the address a lifetime that ends with the lease, and keep renewing it. If this process
-// dies or hangs, the kernel removes the address before another host may add it. Two things make
-// that harder than it sounds.
+// We give the address a *lifetime* (`valid_lft`) that ends with the lease, and keep renewing it. If
+// this process dies or hangs, the kernel removes the address before another host may add it. There
+// are two complications.
 //
-// First, the kernel may be late. A lifetime only starts when `ip` has run, and the kernel removes
-// the address up to a second late if another one has just changed. Both delays must fit into T_stop
-// plus T_lag, which is at least 1250 ms for leases long enough to carry an address. So `ip` is
-// killed if it takes too long (deadline.ts).
+// First, the removal may be late. A lifetime only starts when `ip` has run, and the kernel removes
+// an address up to a second late if another one has just changed. Both delays must fit into the
+// time between the end of the lease and a takeover. That is T_stop plus T_lag (quorum/RULES.md), at
+// least 1250 ms for leases long enough to carry an address. So `ip` is killed if it takes too long
+// (deadline.ts), and the more time we allow it, the shorter the lifetime has to be.
 //
-// Second, lifetimes are whole seconds. Rounding down could cost a third of the lease, and the
-// address would vanish in a pause that its service survives. So we renew it the moment the lease is
-// extended, when a quick `ip` can still give it the lease's full length, and don't replace that
-// with a lifetime that ends sooner.
+// Second, lifetimes are whole seconds. Rounding down could turn a lease of 3 s into a lifetime of
+// 2 s, and the address would vanish during a pause that its service survives. So we renew the
+// address the moment the lease is extended, when a quick `ip` can still give it the full 3 s. We
+// then don't replace that lifetime with one that ends sooner.
 
 import { DEADLINE_STEP_MS } from '../../run/deadline.ts';
 import { sharedClockMs } from '../shared-clock.ts';
@@ -22,70 +23,89 @@ import type { FloatingAddress } from './parse-address.ts';
 
 /** How far a slow `ip` may push an address's lifetime past the end of the lease. */
 const SLACK_MS = 250;
-/** The least time that `ip` gets, unless it has just proved to be quick. */
+/** The minimum timeout for `ip` on its first run for an address, or after a failed run. */
 export const IP_TIMEOUT_MS = 700;
-/** The least time that it gets if its last run was quick. */
+/** The minimum timeout for `ip` after a successful run. */
 const QUICK_TIMEOUT_MS = 250;
-/** The least time that it gets if a failure would do no harm, since we could try again. */
+/** The minimum timeout for `ip` if every address has enough lifetime left for a retry. */
 const HURRIED_TIMEOUT_MS = 150;
 export const RENEW_EVERY_MS = 500;
-/** After a lifetime of one second, the usual wait would leave a slow `ip` too little time. */
+/**
+ * The renewal interval for a tentative address, and after a lifetime of only one second, when the
+ * usual interval would leave a slow `ip` too little time.
+ */
 const RENEW_SOON_MS = 150;
 export const RETRY_DELAY_MS = 50;
-/** Duplicate address detection takes two seconds at most, unless it is configured otherwise. */
+/**
+ * How long we wait for IPv6's duplicate address detection. By default, it takes two seconds at
+ * most.
+ */
 const TENTATIVE_MS_MAX = 10_000;
-/** An announcement may be lost, and some hosts ignore one within a second of another change. */
+/**
+ * How many times we announce a newly added address. One announcement may be lost, and some
+ * hosts ignore one that comes within a second of another change.
+ */
 const ANNOUNCEMENTS = 6;
-/** A router that missed them all may keep its entry for hours, so we repeat them every 10 s. */
+/**
+ * Later, we announce the address about every 10 s, because a router that missed the first
+ * announcements may cache the old host's MAC address for hours.
+ */
 const RENEWALS_PER_REMINDER = 10_000 / RENEW_EVERY_MS;
 
+/** The part of an `AddressHold` that the service sees. */
 export interface HeldAddress {
   /** Resolves once programs on this host can use the address, and rejects if it can't be added. */
   readonly added: Promise<void>;
   /** Whether the address is gone again. */
   readonly isDropped: boolean;
-  /** Call this often. It renews the address at once if the lease has been extended. */
+  /** Renews the address at once if the lease has been extended. Call this often. */
   prolong(): void;
+  /** Begins to remove the address. `isDropped` tells when that is done. */
   drop(): void;
 }
 
 type Phase =
-  /** We don't know yet whether we may add it. */
+  /** We don't know yet whether we may add the address. */
   | 'checking'
   /** `ip` has yet to add it. */
   | 'adding'
-  /** Added, but until IPv6's duplicate address detection has passed, it may be another machine's. */
+  /** It is added, but IPv6's duplicate address detection has yet to pass. */
   | 'tentative'
-  /** `added` has resolved. */
+  /** Programs can use it, and `added` has resolved. */
   | 'in-use'
   /** `ip` has yet to remove it. */
   | 'dropping'
   | 'dropped';
 
-/** `timeoutMs` is how late the commands may take effect. */
+/** The `ip` commands for one address. They must take effect within `timeoutMs` or not at all. */
 export type IpChange = { readonly commands: readonly string[]; readonly timeoutMs: number } & (
   | { readonly kind: 'remove' }
   | { readonly kind: 'renew'; readonly lifetimeS: number; readonly isUsable: boolean }
 );
 
-/** With `keep`, the current lifetime is better than a new one. With `wait`, none is possible. */
+/**
+ * Why `ip` has nothing to do for an address. `keep` means that its current lifetime outlasts a new
+ * one. `wait` means that we don't want the address now, or that too little of the lease is left.
+ */
 type NoChange = { readonly kind: 'keep' } | { readonly kind: 'wait' };
 
-/** What the whole batch knows when it is planned. */
+/** What floating-addresses.ts tells each address when it plans a batch. */
 interface Circumstances {
   /** Whether every address could wait for a second run of `ip`. */
   readonly mayHurry: boolean;
   readonly isOnInterface: boolean;
 }
 
-/** The latest run of `ip` for this address. Its lifetime began between the start and the end. */
+/**
+ * A run of `ip` for one address. The lifetime began at some point between its start and its end.
+ */
 interface Run {
   readonly lifetimeS: number;
   readonly startedAtMs: number;
   readonly endedAtMs: number;
-  /** This also means that `ip` was quick enough. */
+  /** Whether the whole batch succeeded, which implies that `ip` finished within its timeout. */
   readonly didSucceed: boolean;
-  /** Whether the address was usable before the run, since only then did that include the route. */
+  /** Whether the address was usable before the run. Only then can the run add an IPv6 route. */
   readonly wasUsable: boolean;
 }
 
@@ -99,9 +119,9 @@ const NO_RUN: Run = {
 
 interface HoldDependencies {
   readonly leaseLeftMs: () => number;
-  /** An address that was in use could not be renewed. */
+  /** Called when an address that was in use could not be renewed. */
   readonly onLost: (reason: string) => void;
-  /** There may be something new for `ip` to do. */
+  /** Called when there may be something new for `ip` to do. */
   readonly onChange: () => void;
   /** Tells the neighbors that this host has the address. */
   readonly announce: () => void;
@@ -119,7 +139,7 @@ export class AddressHold implements HeldAddress {
   #lastRun = NO_RUN;
   #tentativeSinceMs: number | null = null;
   #renewalCount = 0;
-  /** The last extension of the lease that `prolong` noticed, and whether `plan` has yet to see it. */
+  /** The end of the lease as `prolong` last recorded it. `isNew` is set until the next `begin`. */
   #extension = { endsAtMs: 0, isNew: false };
 
   constructor(address: FloatingAddress, deps: HoldDependencies) {
@@ -141,7 +161,7 @@ export class AddressHold implements HeldAddress {
     return this.#phase === 'adding' || this.#phase === 'tentative' || this.#phase === 'in-use';
   }
 
-  /** How long its next change can wait. */
+  /** How long the next batch may wait, as far as this address is concerned. */
   get waitMs(): number {
     if (this.#phase === 'checking' || this.#phase === 'dropped') return RENEW_EVERY_MS;
     if (this.#phase === 'adding' || this.#phase === 'dropping') return RETRY_DELAY_MS;
@@ -151,21 +171,21 @@ export class AddressHold implements HeldAddress {
     return RENEW_EVERY_MS;
   }
 
-  /** Whether it could wait for a second run of `ip`, should the next one time out. */
+  /** Whether the address would last until a second run of `ip`, should the next run time out. */
   get hasTimeToRetry(): boolean {
     if (this.#phase === 'checking') return true;
     const leftMs = lifetimeLeftMs(this.#lastRun, sharedClockMs());
     return this.#lastRun.didSucceed && leftMs.min > SLACK_MS + IP_TIMEOUT_MS;
   }
 
-  /** Call this once the checks have passed. */
+  /** Allows the address to be added, once its checks have passed. */
   approve(sharesSubnet: boolean): void {
     if (this.#phase === 'checking') this.#phase = 'adding';
     this.#sharesSubnet = sharesSubnet;
     this.#deps.onChange();
   }
 
-  /** Call this if a check has failed. */
+  /** Gives up on the address because a check has failed, and rejects `added`. */
   refuse(reason: string): void {
     this.#phase = 'dropped';
     this.#rejectAdded(reason);
@@ -186,7 +206,7 @@ export class AddressHold implements HeldAddress {
     this.#deps.onChange();
   }
 
-  /** What to do next. Pass the result to `begin`, and once `ip` has run, to `finish`. */
+  /** Returns what to do next. Pass the result to `begin`, and if `ip` had to run, to `finish`. */
   plan(circumstances: Circumstances): IpChange | NoChange {
     const sharesSubnet = this.#sharesSubnet;
     if (this.#phase === 'dropping') {
@@ -209,6 +229,7 @@ export class AddressHold implements HeldAddress {
     return { ...renewal, isUsable, commands };
   }
 
+  /** Records that a planned change is being carried out. */
   begin(change: IpChange | NoChange): void {
     this.#extension.isNew = false;
     if (change.kind === 'keep') this.#announceIfDue();
@@ -218,14 +239,15 @@ export class AddressHold implements HeldAddress {
     this.#lastRun = { ...this.#lastRun, lifetimeS, wasUsable, startedAtMs: sharedClockMs() };
   }
 
-  /** `failure` says why the batch has failed, or is null. */
+  /** Records the result of a run of `ip`. `failure` is the batch's error, or null on success. */
   finish(change: IpChange, failure: string | null): void {
     const didSucceed = failure === null;
-    // Any pause makes `ip` time out, so we forgive one failure that follows a success.
+    // Even a brief pause of the host can make `ip` time out, so we tolerate one failure that
+    // follows a success.
     const mayRetry = this.#lastRun.didSucceed;
     this.#lastRun = { ...this.#lastRun, didSucceed, endedAtMs: sharedClockMs() };
 
-    // Even if the batch has failed, our own commands may have taken effect.
+    // Even if the batch has failed, the commands for this address may have taken effect.
     if (change.kind === 'remove') {
       if (didSucceed || !isPresent(this.address)) this.#phase = 'dropped';
     } else if (didSucceed || isPresent(this.address)) {
@@ -235,7 +257,9 @@ export class AddressHold implements HeldAddress {
     }
   }
 
-  /** The address isn't on its interface, and `ip` can't put it there. */
+  /**
+   * Tells the service that the address isn't on its interface, and that `ip` can't put it there.
+   */
   reportMissing(problem: string): void {
     if (!this.#isWanted) return;
     const reason = `cannot keep ${this.address.ip} on ${this.address.device}: ${problem}`;
@@ -251,7 +275,10 @@ export class AddressHold implements HeldAddress {
     this.#announceIfDue();
   }
 
-  /** If an IPv6 address is a duplicate, the kernel deletes it, and our next renewal tries again. */
+  /**
+   * Keeps waiting for duplicate address detection, and rejects `added` if that takes too long. If
+   * the address is a duplicate, the kernel deletes it, and our next renewal adds it again.
+   */
   #stayTentative(): void {
     this.#phase = 'tentative';
     this.#tentativeSinceMs ??= performance.now();
@@ -260,7 +287,7 @@ export class AddressHold implements HeldAddress {
     this.#rejectAdded(`another machine uses ${ip}: duplicate address detection fails on ${device}`);
   }
 
-  /** Call this for each lifetime that is renewed or kept. Those set the pace of the announcements. */
+  /** Counts a lifetime that was renewed or kept, and announces the address if the count says so. */
   #announceIfDue(): void {
     this.#renewalCount += 1;
     const isReminder = this.#renewalCount % RENEWALS_PER_REMINDER === 0;
@@ -275,7 +302,10 @@ interface RenewalFacts extends Circumstances {
   readonly nowMs: number;
 }
 
-/** Chooses a lifetime that ends within `SLACK_MS` of the lease, even if `ip` uses all its time. */
+/**
+ * Chooses a lifetime that ends at most `SLACK_MS` after the lease, even if `ip` uses up its
+ * timeout. Whatever is left after rounding down to whole seconds is added to that timeout.
+ */
 function planRenewal(
   facts: RenewalFacts,
 ): { readonly kind: 'renew'; readonly lifetimeS: number; readonly timeoutMs: number } | NoChange {
@@ -287,7 +317,8 @@ function planRenewal(
   const lifetimeS = Math.floor((mustEndInMs - timeoutMsMin) / 1000);
   if (lifetimeS < 1) return { kind: 'wait' };
 
-  // Keep a longer lifetime, unless it outlasts the lease, as it may after a suspend.
+  // Keep the current lifetime if it ends later than the new one would. The exception is a lifetime
+  // that outlasts the lease, as it may after a suspend.
   const leftMs = lifetimeLeftMs(lastRun, facts.nowMs);
   const isIntact = isOnInterface && facts.isInUse && lastRun.didSucceed;
   if (isIntact && leftMs.min > lifetimeS * 1000 && leftMs.max <= mustEndInMs) {
@@ -296,7 +327,10 @@ function planRenewal(
   return { kind: 'renew', lifetimeS, timeoutMs: mustEndInMs - lifetimeS * 1000 };
 }
 
-/** We don't know when during the run `ip` set the lifetime, so this is a range. */
+/**
+ * Returns how much is left of the lifetime that `run` set. The result is a range, because we don't
+ * know when during the run `ip` set it.
+ */
 function lifetimeLeftMs(run: Run, nowMs: number): { readonly min: number; readonly max: number } {
   const lifetimeMs = run.lifetimeS * 1000;
   return { min: run.startedAtMs + lifetimeMs - nowMs, max: run.endedAtMs + lifetimeMs - nowMs };

@@ -1,24 +1,27 @@
 // Runs a program that must either take effect before a deadline, or not at all (R4).
 //
-// An address's lifetime counts from the moment `ip` runs. If `ip` is starved of CPU, it may put the
-// address back after another host has taken over, and a timer in the supervisor is no help, since
-// that is starved too. So we have the kernel do it: an interval timer survives `exec`, and its
-// SIGALRM ends the program before it can make another system call. Node can't set such a timer
-// for a child, but Perl can, and services need that anyway.
+// An address's lifetime (address-hold.ts) counts from the moment `ip` runs. If `ip` is starved of
+// CPU, it may put the address back after another host has taken over. A timer in the supervisor
+// wouldn't help, since the supervisor would be starved too. So we have the kernel enforce the
+// deadline: an interval timer survives `exec`, and its SIGALRM ends the program before it can make
+// another system call. Node can't set such a timer for a child, but Perl can, and services need
+// Perl anyway.
 
 import { type PerlInvocation, perlInvocation } from '../../base/perl.ts';
 
-/** The numbers of `setitimer` and `clock_gettime` (asm/unistd.h). */
+/** The system call numbers of `setitimer` and `clock_gettime` (asm/unistd.h). */
 const SYSCALLS: Partial<Record<NodeJS.Architecture, string[]>> = {
   x64: ['38', '228'],
   arm64: ['103', '113'],
 };
 
+/** Whether `untilDeadline` works on this processor architecture. */
 export const HAS_DEADLINES = process.arch in SYSCALLS;
 
 /**
- * The timer is relative, so a pause just before setting it would make it late. We set it a little
- * early, and then check that the pause was no longer than that.
+ * Sets the timer and executes the command. The timer is relative, so a pause just before setting it
+ * would make it late. The script therefore aims 100 ms early, and gives up if a pause used up that
+ * margin.
  */
 const SCRIPT = `
   my ($setitimer, $clock_gettime, $deadline, @command) = @ARGV;
@@ -37,7 +40,10 @@ const SCRIPT = `
   exec @command or die "$command[0]: $!\\n";
 `;
 
-/** How to have `perl` run `command` until `deadlineS`, on the clock of `sharedClockMs`. */
+/**
+ * Returns the arguments and environment with which `perl` runs `command` and ends it by
+ * `deadlineS`. The deadline is in seconds, on the clock of `sharedClockMs`.
+ */
 export function untilDeadline(deadlineS: number, command: readonly string[]): PerlInvocation {
   const args = [...SYSCALLS[process.arch]!, String(deadlineS), ...command];
   return perlInvocation('quorate-timer', SCRIPT, args);

@@ -1,19 +1,24 @@
-// The `ip` commands for a floating address. They keep it from affecting the host's own addresses.
+// Builds the `ip` commands for a floating address (floating-addresses.ts), in such a way that it
+// doesn't affect the host's own addresses.
 //
-// In IPv4, two addresses with the same prefix are a primary and a secondary, and Linux deletes the
-// secondary along with the primary. After a network restart, the secondary may be the host's own.
-// So if the host has an address in the subnet, ours is a /32.
+// In IPv4, the first address in a subnet is the primary, and Linux deletes the later ones along
+// with it. After a network restart, ours may be the first, and removing it would delete the host's
+// own. So if the host has an address in the subnet, we add ours as a /32.
 //
-// In IPv6, they share the subnet's route, which would expire with our short lifetime. The newest
-// address also becomes the source of all outgoing packets, even the agent's. So ours is always a
-// deprecated /128, and if it needs a route, it gets a separate one with a low priority.
+// In IPv6, the addresses in a subnet share its route, which would expire with our short lifetime.
+// The newest address also becomes the source of outgoing packets, even the agent's, unless it is
+// deprecated. So ours is always a deprecated /128. If it needs a route, it gets a separate one with
+// a low priority.
 
 import { isIP } from 'node:net';
 import { networkInterfaces } from 'node:os';
 import { ipv6StateOf } from '../../base/ipv6-state.ts';
 import type { FloatingAddress } from './parse-address.ts';
 
-/** Higher than the defaults of the kernel, NetworkManager and systemd-networkd. */
+/**
+ * Our route's metric. It is higher than the defaults of the kernel, NetworkManager and
+ * systemd-networkd, so their routes win.
+ */
 const ROUTE_METRIC = 2048;
 
 interface Renewal {
@@ -23,7 +28,7 @@ interface Renewal {
   readonly isUsable: boolean;
 }
 
-/** Adds the address, or extends its lifetime. */
+/** Returns the commands that add the address, or extend its lifetime. */
 export function renewalCommands(
   address: FloatingAddress,
   { seconds, sharesSubnet, isUsable }: Renewal,
@@ -43,7 +48,10 @@ export function renewalCommands(
   return lines;
 }
 
-/** An IPv6 route is left to expire, because another service may need it too. */
+/**
+ * Returns the command that removes the address. Its IPv6 route is left to expire, because another
+ * service may need that route too.
+ */
 export function removalCommand(address: FloatingAddress, sharesSubnet: boolean): string {
   return `address delete ${targetOf(address, sharesSubnet)}`;
 }
@@ -53,7 +61,10 @@ function targetOf({ ip, cidr, device }: FloatingAddress, sharesSubnet: boolean):
   return `${sharesSubnet ? `${ip}/32` : cidr} dev ${device}`;
 }
 
-/** Nothing can use an IPv6 address until duplicate address detection has passed. */
+/**
+ * Whether programs can use the address. An IPv6 address must first pass duplicate address
+ * detection.
+ */
 export function isUsableNow({ ip, device }: FloatingAddress): boolean {
   return isIP(ip) === 4 || ipv6StateOf(ip, device)?.isTentative === false;
 }
@@ -63,6 +74,7 @@ export function isPresent(address: FloatingAddress): boolean {
   return isListed(address, networkInterfaces());
 }
 
+/** Like `isPresent`, but uses a list of interfaces that the caller has already read. */
 export function isListed(
   { ip, device }: FloatingAddress,
   interfaces: ReturnType<typeof networkInterfaces>,

@@ -1,7 +1,9 @@
-// Announces an IPv6 address with an unsolicited neighbor advertisement (RFC 4861, 7.2.6).
+// Announces an IPv6 address with an unsolicited neighbor advertisement (RFC 4861, 7.2.6), so that
+// the neighbors learn which host has it now.
 //
-// If a gateway announced its address without the router flag, its neighbors would delete their
-// routes through it. `ndptool` can't set that flag, and Node has no raw sockets, so we use Perl.
+// If this host is a gateway, the packet needs the router flag, or the neighbors would delete their
+// routes through the address. `ndptool` can't set that flag, and Node has no raw sockets, so we use
+// Perl.
 
 import { join } from 'node:path';
 import { type PerlInvocation, perlInvocation } from '../../base/perl.ts';
@@ -11,7 +13,10 @@ import type { FloatingAddress } from './parse-address.ts';
 
 const FLAGS = { router: 0x80, override: 0x20 };
 
-/** The packet has type 136, and option 2 holds our MAC address. The kernel adds the checksum. */
+/**
+ * Sends the advertisement (ICMPv6 type 136) to all nodes on the link, with our MAC address in
+ * option 2. The kernel adds the checksum.
+ */
 const SCRIPT = `
   use Socket qw(:all);
   my ($ip, $flags, $mac, $index) = @ARGV;
@@ -21,6 +26,7 @@ const SCRIPT = `
   send $socket, $packet, 0, pack_sockaddr_in6(0, inet_pton(AF_INET6, 'ff02::1'), $index);
 `;
 
+/** Returns the arguments and environment with which `perl` announces the address. */
 export function neighborAdvertisement({ ip, device }: FloatingAddress): PerlInvocation {
   const isRouter = readText(`/proc/sys/net/ipv6/conf/${device}/forwarding`) !== '0';
   return perlInvocation('quorate-announce', SCRIPT, [

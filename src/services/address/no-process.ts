@@ -1,9 +1,11 @@
-// A placeholder process for a service that only has addresses.
+// Stands in for the process of a service that only has addresses. It counts as started once the
+// addresses are up, and ends on any signal.
 //
-// Suppose such a service is stopped while its address is still being added, or the second of its
-// two addresses fails to come up. If that counted as "never started", the lock would be released at
-// once, and the next host would add an address that this one still has. So every outcome is an
-// ordinary end, after which the supervisor waits until the addresses are gone.
+// It never reports a failure to start (`context.onFailure`), because that releases the lock at
+// once. Suppose the service is stopped while its address is being added, or the second of its two
+// addresses fails to come up. The next host would then add an address that this host still has. So
+// we report every outcome as an exit, after which the supervisor waits until the addresses are
+// gone.
 
 import type { ChildGroup, WorkloadContext } from '../../run/group.ts';
 

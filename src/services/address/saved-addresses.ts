@@ -1,8 +1,9 @@
-// Records which addresses each service has added to this host.
+// Records which addresses each service has added to this host, for the next supervisor to read.
 //
-// The service's file can't tell us. Suppose an operator changes its address while it runs, and the
-// supervisor is then killed. The next supervisor reads the new file, while the host still has the
-// old address. If it released the lock right away, another host would add that address too.
+// The service file isn't a reliable record. Suppose an operator changes the address in it while the
+// service runs, and the supervisor is then killed. The next supervisor reads the new file, while
+// the host still has the old address. If it released the lock right away, another host could add
+// the old address too.
 
 import { join } from 'node:path';
 import { readText, replaceFile } from '../../base/text-file.ts';
@@ -11,14 +12,14 @@ import { type FloatingAddress, parseAddress } from './parse-address.ts';
 
 const pathOf = (service: string): string => join(RUN_DIR, service, 'addresses');
 
-/** Call this before adding any of them. */
+/** Saves the service's addresses. Call this before adding any of them to an interface. */
 export function saveAddresses(service: string, addresses: readonly FloatingAddress[]): void {
   const lines = new Set(addresses.map(({ cidr, device }) => `${cidr}@${device}`));
   const text = [...lines].join('\n');
   if (text !== readText(pathOf(service))) replaceFile(pathOf(service), text);
 }
 
-/** The addresses of the service's latest turn on this host. They may be gone by now. */
+/** Returns the addresses that were last saved for the service. The host may no longer have them. */
 export function savedAddresses(service: string): FloatingAddress[] {
   return readText(pathOf(service))
     .split('\n')

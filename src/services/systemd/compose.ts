@@ -15,11 +15,15 @@ import { hostname } from 'node:os';
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 
-/** A shell word without command substitution, so expanding it twice gives the same result. */
+/**
+ * Matches a shell word without command substitution. The check and `up` each expand the word, and
+ * must get the same result.
+ */
 const WORD = String.raw`(?:[\w@%+=:,./~$\{\}-]|'[^']*'|"[^"\x60\\(]*")+`;
 const PROJECT_OPTION = `(?:-f|--file|-p|--project-name|--project-directory|--env-file|--profile)[= ]${WORD}`;
 /**
- * Only options known to be harmless. `--no-recreate`, for one, would start unchecked containers.
+ * The arguments that may follow `up`: container names, and options that we know to be harmless.
+ * `--no-recreate`, for example, would start old containers that we haven't checked.
  */
 const UP_ARGUMENT = [
   '--(?:build|no-build|force-recreate|remove-orphans|no-color|no-log-prefix|quiet-pull)',
@@ -27,6 +31,10 @@ const UP_ARGUMENT = [
   String.raw`(?:--pull|--timeout|-t|--exit-code-from)[= ]\w[\w.-]*`,
   String.raw`\w[\w.-]*`,
 ].join('|');
+/**
+ * Matches a single `docker compose up`. The group `context` is any `cd` and variable assignments
+ * before it, `up` is the command itself, and `compose` is its part before the word "up".
+ */
 const COMPOSE_UP = new RegExp(
   `^(?<context>(?:cd +${WORD} *&& *)?(?:[A-Za-z_]\\w*=${WORD} +)*)(?:exec +)?` +
     `(?<up>(?<compose>(?:/[\\w./-]*/)?docker(?: +|-)compose(?: +${PROJECT_OPTION})*)` +
@@ -36,9 +44,9 @@ const COMPOSE_UP = new RegExp(
 const HINT = 'see the section on containers: quorate help services';
 
 /**
- * The shell command that checks the Compose file of `command`, from the same directory and with
- * the same variables and options. Null unless `command` is a single `docker compose up`: in a
- * longer script, we couldn't tell which file it starts.
+ * Returns the shell command that checks the Compose file of `command`, from the same directory and
+ * with the same variables and options. Returns null unless `command` is a single `docker compose
+ * up`, because we couldn't tell which file a longer script starts.
  */
 export function composeCheckOf(command: string): string | null {
   const parts = COMPOSE_UP.exec(command.trim())?.groups;
@@ -46,11 +54,12 @@ export function composeCheckOf(command: string): string | null {
   return `${parts.context}/usr/bin/quorate services check-compose -- ${parts.compose}`;
 }
 
-/** What the service's unit runs for `command`. */
+/** Returns `command` with the check in front of it, or unchanged if it isn't a Compose command. */
 export function withComposeCheck(command: string): string {
   const parts = COMPOSE_UP.exec(command.trim())?.groups;
   if (parts === undefined) return command;
-  // Without `exec`, the SIGTERM of a planned stop would only reach the shell (drop-ins.ts).
+  // A planned stop sends SIGTERM to the main process only (KillMode=mixed in drop-ins.ts). Without
+  // `exec`, that would be the shell.
   return `(${composeCheckOf(command)}) || exit\n${parts.context}exec ${parts.up}`;
 }
 
@@ -71,9 +80,12 @@ interface DockerInfo {
   readonly ServerErrors?: readonly string[];
 }
 
-/** Throws a Failure unless everything that `compose` could start would end with `slice`. */
+/**
+ * Throws a Failure unless killing `slice` would end every container that Compose could start.
+ * `compose` is the command line up to the word "up".
+ */
 export async function checkCompose(compose: readonly string[], slice: string): Promise<void> {
-  // Naming a container after `up` enables its profile, so all profiles count.
+  // Naming a container after `up` enables its profile, so we check the containers of all profiles.
   const project = await readJson<Project>([...compose, '--profile=*', 'config', '--format=json']);
   const changes = changesFor(project, slice);
   if (changes.length > 0) {
@@ -91,7 +103,8 @@ export async function checkCompose(compose: readonly string[], slice: string): P
 }
 
 /**
- * One line per kind of change, because `quorate status` shows only the last few lines of output.
+ * Lists the edits that would make the Compose file safe. Each kind of edit takes one line, because
+ * `quorate status` shows only the last few lines of output.
  */
 function changesFor({ services = {} }: Project, slice: string): string[] {
   const change = (text: string, isNeeded: (container: Container) => boolean): string[] => {
@@ -108,7 +121,10 @@ function changesFor({ services = {} }: Project, slice: string): string[] {
   ];
 }
 
-/** `cgroup_parent` only names our slice if the daemon hands it to this host's systemd. */
+/**
+ * Returns why this Docker daemon is unsafe, or null. `cgroup_parent` only refers to our slice if
+ * the daemon passes it to this host's systemd.
+ */
 function validateDaemon({
   Name,
   CgroupDriver,

@@ -1,13 +1,15 @@
-// Refuses containers that quorate could not kill. Docker starts containers in cgroups of its own,
-// so they would survive the end of the lease and run on two hosts at once. With the right options,
-// they are in the service's slice. We only see the command, not what a script does. For a Compose
-// file, the options are in the file, which compose.ts checks before each start.
+// Refuses commands that start a container which quorate could not kill.
+//
+// By default, Docker starts containers in cgroups of its own, so they would survive the end of the
+// lease and run on two hosts at once. We therefore require options that put them in the service's
+// slice (slice.ts). We only see the text of the command, so we miss containers that a script
+// starts. Compose takes these options from its file, which compose.ts checks before each start.
 
 import { basename } from 'node:path';
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { composeCheckOf } from './compose.ts';
 
-/** The variable that names a service's container slice, which exists only during its lease. */
+/** The environment variable that tells a service which slice to put its containers in. */
 export const SLICE_VARIABLE = 'QUORATE_SLICE';
 
 const ENGINE = /^(docker|docker-compose|podman|podman-compose|nerdctl)$/;
@@ -15,7 +17,10 @@ const START_ACTION = /^(run|create|start|restart|compose|up|play|kube)$/;
 const REMOTE_OPTION =
   /^(-H|-c|-r|--host|--context|--remote|--url|--connection|DOCKER_HOST|CONTAINER_HOST)(=|$)/;
 
-/** Like `validateContainers`, for the `run` key, which may also start a Compose file. */
+/**
+ * Like `validateContainers`, but also accepts a single `docker compose up`, as the `run` key of a
+ * service file may contain.
+ */
 export function validateRun(command: string, slice: string): Refusal {
   return composeCheckOf(command) === null ? validateContainers(command, slice) : null;
 }
@@ -23,10 +28,11 @@ export function validateRun(command: string, slice: string): Refusal {
 /** If this shell text starts a container that we couldn't kill, says why and what to change. */
 export function validateContainers(text: string, slice: string): Refusal {
   const joined = text.replaceAll('\\\n', ' ');
-  // A substitution is a command in its own right, but must not split the one around it.
+  // We check each `$(…)` as a separate command. In the surrounding command we replace it with a
+  // placeholder, so that its parentheses don't split that command.
   const outer = joined.replaceAll(/\$\([^()]*\)/g, '_');
   const inner = joined.match(/\$\([^()]*\)/g) ?? [];
-  // Quotes and variables don't matter here.
+  // Splitting into words roughly is enough: we drop quotes, and don't expand variables.
   const commands = [outer, ...inner]
     .join('\n')
     .split(/[;&|()\n]+/)
@@ -37,6 +43,7 @@ export function validateContainers(text: string, slice: string): Refusal {
   );
 }
 
+/** Like `validateContainers`, for the words of a single command. */
 function validateEngineCall(words: readonly string[], slice: string): Refusal {
   const at = words.findIndex((word) => ENGINE.test(basename(word)));
   if (at < 0) return null;
@@ -55,7 +62,8 @@ function validateEngineCall(words: readonly string[], slice: string): Refusal {
   if (before.some((word) => REMOTE_OPTION.test(word))) {
     return `${title} starts a container through another host, and quorate could not stop it in time`;
   }
-  // In a Quadlet unit, systemd watches conmon, which lives as long as the container.
+  // Podman's Quadlet units may detach. There, systemd watches Podman's monitor process, conmon,
+  // which lives as long as the container.
   const isWatched = engine === 'podman' && optionOf(options, '--sdnotify') === 'conmon';
   if (!isWatched && options.some((word) => word === '--detach' || /^-[itP]*d[itP]*$/.test(word))) {
     return `${title} must stay in the foreground: remove -d`;
@@ -77,7 +85,7 @@ function validateEngineCall(words: readonly string[], slice: string): Refusal {
   return `${title} starts a container that quorate could not stop in time, so it could run twice. Add this option: ${option}`;
 }
 
-/** For the uses of Compose whose file we can't check. */
+/** Refuses a Compose command if it starts containers, since compose.ts won't check its file. */
 function validateCompose(program: string, words: readonly string[]): Refusal {
   if (!words.some((word) => /^(up|run|create|start|restart|scale|watch)$/.test(word))) return null;
   const detach = words.find((word) => /^(-d|--detach|--wait)$/.test(word));
@@ -85,7 +93,7 @@ function validateCompose(program: string, words: readonly string[]): Refusal {
   return `cannot check which containers this '${program}' starts. Use a single command: run = "docker compose -f FILE up". For the options it may have: quorate help services`;
 }
 
-/** `--name=VALUE` or `--name VALUE`. */
+/** Returns the value of an option that is written as `--name=VALUE` or `--name VALUE`. */
 function optionOf(options: readonly string[], name: string): string | undefined {
   const at = options.findIndex((word) => word === name || word.startsWith(`${name}=`));
   return options[at] === name ? options[at + 1] : options[at]?.slice(name.length + 1);

@@ -1,25 +1,25 @@
-// Finds a service's processes that have left its slice, where killing the slice would miss them.
+// Finds and kills a service's processes that have left its slice, so that killing the slice
+// (slice.ts) would miss them.
 //
 // A process starts in its parent's cgroup, but root can move it, as Podman does for a container.
-// Resource limits are inherited too, and no move changes them. So the unit's drop-in sets
+// Resource limits are inherited too, and stay the same after a move. So the unit's drop-in sets
 // `LimitLOCKS=`, which the kernel has ignored since 2.4.25, to a value that identifies the service.
-// We call that value its mark.
+// We call that value the service's *mark*.
 //
-// This is no defense against logins: `su` and `runuser` can reset the limits, which erases the
-// mark. Only login-sessions.ts keeps those from outliving the lease.
-//
-// Docker's containers don't carry the mark, because its daemon starts them (see containers.ts).
+// The mark misses two cases. `su` and `runuser` can reset the limits, so login-sessions.ts keeps
+// their processes in the slice instead. And Docker's containers inherit their limits from its
+// daemon (see containers.ts).
 
 import { createHash } from 'node:crypto';
 import { closeSync, openSync, readdirSync, readSync } from 'node:fs';
 import { readText } from '../../base/text-file.ts';
 
-/** Podman starts this DNS server for the first container, but all the host's containers use it. */
+/** We spare this DNS server. Podman starts it for one container, but all the others use it too. */
 const SHARED_DNS_SERVER = 'aardvark-dns';
 
 /**
- * The service's mark. It includes the machine id, because a host also sees the processes of its
- * containers, which may be quorate hosts themselves.
+ * Returns the service's mark. It depends on the machine id, because a host also sees the processes
+ * of its containers, which may be quorate hosts themselves.
  */
 export function markOf(service: string): number {
   const hash = createHash('sha256').update(`${readText('/etc/machine-id')}${service}`);
@@ -27,9 +27,10 @@ export function markOf(service: string): number {
 }
 
 /**
- * How many scans we wait for marked processes to disappear. There has to be a limit, because any
- * user can put the mark on new processes, or on one that survives SIGKILL while it waits for FUSE.
- * A killed process runs no more code, and the later scans catch children that it had just forked.
+ * After this many scans, we stop waiting for marked processes to disappear. Otherwise any user
+ * could keep us waiting, by marking new processes, or one that is blocked on FUSE and survives
+ * SIGKILL. Giving up is safe: a killed process runs no more code, and the repeated scans catch
+ * children that it had just forked.
  */
 const SCANS_MAX = 5;
 
@@ -41,7 +42,10 @@ export class EscapedProcesses {
     this.#service = service;
   }
 
-  /** Call this once the slice is empty or has been killed. Returns whether to call it again. */
+  /**
+   * Sends SIGKILL to the marked processes, and returns whether the caller should repeat the call.
+   * Call this once the slice is empty or has been killed.
+   */
   kill(): boolean {
     const found = markedProcesses(this.#service);
     for (const pid of found) {
@@ -73,8 +77,9 @@ function processIds(): number[] {
 const buffer = Buffer.alloc(4096);
 
 /**
- * Faster than `readFileSync`, which matters with thousands of processes. Only these two files are
- * allowed: others, such as `stat`, can block for as long as a user likes.
+ * Reads a file in /proc/PID, or returns '' on failure. This is faster than `readFileSync`, which
+ * matters with thousands of processes. Don't allow more files: a user can make a read of `stat`,
+ * for example, block indefinitely.
  */
 function readProc(pid: number, name: 'limits' | 'comm'): string {
   try {

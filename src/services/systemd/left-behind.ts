@@ -1,21 +1,23 @@
-// Finds what a unit pulls in, because systemd doesn't stop any of that when the unit stops.
+// Finds the disks and units that a service *leaves behind* when it moves to another host. systemd
+// starts a unit's dependencies along with it, but doesn't stop them when the unit stops.
 //
 // Suppose db.service has RequiresMountsFor=/srv/db, a disk that hosts A and B share. After a move,
 // A still has it mounted, B mounts it too, and each kernel overwrites the other's changes.
 // WorkingDirectory= and StateDirectory= imply the same dependency.
 //
-// We can't see whether a disk is shared. But one that is only mounted for a service may well be,
-// while a host's own disks are mounted at boot or by an automount.
+// We can't see whether a disk is shared. So we report the disks that are mounted only for the
+// service, and assume that those mounted at boot or by an automount are the host's own.
 
 import { commandsOfUnit, outputOf, propertiesOf, unitNamesIn } from './systemd.ts';
 
 export interface LeftBehind {
-  /** Their mount points or devices. */
+  /** The mount points or devices of the disks that stay mounted. */
   readonly disks: readonly string[];
-  /** Services and timers. */
+  /** The names of the .service and .timer units that stay active. */
   readonly units: readonly string[];
 }
 
+/** The properties through which starting one unit also starts others. */
 export const DEPENDENCIES = ['Requires', 'Wants', 'BindsTo', 'Upholds'] as const;
 const PROPERTIES = [
   ...DEPENDENCIES,
@@ -33,7 +35,7 @@ const PROPERTIES = [
 ] as const;
 type Unit = Record<(typeof PROPERTIES)[number], string>;
 
-/** What these pull in belongs to the host rather than to a service. */
+/** Whatever these targets depend on belongs to the host rather than to a service. */
 const BOOT_TARGETS = [
   'sysinit.target',
   'basic.target',
@@ -44,12 +46,14 @@ const BOOT_TARGETS = [
   'multi-user.target',
   'graphical.target',
 ];
-/** The root file system, systemd's helpers, and our own units apart from other services. */
+/**
+ * Dependencies that we ignore: the root file system, systemd's helpers, the agent and lease units.
+ */
 const INFRASTRUCTURE = /^(-\.mount$|systemd-|dbus|quorate\.service$|quorate-lease@)/;
-/** A path under /dev, or a tag such as UUID=. */
+/** Matches a mount source that is a disk: a path under /dev, or a tag such as UUID=. */
 const BLOCK_DEVICE = /^(\/dev\/(?!shm|hugepages|null)|[A-Z]+=)/;
 
-/** Returns null if systemd does not answer. */
+/** Returns what `unit` would leave behind, or null if systemd does not answer. */
 export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | null> {
   const pulledIn = await findPulledIn(unit);
   if (pulledIn === null) return null;
@@ -64,7 +68,10 @@ export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | 
   return { disks, units: units.map(({ Id }) => Id).sort() };
 }
 
-/** Follows the dependencies breadth first, with one call to systemd for each level. */
+/**
+ * Returns the direct and indirect dependencies of `unit`, except those that belong to the host, or
+ * null if systemd does not answer. The search is breadth first, with one query for each level.
+ */
 async function findPulledIn(unit: Partial<Unit>): Promise<Unit[] | null> {
   const seen = new Set([unit.Id, ...BOOT_TARGETS]);
   const pulledIn: Unit[] = [];
@@ -87,7 +94,10 @@ function dependenciesOf(unit: Partial<Unit>): string[] {
   );
 }
 
-/** Whether the host mounts it regardless of the service: at boot, on access, or without systemd. */
+/**
+ * Whether `unit` is a mount that exists regardless of the service, because the host mounts it at
+ * boot, on access, or without systemd.
+ */
 function isHostMount(unit: Unit): boolean {
   const { Id, RequiredBy, WantedBy, TriggeredBy, FragmentPath } = unit;
   if (!Id.endsWith('.mount')) return false;
@@ -97,8 +107,9 @@ function isHostMount(unit: Unit): boolean {
 }
 
 /**
- * Reads What= from the unit's files. Once a directory is bind-mounted, systemd's property names the
- * disk that it is on, so we would accept a service's first start and refuse its second.
+ * Returns a mount's What= as its unit files configure it. We avoid systemd's property, because for
+ * an active bind mount it names the underlying disk. We would then accept a service's first start
+ * and refuse its second.
  */
 async function configuredSourceOf({ Id, What }: Unit): Promise<string> {
   const text = (await outputOf('systemctl', ['cat', Id])) ?? '';

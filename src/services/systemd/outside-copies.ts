@@ -1,8 +1,9 @@
-// Notices when a service's program is running without its unit.
+// Warns of an *outside copy*: a service's program that is running without its unit.
 //
-// `certbot --nginx` finds nginx stopped on host B, which is waiting, and starts it directly. All
-// looks well until A fails, and B's unit can't bind port 80. Such a copy writes the unit's PID
-// file, which sets it apart from other uses of the same program. It isn't ours, so we only warn.
+// Suppose nginx runs on host A, and host B is on standby. On B, `certbot --nginx` finds nginx
+// stopped, and starts it directly. All looks well until A fails, and B's unit can't bind port 80.
+// We recognize such a copy because it writes the unit's PID file, unlike other uses of the same
+// program. We didn't start it, so we don't kill it.
 
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
@@ -10,7 +11,7 @@ import type { Refusal } from '../../base/pure/refusal.ts';
 import { outputOf, propertiesOf } from './systemd.ts';
 
 const POLL_INTERVAL_MS = 10_000;
-/** The kernel truncates the name of a process. */
+/** The kernel truncates the name of a process to this length. */
 const NAME_LENGTH_MAX = 15;
 
 interface Copy {
@@ -21,6 +22,7 @@ interface Copy {
 export class OutsideCopies {
   readonly #onFound: (warning: string) => void;
   readonly #byUnit = new Map<string, Copy>();
+  /** When the next poll is due. It is infinite while a poll is running, so that none overlap. */
   #pollAtMs = 0;
 
   constructor(onFound: (warning: string) => void) {
@@ -33,7 +35,7 @@ export class OutsideCopies {
     return copy === undefined ? null : warningText(unit, copy);
   }
 
-  /** Call this often. It limits its own rate. */
+  /** Looks for outside copies of these units. Call this often, as it limits its own rate. */
   async poll(units: readonly string[]): Promise<void> {
     if (performance.now() < this.#pollAtMs) return;
     this.#pollAtMs = Number.POSITIVE_INFINITY;
@@ -45,7 +47,7 @@ export class OutsideCopies {
   }
 
   async #check(unit: string, program: string, pidFile: string): Promise<void> {
-    // systemd deletes the file after a failed start, so we follow a known copy by its PID.
+    // systemd deletes the PID file after a failed start, so we track a known copy by its PID.
     const known = this.#byUnit.get(unit);
     if (known !== undefined && (await isRunningOutside(unit, program, known.pid))) return;
     this.#byUnit.delete(unit);
@@ -57,13 +59,19 @@ export class OutsideCopies {
   }
 }
 
-/** The file may be on a hung mount, or its owner may have made it a FIFO or a link to a device. */
+/**
+ * Returns the PID in a PID file, or null. We let `dd` read it, because the file may be on a hung
+ * mount, or its owner may have made it a FIFO or a link to a device.
+ */
 async function readPid(path: string): Promise<number | null> {
   const text = await outputOf('dd', [`if=${path}`, 'iflag=nofollow,nonblock', 'count=1']);
   return Number.parseInt(text ?? '', 10) || null;
 }
 
-/** A stale PID file may name any process, so the program has to match. */
+/**
+ * Whether `pid` runs `program` outside the unit's cgroup. We compare the name because a stale PID
+ * file may refer to any process.
+ */
 async function isRunningOutside(unit: string, program: string, pid: number): Promise<boolean> {
   try {
     const name = await readFile(`/proc/${pid}/comm`, 'utf8');

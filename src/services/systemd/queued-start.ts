@@ -1,8 +1,8 @@
 // Limits how long a unit's start may wait for other units.
 //
-// Suppose nginx is ordered after a mount that hangs on host A. systemd only starts the clock for
-// `TimeoutStartSec=` once it's nginx's turn, so A would keep the lock forever, while B and C could
-// run the service. So we apply the same timeout to the wait.
+// Suppose nginx is ordered after a mount that hangs on host A. `TimeoutStartSec=` doesn't count the
+// time that nginx waits in systemd's job queue, so A would keep the lock forever, although B or C
+// could run the service. We therefore apply the same timeout to that wait.
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { outputOf, propertiesOf } from './systemd.ts';
@@ -26,7 +26,10 @@ export async function untilQueuedTooLong(unit: string, signal: AbortSignal): Pro
   }
 }
 
-/** Reads a span such as `1min 30s`. A day or more counts as `infinity`, and so does no answer. */
+/**
+ * Parses a systemd time span such as `1min 30s`. Returns infinity for anything else, which includes
+ * `infinity`, empty text, and spans of a day or more.
+ */
 export function timeSpanMs(text: string): number {
   return text.split(' ').reduce((sumMs, part) => {
     const [, count = 1, unit = ''] = /^([\d.]+)(\D+)$/.exec(part) ?? [];

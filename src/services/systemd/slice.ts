@@ -1,5 +1,5 @@
-// A service's cgroup. All its processes live in `quorate-NAME.slice`, so we can kill them without
-// going through systemd.
+// A service's *slice*, `quorate-NAME.slice`: the systemd unit whose cgroup holds the service's
+// processes. Through that cgroup, we can kill them all even if systemd doesn't answer.
 
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -9,6 +9,7 @@ import { escapeUnitName, systemctl } from './systemd.ts';
 
 export class Slice {
   readonly name: string;
+  /** The directory of the slice's cgroup. */
   readonly path: string;
 
   /** Pass `containers` for the nested slice that holds the service's containers. */
@@ -34,13 +35,14 @@ export class Slice {
 
   /** Starts the slice in a new cgroup. Returns why that failed, or null. */
   async recreate(): Promise<Refusal> {
-    // systemd creates the cgroup for an enabled unit without starting the slice, and stopping an
-    // inactive slice does nothing.
+    // We stop the slice to make systemd remove the old cgroup, but have to start it first. systemd
+    // creates the cgroup for an enabled unit without starting the slice, and stopping an inactive
+    // slice does nothing.
     for (const verb of existsSync(this.path) ? ['start', 'stop'] : []) {
       const problem = await systemctl([verb, this.name]);
       if (problem !== null) return problem;
     }
-    // A stop succeeds even if the cgroup is busy and stays.
+    // systemctl reports success even if the cgroup was busy and couldn't be removed.
     if (existsSync(this.path)) return `systemd did not remove ${this.path}`;
     return systemctl(['start', this.name]);
   }
