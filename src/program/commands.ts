@@ -1,10 +1,12 @@
-// Loads commands on demand. Each one is a file in its layer's folder.
+// Lists all commands, and loads them on demand. Each command is a module in the folder of its
+// layer.
 
 import type { CommandModule } from '../cli/parse.ts';
 
+/** Maps a command's name to the function that imports its module. */
 type Loaders = Readonly<Record<string, () => Promise<CommandModule>>>;
 
-/** In the order of `quorate --help`. */
+/** The commands, under the headings and in the order in which `quorate --help` lists them. */
 export const COMMAND_GROUPS: Readonly<Record<string, Loaders>> = {
   'Membership: who is up?': {
     agent: () => import('./agent.ts'),
@@ -47,6 +49,7 @@ const LOADERS: Loaders = Object.assign({}, ...Object.values(COMMAND_GROUPS));
 
 export const COMMANDS: readonly string[] = Object.keys(LOADERS);
 
+/** Imports the modules of the named commands, and returns them in the same order. */
 export function loadCommands(names: readonly string[] = COMMANDS): Promise<CommandModule[]> {
   return Promise.all(names.map((name) => LOADERS[name]!()));
 }

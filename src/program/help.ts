@@ -1,5 +1,5 @@
 // `quorate help WORD`: prints a page of the manual, a command's help, or what the manual says about
-// the word. A bare `quorate help` is in help/command-list.ts.
+// the word. For `quorate help` without a word, see help/command-list.ts.
 
 import type { Argv } from 'yargs';
 import { nearest } from '../base/nearest.ts';
@@ -14,8 +14,8 @@ import { sectionsOf } from './help/sections.ts';
 type LoadCommands = (names: readonly string[]) => Promise<CommandModule[]>;
 
 /**
- * The command list includes this command, so importing it would be a cycle. It passes us its loader
- * instead.
+ * Returns the `help` command. It needs the list of all commands, but commands.ts imports this file,
+ * so importing that one would be a cycle. We get the names and the loader as arguments instead.
  */
 export function helpCommand(
   commands: readonly string[],
@@ -65,6 +65,10 @@ async function printHelp(
   return EXIT.done;
 }
 
+/**
+ * Returns what the manual says about `word`. If the manual doesn't mention the word, it throws a
+ * Failure that suggests a similar one.
+ */
 function explain(
   word: string,
   pages: ReadonlyMap<string, string>,

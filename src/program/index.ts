@@ -11,24 +11,30 @@ import { namesFor } from './help/complete-names.ts';
 export { internalError } from '../cli/crash.ts';
 export { type Io, processIo } from '../cli/output.ts';
 
-/** The completion scripts call `quorate --get-yargs-completions quorate WORD…`. */
+/**
+ * The first argument when a shell asks for completions. The completion scripts call `quorate
+ * --get-yargs-completions quorate WORD…`.
+ */
 const COMPLETE = '--get-yargs-completions';
 
 const HELP_WORDS = ['help', '--help', '-help', '-h'];
 
+/**
+ * Runs the command that `argv` names, and returns its exit code. Errors are printed, not thrown.
+ */
 export async function main(argv: readonly string[], plainIo: Io): Promise<number> {
   const io = withSocketInMessages(plainIo, argv);
   try {
     if (argv.every((word) => HELP_WORDS.includes(word))) {
       const { commandList } = await import('./help/command-list.ts');
-      // A script that forgot the command gets an error.
+      // A bare `quorate` prints the list too, but as an error, in case a script forgot the command.
       (argv.length === 0 ? io.err : io.out).write(await commandList());
       return argv.length === 0 ? EXIT.usage : EXIT.done;
     }
     // Load only the command being run, to keep startup fast.
     const [name = ''] = argv;
     const commands = await loadCommands(COMMANDS.includes(name) ? [name] : COMMANDS);
-    // In `quorate help --join`, the option is the word to look up.
+    // In `quorate help --join`, the option is the word to look up, so we strip its hyphens.
     const words = name === 'help' ? argv.map((word) => word.replace(/^-+(?=\w)/, '')) : argv;
     const parsed = parse(words, commands, io);
     if (parsed.output !== '') io.out.write(`${parsed.output}\n`);
@@ -37,13 +43,16 @@ export async function main(argv: readonly string[], plainIo: Io): Promise<number
     }
     return await parsed.run();
   } catch (error) {
-    // An error message would garble the line that the user is typing.
+    // During Tab completion, an error message would garble the line that the user is typing.
     if (argv[0] === COMPLETE) return EXIT.failure;
     return report(error, io);
   }
 }
 
-/** The only place that turns an error into a message and an exit code. */
+/**
+ * Prints an error that a command has thrown, with its hint, and returns the exit code for it. An
+ * error that we didn't expect is reported as a bug in quorate.
+ */
 function report(error: unknown, io: Io): number {
   const failure = failureOf(error);
   if (failure !== null) {

@@ -1,6 +1,9 @@
-// `quorate config check` validates the flags, environment and settings file, and that the agent's
-// user can read its files. `quorate config show` lists the settings that an agent would start with
-// and where each one comes from, or those of the running agent with --running.
+// `quorate config`, which has two subcommands:
+//
+// - `check` validates the flags, the environment and the settings file, and checks that the agent's
+//   user can read the files that the agent needs.
+// - `show` lists the settings that an agent would start with, and where each one comes from. With
+//   `--running`, it lists those of the running agent instead.
 
 import { accessSync, constants, existsSync } from 'node:fs';
 import type { Argv } from 'yargs';
@@ -65,15 +68,19 @@ export const builder = (yargs: Argv) =>
     .demandCommand(1, 'the action is missing')
     .example('quorate config check --config /etc/quorate/quorate.toml', '');
 
-/** Never called, because a subcommand is required. */
+/** This handler is never called, because `builder` demands a subcommand. */
 export const handler = async (): Promise<number> => EXIT.usage;
 
-/** Unless the user names a file, reads the one that the next restart of the agent would read. */
+/**
+ * Returns the options that the agent would have after its next restart. Unless the user names a
+ * settings file, we read `defaultFile` if it exists.
+ */
 function nextOptions(args: SettingArgs, io: Io, defaultFile: string) {
   const QUORATE_CONFIG = io.env.QUORATE_CONFIG || (existsSync(defaultFile) ? defaultFile : '');
   return readAgentOptions(args, { ...io.env, QUORATE_CONFIG }, SETTINGS_WITH_HOOKS);
 }
 
+/** Implements `quorate config check`. Throws if a setting or a service file is invalid. */
 export async function checkSettings(
   args: SettingArgs,
   io: Io,
@@ -81,8 +88,8 @@ export async function checkSettings(
   serviceFiles = serviceNames().map(serviceFilePath),
 ): Promise<number> {
   const { configFile } = nextOptions(args, io, defaultFile);
-  // A service with a broken file keeps running on its last good definition, but only until the
-  // next restart. So a check of this host's own settings includes its services.
+  // When we check this host's own settings, we check its service files too. A broken one is easy to
+  // miss, because the service keeps running on its last good definition until the next restart.
   if (configFile === defaultFile) {
     for (const file of serviceFiles.filter(isReadable)) readServiceFile(file);
   }
@@ -98,7 +105,7 @@ export async function checkSettings(
   return EXIT.done;
 }
 
-/** A service file may be private to root. */
+/** Returns whether this user may read the file. A service file may be private to root. */
 function isReadable(file: string): boolean {
   try {
     accessSync(file, constants.R_OK);

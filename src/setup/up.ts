@@ -1,7 +1,11 @@
 // `quorate up`: creates or joins a cluster with one command per host. It installs quorate if
-// necessary, writes the key and the settings, starts the agent, and waits until the cluster works.
-// Every step is idempotent, so it's always safe to run it again. Tools such as Ansible write the
-// same files directly instead.
+// necessary (install.ts), writes the key and the settings and starts the agent
+// (up/configure-host.ts), and waits until the cluster works (up/join-progress.ts). A *seed* is the
+// address or name of a host that the agent contacts to find its cluster. The `join` setting lists
+// the seeds.
+//
+// Every step is idempotent, so it's always safe to run the command again. Tools such as Ansible
+// don't use it, and write the same files directly.
 
 import type { Argv } from 'yargs';
 import { shortSeed } from '../agent/index.ts';
@@ -20,6 +24,7 @@ import { JoinProgress } from './up/join-progress.ts';
 import { promptForKey } from './up/key-prompt.ts';
 import { isOwnAddress } from './up/own-addresses.ts';
 
+/** The time that the progress line shows as allowed for starting the agent. We don't enforce it. */
 const START_TIMEOUT_MS = 90_000;
 
 export const command = 'up [host]';
@@ -50,7 +55,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   const existing = readExistingState();
   const key = peer === null ? null : await promptForKey(io, peer, existing.keyring !== null);
   refuseOtherCluster(existing, key);
-  // The cluster would go on counting this host's vote.
+  // A member has to leave before it can only gossip, or the cluster would go on counting its vote.
   if (args.role === 'gossip' && existing.clusterId !== null) {
     throw new Failure(
       EXIT.failure,
@@ -70,17 +75,20 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   );
 
   // A host that has left the cluster, or has a new disk, may still list the others in its settings.
+  // Its agent will then join them, so we must not present it as the first host of a new cluster.
   const joinTarget =
     peer ?? (seed === null && existing.clusterId === null ? peerFromSettings() : null);
   return await new JoinProgress(args, joinTarget, existing).finish();
 }
 
+/** Validates the command's `host` argument, and returns it as a seed without the default port. */
 function seedOf(text: string): string {
   const read = parseSeed(text);
   if (read.kind === 'invalid') throw new Failure(EXIT.usage, `up: ${read.reason}`, read.hint);
   return shortSeed(read.value);
 }
 
+/** Returns the first seed in the settings file that is another host's address, or else null. */
 function peerFromSettings(): string | null {
   const join = readConfigFile(SETTINGS_FILE).entries.get('join')?.value;
   const seeds = Array.isArray(join) ? join.map(String) : [];

@@ -6,6 +6,7 @@ import { isFoundByDefault } from '../../cli/find-agent.ts';
 import { escapeText, type Io } from '../../cli/output.ts';
 import { startInForeground } from './foreground.ts';
 
+/** How long we wait for a new cluster to become quorate before we go on regardless. */
 const SETTLE_TIMEOUT_MS = 2000;
 
 /**
@@ -27,8 +28,8 @@ export async function runAlongside(
 }
 
 /**
- * Waits until the agent of a new cluster is quorate, so that the greeting can say so. This takes
- * one disk write.
+ * Waits until the agent of a new cluster is quorate, so that the greeting can say so. That normally
+ * takes one disk write. On a timeout, it returns without an error.
  */
 export async function waitUntilQuorate({ handle }: Pick<RunningAgent, 'handle'>): Promise<void> {
   const isQuorate = (): boolean => handle.view.isQuorate(handle.nowMs(), handle.bootMs());
@@ -46,7 +47,9 @@ export async function waitUntilQuorate({ handle }: Pick<RunningAgent, 'handle'>)
   });
 }
 
-/** What `--dev` prints at startup: the agent's address and state, and three commands to try. */
+/**
+ * Returns what `--dev` prints at startup: the agent's address and state, and three commands to try.
+ */
 export function devGreeting(
   agent: Pick<RunningAgent, 'handle' | 'socketPath'>,
   io: Pick<Io, 'env' | 'uid'>,
@@ -55,7 +58,8 @@ export function devGreeting(
   const { view } = handle;
   const quorum = view.quorum(handle.nowMs(), handle.bootMs());
   const command = commandAsTyped();
-  // The user may not have chosen this socket: a second dev agent picks one by itself.
+  // The suggested commands need `--socket` if they wouldn't find this agent by default. That can
+  // happen even if the user chose no socket, because a second dev agent picks its own.
   const option = isFoundByDefault(agent.socketPath, io.env, io.uid)
     ? ''
     : ` --socket ${shellWord(agent.socketPath)}`;
@@ -81,13 +85,16 @@ export function devGreeting(
   return `${lines.map(escapeText).join('\n')}\n`;
 }
 
-/** `vm-2` after `vm`, and `vm-3` after `vm-2`. */
+/** Returns a name to suggest for the next agent: `vm-2` after `vm`, and `vm-3` after `vm-2`. */
 function nextName(name: string): string {
   const [, stem = name, number = '1'] = /^(.+)-(\d{1,3})$/.exec(name) ?? [];
   return `${stem}-${Number(number) + 1}`;
 }
 
-// In a clone, `quorate` is not on the PATH, but the printed commands should work when pasted.
+/**
+ * Returns how to invoke quorate in the commands that we suggest. In a clone of the repository,
+ * `quorate` is not on the PATH, so we use the script's path to make them work when pasted.
+ */
 function commandAsTyped(): string {
   const script = process.argv[1] ?? '';
   if (!script.endsWith('/dist/quorate.cjs')) return 'quorate';
@@ -95,7 +102,7 @@ function commandAsTyped(): string {
   return here !== '/' && script.startsWith(here) ? `./${script.slice(here.length)}` : script;
 }
 
-/** Returns an empty string if the directory has been deleted. */
+/** Returns the working directory, or an empty string if it has been deleted. */
 function workingDirectory(): string {
   try {
     return process.cwd();

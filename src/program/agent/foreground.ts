@@ -1,5 +1,5 @@
-// Runs a command in the foreground, as a shell would, for `quorate agent --dev -- npm test`. The
-// command holds no lease, so it needs no guard.
+// Runs a command in the foreground, as a shell would, for `quorate agent --dev -- npm test`. Unlike
+// a command under `quorate run`, it holds no lease, so nothing has to kill it at a deadline.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { constants } from 'node:os';
@@ -8,8 +8,9 @@ import { findProgram } from '../../cli/find-program.ts';
 import { escapeText, type Io } from '../../cli/output.ts';
 
 /**
- * `ended` resolves with the exit code that a shell would report. `verb` names the quorate command
- * in the error message if the program can't be started.
+ * Starts a program that shares our stdin, stdout and stderr. `ended` resolves with the exit code
+ * that a shell would report. If the program can't be started, we print an error that names the
+ * quorate command `commandName`.
  */
 export function startInForeground(
   verb: string,

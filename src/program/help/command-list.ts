@@ -1,4 +1,5 @@
-// The text of `quorate --help`. Yargs would print one long list, and we want one for each layer.
+// Builds the text of `quorate --help`. Yargs would print all commands in one long list, and we want
+// to group them by layer.
 
 import { wrapText } from '../../cli/layout.ts';
 import { manualPages } from '../../cli/manual.ts';

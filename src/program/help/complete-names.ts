@@ -4,7 +4,10 @@ import { Failure } from '../../cli/failure.ts';
 import { withAgent } from '../../cli/find-agent.ts';
 import { escapeText, type Io } from '../../cli/output.ts';
 
-/** What each command takes, by argument position. `work` is a service or a lock. */
+/**
+ * The kind of name that each command takes, by argument position. `work` is a service or a lock,
+ * and `any` is either that or a host.
+ */
 const ARGUMENTS: Readonly<Record<string, readonly ('work' | 'host' | 'any')[]>> = {
   status: ['any'],
   move: ['work', 'host'],
@@ -15,9 +18,13 @@ const ARGUMENTS: Readonly<Record<string, readonly ('work' | 'host' | 'any')[]>> 
   leave: ['host'],
 };
 
+/** How long a Tab may wait for the agent. After that, we offer no names. */
 const ANSWER_TIMEOUT_MS = 1000;
 
-/** Takes the command and its arguments, up to the word at the cursor. */
+/**
+ * Returns the names that could complete the word at the cursor. It takes the command and its
+ * arguments, up to and including that word. If no agent answers, the list is empty.
+ */
 export async function namesFor(
   [command = '', ...typed]: readonly string[],
   io: Io,

@@ -1,13 +1,18 @@
-// Finds a word in the manual: the entries that define it, or else the sections that are named after
-// it, or else those that mention it.
+// Finds a word in the manual, for `quorate help WORD`. We look for the table entries that define
+// the word, or else the sections that have it as their title, or else the sections that mention it.
+// sections.ts explains sections and entries.
+//
+// We compare words by their *key*, a normalized form that ignores case and most punctuation.
 
 import { INDENT, renderEntry, renderPage, renderText } from './render-page.ts';
 import { cellsOf, type ManualEntry, type Section } from './sections.ts';
 
-/** About a screenful. */
+/**
+ * The most sections that we quote for a word that is only mentioned. They fill about one screen.
+ */
 const MENTIONS_MAX = 6;
 
-/** Returns null if the manual doesn't have the word. */
+/** Returns the text to print about `word`, or null if the manual doesn't have the word. */
 export function lookUp(word: string, sections: readonly Section[]): string | null {
   const spellings = spellingsOf(word);
   const searches = [
@@ -21,7 +26,10 @@ export function lookUp(word: string, sections: readonly Section[]): string | nul
   return null;
 }
 
-/** Makes `canLose`, `can-lose` and `CAN LOSE` the same, but not `metrics` and `/metrics`. */
+/**
+ * Converts text to lowercase words with single spaces between them, so that `canLose`, `can-lose`
+ * and `CAN LOSE` become the same. Slashes are kept, to tell `metrics` from the route `/metrics`.
+ */
 function normalize(text: string): string {
   return text
     .replace(/(?<=[a-z])(?=[A-Z])/g, ' ')
@@ -31,12 +39,19 @@ function normalize(text: string): string {
     .trim();
 }
 
-/** Drops what surrounds a name: a route's method, and a value, labels or arguments. */
+/**
+ * Returns the key of a name. It first drops a route's method, and any value, labels or arguments
+ * after the name. So `GET /v1/locks` has the same key as `/v1/locks`, and `--join HOSTS` as `join`.
+ */
 function keyOf(name: string): string {
   return normalize(name.replace(/^[A-Z]+ (?=\/)|(?<=^--\S+) .*|[={(?].*/g, ''));
 }
 
-/** The word as it was typed, followed by the forms that the manual may have instead. */
+/**
+ * Returns the keys to search for, best first: that of the word as it was typed, and then the forms
+ * that the manual may have instead. These include the singular and the plural, a histogram's name
+ * without its suffix, and the setting behind a variable such as `QUORATE_JOIN`.
+ */
 function spellingsOf(word: string): string[] {
   const key = keyOf(word);
   if (key === '') return [];
@@ -46,11 +61,12 @@ function spellingsOf(word: string): string[] {
   return [...new Set([key, keyOf(word.toLowerCase()), singular, `${key}s`, histogram, setting])];
 }
 
+/** Returns the rendered table entries that define `key`, each with its page and section. */
 function definitions(key: string, sections: readonly Section[]): string[] {
   const found = sections.flatMap((section) =>
     section.entries.filter((entry) => defines(entry, key)).map((entry) => ({ section, entry })),
   );
-  // Several commands may have the same option.
+  // Several commands may have the same option, so we show each description only once.
   const distinct = found.filter(
     ({ entry }, i) => i === found.findIndex((other) => other.entry.details[0] === entry.details[0]),
   );
@@ -59,16 +75,22 @@ function definitions(key: string, sections: readonly Section[]): string[] {
   );
 }
 
+/** Returns whether the entry has a name with this key, alone or after its kind ("exit code 2"). */
 function defines({ kind, names }: ManualEntry, key: string): boolean {
   return names.some((name) => keyOf(name) === key || keyOf(`${kind} ${name}`) === key);
 }
 
+/** Returns the rendered sections whose title is `key`. */
 function titled(key: string, sections: readonly Section[]): string[] {
   return sections
     .filter(({ title, markdown }) => normalize(title) === key && markdown !== '')
     .map((section) => `${headingOf(section)}\n\n${renderPage(section.markdown)}`);
 }
 
+/**
+ * Returns a heading and one quoted sentence for each of the best sections that mention the word.
+ * Those with the word in their title come first, and then those with the most matching sentences.
+ */
 function mentions(spellings: readonly string[], sections: readonly Section[]): string[] {
   const hasWord = (text: string): boolean => {
     const visible = text.replace(/\]\(.*?\)/g, '');
@@ -90,7 +112,10 @@ function mentions(spellings: readonly string[], sections: readonly Section[]): s
   return [...shown, renderText([...otherPages].join(', '), 'There is more in: ')];
 }
 
-/** Each row of a table and each line of code counts as one. Prose explains more, so it's first. */
+/**
+ * Splits a section into sentences. Each row of a table and each line of code counts as one. The
+ * prose comes first, because it explains more, and the caller quotes the first match.
+ */
 function sentencesOf({ markdown }: Section): string[] {
   const codeOrRow = /^```[\s\S]*?\n```$|^\|.*$/gm;
   const tableHeader = /^\|.*\n\|[-| ]+$/gm;

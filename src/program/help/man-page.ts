@@ -2,6 +2,7 @@
 
 import { VERSION } from '../../base/version.ts';
 
+/** Returns the man page's source. `manual` maps each topic to its page, whose title we list. */
 export function manPage(
   commands: readonly (readonly [name: string, help: string])[],
   manual: ReadonlyMap<string, string>,

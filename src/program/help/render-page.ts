@@ -15,6 +15,10 @@ const PARAGRAPH = /.+(?:\n(?!- |\d+\. ).+)*/g;
 /** Inline code counts as one word, so that a command can be copied from a single line. */
 const WORD = /(?:`[^`\n]*`|\S)+/g;
 
+/**
+ * Returns the Markdown as text for a terminal. Only links and tables of definitions are converted.
+ * A paragraph that had a link is wrapped again, because its lines have changed in length.
+ */
 export function renderPage(markdown: string): string {
   return markdown.replace(PARAGRAPH, (paragraph) => {
     const entries = entriesOf(paragraph);
@@ -26,12 +30,16 @@ export function renderPage(markdown: string): string {
   });
 }
 
+/** Renders an entry as a heading with indented details. `origin` is appended to the heading. */
 export function renderEntry({ title, details }: ManualEntry, origin = ''): string {
   const heading = renderText(`${title} ${origin}`, '');
   return [heading, ...details.map((detail) => renderText(detail, INDENT))].join('\n');
 }
 
-/** The first line starts with `label`, and the rest are indented to match. */
+/**
+ * Converts the links in `text`, and wraps it to 80 columns. The first line starts with `label`, and
+ * the other lines are indented to match.
+ */
 export function renderText(text: string, label: string): string {
   return wrapWords(renderLinks(text).match(WORD) ?? [], COLUMNS, label).join('\n');
 }

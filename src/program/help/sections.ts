@@ -1,10 +1,12 @@
-// Splits the manual into sections, and its tables into entries. `quorate help WORD` needs no index
-// of its own, because whatever a table defines can be looked up.
+// Splits the manual into sections, and its tables of definitions into *entries*, one for each row.
+// A *table of definitions* is one that has a column such as "Meaning". `quorate help WORD` searches
+// these entries, so it needs no index of its own.
 
 export interface Section {
+  /** The topic that opens the section's page, as in `quorate help TOPIC`. */
   readonly page: string;
   readonly title: string;
-  /** Up to the next heading of any level. */
+  /** The section's text, up to the next heading of any level. */
   readonly markdown: string;
   readonly entries: readonly ManualEntry[];
 }
@@ -13,15 +15,20 @@ export interface Section {
 export interface ManualEntry {
   /** The first column's header, such as `Exit code`. */
   readonly kind: string;
+  /** The row's first cell. */
   readonly title: string;
-  /** The words that it defines. */
+  /** The words that the row defines. The first cell may list several, separated by commas. */
   readonly names: readonly string[];
+  /** The row's other cells. Where a cell needs its column's header, that is put in front of it. */
   readonly details: readonly string[];
 }
 
-/** A table with such a column defines what is in its first one. */
+/** A table that has one of these column headers defines the words in its first column. */
 const DEFINING_HEADERS = ['Meaning', 'Description', 'Fires when', 'Columns'];
-/** Skips over code blocks, whose comments look like headings. */
+/**
+ * Matches a heading and the text below it. A code block is matched as a whole, because shell
+ * comments in it look like headings.
+ */
 const SECTION = /^#+ (.*)\n((?:```[\s\S]*?\n```\n|(?!#+ ).*\n)*)/gm;
 
 export function sectionsOf(pages: ReadonlyMap<string, string>): Section[] {
@@ -35,7 +42,7 @@ export function sectionsOf(pages: ReadonlyMap<string, string>): Section[] {
   );
 }
 
-/** Empty unless the paragraph is a table of definitions. */
+/** Returns the entries of a table of definitions, or an empty list for any other paragraph. */
 export function entriesOf(paragraph: string): ManualEntry[] {
   if (!paragraph.startsWith('|')) return [];
   const [head = [], _rule, ...rows] = paragraph.split('\n').map(cellsOf);

@@ -1,4 +1,5 @@
-// A service's definition in the one spelling that `services add` and `services fetch` write.
+// Puts a service's settings into the canonical text that `services add` and `services fetch` write.
+// The settings together with that text are the service's *definition*.
 //
 // Root decides whether to accept another host's definition by reading it, and TOML offers many ways
 // to mislead a reader: a command that looks like a comment because it's inside a multi-line string,
@@ -12,14 +13,18 @@ import { KEYS, parseService, type ServiceFile } from '../service-file.ts';
 export interface Definition {
   /** The keys and values, as in the file. */
   readonly settings: Readonly<Record<string, unknown>>;
+  /** The same settings, parsed and validated. */
   readonly file: ServiceFile;
-  /** What we show and write. */
+  /** The canonical TOML text, which we show to the user and write to the file. */
   readonly text: string;
   /** What `sha256sum` prints for the written file. */
   readonly sha256: string;
 }
 
-/** Calls `fail`, which must throw, if these aren't the settings of a valid service. */
+/**
+ * Validates a service's settings and returns its definition. If they are invalid, it calls `fail`,
+ * which must throw.
+ */
 export function definitionOf(
   name: string,
   settings: Readonly<Record<string, unknown>>,
@@ -35,7 +40,10 @@ export function definitionOf(
   return { settings, file, text, sha256: createHash('sha256').update(text).digest('hex') };
 }
 
-/** For the values that a service can have, JSON is valid TOML. */
+/**
+ * Formats a value as TOML, and escapes every character that isn't printable ASCII. We can start
+ * from JSON, because it is valid TOML for all the values that a service can have.
+ */
 function tomlValue(value: unknown): string {
   return JSON.stringify(value).replace(/[^ -~]/gu, (character) => {
     const hex = character.codePointAt(0)!.toString(16);

@@ -11,8 +11,9 @@ export interface PlannedService {
 }
 
 /**
- * Returns a host for each service. A service goes to its first preferred host that can run it. The
- * rest are spread evenly, with few moves. Services that no host can run are left out.
+ * Returns the host for each service, by the service's name. A service goes to its first preferred
+ * host that can run it. The rest are spread evenly, with few moves. Services that no host can run
+ * are left out.
  */
 export function planServices(services: readonly PlannedService[]): ReadonlyMap<string, string> {
   const plan = new Map<string, string>();
@@ -21,8 +22,9 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
   const leastLoaded = (hosts: readonly string[]): string | undefined =>
     hosts.toSorted().toSorted((a, b) => loadOf(a) - loadOf(b))[0];
 
-  // Place the services with a preferred host first, since they have no choice. That keeps the plan
-  // for the others stable while services are starting.
+  // First we give each service a host: its preferred one, or else its current one, or else the
+  // least loaded one. Services with a preferred host go first, since they have no choice. That
+  // keeps the plan for the others stable while services are starting.
   const rankOf = (service: PlannedService): number => (preferredOf(service) === undefined ? 1 : 0);
   const sorted = services.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1));
   for (const { name, hosts, prefer, runsOn } of sorted) {
@@ -31,7 +33,8 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
     if (host !== undefined) plan.set(name, host);
   }
 
-  // Every move makes the distribution more even, so the loop terminates.
+  // Then we move services to hosts that run at least two fewer than their own. Every such move
+  // makes the distribution more even, so the loop terminates.
   const findMove = (): readonly [name: string, to: string] | undefined => {
     for (const service of sorted) {
       const from = plan.get(service.name);
@@ -45,6 +48,7 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
   return plan;
 }
 
+/** Returns the first of the service's preferred hosts that can run it, if there is one. */
 function preferredOf({
   hosts,
   prefer,

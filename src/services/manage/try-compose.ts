@@ -1,13 +1,17 @@
 // Lets `services add` and `services fetch` report a bad Compose file before they write anything.
 //
-// They run as root, but the file may belong to the service's user, and a Compose file can make
-// its reader open other files and fetch remote ones. So the check runs in a transient unit with the
-// service's user and environment. The check that counts is the one before each start.
+// Both commands run as root, but the Compose file may belong to the service's user, and it can make
+// its reader open other files and fetch remote ones. So we check it in a transient systemd unit
+// that has the service's user and environment.
+//
+// This is only an early warning. Safety rests on the same check running again before each start of
+// the service (../systemd/compose.ts).
 
 import { type SpawnSyncReturns, spawnSync } from 'node:child_process';
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { composeCheckOf } from '../systemd/compose.ts';
 
+/** The properties that we copy from the service's unit to the transient one. */
 const SETTINGS = [
   'User',
   'Group',
@@ -18,7 +22,11 @@ const SETTINGS = [
   'EnvironmentFiles',
 ];
 
-/** If `command` is a `docker compose up` that `unit` would refuse to start, returns why. */
+/**
+ * Checks the Compose file of `command` as the service's `unit` would, and returns why the unit
+ * would refuse to start. Returns null if the file is fine, or `command` isn't a `docker compose
+ * up`.
+ */
 export function tryCompose(
   command: string,
   unit: string,
@@ -41,7 +49,10 @@ export function tryCompose(
   return checked.status === 0 ? null : reasonOf(checked);
 }
 
-/** `systemctl show` prints these two differently from how a unit file spells them. */
+/**
+ * Converts a line from `systemctl show` to the syntax of a unit file. Of the properties that we
+ * copy, two are spelled differently there.
+ */
 function asSetting(line: string): string {
   return line
     .replace(/^WorkingDirectory=!/, 'WorkingDirectory=-')
@@ -55,7 +66,8 @@ function run(program: string, args: readonly string[], input = ''): SpawnSyncRet
   return spawnSync(program, args, { input, encoding: 'utf8' });
 }
 
+/** Returns the error message of a program that failed. */
 function reasonOf({ error, stderr }: SpawnSyncReturns<string>): string {
-  // The check is a quorate command too, so its message already has a prefix and a hint.
+  // The check is a quorate command too, so we strip the prefix and the hint from its message.
   return error?.message ?? stderr.replace(/^quorate: |^ {2}\u2192 .*/gm, '').trim();
 }

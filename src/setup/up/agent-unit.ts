@@ -4,6 +4,7 @@ import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
 import { EXIT, Failure } from '../../cli/failure.ts';
 
+/** Runs `systemctl VERB UNIT`. If that fails, it throws a Failure with the agent's last error. */
 export async function controlUnit(
   verb: 'enable' | 'start' | 'stop' | 'restart',
   unit: string,
@@ -21,8 +22,8 @@ export async function controlUnit(
 }
 
 /**
- * The last error in the agent's log, with its hint. We only look back a minute, because an older
- * error may have had a different cause.
+ * Returns the last error in the agent's log, with its hint. `reason` is empty if there is no error.
+ * We only look back a minute, because an older error may have had a different cause.
  */
 export async function whyNotRunning(): Promise<{ readonly reason: string; readonly hint: string }> {
   const args = ['--unit=quorate', '--since=-1min', '--output=cat', '--no-pager'];

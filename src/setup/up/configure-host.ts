@@ -1,4 +1,5 @@
-// Writes the key and the settings file, and starts the agent with them.
+// The first half of `quorate up`: writes the key and the settings file, and starts the agent with
+// them. The second half is in join-progress.ts.
 
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import {
@@ -23,13 +24,20 @@ import { ownAddress } from './own-addresses.ts';
 
 interface HostPlan {
   readonly existing: ExistingState;
-  /** Null to keep this host's key, or to generate one if it has none. */
+  /**
+   * The cluster key that the user gave. If it is null, we keep our key, or generate the first one.
+   */
   readonly key: Key | null;
+  /** The host that the user named on the command line, if any. It may be our own address. */
   readonly seed: string | null;
-  /** Null to keep the role that is in the settings. */
+  /** The role that the user asked for, or null to keep the one in the settings. */
   readonly role: Role | null;
 }
 
+/**
+ * Updates the key and the settings, and then enables and starts the agent. An agent that is already
+ * running is restarted only if its key, its role or its seed has changed.
+ */
 export async function configureHost({ existing, key, seed, role }: HostPlan): Promise<void> {
   // The agent runs as another user, and has to be able to read the settings.
   process.umask(0o022);
@@ -40,16 +48,19 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
   const before = readFileSync(SETTINGS_FILE, 'utf8');
   const { entries } = readConfigFile(SETTINGS_FILE);
   let settings = role === null ? before : withSetting(before, 'role', role);
-  // A single-host cluster (`max-voters`) needs no seeds.
+  // The settings are complete if they list seeds, or if they set `max-voters`, as those of a
+  // single-host cluster do. Such a cluster needs no seeds.
   const isConfigured = entries.has('join') || entries.has('max-voters');
   if (existing.clusterId === null && (seed !== null || !isConfigured)) {
     settings = withSetting(settings, 'join', [seed ?? (await ownAddress())]);
   }
-  // A restart moves this host's services, so the seeds below don't cause one.
+  // We decide on the restart before we add the seeds below. A restart moves this host's services,
+  // and those seeds aren't worth that.
   const needsRestart = settings !== before;
 
-  // An agent that was started by hand had its seeds on the command line. Without them, it would
-  // advertise the address of its default route, which the others may not be able to reach.
+  // A member without seeds in its settings was started by hand, with the seeds on the command line.
+  // We list the known members instead. Without seeds, the agent would advertise the address of its
+  // default route, which the others may not be able to reach.
   if (existing.clusterId !== null && !isConfigured) {
     settings = withSetting(settings, 'join', seedsOf(existing.members));
   }
@@ -59,8 +70,9 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
     for (const path of [keyringPath(STATE_DIR), DEFAULT_KEY_FILE]) rmSync(path, { force: true });
     makeKeyFile(DEFAULT_KEY_FILE, key ?? undefined);
   } else if (!existsSync(DEFAULT_KEY_FILE) && !entries.has('key-file')) {
-    // A backup of /etc/quorate is useless if the key is only in the state directory. The
-    // loopback key is public, and the agent would trust it if it came from this file.
+    // The key is only in the state directory, so we copy it to /etc/quorate. A backup of that
+    // directory would be useless without it. We never copy the loopback key: it is public, and the
+    // agent would trust it if it came from this file.
     const secret = existing.keyring.all.find(({ id }) => id !== Key.LOOPBACK.id);
     if (secret !== undefined) makeKeyFile(DEFAULT_KEY_FILE, secret.key);
   }
@@ -70,14 +82,17 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
   await controlUnit(needsRestart ? 'restart' : 'start', 'quorate.service');
 }
 
+/** Returns the members' addresses as a value for `join`, sorted and cut to the allowed number. */
 export function seedsOf(members: readonly { readonly address: string }[]): string[] {
   const addresses = members.map(({ address }) => shortSeed(address)).sort();
   return addresses.slice(0, LIMITS.seedsMax);
 }
 
+/** Replaces the contents of the settings file with `text`. */
 export function writeSettings(text: string): void {
   try {
-    // If it's a link, the file behind it has the mode that protects its passwords.
+    // If the settings file is a symbolic link, we replace its target. The target's mode is what
+    // protects any passwords in the settings.
     replaceFile(existsSync(SETTINGS_FILE) ? realpathSync(SETTINGS_FILE) : SETTINGS_FILE, text);
   } catch (error) {
     throw new Failure(

@@ -1,5 +1,4 @@
-// What this host already has before `quorate up` changes anything: perhaps a key, perhaps a
-// cluster.
+// Reads the key and the cluster membership that this host has before `quorate up` changes anything.
 
 import {
   DEFAULT_KEY_FILE,
@@ -13,10 +12,14 @@ import { type Key, type Keyring, keyIdText } from '../../network/encryption/inde
 import type { Session } from '../../quorum/index.ts';
 
 export interface ExistingState {
+  /** This host's cluster keys, or null if it has none yet. */
   readonly keyring: Keyring | null;
-  /** Null if this host has only ever waited for others, and so is free to join any cluster. */
+  /**
+   * The id of the cluster that this host is a member of. It is null if the host has never got
+   * further than waiting for others, and so is free to join any cluster.
+   */
   readonly clusterId: string | null;
-  /** That cluster's members as this host last knew them, including itself. */
+  /** The members of this host's cluster as it last knew them, including the host itself. */
   readonly members: readonly Session[];
 }
 
@@ -33,7 +36,10 @@ export function readExistingState(): ExistingState {
   };
 }
 
-/** Joining with a different key would cut this host off from the cluster that it belongs to. */
+/**
+ * Throws a Failure if this host is a member of a cluster, and `key` isn't one of that cluster's
+ * keys. Switching to a different key would cut the host off from its cluster.
+ */
 export function refuseOtherCluster({ keyring, clusterId }: ExistingState, key: Key | null): void {
   if (key === null || clusterId === null || keyring === null || keyring.get(key.id) !== undefined) {
     return;

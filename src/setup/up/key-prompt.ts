@@ -9,8 +9,9 @@ export const COPY_COMMAND_HINT =
   'run `quorate up` on a host in the cluster. It prints the full command for this one';
 
 /**
- * The key is read from stdin, because any user on the host can see a process's arguments. If the
- * host already has a key, an empty line keeps it, and we return null.
+ * Reads the cluster key from stdin. If the host already has a key, an empty line keeps that key,
+ * and we return null. We don't take the key as an argument, because any user on the host can see a
+ * process's arguments.
  */
 export async function promptForKey(io: Io, seed: string, hasKey: boolean): Promise<Key | null> {
   const hint = hasKey
@@ -25,7 +26,7 @@ export async function promptForKey(io: Io, seed: string, hasKey: boolean): Promi
 }
 
 function parseKey(text: string): Key {
-  // In a copy of an agent's keyring, notes follow the key.
+  // The input may be a line from an agent's keyring file, where notes follow the key.
   const key = Key.parse(text.split(/\s/)[0]!);
   // Don't echo the input: it may be most of a key.
   if (key === null) {
@@ -39,8 +40,8 @@ function parseKey(text: string): Key {
 }
 
 /**
- * The command that joins another host to ours. We reread the key, since the cluster may have
- * rotated it.
+ * Returns the command that joins another host to our cluster through `host`. The command contains
+ * the key, which we read from disk again, since the cluster may have rotated it.
  */
 export function joinCommand(host: string): string {
   const key =

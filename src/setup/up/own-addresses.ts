@@ -1,10 +1,12 @@
+// Looks up this host's own IP addresses for `quorate up`.
+
 import { chooseAdvertised, HostResolver, listInterfaces, shortSeed } from '../../agent/index.ts';
 import { PORTS } from '../../api-types.ts';
 import { OperationalError } from '../../base/errors.ts';
 import { EXIT, Failure } from '../../cli/failure.ts';
 import { isLinkLocalHost, isLoopbackHost, parseEndpoint } from '../../settings/endpoint.ts';
 
-/** The address that the agent would advertise by default. */
+/** Returns the address that the agent would advertise by default, in the form of a seed. */
 export async function ownAddress(): Promise<string> {
   const bound = { host: null, port: PORTS.agent };
   try {
@@ -21,12 +23,13 @@ export async function ownAddress(): Promise<string> {
   }
 }
 
+/** Returns whether the seed is an IP address of this host. Host names aren't resolved. */
 export function isOwnAddress(seed: string): boolean {
   const endpoint = parseEndpoint(seed);
   return endpoint.kind === 'address' && listInterfaces().some(({ host }) => host === endpoint.host);
 }
 
-/** The addresses besides `own` that other hosts might be able to reach. */
+/** Returns this host's addresses besides `advertised` that other hosts might be able to reach. */
 export function otherAddresses(own: string): string[] {
   const hosts = listInterfaces().map(({ host }) => host);
   return [...new Set(hosts)].filter(
