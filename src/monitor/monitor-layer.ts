@@ -11,6 +11,10 @@ import { createParts, type LowerParts } from './parts.ts';
 import { sharePause } from './problems/pauses.ts';
 import { createProblems, droppedPackets } from './problems/problem-sources.ts';
 
+/**
+ * How often we let the clock comparison run, and log dropped packets. The interval begins at
+ * `first`, and doubles until it reaches `max`.
+ */
 const POLL_MS = { first: 2000, max: 8000 };
 
 export interface MonitorLayer
@@ -18,6 +22,9 @@ export interface MonitorLayer
   readonly hooks: Hooks;
 }
 
+/**
+ * Builds the monitor and subscribes it to the agent's events. Polling begins once `started` fires.
+ */
 export function createMonitorLayer(
   startup: Startup,
   components: Components,
@@ -29,7 +36,7 @@ export function createMonitorLayer(
   const { problems, connections } = createProblems(startup, components, parts);
   core.pauses.subscribe(() => sharePause(core.context));
   core.recorder.subscribe((event) => {
-    // The lease may run out a moment after the pause.
+    // The lease may run out a moment after a pause, so check again whether a pause caused this.
     if (event.type === 'fenced') sharePause(core.context);
     problems.handleEvent(event);
     parts.hooks.handleEvent(event);

@@ -1,19 +1,24 @@
-// Why the reader of a hook needs a new message, and from when it is due.
+// Decides whether the operator needs a new message from an alert hook, and when it is due.
 //
-// Most reasons have to apply for a while. One fault often causes several problems, which should
-// share a message, and whatever is over can usually go along with the all-clear.
+// Most reasons for a message have to apply for a while first. One fault often causes several
+// problems, which should share a message, and what is already over can usually wait for the
+// all-clear. See receipts.ts for *receipts*, and episodes.ts for *untold episodes*.
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { Situation } from './alert-content.ts';
 import type { Episodes } from './episodes.ts';
 import type { Exchange } from './receipts.ts';
 
+/** Until the all-clear, we remind the operator this long after the last message. */
 const REPEAT_MS = 4 * 3_600_000;
 const UNTOLD_WAIT_MS = 90_000;
-/** Otherwise a fleet with a failover every minute would get a message for each. */
+/**
+ * How long new episodes wait after a message that has reported past ones. Otherwise a fleet with a
+ * failover every minute would get a message for each.
+ */
 const INCIDENT_GAP_MS = 5 * 60_000;
 
-/** What one poll has found, beside what the last message said. */
+/** The findings of one poll, together with the receipt of the last message. */
 export interface Comparison extends Exchange {
   readonly situation: Situation;
   /** The current problems, by the keys that a receipt would have for them. */
@@ -28,8 +33,12 @@ interface Facts extends Comparison {
 
 interface Reason {
   readonly applies: (facts: Facts) => boolean;
+  /** How long the reason has to apply without a break before a message is due. */
   readonly waitMs: number;
-  /** It is due even while a problem is in doubt. If it waited, a restart could make us forget it. */
+  /**
+   * Whether the message is due even while a problem is in doubt (doubts.ts). An incident can't wait
+   * for that, because we would forget it if this agent restarted too.
+   */
   readonly isSentDespiteDoubts?: true;
 }
 
@@ -51,7 +60,7 @@ function hasProblemBegun({ situation, listed, last }: Facts): boolean {
 }
 
 function mayProblemHaveEnded({ situation, stillOpen, last }: Facts): boolean {
-  // Without a receipt, we don't know what the reader was last told.
+  // Without a receipt, the last message may have listed problems that are over by now.
   if (last === null) return true;
   // Without a majority, a problem that has disappeared may just be out of sight.
   return situation.hasMajority && stillOpen.size < last.open.length;
@@ -65,16 +74,18 @@ function hasUntoldIncident(facts: Facts): boolean {
   return untoldEpisodes(facts).some(({ isIncident }) => isIncident);
 }
 
+/** Returns the untold episodes, except those that have to wait for `EPISODE_MESSAGE_GAP_MS`. */
 function untoldEpisodes({ situation, episodes, last }: Facts) {
   const hasJustToldOthers =
     last !== null &&
     last.earlier.length > 0 &&
     situation.nowMs - last.sentAtMs < INCIDENT_GAP_MS - UNTOLD_WAIT_MS;
-  // After such a message, newer episodes wait for the gap to pass. Older ones don't: its sender
-  // didn't know of them, and a host that keeps sending would otherwise starve ours.
+  // Episodes from before that message don't wait. Its sender didn't know of them, and if that host
+  // kept sending, they would never be reported.
   return episodes.untold(hasJustToldOthers ? last.sentAtMs : Number.POSITIVE_INFINITY);
 }
 
+/** Returns whether we should send a message just to test the hook on this host (alerts.ts). */
 function mustTestHook({ situation, doesHookWork }: Facts): boolean {
   return situation.isVoter && !doesHookWork;
 }
@@ -87,7 +98,9 @@ function isReminderDue({ situation, last }: Facts): boolean {
   return last !== null && !last.isAllClear && situation.nowMs - last.sentAtMs >= REPEAT_MS;
 }
 
-/** The reasons that apply now. One that lapses has to wait anew. */
+/**
+ * Tracks which reasons apply, and when each is due. If one stops applying, its wait starts over.
+ */
 export class Reasons {
   readonly #dueAtMs = new Map<Reason, number>();
 
@@ -97,7 +110,7 @@ export class Reasons {
 
   /**
    * Returns when the next message is due, or Infinity if there is no reason for one. Most reasons
-   * also wait until `sureSinceMs`, when the last doubt was settled (doubts.ts).
+   * also wait until `doubtsEndedAtMs`, when the last problem ceased to be in doubt (doubts.ts).
    */
   dueAtMs(sureSinceMs: number): number {
     const times = [...this.#dueAtMs].map(([reason, atMs]) =>

@@ -1,6 +1,8 @@
-// Keeps the reader of one alert hook up to date. At each poll, it compares the current problems with
-// the last message (receipts.ts), asks whether that calls for a new one (alert-reasons.ts), and runs
-// the hook once the hosts ahead of us have had their chance.
+// Sends the messages of one alert hook. Read alerts.ts first, which explains the design.
+//
+// At each poll, we compare the current problems with the receipt of the last message (receipts.ts),
+// and check whether that calls for a new message (alert-reasons.ts). The hosts with this hook take
+// turns, so we only run it once the hosts ahead of us have had their chance.
 
 import type { GossipDependencies } from '../../agent/peers/gossiped.ts';
 import { hasCode } from '../../agent/problems/problem-codes.ts';
@@ -15,10 +17,14 @@ import type { Hooks } from './hooks.ts';
 import { type Exchange, RECEIPTS_PREFIX, type Receipt, Receipts } from './receipts.ts';
 import { Retries } from './retries.ts';
 
+/** The all-clear requires this long with a majority, no problem and no silent host. */
 const ALL_CLEAR_AFTER_MS = 60_000;
-/** A host waits this long for each one before it, which has to poll and run its command. */
+/** We wait this long for each host ahead of us, so that it has time to poll and run its command. */
 const STAGGER_MS = 15_000;
-/** Once a message has got through, every other voter has tried again within this time. */
+/**
+ * After our own hook recovers, the other voters get this long to retry theirs before we report that
+ * those are failing.
+ */
 const RECOVERY_MS = 3 * 60_000;
 
 interface SenderDependencies extends GossipDependencies {
@@ -36,6 +42,7 @@ type HookState =
   /** Its last run failed, and we still have a reason to try again. */
   | { readonly kind: 'failing'; readonly failure: string };
 
+/** Returns the state of a hook after a run. `failure` is null if the run succeeded. */
 export function stateAfterRun(failure: string | null): HookState {
   return failure === null ? { kind: 'working' } : { kind: 'failing', failure };
 }
@@ -46,9 +53,9 @@ export interface Restored {
   readonly downtime: Span;
 }
 
-/** The parts of one poll whose change can cut the pause before a retry short. */
+/** What we compare between two polls, to decide whether a failed hook deserves an early retry. */
 interface Circumstances {
-  /** A reload brings a new object, even if nothing in it has changed. */
+  /** A reload creates a new object even if the hook is unchanged, which is how we notice it. */
   readonly hook: HookOptions;
   readonly last: Receipt | null;
   readonly episodeCount: number;
@@ -56,22 +63,26 @@ interface Circumstances {
 }
 
 export class AlertSender {
-  /** The hash of the command, which may contain a password. */
+  /** Identifies the hook. It's a hash, because the command itself may contain a password. */
   readonly id: string;
-  /** What a problem calls this hook. */
+  /** The `subject` of the `hook-failed` problem that we report if this hook fails. */
   readonly subject: string;
   readonly receipts: Receipts;
   readonly episodes: Episodes;
   readonly #deps: SenderDependencies;
+  /** When this host's agent was down before we started, or null if we don't know. */
   readonly #downtime: Span | null;
   readonly #doubts = new Doubts();
   readonly #reasons = new Reasons();
   readonly #retries = new Retries();
   #state: HookState;
-  /** Null until the first poll. */
+  /** The circumstances at the previous poll, or null before the first one. */
   #previous: Circumstances | null = null;
   #lastTroubleAtMs: number;
-  /** The last poll at which we saw nothing wrong, but a problem was in doubt. */
+  /**
+   * The time of the last poll at which we saw nothing wrong, but a problem was in doubt
+   * (doubts.ts).
+   */
   #lastUnsureAtMs = Number.NEGATIVE_INFINITY;
   #lastFailingAtMs = Number.NEGATIVE_INFINITY;
   #isRunning = false;
@@ -97,6 +108,7 @@ export class AlertSender {
     return this.#state;
   }
 
+  /** Handles one poll, and runs the hook if a message is due and it is our turn. */
   update(hook: HookOptions, situation: Situation): void {
     if (this.#state.kind === 'failing') this.#lastFailingAtMs = situation.nowMs;
     const comparison = this.#exchangeAndCompare(this.#withoutDisproved(situation));
@@ -105,7 +117,7 @@ export class AlertSender {
     if (this.#maySend(comparison)) void this.#send(hook, comparison);
   }
 
-  /** Leaves out the failures of alert hooks that our message would disprove just by arriving. */
+  /** Removes the failures of alert hooks that would be out of date if our message arrived. */
   #withoutDisproved(situation: Situation): Situation {
     const problems = situation.problems.filter(
       (problem) => !this.#isDisproved(problem, situation.nowMs),
@@ -117,8 +129,9 @@ export class AlertSender {
     if (!hasCode(problem, 'hook-failed') || !problem.subject?.startsWith('alert (')) return false;
     // If the message arrives, then this hook works on this host.
     if (problem.subject === this.subject && problem.host === this.#deps.view().name) return true;
-    // If ours has just failed too, the network or the mail server was probably down for everybody,
-    // and the others haven't tried again yet. But what the reader already knows stays on the list.
+    // If our hook has just failed too, the network or the mail server was probably down for
+    // everybody, and the other host hasn't retried yet. But if the last message has already listed
+    // that host's failure, it stays on the list.
     const isKnown = this.#previous?.last?.open.includes(keyOf(problem));
     return !isKnown && nowMs - this.#lastFailingAtMs < RECOVERY_MS;
   }
@@ -138,8 +151,9 @@ export class AlertSender {
   }
 
   /**
-   * Counts the problems that are in doubt as still open. We don't gossip that. Each new agent doubts
-   * everything at first, so a long rolling restart would keep every problem open.
+   * Adds the last message's problems that are in doubt (doubts.ts) to `stillOpen`. We don't gossip
+   * these additions. Each new agent doubts everything at first, so a long rolling restart would
+   * keep every problem open.
    */
   #withDoubts(exchange: Exchange, situation: Situation, listed: Comparison['listed']): Exchange {
     const { last, stillOpen } = exchange;
@@ -154,7 +168,7 @@ export class AlertSender {
   #updateReasons(comparison: Comparison): void {
     const doesHookWork = this.#state.kind === 'working';
     this.#reasons.update({ ...comparison, episodes: this.episodes, doesHookWork });
-    // We won't try again, so nothing could ever clear the failure.
+    // With no reason to send, we won't retry, so a failure would otherwise be reported forever.
     if (this.#state.kind === 'failing' && this.#reasons.isEmpty) this.#state = { kind: 'untested' };
   }
 
@@ -169,13 +183,14 @@ export class AlertSender {
 
   #maySend({ situation: { nowMs }, hostsAhead }: Comparison): boolean {
     if (this.#isRunning || this.#retries.isPausing(hostsAhead, nowMs)) return false;
-    // While we are unsure, a message could neither list a problem nor say that all is well, so only
-    // an incident is worth one. All hosts become sure at about the same time, and take their turns
-    // from then on.
+    // While a problem is in doubt and nothing else is wrong, a message could neither list a problem
+    // nor say that all is well, so only an incident is worth sending. The doubt ends on all hosts
+    // at about the same time, and they take their turns from then on.
     const dueAtMs = this.#reasons.dueAtMs(this.#lastUnsureAtMs + 1);
     return nowMs >= dueAtMs + hostsAhead * STAGGER_MS;
   }
 
+  /** Runs the hook, and records a receipt if it succeeds. */
   async #send(hook: HookOptions, comparison: Comparison): Promise<void> {
     const { clock, hooks, onResult } = this.#deps;
     const { input, contents } = this.#compose(comparison);
@@ -219,6 +234,7 @@ export class AlertSender {
     return { input, contents: { isAllClear, open, earlier: earlier.map(({ id }) => id) } };
   }
 
+  /** Returns a sentence that explains why the operator may get a duplicate, or ''. */
   #remark(self: string, { isVoter }: Situation): string {
     if (this.#state.kind === 'failing') {
       return `This is a retry, because the hook failed on ${self}: ${this.#state.failure}.`;
@@ -229,10 +245,12 @@ export class AlertSender {
   }
 }
 
+/** Returns whether something has changed that justifies cutting the backoff short. */
 function isWorthRetrying(before: Circumstances, now: Circumstances, hostsAhead: number): boolean {
   // After a reload, or another host's success, the command may work again.
   if (now.hook !== before.hook || now.last !== before.last) return true;
-  // A failing hook may still deliver its message, so the first host also retries early for news.
+  // A command that fails may still deliver its message, for example by email but not by chat. So
+  // the first host also retries early when it has something new to say.
   const isNews = now.episodeCount !== before.episodeCount || now.hasMajority !== before.hasMajority;
   return hostsAhead === 0 && isNews;
 }

@@ -1,4 +1,4 @@
-// The text of an alert. It has to make sense to somebody who only reads it the next morning.
+// Writes the text of an alert, which has to make sense to somebody who reads it the next morning.
 
 import { hasCode } from '../../agent/problems/problem-codes.ts';
 import { exactDuration, rfc3339 } from '../../base/time.ts';
@@ -8,23 +8,29 @@ import { formatNames } from '../overview/timeline.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
 import type { Dated, Situation, Span } from './alert-content.ts';
 
+/** The most lines that we show for the open problems, and again for the earlier ones. */
 const LINES_MAX = 30;
-/** More than in `status`, because the reader can't look up why each job or service has failed. */
+/**
+ * Problems of one kind share a line if they have more subjects than this. The limit is higher than
+ * in `status`, because the reader of an alert can't look up why each job or service has failed.
+ */
 const SUBJECTS_MAX = 20;
 const MINUTE_MS = 60_000;
 
 export interface Alert {
+  /** The name of this host. */
   readonly self: string;
   readonly open: readonly Dated[];
+  /** The problems and incidents that are over, which appear under "Earlier". */
   readonly earlier: readonly Dated[];
   readonly isAllClear: boolean;
-  /** When our agent was down, if no host that we hear remembers the hook's earlier messages. */
+  /** When our agent was down. It's null unless no host has a receipt, as after a power failure. */
   readonly downtime: Span | null;
   /** Why the reader may get this message more than once, or ''. */
   readonly remark: string;
 }
 
-/** The first line suits an email's subject. */
+/** Returns the text of the message. Its first line is a summary that suits an email's subject. */
 export function alertText(alert: Alert, situation: Situation): string {
   const { self, isAllClear, remark } = alert;
   const { setAside, nowMs } = situation;
@@ -48,12 +54,14 @@ export function alertText(alert: Alert, situation: Situation): string {
     .join('\n');
 }
 
+/** Returns the most important fact about the present, with which the first line begins. */
 function stateText(
   { self, isAllClear }: Alert,
   { hasMajority, problems, silent, services, setAside }: Situation,
   [first, ...others]: readonly { readonly message: string }[],
 ): string {
-  // A cluster that has stopped for another has no leases, although all of its voters may answer.
+  // A cluster that has stood down for another one has no leases, although all of its voters may
+  // answer. "No majority" would be misleading then.
   const causes = problems.filter((problem) => kindOf(problem).explainsFence);
   const hasStoodDown =
     causes.length > 0 && causes.every((cause) => hasCode(cause, 'other-cluster'));
@@ -68,7 +76,10 @@ function stateText(
   return silent.length > 0 ? `No answer from ${formatNames(silent)}` : 'Recovering';
 }
 
-/** What has lasted comes first, so that the subject names the outage and not its last failover. */
+/**
+ * Returns the lines about what is over. Whatever lasted a minute or more comes first, so that the
+ * email's subject names the outage rather than the failover at its end.
+ */
 function earlierLines(
   { self, earlier, downtime }: Alert,
   { hasMajority, nowMs }: Situation,
@@ -83,12 +94,13 @@ function earlierLines(
     .map((line) => `Earlier, ${spanText(line, nowMs)}: ${line.message}`);
 }
 
-/** A line about several problems spans them all. */
+/** Merges similar problems into one line each, with a time span that covers all of them. */
 function linesOf(problems: readonly Dated[]) {
   const flat = problems.map(({ problem, ...span }) => ({ ...problem, ...span }));
   return groupsOf(flat, SUBJECTS_MAX).map((group) => ({
     ...lineOf(group, null),
-    // A host without a lease can't tell whether others ran the work in the meantime.
+    // A failover's duration is an upper bound, because a host that had no lease can't tell whether
+    // other hosts ran the work in the meantime.
     isUpperBound: hasCode(group[0]!, 'failover'),
     sinceMs: Math.min(...group.map(({ sinceMs }) => sinceMs)),
     untilMs: Math.max(...group.map(({ untilMs }) => untilMs)),
@@ -99,6 +111,7 @@ function linesOf(problems: readonly Dated[]) {
   }));
 }
 
+/** Returns a text such as `for 7m from 02:51 UTC`, or `at 02:51 UTC` for less than a second. */
 function spanText(
   { sinceMs, untilMs, isRecurring, isUpperBound }: Span & { readonly isUpperBound?: boolean },
   nowMs: number,
@@ -110,7 +123,7 @@ function spanText(
   return `${how} ${duration} from ${timeText(sinceMs, nowMs)}`;
 }
 
-/** `08:04 UTC`, after the date unless that is today's. */
+/** Formats a monotonic time as `08:04 UTC`, with the date in front unless it is today's. */
 function timeText(atMs: number, nowMs: number): string {
   const [day, time] = rfc3339(Date.now() - (nowMs - atMs))
     .slice(0, 16)

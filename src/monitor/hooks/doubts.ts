@@ -1,12 +1,14 @@
-// Keeps a restart from passing for a repair.
+// Keeps alerts from mistaking a restart for a repair.
 //
-// Suppose that a tag's check is failing on host A, and A restarts. The problem vanishes with the old
-// agent, and the new one needs a while to find it again. Without this file, host B would say that
-// all is well in between.
+// Suppose that a tag's check is failing on host A, and A restarts. The problem vanishes with the
+// old agent, and the new one needs a while to find it again. Without this file, host B would say
+// that all is well in between.
 //
 // So a problem is *in doubt* if it vanishes within a minute of the time at which some host stops or
 // starts, and it stays in doubt until that host's restart is over. We don't ask whether that host
 // has anything to do with the problem, because many problems involve several hosts or name none.
+//
+// This is unrelated to a *doubt* in gossip, which is about whether a member is alive.
 
 import { RESTART_MS, WARM_UP_MS } from '../problems/problem-kinds.ts';
 import type { Situation } from './alert-content.ts';
@@ -15,17 +17,20 @@ import type { Situation } from './alert-content.ts';
 const COINCIDENCE_MS = 60_000;
 /** A doubt lasts no longer than one slow restart, even if a host restarts again and again. */
 const DOUBT_MS_MAX = RESTART_MS + WARM_UP_MS;
-/** When we begin to watch, we can't know what has just vanished. This key stands for all of it. */
+/** A new agent can't know which problems vanished just before it started. This key matches any. */
 const ANY_PROBLEM = '*';
 
 interface Doubt {
   readonly vanishedAtMs: number;
-  /** The hosts that may yet bring the problem back. */
+  /** The restarting hosts that may bring the problem back. Without any, it isn't in doubt. */
   readonly hosts: ReadonlySet<string>;
 }
 
 export class Doubts {
-  /** By the key of the problem (alert-content.ts). One without hosts may still get some. */
+  /**
+   * The problems that have vanished recently, by key (alert-content.ts). An entry without hosts is
+   * kept for `COINCIDENCE_MS`, because we may yet learn of a restart.
+   */
   readonly #byKey = new Map<string, Doubt>();
   #previousKeys: ReadonlySet<string> = new Set([ANY_PROBLEM]);
 
@@ -34,11 +39,15 @@ export class Doubts {
     return [...this.#byKey.values()].some(({ hosts }) => hosts.size > 0);
   }
 
+  /** Returns whether the problem with this key is in doubt. */
   has(key: string): boolean {
     return [key, ANY_PROBLEM].some((key) => (this.#byKey.get(key)?.hosts.size ?? 0) > 0);
   }
 
-  /** Call this at each poll, with the keys of the current problems that are worth an alert. */
+  /**
+   * Notes which problems have vanished, and ends the doubts whose restarts are over. Call this at
+   * each poll, with the keys of the current problems that are worth an alert.
+   */
   update(keys: ReadonlySet<string>, { nowMs, restartingHosts }: Situation): void {
     for (const key of this.#previousKeys) {
       this.#byKey.set(key, { vanishedAtMs: nowMs, hosts: new Set() });

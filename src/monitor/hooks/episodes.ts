@@ -1,6 +1,10 @@
-// When each problem began and ended. Without that, the message after a night without a network
-// would read like the one after a five-second failover. An episode is kept until a message has
-// listed it under "Earlier", so it also survives a mail outage.
+// Remembers when each problem began and ended, so that an alert can say how long it lasted.
+// Otherwise the message after a night without a network would read like the one after a five-second
+// failover.
+//
+// An *episode* is the history of one problem or incident (problems/incidents.ts). It is *untold*
+// while no message has mentioned it. We normally keep it until a message has listed it under
+// "Earlier", so it survives a mail outage.
 
 import type { HostProblemJson } from '../../api-types.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
@@ -9,40 +13,46 @@ import { type Exchange, KEYS_MAX, type Receipt } from './receipts.ts';
 
 /** Another host may have noticed and reported an incident this long before we noticed it. */
 const POLL_SKEW_MS = 10_000;
-/** A problem that is back within this time has gone on, for example while its agent restarted. */
+/**
+ * A problem that returns within this time counts as continuous. Its agent may just have restarted.
+ */
 const BREAK_MS = 60_000;
-/** If another host has announced the end without the times, ours soon stop being of interest. */
+/**
+ * How long we keep an episode that has ended, if a message has listed it as open but none has given
+ * its duration. That happens when a host that doesn't know the times announces the end.
+ */
 const LISTED_KEPT_MS = 5 * 60_000;
-/** Room for as many open and as many earlier problems as one receipt can name. */
+/** The most episodes that we keep: as many open and earlier ones as a receipt can name. */
 const EPISODES_MAX = 2 * KEYS_MAX;
 
 /** What one poll has seen of a problem. */
 interface Sighting extends Omit<Dated, 'isRecurring'> {
-  /** What a receipt calls it under `earlier`. */
+  /** Identifies the episode in a receipt's `earlier` list. */
   readonly id: string;
   readonly hadMajority: boolean;
-  /** It is or began as an incident, as when a service crashes and then stays down. */
+  /** Whether this is or began as an incident, as when a service crashes and then stays down. */
   readonly isIncident: boolean;
-  /** We have learned the cause, so this message replaces the earlier one. */
+  /** Whether we have since learned the cause, so that this wording replaces the earlier one. */
   readonly isCorrection?: boolean;
 }
 
 /** What the operator knows of an episode. */
 type Status =
-  /** Nothing yet. */
+  /** No message has mentioned it yet. */
   | 'untold'
-  /** A message has listed it as open, so only its duration is still news. */
+  /** A message has listed it as open, so only its duration remains to be reported. */
   | 'listed';
 
-/** All sightings of one problem that are still worth telling. */
+/** The sightings of one problem, merged into one record. */
 interface Episode extends Sighting, Dated {
   /** When it began, or last came back after a break. */
   readonly unbrokenSinceMs: number;
   readonly status: Status;
 }
 
+/** The episodes of one alert hook. */
 export class Episodes {
-  /** By the key of the problem (alert-content.ts). */
+  /** The episodes, by the key of their problem (alert-content.ts). */
   readonly #byKey: Map<string, Episode>;
 
   constructor(inherited: readonly Episodes[]) {
@@ -53,7 +63,10 @@ export class Episodes {
     return this.#byKey.size;
   }
 
-  /** Records what a poll has found. `current` has the current problems by key. */
+  /**
+   * Records what a poll has found, and forgets the episodes that need no further mention. `current`
+   * has the current problems by key.
+   */
   update(
     situation: Situation,
     current: ReadonlyMap<string, HostProblemJson>,
@@ -86,7 +99,7 @@ export class Episodes {
     for (const [key, problem] of current) {
       // A problem counts once it has outlasted its grace period, or a message has listed it.
       if (!situation.lasting.has(problem) && !stillOpen.has(key)) continue;
-      // Other hosts know better if we have restarted since it began.
+      // If we have restarted since the problem began, other hosts know an earlier start.
       const sinceMs = Math.min(situation.sinceOf(problem), stillOpen.get(key) ?? nowMs);
       this.#record(key, { ...sightingNow(key, problem, situation), sinceMs });
     }
@@ -98,7 +111,7 @@ export class Episodes {
     this.#byKey.set(key, withSighting(known, sighting));
   }
 
-  /** What the operator has yet to hear of, among the episodes that we last saw before this time. */
+  /** Returns the untold episodes that deserve a message, and that we last saw before `beforeMs`. */
   untold(beforeMs: number): Episode[] {
     return [...this.#byKey.values()].filter(
       ({ problem, untilMs, status }) =>
@@ -106,21 +119,24 @@ export class Episodes {
     );
   }
 
-  /** Since when this problem has gone on without a break, or null if it is over. */
+  /**
+   * Returns since when this problem has gone on without a break, or null if it has no episode or is
+   * over.
+   */
   unbrokenSince(key: string, nowMs: number): number | null {
     const episode = this.#byKey.get(key);
     if (episode === undefined || nowMs - episode.untilMs > BREAK_MS) return null;
     return episode.unbrokenSinceMs;
   }
 
-  /** Dates a current problem, even one that is too new to have an episode. */
+  /** Returns a current problem with its time span, even if it is too new to have an episode. */
   dated(problem: HostProblemJson, situation: Situation): Dated {
     const key = keyOf(problem);
     const episode = withSighting(this.#byKey.get(key), sightingNow(key, problem, situation));
     return { ...episode, problem };
   }
 
-  /** The episodes that are no longer open, or as many of them as a receipt has room for. */
+  /** Returns the episodes that are no longer open, up to as many as a receipt has room for. */
   ended(openKeys: ReadonlySet<string>): Episode[] {
     return [...this.#byKey]
       .filter(([key]) => !openKeys.has(key))
@@ -140,7 +156,7 @@ function sightingNow(key: string, problem: HostProblemJson, situation: Situation
   };
 }
 
-/** What the operator knows of an episode, given the `last` message. */
+/** Returns an episode's status in view of the `last` message, or `forgotten` if we can drop it. */
 function nextStatus(
   key: string,
   episode: Episode,
@@ -150,21 +166,21 @@ function nextStatus(
   if (last !== null && hasToldEnd(last, episode)) return 'forgotten';
 
   const isListed = episode.status === 'listed';
-  // Without the majority, the problem is out of sight, and we will never learn when it ends.
+  // We have lost the majority, so we can no longer see the problem and won't learn when it ends.
   if (isListed && episode.hadMajority && !hasMajority) return 'forgotten';
   if (last?.open.includes(key)) return 'listed';
   if (isListed && nowMs - episode.untilMs > LISTED_KEPT_MS) return 'forgotten';
   return episode.status;
 }
 
-/** Whether the message had this episode under "Earlier", and it hasn't come back since. */
+/** Returns whether the message had this episode under "Earlier", and it hasn't come back since. */
 function hasToldEnd(message: Receipt, episode: Episode): boolean {
   return message.earlier.includes(episode.id) && message.sentAtMs >= episode.untilMs - POLL_SKEW_MS;
 }
 
 /**
- * Begins, resumes or extends an episode. A problem that we see now is `untold` again, unless
- * `nextStatus` finds it in the last message.
+ * Returns the episode that a new sighting begins, resumes or extends. The result is `untold`, until
+ * `nextStatus` finds the problem in the last message.
  */
 function withSighting(before: Episode | undefined, next: Sighting): Episode {
   const begun: Episode = {

@@ -10,12 +10,12 @@ import { replaceDurably, SYSTEM_FILES } from '../../agent/state/store.ts';
 import { type Checked, list, object, orNull, text } from '../../base/schema.ts';
 import { sentence } from '../problems/peer-reports.ts';
 
-/** `hook` is a hash, because a command may contain a secret. */
+/** The contents of the file. `hook` is a hash of the command, which may contain a secret. */
 const schema = list(object({ hook: text(8), failure: orNull(sentence) }), 1000);
 export type Results = Checked<typeof schema>;
 
 export class ResultFile {
-  /** What the previous agent left, and how long ago it last touched the file. */
+  /** The results that the previous agent saved, and how old the file was when we started. */
   readonly found: { readonly results: Results; readonly ageMs: number } = { results: [], ageMs: 0 };
   readonly #path: string | null;
   #writing = Promise.resolve();
@@ -33,12 +33,17 @@ export class ResultFile {
     this.#write((path) => replaceDurably(SYSTEM_FILES, path, `${JSON.stringify(results)}\n`));
   }
 
-  /** After a power failure of all hosts, nothing else can tell when it began. */
+  /**
+   * Updates the file's modification time. After a power failure of all hosts, that is the only
+   * record of when the outage began.
+   */
   touch(): void {
     this.#write((path) => utimes(path, new Date(), new Date()));
   }
 
-  /** One at a time, so that a disk that hangs can't take all of Node's threads. */
+  /**
+   * Queues a write. They run one at a time, so that a hung disk can't take all of Node's threads.
+   */
   #write(action: (path: string) => Promise<void>): void {
     const path = this.#path;
     if (path !== null) this.#writing = this.#writing.then(() => action(path)).catch(() => {});

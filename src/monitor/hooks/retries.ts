@@ -1,9 +1,9 @@
-// When to repeat an alert whose command has failed.
+// The exponential backoff for an alert whose command has failed.
 //
 // A command may send the email, and then fail to reach the chat. If we retried at a fixed rate, it
-// would send thousands of emails a day. So the pause doubles with each failure. It also doubles
-// with each host that goes before us, so that a whole fleet retries less than twice as often as
-// its first host.
+// would send thousands of emails a day. So the backoff doubles with each failure. It also doubles
+// with each host ahead of us in the sending order. The hosts' rates then add up as 1 + 1/2 + 1/4
+// and so on, so a whole fleet retries less than twice as often as its first host.
 
 const PAUSE_MS = { first: 30_000, max: 15 * 60_000 };
 
@@ -18,7 +18,7 @@ export class Retries {
     this.#hurriedAtMs = Number.POSITIVE_INFINITY;
   }
 
-  /** Cuts the current pause short. The ones after it are as long as they would have been. */
+  /** Makes the current backoff end within `BACKOFF_MS.first`. Later backoffs aren't affected. */
   hurry(nowMs: number): void {
     this.#hurriedAtMs = Math.min(this.#hurriedAtMs, nowMs);
   }

@@ -1,7 +1,8 @@
 // Turns the failing tag checks of gossip-only hosts into one problem of the cluster for each tag.
 //
-// These hosts don't gossip their problems, because a thousand of them would flood everyone. But if
-// a bad release failed the check of every web server, the alert would then say that all is well.
+// These hosts don't gossip their problems, because a thousand of them would flood everyone. They
+// only mark each failing tag in their gossiped values. If we ignored those marks, a bad release
+// could fail the check on every web server while the alert said that all is well.
 
 import { FAILING_TAG_PREFIX } from '../../agent/tags/host-tags.ts';
 import type { HostProblemJson } from '../../api-types.ts';
@@ -10,9 +11,12 @@ import type { Entry, Measurements, MemberRow, MonotonicMs, NodeView } from '../.
 import { formatNames } from '../overview/timeline.ts';
 
 /**
- * Unless most of a tag's hosts are failing, a failure only counts after this long. In a fleet, some
- * application is always starting, so a rolling deploy would look like one lasting problem. And on a
- * host that has been up for less than this, no failure counts, since its agent starts first.
+ * How long we allow an application to start. A failing check only counts after this long, unless
+ * most of the tag's hosts are failing. Otherwise a rolling deploy, in which some application is
+ * always starting, would look like one lasting problem.
+ *
+ * We also ignore a host whose agent has run for less than this, because after a boot the agent is
+ * up before the application.
  */
 const STARTUP_MS = 60_000;
 
@@ -30,7 +34,10 @@ export function failingTags(view: NodeView, now: MonotonicMs): HostProblemJson[]
     .filter((problem) => problem !== null);
 }
 
-/** `offerCount` hosts still offer the tag. Null if none of the failures counts yet. */
+/**
+ * Returns the problem for one tag, or null if none of its failures counts yet. `offerCount` is the
+ * number of hosts that still offer the tag.
+ */
 function tagProblem(
   tag: string,
   failing: readonly FailingCheck[],
@@ -45,13 +52,13 @@ function tagProblem(
   const message = `the check of the tag ${tag} is failing on ${formatNames(hosts)}`;
   const hint = `to see why, run this on ${hosts[0]}: quorate tag`;
   const problem = { host: null, subject: tag, hint };
-  // An outage has its own code, so that it pages even if some hosts have been failing for days.
+  // An outage has its own code, so it causes a new alert even if some hosts have failed for days.
   return offerCount === 0
     ? { ...problem, code: 'tag-unavailable', message: `${message}, so no host offers it` }
     : { ...problem, code: 'tag-check-failing', message };
 }
 
-/** By tag. */
+/** Returns the failing checks of reachable gossip-only hosts, by tag. */
 function failingChecks(view: NodeView, now: MonotonicMs): Map<string, FailingCheck[]> {
   const hosts = view
     .selection(hasFailingCheck, now)
@@ -75,12 +82,15 @@ function isFailure({ key }: Entry): boolean {
   return key.startsWith(FAILING_TAG_PREFIX);
 }
 
-/** How long a host's agent has been running. Its heartbeat counter doubles as its clock. */
+/** Returns how long a host's agent has been running, which its heartbeat counter measures. */
 export function uptimeMsOf({ counter, ageMs }: Measurements): number {
   return COUNTER_TICK_MS * counter + ageMs;
 }
 
-/** Counts all tags in one pass, because each of a thousand hosts may have a tag of its own. */
+/**
+ * Counts the reachable hosts that offer each tag. We count all tags in one pass, because each of a
+ * thousand hosts may have a tag of its own.
+ */
 function countOffers(view: NodeView, now: MonotonicMs): Map<string, number> {
   const counts = new Map<string, number>();
   for (const { tags } of view.members(now, undefined, ({ isReachable }) => isReachable)) {

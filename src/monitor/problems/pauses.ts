@@ -1,7 +1,8 @@
-// Gossips this agent's pauses, so that every host can name them in `status` and in alerts.
+// Gossips this agent's pauses, so that every host can name them in `status` and in alerts. A
+// *pause* is a time in which the agent didn't get to run, for example during a VM snapshot.
 //
-// A pause isn't listed as a problem. It is over by the time that anybody knows of it, and a problem
-// that stayed until the morning would page somebody, and hold back the all-clear.
+// A pause isn't listed as a problem, because it is over by the time that anybody knows of it. If it
+// stayed on the list until the morning, it would page somebody and hold back the all-clear.
 
 import type { Clock } from '../../agent/driver-interfaces.ts';
 import { type GossipDependencies, JsonValues } from '../../agent/peers/gossiped.ts';
@@ -14,10 +15,15 @@ import { type MonotonicMs, type NodeView, pauseText, recentPause } from '../../q
 import type { ProblemGroupJson } from '../monitor-types.ts';
 import { formatNames } from '../overview/timeline.ts';
 
-/** Both values are a pause's length in milliseconds and the profile at the time: `3800 lan`. */
+/**
+ * The keys under which a host gossips its longest recent pause, and the last one that fenced it.
+ * Each value is the length in milliseconds and the timing profile at the time, as in `3800 lan`.
+ */
 const PAUSE_KEYS = { longest: 'pause/longest', fence: 'pause/fence' };
+/** How long `status` keeps showing a pause. */
 const SHOWN_MS = 24 * 3_600_000;
 
+/** Gossips the pause that has just ended, if it is our longest recent one or has caused a fence. */
 export function sharePause(
   deps: GossipDependencies & { readonly clock: Pick<Clock, 'bootMs'> },
 ): void {
@@ -32,14 +38,16 @@ export function sharePause(
     values.publish({ [key]: null });
     values.publish({ [key]: `${Math.floor(ms)} ${view.timings.profile}` });
   };
-  // After half a day, even a longer pause gives way. Otherwise it would hide tonight's, and then
-  // expire before the morning.
+  // A pause that is half a day old is replaced even by a shorter one. Otherwise yesterday's long
+  // pause would hide tonight's, and then expire before the operator looks in the morning.
   const shown = shownPause(view, view.name, now);
   if (shown === null || ms > shown.ms || shown.ageMs > SHOWN_MS / 2) publish(PAUSE_KEYS.longest);
   if (hasCausedFence) publish(PAUSE_KEYS.fence);
 }
 
-/** One message about the last day's pauses in the whole cluster, if there were any. */
+/**
+ * Returns one message about the last day's pauses in the whole cluster, or none if there were none.
+ */
 export function pauseNotices(view: NodeView, now: MonotonicMs): ProblemGroupJson[] {
   const [longest, ...others] = view
     .quorumMembers(now)
@@ -56,7 +64,10 @@ export function pauseNotices(view: NodeView, now: MonotonicMs): ProblemGroupJson
   return [{ message, hint: pauseHint(ms, view.timings) }];
 }
 
-/** The length of the pause for which a host lost the session that we saw end at `atMs`, if any. */
+/**
+ * Returns the length of the pause that cost `host` its session, which we saw end at `atMs`. Returns
+ * null if the host has reported no such pause around that time.
+ */
 export function fencingPauseMs(
   view: NodeView,
   host: string,
@@ -65,12 +76,16 @@ export function fencingPauseMs(
 ): number | null {
   const pause = readPause(view, host, PAUSE_KEYS.fence, now);
   if (pause === null) return null;
-  // The voters end the session during a long pause. After a short one, the host does that itself.
+  // The voters end the session during a long pause, so `afterEndMs` is negative. After a shorter
+  // pause, the host ends the session itself.
   const afterEndMs = atMs - (now - pause.ageMs);
   return afterEndMs >= -pause.ms && afterEndMs <= view.timings.failMs ? pause.ms : null;
 }
 
-/** If a failed job was interrupted, adds any pause of its host since the run began. */
+/**
+ * Adds a pause to a failed job's problem as a possible cause, if the run was interrupted or timed
+ * out, and its host has been paused since the run began.
+ */
 export function withPause(
   failedJob: HostProblemJson,
   view: NodeView,
@@ -92,18 +107,24 @@ export function withPause(
   };
 }
 
+/** Returns advice on how to avoid or survive a pause of this length. */
 export function pauseHint(ms: number, { profile }: Timings): string {
   const wanMs = pauseLimitMs(PROFILES.wan);
   const prevention =
     `no profile rides out more than ${wanMs / 1000} s, so look for snapshots, swapping or a ` +
     'CPU limit on that host, and drain it before a planned pause';
   if (profile === 'wan') return prevention;
-  // Name the profile in any case, because one long pause may hide many shorter ones.
+  // We mention the `wan` profile even if this pause is too long for it, because we only show the
+  // longest pause, and there may have been many shorter ones.
   return ms <= wanMs
     ? `to ride out pauses of up to ${wanMs / 1000} s: quorate profile wan`
     : `${prevention}. For shorter pauses: quorate profile wan`;
 }
 
+/**
+ * Returns a host's longest recent pause. Returns null if there is none, or if the cluster has since
+ * switched to a profile that would survive it.
+ */
 function shownPause(view: NodeView, host: string, now: MonotonicMs) {
   const pause = readPause(view, host, PAUSE_KEYS.longest, now);
   if (pause === null || pause.ageMs > SHOWN_MS) return null;

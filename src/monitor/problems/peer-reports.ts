@@ -8,15 +8,20 @@ import { LIMITS } from '../../quorum/index.ts';
 import { kindOf } from './problem-kinds.ts';
 
 const PROBLEMS_KEY = 'problems';
-/** Our share of this host's values. agent/peers/gossiped.ts explains why it is fixed. */
+/**
+ * The most bytes of this host's gossiped values that problems may use (agent/peers/gossiped.ts).
+ */
 const PROBLEMS_BYTES_MAX = 10 * 1024;
 const COUNT_MAX = 16;
 const SENTENCE_LENGTH_MAX = 600;
 
-/** Messages contain numbers, such as "down for 6m". A new wording alone waits this long. */
+/**
+ * If only the wording of our problems has changed, we gossip them again at most this often.
+ * Messages contain numbers that keep changing, such as "down for 6m".
+ */
 const REWORD_MS = 55_000;
 
-/** Its code may be one that this version doesn't know. */
+/** A problem as it is gossiped. Its code may be one that this version doesn't know. */
 export type SharedProblem = Omit<HostProblemJson, 'host'>;
 
 export const sentence = text(SENTENCE_LENGTH_MAX);
@@ -35,7 +40,9 @@ export class PeerReports {
     this.values = new JsonValues(dependencies);
   }
 
-  /** The most important problem comes first, because the last ones may not fit. */
+  /**
+   * Gossips our problems. Pass the most important ones first, because the last ones may not fit.
+   */
   shareProblems(problems: readonly SharedProblem[]): void {
     const candidates = problems
       .slice(0, COUNT_MAX)
@@ -56,9 +63,9 @@ export class PeerReports {
     this.values.publish({ [PROBLEMS_KEY]: shared.length === 0 ? null : JSON.stringify(shared) });
   }
 
-  /** The problems of other hosts. */
+  /** Returns the problems that other hosts have gossiped. */
   problems(): readonly (SharedProblem & { readonly host: string })[] {
-    // Without a lease, we can't tell who has a session by now.
+    // While we are fenced, our knowledge of who has a session may be out of date.
     const isCurrent = this.#deps.view().state !== 'fenced';
     return peersOf(this.#deps).flatMap(({ name, values, hasSession }) => {
       const problems = this.values.parse(values.entry(PROBLEMS_KEY), parseProblems) ?? [];
@@ -69,6 +76,7 @@ export class PeerReports {
   }
 }
 
+/** Returns a string that is equal for two lists of the same problems, whatever their wording. */
 function identityOf(problems: readonly SharedProblem[]): string {
   return JSON.stringify(problems.map(({ code, subject }) => [code, subject]));
 }

@@ -1,12 +1,15 @@
-// Turns the hosts that find their own network bad (membership/failure-detection/self-check.ts) into
-// one problem of the cluster. A rack's hosts find out one after another, and must not cause an
-// alert each.
+// Reports all *unstable* hosts, which have found their own network to be bad
+// (membership/failure-detection/self-check.ts), as one problem of the cluster. When a rack's switch
+// is faulty, its hosts notice one after another, and must not cause an alert each.
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { MemberRow, MonotonicMs, NodeView } from '../../quorum/index.ts';
 import { formatNames } from '../overview/timeline.ts';
 
-/** The problem outlasts the outages of a flapping link. After a longer one, the host is down. */
+/**
+ * An unstable host that is unreachable stays in the problem for this long, so that a flapping link
+ * doesn't keep ending it. After a longer outage, the host is simply down.
+ */
 const OUTAGE_MS_MAX = 60_000;
 
 export function unstableHosts(view: NodeView, now: MonotonicMs): HostProblemJson[] {
