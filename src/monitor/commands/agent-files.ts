@@ -19,14 +19,17 @@ import { propertiesOf } from '../../services/systemd/systemd.ts';
 
 const UNIT = 'quorate.service';
 const PROPERTIES = ['ActiveState', 'ExecStart', 'Environment', 'EnvironmentFiles'] as const;
-/** The unit hands these over to its user before each start. */
+/**
+ * The files whose ownership the unit repairs before each start, so that the agent can read them.
+ */
 const REPAIRED_AT_START = [DEFAULT_KEY_FILE, keyringPath(STATE_DIR)];
 
 type Unit = Record<(typeof PROPERTIES)[number], string>;
 
 /**
  * Throws a Failure or an OperationalError about the first file that the agent can't use. Does
- * nothing if there is no unit, or if `onlyFor` isn't its settings file.
+ * nothing if there is no unit, or if `onlyForSettingsFile` is given and isn't the unit's settings
+ * file. Only root can run the check, so other users just get a hint to use sudo.
  */
 export async function checkAgentFiles(io: Io, onlyFor?: string): Promise<void> {
   const unit = (await propertiesOf([UNIT], PROPERTIES))?.[0];
@@ -44,7 +47,8 @@ export async function checkAgentFiles(io: Io, onlyFor?: string): Promise<void> {
   requireReadable(account, 'settings file', settingsFile);
 
   const keyFile = keyFileOf(unit, settingsFile);
-  // systemd only provides a credential while the unit runs, and `quorate up` creates the default.
+  // Two key files may rightly be missing. A systemd credential exists only while the unit runs, and
+  // the default key file doesn't exist until `quorate up` creates it.
   if (keyFile === null || keyFile.startsWith('/run/credentials/')) return;
   if (!existsSync(keyFile)) {
     if (keyFile === DEFAULT_KEY_FILE) return;
@@ -56,21 +60,28 @@ export async function checkAgentFiles(io: Io, onlyFor?: string): Promise<void> {
   }
   if (unit.ActiveState !== 'active' && REPAIRED_AT_START.includes(keyFile)) return;
   requireReadable(account, 'key file', keyFile);
-  // The agent also refuses a key that everybody can read.
+  // This throws if the agent would refuse the key for another reason, such as being world-readable.
   readKeyring(keyFile);
 }
 
-/** A setting from the unit's command line or environment, which override the settings file. */
+/**
+ * Returns a setting from the unit's command line or environment, which override the settings file.
+ */
 function unitSetting({ ExecStart, Environment }: Unit, name: string): string | undefined {
   const flag = new RegExp(` --${name}[ =](\\S+)`);
   const variable = new RegExp(`\\b${environmentName(name)}=(\\S+)`);
   return (flag.exec(ExecStart) ?? variable.exec(Environment))?.[1];
 }
 
-/** The file that agent/keys/choose-keys.ts will read, or null if we can't tell. */
+/**
+ * Returns the key file or keyring that the agent will read, or null if we can't tell. This mirrors
+ * the choice in agent/keys/choose-keys.ts.
+ */
 function keyFileOf(unit: Unit, settingsFile: string): string | null {
+  // An environment file could override any setting, and we don't read those files.
   if (unit.EnvironmentFiles !== '') return null;
-  // Root would reject a file that belongs to the agent's user, as a credential may.
+  // As root, `readConfigFile` rejects a file that another user owns. The settings file may belong
+  // to the agent's user if it is a systemd credential.
   if (statSync(settingsFile).uid !== 0) return null;
   const { entries } = readConfigFile(settingsFile);
   const setting = (name: string): string | undefined =>
@@ -90,8 +101,11 @@ function requireReadable(account: Account, what: string, path: string): void {
 }
 
 /**
- * Root will paste this, so it must do no harm. The agent's user could have linked its keyring to
- * any file, and a directory such as /root or /etc/ssl/private isn't ours to hand over.
+ * Returns a command, or else advice, that gives the account read access to `path`.
+ *
+ * Root will paste the command, so it must do no harm. If the agent's user owns the directory, that
+ * user could have replaced the file with a link to any other, so the command doesn't follow links.
+ * And we only open up directories named `quorate`, never one such as /root or /etc/ssl/private.
  */
 function repairHint(account: Account, path: string): string {
   if (String(statSync(dirname(path)).uid) === account.uid) {
@@ -101,7 +115,8 @@ function repairHint(account: Account, path: string): string {
   const closed = [...directories].filter((directory) => isDenied(account, '-x', '.', directory));
   const shared = closed.find((directory) => basename(directory) !== 'quorate');
   if (shared !== undefined) return `move the file out of ${shared}, which that user can't enter`;
-  // The number would do, but it differs between hosts, and they may all need this command.
+  // We print the group's name rather than its id, because the id differs between hosts, and the
+  // operator may need to run the same command on all of them.
   const entry = spawnSync('getent', ['group', account.gids[0]!], { encoding: 'utf8' }).stdout;
   const group = entry?.split(':')[0] || account.gids[0];
   const grant = (target: string, mode: string): string =>
@@ -114,7 +129,10 @@ function directoriesAbove(path: string): string[] {
   return parent === path ? [] : [...directoriesAbove(parent), parent];
 }
 
-/** Root enters `cwd`, so a relative path doesn't depend on the directories above it. */
+/**
+ * Returns true if the account may not read (`-r`) or enter (`-x`) the path. We enter `cwd` while we
+ * are still root, so testing `.` checks that one directory, regardless of those above it.
+ */
 function isDenied({ uid, gids }: Account, test: '-r' | '-x', path: string, cwd = '/'): boolean {
   const user = [`--reuid=${uid}`, `--regid=${gids[0]}`, `--groups=${gids.join(',')}`];
   const { status, stderr } = spawnSync('setpriv', [...user, 'test', test, path], { cwd });

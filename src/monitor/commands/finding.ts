@@ -1,9 +1,10 @@
 /** The result of one check of `quorate doctor`, in the form in which `--json` prints it. */
 export interface Finding {
   readonly host: string;
+  /** What was checked, such as `TCP`, `disk` or `clock`. */
   readonly subject: string;
   readonly text: string;
-  /** What to do next. It is empty if the check passed, which `hasFailed` tests. */
+  /** What the operator should do about a failed check. Empty if the check passed. */
   readonly next: string;
 }
 

@@ -1,7 +1,9 @@
-// Tests whether the network delivers to the addresses of services.
+// The check of `quorate doctor` that tests whether the network delivers packets to the IP addresses
+// of services.
 //
-// Most clouds ignore announcements, so no client would ever reach such an address. The service's own
-// check can't notice that, because it runs on the host that has the address.
+// A host that takes over such an address announces that to its network. Most clouds ignore the
+// announcement, so no client would reach the address. The service's own health check can't notice
+// that, because it runs on the host that has the address.
 
 import { once } from 'node:events';
 import { BlockList, connect, isIP } from 'node:net';
@@ -13,13 +15,17 @@ import type { AgentClient } from '../../cli/find-agent.ts';
 import { isLinkLocalHost } from '../../settings/endpoint.ts';
 import type { Finding } from './finding.ts';
 
-/** On a public address, a firewall may well hide the agent's port. */
+/** The ports that we try besides the agent's own, which a firewall may hide on a public address. */
 const WEB_PORTS = [80, 443];
 const TIMEOUT_MS = 3000;
 const HINT =
   'in a cloud, the provider has to route it (quorate help recipes). ' +
   'Otherwise, check the switch and the firewalls';
 
+/**
+ * Returns a finding for each address of each running service that another host could take over. We
+ * only connect to the address if we are one of those standby hosts.
+ */
 export async function checkServiceAddresses(
   agent: AgentClient,
   self: StatusJson,
@@ -47,7 +53,11 @@ export async function checkServiceAddresses(
   return Promise.all(findings);
 }
 
-/** A waiting gateway often has no address of its own on the outer network. */
+/**
+ * Returns true if one of this host's interfaces is in the same subnet as `ip`. If none is, silence
+ * doesn't prove a fault. For example, a standby gateway often has no address of its own on the
+ * external network.
+ */
 function isInOwnSubnet(ip: string): boolean {
   const familyOf = (host: string) => (isIP(host) === 6 ? 'ipv6' : 'ipv4');
   const subnets = new BlockList();
@@ -59,7 +69,7 @@ function isInOwnSubnet(ip: string): boolean {
   return subnets.check(ip, familyOf(ip));
 }
 
-/** A refusal also proves that packets get there. */
+/** Returns true if a TCP connection is accepted or refused. Either proves that packets arrive. */
 async function isAnswered(host: string, port: number): Promise<boolean> {
   const socket = connect({ host, port, signal: AbortSignal.timeout(TIMEOUT_MS) });
   try {

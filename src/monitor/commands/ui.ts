@@ -55,14 +55,18 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   return new Promise<never>(() => {});
 }
 
-/** Returns true if the request may be forwarded. Otherwise, it has already been answered. */
+/**
+ * Returns true if the request has our cookie and may be forwarded. Otherwise, answers the request
+ * itself: with the cookie and a redirect if the URL has the secret, or else with an error.
+ */
 function authorize(
   { url, headers }: IncomingMessage,
   response: ServerResponse,
   secret: string,
   port: number,
 ): boolean {
-  // Browsers share cookies between all ports of a host, so the name has to include ours.
+  // Browsers share cookies between all ports of a host, so the cookie's name includes our port.
+  // Otherwise, two instances of `quorate ui` would overwrite each other's cookie.
   const cookie = `quorate-${port}=${secret}`;
   try {
     refuseOtherOrigins(headers, []);
@@ -119,7 +123,10 @@ async function findEndpoints(
   }
 }
 
-/** Where a browser can reach the agent's page. Null if `--http` is off or uses a random port. */
+/**
+ * Returns the HOST:PORT at which a browser can reach the agent's page, given the agent's `--http`
+ * setting and its advertised address. Returns null if `--http` is off or uses a random port.
+ */
 function pageAddress(http: string, address: string): string | null {
   const [, host = '', port = '0'] = /^(.*):(\d+)$/.exec(http) ?? [];
   if (port === '0') return null;
@@ -127,7 +134,7 @@ function pageAddress(http: string, address: string): string | null {
   return `${isWildcard ? address.replace(/:\d+$/, '') : host}:${port}`;
 }
 
-/** Does nothing unless we're on a desktop. */
+/** Opens the URL in a browser if we are running in a terminal on a desktop. */
 function openInBrowser(url: string, io: Io): void {
   const hasDesktop = io.out.isTerminal && Boolean(io.env.DISPLAY || io.env.WAYLAND_DISPLAY);
   if (hasDesktop) {

@@ -40,12 +40,16 @@ export function processFamilies(): Family[] {
   ];
 }
 
+/** Returns the number that `pattern` captures in /proc/self/`file`, or undefined if that fails. */
 function numberInProc(file: string, pattern: RegExp): number | undefined {
   const match = ifAvailable(() => pattern.exec(readFileSync(`/proc/self/${file}`, 'utf8')));
   return match ? Number(match[1]) : undefined;
 }
 
-/** Only Linux has /proc, and reading it takes a file descriptor, which we may have run out of. */
+/**
+ * Returns the result of `read`, or undefined if it throws. Reading /proc can fail because only
+ * Linux has it, or because we have run out of file descriptors.
+ */
 function ifAvailable<T>(read: () => T): T | undefined {
   try {
     return read();

@@ -1,4 +1,5 @@
-// Prometheus's text format.
+// Builds metrics, and writes them in Prometheus's text format. A *family* is one metric: its name,
+// type and help text, and its *samples*, each of which is a value with labels.
 
 import type { Histogram } from '../../base/histogram.ts';
 
@@ -10,7 +11,6 @@ export type Sample = readonly [
   nameSuffix?: string,
 ];
 
-/** A family without samples is omitted. */
 export interface Family {
   readonly name: string;
   readonly type: 'gauge' | 'counter' | 'histogram';
@@ -18,7 +18,10 @@ export interface Family {
   readonly samples: readonly Sample[];
 }
 
-/** Samples with labels, a single value without any, or nothing if the metric doesn't apply. */
+/**
+ * What a metric currently reads: a list of samples with labels, a single value without labels, or
+ * undefined if the metric doesn't apply.
+ */
 type Reading = readonly Sample[] | number | boolean | undefined;
 
 export function gauge(name: string, help: string, reading: Reading): Family {
@@ -43,6 +46,7 @@ export function histogram(
   return { name, type: 'histogram', help, samples };
 }
 
+/** Returns the family's lines, or an empty string if it has no samples. */
 export function formatFamily({ name, type, help, samples }: Family): string {
   if (samples.length === 0) return '';
   const lines = samples.map(([labels, value, suffix = '']) => {

@@ -1,14 +1,18 @@
-// A fault that fifty hosts or services share would fill the screen, so we merge their problems.
+// Merges similar problems into one line, for the overview and for alerts. Otherwise, a fault that
+// fifty hosts or services share would fill the screen.
+//
+// A problem's `code` says what kind it is, and its `subject` names the service, lock, host or hook
+// that it is about.
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { ProblemGroupJson } from '../monitor-types.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
 import { formatNames } from './timeline.ts';
 
-/** If a code has more subjects than this, they share one line. */
+/** If the problems with one code have more subjects than this, they all share one line. */
 const SUBJECTS_MAX = 3;
 
-/** Most important first. A line begins with its hosts, unless it only concerns `self`. */
+/** Returns one line for each group of similar problems, most important first. */
 export function groupProblems(
   problems: readonly HostProblemJson[],
   self: string | null,
@@ -16,12 +20,17 @@ export function groupProblems(
   return groupsOf(problems, SUBJECTS_MAX).map((group) => lineOf(group, self));
 }
 
-/** The problems that share a line. */
+/**
+ * Splits the problems into groups that each get one line, most important first. There is a group
+ * for each code and subject, unless a code has more than `subjectsMax` subjects, in which case all
+ * of its problems form one group.
+ */
 export function groupsOf<Problem extends HostProblemJson>(
   problems: readonly Problem[],
   subjectsMax: number,
 ): Problem[][] {
-  // Ranked problems, such as work that isn't running, then cluster-wide ones, then the rest.
+  // Problems whose kind has a rank come first, such as work that isn't running. Cluster-wide
+  // problems come next, and then those of single hosts.
   const rankOf = (problem: HostProblemJson) => kindOf(problem).rank ?? (problem.host ? 3 : 2);
   const sorted = problems.toSorted((a, b) => rankOf(a) - rankOf(b));
   return [...new Set(sorted.map(({ code }) => code))].flatMap((code) => {
@@ -32,7 +41,13 @@ export function groupsOf<Problem extends HostProblemJson>(
   });
 }
 
-/** "a and b: the clock is 5 s off" is false if b's is 90 s off, so b is only called similar. */
+/**
+ * Returns the line for a group, using the message and hint of its first problem. The line begins
+ * with the hosts that report this message, unless the group only concerns `self`.
+ *
+ * Hosts with a different message are only said to have similar problems. For example, "A and B: the
+ * clock is 5 s off" would be false if B's clock were 90 s off.
+ */
 export function lineOf(group: readonly HostProblemJson[], self: string | null): ProblemGroupJson {
   const { host, message, hint, subject } = group[0]!;
   const names = (field: 'host' | 'subject', problems = group): string =>

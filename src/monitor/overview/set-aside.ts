@@ -1,11 +1,16 @@
-// Stopping a broken service ends its problem, and so a bare "All is well" could hide an outage.
+// Words the "All is well" message so that it mentions what an operator has *set aside*: stopped
+// services and locks, and drained hosts. Stopping a broken service ends its problem, so a bare "All
+// is well" could hide an outage.
 
 import type { NodeView } from '../../quorum/index.ts';
 import { formatNames } from './timeline.ts';
 
-/** For example, `web is stopped, and n1 is drained`. Empty if nothing is either. */
+/**
+ * Returns a clause such as `web is stopped, and n1 is drained`, or an empty string if nothing is
+ * stopped or drained.
+ */
 export function setAsideText(view: Pick<NodeView, 'entries'>): string {
-  // A stopped lock with a value is only the marker of a removed service.
+  // A `stopped` entry that has a value marks a removed service, which we don't mention.
   const stopped = view.entries('stopped').filter(({ value }) => value === '');
   return Object.entries({ stopped, drained: view.entries('drained') })
     .filter(([, entries]) => entries.length > 0)

@@ -1,6 +1,10 @@
-// Condenses the event log into a short history for the web page. Related events become one line,
-// such as "h3 took over s2 … s6 from h1", and an event removes the earlier lines that it
-// supersedes.
+// Condenses the event log into a short history for the web page. This file also has `formatNames`,
+// which the rest of the monitor uses to abbreviate lists of names.
+//
+// The *subject* of an event is the host or lock that it is about. Events that differ only in their
+// subject share one line, such as "h3 took over s2 … s6 from h1". An event can also *supersede*
+// earlier lines, which removes its subject from them. For example, once host A has failed, the line
+// that called A suspect no longer mentions it.
 
 import { type LoggedEvent, runOf } from '../../agent/index.ts';
 import { type EventTypeJson, isInternalLock, type ToneJson } from '../../api-types.ts';
@@ -8,16 +12,17 @@ import { listOf } from '../../base/pure/text.ts';
 import { eventType, subjectOf } from '../../event-types.ts';
 import type { IncidentJson } from '../monitor-types.ts';
 
-/** Similar events within this time are merged. */
+/** An event joins a line that says the same thing if that line began at most this long before. */
 const GROUP_WINDOW_MS = 10_000;
-/** Within this time, the latest event about a host or lock replaces the earlier ones. */
+/** A line is *recent* for this long, which matters for SUPERSEDES and OMITTED_AFTER. */
 const SUPERSEDE_WINDOW_MS = 60_000;
 const LINES_MAX = 60;
+/** How many names or ranges `formatNames` shows before "and N more". */
 const NAMED_MAX = 4;
 
 /**
- * Natural order, so that `s2` comes before `s10`. We reuse one collator because sorting 500 names
- * with `localeCompare` blocks the agent for 40 ms.
+ * Compares names in natural order, so that `s2` comes before `s10`. We reuse one collator because
+ * sorting 500 names with `localeCompare` blocks the agent for 40 ms.
  */
 export function compareNames(a: string, b: string): number {
   // Created lazily, because it loads tables that an idle agent doesn't need.
@@ -26,21 +31,24 @@ export function compareNames(a: string, b: string): number {
 }
 let collator: Intl.Collator | undefined;
 
-/** Mostly the type of the line's events. A `failover` is a takeover of a lock that was lost. */
+/**
+ * The type of a line's events, or one of two types of our own. `failover` is the takeover of a lock
+ * whose holder had lost it, and `restart` is a restart of this agent.
+ */
 type LineType = EventTypeJson | 'failover' | 'restart';
 
 interface Superseded {
-  /** Lines within `SUPERSEDE_WINDOW_MS`. */
+  /** The types of line that are superseded only while they are recent. */
   readonly recent: readonly LineType[];
-  /** Lines of any age. Otherwise a job that runs every minute would fill the list. */
+  /** The types that are superseded at any age, so that a frequent job doesn't fill the timeline. */
   readonly anyAge?: readonly LineType[];
 }
 
 const JOB_RESULTS = ['job-done', 'job-failed'] as const;
 
 /**
- * The lines from which each event removes its host or lock. Nothing supersedes a `failover`, or two
- * within a minute would look like one.
+ * For each type of event, the earlier lines that it supersedes. Nothing supersedes a `failover`,
+ * because two failovers within a minute would then look like one.
  */
 const SUPERSEDES: Readonly<Partial<Record<EventTypeJson, Superseded>>> = {
   'lock-acquired': {
@@ -57,7 +65,10 @@ const SUPERSEDES: Readonly<Partial<Record<EventTypeJson, Superseded>>> = {
   'leader-changed': { recent: ['leader-changed'] },
 };
 
-/** An event gets no line of its own if there is a recent one of these about its host or lock. */
+/**
+ * For each type of event, the types of line that make it redundant. The event gets no line of its
+ * own if a recent line of such a type has the same subject.
+ */
 const OMITTED_AFTER: Readonly<Partial<Record<EventTypeJson, readonly LineType[]>>> = {
   // If an operator just stopped the lock, or its job just ended, that line says enough.
   'lock-released': ['lock-stopped', ...JOB_RESULTS],
@@ -65,12 +76,12 @@ const OMITTED_AFTER: Readonly<Partial<Record<EventTypeJson, readonly LineType[]>
   'member-alive': ['member-suspect'],
 };
 
-/** What a line says, apart from whom it is about. */
+/** What a line says, apart from its subjects. */
 interface Statement {
   readonly type: LineType;
   readonly tone: ToneJson;
   readonly text: (subjects: string, isPlural: boolean) => string;
-  /** How long nobody held the lock. */
+  /** For a takeover, how long the lock had no holder. Otherwise 0. */
   readonly unheldMs: number;
 }
 
@@ -83,21 +94,27 @@ const RESTART: Statement = {
 
 /** One line of the timeline: events that differ only in their subject. */
 interface Line extends Statement {
+  /** The time of the line's first event. */
   readonly atMs: number;
-  /** Its text without the subjects, which tells whether another event belongs in this line. */
+  /**
+   * The text with a placeholder for the subjects. An event can only join if its template is equal.
+   */
   readonly template: string;
-  /** Hosts or locks. A line that has lost all of them isn't shown. */
+  /** The hosts or locks that the line is about. If all have been removed, the line isn't shown. */
   readonly subjects: Set<string>;
-  /** The longest among its events. */
+  /** The longest `unheldMs` among the line's events. */
   unheldMs: number;
 }
 
-/** Takes events oldest first, and returns lines newest first. */
+/**
+ * Builds the timeline from `events`, which must be oldest first. Returns the lines newest first.
+ */
 export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
   const timeline = new Timeline();
   for (const [i, event] of events.entries()) {
     const atMs = Date.parse(event.occurredAt);
-    // A crash leaves no event, so the timeline would pass over it.
+    // A crash logs no event, so we detect a restart from the event ids, which say in which run of
+    // the agent each event was logged.
     const isAfterRestart = i > 0 && runOf(event.id) !== runOf(events[i - 1]!.id);
     if (isAfterRestart) timeline.add(RESTART, '', atMs);
 
@@ -113,7 +130,7 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
 }
 
 /**
- * What to say about an event, given the types of the `recent` lines about the same host or lock.
+ * Returns what to say about an event, given the types of the `recent` lines about the same subject.
  * Returns null if those lines already say enough.
  */
 function statementFor(
@@ -139,19 +156,21 @@ function statementFor(
 }
 
 class Timeline {
-  /** Oldest first. */
+  /** All lines, oldest first, including those that have no subjects left. */
   readonly #lines: Line[] = [];
 
   get lines(): readonly Line[] {
     return this.#lines.filter(({ subjects }) => subjects.size > 0);
   }
 
+  /** Returns the types of the lines about `subject` that are recent at `atMs`. */
   recentTypes(subject: string, atMs: number): LineType[] {
     return this.#lines
       .filter((line) => isRecent(line, atMs) && line.subjects.has(subject))
       .map(({ type }) => type);
   }
 
+  /** Removes `subject` from the lines that an event of this type supersedes. */
   supersede(type: EventTypeJson, subject: string, atMs: number): void {
     const superseded = SUPERSEDES[type];
     if (superseded === undefined) return;
@@ -216,6 +235,7 @@ export function formatNames(names: readonly string[]): string {
   return listOf(rest === 0 ? shown : [...shown, `${rest} more`]);
 }
 
+/** Returns true if `next` is `name` with its final number increased by one, as `s3` is to `s2`. */
 function isSuccessor(name: string, next: string): boolean {
   const numbered = /^(.*?)(\d{1,9})$/;
   const first = numbered.exec(name);

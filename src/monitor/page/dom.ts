@@ -1,4 +1,4 @@
-// DOM helpers for this page and the simulator's.
+// DOM helpers for the agent's web page and the simulator's (scripts/simulator-page).
 
 /** Finds an element that the page is known to have. */
 export function select<T extends Element = HTMLElement>(
@@ -25,12 +25,18 @@ export function make<Tag extends keyof HTMLElementTagNameMap>(
   return element;
 }
 
-/** Screen readers announce a text again whenever it's set, even if it hasn't changed. */
+/**
+ * Sets the element's text if it has changed. Screen readers would announce the text again if we set
+ * it to the same value.
+ */
 export function setText(element: Element, text: string): void {
   if (element.textContent !== text) element.textContent = text;
 }
 
-/** Replacing children with themselves would lose the keyboard focus. */
+/**
+ * Replaces the element's children if they have changed. Replacing them with the same elements would
+ * lose the keyboard focus.
+ */
 export function setChildren(parent: Element, children: readonly Element[]): void {
   const isSame =
     children.length === parent.children.length &&

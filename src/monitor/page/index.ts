@@ -9,7 +9,7 @@ export interface PageSources {
   readonly js: string;
 }
 
-/** Compiled by scripts/page.mjs, and injected by the build or by Vitest. */
+/** The page's sources, which scripts/page.mjs compiles, and the build or Vitest injects. */
 declare const PAGE: PageSources;
 
 export interface Page {

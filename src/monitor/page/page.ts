@@ -1,5 +1,15 @@
-// The web page's script. All data comes from the agent that served the page. Names and messages
-// originate on the network, so we only ever insert them as text, never as HTML.
+// The web page's script, which runs in the browser and fills in page.html. It polls the agent that
+// served the page for two documents:
+//
+// - The overview (GET /v1/overview) has the headline, problems, work and timeline. We fetch it
+//   every two seconds.
+// - The member list (GET /v1/members) has every host, with numbers that change quickly, such as
+//   phi, the measure of how overdue a host's heartbeats are. We usually fetch it more often.
+//
+// Each host is drawn as a *tile*, a button that opens its details. A *fleet*, a cluster with at
+// least FLEET_HOSTS_MIN hosts, also gets a search box and a dot for each host, grouped by zone.
+//
+// Names and messages originate on the network, so we only ever insert them as text, never as HTML.
 
 import type { MembersJson, StatusJson } from '../../api-types.ts';
 import { PHI_PROBE, PHI_SUSPECT } from '../../membership/failure-detection/phi.ts';
@@ -12,8 +22,9 @@ import type {
 } from '../monitor-types.ts';
 import { byId, make, select, setChildren, setText } from './dom.ts';
 
+/** After this long without an answer, we show the agent, or a voter, as not answering. */
 const STALE_MS = 4000;
-/** With fewer hosts, the tiles say it all, so the search box and the zones are hidden. */
+/** With fewer hosts than this, the tiles are enough, so we hide the search box and the zones. */
 const FLEET_HOSTS_MIN = 12;
 const TILES_MAX = 60;
 const WORST_FIRST: readonly HostJson['shown'][] = [
@@ -24,19 +35,24 @@ const WORST_FIRST: readonly HostJson['shown'][] = [
   'stopped',
   'left',
 ];
-/** In a longer list, each host's services share one row. */
+/** If there are more services and locks than this, those that run normally get one row per host. */
 const WORK_ROWS_MAX = 12;
 const PROBLEMS_MAX = 8;
+/** How many names a long list shows before "and N more". */
 const NAMED_MAX = 4;
 const PHI_SHOWN_MAX = 99;
-/** Phi climbs from 0 to 8 in about a second, so it's polled faster than the rest of the page. */
+/**
+ * The shortest pause between polls of the member list. It is short because a silent host's phi
+ * climbs from 0 to 8 in about a second, and its gauge should show that.
+ */
 const LIST_EVERY_MS = 300;
-/** A long list is too expensive for that. */
+/** A long member list is expensive to fetch, so we pause for at least this long per host. */
 const LIST_MS_PER_HOST = 3;
 
 const searchBox = byId<HTMLInputElement>('filter');
 /** The last answer to GET /v1/overview. */
 let overview: OverviewJson | null = null;
+/** When we requested `overview`, or when the page loaded if there is none yet. */
 let overviewAtMs = performance.now();
 /** The last answer to GET /v1/members. Unlike the overview, it has every host. */
 let memberList: Pick<MembersJson, 'members' | 'isCutOff' | 'eventId'> = {
@@ -66,6 +82,10 @@ function shortList(names: readonly string[]): string {
   return `${names.slice(0, NAMED_MAX).join(', ')} and ${names.length - NAMED_MAX} more`;
 }
 
+/**
+ * Updates the headline, the tab's title and the problems. If the overview is stale, they say
+ * instead that the agent isn't answering.
+ */
 function showHead(): void {
   const ageMs = performance.now() - overviewAtMs;
   const isStale = ageMs > STALE_MS;
@@ -107,7 +127,7 @@ function showProblems(problems: readonly ProblemGroupJson[]): void {
   const shown =
     problems.length > PROBLEMS_MAX ? [...problems.slice(0, PROBLEMS_MAX), more] : problems;
   const items = shown.map(({ message, hint }) => make('li', '', message, make('p', '', hint)));
-  // Leave an unchanged list alone, so that a selected command stays selected.
+  // Leave an unchanged list alone, so that the user can select a hint's command and copy it.
   const list = byId('problems');
   const textOf = (elements: Iterable<Element>) =>
     [...elements].map((element) => element.textContent).join();
@@ -118,7 +138,8 @@ function showVoters({ id: self, clusterState }: StatusJson): void {
   const voters = (clusterState?.voters ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const items = voters.map(({ id, name, ackAgeMs }) => {
     const answers = id === self || (ackAgeMs !== null && ackAgeMs < STALE_MS);
-    // We may only know a voter's id if the agent hasn't heard from it since it started.
+    // If the agent hasn't heard from a voter since it started, it may not know the voter's name,
+    // and reports its id instead.
     const shown = name === id ? `${id.slice(0, 8)}…` : name;
     return make('li', answers ? 'voter' : 'voter silent', answers ? shown : `${shown} is silent`);
   });
@@ -126,6 +147,7 @@ function showVoters({ id: self, clusterState }: StatusJson): void {
   byId('voters-row').hidden = items.length === 0;
 }
 
+/** Fills the table of services and locks, with the failing ones first. */
 function showWork({ status, work, hosts }: OverviewJson): void {
   byId('work').parentElement!.hidden = work.length === 0;
   const isKnown = status.state === 'quorate';
@@ -172,6 +194,7 @@ function tableRow(state: WorkJson['state'], cells: readonly string[]): HTMLEleme
   return make('tr', state, ...cells.map((text) => make('td', '', text)));
 }
 
+/** Returns the text for the column "Could take over". `hosts` is null if they are unknown. */
 function successorsText(hosts: WorkJson['next']): string {
   if (hosts === null) return '';
   if (hosts.length > 3) return `${hosts.length} hosts`;
@@ -186,9 +209,9 @@ function phiText(phi: number): string {
   return phi > PHI_SHOWN_MAX ? `>${PHI_SHOWN_MAX}` : phi.toFixed(1);
 }
 
-/** For example, `2 suspect, 40 alive`. */
+/** Counts the hosts in each state, for example `2 suspect, 40 alive`. */
 function statesText(hosts: readonly HostJson[]): string {
-  // A tab that stays open during an upgrade may meet new states.
+  // If the agent is upgraded while the page is open, it may report states that we don't know.
   const states = new Set([...WORST_FIRST, ...hosts.map(({ shown }) => shown)]);
   return [...states]
     .map((state) => {
@@ -204,7 +227,10 @@ function countText(hosts: readonly HostJson[]): string {
   return hosts.every(({ shown }) => shown === 'alive') ? total : `${total}: ${statesText(hosts)}`;
 }
 
-/** Every member, with the overview's details. The numbers that keep moving come from the list. */
+/**
+ * Returns every host of the member list, with the overview's details if the overview includes that
+ * host. The heartbeat counter, phi and load come from the member list, which we poll more often.
+ */
 function allHosts({ hosts }: OverviewJson): HostJson[] {
   const details = new Map(hosts.map((host) => [host.id, host]));
   return memberList.members.map((member) => {
@@ -221,7 +247,7 @@ function allHosts({ hosts }: OverviewJson): HostJson[] {
   });
 }
 
-/** A host has to match every word. */
+/** Returns the hosts that match every word of the query. */
 function search(hosts: readonly HostJson[], query: string): HostJson[] {
   const words = query.toLowerCase().split(/\s+/);
   return hosts.filter((host) => {
@@ -270,13 +296,14 @@ function showZones(hosts: readonly HostJson[], found: ReadonlySet<HostJson>): vo
   setChildren(byId('zones'), blocks);
 }
 
+/** Returns the note that says how many hosts match the search, and whether some have no tile. */
 function foundText(foundCount: number, total: number): string {
   const matches = foundCount < total ? `Found ${foundCount} of ${total} hosts. ` : '';
   if (foundCount <= TILES_MAX) return matches;
   return `${matches}Showing ${TILES_MAX}, with voters and hosts in trouble first.`;
 }
 
-/** Each host's button, by id. Reusing the buttons preserves the keyboard focus. */
+/** Each host's tile, by the host's id. Reusing the tiles preserves the keyboard focus. */
 const tiles = new Map<string, HTMLElement>();
 
 function showHosts(overview: OverviewJson | null): void {
@@ -293,7 +320,8 @@ function showHosts(overview: OverviewJson | null): void {
     byId('hosts'),
     shown.map((host) => updateTile(host, overview)),
   );
-  // A gossip-only member has a new id after each restart.
+  // Drop the tiles that aren't shown. Otherwise they would pile up, because a gossip-only member
+  // has a new id after each restart.
   const ids = new Set(shown.map(({ id }) => id));
   for (const id of tiles.keys()) if (!ids.has(id)) tiles.delete(id);
   // Tab stops at only one host. The arrow keys reach the others.
@@ -311,6 +339,7 @@ function createTile(id: string): HTMLElement {
   return tile;
 }
 
+/** Brings the host's tile up to date, creating it if necessary, and returns it. */
 function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement {
   const { id, name, shown, role, runs, hasExcessWork, address, counter, load, phi } = host;
   const tile = tiles.get(id) ?? createTile(id);
@@ -339,7 +368,7 @@ function downtimeText({ shown, changedAt }: HostJson): string {
   return shown === 'fenced' ? '' : `${duration(Date.now() - Date.parse(changedAt))} ago`;
 }
 
-/** The class that colors a host. An unstable one looks like a suspect. */
+/** Returns the CSS class that colors a host. An unstable host gets the color of a suspect one. */
 function colorOf({ shown, isUnstable }: HostJson): HostJson['shown'] {
   return shown === 'alive' && isUnstable ? 'suspect' : shown;
 }
@@ -349,7 +378,7 @@ function badgeText({ shown, drained, isUnstable }: HostJson): string {
   return [isUnstable && 'unstable', drained && 'drained'].filter(Boolean).join(', ');
 }
 
-/** A label, a bar and a number. */
+/** Creates an empty gauge, which consists of a label, a bar and a number. */
 function gauge(label: string): HTMLElement {
   return make(
     'span',
@@ -360,6 +389,9 @@ function gauge(label: string): HTMLElement {
   );
 }
 
+/**
+ * Shows `value` in a gauge whose bar is full at `fullScale`. Hides the gauge if `value` is null.
+ */
 function showGauge(
   element: HTMLElement,
   value: number | null,
@@ -372,7 +404,7 @@ function showGauge(
   setText(select('.value', element), textOf(value));
 }
 
-/** A gossip-only agent knows nothing about voters, locks or services. */
+/** Returns false for a gossip-only agent, which knows nothing about voters, locks or services. */
 function knowsVoters({ state }: StatusJson): boolean {
   return state !== 'gossip-only';
 }
@@ -425,6 +457,7 @@ const ARROW_STEPS: Readonly<Record<string, number>> = {
   ArrowUp: -1,
 };
 
+/** Moves the focus to the next or previous tile if the key is an arrow key. */
 function moveAmongHosts(event: KeyboardEvent): void {
   const buttons = [...byId('hosts').querySelectorAll('button')];
   const step = ARROW_STEPS[event.key];
@@ -437,6 +470,7 @@ function moveAmongHosts(event: KeyboardEvent): void {
   next.focus();
 }
 
+/** Shows the timeline, with a heading above the lines of each day other than today. */
 function showTimeline(timeline: readonly IncidentJson[]): void {
   const dayText = (at: Date) =>
     at.toLocaleDateString([], { weekday: 'long', month: 'long', day: 'numeric' });
@@ -464,17 +498,20 @@ async function refresh(): Promise<void> {
     showTimeline(overview.timeline);
     showHosts(overview);
   } catch {
-    // The header shows how long the agent has been silent.
+    // Keep the old overview. Once it is stale, `showHeader` says that the agent isn't answering.
   }
   showHead();
 }
 
+/**
+ * Fetches the member list and redraws the hosts, unless the tab is hidden. Then schedules itself.
+ */
 async function pollMembers(): Promise<void> {
   if (!document.hidden) {
     const before = memberList;
-    // The header already reports an agent that doesn't answer.
+    // On failure we keep the old list. The header already reports an agent that doesn't answer.
     memberList = await fetchJson<MembersJson>('/v1/members').catch(() => before);
-    // A new event is a reason to fetch the overview ahead of time.
+    // A new event has probably changed the overview, so we don't wait for its next poll.
     if (memberList.eventId !== before.eventId) refresh();
     showHosts(overview);
   }
