@@ -1,5 +1,12 @@
-// Systematic exploration. Where scenes rely on random faults, this plays a short story under many
-// orderings of its packets, commands and disk writes, up to a limit.
+// Systematic exploration. Whereas scenes rely on random faults, this plays one short story under
+// many orderings of its packets, commands and disk writes.
+//
+// - A *story* (story.ts) is a cluster in which a few things happen at once.
+// - The *director* (director.ts) holds the resulting events back, and releases them one at a time.
+// - A *schedule* (schedule.ts) lists the *deviations* from the director's normal order, such as a
+//   packet that is lost.
+//
+// play.ts plays one schedule, and explore.ts searches through many, up to a limit.
 
 export { coverage, explore } from './explore.ts';
 export { playSchedule } from './play.ts';

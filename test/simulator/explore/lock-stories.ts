@@ -1,4 +1,5 @@
-// Stories about named locks.
+// Stories in which a named lock is requested, released or moved while something else is going on.
+// story.ts explains the fields.
 
 import { nameOf, range, type Simulation } from '../scenes/index.ts';
 import { command, powerLoss, READY_MS, type Story } from './story.ts';
@@ -90,7 +91,7 @@ function requestInTurn(sim: Simulation, count: number): void {
   }
 }
 
-/** The hosts that are running a command under the lock. */
+/** Returns the indices of the hosts that are running a command under the lock. */
 function holders(sim: Simulation): readonly number[] {
   return sim.world.hosts
     .filter(({ children }) => children.some(({ place }) => place?.lock === LOCK_A.lock))

@@ -1,5 +1,7 @@
-// A schedule lists the points at which a run deviates from the normal order of events. It's short
-// enough to type on a command line, and always reproduces the same run.
+// A *schedule* lists the points at which a run deviates from the normal order of events. Each time
+// that the director (director.ts) handles an event is one *decision*, and a schedule refers to
+// decisions by number. It's short enough to type on a command line, and with the same story and
+// seed it always reproduces the same run.
 
 /**
  * The ways to deviate at an event.
@@ -22,14 +24,14 @@ export interface Deviation {
 
 export type Schedule = readonly Deviation[];
 
-/** For example `7:lost,12:overtaken`, or `first-come` if there are no deviations. */
+/** Formats a schedule as in `7:lost,12:overtaken`, or as `first-come` if it has no deviations. */
 export function scheduleText(schedule: Schedule): string {
   return schedule.length === 0
     ? FIRST_COME
     : schedule.map(({ at, turn }) => `${at}:${turn}`).join();
 }
 
-/** Returns null if the text is not a schedule. */
+/** Parses the output of `formatSchedule`. Returns null if the text is not a schedule. */
 export function readSchedule(text: string): Schedule | null {
   const schedule: Deviation[] = [];
   for (const part of text === FIRST_COME ? [] : text.split(',')) {

@@ -10,7 +10,11 @@ export const STORIES: readonly Story[] = [
   ...Object.values(lockStories),
 ];
 
-/** Shows that the exploration has teeth: each story here must find a violation in its mutant. */
+/**
+ * Pairs of a story and a *mutant*, which is the protocol with one rule removed (../mutants.ts).
+ * Exploring the story must find a violation in the mutant, which shows that the search can find
+ * real bugs.
+ */
 export const PLANTED: readonly { readonly story: string; readonly mutant: string }[] = [
   { story: 'resignation', mutant: 'forgetful-promise' },
   { story: 'leave-and-crash', mutant: 'no-epoch-tags' },

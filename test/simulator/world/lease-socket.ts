@@ -1,6 +1,10 @@
-// The Unix socket between a lease holder and its agent's registry. It carries lines, requests and
-// answers, and decides nothing. Requests can overtake each other, and an agent that has exited
-// never answers.
+// Simulates the Unix socket between a lease holder (client.ts or program.ts) and the lease registry
+// of its agent.
+//
+// The holder opens a *stream*, on which the agent sends it messages about its lease, in order. It
+// also makes separate requests, to renew the lease or to report that its work has ended. Requests
+// can overtake each other, and an agent that has exited never answers. The socket only carries all
+// this: the decisions are made by production code at either end.
 
 import type { LeaseConnection, LeaseRegistry } from '../../../src/agent/leases/registry.ts';
 import type { LeaseMessageJson } from '../../../src/api-types.ts';
@@ -12,16 +16,18 @@ import type { Child, ClientDependencies } from './client.ts';
 import type { Host } from './host.ts';
 import type { AgentProcess } from './process.ts';
 
-/** The process at the client's end. */
+/** The process at the client's end of the socket. */
 interface Owner {
+  /** The period in which a job wants to run, or null if the work isn't a job. */
   readonly period: Period | null;
   readonly process: string | null;
   readonly overrun: 'kill' | 'report';
-  /** A timer on that process's event loop. */
+  /** Sets a timer on the owner's event loop. */
   readonly after: Host['after'];
   readonly onInput: (input: HolderInput) => void;
 }
 
+/** How long a request or an answer takes to cross the socket. */
 const SOCKET_MS = { from: 0.05, to: 2 } as const;
 const RETRY_MS = 100;
 
@@ -30,9 +36,14 @@ export class LeaseSocket {
   readonly #owner: Owner;
   /** The agent process that we last asked for a stream. */
   #agent: AgentProcess | null = null;
+  /**
+   * The current stream. Each attempt to connect creates a new object, so that callbacks can tell
+   * whether their stream has been replaced. `connection` is null until the agent has accepted it.
+   */
   #stream: { connection: LeaseConnection | null } = { connection: null };
-  /** The id that the agent has given this client. */
+  /** The id that the agent has given this client, or null before the agent's first message. */
   #id: string | null = null;
+  /** The cluster and the id of the agent that sent the latest message. */
   #member: Pick<Child, 'cluster' | 'id'> | null = null;
 
   constructor(deps: ClientDependencies, owner: Owner) {
@@ -48,6 +59,7 @@ export class LeaseSocket {
     return { ...this.#member!, scope, sessionNumber, place };
   }
 
+  /** Does what the lease holder asks of its connection: renew the lease, or reconnect. */
   carryOut(effect: LinkEffect): void {
     if (effect.kind === 'renew') {
       const { client, timeoutMs } = effect;
@@ -62,7 +74,11 @@ export class LeaseSocket {
     }
   }
 
-  /** Calls `onResult` once, by way of `after`. */
+  /**
+   * Asks the agent to renew the lease, and calls `onResult` once, with the answer or a timeout.
+   * Both are delivered by the timer function `after`, so the caller decides whether they have to
+   * wait for its event loop.
+   */
   renew(
     client: string,
     timeoutMs: number,
@@ -84,24 +100,26 @@ export class LeaseSocket {
     });
   }
 
-  /** Connects to the host's next agent process. */
+  /** Tries to connect after a short delay, and keeps retrying while the agent is down. */
   connectSoon(): void {
     this.#owner.after(RETRY_MS, this.#connect);
   }
 
+  /** Closes the stream, which the agent sees as a lost connection. */
   close(): void {
     const stream = this.#stream;
     this.#stream = { connection: null };
     this.#request(() => stream.connection?.lost());
   }
 
-  /** Reports that the work has ended, or will never start. */
+  /** Closes the stream, and tells the agent that the work has ended or will never start. */
   end(): void {
     const id = this.#id;
     this.close();
     if (id !== null) this.#request((leases) => leases.recordEnd(id));
   }
 
+  /** Drops the stream and our client id, and then connects as a new client. */
   #reconnect(): void {
     this.#id = null;
     this.#agent = null;
@@ -109,6 +127,7 @@ export class LeaseSocket {
     this.connectSoon();
   }
 
+  /** Opens a stream to the host's agent, unless we have already asked this process for one. */
   readonly #connect = (): void => {
     const { host, scope, request } = this.#deps;
     const { period, process, overrun, after } = this.#owner;
@@ -117,6 +136,7 @@ export class LeaseSocket {
     this.#agent = host.process;
     const stream: { connection: LeaseConnection | null } = { connection: null };
     this.#stream = stream;
+    // Timers can fire out of order, so each one delivers the oldest message in this queue.
     const messages: LeaseMessageJson[] = [];
     const send = (message: LeaseMessageJson): void => {
       messages.push(message);
@@ -147,6 +167,9 @@ export class LeaseSocket {
     this.#owner.onInput({ kind: 'message', message });
   }
 
+  /**
+   * Runs `work` in the agent's process after the socket's latency, unless that process has ended.
+   */
   #request(work: (leases: LeaseRegistry) => void): void {
     const { host, world } = this.#deps;
     const { process } = host;

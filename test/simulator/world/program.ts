@@ -1,10 +1,14 @@
-// Simulates a Node.js program that keeps requesting a lock with the library, and does the work on
-// its own event loop.
+// Simulates a Node.js program that keeps requesting a lock with the library. Unlike `quorate run`
+// (client.ts), it does the work in a callback on its own event loop.
 //
-// The lease holder (run/lease-holder.ts) and the agent's registry are production code. We
-// simulate what library/locks/held-lock.ts connects the holder to: the event loop, the callback
-// and, for `overrun: 'kill'`, the guard. While the event loop is blocked, timers and answers wait
-// for its next turn.
+// The lease holder (run/lease-holder.ts) and the agent's registry are production code. We simulate
+// what library/locks/held-lock.ts connects the holder to: the event loop, the callback and, for
+// `overrun: 'kill'`, the guard that kills the program if the callback outlives its lease.
+//
+// The callback is a loop. In each *round* it checks its abort signal, and then computes for a
+// while, which we call a *burst*. A burst blocks the event loop, so timers and the agent's answers
+// have to wait for the loop's next turn. "Assumption 1" refers to "Assumptions" in quorum/RULES.md,
+// which limits how long a program without a guard may block.
 
 import type { LeaseHeldJson } from '../../../src/api-types.ts';
 import { type Instant, instantOf } from '../../../src/run/deadline.ts';
@@ -13,12 +17,13 @@ import type { Child, ClientDependencies } from './client.ts';
 import { clocksOf, LeaseSocket } from './lease-socket.ts';
 
 export interface ProgramOptions {
+  /** The library's option of that name. With `kill`, the program has a guard. */
   readonly overrun: 'report' | 'kill';
-  /** How long the callback computes between two looks at its signal. With 0, it only waits. */
+  /** How long the callback computes in each round. With 0, it waits without blocking. */
   readonly burstMs: number;
   /** The callback returns after this long. */
   readonly workMs: number;
-  /** Called whenever the callback has looked at its signal, and carries on. */
+  /** Called in each round in which the callback carries on with its work. */
   readonly onWork: (token: number) => void;
   /** Called when the lock is lost, or the guard kills the program. */
   readonly onInterrupted: (reason: string) => void;
@@ -26,12 +31,15 @@ export interface ProgramOptions {
 
 /** Assumption 1 lets a program without a guard block its event loop for this share of T_stop. */
 const BLOCK_SHARE_MAX = 0.6;
+/** The part of T_stop that is reserved for killing the process, as in held-lock.ts. */
 const KILL_RESERVE_MS = 100;
+/** The next attempt starts within this time after the previous one has ended. */
 const RESTART_MS = 500;
+/** The time between two rounds of a callback that doesn't compute. */
 const IDLE_MS = 100;
 /**
- * A real request needs turns of the event loop to be batched, connected and sent, and one more for
- * its answer.
+ * How many turns of the event loop a renewal takes before it leaves the process. A real request has
+ * to be batched, connected and sent. Its answer needs one more turn.
  */
 const TURNS_TO_SEND = 3;
 
@@ -52,17 +60,20 @@ export class Program {
     return child === null ? [] : [child];
   }
 
-  /** Whether it has asked for the lock, and hasn't seen a grant. */
+  /** Whether the program has asked for the lock, and hasn't seen a grant yet. */
   get isWaiting(): boolean {
     return this.#attempt?.isWaiting ?? false;
   }
 
-  /** Blocks the event loop after its current turn. With `Infinity`, the program hangs. */
+  /**
+   * Blocks the event loop for `ms`, once any current block is over. With `Infinity`, the program
+   * hangs.
+   */
   block(ms: number): void {
     this.#attempt?.blockSoon(ms);
   }
 
-  /** `kill -9`. */
+  /** Kills the program, like `kill -9`. It restarts soon afterward. */
   kill(): void {
     this.#attempt?.kill();
   }
@@ -71,7 +82,7 @@ export class Program {
     this.kill();
   }
 
-  /** Called when the agent's process ends. */
+  /** Tells the program that the agent's process has ended. */
   disconnected(): void {
     this.#attempt?.disconnected();
   }
@@ -91,17 +102,23 @@ class Attempt {
   readonly #onEnd: () => void;
   readonly #holder = new LeaseHolder('program');
   readonly #socket: LeaseSocket;
+  /** The running callback, or null if there is none. It returns by itself at `untilMs`. */
   #work: { readonly child: Child; readonly stopMs: number; readonly untilMs: number } | null = null;
   #isAborted = false;
   #isOver = false;
-  /** What is waiting for the event loop's next turn. */
+  /** The callbacks that are waiting for the event loop's next turn. */
   #jobs: (() => void)[] = [];
   #isBlocked = false;
-  /** The callback is between two bursts, and resumes at the end of the next turn. */
+  /**
+   * Whether the callback computes in bursts, and so has its next round at the end of the next turn.
+   */
   #isYielding = false;
-  /** A block that a scene has asked for. */
+  /** The length of a block that a scene asked for while the loop was already blocked, or 0. */
   #nextBlockMs = 0;
-  /** Set from the start of a block that breaks assumption 1 until the callback's next turn. */
+  /**
+   * Whether the program has blocked for longer than assumption 1 allows. This is true from the
+   * start of that block until the callback's next round.
+   */
   #isOutsideAssumption = false;
   #cancelTick = (): void => {};
   #cancelGuard = (): void => {};
@@ -119,7 +136,10 @@ class Attempt {
     });
   }
 
-  /** The running callback, unless the library promises nothing about it at the moment. */
+  /**
+   * The running callback, for the checkers. We hide it while the program breaks assumption 1,
+   * because the library guarantees nothing then.
+   */
   get child(): Child | null {
     return this.#isOutsideAssumption ? null : (this.#work?.child ?? null);
   }
@@ -139,7 +159,7 @@ class Attempt {
   }
 
   disconnected(): void {
-    // A library that has started its callback doesn't resume its stream.
+    // The library doesn't reconnect once it has started the callback.
     if (this.#work === null) this.#socket.connectSoon();
   }
 
@@ -147,12 +167,13 @@ class Attempt {
     return instantOf(clocksOf(this.#deps.host));
   }
 
-  /** A timer that fires even while the event loop is blocked. */
+  /** Sets a timer that fires even while the event loop is blocked. */
   readonly #afterAnyway = (ms: number, callback: () => void): (() => void) =>
     this.#deps.host.after(ms, () => {
       if (!this.#isOver) callback();
     });
 
+  /** Sets an ordinary timer, which has to wait while the event loop is blocked. */
   readonly #after = (ms: number, callback: () => void): (() => void) => {
     let isCancelled = false;
     const cancel = this.#afterAnyway(ms, () =>
@@ -178,7 +199,10 @@ class Attempt {
     if (ms !== Number.POSITIVE_INFINITY) this.#afterAnyway(ms, () => this.#resume(this.#tick));
   }
 
-  /** A turn of the event loop: `first`, then everything that has been waiting. */
+  /**
+   * Unblocks the event loop and runs one turn: `first`, then the queued jobs, and then the
+   * callback's next round if one is due.
+   */
   #resume(first: () => void): void {
     this.#isBlocked = false;
     const jobs = this.#jobs.splice(0);
@@ -188,13 +212,14 @@ class Attempt {
     else this.#compute(0);
   }
 
+  /** Blocks the event loop for `ms`, or for longer if a scene has asked for that. */
   #compute(ms: number): void {
     const blockMs = Math.max(ms, this.#nextBlockMs);
     this.#nextBlockMs = 0;
     if (blockMs > 0) this.#block(blockMs);
   }
 
-  /** One round of the callback's loop. It runs after the timers and the I/O of its turn. */
+  /** Runs one round of the callback, which returns if it was aborted or its time is up. */
   readonly #turn = (): void => {
     const { world } = this.#deps;
     const { child, untilMs } = this.#work!;
@@ -211,6 +236,7 @@ class Attempt {
     if (!this.#isYielding) this.#after(IDLE_MS, this.#turn);
   };
 
+  /** Lets the lease holder check its deadline, and schedules the next check if one is needed. */
   readonly #tick = (): void => {
     this.#cancelTick();
     this.#step({ kind: 'tick' });
@@ -239,6 +265,8 @@ class Attempt {
       this.#isAborted = true;
       if (effect.kind === 'lose') this.#options.onInterrupted(effect.reason);
     } else if (effect.kind === 'confirm') {
+      // To confirm its lease, the library blocks the event loop until the agent answers or the
+      // request times out.
       const { client, timeoutMs } = effect;
       this.#isBlocked = true;
       this.#socket.renew(client, timeoutMs, this.#afterAnyway, (result) =>
@@ -254,6 +282,7 @@ class Attempt {
     }
   }
 
+  /** Calls `callback` after `count` turns of the event loop. */
   #afterTurns(count: number, callback: () => void): void {
     if (count === 0) {
       callback();
@@ -273,6 +302,7 @@ class Attempt {
     this.#after(0, this.#turn);
   }
 
+  /** Sets the guard to kill the program shortly before the work must have stopped. */
   #updateGuard(): void {
     this.#cancelGuard();
     const killInMs = this.#holder.stopInMs(this.#now) - KILL_RESERVE_MS;
