@@ -1,5 +1,10 @@
 // Scenes in which clusters are created, lost and recovered (R11). Whatever happens, the hosts must
 // not stay split between two clusters.
+//
+// `recover` is the command with which an operator lets a minority continue as a new cluster, after
+// the majority is lost for good. Several scenes misuse it on purpose, since the "lost" hosts come
+// back. Those that set `world.brokenAssumption` tell the checkers that two clusters may hold the
+// same lock for a while.
 
 import type { Host } from '../world/host.ts';
 import { seedOf } from '../world/world.ts';
@@ -26,7 +31,8 @@ export const bootstrap: Scene = {
     if (random.chance(0.5)) replaceDisks(sim, random.between(1000, 20_000), [random.below(3)]);
     expectOneCluster(sim, 90_000);
 
-    // Lose fewer than half of the voters, so that the rest can carry on.
+    // Pick the hosts that lose their disks at 140 s. Before that, they may leave or be cut off.
+    // They are fewer than half of the voters, so that the others can carry on.
     const lost = range(0, 1 + random.below(Math.ceil(Math.min(7, sim.nodes) / 2) - 1));
     const outage = (['crash', 'leave', 'cut'] as const)[random.below(3)]!;
     if (outage === 'leave') {
@@ -70,6 +76,7 @@ export const recovering: Scene = {
     const site = range(0, 1 + random.below(Math.floor(sim.nodes / 2)));
     const others = range(site.length, sim.nodes);
     const isOff = random.chance(0.3);
+    // The other hosts are shut down cleanly, lose power, or keep running behind a partition.
     if (isOff && random.chance(0.5)) {
       for (const index of others) {
         switchOff(sim, CUT_MS + random.between(0, 3000), HEAL_MS, sim.host(index));
@@ -82,6 +89,7 @@ export const recovering: Scene = {
       sim.injectFault(CUT_MS, HEAL_MS, { kind: 'partition', side: site, otherSide: others });
     }
     recover(sim, CUT_MS + random.between(20_000, 30_000), sim.host(random.below(site.length)));
+    // After an even split, neither side has a majority, so an operator recovers the other one too.
     const isHalf = site.length * 2 === sim.nodes;
     if (isHalf && !isOff) {
       recover(sim, CUT_MS + random.between(20_000, 30_000), sim.host(site.length));
@@ -246,15 +254,19 @@ export const failoverDelayClusters: Scene = {
     recover(sim, 30_000, sim.host(recovered));
     switchOff(sim, 45_000, backMs, sim.host(recovered));
     sim.injectFault(70_000, 70_000, { kind: 'failover-delay', host: 1, ms: 40_000, forMs: null });
-    // The recovered host has a majority T_fail after it starts.
+    // A host is isolated just before the recovered host has a majority again, which takes T_fail
+    // (4.5 s) from its start.
     const isolate = (host: number): void =>
       sim.injectFault(backMs + 4000, sim.untilMs, {
         kind: 'partition',
         side: [host],
         otherSide: range(0, 4).filter((other) => other !== host),
       });
-    // Either the member is cut off, or it hears the recovered host but no voter. At most one voter
-    // stays connected, which is not a majority.
+    // The seed picks who is isolated. Hosts 1 and 2 are the old cluster's remaining voters.
+    //
+    // - The member alone.
+    // - The member and one voter. The voter that stays connected is not a majority.
+    // - Both voters. The member then hears the recovered host, but no voter of its own cluster.
     const away = [[member], [member, 2], [1, 2]][sim.seed % 3]!;
     for (const host of away) isolate(host);
     sim.expect(
@@ -309,6 +321,9 @@ function startIfDown(host: Host): void {
   if (host.process === null) host.start();
 }
 
+/**
+ * Kills the agents of these hosts at `atMs`, and restarts them with empty disks within a second.
+ */
 function replaceDisks(sim: Simulation, atMs: number, indices: readonly number[]): void {
   for (const index of indices) {
     const host = sim.host(index);
@@ -320,7 +335,7 @@ function replaceDisks(sim: Simulation, atMs: number, indices: readonly number[])
   }
 }
 
-/** A clean shutdown, as with `poweroff`. */
+/** Stops the host's agent cleanly at `fromMs`, as `poweroff` would, and starts it at `untilMs`. */
 function switchOff(sim: Simulation, fromMs: number, untilMs: number, host: Host): void {
   sim.at(fromMs, () => {
     host.heldDownCount += 1;
@@ -332,6 +347,10 @@ function switchOff(sim: Simulation, fromMs: number, untilMs: number, host: Host)
   });
 }
 
+/**
+ * Runs `recover` on the host at `atMs`, naming the voters that it can't reach as lost. The scene
+ * fails if the agent refuses.
+ */
 function recover(sim: Simulation, atMs: number, host: Host): void {
   sim.at(atMs, () => {
     // This side kept its majority, so there is nothing to recover.

@@ -1,9 +1,14 @@
-// Random faults in a small cluster, followed by a calm spell in which it has to settle.
+// A small cluster forms, suffers random faults, and then gets a period without faults in which its
+// member lists have to converge.
 
 import type { Scene } from './scene.ts';
 
+/** The time by which all hosts must have joined, and at which the faults may begin. */
 const JOINED_MS = 12_000;
-/** Long enough for the member lists to converge, and to check that they stay that way. */
+/**
+ * The length of the final period without faults. It is long enough for the member lists to
+ * converge, and to check that they stay that way.
+ */
 const CALM_MS = 30_000;
 
 export const chaos: Scene = {

@@ -1,12 +1,15 @@
 // Scenes in which a state directory is copied or restored, so that two processes may share one id
 // (R6). The danger is that one vote gets cast twice.
+//
+// The *original* is the host whose directory is copied. The *copy* is the agent that starts from
+// that directory on a spare machine. Host 0 is n1, host 1 is n2, and so on.
 
 import type { Host } from '../world/host.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, type Simulation } from './simulation.ts';
 
 const RECOVERY_MS = 12_000;
-/** The index of the machine that receives the copy. */
+/** The index of the spare machine that runs the copy, in a scene with three other hosts. */
 const COPY = 3;
 
 export const clonedState: Scene = {
@@ -44,7 +47,10 @@ export const clonedAtOnce: Scene = {
   },
 };
 
-/** Sets up three voters, and returns a spare machine on which a copy can start. */
+/**
+ * Starts a cluster with three voters, and returns a spare machine on which a copy can start. An
+ * agent that exits is not restarted.
+ */
 function bootstrappedWithSpare(sim: Simulation, name: string): Host {
   sim.bootstrapped(3);
   sim.world.isSupervised = false;
@@ -53,6 +59,10 @@ function bootstrappedWithSpare(sim: Simulation, name: string): Host {
   return spare;
 }
 
+/**
+ * Requires that either the original or the copy has exited by 60 s, and that the cluster then
+ * recovers.
+ */
 function expectOneToExit(sim: Simulation): void {
   sim.expect(60_000, 'one of the two has exited', () => {
     const runningCount = sim.world.hosts.filter(
@@ -63,7 +73,10 @@ function expectOneToExit(sim: Simulation): void {
   sim.recovered(60_000, RECOVERY_MS);
 }
 
-/** Starts an agent on `copy` from the original's disk. The original's commands don't come along. */
+/**
+ * Starts an agent on `copy` with the original's disk and settings. The workloads that run on the
+ * original are not copied.
+ */
 function startCopy(original: Host, copy: Host, disk = original.disk.durable): void {
   copy.disk.restore(disk!);
   original.isCopy = true;
@@ -86,7 +99,8 @@ export const copyAcknowledges: Scene = {
     sim.injectFault(10_000, 40_000, { kind: 'partition', side: [COPY], otherSide: [1, 2] });
     sim.injectFault(10_000, 40_000, { kind: 'partition', side: [0], otherSide: [2] });
     sim.at(11_000, () => startCopy(original, copy));
-    // An agent sends nothing before its first write, so only the later ones hang.
+    // Make the copy's disk writes hang, so that it can't vote. The first write has to succeed,
+    // because an agent sends nothing before it.
     let writeCount = 0;
     copy.disk.hold = () => ++writeCount > 1;
     sim.injectFault(19_000, 40_000, { kind: 'partition', side: [0], otherSide: [1] });
@@ -139,7 +153,8 @@ export const pausedOriginal: Scene = {
     const copy = bootstrappedWithSpare(sim, 'copy');
     const original = sim.host(2);
     const resumeMs = 27_000;
-    // R6 only holds the original back for T_fail, so the partition has to end before that.
+    // R6 only keeps the original from voting for T_fail after it resumes, so the partition has to
+    // end before that.
     const healMs = resumeMs + 3000;
     sim.injectFault(10_000, resumeMs, { kind: 'pause', host: original.index });
     sim.injectFault(10_000, healMs, { kind: 'partition', side: [0, COPY], otherSide: [1, 2] });
@@ -188,7 +203,8 @@ export const originalReturns: Scene = {
     sim.at(10_000, () => {
       const reconnect = sim.begin({ kind: 'partition', side: [2], otherSide: [1] });
       startCopy(original, copy);
-      // Nobody hears both at once, so only the cluster state can tell the original about its copy.
+      // Reconnect the original to n2 only when the copy has exited. Nobody then hears both at once,
+      // so only the cluster state can tell the original about its copy.
       sim.when(stopMs, () => copy.process === null, reconnect);
     });
     // From here on, n1's lease depends on the copy.
@@ -218,7 +234,8 @@ export const onlyVoterRestored: Scene = {
         voter.disk.restore(snapshot);
       });
     });
-    // Otherwise the voter would fetch the cluster state over TCP before it has anything to propose.
+    // Block TCP, or the voter would fetch the newer cluster state before it has anything to
+    // propose.
     sim.injectFault(20_000, 23_000, { kind: 'tcp-blocked', side: [0], otherSide: [1] });
     sim.at(21_000, () => voter.start());
     sim.recovered(23_000, RECOVERY_MS);

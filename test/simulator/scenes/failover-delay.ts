@@ -1,16 +1,21 @@
-// Tests the failover delay (R13) in two ways: by changing it at random during any other scene, and
-// by playing the worst case for each of its rules.
+// Tests the *failover delay* (R13), the time that an operator adds to every lease, and to the
+// voters' wait, to ride out network outages. To *withdraw* the delay is to set it back to zero.
+//
+// `withRandomFailoverDelay` changes the delay at random during any other scene, and
+// `failoverDelayWorstCase` plays the worst case for each of its rules.
 
 import type { LinkFault } from '../world/network.ts';
 import type { Scene } from './scene.ts';
 import { range, type Simulation } from './simulation.ts';
 
+/** The delays to draw from. Zero is listed twice, so that it is drawn more often. */
 const FAILOVER_DELAYS_MS = [0, 0, 1500, 6000, 20_000];
+/** The longest gap between two changes of the delay. Long scenes use a longer gap. */
 const EVERY_MS = 8000;
 
 /**
- * The same scene with random failover delays. Every invariant still applies, but of the scene's own
- * expectations, only the final recovery does.
+ * Returns a variant of the scene in which operators keep changing the failover delay at random.
+ * Every invariant still applies, but of the scene's own expectations, only the final recovery does.
  */
 export function withRandomFailoverDelay(scene: Scene): Scene {
   return {
@@ -18,7 +23,8 @@ export function withRandomFailoverDelay(scene: Scene): Scene {
     name: `${scene.name}+failover-delay`,
     play(sim) {
       const { world, untilMs } = sim;
-      // The label seeds this stream, so renaming it would change every known seed.
+      // The label seeds this random stream. Changing it would change the history of every seed,
+      // including those that are known to catch a mutant.
       const random = world.chance('patience');
       const longestMs = FAILOVER_DELAYS_MS[2 + random.below(3)]!;
       world.randomFailoverDelayMs = longestMs;
@@ -47,6 +53,7 @@ export function withRandomFailoverDelay(scene: Scene): Scene {
 const SET_MS = 8000;
 const CUT_MS = 12_000;
 const VOTERS = [0, 1, 2];
+/** The index of the host with the slowest clock. It has no vote. */
 const SLOW = 3;
 
 export const failoverDelayWorstCase: Scene = {
@@ -75,25 +82,27 @@ export const failoverDelayWorstCase: Scene = {
         cutOff();
         setFailoverDelay(sim, 20_000, 0);
       },
-      // It does hear, and stops its commands. Its gossip tells the voters that it knows, long after
-      // they last got one of its heartbeats.
+      // The slow host hears of the withdrawal, and stops its commands. Only its gossip gets
+      // through, so the voters learn that it knows long after they last got one of its heartbeats.
       () => {
         const onlyGossip: LinkFault = { from: [SLOW], to: VOTERS, loss: 1, spares: 'gossip' };
         sim.at(CUT_MS, () => world.links.add(onlyGossip));
         setFailoverDelay(sim, 20_000, 0);
-        // An idle leader looks for changes once a second, and by then the commands have ended.
+        // Keep the leader busy with lock requests. An idle leader only looks for changes once a
+        // second, and by then the slow host's commands would have ended.
         for (let atMs = 20_100; atMs < 21_000; atMs += 100) {
           sim.at(atMs, () => sim.host(0).requestLock({ lock: `busy-${atMs}` }));
         }
       },
-      // It confirms that it knows, and then its agent hangs, leaving only the commands' deadlines.
+      // The slow host confirms that it knows of the withdrawal, and then its agent hangs. Only
+      // their own deadlines can now stop its commands.
       () => {
         setFailoverDelay(sim, 20_000, 0);
         sim.when(20_000, knowsOfWithdrawal, () =>
           sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW).pause()),
         );
       },
-      // It hears about the delay, but the voters never find out that it did.
+      // The slow host hears about the delay, but the voters never find out that it did.
       () => sim.injectFault(SET_MS, sim.untilMs, { kind: 'one-way', from: [SLOW], to: VOTERS }),
       // A voter is paused, and has to vote again afterward.
       () => {

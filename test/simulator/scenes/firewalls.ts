@@ -3,6 +3,7 @@
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
 
+/** The time at which the firewall starts to let UDP through. */
 const OPENED_MS = 60_000;
 
 export const udpBlocked: Scene = {

@@ -1,8 +1,10 @@
-// Faults during a first start, all within assumption 3 (R11).
+// Scenes with faults during a *first start*, when hosts with empty disks create their cluster
+// (R11). All of them stay within assumption 3 of RULES.md. A *founder* is one of the new cluster's
+// first voters, and the *seeds* are the hosts that everybody is told to join.
 //
 // A cluster forms within a few milliseconds, so a fault at a random time would almost never hit the
 // moments that matter. Most faults here are therefore triggered by a founder's disk write: when it
-// enters a new cluster, makes its promise, accepts a value, or learns the first decision.
+// enters a new cluster, makes its Paxos promise, accepts a value, or learns the first decision.
 
 import { type DurableState, formatAddress, formationOf } from '../../../src/quorum/index.ts';
 import type { FaultAction } from '../world/faults.ts';
@@ -12,9 +14,14 @@ import type { Scene } from './scene.ts';
 import { nameOf, range, type Simulation } from './simulation.ts';
 
 const HEALED_MS = 45_000;
-/** A fault that begins later than this would hardly outlast a founder's patience. */
+/**
+ * No fault is triggered after this time. A later one would hardly last long enough for a founder to
+ * give up waiting for the others.
+ */
 const LAST_FAULT_MS = 30_000;
+/** The most faults that the founders' disk writes may trigger in one run. */
 const FAULTS_MAX = 6;
+/** A DNS name that resolves to the addresses of all the seeds. */
 const ALL_SEEDS = 'seeds.sim:7946';
 
 export const firstStart: Scene = {
@@ -26,7 +33,9 @@ export const firstStart: Scene = {
   nodesMin: 3,
   untilMs: HEALED_MS + 40_000,
   play(sim) {
-    // Hosts only meet through a seed, so it's most dangerous if each site has some of the seeds.
+    // Divide the hosts between two sites, which a partition may separate. Hosts only meet through a
+    // seed, so two clusters are most likely to form if each site has some of the seeds. The seeds
+    // are the first hosts, so we usually take every second host.
     const all = range(0, sim.nodes);
     const site = sim.random.chance(0.7)
       ? all.filter((index) => index % 2 === 1)
@@ -67,7 +76,7 @@ export const wipedSeeds: Scene = {
       const voters = sim.host(0).process!.node.clusterState!.voters.map(({ name }) => name);
       const isVoter = (index: number): boolean => voters.includes(nameOf(index));
       const others = (indices: number[]): number[] => indices.filter((index) => !isVoter(index));
-      // Only one of them is a voter, so the cluster keeps its majority.
+      // Only one of the wiped hosts is a voter, so the cluster keeps its majority.
       const wiped = [
         ...random.sample(seeds.filter(isVoter), 1),
         ...random.sample(others(seeds), 1),
@@ -84,14 +93,19 @@ export const wipedSeeds: Scene = {
 };
 
 /**
- * Adds and starts the hosts, with seeds in one of the forms that operators use. Those in `site` may
- * start before the rest. Returns the hosts that the others can form a cluster without.
+ * Adds and starts the hosts, with their seeds in one of the forms that operators use. The hosts in
+ * `site` may start before the others.
+ *
+ * Returns the *expendable* hosts: if any one of them dies for good, the others can still form a
+ * cluster.
  */
 function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[] {
   const { random, world, nodes } = sim;
   const pick = <Item>(...items: Item[]): Item => items[random.below(items.length)]!;
   world.maxVoters = pick(3, 3, 5, 7);
   const seeds = range(0, Math.min(nodes, pick(1, 2, 3, 3, 3, 5, 5, nodes)));
+  // The forms are: a DNS name for each seed, one name for all seeds, names that only resolve once
+  // their host has started, and names for addresses that the seeds don't advertise.
   const form = pick('names', 'one name', 'names of running hosts', 'second addresses');
   const nonVoter = nodes > 3 && seeds.length > 1 && random.chance(0.2) ? seeds.at(-1) : undefined;
   const names = seeds.map((index) => `seed-${index + 1}.sim:7946`);
@@ -125,11 +139,12 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
 
   const voters = range(0, nodes).filter((index) => index !== nonVoter);
   const votingSeeds = seeds.filter((index) => index !== nonVoter);
+  // A cluster needs three founders and more than half of the voting seeds (R11).
   if (voters.length === 3) return [];
   return voters.filter((index) => votingSeeds.length >= 3 || !seeds.includes(index));
 }
 
-/** Calls back whenever this host has written down a further step toward a new cluster. */
+/** Calls `callback` whenever the host has written a further step toward a new cluster to disk. */
 function onProgress(host: Host, callback: () => void): void {
   let last = '';
   host.disk.onWrite = (phase) => {
@@ -140,6 +155,10 @@ function onProgress(host: Host, callback: () => void): void {
   };
 }
 
+/**
+ * Returns a string that changes with each step that a founder takes toward a new cluster, or null
+ * if this disk doesn't belong to a voter.
+ */
 function progressOf({ id, clusterId, clusterState, acceptor }: DurableState): string | null {
   if (clusterId === null || clusterState === null) return null;
   if (!clusterState.voters.some((voter) => voter.id === id)) return null;
@@ -148,14 +167,18 @@ function progressOf({ id, clusterId, clusterState, acceptor }: DurableState): st
   return `${clusterId} ${acceptor?.promised != null} ${acceptor?.accepted != null}`;
 }
 
+/**
+ * Injects the random faults of the scene `first-start`. They all end by HEALED_AT_MS, except that
+ * one expendable host may stay dead.
+ */
 class Faults {
-  /** The founder that has died for good, if any. */
+  /** The index of the founder that has died for good, if any. */
   dead: number | null = null;
   readonly #sim: Simulation;
   readonly #expendable: readonly number[];
   readonly #all: readonly number[];
   #strikes = 0;
-  /** Heals the current split. A new one replaces it, so that hosts change sides. */
+  /** Heals the current partition. Each new partition replaces the last, so hosts change sides. */
   #healSplit = (): void => {};
 
   constructor(sim: Simulation, expendable: readonly number[]) {
@@ -165,11 +188,15 @@ class Faults {
     sim.at(HEALED_MS, () => this.#healSplit());
   }
 
-  /** May answer this founder's progress with a fault, at once or a few packets later. */
+  /**
+   * Draws whether the step that this founder has just taken triggers a fault. If so, a random fault
+   * begins within 2 ms, which is at once or a few packets later.
+   */
   strike(host: Host): void {
     const { random, world } = this.#sim;
     if (world.nowMs > LAST_FAULT_MS || this.#strikes >= FAULTS_MAX) return;
-    // Once a value is accepted, the cluster is about to form behind some founder's back.
+    // Faults are more likely once a value has been accepted, because the cluster may then form
+    // without some founder knowing it.
     const isDeciding = host.disk.durable!.acceptor?.accepted != null;
     if (!random.chance(isDeciding ? 0.4 : 0.15)) return;
     this.#strikes += 1;
@@ -195,6 +222,7 @@ class Faults {
     this.#inject({ kind: 'disk', host, health: 'slow' }, this.#drawEndMs());
   }
 
+  /** Separates `side` from all other hosts, and heals the partition of the previous call. */
   split(side: readonly number[]): void {
     this.#healSplit();
     const otherSide = this.#all.filter((index) => !side.includes(index));
@@ -202,8 +230,9 @@ class Faults {
   }
 
   /**
-   * For long enough that the host misses its fellow founders. Some of them may then become
-   * reachable by TCP only, so that it catches up through a snapshot, on a slow disk.
+   * Isolates the host for long enough that it finds its fellow founders missing. Usually it then
+   * gets only partial contact back: it reaches some hosts, by TCP only, and has a slow disk. That
+   * makes it catch up through a snapshot of the cluster state.
    */
   #isolate(host: number): void {
     const sim = this.#sim;
@@ -217,6 +246,7 @@ class Faults {
     sim.injectFault(endMs, HEALED_MS, { kind: 'disk', host, health: 'slow' });
   }
 
+  /** Cuts the host's power for a while. One expendable host may stay off for good. */
   #kill(host: number): void {
     const sim = this.#sim;
     const mayDie = this.dead === null && this.#expendable.includes(host);

@@ -1,5 +1,7 @@
-// Scenes that only gossip can get right. Members without a vote send their heartbeats to the voters
-// alone, and the cluster state knows nothing about values.
+// Scenes whose outcome depends on gossip alone. They check what members without a vote know about
+// each other, and how their *values*, such as tags, spread. Nothing else could carry that
+// information: such members send their heartbeats only to the voters, and the cluster state
+// contains no values.
 
 import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
@@ -9,7 +11,13 @@ const VOTERS = 3;
 const NODES = 7;
 const OTHERS = range(VOTERS, NODES);
 
-/** The change is announced only once, and that packet is lost, so only a later push reveals it. */
+/**
+ * Has the last host set a value while it is briefly cut off. Requires that every non-voter gets the
+ * value anyway, and that none of them is suspected.
+ *
+ * The change is announced only once, and that announcement is lost, so only a later round of gossip
+ * can reveal it.
+ */
 function setValueWhileCutOff(sim: Simulation): void {
   const owner = NODES - 1;
   sim.isolate(40_000, 40_300, owner);
@@ -58,9 +66,13 @@ export const gossipWithoutMajority: Scene = {
   },
 };
 
-/** Too many for one digest, and too many to probe one by one. */
+/**
+ * The number of hosts in the large scenes. They are too many to fit into one gossip digest, and too
+ * many to probe one by one.
+ */
 const FLEET = 80;
 
+/** Starts gossip-only hosts, which join through the first three. */
 function startFleet(sim: Simulation): void {
   const seeds = range(0, 3).map(nameOf).map(seedOf);
   sim.addHosts(() => ({ isGossipOnly: true, hasVoterRole: false, seeds }));

@@ -8,8 +8,13 @@ import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
 
 const CUT_MS = 2000;
-/** Time for a lease to end, a fence, a hold against clones, and a few relayed heartbeats. */
+/**
+ * How long the majority has to become quorate after the links fail. That is time for a lease to
+ * end, a fence, the wait before a voter without a session may vote (R6), and a few relayed
+ * heartbeats.
+ */
 const SETTLED_MS = 11_000;
+/** How long the majority then has to stay quorate. */
 const HELD_MS = 2000;
 /** A packet travels directly or through one relay. */
 const HOPS_MAX = 2;
@@ -40,11 +45,18 @@ export const graphs: Scene = {
   },
 };
 
+/**
+ * Returns a function that says whether packets from one host reach another. Each sender has `nodes
+ * - 1` consecutive bits of `graph`, one for each of the other hosts.
+ */
 function edgesOf(graph: number, nodes: number): (from: number, to: number) => boolean {
   return (from, to) => ((graph >>> (from * (nodes - 1) + (to > from ? to - 1 : to))) & 1) === 1;
 }
 
-/** Every set whose members all reach each other in HOPS_MAX hops within the set, largest first. */
+/**
+ * Returns every set of hosts whose members all reach each other in HOPS_MAX hops without leaving
+ * the set. The largest sets come first.
+ */
 function mutuallyReachable(
   nodes: number,
   hears: (from: number, to: number) => boolean,
@@ -59,6 +71,7 @@ function mutuallyReachable(
   return found.sort((a, b) => b.length - a.length);
 }
 
+/** Returns the `members` that `from` reaches in at most HOPS_MAX hops, including itself. */
 function reachableFrom(
   from: number,
   members: readonly number[],

@@ -1,5 +1,11 @@
-// Scenes that interrupt a Paxos decision at the worst possible moment, which random faults would
-// hit once in hundreds of seeds, if ever. Each targets one rule (see mutants.ts).
+// Scenes that interrupt a Paxos decision (R5) at the worst possible moment, which random faults
+// would hit once in hundreds of seeds, if ever. Each targets one rule (see ../mutants.ts).
+//
+// To find that moment, a scene polls the voters' disks with `sim.when` until they have promised or
+// accepted. If it just needs something to decide, it requests a lock or a key (`use-key`).
+//
+// A *muted* host can receive but not send, and a *deaf* host can send but not receive. Host 0 is
+// n1, host 1 is n2, and so on.
 
 import type { Ballot } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
@@ -8,11 +14,13 @@ import { range, type Simulation } from './simulation.ts';
 
 const BEGIN_MS = 15_000;
 const RECOVERY_MS = 15_000;
-/** Shorter than a lease. */
+/** How long a link is cut to interrupt a decision. It is shorter than a lease. */
 const CUT_MS = 1500;
-/** By this time, a voter that was deferring to the others has made its own proposal. */
+/**
+ * How soon a voter makes its own proposal, although it first gives the voters ahead of it a turn.
+ */
 const RIVAL_MS = 250;
-/** Longer than a round trip and a write on a healthy disk. */
+/** How long a slowed disk write takes: longer than a round trip plus a write on a healthy disk. */
 const SLOW_WRITE_MS = 50;
 
 export const offeredTwice: Scene = {
@@ -23,8 +31,9 @@ export const offeredTwice: Scene = {
   nodes: 5,
   untilMs: 50_000,
   play(sim) {
-    // The second ballot begins 3.2 base intervals after the first one got its promises. The
-    // proposer has to be heard again by then, but not so early that a rival learns of its request.
+    // The proposer's second ballot begins 3.2 base intervals after the first one got its promises.
+    // The proposer has to be heard again by then, but not so early that another voter learns of its
+    // request and proposes the change itself.
     const silentMs = 3.1 * sim.world.timings.baseIntervalMs;
     sim.bootstrapped(5);
     sim.at(BEGIN_MS, () => {
@@ -42,7 +51,8 @@ export const offeredTwice: Scene = {
       const isPromised = (): boolean =>
         others.filter((index) => sim.promised(index)?.id === proposer.identity.id).length >= 2;
 
-      // Its own promise would bind it to the first change, so that has to arrive last.
+      // Slow the proposer's disk, so that its own promise arrives last. That promise reports the
+      // first change as accepted, and would force the proposer to propose that change again.
       proposer.disk.hold = (makeDurable, report) => {
         sim.at(sim.world.nowMs + SLOW_WRITE_MS, () => {
           makeDurable();
@@ -50,7 +60,8 @@ export const offeredTwice: Scene = {
         });
         return true;
       };
-      // Voters get a request once per base interval, and prepare messages four times as often.
+      // A request is sent to the voters once per base interval (500 ms), and a prepare message four
+      // times as often. So after this outage, the voters get a prepare before they get the request.
       mute(700);
       sim.at(BEGIN_MS + 1, () => useKey(1));
       sim.when(BEGIN_MS + 1, isPromised, () => {
@@ -90,7 +101,7 @@ export const twoProposers: Scene = {
         });
       cut(leader, rival, CUT_MS);
       cut(rival, leader, CUT_MS);
-      // The rival's first proposal is lost, and it retries after the third voter has accepted the
+      // The rival's first proposal is lost, and it retries after `acceptor` has accepted the
       // leader's change.
       cut(rival, acceptor, RIVAL_MS);
       const request = (index: number, lock: string): void =>
@@ -144,10 +155,12 @@ export const changingEars: Scene = {
     sim.bootstrapped(3);
     sim.at(BEGIN_MS, () => {
       const healFirst = mute(0);
+      // When n1 hasn't heard n3 for over T_fail, n2 stops hearing n3 too.
       const fromMs = BEGIN_MS + 4700 + sim.random.between(0, 1000);
       sim.at(fromMs, () => {
         const healSecond = mute(1);
-        // Any longer, and the silence would end the lease.
+        // Let n1 hear n3 again once n1 has accepted the end of n3's session. We wait for 2.5 s at
+        // most, because n3's lease would run out if nobody heard it for longer.
         sim.when(
           fromMs,
           () => endsSession(sim, 0, 2) || sim.world.nowMs > fromMs + 2500,
@@ -177,7 +190,8 @@ export const endingAndDeaf: Scene = {
       sim.host(member).losePower();
     });
 
-    // Its session is being opened. As it never finds out, it won't give that session up either.
+    // Cuts the member off while the voters are opening its session. It never learns of that
+    // session, so it can't report it as over, and the voters have to end it as silent.
     const deafen = (): void => {
       sim.begin({ kind: 'one-way', from: voters, to: [member] });
       const unmute = sim.begin({ kind: 'one-way', from: [member], to: voters });
@@ -185,7 +199,8 @@ export const endingAndDeaf: Scene = {
       sim.when(sim.world.nowMs + sim.world.timings.leaseMs, havePromised, () => interrupt(unmute));
     };
 
-    // Only the proposer accepts the end. The other voter hears the member before it is asked.
+    // Lets only the proposer accept the end of the session. The other voter hears the member again
+    // before it is asked to accept.
     const interrupt = (unmute: () => void): void => {
       const { nowMs } = sim.world;
       const proposer = sim.promised(0)?.id === sim.host(0).identity.id ? 0 : 1;
@@ -334,7 +349,7 @@ export const alteredClusterState: Scene = {
   },
 };
 
-/** Whether this voter has accepted the end of this host's session. */
+/** Returns whether this voter has accepted a change that ends this host's session. */
 function endsSession(sim: Simulation, voter: number, host: number): boolean {
   return (
     sim.accepted(voter)?.change.ends.some(({ id }) => id === sim.host(host).identity.id) === true

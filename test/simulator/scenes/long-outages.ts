@@ -15,6 +15,7 @@ export const longPartition: Scene = {
   untilMs: CUT_MS + 25 * HOUR_MS + 120_000,
   profile: 'wan',
   play(sim) {
+    // `side` is the majority.
     const middle = (sim.nodes >> 1) + 1;
     const side = range(0, middle);
     const otherSide = range(middle, sim.nodes);
@@ -23,7 +24,8 @@ export const longPartition: Scene = {
     sim.joined(CUT_MS - 1);
     sim.injectFault(CUT_MS, healMs, { kind: 'partition', side, otherSide });
     sim.expectMemberState(CUT_MS + sim.verdictMs, side, otherSide, 'failed');
-    // The minority has to lose its lease first.
+    // The minority can't declare anybody failed, and only suspects the others. We allow it more
+    // time, because it has to lose its lease first.
     sim.expectMemberState(CUT_MS + 2 * sim.verdictMs, otherSide, side, 'suspect');
     sim.calm(healMs);
   },
@@ -31,6 +33,7 @@ export const longPartition: Scene = {
 
 const NODES_MIN = 3;
 const NODES_MAX = 15;
+/** The time by which all hosts must be quorate, and at which the packet loss begins. */
 const BOOTSTRAPPED_MS = 10_000;
 
 export const calmLoss: Scene = {

@@ -1,4 +1,6 @@
-// A running cluster takes a longer profile (R1): amid random faults, and in the worst cases.
+// Scenes in which a running cluster switches to a longer timing profile (R1), from `lan` to `wan`.
+// That lengthens every lease and every voter's wait, but the hosts learn of it at different times.
+// One scene makes the change amid random faults, and the other plays the worst cases.
 
 import { PROFILE_NAMES, PROFILES } from '../../../src/base/pure/timings.ts';
 import { isMajorityLost } from '../world/disk.ts';
@@ -8,7 +10,10 @@ import { nameOf, range } from './simulation.ts';
 const TO_WAN = { kind: 'profile', profile: 'wan' } as const;
 const CHANGE_MS = 11_000;
 const HEALED_MS = 36_000;
-/** What `random-faults` allows, in proportion to the longer lease. */
+/**
+ * The time allowed for recovery. It is three times that of `random-faults`, as a `wan` lease is
+ * three times as long.
+ */
 const RECOVERED_MS = 42_000;
 
 export const longerProfile: Scene = {
@@ -28,7 +33,8 @@ export const longerProfile: Scene = {
     for (const host of world.hosts) host.requestLock({ lock: 'web' }).act(random, HEALED_MS, names);
 
     const operator = random.below(nodes);
-    // The voters may change in the same version, as soon after their last change as lan allows.
+    // Sometimes change the voters along with the profile, so that both may land in one version.
+    // That change follows the previous one as soon as the T_reconfig of `lan` allows (R7).
     if (random.chance(0.5)) {
       const voter = nameOf(random.below(3));
       sim.command(CHANGE_MS - PROFILES.lan.reconfigDelayMs - 500, operator, {
@@ -43,7 +49,8 @@ export const longerProfile: Scene = {
       sim.command(atMs, random.below(nodes), { kind: 'profile', profile });
     }
 
-    // A decision takes milliseconds, so random faults alone would hardly ever interrupt it.
+    // Hit one or two hosts just as the change is decided. A decision takes milliseconds, so random
+    // faults alone would hardly ever interrupt it.
     for (const host of random.sample(range(0, nodes), 1 + random.below(2))) {
       const startMs = CHANGE_MS + random.between(-5, 40);
       const endMs = startMs + random.between(500, 20_000);
@@ -67,6 +74,7 @@ export const longerProfile: Scene = {
 };
 
 const VOTERS = [0, 1, 2];
+/** The index of the host with the slowest clock. It has no vote. */
 const SLOW = 3;
 
 export const longerProfileWorstCase: Scene = {
@@ -83,14 +91,15 @@ export const longerProfileWorstCase: Scene = {
     sim.bootstrapped(3, (index) => ({ hasVoterRole: index !== SLOW }));
     sim.command(CHANGE_MS, 0, TO_WAN);
     const variants = [
-      // It hears of the change, which lengthens a lease that the voters granted before it.
+      // The slow host is no longer heard, but it learns of the change. That lengthens a lease that
+      // the voters granted under the old profile.
       () => sim.injectFault(CHANGE_MS, sim.untilMs, { kind: 'one-way', from: [SLOW], to: VOTERS }),
-      // It has the longer lease, and an operator tries to go back.
+      // The slow host is cut off with the longer lease, and an operator tries to go back to `lan`.
       () => {
         sim.isolate(CHANGE_MS + 2000, sim.untilMs, SLOW);
         sim.command(CHANGE_MS + 2500, 0, { kind: 'profile', profile: 'lan' });
       },
-      // It never hears of the change.
+      // The slow host never hears of the change.
       () => sim.isolate(CHANGE_MS - 100, sim.untilMs, SLOW),
     ];
     variants[sim.seed % variants.length]!();

@@ -1,4 +1,5 @@
-// The basic scenes, with one event each: hosts join, or one of them crashes, moves or leaves.
+// The simplest scenes, with one event each: hosts join, or one of them crashes, moves or leaves.
+// scene.ts explains what a scene is, and simulation.ts has the methods of `sim`.
 
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';

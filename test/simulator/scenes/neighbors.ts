@@ -1,5 +1,10 @@
-// Two clusters share a key, and know nothing of each other until one reuses the address of a dead
-// host of the other (R11). This is prometheus/alertmanager#2250.
+// Two clusters share a key, and know nothing of each other until one of them reuses the address of
+// a dead host of the other (R11). The same accident merged two clusters in
+// prometheus/alertmanager#2250.
+//
+// The *heir* is the host that gets the dead host's address. When the clusters meet, the newer one
+// stops its work. If it is *young* (under ten minutes old), its hosts then join the older one. If
+// it is *established*, it *stands down*: it keeps its state, but runs nothing.
 
 import { ESTABLISHED_MS, PROFILES } from '../../../src/quorum/index.ts';
 import type { FaultAction } from '../world/faults.ts';
@@ -8,16 +13,25 @@ import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, range, type Simulation } from './simulation.ts';
 
-/** The seed picks one. */
+/**
+ * The variants of the scene, of which the run's seed picks one. In `both-young` and `one-young`,
+ * both clusters or only the second are young. In the others, both are established:
+ *
+ * - `established`: all hosts also lose power after the clusters have met.
+ * - `namesakes`: both clusters use the same host names.
+ * - `other-name`: the clusters have different names, so they must ignore each other.
+ */
 const VARIANTS = ['both-young', 'one-young', 'established', 'namesakes', 'other-name'] as const;
 type Variant = (typeof VARIANTS)[number];
 
+/** The number of voters in each cluster. They are its first hosts. */
 const VOTERS = 3;
 const REUSE_MS = 5000;
 const MEET_MS = 12_000;
 /**
- * The checker counts from when the network heals, but nobody calls a dead member's address until it
- * is overdue. So with a longer profile, the clusters stay apart for longer.
+ * The time at which the clusters meet if they switch to the `wan` profile. The checker of I11
+ * counts from when the network heals, but nobody calls a dead member's address until that member is
+ * overdue. That takes longer with `wan`, so we keep the clusters apart for longer.
  */
 const MEET_WAN_MS = REUSE_MS + PROFILES.wan.failMs + 2000;
 const HEALED_MS = 33_000;
@@ -35,7 +49,7 @@ export const neighbors: Scene = {
     const { random, world } = sim;
     const variant = VARIANTS[sim.seed % VARIANTS.length]!;
     world.brokenAssumption = 'one-key-one-cluster';
-    // Each has at least one member besides its voters.
+    // Pick the size of the first cluster. Each cluster has at least one member besides its voters.
     const size = [VOTERS + 1, sim.nodes >> 1, sim.nodes - VOTERS - 1][random.below(3)]!;
     const [one, other] = [range(0, size), range(size, sim.nodes)];
     createClusters(sim, one, other, variant);
@@ -55,14 +69,15 @@ export const neighbors: Scene = {
         sim.injectFault(atMs + random.between(0, 3000), atMs + 7000, apart);
       }
     }
-    // Without the heir, the clusters would have no way to find each other.
+    // Spare the heir, because without it the clusters would have no way to find each other.
     const fallible = living.filter((index) => index !== heir[VOTERS]);
     for (let left = random.below(6); left > 0; left--) {
       const startMs = random.between(meetMs, HEALED_MS);
       sim.injectFault(startMs, random.between(startMs, HEALED_MS), drawFault(sim, fallible));
     }
     if (variant === 'established') {
-      // Both lose power, and come back without contact. The one that stood down must remember it.
+      // Both clusters lose power, and come back without contact to each other. The one that stood
+      // down must remember that it did.
       for (const host of living) {
         sim.injectFault(OUTAGE_MS, OUTAGE_MS + 500, { kind: 'power-loss', host });
       }
@@ -72,6 +87,7 @@ export const neighbors: Scene = {
   },
 };
 
+/** Adds the hosts of both clusters, with disks that already hold their cluster's state. */
 function createClusters(sim: Simulation, one: number[], other: number[], variant: Variant): void {
   sim.addHosts((index) => {
     const own = one.includes(index) ? one : other;
@@ -82,8 +98,10 @@ function createClusters(sim: Simulation, one: number[], other: number[], variant
   });
   for (const own of [one, other]) {
     const hosts = own.map((index) => sim.host(index));
-    // The checker counts from when the network heals. Until a failover delay is over, only gossip
-    // would try a dead member's address, at random, whereas a seed is called every two seconds.
+    // With a random failover delay, we add the address of each cluster's first non-voter to its
+    // seeds, which are called every two seconds. Otherwise only gossip would try the dead member's
+    // address until the delay is over, at random. That would be too slow for the checker of I11,
+    // which counts from when the network heals.
     for (const host of sim.world.randomFailoverDelayMs > 0 ? hosts : []) {
       host.launch = { ...host.launch, seeds: [...host.launch.seeds, hosts[VOTERS]!.address] };
     }
@@ -99,8 +117,9 @@ function createClusters(sim: Simulation, one: number[], other: number[], variant
 }
 
 /**
- * Both clusters change. An agent that waits for another cluster's work to stop goes by its own
- * profile, so with a shorter one, it may start a second copy too early.
+ * Has each of these hosts switch its cluster to the `wan` profile. Both clusters must switch,
+ * because an agent that waits for another cluster's work to stop goes by its own profile. With a
+ * shorter profile, it might start a second copy of that work too early.
  */
 function changeToWan(sim: Simulation, hosts: readonly number[]): void {
   for (const host of hosts) {
@@ -109,9 +128,14 @@ function changeToWan(sim: Simulation, hosts: readonly number[]): void {
   sim.extraMs = PROFILES.wan.failMs;
 }
 
+/**
+ * Requires each living host to end up in the right cluster, and to be quorate unless that cluster
+ * has to stand down.
+ */
 function expectOutcome(sim: Simulation, living: readonly number[], variant: Variant): void {
   const clusterOf = (index: number) => sim.host(index).disk.durable?.clusterId;
   const before = range(0, sim.nodes).map(clusterOf);
+  // Cluster ids sort by age, but a young cluster is always newer than an established one.
   const older = variant === 'one-young' ? before[0] : before.toSorted()[0];
   for (const index of living) {
     const cluster = variant === 'both-young' || variant === 'one-young' ? older : before[index];
@@ -124,6 +148,7 @@ function expectOutcome(sim: Simulation, living: readonly number[], variant: Vari
   }
 }
 
+/** Switches `dead` off for good at ADDRESS_REUSED_AT_MS, and restarts `heir` at its address. */
 function reuseAddress(sim: Simulation, dead: Host, heir: Host): void {
   sim.command(REUSE_MS - 2000, heir.index, { kind: 'stop' });
   sim.at(REUSE_MS, () => {

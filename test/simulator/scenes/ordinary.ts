@@ -13,11 +13,15 @@ import type { Scene } from './scene.ts';
 import { range, type Simulation } from './simulation.ts';
 
 const READY_MS = 4000;
+/** The length of the final period without faults. */
 const CALM_MS = 22_000;
 const RECOVERED_MS = 20_000;
 /** How long a shutdown waits for the agent before it kills it. */
 const SHUTDOWN_MS = 1500;
-/** It takes three hosts with empty disks to create a cluster (assumption 3). */
+/**
+ * The most hosts that may lose their disks in one run. Three hosts with empty disks could create a
+ * second cluster (assumption 3).
+ */
 const NEW_DISKS_MAX = 2;
 
 export const ordinary: Scene = {
@@ -37,7 +41,8 @@ export const ordinary: Scene = {
     for (const host of world.hosts) host.requestLock({ lock: 'web' }).act(random, healedMs, names);
 
     const script = new Script(sim, healedMs);
-    // Cubing gives bursts of events with a few longer breaks between them.
+    // Cubing the random number makes most gaps short, so events come in bursts with a few longer
+    // breaks between them.
     for (
       let atMs = READY_MS;
       atMs < healedMs - SHUTDOWN_MS;
@@ -74,6 +79,7 @@ class Script {
     this.#healedMs = healedMs;
   }
 
+  /** Schedules one random event, which hits one host or a random group of hosts. */
   addEvent(atMs: number): void {
     const { random, nodes } = this.#sim;
     const host = random.below(nodes);
@@ -99,7 +105,10 @@ class Script {
     }
   }
 
-  /** Operators stop and start another service, so that there are answers to check (I12). */
+  /**
+   * Has an operator stop or start the lock `db`, which nobody holds. This gives the checker of I12
+   * answers to compare with what the cluster has really decided.
+   */
   addEntry(atMs: number): void {
     const { random, nodes } = this.#sim;
     const entry = {
@@ -111,7 +120,10 @@ class Script {
     this.#sim.command(atMs, random.below(nodes), { kind: 'entry', entry });
   }
 
-  /** The hosts go down together and return one by one, some with a new address or name. */
+  /**
+   * Takes the hosts down together, and brings them back one by one, some with a new address or
+   * name.
+   */
   #restart(atMs: number, hosts: readonly number[]): void {
     const { random } = this.#sim;
     const outage = (['stop', 'crash', 'power-loss'] as const)[random.below(3)]!;
@@ -160,6 +172,7 @@ class Script {
     });
   }
 
+  /** Has the host leave, or has an operator on it add or remove a voter, or forget a member. */
   #changeVoters(atMs: number, host: number): void {
     const { random, nodes } = this.#sim;
     const request = (['remove', 'remove', 'add', 'forget', 'leave'] as const)[random.below(5)]!;
@@ -179,7 +192,10 @@ class Script {
     this.#sim.injectFault(atMs, this.#drawEnd(atMs), action);
   }
 
-  /** Most faults are over within T_fail, and some last several times as long. */
+  /**
+   * Returns a random end for a fault that begins at `startMs`. Most faults are over within T_fail,
+   * and some last several times as long.
+   */
   #drawEnd(startMs: number): number {
     return Math.min(this.#healedMs, startMs + 100 + 16_000 * this.#sim.random.unit() ** 3);
   }

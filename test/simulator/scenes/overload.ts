@@ -1,5 +1,6 @@
-// Hosts that are short of CPU suffer a fault that hits many of them at once. They stay slow after
-// it has ended, so a cluster whose own retries keep it busy never becomes whole again (L6).
+// Hosts that are short of CPU suffer a fault that hits many of them at once. The hosts stay slow
+// after the fault has ended, so if their retries kept each other busy, the cluster would never
+// recover. The scene checks that it does recover (L6), which is what the budget of R14 is for.
 
 import type { FaultAction } from '../world/faults.ts';
 import { seedOf } from '../world/world.ts';
@@ -10,8 +11,12 @@ const SLOW_FROM_MS = 4000;
 const FAULTS_FROM_MS = 6000;
 const HEALED_MS = 16_000;
 const WHOLE_WITHIN_MS = 15_000;
-/** The share of its CPU that a voter needs when all is calm. */
+/**
+ * The range for the share of its CPU that a voter needs when there are no faults. L6 covers up to a
+ * third.
+ */
 const CALM_LOAD = { min: 0.1, max: 1 / 3 };
+/** About how many small datagrams fit into a socket's receive buffer (../world/event-loop.ts). */
 const FULL_SOCKET_DATAGRAMS = 380;
 
 export const overload: Scene = {
@@ -25,6 +30,7 @@ export const overload: Scene = {
   play(sim) {
     const { nodes, random, world } = sim;
     const voters = 3 + 2 * random.below(3);
+    // Only this many hosts are in the cluster from the start. Any others join it at `joinMs`.
     const oldCount = random.chance(0.5) ? nodes : Math.max(voters, Math.floor(nodes / 2));
     world.maxVoters = voters;
     sim.addHosts(() => ({ seeds: range(0, 3).map(nameOf).map(seedOf) }));
@@ -46,13 +52,18 @@ export const overload: Scene = {
       const endMs = left === 1 ? HEALED_MS : random.between(startMs, HEALED_MS);
       for (const action of drawMassFault(sim, oldCount)) sim.injectFault(startMs, endMs, action);
     }
-    // A voter has to read and answer whatever is in its socket before it sees anything current.
+    // Allow extra time for a voter to read and answer the backlog in its socket, because it sees no
+    // current packet until then.
     const drainMs = (2 * FULL_SOCKET_DATAGRAMS * datagramMs) / (1 - CALM_LOAD.max);
     sim.extraMs = drainMs;
     sim.whole(HEALED_MS, WHOLE_WITHIN_MS + drainMs, sim.untilMs + drainMs);
   },
 };
 
+/**
+ * Returns the actions of one random fault that hits many hosts: a partition, heavy packet loss, a
+ * power failure, a pause, or a total network outage.
+ */
 function drawMassFault({ nodes, random }: Simulation, oldCount: number): FaultAction[] {
   const all = range(0, nodes);
   const some = random.sample(range(0, oldCount), 1 + random.below(oldCount - 1));

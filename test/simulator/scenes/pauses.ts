@@ -1,4 +1,6 @@
-// Scenes in which hosts go quiet without dying: they are muted, suspended or paused.
+// Scenes in which hosts go quiet without dying. A *muted* host keeps running, but all that it sends
+// is lost. On a *paused* host, the agent is stopped as by SIGSTOP, while its commands run on. On a
+// *suspended* host, the whole machine sleeps.
 
 import type { Scene } from './scene.ts';
 import { range, type Simulation } from './simulation.ts';
@@ -8,6 +10,10 @@ const HEAL_MS = 40_000;
 const RECOVERY_MS = 12_000;
 const MINUTE_MS = 60_000;
 
+/**
+ * Returns how soon a host that is cut off must be fenced (L3): T_lease plus T_lag on the slowest
+ * clock, with a small margin.
+ */
 function leaseOverMs(sim: Simulation): number {
   const { leaseMs, lagMs } = sim.world.timings;
   return (leaseMs + lagMs) / 0.99 + 20;
@@ -62,6 +68,7 @@ export const asleep: Scene = {
       }
       sim.forbid('fenced', 'member-failed', 'voter-added');
     });
+    // Allow no time for recovery, because the jump must not disturb anything.
     sim.recovered(100_000, 0);
   },
 };
@@ -78,6 +85,7 @@ export const woken: Scene = {
     const host = sim.host(2);
     for (let ms = CUT_MS; ms < 100_000; ms += 9000) {
       sim.at(ms + sim.random.between(0, 1000), () => {
+        // Suspend the host right after its next packet, for a little longer than a lease.
         sim.world.links.onSent = (from) => {
           if (from !== host.index) return;
           sim.world.links.onSent = null;
@@ -107,7 +115,8 @@ export const pausedVoters: Scene = {
     for (const host of sim.others(member)) {
       sim.injectFault(CUT_MS, resumeMs, { kind: 'pause', host });
     }
-    // Otherwise its heartbeats would queue up in the socket buffers and be read first.
+    // Isolate the member during the pause too. Otherwise its heartbeats would queue up in the
+    // voters' socket buffers, and be read as soon as the voters resume.
     sim.isolate(CUT_MS, resumeMs + 1800, member);
     sim.forbid('member-failed');
     sim.recovered(resumeMs + 1800, RECOVERY_MS);

@@ -1,8 +1,11 @@
-// Programs that hold locks with the library, and are busy, blocked or hung (R4).
+// A scene with programs that hold locks through the library, and that are busy, blocked or hung
+// (R4). A *burst* is a stretch of computing during which a program's event loop doesn't run. A
+// *guard* is the process that kills a program when its lease ends (`overrun: 'kill'`).
 //
-// The checkers see to it that no two of them work at once while they keep to assumption 1. A
-// program without a guard that blocks for longer is promised less: it learns of a loss before its
-// callback gets another turn.
+// The checkers verify that no two programs work under one lock at once, as long as they keep to
+// assumption 1 of RULES.md. A program without a guard breaks that assumption if it blocks for too
+// long. For such a program, we only check that it learns of a lost lock before its callback gets
+// another turn.
 
 import { drawFaults } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';
@@ -13,8 +16,9 @@ import type { Simulation } from './simulation.ts';
 const READY_MS = 4000;
 const HEALED_MS = 28_000;
 const RECOVERED_MS = 14_000;
-/** Each lock has to be put to use within this time before the end. */
+/** Some program has to work under each lock within this time before the end of the scene. */
 const IN_USE_MS = 8000;
+/** The burst lengths to draw from. Without a guard, assumption 1 allows 600 ms at most. */
 const BURSTS_MS = [0, 100, 300, 600, 600, 600, 2000, 2000];
 
 export const programs: Scene = {
@@ -29,6 +33,7 @@ export const programs: Scene = {
     const { random, world } = sim;
     sim.bootstrapped(Math.min(5, sim.nodes));
     world.links.capture(256, 5);
+    // Programs take turns with the lock `shared`, but never release `kept` of their own accord.
     const [shared, kept] = [new WatchedLock(sim, 'shared'), new WatchedLock(sim, 'kept')];
     for (const host of world.hosts) {
       disturb(sim, shared.addProgram(host, random.between(500, 2500)));
@@ -37,11 +42,13 @@ export const programs: Scene = {
     }
 
     const faults = drawFaults(random, sim.nodes, { fromMs: READY_MS, toMs: HEALED_MS });
-    // A guard sleeps along with its machine, and a burst resumes with it (assumption 1).
+    // Leave out suspends, which break assumption 1: the guard sleeps along with its machine, and a
+    // program resumes its burst as soon as the machine wakes.
     for (const { startMs, endMs, action } of faults.filter((f) => f.action.kind !== 'suspend')) {
       sim.injectFault(startMs, endMs, action);
     }
-    // Nobody else can tell a program that its agent has died or hung.
+    // Crash or pause the agent on the host that last worked under `kept`. Nobody can tell the
+    // program about that, so it has to notice by itself.
     const startMs = random.between(READY_MS, HEALED_MS - 10_000);
     const kind = random.chance(0.5) ? 'crash' : 'pause';
     sim.at(startMs, () =>
@@ -73,6 +80,11 @@ class WatchedLock {
     return this.#sim.world.nowMs - this.#workedAtMs <= IN_USE_MS;
   }
 
+  /**
+   * Starts a program that works for `workMs` each time it gets the lock. The scene fails if the
+   * program works on after a newer holder has begun, or loses the lock after the cluster has
+   * recovered.
+   */
   addProgram(host: Host, workMs: number): Program {
     const { random, world } = this.#sim;
     const fail = (problem: string): void => world.fail('expectation', host.name, problem);
@@ -95,7 +107,10 @@ class WatchedLock {
   }
 }
 
-/** Blocks the program now and then. If it hangs for good, an operator kills it in the end. */
+/**
+ * Blocks the program at up to three random times, and sometimes hangs it for good. An operator
+ * kills a hung program when the faults end.
+ */
 function disturb(sim: Simulation, program: Program): void {
   const { random } = sim;
   for (let count = random.below(4); count > 0; count--) {

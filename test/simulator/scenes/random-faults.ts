@@ -7,7 +7,7 @@ import type { Scene } from './scene.ts';
 import { nameOf, range } from './simulation.ts';
 
 const QUIET_MS = 2000;
-/** The fault-free time at the end, in which the members have to converge. */
+/** The length of the final period without faults, in which the members have to converge. */
 const CALM_MS = 16_000;
 const RECOVERED_MS = 14_000;
 
@@ -31,7 +31,7 @@ export const randomFaults: Scene = {
     );
     world.links.capture(256, 7);
     const healedMs = Math.max(QUIET_MS + 1000, sim.untilMs - CALM_MS);
-    // The last host only starts if a `join` fault happens to be drawn.
+    // The last host stays off for now, so that a `join` fault has a new host to start.
     for (const index of range(0, voters + others)) {
       sim.at(random.unit() * 500, () => sim.host(index).start());
     }

@@ -1,5 +1,12 @@
-// Random faults that are triggered by the protocol's own progress. With purely random timing, such
-// a history would turn up once in thousands of seeds, if ever.
+// A scene whose random faults are triggered by the protocol's own progress. With purely random
+// timing, such a history would turn up once in thousands of seeds, if ever.
+//
+// The last host restarts, and then each of these steps schedules the next:
+//
+// 1. `deafen`: the host stops receiving, so it doesn't learn of the session that it asks for.
+// 2. `holdPackets`: the network holds back the host's packets, so the voters set out to end that
+//    session as silent.
+// 3. `interruptDecision`: only some voters accept the end, and then the held packets arrive.
 
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
@@ -24,7 +31,7 @@ export const unknownSession: Scene = {
 
     const cutOff = (): void => {
       const heal = sim.begin({ kind: 'one-way', from: voters, to: [host] });
-      // By then, the host has asked for a session.
+      // Within 200 ms, the host has asked for a session.
       sim.at(world.nowMs + 200, () => mute(heal));
     };
 

@@ -1,4 +1,6 @@
-// Scenes in which the set of voters changes, often at a bad time.
+// Scenes in which the set of voters changes (R7), often at a bad time. Each change adds or removes
+// one voter, and begins a new *epoch*. Even without an operator, three voters become five if two
+// more hosts may vote.
 
 import type { Scene } from './scene.ts';
 import { nameOf } from './simulation.ts';
