@@ -1,5 +1,18 @@
-// The entry point of `npm run sim`: plays scenes, hunts mutants, explores schedules, or runs the
-// whole suite. Long jobs are handed to worker threads (workers.ts).
+// The entry point of `npm run sim`, and the place to start reading the simulator.
+//
+// The simulator runs the real protocol code on simulated hosts with a virtual clock (world/).
+// Meanwhile, *checkers* watch for violations of the invariants in src/quorum/RULES.md (checkers/).
+// All randomness comes from a seed, so every run can be replayed. There are three ways to drive it:
+//
+// - A *scene* schedules its faults and expectations in advance, and the seed fills in the details
+//   (scenes/, run.ts).
+// - A *story* is a short race between a few actions. We play it under many *schedules*, which vary
+//   what arrives first, what is lost and which host crashes (explore/).
+// - A *script* is an ordinary test that controls a cluster step by step (script/). Scripts run
+//   under vitest rather than from here.
+//
+// To test the checkers themselves, we play *mutants*: copies of the protocol with one rule removed
+// (mutants.ts, hunt.ts). Long jobs run in worker threads (workers.ts).
 
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
@@ -71,6 +84,7 @@ const OPTIONS = {
 };
 
 const PAGE = join('dist', 'simulator.html');
+/** How many seeds of each randomized scene the suite plays by default. */
 const SUITE_RUNS = 12;
 const RUNS_MAX = 100_000_000;
 const NODES_MAX = 16_384;
@@ -99,6 +113,7 @@ type Flags = {
     : string;
 };
 
+/** Does what the flags ask for, and returns whether it succeeded. */
 async function play(given: Flags, workers: Workers): Promise<boolean> {
   const seed = integerFlag('seed', given.seed ?? '1', 0, 4_294_967_295);
   const nodes = given.nodes === undefined ? null : integerFlag('nodes', given.nodes, 1, NODES_MAX);
@@ -146,6 +161,7 @@ async function play(given: Flags, workers: Workers): Promise<boolean> {
     : playMany(settings, runs, workers);
 }
 
+/** Handles `--explore` for a comma-separated list of stories, and returns whether all passed. */
 async function exploreStories(
   stories: string,
   seed: number,
@@ -176,6 +192,7 @@ async function exploreStories(
   return results.every((isOk) => isOk);
 }
 
+/** Plays one schedule of a story, prints what happens, and returns whether every invariant held. */
 function playStory(name: string, seed: number, text: string): boolean {
   const schedule = readSchedule(text);
   if (schedule === null) {
@@ -191,6 +208,7 @@ function playStory(name: string, seed: number, text: string): boolean {
   );
 }
 
+/** Splits a flag's value into names, and throws a usage error if one isn't among the choices. */
 function chooseNames(
   flag: string,
   given: string,
@@ -223,6 +241,7 @@ async function playMany(settings: Settings, runs: number, workers: Workers): Pro
   return printVerdict(sum.problem);
 }
 
+/** Prints the description of a violation, or says that there was none and returns true. */
 function printVerdict(problem: readonly string[]): boolean {
   for (const line of problem) print(line);
   if (problem.length === 0) print('every invariant held');

@@ -1,35 +1,44 @@
-// Measures how a cluster that is short of CPU comes through a network outage. The tests and the
-// benchmark share this.
+// Measures how a cluster that is short of CPU comes through an outage (R14, L6). Both
+// tests/overload.test.ts and scripts/bench/overload.ts use this.
+//
+// The cluster is *healthy* when every host has a lease and lists all hosts as alive.
 
 import { range, Simulation } from './scenes/simulation.ts';
 import { seedOf, World } from './world/world.ts';
 
 export interface Outage {
   readonly hosts: number;
-  /** Default: 7. */
+  /** How many of the hosts vote. The default is 7. */
   readonly voters?: number;
-  /** The CPU time to send or handle a datagram. A whole core needs about 0.2 ms. */
+  /**
+   * The CPU time to send or handle a datagram. With a core to itself, a host needs about 0.2 ms.
+   */
   readonly datagramMs: number;
   readonly outageMs: number;
-  /** All hosts lose their power instead of their network. */
+  /** If true, all hosts lose their power instead of their network. */
   readonly isPowerLoss?: boolean;
   readonly seed: number;
 }
 
 export interface OutageFigures {
+  /** How many hosts fenced themselves at least once. */
   readonly fencedCount: number;
-  /** From the end of the outage until every host has its lease and a correct list, or infinity. */
+  /**
+   * The time from the end of the outage until the cluster is healthy, or Infinity if we gave up.
+   */
   readonly wholeMs: number;
-  /** The datagrams that reach a voter in its worst second, as a multiple of a calm one. */
+  /** The most datagrams that one voter received in one second, as a multiple of the normal rate. */
   readonly peakRatio: number;
 }
 
+/** How long we let the cluster settle, and also how long we then measure its normal traffic. */
 const CALM_MS = 3000;
 const GIVE_UP_MS = 30_000;
-/** The cluster has to stay whole for longer than a lease. */
+/** How long the cluster has to stay healthy to count. This is a little longer than a lease. */
 const STABLE_MS = 3250;
 const POLL_MS = 250;
 
+/** Starts a cluster, slows down its CPUs, puts it through the outage, and measures its recovery. */
 export function measureOutage(outage: Outage): OutageFigures {
   const { hosts, voters = 7, datagramMs, outageMs, seed } = outage;
   const world = new World({ seed, profile: 'lan', hasWorkloads: false, rules: 'few' });
@@ -42,7 +51,7 @@ export function measureOutage(outage: Outage): OutageFigures {
   sim.bootstrapped(voters, () => ({ seeds: ['n1', 'n2', 'n3'].map(seedOf) }));
   timeUntilWhole(world, 0);
   for (const host of world.hosts) host.datagramMs = datagramMs;
-  // The random part decides how much of a lease is left when the network goes.
+  // The random extra time varies how much of each lease is left when the outage begins.
   world.run(world.nowMs + CALM_MS + sim.random.between(0, 1000));
 
   const arrivalsMs = range(0, voters).map((): number[] => []);
@@ -62,6 +71,10 @@ export function measureOutage(outage: Outage): OutageFigures {
   return { fencedCount: fenced.size, wholeMs, peakRatio: peakRate / calmRate };
 }
 
+/**
+ * Runs the world until the cluster has been healthy for `stableMs`. Returns how long it took until
+ * that period began, or Infinity if that is more than GIVE_UP_MS.
+ */
 function timeUntilWhole(world: World, stableMs: number): number {
   const fromMs = world.nowMs;
   let wholeMs = 0;
@@ -81,7 +94,7 @@ function isWhole({ hosts }: World): boolean {
   );
 }
 
-/** The most arrivals in one of the consecutive seconds from `fromMs` on. */
+/** Sorts the times into one-second buckets aligned with `fromMs`, and returns the largest count. */
 function busiestSecond(timesMs: readonly number[], fromMs: number): number {
   const counts = new Map<number, number>();
   for (const atMs of timesMs) {

@@ -1,7 +1,10 @@
-// Measures the round trip that each profile suits, for the table in partitions.md.
+// Measures how slow a network each timing profile is suited to, for the table in
+// src/manual/partitions.md.
 //
-// A cluster keeps its leases on a much slower network than it is useful on. So a round trip only
-// counts as suitable if it causes no false alarm, and failover isn't much slower than on a LAN.
+// A cluster keeps its leases even on a network that is much too slow for it to be useful. So we ask
+// for more: a round-trip time only *suits* a profile if it causes no false alarm, and failover
+// isn't much slower than on a LAN. A *false alarm* is a suspicion, a fence or a stopped command
+// while all hosts are up.
 
 import { assert } from '../../src/base/pure/assert.ts';
 import { pauseLimitMs, type Timings } from '../../src/base/pure/timings.ts';
@@ -10,15 +13,22 @@ import { range, Simulation } from './scenes/simulation.ts';
 import { World } from './world/world.ts';
 
 const HOSTS = 3;
-/** With `local`, 200 ms misses the limit by only 4 %, which fewer trials can't tell from chance. */
+/**
+ * How many failovers we measure for each round-trip time. With the profile `local`, a round trip of
+ * 200 ms exceeds SLOWDOWN_MAX by only 4 %, and fewer trials can't tell that from chance.
+ */
 const TRIALS = 31;
 const LAN_ROUND_TRIP_MS = 1;
 const LOSS = 0.01;
-/** Each packet's delay is up to this far from the mean. */
+/** Each packet's delay differs from the mean by up to this fraction. */
 const JITTER = 0.2;
+/** A failover may take this many times as long as on a LAN. */
 const SLOWDOWN_MAX = 1.4;
 
-/** Starts with a round trip that leaves no time to renew a lease, and halves it until it suits. */
+/**
+ * Returns a round-trip time that suits the profile. We start with one so long that it leaves no
+ * time to renew a lease, and halve it until it suits.
+ */
 export function suitedRoundTripMs(timings: Timings): number {
   const onLanMs = typicalFailoverMs(timings, LAN_ROUND_TRIP_MS);
   assert(onLanMs !== null, 'the profile works on a LAN');
@@ -31,7 +41,7 @@ export function suitedRoundTripMs(timings: Timings): number {
   return roundTripMs;
 }
 
-/** Returns null if any trial goes wrong. */
+/** Returns the median failover time, or null if any trial goes wrong. */
 function typicalFailoverMs(timings: Timings, roundTripMs: number): number | null {
   const timesMs: number[] = [];
   for (const seed of range(0, TRIALS)) {
@@ -43,8 +53,9 @@ function typicalFailoverMs(timings: Timings, roundTripMs: number): number | null
 }
 
 /**
- * New hosts form a cluster and run a command under a lock, until its host loses power. Returns how
- * long another takes to run it, or null if a step fails or there was a false alarm before.
+ * Runs one trial: new hosts form a cluster and run a command under a lock, until the holder loses
+ * power. Returns how long it takes until another host runs the command. Returns null if a stage
+ * times out, or if there is a false alarm while we wait to cut the power.
  */
 function failoverMs(timings: Timings, roundTripMs: number, seed: number): number | null {
   const { profile, leaseMs } = timings;

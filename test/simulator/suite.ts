@@ -1,6 +1,12 @@
-// The simulation suite. It checks that the long scenes end as expected, that every
-// mutant is caught by its checker, that every connectivity graph of four voters has the right
-// outcome, and that no explored schedule or random seed violates an invariant.
+// The checks of `npm run sim -- --suite`, in six parts. main.ts explains scenes, stories and
+// mutants.
+//
+// - `scenes`: the long scenes, which `npm test` skips, end as expected.
+// - `failover-delay`: the short scenes also pass while the failover delay changes at random (R13).
+// - `mutants`: each mutant is caught by its checker, unless it's meant to be harmless.
+// - `graphs`: however four voters are linked, a connected majority is quorate (L1).
+// - `stories`: no explored schedule violates an invariant, and the search does catch some mutants.
+// - `seeds`: the scenes that depend most on chance pass with many seeds.
 
 import { coverage, PLANTED, STORIES } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
@@ -10,26 +16,41 @@ import type { Workers } from './workers.ts';
 
 type Print = (line: string) => void;
 
-/** CI plays a fixed number of seeds, so that its result doesn't depend on the machine's speed. */
+/**
+ * Limits how many seeds the part `seeds` plays. CI sets a number rather than a time, so that its
+ * result doesn't depend on the machine's speed.
+ */
 interface SeedBudget {
+  /** The first seed. The parts that play only one seed use this one. */
   readonly seed: number;
-  /** For each scene. */
+  /** The most seeds to play of each scene. */
   readonly runs: number;
-  /** For all scenes together. */
+  /** The limit on real time for all scenes together. */
   readonly seconds: number;
 }
 
+/**
+ * Four voters have 12 one-way links, and each link either works or doesn't, which makes 2^12
+ * graphs.
+ */
 const GRAPHS = 4096;
 const SHORT_SCENE_MS_MAX = 600_000;
 
-/** Schedules per story: enough for all those with one deviation, and some with two. */
+/**
+ * How many schedules we play of each story. That is enough for all schedules with one deviation
+ * from the normal order of events, and for some with two (explore/schedule.ts).
+ */
 const SCHEDULES = 400;
 /**
- * Enough for all those with two deviations, or finding a planted fault would be a matter of luck.
+ * How many schedules we play of a story with a mutant planted in it. That is enough for all
+ * schedules with two deviations. With only a sample, catching the mutant would be a matter of luck.
  */
 const PLANTED_SCHEDULES = 5000;
 
-/** Scenes that simulate a day or more, at about ten seconds each. Two are scaled down here. */
+/**
+ * The scenes that simulate a day or more, with the size at which we play them. Each takes about ten
+ * seconds. `worst-clocks` is cut to a tenth of its length.
+ */
 export const LONG_SCENES: ReadonlyMap<string, Pick<Settings, 'nodes' | 'untilMs'>> = new Map([
   ['worst-clocks', { nodes: null, untilMs: 10_000_000 }],
   ['long-partition', { nodes: 3, untilMs: null }],
@@ -119,6 +140,7 @@ async function huntMutants(workers: Workers, recordResult: RecordResult): Promis
   );
 }
 
+/** Plays the scene `graph` once per graph. The bits of its seed say which links work. */
 async function playGraphs(workers: Workers, recordResult: RecordResult): Promise<void> {
   const settings = { seed: 0, scene: 'graph', nodes: null, untilMs: null };
   const { runs, problem } = await workers.playSeeds(settings, GRAPHS);
@@ -128,6 +150,7 @@ async function playGraphs(workers: Workers, recordResult: RecordResult): Promise
   ]);
 }
 
+/** Explores every story, and checks that the same search catches the mutants in `PLANTED`. */
 async function exploreStories(
   seed: number,
   workers: Workers,
@@ -144,6 +167,7 @@ async function exploreStories(
   await Promise.all([...planted, ...explored]);
 }
 
+/** Plays many seeds of each scene below. The scenes share the time limit equally. */
 async function playRandomSeeds(
   budget: SeedBudget,
   workers: Workers,

@@ -1,4 +1,5 @@
-// A pool of worker threads that spreads simulations over several cores.
+// A pool of worker threads that spreads simulations over several cores. Each thread loads this same
+// file, and runs one task at a time.
 
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -11,17 +12,20 @@ import { describeViolation, run, type Settings } from './run.ts';
 const TASKS = { playSeed, hunt, explore, plant };
 type Tasks = typeof TASKS;
 
+/** The combined result of playing a scene with one or more seeds. */
 export interface Sum {
   readonly runs: number;
+  /** The total simulated time. */
   readonly virtualMs: number;
   readonly faultCount: number;
-  /** The first violation and how to replay it. Empty if there was none. */
+  /** Lines that describe the first violation and how to replay it. Empty if there was none. */
   readonly problem: readonly string[];
 }
 
 export class Workers {
   readonly #threads: Worker[];
   readonly #idle: Worker[];
+  /** The callers that are waiting for a thread, in order of arrival. */
   readonly #waiting: ((worker: Worker) => void)[] = [];
 
   constructor(count: number) {
@@ -29,6 +33,7 @@ export class Workers {
     this.#idle = [...this.#threads];
   }
 
+  /** Runs a task on the next free thread, and returns its result. */
   async do<Name extends keyof Tasks>(
     name: Name,
     ...args: Parameters<Tasks[Name]>
@@ -46,7 +51,10 @@ export class Workers {
     }
   }
 
-  /** Plays `runs` seeds from `settings.seed`, stopping early at a violation or at `untilMs`. */
+  /**
+   * Plays `runs` consecutive seeds on all threads, beginning with `settings.seed`. Starts no more
+   * seeds after a violation, or once `Date.now()` reaches `deadlineMs`.
+   */
   async playSeeds(
     settings: Settings,
     runs: number,
@@ -71,7 +79,7 @@ export class Workers {
   }
 }
 
-/** The worker's side: runs each task that it's sent, and posts the result. */
+/** Runs in a worker thread: performs each task that the pool sends, and posts the result back. */
 export function serve(): void {
   parentPort?.on('message', async ({ name, args }: { name: keyof Tasks; args: unknown[] }) => {
     parentPort?.postMessage(await Reflect.apply(TASKS[name], null, args));

@@ -1,5 +1,6 @@
-// A small simulated cluster whose agents share one key. It captures their packets both before and
-// after encryption.
+// A `SimulatedCluster` whose agents encrypt their packets as in production, at first with one
+// shared key. It captures the packets both before and after encryption, and lets a test play an
+// attacker who replays or forges them.
 
 import { randomBytes } from 'node:crypto';
 import { Key, Keyring, PacketCipher } from '../../../src/network/encryption/index.ts';
@@ -18,22 +19,31 @@ const KEYRING = Keyring.of(KEY, 0);
 const UNKNOWN_SENDER = address('10.9.9.9:7946');
 
 export interface Packet {
+  /** How the packet travels: as a UDP datagram, or over TCP (`question`). */
   readonly use: 'datagram' | 'question';
   readonly bytes: Uint8Array;
   readonly from?: Address;
 }
 
 export class EncryptedCluster extends SimulatedCluster {
+  /** The packets sent while `isCapturing` was set, before encryption. This includes TCP answers. */
   readonly plain: Packet[] = [];
+  /** The datagrams and TCP requests sent while `isCapturing` was set, after encryption. */
   readonly encrypted: Packet[] = [];
-  /** How many packets failed to decrypt, and how many were passed on to an agent. */
+  /** How many packets failed to decrypt. */
   refusedCount = 0;
+  /** How many packets were decrypted and passed on to an agent. */
   openedCount = 0;
+  /**
+   * For each address, the receiver that takes encrypted packets, and the cipher that opens them.
+   */
   readonly #endpoints = new Map<
     Address,
     { readonly receiver: Receiver; readonly cipher: PacketCipher }
   >();
+  /** The cipher of an imaginary host that has the key, for `deliverEncrypted`. */
   readonly #insider = this.#newCipher();
+  /** The keys of the addresses that no longer use the shared `KEYRING`. */
   readonly #keyrings = new Map<Address, Keyring>();
 
   /** Switches these agents to a new key. They still accept the old one. */
@@ -51,6 +61,7 @@ export class EncryptedCluster extends SimulatedCluster {
     return key.id;
   }
 
+  /** Puts encryption between an agent and its socket, and captures packets on both sides of it. */
   protected override wrapSocket(at: Address, inner: Transport): Transport {
     const cipher = this.#newCipher();
     const tapped = this.#recording(inner, at, this.encrypted, (receiver) => {
@@ -81,7 +92,10 @@ export class EncryptedCluster extends SimulatedCluster {
     }));
   }
 
-  /** Captures what `inner` sends. `wrapReceiver` can intercept what it receives. */
+  /**
+   * Returns a wrapper of `inner` that adds what it sends to `packets`. `wrapReceiver` can intercept
+   * what it receives.
+   */
   #recording(
     inner: Transport,
     from: Address,
@@ -101,7 +115,10 @@ export class EncryptedCluster extends SimulatedCluster {
     });
   }
 
-  /** Delivers a packet unchanged. By default, it comes from a host without the key. */
+  /**
+   * Hands a packet to an agent's encryption layer as it is, bypassing the network. By default, it
+   * comes from an address that belongs to no agent.
+   */
   deliver(
     { address }: SimulatedAgent,
     { use, bytes, from = UNKNOWN_SENDER }: Packet,
@@ -112,7 +129,7 @@ export class EncryptedCluster extends SimulatedCluster {
     else receiver.request(from, bytes, answered);
   }
 
-  /** Delivers a packet as a host that has the key would encrypt it. */
+  /** Encrypts a packet with the original shared key, as a member would, and delivers it. */
   deliverEncrypted(to: SimulatedAgent, { use, bytes }: Packet): void {
     const { replayWindow } = this.#endpoints.get(to.address)!.cipher;
     this.deliver(to, {
@@ -133,7 +150,10 @@ export class EncryptedCluster extends SimulatedCluster {
   }
 }
 
-/** Five hosts, captured from their first start. Three bootstrap the cluster and two join. */
+/**
+ * Has three new hosts create a cluster, and then starts two more, which join once the test lets
+ * time pass. All packets are captured from the very first start.
+ */
 export function recordedBootstrap(hasVoterRole: (ordinal: number) => boolean = () => true) {
   const cluster = new EncryptedCluster();
   cluster.isCapturing = true;

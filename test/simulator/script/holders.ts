@@ -1,17 +1,23 @@
-// Helpers for lock tests: who holds a lock, and whether two hosts ever held it at once.
+// Helpers for scripts that use locks: request and release a lock, check that two hosts never hold
+// it at once, and let time pass meanwhile. Helpers that take no lock name use the lock `web`.
 
 import { type Command, newClusterId } from '../../../src/quorum/index.ts';
 import type { SimulatedAgent, SimulatedAgentOptions, SimulatedCluster } from './cluster.ts';
 import { quorate } from './setups.ts';
 
+/** A realistic Unix time, in September 2026. */
 export const WALL_MS = 1_790_000_000_000;
 /** Options for a cluster with a realistic wall clock, and an id that encodes its creation time. */
 export const DATED = { wallMs: WALL_MS, cluster: newClusterId(WALL_MS, 'abcdef0123') };
 
+/** Returns a predicate that says whether an agent is quorate and holds this lock. */
 export function holds(lock: string): (agent: SimulatedAgent) => boolean {
   return (agent) => quorate(agent) && agent.held().some((held) => held.lock === lock);
 }
 
+/**
+ * Requests a lock with one slot. `number` identifies the request, so that `release` can name it.
+ */
 export function request(agent: SimulatedAgent, lock: string, number = 1): void {
   agent.command({ kind: 'request-lock', number, lock, slots: 1, priority: 0 });
 }
@@ -20,13 +26,15 @@ export function release(agent: SimulatedAgent, number = 1): ReturnType<Simulated
   return agent.command({ kind: 'release-lock', number, goesLast: false });
 }
 
+/** Returns the command with which the operator `by` stops a lock, so that nobody gets it (R8). */
 export function stopOf(lock: string, by = 'anna'): Extract<Command, { readonly kind: 'entry' }> {
   return { kind: 'entry', entry: { namespace: 'stopped', name: lock, value: '', by } };
 }
 
 /**
- * Counts the holders of the lock `web` after every event from now on. Tracks the highest count, and
- * the total time with more than one holder.
+ * Starts counting the holders of the lock `web` after every step of the simulation, by setting
+ * `cluster.afterEachJob`. The returned object stays up to date: `most` is the highest count so far,
+ * and `twiceMs` the total time with more than one holder.
  */
 export function watchHolders(cluster: SimulatedCluster): {
   readonly most: number;
@@ -45,8 +53,9 @@ export function watchHolders(cluster: SimulatedCluster): {
 }
 
 /**
- * Advances time while playing service manager: an agent that exits to rejoin or after a recovery is
- * restarted, and requests the lock `web` again.
+ * Lets time pass, and restarts any agent that exits in order to rejoin or after a `recover`, as
+ * happens in production. The new agent replaces the old one in `agents`, and requests the lock
+ * `web`.
  */
 export function playOn(
   cluster: SimulatedCluster,
@@ -65,7 +74,10 @@ export function playOn(
   }
 }
 
-/** How long it takes for the condition to hold, or Infinity if that's longer than `maxMs`. */
+/**
+ * Lets time pass in steps of 100 ms until the condition holds. Returns how long that took, or
+ * Infinity if it still doesn't hold after `maxMs`.
+ */
 export function timeUntil(
   cluster: SimulatedCluster,
   condition: () => boolean,

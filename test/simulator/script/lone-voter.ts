@@ -1,5 +1,6 @@
-// One agent's vote (`quorum/vote`) and its disk, isolated from the rest of the agent. Tests decide
-// when a write completes and when the process crashes.
+// Runs one voter's Paxos acceptor (src/quorum/vote/acceptor.ts) on a fake disk, without the rest of
+// the agent. The test delivers each message, and decides when a write completes and when the
+// process crashes.
 
 import { PROFILES } from '../../../src/base/pure/timings.ts';
 import { DiskWrites } from '../../../src/quorum/disk-writes.ts';
@@ -29,6 +30,7 @@ export class LoneVoter {
   acceptor: Acceptor;
   #disk: AcceptorState | null = null;
   #writes = new DiskWrites(1);
+  /** The disk write that has begun but not completed, if any. */
   #write: { readonly ticket: number; readonly state: AcceptorState } | null = null;
   readonly #timings: Timings;
 
@@ -44,6 +46,7 @@ export class LoneVoter {
     this.acceptor = this.#start(now);
   }
 
+  /** The acceptor state that would survive a crash, or null if nothing has been written. */
   get disk(): AcceptorState | null {
     return this.#disk;
   }
@@ -52,7 +55,10 @@ export class LoneVoter {
     return this.#write !== null;
   }
 
-  /** Calls `answer` once whatever the vote promised is on disk. */
+  /**
+   * Hands the acceptor a Paxos message. It calls `answer` only once whatever it has promised is on
+   * disk, so the test may have to call `finishWrite` first.
+   */
   receive(
     message: Prepare | Accept,
     answer: (message: Answer) => void,
@@ -64,7 +70,10 @@ export class LoneVoter {
     this.#beginWrite();
   }
 
-  /** Completes the pending write. If `isKept` is false, the next crash loses it anyway. */
+  /**
+   * Completes the pending write, if there is one. If `isKept` is false, the disk reports success
+   * without storing the state, like one that ignores flushes.
+   */
   finishWrite(now: MonotonicMs = asMonotonic(0), isKept = true): void {
     const write = this.#write;
     if (write === null) return;
@@ -74,7 +83,7 @@ export class LoneVoter {
     this.#beginWrite();
   }
 
-  /** Kills the process and restarts it from its disk. */
+  /** Kills the process and restarts it from its disk. Pass `disk` to replace the contents first. */
   crash(now: MonotonicMs = asMonotonic(0), disk = this.#disk): void {
     this.#disk = disk;
     this.#write = null;
@@ -87,6 +96,10 @@ export class LoneVoter {
     if (write !== null) this.#write = { ticket: write.ticket, state: this.acceptor.acceptorState };
   }
 
+  /**
+   * Creates an acceptor from the state on disk. Its stubbed surroundings say that it may vote, and
+   * that the voters and the failover delay last changed long ago.
+   */
   #start(now: MonotonicMs): Acceptor {
     const { clusterState } = this;
     const replica = {
@@ -114,7 +127,7 @@ export class LoneVoter {
   }
 
   #step(now: MonotonicMs): Step {
-    // Nothing is sent, so the step needs no identity.
+    // The acceptor sends no packets itself, so an empty object can stand in for the local node.
     return new Step(now, now, new Outbox(), {} as LocalNode, new IoState(this.#writes));
   }
 }

@@ -19,8 +19,10 @@ export const CLUSTER = 'c'.repeat(32) as ClusterId;
 
 export class RawPeer {
   readonly #transport: MemoryTransport;
+  /** Every message that has arrived by datagram. */
   readonly heard: Envelope[] = [];
 
+  /** `answer` returns the reply to a TCP request. If it is or returns null, there is no reply. */
   constructor(transport: MemoryTransport, answer: ((request: Envelope) => Envelope | null) | null) {
     this.#transport = transport;
     transport.listen({
@@ -35,12 +37,13 @@ export class RawPeer {
     });
   }
 
+  /** Sends a message that claims to come from the process `sender`, with this heartbeat counter. */
   send(to: Address, sender: Incarnation, counter: number, message: Envelope['message']): void {
     this.#transport.send(to, encodeFrame(envelopeOf(sender, counter, message)));
   }
 }
 
-/** The hello with which a process introduces itself. */
+/** Builds the hello message with which a process introduces itself. */
 export function helloFrom(
   id: NodeId,
   nonce: RunNonce,
@@ -67,6 +70,7 @@ export function helloFrom(
   };
 }
 
+/** Wraps a message in the header that a member of the default cluster would send. */
 export function envelopeOf(
   sender: Incarnation,
   counter: number,

@@ -1,4 +1,5 @@
-// The clusters that most scripts start from, and the questions that most of them ask.
+// The clusters that most scripts (see cluster.ts) start from, and common queries about their
+// agents.
 
 import { expect } from 'vitest';
 import {
@@ -19,9 +20,11 @@ export function leads(agent: SimulatedAgent): boolean {
   return agent.exit === null && agent.node.leader(now, now)?.isSelf === true;
 }
 
+/** A cluster that has settled, as `atRest` returns it. */
 export interface Rest {
   readonly cluster: SimulatedCluster;
   readonly all: Agents;
+  /** The simulation time at which the setup ended. */
   readonly t0: number;
   readonly leader: SimulatedAgent;
   /** All agents except the leader. */
@@ -30,7 +33,7 @@ export interface Rest {
   readonly seeds: readonly string[];
 }
 
-/** Creates a cluster, and waits until all agents are quorate and one of them leads. */
+/** Starts `count` agents, lets `ms` pass, and asserts that all of them are quorate. */
 export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_000): Rest {
   const { profile } = typeof overrides === 'function' ? overrides(1) : overrides;
   const cluster = new SimulatedCluster(profile);
@@ -49,7 +52,7 @@ export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_00
   };
 }
 
-/** Creates a cluster that one agent starts alone and the others join right away. */
+/** Starts one agent as a cluster of its own, has the others join it at once, and lets `ms` pass. */
 export function grown(
   count: number,
   ms: number,
@@ -62,7 +65,10 @@ export function grown(
   return { cluster, all };
 }
 
-/** When any agent first reported this member as failed, or Infinity if none did. */
+/**
+ * Returns the first time, from `sinceMs` on, at which any agent reported `agent` as failed, or
+ * Infinity if none did.
+ */
 export function failedAt(
   cluster: SimulatedCluster,
   agent: SimulatedAgent,
