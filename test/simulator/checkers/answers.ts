@@ -2,11 +2,13 @@
 //
 // An operator who is told that a service is stopped starts working on its data, and one who is told
 // that a change was refused assumes that nothing changed. Either answer can be false while all the
-// other invariants hold. So `done` needs a decided cluster state that shows the change, and after a
-// definite refusal no cluster state may make that change, unless something else asked for it too.
+// other invariants hold. So the answer `done` needs a decided cluster state that shows the change.
+// After a definite refusal, no cluster state may make that change, unless another command asked for
+// it too.
 //
 // We watch the commands that go into each node and the results that come out, and compare them with
-// the cluster states that the nodes write to disk.
+// the cluster states that the nodes write to disk. expected-effects.ts says which change each
+// command asks for.
 
 import type {
   ClusterState,
@@ -24,9 +26,9 @@ import { type ExpectedEffect, expectedEffectOf } from './expected-effects.ts';
 export class Answers implements Checker {
   readonly rule = 'I12-true-answers';
   readonly #world: World;
-  /** Keyed by cluster id. */
+  /** The history of each cluster, by cluster id. */
   readonly #histories = new Map<string, History>();
-  /** The unanswered commands of each host's process, by ticket. */
+  /** Each host's unanswered commands, by the ticket number that their results will carry. */
   readonly #waiting = new Map<
     Host,
     Map<number, { readonly issued: IssuedCommand; readonly history: History }>
@@ -49,6 +51,7 @@ export class Answers implements Checker {
     return null;
   }
 
+  /** Starts to track a command that a node has received, if it asks for a change of the state. */
   #issue(host: Host, ticket: number, command: Command): void {
     const { node } = host.process!;
     const { clusterId } = node;
@@ -76,6 +79,7 @@ export class Answers implements Checker {
     this.#waiting.get(host)!.set(ticket, { issued, history });
   }
 
+  /** Adds a disk write or a command's result to the history, and returns the violation, if any. */
   #check(host: Host, effect: Effect): string | null {
     if (effect.kind === 'persist') {
       const { clusterId, clusterState } = effect.state;
@@ -101,28 +105,35 @@ interface IssuedCommand {
   readonly host: Host;
   readonly command: Command;
   readonly expected: ExpectedEffect;
-  /** Older cluster states say nothing about this command. */
+  /** The version that was current when the command was issued. Older versions can't confirm it. */
   readonly fromVersion: number;
   /**
-   * The last version that this command may cause. Infinite until an answer rules out later ones.
+   * The last version that this command may cause. It is infinite until an answer rules out later
+   * versions, and 0 if the command must have no effect at all.
    */
   lastVersion: number;
-  /** The code of a definite refusal. */
+  /** The error code if the command was definitely refused, and otherwise null. */
   refusal: string | null;
 }
 
 /**
- * The commands and the decided cluster states of one cluster. cluster-states.ts checks that all
- * disks agree.
+ * The commands and the decided cluster states of one cluster. We keep only the first copy of each
+ * version, since cluster-states.ts checks that all disks agree.
  */
 class History {
   readonly commands: IssuedCommand[] = [];
   readonly #clusterStates = new Map<number, ClusterState>();
   #newestVersion = 0;
-  /** An agent uses a cluster state before writing it (R5), so we may see an answer first. */
+  /**
+   * The `done` answers that we have yet to check. An agent uses a cluster state before it writes it
+   * (R5), so we may see an answer before the version that justifies it.
+   */
   #claims: { readonly issued: IssuedCommand; readonly version: number }[] = [];
 
-  /** The member with this name as of `version`, or as of the newest version written so far. */
+  /**
+   * Returns the id that had this name in `version`, or in the newest written version if that is
+   * older.
+   */
   idOf(name: string, version: number): NodeId | undefined {
     const clusterState = this.#clusterStates.get(Math.min(version, this.#newestVersion));
     return (
@@ -131,6 +142,7 @@ class History {
     );
   }
 
+  /** Records a version that a node is writing. Returns the violation that it reveals, or null. */
   addClusterState(clusterState: ClusterState): string | null {
     if (this.#clusterStates.has(clusterState.version)) return null;
     this.#clusterStates.set(clusterState.version, clusterState);
@@ -138,15 +150,18 @@ class History {
     return this.#falseClaim() ?? this.#refusedChange(clusterState.version);
   }
 
-  /** `version` is the version of the cluster state that the agent held when it answered. */
+  /**
+   * Records the answer to a command, and returns the violation that it reveals, or null. `version`
+   * is the version of the cluster state that the agent held when it answered.
+   */
   addAnswer(issued: IssuedCommand, result: CommandResult, version: number): string | null {
     if (result.kind === 'done') {
       if (issued.expected.isCompareAndSet) issued.lastVersion = version;
       this.#claims.push({ issued, version });
       return this.#falseClaim();
     }
-    // These two say that the change may still happen: no majority answered, or a leave was cut
-    // short.
+    // These two errors aren't definite refusals, because the change may still happen: either no
+    // majority answered, or a leave was interrupted.
     if (
       result.code === 'not-confirmed' ||
       (result.code === 'leaving' && issued.command.kind === 'leave')
@@ -154,7 +169,8 @@ class History {
       return null;
     }
     issued.refusal = result.code;
-    // A conflict can also mean that the change was made and then overwritten. Nothing comes later.
+    // `conflict` can also mean that the change was made and then overwritten, so it only rules out
+    // later versions. Any other refusal rules out all versions.
     issued.lastVersion = result.code === 'conflict' ? version : 0;
     for (let since = issued.fromVersion + 1; since <= this.#newestVersion; since++) {
       const problem = this.#refusedChange(since);
@@ -163,7 +179,10 @@ class History {
     return null;
   }
 
-  /** Describes a `done` that no cluster state justified at the time, if there is one. */
+  /**
+   * Checks each `done` answer whose version has been written by now. Describes the first answer
+   * that no cluster state justified, or returns null.
+   */
   #falseClaim(): string | null {
     const due = this.#claims.filter(({ version }) => version <= this.#newestVersion);
     this.#claims = this.#claims.filter((claim) => !due.includes(claim));
@@ -179,7 +198,10 @@ class History {
     return null;
   }
 
-  /** Describes a change in this version that only refused commands have asked for. */
+  /**
+   * Describes a change that this version makes although it was refused, and no other command can
+   * account for it. Returns null if there is no such change.
+   */
   #refusedChange(version: number): string | null {
     const before = this.#clusterStates.get(version - 1);
     const after = this.#clusterStates.get(version);

@@ -20,6 +20,7 @@ import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 import { sameValue } from './same-value.ts';
 
+/** One version of a cluster's state, and when a node first asked to write it. */
 interface ChainLink {
   readonly clusterState: ClusterState;
   readonly firstMs: number;
@@ -28,7 +29,11 @@ interface ChainLink {
 export class ClusterStates implements Checker {
   readonly rule = 'I2-I3-one-chain-of-states';
   readonly #world: World;
+  /**
+   * The objects that we have already checked, so that we can skip them when they are written again.
+   */
   readonly #seen = new WeakSet<ClusterState>();
+  /** Every cluster state so far, by cluster id and version. */
   readonly #chains = new Map<string, Map<number, ChainLink>>();
   /** The voters' ids, by cluster and epoch. */
   readonly #voters = new Map<string, (readonly string[] | undefined)[]>();
@@ -37,12 +42,15 @@ export class ClusterStates implements Checker {
     this.#world = world;
   }
 
-  /** The voters of an epoch, or undefined if no node has reached it yet. */
+  /** Returns the ids of an epoch's voters, or undefined if no node has reached that epoch yet. */
   votersOf(cluster: string, epoch: number): readonly string[] | undefined {
     return this.#voters.get(cluster)?.[epoch];
   }
 
-  /** Whether `mayFollow` holds for this epoch and the next. Both must have been seen. */
+  /**
+   * Whether every majority of this epoch overlaps every majority of the next, as `canVotersFollow`
+   * defines it. We must have seen both epochs already.
+   */
   doMajoritiesMeet(cluster: string, epoch: number): boolean {
     return mayFollow(this.votersOf(cluster, epoch)!, this.votersOf(cluster, epoch + 1)!);
   }
@@ -60,6 +68,7 @@ export class ClusterStates implements Checker {
     return null;
   }
 
+  /** Adds a cluster state to its cluster's chain. Returns why it doesn't fit there, or null. */
   #add(cluster: string, clusterState: ClusterState): string | null {
     if (!this.#chains.has(cluster)) {
       this.#chains.set(cluster, new Map());
@@ -83,6 +92,7 @@ export class ClusterStates implements Checker {
     return this.#checkTransition(chain, before, added);
   }
 
+  /** Returns why `next` may not follow `previous`, or null if it may. */
   #checkTransition(
     chain: ReadonlyMap<number, ChainLink>,
     { clusterState: previous }: ChainLink,
@@ -162,7 +172,8 @@ export class ClusterStates implements Checker {
     return `${step} the voters change ${(firstMs - sinceMs).toFixed(0)} ms after epoch ${previous.epoch} began`;
   }
 
-  // When the epoch's first version appeared. Null for epoch 1, which may predate the simulation.
+  // Returns when the epoch's first version appeared. Returns null for epoch 1, which may have begun
+  // before the simulation did.
   #epochStartMs(chain: ReadonlyMap<number, ChainLink>, epoch: number): number | null {
     if (epoch === 1) return null;
     let firstMs = Number.POSITIVE_INFINITY;
@@ -181,7 +192,8 @@ export class ClusterStates implements Checker {
 function mayFollow(previous: readonly string[], next: readonly string[]): boolean {
   if (previous.length === 1 && next.includes(previous[0]!)) return true;
   const sharedCount = previous.filter((voter) => next.includes(voter)).length;
-  // The fewest shared voters that a majority can get by with, once it has used all the others.
+  // Counts the shared voters that a majority must include, even if it has all the unshared ones. If
+  // the two counts add up to more than there are shared voters, some voter is in both majorities.
   const needed = ({ length }: readonly string[]): number =>
     Math.max(0, Math.floor(length / 2) + 1 - (length - sharedCount));
   return needed(previous) + needed(next) > sharedCount;

@@ -1,11 +1,12 @@
 // Invariant: once the faults stop, the member lists converge on the truth.
 //
-// A scene announces a calm spell with a deadline. By then, every agent must show exactly the
-// running processes as alive, with the right session and address. From then until the spell ends,
-// the number of members must stay right, although brief suspicions are tolerated.
+// A scene announces a *calm spell*, which is a period without faults, together with a deadline. By
+// that deadline, every agent must show exactly the running processes as alive, with the right
+// session and address. From then until the spell ends, the number of members must stay right,
+// although brief suspicions are tolerated.
 //
-// We poll each agent's list and compare it with the processes that are really running. Counting is
-// cheap, so we only compare rows once the counts match.
+// We poll each agent's list and compare it with the processes that are really running. Comparing
+// rows costs more than counting them, so we only do it once the counts match.
 
 import type { MemberRow } from '../../../src/quorum/index.ts';
 import type { Host } from '../world/host.ts';
@@ -22,6 +23,9 @@ export interface CalmSpell {
 export class Convergence implements Checker {
   readonly rule = 'convergence';
   readonly #world: World;
+  /**
+   * The announced spells. `convergedMs` is when the lists first were right, and null until then.
+   */
   readonly #spells: { readonly spell: CalmSpell; convergedMs: number | null }[] = [];
 
   constructor(world: World) {
@@ -53,6 +57,7 @@ export class Convergence implements Checker {
     return null;
   }
 
+  /** Describes one way in which some agent's list is wrong, or returns null if all are right. */
   #difference(shouldCompareRows: boolean): string | null {
     const running = this.#world.hosts.filter(({ process }) => process !== null);
     for (const { name, process, clock } of running) {
@@ -71,7 +76,10 @@ export class Convergence implements Checker {
     return running.map((host) => this.#wrongRow(host)).find((problem) => problem !== null) ?? null;
   }
 
-  /** No majority will ever declare such a host failed, so it stays suspect until it's forgotten. */
+  /**
+   * Whether this row is a suspect that has died without a session. The voters can only declare a
+   * session failed, so such a host stays suspect until it's forgotten.
+   */
   #diedWithoutSession({ name, state, sessionNumber }: MemberRow): boolean {
     return (
       state === 'suspect' &&
@@ -80,7 +88,8 @@ export class Convergence implements Checker {
     );
   }
 
-  // The counts already match, so a list with no wrong row is also complete.
+  // Describes the first wrong row in this host's list, or returns null. The caller has already
+  // checked the counts, so a list with no wrong row is also complete.
   #wrongRow(host: Host): string | null {
     const members = host.process!.node.members(host.clock.nowMs());
     for (const member of members) {

@@ -1,13 +1,17 @@
 // Invariant: a program that only follows an agent's member events ends up with that agent's list.
-// We replay the events from the start of each process, and compare whenever the list is read. Each
-// row must have the state that its last event announced, and the time of that event (`changedAt`).
+// We replay the events from the start of each process, and compare the result with the list
+// whenever the list is read. Each row must have the state that its last event announced, and the
+// time of that event (`since`, which the API calls `changedAt`).
 //
-// Two things are exempt. The agent's own state has events of its own (`quorate` and `fenced`) that
-// don't cover its start and exit, so we only compare its time, from its first fence on. And a host
-// that had already ended when the agent first heard of it is history, not an event.
+// There are two exemptions:
 //
-// Readers share the rows of gossip-only hosts with the code that emits the events, so the two would
-// agree even if both had missed a change. We therefore build those rows afresh, and compare.
+// - The agent's own row has events of its own (`quorate` and `fenced`), which don't cover its start
+//   and exit. So we only compare that row's time, and only from the agent's first fence on.
+// - A host that had already ended when the agent first heard of it is listed without an event.
+//
+// The rows of gossip-only hosts are cached, and both the list and the events come from that cache.
+// The two would agree even if the cache had missed a change, so we also compare each of those rows
+// with a freshly built one.
 
 import type { MemberStateJson } from '../../../src/api-types.ts';
 import type { CoreEvent, Effect, Input, MemberRow } from '../../../src/quorum/index.ts';
@@ -29,6 +33,7 @@ function hasEnded(state: MemberStateJson | undefined): boolean {
   return state === 'failed' || state === 'stopped' || state === 'left';
 }
 
+/** The state that a member last entered according to the events, and when, on the agent's clock. */
 interface Change {
   readonly state: MemberStateJson;
   readonly atMs: number;
@@ -37,7 +42,9 @@ interface Change {
 export class EventsMatchList implements Checker {
   readonly rule = 'events-match-list';
   readonly #world: World;
+  /** The list that each agent's events add up to, by host index and member name. */
   readonly #replayed: Map<string, Change>[] = [];
+  /** The last change of each agent's own state, by host index. Undefined until its first fence. */
   readonly #own: (Change | undefined)[] = [];
   readonly #quorate = new Set<Host>();
 
@@ -51,7 +58,11 @@ export class EventsMatchList implements Checker {
     this.#quorate.delete(host);
   }
 
-  /** The event `fenced` waits for a disk write, so we go by the step that changed the row. */
+  /**
+   * Records the time at which an agent fences itself. The event `fenced` would be too late for
+   * that, because it waits for a disk write, so we watch for the step that changes the agent's own
+   * row.
+   */
   stepped(host: Host, _input: Input, effects: readonly Effect[]): null {
     if (!this.#quorate.has(host) || effects.every(({ kind }) => kind === 'send')) return null;
     const { node } = host.process!;
@@ -76,11 +87,12 @@ export class EventsMatchList implements Checker {
   }
 
   viewed(host: Host, members: readonly MemberRow[]): string | null {
-    // The step in which an agent exits reports nothing more.
+    // An agent emits no more member events in the step in which it exits, so its list may be ahead.
     if (host.process?.node.state === 'left') return null;
     return this.#staleRow(host, members) ?? this.#unreportedRow(host, members);
   }
 
+  /** Describes a row that is missing from the list or out of date in the cache, or returns null. */
   #staleRow(host: Host, members: readonly MemberRow[]): string | null {
     const { node } = host.process!;
     const now = host.clock.nowMs();
@@ -96,6 +108,7 @@ export class EventsMatchList implements Checker {
     return null;
   }
 
+  /** Describes a difference between the list and the replayed events, or returns null. */
   #unreportedRow(host: Host, members: readonly MemberRow[]): string | null {
     const replayed = this.#replayed[host.index]!;
     for (const { name, state, since, isSelf } of members) {
@@ -107,7 +120,8 @@ export class EventsMatchList implements Checker {
       if (isSelf || (reported === undefined && hasEnded(state))) continue;
       return `${name} is listed as ${state}, but the events say ${reported?.state ?? 'nothing'}`;
     }
-    // An ended host expires with time alone, so its `member-removed` may be a round late.
+    // The row of an ended host disappears as soon as its time is up, but `member-removed` may come
+    // a gossip round later. So such a row is allowed to be missing.
     for (const [name, { state }] of replayed) {
       if (!hasEnded(state) && !members.some((member) => member.name === name)) {
         return `${name} is not listed, but the events say ${state}`;

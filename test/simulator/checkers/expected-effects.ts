@@ -1,16 +1,25 @@
-// What each command asks of the cluster state, for answers.ts. This deliberately doesn't use the
-// agent's own idea of when a request is settled, because that is what we are checking.
+// Describes which change of the cluster state each command asks for, so that answers.ts can check
+// the agent's answers. We deliberately don't reuse the agent's own test of whether a request has
+// taken effect, because that test is what we are checking.
 
 import type { ClusterState, Command, NodeId } from '../../../src/quorum/index.ts';
 
 export interface ExpectedEffect {
   /** Whether this cluster state justifies the answer `done`. */
   readonly isConfirmedBy: (clusterState: ClusterState) => boolean;
-  /** Whether this transition makes the change, in a way that the voters wouldn't unprompted. */
+  /**
+   * Whether this transition makes the requested change, and can only be due to a command. Changes
+   * that the voters also make on their own don't count.
+   */
   readonly explains: (before: ClusterState, after: ClusterState) => boolean;
-  /** The request names the version that it replaces, so it takes effect at most once. */
+  /**
+   * True if the request names the version that it replaces, so that it takes effect at most once.
+   */
   readonly isCompareAndSet?: boolean;
-  /** R9: a cluster state that was already outdated when the command began doesn't count. */
+  /**
+   * True if `done` must rest on a cluster state that is at least as new as the newest one that any
+   * node held when the command began (R9). Otherwise the agent's own copy is recent enough.
+   */
   readonly needsCurrentClusterState?: boolean;
 }
 
@@ -21,7 +30,10 @@ interface Agent {
   readonly idOf: (name: string) => NodeId | undefined;
 }
 
-/** Null if the command doesn't change the cluster state. */
+/**
+ * Returns the change that this command asks for. Returns null if I12 doesn't cover the command, or
+ * if the command names an unknown member.
+ */
 export function expectedEffectOf(
   command: Command,
   { id: self, wallMs, idOf }: Agent,
@@ -61,6 +73,7 @@ export function expectedEffectOf(
   }
 }
 
+/** Returns the effect of a command that asks for this condition to become true. */
 function becomesTrue(isConfirmedBy: ExpectedEffect['isConfirmedBy']): ExpectedEffect {
   return {
     isConfirmedBy,
@@ -69,6 +82,7 @@ function becomesTrue(isConfirmedBy: ExpectedEffect['isConfirmedBy']): ExpectedEf
 }
 
 function entryEffect({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>): ExpectedEffect {
+  // An *order* is an entry with which an operator stops a lock or drains a host.
   const isOrder = entry.namespace === 'stopped' || entry.namespace === 'drained';
   const isConfirmedBy = ({ entries }: ClusterState): boolean => {
     const found = entries.find(
@@ -91,7 +105,8 @@ function failoverDelayEffect(
     failoverDelay.ms === ms && (failoverDelay.untilS === 0) === (forMs === null);
   const explains = ({ failoverDelay: old }: ClusterState, after: ClusterState): boolean => {
     const hasExpired = old.untilS !== 0 && old.revertToMs === ms && forMs === null;
-    // An agent that meets another cluster sets a temporary delay too (R13), but with another end.
+    // An agent that meets another cluster also sets a temporary delay (R13). We tell that delay
+    // from the command's by the time at which it expires.
     const { version, untilS } = after.failoverDelay;
     const hasOurEnd = forMs === null || Math.abs(untilS - (wallMs + forMs) / 1000) < 2;
     return version === after.version && isConfirmedBy(after) && hasOurEnd && !hasExpired;
@@ -104,7 +119,8 @@ function forgetEffect(id: NodeId): ExpectedEffect {
     !isVoter(clusterState, id) && !clusterState.sessions.some((session) => session.id === id);
   const explains = (before: ClusterState, after: ClusterState): boolean => {
     const session = before.sessions.find((other) => other.id === id);
-    // A host that returns with a new id pushes its old session out of the cluster state.
+    // If a host returns with a new id, its new session replaces the old one, which isn't due to
+    // `forget`. So no session with the same name may be left either.
     return (
       session !== undefined &&
       !after.sessions.some((other) => other.id === id || other.name === session.name)
@@ -113,7 +129,10 @@ function forgetEffect(id: NodeId): ExpectedEffect {
   return { isConfirmedBy, explains };
 }
 
-/** Unprompted, the voters only replace a member that has no session. */
+/**
+ * Returns a test of whether a transition takes the vote from this member while its session is open.
+ * That takes a command, since on their own the voters only replace a member without a session.
+ */
 function losesVote(id: NodeId): ExpectedEffect['explains'] {
   return (before, after) =>
     isVoter(before, id) &&
@@ -125,7 +144,7 @@ function isVoter({ voters }: ClusterState, id: NodeId): boolean {
   return voters.some((voter) => voter.id === id);
 }
 
-/** The last member has nobody to hand its vote to. */
+/** Whether all other members have left. The last one may then leave without handing on its vote. */
 function isLastMember({ sessions }: ClusterState, id: NodeId): boolean {
   return sessions.every((session) => session.id === id || session.end === 'left');
 }

@@ -1,10 +1,11 @@
-// Invariant L2: when a process crashes, every member reports it as failed within T_fail plus one
-// decision.
+// Invariant L2: when a process crashes, every member reports it as failed within T_fail plus the
+// time for one decision.
 //
 // We note each kill, and wait for a `member-failed` event from every survivor. The bound only
 // applies to an otherwise healthy cluster: the network is intact, and the survivors are all
-// quorate, hold the same cluster state, include a majority of its voters, and know the victim. Any
-// other fault cancels the pending checks, but a further crash doesn't.
+// quorate, hold the same cluster state, include a majority of its voters, and list the victim. Any
+// other fault cancels the pending checks, but a further crash doesn't if the cluster is still
+// healthy.
 
 import {
   CLOCK_RATE_ERROR,
@@ -16,17 +17,22 @@ import type { End, Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
-/** The time that we allow for deciding a version and spreading it, and its lower limit. */
+/**
+ * We allow this many base intervals for deciding a version and spreading it, but at least
+ * DECISION_MS_MIN.
+ */
 const COMMIT_HEARTBEATS = 4;
 const COMMIT_MS_MIN = 2000;
-/** How long the cluster must have been free of faults, on top of the longest packet delay. */
+/** We only check a crash after this long without faults, on top of the longest packet delay. */
 const QUIET_MS = 3000;
 
 interface Crash {
   readonly id: NodeId;
   readonly name: string;
   readonly sessionNumber: number;
+  /** When the time limit began: at the kill, or at the latest change of the failover delay. */
   atMs: number;
+  /** The survivors that have yet to report the failure. */
   readonly waiting: Set<Host>;
 }
 
@@ -41,6 +47,7 @@ export class FailureReported implements Checker {
     this.#world = world;
   }
 
+  /** The time that the survivors have to report a crash, not counting any failover delay. */
   get #withinMs(): number {
     const { failMsMax, longestTimings } = this.#world;
     return failMsMax + Math.max(COMMIT_MS_MIN, COMMIT_HEARTBEATS * longestTimings.baseIntervalMs);
@@ -70,7 +77,8 @@ export class FailureReported implements Checker {
   }
 
   onEvent(host: Host, event: CoreEvent): string | null {
-    // A host whose clocks jump is right to fence itself, but the cluster is no longer healthy.
+    // A host may be right to fence itself, for example if its clocks jump, but the cluster then no
+    // longer counts as healthy.
     if (event.type === 'fenced') this.#cancelChecks();
     // A change of the failover delay restarts the voters' wait (R13).
     if (event.type === 'cluster-state-changed' && event.reason.includes('failover delay')) {

@@ -1,8 +1,13 @@
-// Rule R11: new hosts form at most one cluster, and nobody walks away from it.
+// Rule R11: new hosts form at most one cluster, and no host abandons a cluster that has formed.
 //
-// Two clusters only show up as two holders if both run a service at the same moment, and a founder
-// that wrongly gives up only does harm if it goes on to found another. Such histories are rare, so
-// we look for their first step instead, in what the hosts write to disk.
+// The *founders* are the first voters of a new cluster, which has *formed* once they have decided
+// to open sessions. A founder that gives up before then may *disown* the cluster, which tells the
+// others that it can never form.
+//
+// The other checkers would seldom notice a mistake here. Two clusters only show up as two lock
+// holders if both run a service at the same moment, and a founder that wrongly gives up only does
+// harm if it goes on to found another cluster. So we look for the mistake itself, in what the hosts
+// write to disk.
 
 import { type ClusterId, type Effect, formationOf, type Input } from '../../../src/quorum/index.ts';
 import type { End, Host } from '../world/host.ts';
@@ -12,12 +17,14 @@ import type { Checker } from './checker.ts';
 export class FirstStart implements Checker {
   readonly rule = 'R11-first-start';
   readonly #world: World;
-  /** The clusters that several new hosts have created together. */
+  /**
+   * The clusters that several new hosts have begun to found together, whether or not they formed.
+   */
   readonly #attempts = new Set<ClusterId>();
   /** Every cluster that has formed, however it began. */
   readonly #formed = new Set<ClusterId>();
   readonly #disowned = new Set<ClusterId>();
-  /** The last cluster that each host has written down. */
+  /** The last cluster that each host has written to its disk. */
   readonly #clusterOf = new Map<Host, ClusterId>();
 
   constructor(world: World) {

@@ -1,7 +1,12 @@
 // Invariant I13: an established cluster keeps its state.
 //
-// We time each cluster's life ourselves, from when it first appears on a disk. After ten minutes, no
-// host may set out to erase it, except to follow a later generation, which has inherited its state.
+// When two clusters with the same name and key meet, the hosts of the newer one erase their state
+// and join the older one, but only if their cluster is *young*: less than ten minutes old. After
+// that it is *established* (R11).
+//
+// We measure each cluster's age ourselves, from when it first appears on a disk. No host may decide
+// to erase an established cluster, except to follow a later *generation* of it, which `recover` has
+// created and which has inherited its state.
 
 import { isSameCluster } from '../../../src/base/pure/ids.ts';
 import {
@@ -15,14 +20,20 @@ import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
-/** Ten minutes on the slowest clock. */
+/**
+ * The greatest age at which a host may take its cluster for young: ten minutes on the slowest
+ * clock.
+ */
 const YOUNG_MS_MAX = 600_000 / (1 - CLOCK_RATE_ERROR);
 
 export class KeepsState implements Checker {
   readonly rule = 'I13-keeps-state';
   readonly #world: World;
   readonly #createdAtMs = new Map<ClusterId, number>();
-  /** Stopping its work takes a while, so what counts is when a host decided to go. */
+  /**
+   * When each host last began to stop its workloads, which we take as the time at which it decided
+   * to leave its cluster. The erasure itself comes later, because stopping takes a while.
+   */
   readonly #leavingSinceMs = new Map<Host, number>();
 
   constructor(world: World) {
@@ -50,6 +61,7 @@ export class KeepsState implements Checker {
     if (!this.#createdAtMs.has(cluster)) this.#createdAtMs.set(cluster, this.#world.nowMs - ageMs);
   }
 
+  /** Returns why this host may not erase the cluster on its disk, or null if it may. */
   #checkErasure(host: Host): string | null {
     const { clusterId, clusterState } = host.disk.durable ?? {};
     if (!clusterId || !clusterState) return null;
@@ -59,7 +71,8 @@ export class KeepsState implements Checker {
 
     const createdAtMs = Math.min(...generations.map(([, atMs]) => atMs));
     const ageMs = (this.#leavingSinceMs.get(host) ?? this.#world.nowMs) - createdAtMs;
-    // A host that joined was told the age, and that message took time to arrive.
+    // A host that joined later learned the age from a message, so its count may be behind by as
+    // much as a packet can be delayed.
     return ageMs > YOUNG_MS_MAX + this.#world.delayMsMax
       ? `erases a cluster that is ${Math.round(ageMs / 1000)} s old`
       : null;

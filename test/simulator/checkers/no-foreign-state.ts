@@ -1,8 +1,9 @@
 // Invariant I10: no cluster state comes out of nowhere.
-// - An id belongs to one cluster forever. Only a recovery may move it, once, and only a copied disk
-//   may be in two.
-// - A host rejoins only if another cluster exists, or if its own never formed.
-// - A host creates a cluster on its own only if it's a founder or is recovering.
+// - An id belongs to one cluster forever. Only a recovery may move it, once, and only the id on a
+//   copied disk may be in two clusters.
+// - A host only *rejoins* (gives up its cluster in order to join another) if another cluster
+//   exists, or if its own never formed.
+// - A host only creates a cluster on its own if it was launched as a founder or is recovering.
 //
 // We watch the cluster id in everything that the nodes write to disk, and compare it with what the
 // scene has allowed each host to do.
@@ -16,6 +17,7 @@ export class NoForeignClusterState implements Checker {
   readonly rule = 'I10-no-state-from-nowhere';
   readonly #world: World;
   readonly #clusterOf = new Map<NodeId, string>();
+  /** The ids that a recovery has already moved to a new cluster. */
   readonly #recovered = new Set<NodeId>();
   /** Every cluster seen so far, and whether it has ever had a session. */
   readonly #clusters = new Map<string, boolean>();

@@ -1,5 +1,6 @@
-// The measurements that the tests and the benchmark share. A time is always the time until the last
-// agent knows.
+// Measurements of a `GossipCluster`, which the tests and the benchmark share. Most cause an event,
+// such as a crash, and run the cluster until the last agent has noticed. The time is infinite if
+// some agent doesn't notice within two minutes.
 
 import { tagKey } from '../../../src/membership/index.ts';
 import type { GossipCluster } from './cluster.ts';
@@ -9,7 +10,10 @@ export function median(values: readonly number[]): number {
   return values.toSorted((a, b) => a - b)[values.length >> 1]!;
 }
 
-/** Bytes per second and agent, including encryption and the IP and UDP headers. */
+/**
+ * Runs the cluster for `forMs`, and returns the bytes that the average agent sent per second,
+ * including encryption and the IP and UDP headers.
+ */
 export function traffic(cluster: GossipCluster, forMs: number): number {
   cluster.network.sentBytes = 0;
   cluster.run(forMs);
@@ -18,13 +22,14 @@ export function traffic(cluster: GossipCluster, forMs: number): number {
   return bytes / cluster.running.length / (forMs / 1000);
 }
 
+/** Crashes a random host, and returns the time until all the others suspect it. */
 export function crashMs(cluster: GossipCluster): number {
   const victim = pickHost(cluster);
   cluster.crash(victim);
   return cluster.timeUntil((host) => host.isSuspicious(victim));
 }
 
-/** How long a host has to be paused until the first of its peers suspects it. */
+/** Pauses a random host for a minute, and returns the time until the first peer suspects it. */
 export function pauseUntilSuspectMs(cluster: GossipCluster): number {
   const paused = pickHost(cluster);
   const fromMs = cluster.nowMs;
@@ -34,7 +39,10 @@ export function pauseUntilSuspectMs(cluster: GossipCluster): number {
   return cluster.nowMs - fromMs;
 }
 
-/** A crash, one second after another host has woken from a stall of four. */
+/**
+ * Stalls one host for four seconds, and crashes another a second after the first has woken up.
+ * Returns the time until all the survivors suspect the crashed host.
+ */
 export function crashAfterStallMs(cluster: GossipCluster): number {
   const [stalled, victim] = cluster.random.sample(cluster.running, 2);
   cluster.stall(stalled!, 4000);
@@ -43,7 +51,10 @@ export function crashAfterStallMs(cluster: GossipCluster): number {
   return cluster.timeUntil((host) => host.isSuspicious(victim!));
 }
 
-/** With one host far away: how soon the others all suspect a crashed host, and how soon it does. */
+/**
+ * Moves one host far away from the others, and crashes another. Returns the time until all the
+ * nearby hosts suspect the crashed one (`nearMs`), and until the distant host does too (`farMs`).
+ */
 export function crashBesideFarHost(
   cluster: GossipCluster,
   roundTripMs: number,
@@ -56,6 +67,7 @@ export function crashBesideFarHost(
   return { nearMs, farMs: nearMs + cluster.timeUntil((host) => host.isSuspicious(victim!)) };
 }
 
+/** Changes a tag on a random host, and returns the time until all the others have the new value. */
 export function tagMs(cluster: GossipCluster): number {
   const owner = pickHost(cluster);
   const key = tagKey('version');
@@ -64,7 +76,9 @@ export function tagMs(cluster: GossipCluster): number {
   return cluster.timeUntil((host) => host === owner || host.view(owner)?.values.get(key) === value);
 }
 
-/** Until a new agent lists every running one, and they all list it. */
+/**
+ * Starts a new agent, and returns the time until it lists every running agent and they all list it.
+ */
 export function joinMs(cluster: GossipCluster): number {
   const others = cluster.running;
   const joiner = cluster.start();
@@ -76,21 +90,26 @@ export function joinMs(cluster: GossipCluster): number {
   });
 }
 
+/** Returns the time until every agent lists all the others as live. */
 export function convergenceMs(cluster: GossipCluster): number {
   return cluster.timeUntil(({ list }) => list.liveCount === cluster.hosts.length - 1);
 }
 
 export interface PartitionFigures {
-  /** Until every agent suspects the whole other side. */
+  /** The time until every agent suspects the whole other side. */
   readonly splitMs: number;
+  /** The time from the repair until no agent has suspects. */
   readonly healMs: number;
-  /** Per second and agent, during `splitMs`. */
+  /** The bytes that the average agent sent per second during `splitMs`. */
   readonly bytes: number;
-  /** Suspicions between hosts on the same side. */
+  /** The number of suspicions between hosts on the same side. */
   readonly falseCount: number;
 }
 
-/** Cuts off the last `count` hosts of a cluster in which all are running. */
+/**
+ * Cuts off the last `count` hosts, and repairs the network ten seconds after everyone has noticed.
+ * All hosts must be running.
+ */
 export function partition(cluster: GossipCluster, count: number): PartitionFigures {
   const { network, hosts, suspicions } = cluster;
   const restCount = hosts.length - count;
@@ -110,7 +129,10 @@ export function partition(cluster: GossipCluster, count: number): PartitionFigur
   return { splitMs, healMs, bytes, falseCount };
 }
 
-/** Waits for a random part of a round first, so that trials don't all start in the same phase. */
+/**
+ * Returns a random running host. We first run the cluster for a random time, so that trials don't
+ * all start at the same point of a gossip round.
+ */
 function pickHost(cluster: GossipCluster): GossipHost {
   cluster.run(cluster.random.between(2000, 3000));
   return cluster.random.sample(cluster.running, 1)[0]!;

@@ -1,5 +1,5 @@
-// What a large fleet makes of a partition or a mass failure. The tests and the benchmark share
-// this.
+// Measures how a large fleet reacts to a partition or a mass failure. The tests and the benchmark
+// share these functions. Most inject a fault, and then watch the fleet with `observeUntil`.
 
 import { GossipCluster, type GossipClusterOptions, type Suspicion } from './cluster.ts';
 import type { GossipHost } from './host.ts';
@@ -7,22 +7,25 @@ import { SOCKET_DATAGRAMS_MAX } from './network.ts';
 
 const POLL_MS = 100;
 const GIVE_UP_MS = 60_000;
-/** What a datagram costs a host with a whole core. */
+/** The CPU time that a host with a whole core needs to send or handle a datagram. */
 export const DATAGRAM_MS = 0.2;
 
 export interface Observation {
-  /** Until the condition held for all hosts at once, or infinity. */
+  /** The time until the condition held for all hosts at once, or infinity if we gave up. */
   readonly ms: number;
   /** The hosts that said at some point that they were cut off. */
   readonly cutOff: ReadonlySet<GossipHost>;
-  /** Those that had suspects, and yet felt sure that they were in the majority. */
+  /** The hosts that at some point had suspects, and yet said that they were in the majority. */
   readonly confident: ReadonlySet<GossipHost>;
   /** The most datagrams that reached one host within a second. */
   readonly peakReceived: number;
-  /** What the average host sent in the busiest second. */
+  /** The datagrams that the average host sent in the busiest second. */
   readonly peakSent: number;
 }
 
+/**
+ * Returns a cluster in which datagrams cost CPU time, and which has already run for five seconds.
+ */
 export function warmFleet(count: number, options: GossipClusterOptions = {}): GossipCluster {
   const cluster = new GossipCluster(count, options);
   cluster.network.datagramMs = DATAGRAM_MS;
@@ -30,6 +33,10 @@ export function warmFleet(count: number, options: GossipClusterOptions = {}): Go
   return cluster;
 }
 
+/**
+ * Runs the cluster until the condition holds for all running hosts at once, or for `limitMs` at
+ * most. Returns what happened in the meantime.
+ */
 export function observeUntil(
   cluster: GossipCluster,
   holds: (host: GossipHost) => boolean,
@@ -68,13 +75,17 @@ export function observeUntil(
   return { ms: Number.POSITIVE_INFINITY, ...seen };
 }
 
-/** Cuts off the first `count` hosts, and waits until all of them know. */
+/** Cuts off the first `count` hosts, and waits until all of them know that they are cut off. */
 export function cutOff(cluster: GossipCluster, count: number): Observation {
   cluster.network.lossOf = (from, to) => (from < count === to < count ? 0 : 1);
   return observeUntil(cluster, ({ number, side }) => number >= count || side === 'minority');
 }
 
-/** The same, but also waits until every list is right. The cut may affect only one direction. */
+/**
+ * Like `cutOff`, but also waits until every host suspects exactly the other side. The fault may
+ * affect only one direction: if the first `count` hosts are `deaf`, they can still send to the
+ * others, and if they are `mute`, they can still receive.
+ */
 export function split(
   cluster: GossipCluster,
   count: number,
@@ -92,26 +103,33 @@ export function split(
   );
 }
 
+/** Repairs the network, and waits until no host has suspects. */
 export function heal(cluster: GossipCluster): Observation {
   cluster.network.lossOf = () => 0;
   return observeUntil(cluster, ({ suspects }) => suspects.size === 0);
 }
 
-/** Crashes the last `count` hosts, and waits until every list is right. */
+/** Crashes the last `count` running hosts, and waits until the others suspect exactly the dead. */
 export function massFailure(cluster: GossipCluster, count: number): Observation {
   for (const host of cluster.running.slice(-count)) cluster.crash(host);
   const dead = cluster.hosts.filter(({ isRunning }) => !isRunning);
   return observeUntil(cluster, (host) => suspectsOnly(host, dead));
 }
 
-/** For 20 seconds, odd and even hosts only meet through the first `count`. */
+/**
+ * Cuts the links between odd and even hosts, except for those of the first `count` hosts, which act
+ * as bridges. Then watches the fleet for 20 seconds.
+ */
 export function bridgedHalves(cluster: GossipCluster, count: number): Observation {
   cluster.network.lossOf = (from, to) =>
     Number(from >= count && to >= count && from % 2 !== to % 2);
   return observeUntil(cluster, () => false, 20_000);
 }
 
-/** Pauses a host with a tenth of a core, and watches its socket for five seconds after it wakes. */
+/**
+ * Limits a host to a tenth of a core, pauses it, and watches its socket for five seconds after it
+ * wakes. Returns for how long the socket's buffer was nearly full, and how many datagrams arrived.
+ */
 export function wakeSmallHost(
   cluster: GossipCluster,
   host: GossipHost,
@@ -130,6 +148,7 @@ export function wakeSmallHost(
   return { fullMs, receivedCount: host.receivedCount };
 }
 
+/** Gives the first three hosts long round trips, and lets the cluster adapt for 30 seconds. */
 export function moveThreeFarAway(cluster: GossipCluster): void {
   for (const [number, ms] of [300, 600, 1500].entries()) {
     cluster.network.distancesMs.set(number, ms);
@@ -137,7 +156,7 @@ export function moveThreeFarAway(cluster: GossipCluster): void {
   cluster.run(30_000);
 }
 
-/** Suspicions within the first `count` hosts, or within the rest. */
+/** Returns the suspicions in which both hosts are among the first `count`, or neither is. */
 export function suspicionsWithinSides({ suspicions }: GossipCluster, count: number): Suspicion[] {
   return suspicions.filter(({ by, of }) => by < count === of < count);
 }

@@ -1,13 +1,20 @@
-// Stores each member of one list as seven integers, and turns it into a real `Member` for the length
-// of one step.
+// The storage of a compact member list (compact-list.ts). Each member is a *row* of seven integers,
+// at the position of its number in the roster (roster.ts).
 //
-// The failure detector compares the members that it probes by reference, so those stay objects until
-// its doubts and vouches have expired. What differs from a real list:
+// When the protocol asks for a member, we unpack its row into a real `Member` and *lend* that
+// object out until the end of the step. Then `pack` writes it back into the row.
+//
+// A member whose state doesn't fit into a row is *kept* as an object instead, for example while it
+// is being probed. The failure detector compares such members by reference, so we keep the object
+// for another KEEP_MS, until the doubts and vouches about it have expired.
+//
+// A compact list differs from a real one in three ways:
 //
 // - Times are whole milliseconds.
-// - Whoever else holds on to a member sees it as it was at that time: news that waits to be sent,
-//   and the latest peers of probe-timeouts.ts and self-check.ts.
-// - What only users and the quorum read is lost: most of a suspicion's evidence, and `directSince`.
+// - Any other code that holds on to a member beyond a step sees a stale copy. That applies to news
+//   that waits to be sent, and to the latest peers of probe-timeouts.ts and self-check.ts.
+// - Details that only users and the quorum read are lost: most of a suspicion's evidence, and
+//   `directSince`.
 
 import { assert } from '../../../src/base/pure/assert.ts';
 import { asMonotonic, COUNTER_TICK_MS, LONG_AGO } from '../../../src/base/pure/monotonic.ts';
@@ -16,12 +23,14 @@ import { checksumOf } from '../../../src/membership/list/checksums.ts';
 import { NOT_PROBED, type ProbeRecord } from '../../../src/membership/list/probe-record.ts';
 import type { Roster } from './roster.ts';
 
+// The columns of a row.
 const [FLAGS, COUNTER, SENT_AT, BEGAN_AT, CALIBRATED_AT, DIRECT_AT, SUSPECT_SINCE] = [
   0, 1, 2, 3, 4, 5, 6,
 ] as const;
 const FIELDS = 7;
 
-// The bits of FLAGS. The next seven count missed probes, and the rest is the values' edition.
+// The layout of the FLAGS column. Bits 0 to 8 are the flags below, and bits 9 to 15 count missed
+// probes. The remaining bits hold the edition of the member's values (roster.ts).
 const IS_LISTED = 1;
 const IS_DIRECT = 2;
 const HAS_ROUND_TRIPS = 4;
@@ -29,14 +38,17 @@ const ANSWERS = 8;
 const DOES_NOT_ANSWER = 16;
 const IS_SUSPECT = 32;
 const WAS_ABSENT = 64;
-/** The object in `#kept` counts, and the rest of the row doesn't. */
+/** The member is kept as an object in `#kept`, and the rest of its row is out of date. */
 const IS_KEPT = 128;
 const IS_QUEUED = 256;
 const MISSES_SHIFT = 9;
 const MISSES_MAX = 127;
 const EDITION_SHIFT = 16;
 
-/** Longer than vouches.ts remembers anything, with `lan`. */
+/**
+ * How long a member is still kept as an object after it would fit into a row again. With the
+ * profile `lan`, this is longer than vouches.ts remembers anything.
+ */
 const KEEP_MS = 5000;
 const NOBODY: readonly string[] = [];
 
@@ -45,7 +57,10 @@ export class PackedMembers {
   readonly #rows: Int32Array;
   readonly #roundTrips = new Map<number, Member['roundTrips']>();
   readonly #kept = new Map<number, { readonly member: Member; untilMs: number }>();
-  /** Those that have only just been removed, or still wait for a probe. */
+  /**
+   * The members that were removed from the list only recently, or are still queued for a probe.
+   * Sets of members may still refer to them.
+   */
   readonly #removed = new Map<number, Member>();
   #lentNumbers: number[] = [];
   #nowMs = 0;
@@ -56,6 +71,7 @@ export class PackedMembers {
     this.#rows = new Int32Array(FIELDS * roster.capacity);
   }
 
+  /** Lends out the member with this number, or returns undefined if it isn't in this list. */
   get(number: number): Member | undefined {
     this.#takeTurn();
     const lent = this.roster.lent[number];
@@ -68,7 +84,7 @@ export class PackedMembers {
     );
   }
 
-  /** Quicker than `get`. */
+  /** Whether the member is suspect. This is quicker than `get`, since it needn't unpack the row. */
   isSuspect(number: number): boolean {
     const flags = this.#rows[FIELDS * number + FLAGS]!;
     if (flags & IS_KEPT || this.roster.lent[number] !== undefined) {
@@ -96,7 +112,10 @@ export class PackedMembers {
     this.#roundTrips.delete(number);
   }
 
-  /** Ends a step. */
+  /**
+   * Ends a step by taking back the members that we have lent out. Once a second, it also forgets
+   * removed members, and packs the kept ones whose time is up.
+   */
   pack(nowMs: number): void {
     this.#nowMs = nowMs;
     this.putBack();
@@ -113,6 +132,7 @@ export class PackedMembers {
     }
   }
 
+  /** Takes back every lent member, and either writes it into its row or keeps it as an object. */
   putBack(): void {
     const { lent } = this.roster;
     for (const number of this.#lentNumbers) {
@@ -197,6 +217,9 @@ export class PackedMembers {
     return member;
   }
 
+  /**
+   * Claims the roster's shared `lent` array, after the previous list has taken its members back.
+   */
   #takeTurn(): void {
     if (this.roster.lender === this) return;
     this.roster.lender?.putBack();
@@ -210,12 +233,14 @@ export class PackedMembers {
   }
 }
 
+/** Whether a row can represent this member's state. */
 function fitsInRow({ probe, isReplaced, counter, load }: Member): boolean {
   const isQueuedSuspect = probe.state === 'queued' && probe.suspicion !== null;
   const isPlain = (probe.state === 'idle' || isQueuedSuspect) && !probe.seemsRestarted;
   return isPlain && !isReplaced && counter > 0 && load === 0;
 }
 
+/** Rebuilds a member's probe record from its row. */
 function probeRecord(flags: number, suspectSince: number): ProbeRecord {
   const answersDirectly = flags & (ANSWERS | DOES_NOT_ANSWER) ? (flags & ANSWERS) !== 0 : null;
   if (!(flags & IS_SUSPECT)) return { ...NOT_PROBED, answersDirectly };

@@ -1,4 +1,8 @@
-// What all compact lists share: a number for each process, and whatever is the same in every list.
+// The data that all compact lists of one cluster share (compact-list.ts). The roster gives each
+// process a *number*, and stores what is the same in every list, such as its name and address.
+//
+// Lists may have different versions of a process's values. The roster stores each version once, and
+// a list refers to it by its *edition*, which is its index in that process's `history`.
 
 import { assert } from '../../../src/base/pure/assert.ts';
 import { shortKeyOf } from '../../../src/base/pure/hash.ts';
@@ -9,26 +13,33 @@ import { bucketOf } from '../../../src/membership/list/checksums.ts';
 type Identity = Pick<Member, 'id' | 'incarnation' | 'info' | 'clusterHash'>;
 
 interface Process extends Identity {
-  /** Each version that some list has had. */
+  /** Every version of the process's values that some list has had. */
   readonly history: Values[];
 }
 
+/** The size of the hash table. It must be a power of two, and larger than the capacity. */
 const SLOTS = 2 ** 16;
 
 export class Roster {
   /** How many processes a run may have in all. */
   readonly capacity: number;
-  /** The first processes, as of a heartbeat at time 0. */
+  /** The processes that exist from the start, each with its counter as of time 0. */
   readonly initial: readonly Member[];
   readonly processes: Process[] = [];
   readonly byName = new Map<string, number[]>();
   readonly byAddress = new Map<Address, number[]>();
   readonly byBucket = new Map<number, number[]>();
-  /** By number, the objects that one list has handed out. The lists take turns to use this. */
+  /**
+   * The `Member` objects that `lender` has unpacked, by number (packed-members.ts). The lists take
+   * turns with this one array, so that they don't each need their own.
+   */
   readonly lent: (Member | undefined)[];
+  /** The list that is using `lent`, or null if none has yet. */
   lender: { putBack(): void } | null = null;
-  // A hash table from keys to numbers plus one. A `Map` is slow with keys that exceed 32 bits.
+  // A hash table with linear probing, which maps the short key of an incarnation to its number plus
+  // one. Zero marks an empty slot. A `Map` would be slow, because the keys exceed 32 bits.
   readonly #slots = new Uint16Array(SLOTS);
+  /** The short key of each process, by number. */
   readonly #keys: Float64Array;
 
   constructor(initial: readonly Member[], laterCount: number) {
@@ -44,6 +55,7 @@ export class Roster {
     return entry === 0 ? undefined : entry - 1;
   }
 
+  /** Returns the slot that holds this key, or else the empty slot where it belongs. */
   #slotOf(key: number): number {
     let slot = key & (SLOTS - 1);
     while (this.#slots[slot] !== 0 && this.#keys[this.#slots[slot]! - 1] !== key) {
@@ -52,12 +64,12 @@ export class Roster {
     return slot;
   }
 
-  /** A process gets its number when the first list adds it. */
+  /** Returns the number of a process, and assigns one if the process is new. */
   numberOf(process: Identity): number {
     return this.numberByKey(shortKeyOf(process.incarnation)) ?? this.#add(process);
   }
 
-  /** Where this version is in the history of a process. */
+  /** Returns the edition of these values, adding them to the process's history if they are new. */
   editionOf(number: number, values: Values): number {
     const { history } = this.processes[number]!;
     for (let i = history.length - 1; i >= 0; i--) {
