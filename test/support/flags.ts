@@ -3,11 +3,15 @@
 
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 
+/** A mistake on the command line, which `runProgram` reports without a stack trace. */
 export class UsageError extends Error {}
 
 const EXIT_USAGE = 64;
 
-/** Runs `main`, and uses its result as the exit code. */
+/**
+ * Parses the command line according to `config`, runs `main`, and uses its result as the exit code.
+ * With --help, it prints `help` instead.
+ */
 export async function program<const C extends ParseArgsConfig>(
   npm: string,
   help: string,
@@ -32,6 +36,7 @@ export async function program<const C extends ParseArgsConfig>(
   }
 }
 
+/** Parses `given` as a whole number from `min` to `max`, or throws a UsageError. */
 export function integerFlag(flag: string, given: string, min: number, max: number): number {
   const value = Number(given);
   if (!/^\d+$/.test(given) || value < min || value > max) {
@@ -40,7 +45,10 @@ export function integerFlag(flag: string, given: string, min: number, max: numbe
   return value;
 }
 
-/** Parses a comma-separated choice from `known`. Without a value, everything is chosen. */
+/**
+ * Parses `given` as a comma-separated list of names from `known`, or throws a UsageError. Returns
+ * all of `known` if the flag wasn't given.
+ */
 export function chosen(
   flag: string,
   given: string | undefined,

@@ -1,12 +1,18 @@
 // Counts what is alive in a V8 heap snapshot. Unlike the heap's size, counts show even a small
 // leak, and say what has leaked.
 
-/** The other types are V8's own, and grow as it optimizes the code. */
+/**
+ * The types of heap node that we count. The others are mostly V8's internals, which grow as it
+ * optimizes the code.
+ */
 const COUNTED_TYPES = /^(object|closure|.*string)$/;
 
 /**
- * Objects are counted by their class, and the rest by their type, such as `closure`. Leaves out
- * whatever only the `ignored` fields refer to, which are written as in `EventLog.#events`.
+ * Counts the live values in the heap snapshot `json`. Objects are counted by their class, and other
+ * values by their type, such as `closure`.
+ *
+ * `ignoredFields` has entries such as `EventLog.#events`. A value that is reachable only through
+ * those fields isn't counted.
  */
 export function countObjects(json: string, ignored: readonly string[] = []): Map<string, number> {
   const nodes = parseSnapshot(json);
@@ -25,10 +31,17 @@ export function countObjects(json: string, ignored: readonly string[] = []): Map
 interface HeapNode {
   readonly type: string;
   readonly name: string;
+  /**
+   * The outgoing edges. `field` is null unless the edge is a property, and `to` is a node's index.
+   */
   readonly references: { readonly field: string | null; readonly to: number }[];
 }
 
-/** A snapshot has two lists of numbers: the nodes, root first, and their edges in that order. */
+/**
+ * Returns the snapshot's nodes, starting with the root. V8 stores nodes and edges in two flat
+ * arrays, with several numbers for each. The edges of the first node come first, then those of the
+ * second, and so on.
+ */
 function parseSnapshot(json: string): HeapNode[] {
   const {
     snapshot: { meta },

@@ -9,11 +9,14 @@ export interface Page {
   readonly spans: readonly string[];
   /** The targets of links and images. */
   readonly links: readonly string[];
-  /** Including the leading `#` signs. */
+  /** The heading lines, including their leading `#` signs. */
   readonly headings: readonly string[];
-  /** The rows of all tables whose header starts with this cell, without backticks. */
+  /**
+   * Returns the body rows of every table whose first header cell is `firstHeader`. Backticks are
+   * removed from the cells.
+   */
   rows(firstHeader: string): string[][];
-  /** The first column of these tables. */
+  /** Returns the first cell of each row in `rows(firstHeader)`. */
   column(firstHeader: string): string[];
 }
 
@@ -44,7 +47,10 @@ export function readPage(markdown: string): Page {
   };
 }
 
-/** The code blocks in this language from a manual page or the README. */
+/**
+ * Returns the code blocks of the manual page `topic`, or of the README if `topic` is "README". With
+ * `language`, returns only the blocks in that language.
+ */
 export function examplesOf(topic: string, language?: string): string[] {
   const file = new URL(
     topic === 'README' ? '../../README.md' : `../../src/manual/${topic}.md`,
@@ -56,7 +62,7 @@ export function examplesOf(topic: string, language?: string): string[] {
     .map(({ text }) => text);
 }
 
-/** The page's first code block that contains `part`. */
+/** Returns the first code block on the page `topic` that contains `part`, or throws. */
 export function exampleOf(topic: string, part: string): string {
   const example = examplesOf(topic).find((text) => text.includes(part));
   if (example === undefined) throw new Error(`${topic}.md has no example with: ${part}`);

@@ -3,7 +3,10 @@
 
 import { type Runtime, Session } from 'node:inspector';
 
-/** Every value that `root` keeps alive, with the field that holds it, such as `Lease.#acks`. */
+/**
+ * Returns every value that is reachable from `root`, each mapped to a field that holds it, such as
+ * `Lease.#acks`.
+ */
 export function reachableFrom(root: object): Map<unknown, string> {
   const session = new Session();
   session.connect();
@@ -25,6 +28,7 @@ export function reachableFrom(root: object): Map<unknown, string> {
   return found;
 }
 
+/** Returns the name and value of each of the object's `#private` fields. */
 function privateFieldsOf(object: object, session: Session): [string, unknown][] {
   // On our own thread, the debugger answers before `post` returns.
   const post = <Answer>(method: string, parameters: object): Answer => {
@@ -35,6 +39,8 @@ function privateFieldsOf(object: object, session: Session): [string, unknown][] 
     return answer as Answer;
   };
   const fields: [string, unknown][] = [];
+  // The debugger deals in object ids rather than objects, so we pass the real ones in and out
+  // through a temporary global.
   Reflect.set(globalThis, 'inspected', { object, fields });
   const { objectId } = post<Runtime.EvaluateReturnType>('evaluate', {
     expression: 'inspected.object',

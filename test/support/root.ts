@@ -1,7 +1,8 @@
-// The clone's top folder.
+// The path of the repository's top folder. Import it from here, rather than computing it elsewhere.
 //
-// `npm run bench`, `pictures` and `nemesis` bundle their helpers into one file, two folders below
-// the top (scripts/run.mjs). So only a file at this depth can find it from its own location.
+// `npm run bench`, `pictures` and `nemesis` bundle their helpers into one file (scripts/run.mjs),
+// where `import.meta.dirname` is the bundle's folder. That folder is two levels below the top, just
+// like this one, so the path below is right in both cases.
 
 import { join } from 'node:path';
 

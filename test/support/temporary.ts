@@ -5,6 +5,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { onTestFinished } from 'vitest';
 
+/** Creates a directory that is removed when the current test ends. */
 export function temporaryDir(): string {
   const dir = mkdtempSync(join(tmpdir(), 'quorate-test-'));
   // Retry, because a process that was just killed may still be writing.
@@ -16,14 +17,17 @@ export function temporaryDir(): string {
 
 const scratchDirectories: string[] = [];
 
-/** Lasts until the end of the test file, so it can be created outside a test. */
+/**
+ * Creates a directory that is removed when the test file ends. Unlike `temporaryDir`, this can be
+ * called outside a test.
+ */
 export function scratchDirectory(parent = tmpdir()): string {
   const dir = mkdtempSync(join(parent, 'quorate-cli-'));
   scratchDirectories.push(dir);
   return dir;
 }
 
-/** remove-scratch.ts calls this after each test file. */
+/** Removes all scratch directories. vitest/remove-scratch.ts calls this after each test file. */
 export function removeScratch(): void {
   for (const dir of scratchDirectories.splice(0)) {
     rmSync(dir, { recursive: true, force: true, maxRetries: 10, retryDelay: 50 });

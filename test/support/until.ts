@@ -1,15 +1,20 @@
 // Polls a condition, to wait for a real-world event such as a packet or a closed socket.
 
+/** The longest pause between two polls. */
 const PAUSE_MS_MAX = 100;
 /**
- * On a busy machine, just starting a process can take over ten seconds. This only has to expire
- * before the test does, so that the failure says what we were waiting for.
+ * The default timeout. It's long because on a busy machine, just starting a process can take over
+ * ten seconds. It's shorter than a test's own timeout, so that a failure says what we were waiting
+ * for.
  */
 const TIMEOUT_MS = 45_000;
 
 /**
- * Pass a function as `what` to report the last thing seen. Polling backs off, so that a long wait
- * leaves the CPU to whatever we're waiting for.
+ * Waits until `condition` returns true, or throws after `timeoutMs`. Polling backs off, so that a
+ * long wait leaves the CPU to whatever we're waiting for.
+ *
+ * `what` describes the condition in the error message. If it's a function, it's called at the
+ * timeout, so it can include the last value that the test saw.
  */
 export async function until(
   condition: () => boolean | Promise<boolean>,

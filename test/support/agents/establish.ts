@@ -2,7 +2,11 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import { decodeState, encodeState } from '../../../src/agent/state/state-file.ts';
 import { ESTABLISHED_MS } from '../../../src/quorum/index.ts';
 
-/** Makes a stopped agent's cluster ten minutes old. The other members learn that from it (R11). */
+/**
+ * Edits a stopped agent's state file so that its cluster counts as *established*, without a wait of
+ * ten minutes (R11). Once the agent is restarted, the other members adopt that age from it.
+ * src/quorum/cluster-age.ts explains why the age matters.
+ */
 export function establish(stateFile: string): void {
   const decoded = decodeState(readFileSync(stateFile, 'latin1'));
   if (decoded.kind !== 'state') throw new Error(decoded.reason);

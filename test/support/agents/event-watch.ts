@@ -1,6 +1,9 @@
-// Follows an agent's events and stamps each with two times on a shared clock: when the agent
-// reported it, and when the test received it. To show that A came before B, tests take the strict
-// view and compare A's later time with B's earlier one.
+// Follows an agent's events, and timestamps them on the clock that all processes share
+// (programs/one-clock.ts).
+//
+// We have two times for each event: when the agent says that it occurred, and when the test
+// received it. To show that event A came before event B, a test takes the strict view and compares
+// A's `latestMs` with B's `earliestMs`.
 
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
@@ -44,7 +47,8 @@ export async function watchEvents(
 function stamped(host: string, event: EventJson): ReportedEvent {
   const receivedAtMs = sharedNowMs();
   const agentClockMs = sharedMsOf(Date.parse(event.occurredAt));
-  // Tests only skew a host's clock by whole hours (children/clock.cjs), so we can undo that.
+  // A test may have shifted the agent's wall clock, but only by whole hours (children/clock.cjs).
+  // So we undo the shift by rounding the difference between the two times to hours.
   const reportedAtMs = agentClockMs + Math.round((receivedAtMs - agentClockMs) / HOUR_MS) * HOUR_MS;
   return {
     host,

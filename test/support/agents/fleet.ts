@@ -1,8 +1,13 @@
-// Runs real agents for end-to-end tests and benchmarks. Each is a dist/quorate.cjs process with its
-// own loopback address, state directory and socket. Any that are still running when the test
-// process exits are killed.
+// Runs real agents for end-to-end tests and benchmarks.
 //
-// Requests go through Node's HTTP client, so that tests exercise the API and not our own client.
+// - `QuorateProcess` is any process of the built program, dist/quorate.cjs, with its captured
+//   output.
+// - `AgentProcess` is such a process that runs an agent, and has methods for calling its API.
+// - `Fleet` starts both kinds, and gives each agent its own loopback address, state directory and
+//   socket. It kills its processes when it's closed, or when the test process exits.
+//
+// Tests usually get a fleet from `newLab` in lab.ts. Requests go through Node's HTTP client, so
+// that tests exercise the API and not our own client.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -29,11 +34,14 @@ import { until } from '../until.ts';
 
 export const executable = join(root, 'dist/quorate.cjs');
 
-/** Generous enough for a busy machine. Only a failing test waits this long. */
+/**
+ * The timeout for waits and requests. It allows for a busy machine, and only a failing test waits
+ * this long.
+ */
 const WAIT_MS_MAX = 60_000;
 /**
- * Each agent has its own address, so they can share a port. We avoid 7946, which a real agent on
- * this host may be using.
+ * The agents' gossip port, which they can share because each has its own address. We avoid the
+ * default of 7946, which a real agent on this host may be using.
  */
 const PORT = 17_946;
 
@@ -46,27 +54,30 @@ export interface Ended {
 
 export interface Answer {
   readonly status: number;
+  /** The X-Quorate header, which says whether the agent was quorate when it answered. */
   readonly quorate: string | undefined;
   readonly body: string;
 }
 
+/** How to start one agent. */
 export interface Launch {
-  /** Default: n1. */
+  /** The agent's name. Default: n1. */
   readonly name?: string;
   /** Flags in addition to those that every agent gets. Default: --dev. */
   readonly flags?: readonly string[];
-  /** Default: a separate loopback address. If empty, the agent gets no --bind. */
+  /** The value of --bind, or '' to omit that flag. Default: a new loopback address. */
   readonly bind?: string;
-  /** Default: a new one. Pass an earlier agent's directory to continue as the same node. */
+  /** Pass an earlier agent's state directory to continue as that node. Default: a new directory. */
   readonly stateDir?: string;
   /** A command prefix such as `ip netns exec NAME`, which must preserve the process id. */
   readonly via?: readonly string[];
-  /** Default: a new one. */
+  /** The path of the agent's API socket. Default: a new path. */
   readonly socketPath?: string;
-  /** The executable. Default: that of the fleet. */
+  /** The executable to run. Default: the fleet's `build`. */
   readonly build?: string;
 }
 
+/** How to start one process. `LaunchOptions` and `FleetOptions` describe these fields. */
 interface Start {
   readonly keepsOutput?: boolean;
   readonly via?: readonly string[];
@@ -75,8 +86,9 @@ interface Start {
   readonly env?: NodeJS.ProcessEnv;
 }
 
-/** A running `quorate` process and its captured output. */
+/** A `quorate` process and its captured output. The constructor starts the process. */
 export class Running {
+  /** Resolves once the process has exited and its output has been read. */
   readonly ended: Promise<Ended>;
   readonly #child: ChildProcess;
   #stdout = '';
@@ -130,7 +142,7 @@ export class Running {
     else this.#child.stdout?.pause();
   }
 
-  /** Closes our end of stdout and stderr, like a reader that dies. */
+  /** Closes our end of stdout and stderr, as if the program that reads them had died. */
   closeOutput(): void {
     this.#child.stdout?.destroy();
     this.#child.stderr?.destroy();
@@ -147,11 +159,12 @@ export class Running {
   }
 }
 
+/** A `quorate agent` process, with methods that call its API or run commands against it. */
 export class AgentProcess extends Running {
   readonly name: string;
   readonly socketPath: string;
   readonly stateDir: string;
-  /** The requested address. If its port is 0, `status().address` has the actual one. */
+  /** The address that we passed to --bind. If its port is 0, `status()` has the actual address. */
   readonly bind: string;
   readonly #fleet: Fleet;
 
@@ -180,23 +193,26 @@ export class AgentProcess extends Running {
     this.#fleet = fleet;
   }
 
-  /** Its IP address. */
+  /** The agent's IP address, without the port. */
   get host(): string {
     return this.bind.replace(/:\d+$/, '');
   }
 
-  /** Starts `quorate WORDS…` against this agent's socket. */
+  /** Starts `quorate WORDS…` against this agent's socket, without waiting for it to exit. */
   begin(...words: readonly string[]): Running {
     const end = words.includes('--') ? words.indexOf('--') : words.length;
     return this.#fleet.begin(words.toSpliced(end, 0, '--socket', this.socketPath));
   }
 
-  /** Like `begin`, but waits for the command to exit. */
+  /** Like `startCommand`, but waits for the command to exit. */
   run(...words: readonly string[]): Promise<Ended> {
     return this.#fleet.endOf(this.begin(...words));
   }
 
-  /** Waits until the agent's status satisfies the predicate. */
+  /**
+   * Waits until the agent's status satisfies `predicate`. `what` follows the agent's name in the
+   * timeout's message, as in "n1 is quorate".
+   */
   until(
     what: string,
     predicate: (status: StatusJson) => boolean,
@@ -213,6 +229,7 @@ export class AgentProcess extends Running {
     return this.until(`is ${wanted}`, ({ state }) => state === wanted);
   }
 
+  /** Sends a request with an optional JSON body. The response's body is returned unparsed. */
   async requestJson(method: string, path: string, body?: unknown): Promise<Answer> {
     const json = body === undefined ? '' : JSON.stringify(body);
     const headers =
@@ -233,7 +250,8 @@ export class AgentProcess extends Running {
     const response = await new Promise<IncomingMessage>((resolve, reject) =>
       outgoing.once('response', resolve).on('error', reject),
     );
-    // If either side stalls for two seconds, the agent gives up before it has read our request.
+    // On a busy machine, either process may stall for two seconds. The agent then times out before
+    // it has read our request, so it's safe to retry.
     if (response.statusCode === 408) {
       response.resume();
       return this.requestJson(method, path, body);
@@ -279,7 +297,7 @@ export class AgentProcess extends Running {
     return (JSON.parse((await this.get('/v1/keys')).body) as KeysJson).keys;
   }
 
-  /** All events of this run so far. */
+  /** Returns the events that the agent has reported since it started. */
   async events(): Promise<readonly EventJson[]> {
     const { body } = await this.get('/v1/events?since=0&follow=false');
     return body
@@ -288,7 +306,7 @@ export class AgentProcess extends Running {
       .map((line) => JSON.parse(line) as EventJson);
   }
 
-  /** Like `kill -9`: the agent has no chance to notify the others. */
+  /** Kills the agent with SIGKILL, so that it has no chance to notify the others. */
   kill(): Promise<Ended> {
     return this.signal('SIGKILL');
   }
@@ -299,32 +317,39 @@ export class AgentProcess extends Running {
   }
 }
 
+/** How many loopback addresses the fleets of this process have handed out. */
 let addressCount = 0;
 
-/** A list of exactly N agents. */
+/** A tuple of exactly N agents, so that `const [n1, n2] = …` needs no checks for undefined. */
 type Agents<N extends number, List extends AgentProcess[] = []> = List['length'] extends N
   ? List
   : Agents<N, [...List, AgentProcess]>;
 
 export interface FleetOptions {
-  /** Default: lan. A busy machine can stall an agent for longer than faster profiles allow. */
+  /**
+   * The agents' timing profile. The default is `lan`, because a busy machine can stall an agent for
+   * longer than faster profiles allow.
+   */
   readonly profile?: ProfileName;
-  /** Whether to capture the agents' output for error messages. Default: true. */
+  /** Whether to capture the agents' stdout. Their stderr is captured either way. Default: true. */
   readonly keepsOutput?: boolean;
   /** The executable to run agents from. Default: this checkout's build. */
   readonly build?: string;
-  /** Options for the agents' Node. */
+  /** Flags for the Node process that runs each agent. */
   readonly nodeFlags?: readonly string[];
   /** Additional environment variables for the agents. */
   readonly env?: NodeJS.ProcessEnv;
   /**
-   * Keeps the agents' state in memory. Every decision waits for an fsync, which can take seconds on
-   * a busy disk, so this is for tests that expect a fault to be the only cause of delay.
+   * Whether to put the state directories in /dev/shm. Every decision waits for an fsync, which can
+   * take seconds on a busy disk. Set this if a test expects its own fault to be the only cause of
+   * delay.
    */
   readonly hasStateInMemory?: boolean;
 }
 
+/** Starts agents and commands, waits for them, and cleans up after them. */
 export class Fleet {
+  /** A temporary directory for sockets and other files, which `close` removes. */
   readonly directory = mkdtempSync(join(tmpdir(), 'q-'));
   readonly #stateDirectory: string;
   readonly #options: FleetOptions;
@@ -350,13 +375,14 @@ export class Fleet {
   }
 
   /**
-   * Returns an unused loopback address. It's derived from the process id, because several test
-   * files run at once.
+   * Returns a new loopback address. Its middle two bytes come from our process id, so that test
+   * files that run at the same time don't collide.
    */
   address(): string {
     return `127.${16 + ((process.pid >> 8) % 200)}.${process.pid % 256}.${1 + (addressCount++ % 250)}`;
   }
 
+  /** Returns a unique path that ends in `name`, without creating the file. */
   path(name: string, directory = this.directory): string {
     this.#pathCount += 1;
     return join(directory, `${this.#pathCount}-${name}`);
@@ -394,20 +420,24 @@ export class Fleet {
     return agent;
   }
 
-  /** Starts an agent that is expected to fail. */
+  /** Starts an agent that is expected to fail, and returns its exit code and stderr. */
   async refused(launch: Launch): Promise<Pick<Ended, 'code' | 'stderr'>> {
     const { code, stderr } = await this.endOf(this.launch(launch));
     return { code, stderr };
   }
 
-  /** Restarts an agent that has exited. It keeps its name, address and state, but not its flags. */
+  /**
+   * Restarts an agent that has exited. It keeps its name, address and state directory, but not its
+   * flags or socket. `overrides` can change any of these.
+   */
   restart({ name, bind, stateDir }: AgentProcess, change: Launch = {}): Promise<AgentProcess> {
     return this.start({ name, bind, stateDir, flags: [], ...change });
   }
 
   /**
-   * Starts agents n1, n2 and so on, and waits for their cluster to settle. n1 bootstraps and
-   * leads it, and the others join.
+   * Starts `count` agents named n1, n2 and so on, and waits for their cluster to settle. n1 creates
+   * the cluster and leads it, and the others join. `flagsFor` returns additional flags for the
+   * agent with a given IP address.
    */
   async cluster<N extends number>(
     count: N,
@@ -419,7 +449,8 @@ export class Fleet {
       const seeds = i === 0 ? ['--dev'] : ['--join', `${hosts[0]}:${PORT}`];
       const flags = [...seeds, ...flagsFor(host)];
       agents.push(this.launch({ name: `n${i + 1}`, bind: `${host}:${PORT}`, flags }));
-      // The others wait until n1 leads. If they got their votes first, any of them could.
+      // Wait until n1 leads before starting the others. If they became voters first, any of them
+      // could end up as the leader.
       if (i === 0) await this.settled(agents);
     }
     await this.settled(agents);
@@ -433,7 +464,7 @@ export class Fleet {
   async settled(agents: readonly AgentProcess[]): Promise<void> {
     for (const agent of agents) await this.answers(agent);
     const count = Math.min(7, agents.length);
-    // The number of voters is always odd (R7).
+    // The cluster only grows to an odd number of voters (R7), and by default to at most seven.
     const voterCount = count % 2 === 0 ? count - 1 : count;
     await this.waitFor(
       `all are quorate, and hold one cluster state with ${voterCount} voters and a leader`,
@@ -449,6 +480,7 @@ export class Fleet {
     );
   }
 
+  /** Waits until the agent answers on its socket. Throws if it exits first. */
   async answers(agent: AgentProcess): Promise<void> {
     await this.waitFor(`${agent.name} answers on its socket`, async () => {
       if (agent.hasEnded) throw new Error(`${agent.name} ended while it started`);
@@ -457,8 +489,9 @@ export class Fleet {
   }
 
   /**
-   * Waits until each of `agents` lists exactly these members in these states. Other members only
-   * count as alive once they have a session.
+   * Waits until each of `agents` lists exactly the members in `wanted`, in that order and in those
+   * states. An agent's peer only counts as alive once it has a session in the cluster, rather than
+   * being known through gossip alone.
    */
   async waitForView(
     agents: readonly AgentProcess[],
@@ -481,14 +514,14 @@ export class Fleet {
     }
   }
 
-  /** Starts a command without waiting for it. */
+  /** Starts `quorate ARGS…` without waiting for it to exit. `via` is a command prefix. */
   begin(args: readonly string[], via: readonly string[] = []): Running {
     const running = new Running(args, { via });
     this.#processes.push(running);
     return running;
   }
 
-  /** Runs a command to completion. */
+  /** Runs `quorate ARGS…` to completion. */
   run(args: readonly string[], via: readonly string[] = []): Promise<Ended> {
     return this.endOf(this.begin(args, via));
   }
@@ -499,8 +532,9 @@ export class Fleet {
   }
 
   /**
-   * Like `until`, but adds the output of every process to its error. A system error counts as
-   * false, because an agent may not be listening yet.
+   * Waits until `condition` returns true, like `until`. On failure, the error includes the recent
+   * output of our processes. A system error such as ECONNREFUSED counts as false, because an agent
+   * may not be listening yet.
    */
   async waitFor(
     what: string | (() => string),
@@ -529,7 +563,7 @@ export class Fleet {
     for (const running of this.#processes) if (!running.hasEnded) running.send('SIGKILL');
   }
 
-  /** The last lines of each process that has printed anything, for error messages. */
+  /** Returns the last lines of each process that has printed anything, for error messages. */
   report(lineCount = 20): string {
     const withOutput = this.#processes.filter(
       ({ stdout, stderr }) => stdout !== '' || stderr !== '',
@@ -567,7 +601,10 @@ function tail(output: string, lineCount: number): string {
   return output.split('\n').slice(-lineCount).join('\n');
 }
 
-/** A minimal environment, free of the caller's quorate and terminal settings. */
+/**
+ * Returns a minimal environment, so that a developer's own quorate and terminal settings don't
+ * affect the tests.
+ */
 function environment(): NodeJS.ProcessEnv {
   const { PATH, HOME, TMPDIR } = process.env;
   return { PATH, HOME, ...(TMPDIR === undefined ? {} : { TMPDIR }), NO_COLOR: '1' };

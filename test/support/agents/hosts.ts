@@ -1,5 +1,13 @@
-// A cluster of real agents, each on its own lab host, with commands under `quorate run`. All events
-// are timed on one clock. The caller injects the faults and checks the results.
+// A cluster of real agents, each in its own network namespace, for tests of real faults. `Hosts`
+// combines three helpers:
+//
+// - `net` is the network (netlab/netlab.ts), on which the caller injects faults.
+// - `fleet` runs the agents (fleet.ts).
+// - `workers` records when each *worker* starts and ends (worker-watch.ts). A worker is a dummy
+//   command that runs under `quorate run`.
+//
+// The times of workers and of the agents' events are on the same clock, so the caller can compare
+// them. Tests usually get a cluster from `newHosts` in host-tests.ts.
 
 import { join } from 'node:path';
 import type { EventTypeJson } from '../../../src/api-types.ts';
@@ -15,18 +23,26 @@ const PORT = 7946;
 const children = join(root, 'test/support/children');
 
 export interface Host {
+  /** The host's number in the network, counting from 1. */
   readonly number: number;
   readonly name: string;
+  /** The host's current agent, which each restart replaces. */
   agent: AgentProcess;
-  /** The host's private disk, and a file with its clock offset in hours. Needs `canSpoil`. */
+  /**
+   * The host's private disk, and a file with its clock offset in hours. This is null unless the
+   * option `hasOwnDiskAndClock` is set.
+   */
   readonly own: { readonly disk: SmallDisk; readonly clockFile: string } | null;
 }
 
-/** What a command needs in order to run. `lock` means the lock `job`. */
+/**
+ * What a worker needs in order to run: its host must be the leader, be quorate, or hold the lock
+ * named `job`.
+ */
 export type Need = 'leader' | 'quorate' | 'lock';
 
 export interface HostsOptions extends FleetOptions {
-  /** Each host has its own disk and clock, which a test can break. */
+  /** Whether each host gets its own disk and wall clock, which a test can then break. */
   readonly canSpoil?: boolean;
 }
 
@@ -85,8 +101,9 @@ export class Hosts {
   }
 
   /**
-   * Starts `quorate run` on a host, by default for a single lease. The worker is named after the
-   * host, followed by the lock if there is one.
+   * Starts a worker under `quorate run`. The worker has the host's name, such as "n1", or "n1 job"
+   * if it needs the lock. `isOnce` passes --once, so that the worker runs for a single lease.
+   * `isStubborn` makes the worker ignore SIGTERM.
    */
   run(
     host: Host,
@@ -104,8 +121,9 @@ export class Hosts {
   }
 
   /**
-   * Gives a stopped host an empty disk and, as its operator would, the current key. The first key
-   * may have been rotated out since, and the others would then rightly refuse the host.
+   * Erases a stopped host's disk. First it saves the host's current key to the agents' key file,
+   * just as an operator would supply the current key. The original key may have been rotated out,
+   * and the other agents would refuse a host that came back with it.
    */
   wipe({ agent, own }: Host): void {
     replaceFile(this.#keyFile, own!.disk.read(join(agent.stateDir, 'key')));
@@ -118,7 +136,7 @@ export class Hosts {
     await this.collectEvents(host);
   }
 
-  /** Like `startAgain`, but does not wait. */
+  /** Like `startAgain`, but neither waits for the agent nor collects its events. */
   launchAgain(host: Host, bind = host.agent.bind): void {
     const { stateDir, socketPath } = host.agent;
     const via = this.#viaOf(host.number, host.own);
@@ -132,7 +150,7 @@ export class Hosts {
     });
   }
 
-  /** Waits until the agent answers, and collects its events from then on. */
+  /** Waits until the host's agent answers, and then streams its events into `events`. */
   async collectEvents(host: Host): Promise<void> {
     await this.fleet.answers(host.agent);
     await watchEvents(host.agent, this.events);
@@ -183,7 +201,10 @@ export class Hosts {
     return this.hosts.find(({ name }) => name === names[0])!;
   }
 
-  /** The first event of this type that the host reported after `sinceMs`. */
+  /**
+   * Returns the first event of this type that the host reported after `sinceMs`, which is a time
+   * from `sharedNowMs`.
+   */
   firstEvent({ name }: Host, sinceMs: number, type: EventTypeJson): ReportedEvent | undefined {
     return this.events.find(
       ({ host, event, latestMs }) => host === name && latestMs > sinceMs && event.type === type,
@@ -213,12 +234,15 @@ export class Hosts {
       });
       this.hosts.push({ number, name, agent, own });
     }
-    // Until things settle, an agent may abandon its new cluster for another one. That restarts it,
-    // which would end its event stream.
+    // Wait before we collect events. Until the cluster has settled, an agent may abandon a newly
+    // formed cluster for another one. That restarts the agent, which would end its event stream.
     await this.fleet.settled(this.hosts.map(({ agent }) => agent));
     for (const host of this.hosts) await this.collectEvents(host);
   }
 
+  /**
+   * Returns the command prefix that runs a process on this host, with its disk and clock if any.
+   */
   #viaOf(number: number, own: Host['own']): readonly string[] {
     const onHost = this.net.onHost(number);
     if (own === null) return onHost;
@@ -229,7 +253,10 @@ export class Hosts {
     return [...own.disk.inside, ...onHost, 'env', ...clock];
   }
 
-  /** Every agent gets the first three hosts as seeds, so any one of them may be down. */
+  /**
+   * Returns the flags that every agent gets. The first three hosts are all seeds, so that an agent
+   * can still join while one of them is down.
+   */
   #flags(): string[] {
     const seeds = [1, 2, 3]
       .filter((number) => number <= this.net.hostCount)

@@ -1,4 +1,5 @@
-// Runs real agents inside the test process.
+// Runs real agents inside the test process. That is quicker than starting the built program
+// (fleet.ts), and lets a test look at an agent's internals.
 
 import { join } from 'node:path';
 import { expect, onTestFinished, vi } from 'vitest';
@@ -20,7 +21,9 @@ export interface TestAgent {
   readonly socketPath: string;
   /** The library, connected to this agent. */
   readonly cluster: Cluster;
+  /** An HTTP client for this agent's socket. */
   readonly api: Client;
+  /** Direct access to the agent's internals. */
   readonly handle: MonitorHandle;
   isQuorate(): boolean;
   /** Drops all packets between this agent and `others`. An empty list heals the partition. */
@@ -29,14 +32,14 @@ export interface TestAgent {
 }
 
 /**
- * Starts an agent and stops it when the test ends. By default it's a dev agent named n1, with the
- * `lan` profile.
+ * Starts an agent, and stops it when the test ends. By default it's a dev agent named n1, with the
+ * `lan` profile. A dev agent without seeds forms its own cluster, and we wait until it's quorate.
  */
 export async function startedAgent(options: Partial<AgentOptions> = {}): Promise<TestAgent> {
   const defaults = {
     name: 'n1',
     socketPath: join(temporaryDir(), 'q.sock'),
-    // Each agent needs its own, because dev agents in one process would share the default.
+    // Dev agents in one process would otherwise share the same default directory.
     stateDir: temporaryDir(),
     profile: 'lan',
     logLevel: 'silent',
@@ -73,7 +76,7 @@ export async function startedAgent(options: Partial<AgentOptions> = {}): Promise
     socketPath,
     cluster,
     api,
-    // `startLayers` has built it with every layer.
+    // The cast is safe because `startLayers` has built the handle with every layer.
     handle: handle as MonitorHandle,
     isQuorate,
     cutOffFrom,
@@ -84,9 +87,11 @@ export async function startedAgent(options: Partial<AgentOptions> = {}): Promise
 const { step } = LeaseHolder.prototype;
 
 /**
- * After a stall, as on a busy machine, the library blocks until its agent has confirmed the lease.
- * An agent on the same event loop can't answer, so the lock would be lost. Tests of confirmations
- * run the library in another process.
+ * Keeps the library from blocking the event loop to confirm a lease, until the test ends.
+ *
+ * After a stall, as on a busy machine, the library normally blocks until its agent has confirmed
+ * the lease. An agent on the same event loop can't answer meanwhile, so the lock would be lost.
+ * Tests of confirmations run the library in another process instead (library-program.ts).
  */
 function renewWithoutBlocking(): void {
   const spy = vi.spyOn(LeaseHolder.prototype, 'step');
@@ -96,6 +101,7 @@ function renewWithoutBlocking(): void {
   onTestFinished(() => spy.mockRestore());
 }
 
+/** Starts a cluster of the agents n1, n2 and n3, and waits until all are quorate. */
 export async function threeAgents(): Promise<readonly [TestAgent, TestAgent, TestAgent]> {
   const n1 = await startedAgent();
   const n2 = await startedAgent({ name: 'n2', seeds: [n1.address] });

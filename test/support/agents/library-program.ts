@@ -7,17 +7,22 @@ import { until } from '../until.ts';
 
 interface Program {
   readonly child: ChildProcess;
+  /** Returns what the program has printed so far, on both stdout and stderr. */
   output(): string;
-  /** Waits until its output contains this text. */
+  /** Waits until the program's output contains `text`. */
   waitForOutput(text: string): Promise<void>;
 }
 
 interface Options extends SpawnOptions {
-  /** The command that runs the program's file. */
+  /** The command that runs the program's file. Default: this Node, without flags. */
   readonly node?: readonly string[];
 }
 
-/** `code` can use `locks`, `pause`, `say`, and the other names in children/program.ts. */
+/**
+ * Starts a process that connects to the agent at `socketPath` and runs `code` as the body of an
+ * async function. The code can use `locks`, `pause`, `say`, and the other names in
+ * children/program.ts. The process is killed when the test ends.
+ */
 export async function program(
   socketPath: string,
   code: string,

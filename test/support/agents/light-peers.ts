@@ -1,10 +1,14 @@
-// A thousand real agents don't fit on one machine, so these peers fill the list of the few that do.
-// Each is a gossip-only member with its own UDP socket, and uses the real wire format and
-// encryption.
+// Fakes a large fleet around a few real agents, because a thousand real ones don't fit on one
+// machine. A *light peer* is a gossip-only member that lives in this process. It has its own UDP
+// socket, and uses the real wire format and encryption. src/membership/messages.ts defines the
+// messages.
 //
-// They answer, and pass on news of their own changes. They never push or probe, and they tell no
-// agent about another. So an agent among them gets less traffic than in a real fleet, and less help
-// with finding the dead. In a roll call it gets more, because their rolls are complete at once.
+// Light peers answer the agents, and announce their own changes. They never push or probe, and they
+// don't tell one agent about another. So an agent among them receives less traffic than in a real
+// fleet, and gets less help with detecting dead members.
+//
+// In a roll call (see roll-call.ts), the agent gets more help than usual. Real agents find out step
+// by step who is present, whereas every light peer knows at once.
 
 import { randomInt } from 'node:crypto';
 import { SYSTEM_RANDOM } from '../../../src/agent/state/identity.ts';
@@ -36,41 +40,49 @@ import { decode, encode, PACKET_BYTES_MAX } from '../../../src/network/wire/inde
 import { type Envelope, FEATURE_LEVEL } from '../../../src/quorum/index.ts';
 import { until } from '../until.ts';
 
-/** About how long a real fleet would take to doubt a silent host. */
+/**
+ * Once a peer has been silent for this long, the others report it as doubted. A real fleet would
+ * take about as long.
+ */
 const DOUBT_AFTER_MS = 3000;
 const INTRODUCTION_MS_MAX = 60_000;
-/** In a real fleet, each agent hears each piece of news about this often. */
+/**
+ * How many copies of each announcement we send to an agent. In a real fleet, it would hear each
+ * piece of news about this often.
+ */
 const NEWS_COPIES = 3;
 
 export interface LightPeerOptions {
-  /** Default: `peer-INDEX`. */
+  /** The peer's name. Default: `peer-INDEX`. */
   readonly name?: string;
-  /** Default: 127.0.0.1. */
+  /** The IP address to listen on. Default: 127.0.0.1. */
   readonly ip?: string;
-  /** Default: any free port. */
+  /** The UDP port to listen on. Default: any free port. */
   readonly port?: number;
   readonly zone?: string;
-  /** They have to fit in one datagram, because light peers don't speak TCP. */
+  /** The peer's tags, which have to fit in one datagram because light peers don't speak TCP. */
   readonly tags?: Readonly<Record<string, string>>;
 }
 
 export interface LightPeersOptions {
   readonly count: number;
-  /** Default: the key of agents that only listen on loopback. */
+  /** The encryption key. Default: the built-in key of agents that only listen on loopback. */
   readonly key?: Key;
   readonly clusterName?: string;
+  /** Returns the options for the peer with this index, counting from 0. */
   readonly peer?: (index: number) => LightPeerOptions;
 }
 
+/** A group of light peers. Methods select peers by index, in the order in which they were added. */
 export class LightPeers {
   readonly #peers: Peer[] = [];
   readonly #byIncarnation = new Map<string, Peer>();
   readonly #byShortId = new Map<ShortId, Peer>();
-  /** When we last heard from each agent. */
+  /** When any of our peers last heard from each agent. */
   readonly #heardAt = new Map<ShortId, MonotonicMs>();
   readonly #clusterName: string;
   readonly #keyring: Keyring;
-  /** The agents that have probed one of us. */
+  /** The addresses of the agents that have pushed to or probed one of our peers. */
   readonly #agents = new Set<string>();
   #ignored: ReadonlySet<string> = new Set();
 
@@ -91,12 +103,15 @@ export class LightPeers {
     return peers;
   }
 
-  /** Any of them will do for `--join`. */
+  /** The peers' addresses. An agent can use any of them for `--join`. */
   get addresses(): Address[] {
     return this.#peers.map(({ self }) => self.info.address);
   }
 
-  /** Resolves once the agents at these addresses know one peer. They then fetch the rest. */
+  /**
+   * Greets the agents at these addresses from one peer, until each of them has probed a peer. The
+   * agents then fetch the other peers on their own.
+   */
   async introduceTo(agents: readonly string[]): Promise<void> {
     const peer = this.#peers.find(({ silentSince }) => silentSince === null)!;
     const greetStrangers = (): boolean => {
@@ -107,31 +122,37 @@ export class LightPeers {
     await until(greetStrangers, 'every agent has probed a light peer', INTRODUCTION_MS_MAX);
   }
 
-  /** New peers join the fleet, and the agents are told. */
+  /** Adds a peer for each entry of `options`, and announces the new peers to the agents. */
   async join(options: readonly LightPeerOptions[]): Promise<void> {
     const joined: Peer[] = [];
     for (const one of options) joined.push(await this.#add(one));
     this.#announce(joined);
   }
 
-  /** These peers set a tag, and the agents are told. */
+  /** Sets a tag on the peers with these indexes, and announces the change to the agents. */
   setTag(indexes: readonly number[], name: string, value: string): void {
     const changed = indexes.map((index) => this.#peers[index]!);
     for (const { self } of changed) self.setValues({ [tagKey(name)]: value }, now());
     this.#announce(changed);
   }
 
-  /** These peers stop answering, and their heartbeats stand still. */
+  /** Makes the chosen peers appear dead: they stop answering, and their heartbeat counters stop. */
   silence(isChosen: (index: number) => boolean): void {
     for (const [i, peer] of this.#peers.entries()) if (isChosen(i)) peer.silentSince ??= now();
   }
 
-  /** They return as the same processes, as after a partition. */
+  /**
+   * Lets the chosen peers answer again. They come back as the same processes, as they would after a
+   * partition rather than a restart.
+   */
   revive(isChosen: (index: number) => boolean = () => true): void {
     for (const [i, peer] of this.#peers.entries()) if (isChosen(i)) peer.silentSince = null;
   }
 
-  /** No peer answers the agents at these addresses. An empty list heals the partition. */
+  /**
+   * Makes every peer drop packets from the agents at these addresses, as in a partition. An empty
+   * list heals it.
+   */
   ignore(agents: readonly string[]): void {
     this.#ignored = new Set(agents);
   }
@@ -153,6 +174,9 @@ export class LightPeers {
     return peer;
   }
 
+  /**
+   * Sends the state of the `changed` peers to every known agent, from randomly chosen live peers.
+   */
   #announce(changed: readonly Peer[]): void {
     const deltas = changed.map((peer) => peer.delta());
     const senders = this.#peers.filter(({ silentSince }) => silentSince === null);
@@ -163,6 +187,7 @@ export class LightPeers {
     }
   }
 
+  /** Replies to a message that an agent has sent to `peer`. Kinds not handled here are ignored. */
   #answer(peer: Peer, from: Address, { message, counter, sender }: Envelope): void {
     this.#heardAt.set(shortIdOf({ incarnation: sender }), now());
     if (message.kind === 'who' || (message.kind === 'hello' && message.wantsAnswer)) {
@@ -176,7 +201,7 @@ export class LightPeers {
         echo: counter,
         liveCount: this.#peers.filter(({ isDoubted }) => !isDoubted).length + this.#agents.size - 1,
         fleetSize: 0,
-        // We don't list the agents, so our lists never agree with theirs.
+        // Our checksum doesn't cover the agents, so it won't match that of an agent's list.
         checksum:
           message.checksum === null ? null : this.#checksums().reduce((a, b) => a ^ b) >>> 0,
       });
@@ -202,6 +227,7 @@ export class LightPeers {
     }
   }
 
+  /** Returns the checksum of each bucket of peers, as in src/membership/list/checksums.ts. */
   #checksums(): Uint32Array {
     const sums = new Uint32Array(LIST_LIMITS.buckets);
     for (const { self, isDoubted } of this.#peers) {
@@ -211,7 +237,10 @@ export class LightPeers {
     return sums;
   }
 
-  /** Like an agent, answers with up to four digests, from a random bucket on. */
+  /**
+   * Returns the peers in the buckets whose checksums differ from `theirs`. Like a real agent, we
+   * start at a random bucket, and return only as many as fit in four digests.
+   */
   #differingFrom(theirs: readonly number[]): Peer[] {
     const ours = this.#checksums();
     const first = randomInt(ours.length);
@@ -223,7 +252,11 @@ export class LightPeers {
       .slice(0, 4 * LIST_LIMITS.entriesMax);
   }
 
-  /** Whether a real fleet would have this process on a roll of that age. */
+  /**
+   * Returns whether a real fleet would count this process as present in a roll call that began
+   * `ageMs` ago. A peer is present unless it's silent, and an agent if we have heard from it since
+   * then.
+   */
   #isPresent(id: ShortId, ageMs: number): boolean {
     const peer = this.#byShortId.get(id);
     if (peer !== undefined) return peer.silentSince === null;
@@ -237,9 +270,11 @@ export class LightPeers {
   }
 }
 
+/** One light peer's identity and socket. `LightPeers` decides what it sends. */
 class Peer {
   readonly self: LocalMember;
   readonly socket: UdpSocket;
+  /** When this peer was silenced, or null while it answers. */
   silentSince: MonotonicMs | null = null;
   readonly #transport: EncryptedTransport;
 
@@ -253,7 +288,8 @@ class Peer {
     this.socket = socket;
     const udpOnly: Transport = {
       send: (to, bytes) => socket.send(to, bytes),
-      // Dropping a packet after decryption would be too late: a stale one gets a notice in reply.
+      // We drop packets before decryption. Afterward would be too late, because the encrypted
+      // transport replies to a stale packet with a notice, and a silent peer must not reply.
       listen: (receiver) =>
         socket.listen((from, bytes) => {
           if (this.silentSince === null && !isIgnored(from)) receiver.datagram(from, bytes);
@@ -276,6 +312,7 @@ class Peer {
     return this.silentSince !== null && now() - this.silentSince > DOUBT_AFTER_MS;
   }
 
+  /** Returns this peer's entry for a digest. A silent peer's counter stays where it stopped. */
   entry(): DigestEntry {
     const { incarnation, load, values } = this.self;
     const heardAt = this.silentSince ?? now();
@@ -291,6 +328,7 @@ class Peer {
     };
   }
 
+  /** Returns everything that an agent needs to list this peer, including all its values. */
   delta(): MemberDelta {
     const { id, info, clusterHash, values } = this.self;
     return {
@@ -328,7 +366,7 @@ class Peer {
     });
   }
 
-  /** Halves the batch until it fits in a datagram. */
+  /** Sends the deltas, splitting them in halves until each part fits in a datagram. */
   sendDeltas(to: Address, members: readonly MemberDelta[], isNews = false): void {
     const packet = this.#encode({ kind: 'member-deltas', isNews, members });
     if (packet.length <= PACKET_BYTES_MAX) return this.#transport.send(to, packet);

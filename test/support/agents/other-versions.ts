@@ -12,13 +12,14 @@ import { applyEdit, type Edit } from '../source-copy.ts';
 export const OTHER_VERSION = '99.0.0';
 
 /**
- * A next version that grows in each of the ways that CONTRIBUTING.md describes under "How to add a
- * field". Its cluster raises the feature level after `raiseAfterMs` instead of an hour.
+ * Returns the edits that turn this source into an imaginary next version. They extend it in the
+ * ways that CONTRIBUTING.md describes under "How to add a field". That version raises its cluster's
+ * feature level after `raiseAfterMs`, instead of after an hour.
  */
 export function nextVersionEdits(raiseAfterMs: number): Edit[] {
   const wire = 'src/network/wire/messages.ts';
   return [
-    // A fact about each member.
+    // Add a fact about each member.
     after(
       'src/agent/start-agent.ts',
       'core.driver.start();',
@@ -30,10 +31,11 @@ export function nextVersionEdits(raiseAfterMs: number): Edit[] {
       "os: values.get('os') ?? null,",
     ),
     after('src/api/responses/views.ts', 'version: row.version,', 'os: row.os,'),
-    // A field in a message. An `optional` one would fail once a real one before it is left out.
+    // Add a field to the heartbeat. It's a flag, because an `optional` field can only be sent along
+    // with all earlier optional fields, and the real code may leave one of those out.
     { file: wire, find: '}),\n  ack:', replace: 'isAdded: flag }), ack:' },
     after('src/quorum/lease/heartbeats.ts', "kind: 'heartbeat',", 'isAdded: true,'),
-    // A kind of message.
+    // Add a kind of message.
     after(wire, '...forwardable,', "'added-kind': kind(200, {}),"),
     after(
       'src/quorum/lease/heartbeats.ts',
@@ -41,13 +43,13 @@ export function nextVersionEdits(raiseAfterMs: number): Edit[] {
       "step.send(voters, { kind: 'added-kind' });",
     ),
     after('src/quorum/dispatch.ts', 'switch (message.kind) {', "case 'added-kind': return;"),
-    // A field in the state file.
+    // Add a field to the state file.
     {
       file: 'src/agent/state/state-file.ts',
       find: '{ ...state, bootId }',
       replace: "{ ...state, bootId, added: 'new' }",
     },
-    // A feature level.
+    // Add a feature level.
     {
       file: 'src/quorum/cluster-state-types.ts',
       find: `FEATURE_LEVEL = ${FEATURE_LEVEL}`,
@@ -65,9 +67,12 @@ function after(file: string, find: string, added: string): Edit {
   return { file, find, replace: `${find} ${added}` };
 }
 
-/** Bundles the program with these edits, and returns its path. It lasts until the test ends. */
+/**
+ * Bundles the program with these edits, and returns the bundle's path. The bundle is removed when
+ * the test ends.
+ */
 export async function buildOtherVersion(edits: readonly Edit[]): Promise<string> {
-  // Inside the repository, so that the program finds node_modules.
+  // Build inside the repository, so that the program finds node_modules.
   mkdirSync(join(root, '.cache'), { recursive: true });
   const directory = mkdtempSync(join(root, '.cache', 'version-'));
   onTestFinished(() => rmSync(directory, { recursive: true, force: true }));
@@ -82,7 +87,8 @@ export async function buildOtherVersion(edits: readonly Edit[]): Promise<string>
           text = applyEdit(text, edit);
           pending.delete(edit);
         }
-        // Unlike the real build, this one reads the manual and the like from the source tree.
+        // Unlike the real build, this one doesn't embed files such as the manual. So each module
+        // keeps its original URL, and finds those files in the source tree.
         const url = JSON.stringify(pathToFileURL(path).href);
         return { contents: text.replaceAll('import.meta.url', url), loader: 'ts' };
       }),

@@ -4,13 +4,15 @@ import { connect } from '../../../src/client/http-client.ts';
 import type { AgentProcess } from './fleet.ts';
 
 export interface Hold {
-  /** Resolves with the time at which the lock was granted. */
+  /** Resolves with the value of `performance.now()` when the lock is granted. */
   readonly since: Promise<number>;
+  /** Waits until the lock is granted, releases it, and disconnects. */
   giveBack(): Promise<void>;
   /** Disconnects without releasing the lock. */
   leave(): void;
 }
 
+/** Requests the lock `name` from the agent, and keeps renewing its lease once it's granted. */
 export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
   const client = connect(socketPath);
   const closing = new AbortController();
@@ -33,7 +35,8 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
     };
     readLines().then(() => reject(new Error(`${name} was not granted`)), reject);
   });
-  // A client that disconnects early is never granted the lock, and that's not an error.
+  // If the caller disconnects before the grant, the promise rejects. That must not count as an
+  // unhandled rejection.
   since.catch(() => {});
   const leave = (): void => closing.abort();
   const giveBack = async (): Promise<void> => {

@@ -1,5 +1,8 @@
 // A disk of a few megabytes that a test can fill up or make read-only. It's a tmpfs in a private
-// mount namespace, so no other process sees it, and it disappears with the process that created it.
+// mount namespace, so the rest of the machine doesn't see it.
+//
+// A *holder* process keeps that namespace alive, and we reach the files through its /proc/PID/root.
+// The holder exits when its stdin closes, so it doesn't outlive the test process.
 
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
@@ -9,14 +12,14 @@ import { type Argv, command } from '../netlab/command.ts';
 
 const MAKE = 'mount -t tmpfs -o size=8m disk /mnt && echo made && exec cat';
 /**
- * A disk with open files can't be remounted, so we use a bind mount. Even that is busy while a file
- * is being written, hence the retries.
+ * Remounting the tmpfs itself read-only fails while files on it are open, so this script remounts a
+ * bind mount of it instead. Even that fails while a file is being written, so the script retries.
  */
 const MAKE_READ_ONLY =
   'mount --bind /mnt /mnt && for try in $(seq 100); do mount -o remount,bind,ro /mnt && exit; sleep 0.1; done; exit 1';
 
 export class SmallDisk {
-  /** The path for processes that run `inside`. */
+  /** Where the disk is mounted, for processes that were started with `commandPrefix`. */
   readonly path = '/mnt';
   readonly #holder: ChildProcess;
 
@@ -33,14 +36,15 @@ export class SmallDisk {
   }
 
   /**
-   * A command prefix that makes the disk visible, under the same pid. The command gets its own
-   * mount namespace, for `makeReadOnlyFor`.
+   * A command prefix that makes the disk visible to a command, and preserves its process id. The
+   * command gets its own copy of the mount namespace, so that `makeReadOnlyFor` affects no other
+   * command.
    */
   get inside(): Argv {
     return ['nsenter', '--target', String(this.#holder.pid), '--mount', 'unshare', '--mount'];
   }
 
-  /** Reads a file by the path that it has `inside`. */
+  /** Reads a file on the disk. `path` is the path that a process with `commandPrefix` would use. */
   read(path: string): string {
     return readFileSync(`/proc/${this.#holder.pid}/root${path}`, 'utf8');
   }
@@ -51,15 +55,17 @@ export class SmallDisk {
     for (const name of readdirSync(root)) rmSync(join(root, name), { recursive: true });
   }
 
+  /** Uses up all free space with a filler file. */
   fill(): void {
     fill(this.#filler);
   }
 
+  /** Undoes `fill`. */
   makeRoom(): void {
     rmSync(this.#filler, { force: true });
   }
 
-  /** Makes the disk read-only for the process `pid`, which must be running `inside`. */
+  /** Makes the disk read-only for the process `pid`, which was started with `commandPrefix`. */
   async makeReadOnlyFor(pid: number): Promise<void> {
     await command(['nsenter', '--target', String(pid), '--mount', '/bin/sh', '-c', MAKE_READ_ONLY]);
   }
@@ -74,7 +80,7 @@ export class SmallDisk {
   }
 }
 
-/** Fills the disk completely. */
+/** Writes to `path` in ever smaller chunks, until the disk has no room for even one more byte. */
 function fill(path: string): void {
   const file = openSync(path, 'w');
   for (let bytes = 65_536; bytes > 0; ) {

@@ -15,7 +15,7 @@ import { parsed } from '../fakes/cli.ts';
 import { temporaryDir } from '../temporary.ts';
 import type { TestAgent } from './in-process.ts';
 
-/** The tags that an agent would get from this settings file. */
+/** Returns the `tags` option that an agent would read from this TOML, these flags and `env`. */
 export function tagSettings(
   toml: string,
   flags: readonly string[] = [],
@@ -32,7 +32,7 @@ export function tagSettings(
   };
 }
 
-/** The tags that `agent` sees on `member`. */
+/** Returns the tags of `member` in the agent's list, or undefined if it isn't listed. */
 export async function tagsSeenBy(
   agent: TestAgent,
   member = agent.name,
@@ -40,6 +40,7 @@ export async function tagsSeenBy(
   return (await agent.api.members()).members.find(({ name }) => name === member)?.tags;
 }
 
+/** Waits until `agent` lists exactly these tags for `member`. */
 export async function untilTags(
   agent: TestAgent,
   tags: MemberJson['tags'],
@@ -48,6 +49,7 @@ export async function untilTags(
   await expect.poll(() => tagsSeenBy(agent, member), { timeout: 15_000 }).toEqual(tags);
 }
 
+/** Returns the agent's own tags, as `GET /v1/tags` describes them. */
 export async function listedTags(agent: TestAgent): Promise<readonly TagJson[]> {
   return ((await agent.api.requestJson('GET', '/v1/tags')) as TagsJson).tags;
 }
@@ -63,7 +65,7 @@ export async function send(
   return { ...JSON.parse(response.body), status: response.status };
 }
 
-/** `t0`, `t1` and so on. */
+/** Returns `count` tags with the same value, by default named `t0`, `t1` and so on. */
 export function manyTags(count: number, prefix = 't', value = 'x'): Record<string, string> {
   return Object.fromEntries(Array.from({ length: count }, (_, i) => [`${prefix}${i}`, value]));
 }
@@ -75,7 +77,7 @@ export async function listening(server: Server): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-/** Settings with the tag `web=80`, which depends on this check. */
+/** Returns the TOML for a tag `web=80` that is published only while `check` passes. */
 export function checked(check: string, every = '300ms'): string {
   return `[tags]\nweb = { value = "80", check = "${check}", check-every = "${every}" }\n`;
 }

@@ -1,9 +1,11 @@
-// Records when each worker (children/worker.pl) starts and ends, on a shared clock. A worker only
-// counts as ended once its process is gone.
+// Records when each worker starts and ends, so that tests can check that two holders of a lock
+// never overlap. A *worker* (children/worker.pl) is a dummy command for `quorate run`, which
+// connects to our socket when it starts. It only counts as ended once its process is gone. All
+// times are on the shared clock of programs/one-clock.ts.
 //
-// An end that we noticed late would look like an overlap with the next holder, and the caller's
-// event loop can be blocked for seconds, as when the nemesis judges a long run. So the times are
-// taken in a thread of their own (children/worker-listener.ts).
+// If we noticed an end late, it would look like an overlap with the next holder. The caller's event
+// loop can be blocked for seconds, as when `npm run nemesis` checks the history of a long run. So a
+// separate thread listens to the workers (children/worker-listener.ts).
 
 import { once } from 'node:events';
 import { join } from 'node:path';
@@ -13,16 +15,18 @@ import { root } from '../root.ts';
 
 const children = join(root, 'test/support/children');
 
+/** One run of a worker, from its start to its end. */
 export interface Lifetime {
   readonly name: string;
   readonly pid: number;
-  /** The value of QUORATE_TOKEN, under `run --leader`. */
+  /** The fencing token that the worker got in QUORATE_TOKEN, or null if it got none. */
   readonly token: string | null;
   readonly startedAtMs: number;
+  /** When the process was gone, or null while it's still running. */
   endedAtMs: number | null;
 }
 
-/** What the thread tells us. `index` counts the workers in the order in which it reported them. */
+/** A message from the listener thread. `index` is the worker's position in `lifetimes`. */
 export type Report =
   | { readonly type: 'listening' }
   | { readonly type: 'started'; readonly lifetime: Lifetime }
@@ -42,8 +46,9 @@ export class WorkerWatch {
     });
   }
 
+  /** Starts the listener thread with a socket in `directory`, and waits until it's listening. */
   static async open(directory: string): Promise<WorkerWatch> {
-    // Node 20 can't run TypeScript.
+    // Node 20 can't run TypeScript, so we bundle the thread's code first.
     const { outputFiles } = await build({
       entryPoints: [join(children, 'worker-listener.ts')],
       bundle: true,
@@ -55,12 +60,12 @@ export class WorkerWatch {
     return watch;
   }
 
-  /** Any workers still running exit when their connection closes. */
+  /** Stops the listener thread. That closes the workers' connections, which makes them exit. */
   async close(): Promise<void> {
     await this.#thread.terminate();
   }
 
-  /** The command line for a worker with this name. A stubborn worker ignores TERM. */
+  /** Returns the command line for a worker with this name. A stubborn worker ignores SIGTERM. */
   command(name: string, isStubborn: boolean): string[] {
     return [
       'perl',

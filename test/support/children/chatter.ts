@@ -1,9 +1,11 @@
-// Writes log lines to standard output, in one of two modes.
+// Writes log lines to standard output, for test/agent/log/log.test.ts.
 //
-// `flood` logs more than a pipe can hold while counting turns of the event loop, then writes that
-// count and the number of dropped lines to the file in its second argument.
+// Usage: chatter flood REPORT_FILE, or chatter die
 //
-// `die` logs two lines and kills itself at once.
+// `flood` logs more than a pipe can hold, and then counts timer ticks to show that the event loop
+// isn't blocked. It writes that count and the number of dropped lines to REPORT_FILE.
+//
+// `die` logs two lines and kills itself at once, so that the test can check that they were written.
 
 import { writeFileSync } from 'node:fs';
 import { openLog } from '../../../src/agent/log/log.ts';
@@ -15,7 +17,7 @@ if (mode === 'die') {
   log.logger.error({ reason: 'what ran here does not end' }, 'fence-failed');
   process.kill(process.pid, 'SIGKILL');
 }
-// Four times the log's buffer. Long lines get there with little CPU time.
+// Log about four times as much as the log can buffer. Long lines get there with little CPU time.
 const logged = 2000;
 for (let i = 0; i < logged; i++) log.logger.info({ i }, 'x'.repeat(2000));
 let turns = 0;

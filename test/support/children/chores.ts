@@ -1,10 +1,14 @@
-// A long-lived program for leaks.test.ts. For each HTTP request on port 8080, it uses every part of
-// the library once, with names that it has never used before.
+// A long-lived program for test/soak/leaks.test.ts. For each HTTP request on port 8080, it uses
+// every part of the library once. Its locks and tags get new names each time, so that anything that
+// is kept per name shows up as a leak.
 
 import { createServer } from 'node:http';
 import { connect } from '../../../src/library/index.ts';
 
-/** Enough for the test's first round to fill the agent's history of locks. */
+/**
+ * How many locks each request takes. That's enough for the test's first round to fill the agent's
+ * bounded history of locks, whose growth would otherwise look like a leak.
+ */
 const LOCK_COUNT = 25;
 
 const cluster = connect();

@@ -1,7 +1,10 @@
+// Measures when the kernel fence (src/run/kernel-fence.ts) starts to drop packets.
+//
 // Usage: fenced-sender CGROUP
 //
-// Sends packets from a fenced cgroup, renews its lease for a moment, and lets it run out. Prints
-// when the first packet was dropped and the last one was sent, relative to the end of the lease.
+// The program moves itself into the fenced cgroup, renews a pretend lease a few times, and then
+// sends packets while the lease runs out. It prints when the first packet was dropped and when the
+// last one was sent, in milliseconds relative to the end of the lease.
 
 import { createSocket } from 'node:dgram';
 import { writeFileSync } from 'node:fs';
@@ -14,13 +17,17 @@ const cgroup = process.argv[2]!;
 // The fence alone doesn't keep a process running.
 setInterval(() => {}, 1000);
 
-// A fence that went by a coarse uptime would be late by the time since this reading.
+// This exposes a fence that relies on /proc/uptime. One test freezes the uptime, while `bootMs`
+// keeps counting from this first call. The deadlines of such a fence would be late by the time
+// since.
 bootMs();
 await sleep(100);
 
+/** When the lease ends. It's null as long as we keep renewing the lease. */
 let endMs: number | null = null;
 const fence = new KernelFence();
 await fence.cover(cgroup, () => (endMs === null ? LEASE_MS : endMs - performance.now()));
+// Writing 0 moves our own process into the cgroup.
 writeFileSync(`${cgroup}/cgroup.procs`, '0');
 for (let renewal = 0; renewal < 3; renewal++) {
   await sleep(110);

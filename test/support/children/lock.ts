@@ -1,4 +1,5 @@
-// Tries to lock a state directory whenever the parent process asks, and reports the result.
+// Tries to lock each state directory that the parent process sends us, after releasing the previous
+// one. Replies with `won`, or with the error's code.
 
 import { acquireLock, type StateLock } from '../../../src/agent/state/directory-lock.ts';
 import { OperationalError } from '../../../src/base/errors.ts';

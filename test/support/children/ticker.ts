@@ -1,4 +1,4 @@
-// Schedules a job for every other second, and prints the time of each run that it gets.
+// Schedules a job for every other second, and prints the scheduled time whenever it runs here.
 
 import { connect } from '../../../src/library/index.ts';
 

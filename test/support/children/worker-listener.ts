@@ -1,5 +1,6 @@
-// The thread in which worker-watch.ts listens to its workers. It does nothing else, so that it
-// notices at once when one of them dies.
+// The thread in which ../agents/worker-watch.ts listens to its workers. Each worker connects, sends
+// one line of JSON, and keeps the connection open until it dies. This thread does nothing else, so
+// that it notices a death at once.
 
 import { createServer, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
@@ -24,13 +25,13 @@ function listenTo(socket: Socket): void {
     report({ type: 'started', lifetime });
     socket.once('close', () => void reportEnd(index, lifetime.pid));
   });
-  // `close` follows every error, so we handle both there.
+  // Errors need no handling of their own, because `close` follows each of them.
   socket.on('error', () => {});
 }
 
 /**
- * The kernel only closes a process's sockets once it can run no more code. To be safe, we also wait
- * for the process to disappear.
+ * Reports the end of a worker whose connection has closed. The kernel only closes a dying process's
+ * sockets once it can run no more code, but to be safe, we also wait for the process to disappear.
  */
 async function reportEnd(index: number, pid: number): Promise<void> {
   while (isAlive(pid)) await nextTurn();

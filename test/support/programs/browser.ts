@@ -4,10 +4,10 @@ import { spawnSync } from 'node:child_process';
 import type { BrowserContextOptions, Page } from 'playwright-core';
 import { until } from '../until.ts';
 
-/** The browser is slow on a busy machine. */
+/** The timeout for anything on a page. It's long because the browser is slow on a busy machine. */
 const WAIT_MS_MAX = 120_000;
 
-/** Returns its path, or null if Chromium is not installed. */
+/** Returns the path of Chromium or Chrome, or null if neither is installed. */
 export function findChromium(): string | null {
   for (const name of ['chromium', 'chromium-browser', 'google-chrome']) {
     const script = `${name} --version >/dev/null && command -v ${name}`;
@@ -17,9 +17,13 @@ export function findChromium(): string | null {
   return null;
 }
 
-/** The page has a browser to itself, which `await using` closes. */
+/**
+ * Opens `url` in a new browser. Declare the page with `await using`, so that the browser is closed
+ * afterward.
+ */
 export async function openPage(url: string, options: BrowserContextOptions): Promise<Page> {
-  // Every run of Vitest loads this file for `findChromium`, and most never open a page.
+  // We import Playwright lazily, because every run of Vitest loads this file for `findChromium`,
+  // and most runs never open a page.
   const { chromium } = await import('playwright-core');
   const browser = await chromium.launch({ executablePath: findChromium()! });
   const page = await browser.newPage(options);
@@ -28,7 +32,7 @@ export async function openPage(url: string, options: BrowserContextOptions): Pro
   return Object.assign(page, { [Symbol.asyncDispose]: () => browser.close() });
 }
 
-/** Waits until the page shows this text. Unlike `getByText`, this tells upper from lower case. */
+/** Waits until the page shows this text. Unlike Playwright's `getByText`, it's case-sensitive. */
 export function waitForText(page: Page, text: string): Promise<void> {
   const isShown = async () => (await page.locator('body').innerText()).includes(text);
   return until(isShown, `the page shows "${text}"`, WAIT_MS_MAX);

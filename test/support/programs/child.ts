@@ -1,5 +1,8 @@
-// Runs parts of the agent in real processes. A program in test/support/children is bundled once,
-// and can then be started any number of times.
+// Starts, watches and signals child processes for tests.
+//
+// The programs in test/support/children run parts of quorate in a process of their own. Those
+// written in TypeScript are bundled once with `bundleChild`, and can then be started any number of
+// times with `startChild`.
 
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync } from 'node:fs';
@@ -8,7 +11,10 @@ import { build } from 'esbuild';
 import { onTestFinished } from 'vitest';
 import { root } from '../root.ts';
 
-/** Returns the bundle's path. Makes `dir` world-readable so that another user can run it. */
+/**
+ * Bundles test/support/children/NAME.ts into `dir`, and returns the bundle's path. Makes `dir`
+ * world-readable, so that another user can run the bundle.
+ */
 export async function bundleChild(name: string, dir: string): Promise<string> {
   const outfile = join(dir, `${name}.mjs`);
   await build({
@@ -21,7 +27,7 @@ export async function bundleChild(name: string, dir: string): Promise<string> {
       js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
     },
     logLevel: 'silent',
-    // As in scripts/build.mjs.
+    // The source expects these constants, which scripts/build.mjs defines for the real build.
     define: {
       PACKAGE_VERSION: '"0.0.0"',
       MANUAL_PAGES: '{}',
@@ -34,6 +40,7 @@ export async function bundleChild(name: string, dir: string): Promise<string> {
   return outfile;
 }
 
+/** Runs the JavaScript file `file` with Node, and kills it when the test ends. */
 export function startChild(
   file: string,
   args: readonly string[],
@@ -55,7 +62,7 @@ export function startProgram(
   return child;
 }
 
-/** Returns a function that yields everything the process has printed so far. */
+/** Starts capturing stdout and stderr. Returns a function that gives the output so far. */
 export function outputOf(child: ChildProcess): () => string {
   let output = '';
   for (const stream of [child.stdout, child.stderr]) {
@@ -64,7 +71,7 @@ export function outputOf(child: ChildProcess): () => string {
   return () => output;
 }
 
-/** Resolves with the exit code or the name of the signal. */
+/** Waits for the process to exit, and returns its exit code or the signal that killed it. */
 export function ended(child: ChildProcess): Promise<number | string> {
   return new Promise((resolve) => {
     if (child.exitCode !== null || child.signalCode !== null) {

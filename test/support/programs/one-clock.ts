@@ -1,7 +1,7 @@
 // A clock for comparing times across processes. `performance.now()` starts at 0 in each process,
 // whereas CLOCK_MONOTONIC is shared by the whole machine.
 
-/** Milliseconds since the machine started, not counting suspend. */
+/** Returns the milliseconds since the machine started, not counting time spent suspended. */
 export function sharedNowMs(): number {
   return Number(process.hrtime.bigint()) / 1e6;
 }

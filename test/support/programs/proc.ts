@@ -2,15 +2,20 @@
 
 import { readText } from '../../../src/base/text-file.ts';
 
-/** Zombies count as dead, because a container's init process may never reap them. */
+/**
+ * Returns whether the process is still running. A zombie counts as dead, because a container's init
+ * process may never reap it.
+ */
 export function isAlive(pid: number | string): boolean {
   return /\) [^ZX] [^)]*$/.test(readText(`/proc/${pid}/stat`));
 }
 
+/** Returns whether the process is blocked in an interruptible wait (state S), such as a read. */
 export function isSleeping(pid: number): boolean {
   return /\) S [^)]*$/.test(readText(`/proc/${pid}/stat`));
 }
 
+/** Returns the ids of the child processes that the process's main thread has started. */
 export function childrenOf(pid: number | undefined): number[] {
   return readText(`/proc/${pid}/task/${pid}/children`).split(' ').filter(Boolean).map(Number);
 }

@@ -1,20 +1,26 @@
-// The installed shells to try the guard with (run/deadline-guard.ts). Dash makes it use Node.
+// Lets tests run the deadline guard with different shells. The guard (src/run/deadline-guard.ts) is
+// a shell process that kills a lock's holder when its deadline passes.
 
 import { spawnSync } from 'node:child_process';
 import { chmodSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { temporaryDir } from '../temporary.ts';
 
+/**
+ * The shells to test with, as far as they are installed. Dash can't wait for a fraction of a
+ * second, so it makes the guard fall back to Node.
+ */
 export const GUARD_SHELLS = ['bash', 'busybox sh', 'dash'].filter(
   (shell) => spawnSync('/bin/sh', ['-c', `${shell} -c :`]).status === 0,
 );
 
-/** Returns a PATH on which `bash` is this shell. */
+/** Returns a PATH on which the command `bash` runs `shell`. */
 export function pathWith(shell: string): string {
   const { PATH = '' } = process.env;
   if (shell === 'bash') return PATH;
   const dir = temporaryDir();
-  // Otherwise a test that runs as another user would silently get the real bash.
+  // Let other users read the directory. Otherwise a test that runs as one of them would silently
+  // get the real bash.
   chmodSync(dir, 0o755);
   writeFileSync(join(dir, 'bash'), `#!/bin/sh\nexec ${shell} "$@"\n`, { mode: 0o755 });
   return `${dir}:${PATH}`;

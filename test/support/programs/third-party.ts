@@ -1,15 +1,16 @@
-// Runs third-party programs that read data from agents. Each has a tag in requirements.ts.
+// Runs third-party programs that read data from agents, such as HAProxy and Prometheus. A test that
+// needs such a program names it as a tag (see vitest/requirements.ts).
 
 import { spawnSync } from 'node:child_process';
 import { PATH_WITH_SBIN as PATH } from '../vitest/requirements.ts';
 import { outputOf, startProgram } from './child.ts';
 
-/** Runs a program until the test ends. Returns a function that yields its output so far. */
+/** Runs a program until the test ends. Returns a function that gives its output so far. */
 export function begin(program: string, args: readonly string[]): () => string {
   return outputOf(startProgram(program, args, { env: { PATH } }));
 }
 
-/** Runs a program and returns its exit code and output. */
+/** Runs a program to completion. Returns its exit code, and its stdout followed by its stderr. */
 export function ran(
   program: string,
   args: readonly string[],

@@ -9,9 +9,10 @@ import { withoutSessions } from '../../../src/services/systemd/login-sessions.ts
 import { netlabObstacle } from '../netlab/index.ts';
 import { findChromium } from '../programs/browser.ts';
 
-/** Administrative tools aren't on every user's PATH. */
+/** Our PATH plus the folders of administrative tools, which aren't on every user's PATH. */
 export const PATH_WITH_SBIN = `${process.env.PATH}:/usr/sbin:/sbin`;
 
+/** Probes this machine, and returns the definition of each tag for vitest.config.ts. */
 export function requirementTags(): TestTagDefinition[] {
   const isRoot = process.getuid?.() === 0;
   const addresses = Object.values(networkInterfaces()).flat();
@@ -38,6 +39,7 @@ export function requirementTags(): TestTagDefinition[] {
   ];
 }
 
+/** The programs that a test can require. Each has a tag of the same name. */
 const PROGRAMS = [
   'arping',
   'busybox',
@@ -57,14 +59,19 @@ const PROGRAMS = [
   'systemd-notify',
 ];
 
+/** A shell script that succeeds if we may create a cgroup of version 2. */
 const TRY_CGROUP =
   'trial=$(findmnt -nfo TARGET -t cgroup2) && trial=$trial/quorate-trial-$$ && mkdir "$trial" && rmdir "$trial"';
 
+/** Defines a tag whose tests are skipped unless `isMet`. The summary then prints `needs`. */
 function tag(name: string, needs: string, isMet: boolean): TestTagDefinition {
   return { name, description: needs, ...(!isMet && { skip: true }) };
 }
 
-/** False if we may not look, since a command would then report that instead. */
+/**
+ * Returns whether `path` is known not to exist. If we lack permission to look, the result is false,
+ * because a command under test would report that error instead of a missing agent.
+ */
 function isAbsent(path: string): boolean {
   try {
     accessSync(path);

@@ -1,6 +1,6 @@
 // Writes the results of a run to the file named by RESULTS_FILE, for the summary that
-// scripts/test.mjs prints last. Vitest's JSON reporter only has each error's stack, which lacks the
-// difference, and for a timeout even the message.
+// scripts/test.mjs prints last. Vitest's JSON reporter isn't enough, because it only has each
+// error's stack. That lacks the diff of a failed assertion, and for a timeout even the message.
 
 import { writeFileSync } from 'node:fs';
 import { relative } from 'node:path';
@@ -11,7 +11,7 @@ import { shellWord } from '../../../src/base/shell-word.ts';
 export interface Failure {
   readonly title: string;
   readonly error: string;
-  /** The command that runs only what has failed. */
+  /** The command that reruns only the failed test, suite or file. */
   readonly command?: string;
 }
 
@@ -43,7 +43,10 @@ export default class ResultsReporter implements Reporter {
   }
 }
 
-/** A file or a suite has errors of its own if it could not be loaded, or one of its hooks threw. */
+/**
+ * Returns the task's own errors, without those of its children. A file or a suite has some if it
+ * could not be loaded, or if one of its hooks threw.
+ */
 function errorsOf(task: Task): readonly TestError[] {
   return task.type === 'test' ? (task.result().errors ?? []) : task.errors();
 }
@@ -66,7 +69,10 @@ function namesOf(task: Task): string[] {
   return task.type === 'module' ? [] : [...namesOf(task.parent), task.name];
 }
 
-/** Vitest matches `-t` against a test's names, joined by spaces. */
+/**
+ * Returns the command that reruns only this test or suite. Vitest matches `-t` against the names of
+ * a test's suites and the test itself, joined by spaces.
+ */
 function commandFor(file: string, task: TestSuite | TestCase): string {
   const escaped = namesOf(task)
     .join(' ')
@@ -76,8 +82,8 @@ function commandFor(file: string, task: TestSuite | TestCase): string {
 }
 
 /**
- * Returns the error's message, the place in our code that threw it, and the difference, if any. The
- * same follows for its cause, which is where a property test has the assertion that failed.
+ * Returns the error's message, the place in our code that threw it, and its diff, if any. The
+ * error's cause is described too, because that is where a property test keeps the failed assertion.
  */
 function describeError({ name = 'Error', message, diff, stacks = [], cause }: TestError): string {
   const frame = stacks.find(({ file }) => !/node_modules|^node:/.test(file));

@@ -13,7 +13,10 @@ export default class SkipReporter implements Reporter {
   }
 }
 
-/** A tag from requirements.ts that this machine lacks, or what the test passed to `skip`. */
+/**
+ * Returns why a test was skipped: the description of a tag from requirements.ts that this machine
+ * doesn't meet, or else the note that the test passed to `skip`.
+ */
 function unmetNeed(test: TestCase): string | undefined {
   const unmet = test.project.config.tags.find(({ name, skip }) => skip && test.tags.includes(name));
   const result = test.result();
