@@ -1,6 +1,9 @@
-// Generates random messages and their fields for property tests. Ids, names and addresses come from
-// small pools, because collisions are what find bugs. Numbers favor their limits, and strings go
-// beyond ASCII.
+// Generates random protocol messages for property tests. Each `someX` is a fast-check *arbitrary*,
+// which is a generator of X values. The file builds up from single fields to the cluster state, and
+// then to whole messages (`messagesByKind`) and their envelopes.
+//
+// Ids, names and addresses come from small pools, because many bugs only show when two of them are
+// equal. Numbers are often at their limits, and strings go beyond ASCII.
 
 import * as fc from 'fast-check';
 import type { Delta, DigestEntry } from '../../../src/membership/index.ts';
@@ -36,6 +39,7 @@ const uint32 = fc.oneof(
   fc.constantFrom(0, 1, 0x7fffffff, 0x80000000, 0xffffffff),
   fc.nat(0xffffffff),
 );
+/** A non-negative safe integer. Small values and the limits of 32 and 53 bits are favored. */
 const safe = fc.oneof(
   fc.nat(200),
   fc.nat(0xffffffff),
@@ -43,6 +47,7 @@ const safe = fc.oneof(
   fc.maxSafeNat(),
 );
 
+/** Generates an id of 32 hex digits, from a pool of `poolSize` different ids. */
 function hex32(distinct: number): fc.Arbitrary<string> {
   return fc.nat(distinct - 1).map((n) => (n + 1).toString(16).padStart(2, '0').repeat(16));
 }
@@ -75,7 +80,9 @@ const someName: fc.Arbitrary<string> = fc.constantFrom(
   'N'.repeat(LIMITS.nameLengthMax),
 );
 
-/** Valid Unicode of at most `bytesMax` bytes that doesn't start with a byte order mark. */
+/**
+ * Generates valid Unicode of at most `bytesMax` bytes that doesn't start with a byte order mark.
+ */
 function someText(bytesMax: number): fc.Arbitrary<string> {
   return fc
     .oneof(
@@ -101,7 +108,7 @@ export const someInfo: fc.Arbitrary<MemberInfo> = record({
   meta: someMeta,
 });
 
-/** Whole milliseconds, as on the wire. */
+/** A duration in whole milliseconds, because the wire format has no fractions. */
 const someMs = fc.oneof(fc.nat(5000), fc.constantFrom(0, 0xffffffff));
 
 const someEntry: fc.Arbitrary<DigestEntry> = record({
@@ -142,6 +149,8 @@ export const someBallot: fc.Arbitrary<Ballot> = record({
 });
 const someVoter: fc.Arbitrary<Voter> = record({ id: someNodeId, name: someName });
 const someEnd = fc.constantFrom(...ENDS);
+// The objects named `…Fields` aren't arbitraries themselves. Each holds the arbitraries for a group
+// of fields, and is passed to `record`, often along with further fields.
 const someOpened = {
   id: someNodeId,
   incarnation: someIncarnation,
@@ -163,6 +172,7 @@ const someClusterEntry = {
   sinceS: safe,
   untilS: safe,
 };
+/** An entry whose value is as long as the `drained` namespace allows. */
 const someLongEntry = {
   ...someClusterEntry,
   namespace: fc.constant('drained' as const),
@@ -183,6 +193,7 @@ export const someFailoverDelayChange: fc.Arbitrary<Change['failoverDelay']> = fc
   ),
 );
 
+/** Generates the failover delay of a cluster state whose version is `versionMax`. */
 function someFailoverDelay(versionMax: number): fc.Arbitrary<ClusterState['failoverDelay']> {
   return record({
     ...someSetting,
@@ -194,6 +205,7 @@ function someFailoverDelay(versionMax: number): fc.Arbitrary<ClusterState['failo
   }));
 }
 
+/** A change to the cluster state. It is well formed, but needn't be valid for any given state. */
 export const someChange: fc.Arbitrary<Change> = record({
   ends: fc.array(record({ id: someNodeId, how: fc.option(someEnd) }), { maxLength: 4 }),
   opens: fc.array(record(someOpened), { maxLength: 1 }),
@@ -215,6 +227,7 @@ export const someChange: fc.Arbitrary<Change> = record({
   ),
 });
 
+/** Generates a list of `minLength` to 5 entries, sorted by id and with no id twice. */
 function sortedById<T extends { readonly id: NodeId }>(
   entry: fc.Arbitrary<T>,
   minLength: number,
@@ -224,6 +237,10 @@ function sortedById<T extends { readonly id: NodeId }>(
     .map((entries) => entries.sort((a, b) => (a.id < b.id ? -1 : 1)));
 }
 
+/**
+ * A cluster state whose lists are sorted and free of duplicates. Its epoch, session numbers, entry
+ * versions and lock tokens don't exceed the state's own version.
+ */
 export const someClusterState: fc.Arbitrary<ClusterState> = fc
   .integer({ min: 1, max: 300 })
   .chain((version) =>
@@ -275,7 +292,7 @@ export const someClusterState: fc.Arbitrary<ClusterState> = fc
 
 const someWaits = fc.array(someMs, { maxLength: 5 });
 
-/** The messages that can be relayed. */
+/** One generator for each kind of message that another host can relay. */
 const innersByKind: {
   readonly [K in Relayed['inner']['kind']]: fc.Arbitrary<Extract<Relayed['inner'], { kind: K }>>;
 } = {
@@ -513,6 +530,7 @@ export const messagesByKind: {
 
 const someMessage: fc.Arbitrary<Message> = fc.oneof(...Object.values(messagesByKind));
 
+/** Generates envelopes with random headers around the messages that `message` generates. */
 export function envelopeOf(message: fc.Arbitrary<Message>): fc.Arbitrary<Envelope> {
   return record({
     clusterHash: uint32,

@@ -1,4 +1,5 @@
-// The JSON channels of all layers. This doesn't compile if one is missing.
+// Lists the channels of all layers. A *channel* is one kind of JSON request between agents, with
+// its answer (see src/agent/peers/channels.ts). If a channel is missing here, the type check fails.
 
 import {
   KEYS_CHANNEL,

@@ -1,4 +1,5 @@
-// Builds cluster states, changes and ballots for tests. Voters are identified by ordinal.
+// Builds cluster states and their parts for tests. A host is identified by a small number, its
+// *ordinal*, from which members.ts derives its id and address. Host 3 is named n3.
 
 import { genesis, NO_CHANGE } from '../../../src/quorum/cluster-state/index.ts';
 import {
@@ -19,7 +20,7 @@ export function voterOf(ordinal: number): Voter {
   return { id: idOf(ordinal), name: `n${ordinal}` };
 }
 
-/** A cluster state with these voters; version and epoch are 1 by default. */
+/** Returns a cluster state with these voters. By default, its version and epoch are 1. */
 export function clusterStateOfVoters(
   ordinals: readonly number[],
   change: Partial<ClusterState> = {},
@@ -27,11 +28,12 @@ export function clusterStateOfVoters(
   return { ...genesis(ordinals.map(voterOf), 'lan', 7), ...change };
 }
 
+/** Returns a change to the cluster state that does nothing except what `part` specifies. */
 export function changeOf(part: Partial<Change>): Change {
   return { ...NO_CHANGE, ...part };
 }
 
-/** An open session. */
+/** Returns a session of this host, which is open unless `overrides` ends it. */
 export function sessionFor(ordinal: number, change: Partial<Session> = {}): Session {
   return {
     id: idOf(ordinal),
@@ -43,15 +45,20 @@ export function sessionFor(ordinal: number, change: Partial<Session> = {}): Sess
   };
 }
 
+/** Returns the assignment of the leader lock that makes the host `id` the leader. */
 export function leadOf(id: NodeId, token: number): Assignment {
   return { lock: LEADER_LOCK, slot: 1, slots: 1, request: LEADER_REQUEST, id, token };
 }
 
-/** `process` tells apart several processes with the same id. */
+/**
+ * Returns a Paxos ballot of this host. `processNumber` tells apart the processes of a host that has
+ * restarted.
+ */
 export function ballotOf(round: number, ordinal = 0, sequence = 1, process = 1): Ballot {
   return { round, id: idOf(ordinal), incarnation: plainIncarnation(ordinal, process), sequence };
 }
 
+/** Returns an entry of the cluster state, such as the one that marks the host `name` as drained. */
 export function entryAbout(
   namespace: ClusterEntry['namespace'],
   name: string,

@@ -1,4 +1,5 @@
-// A complete durable state, for tests to override field by field.
+// Builds the state that an agent saves on disk. Every field has a default, so a test only has to
+// name the fields that it cares about.
 
 import { clusterId, type DurableState, nodeId } from '../../../src/quorum/index.ts';
 

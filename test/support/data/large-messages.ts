@@ -1,5 +1,6 @@
-// The largest messages that a busy cluster sends: gossip with many counters, and a cluster state
-// with many hosts.
+// Builds the largest messages that a busy cluster sends: gossip with many counters, and a cluster
+// state with many hosts. The random values have fixed seeds, so the messages are the same in every
+// test run.
 
 import type { Address, ClusterId, Envelope, NodeId, Session } from '../../../src/quorum/index.ts';
 import { genesis, Random } from '../../../src/quorum/index.ts';
@@ -12,7 +13,10 @@ const HEAD = {
   stateVersion: 0,
 };
 
-/** The members' counters are of similar size, as if they had all started within a week. */
+/**
+ * Returns a gossip push with the counters of `count` members. The counters are of similar size, as
+ * if the members had all started within a week.
+ */
 export function pushOfBeats(count: number): Envelope {
   const random = new Random(1);
   const entries = Array.from({ length: count }, () => ({
@@ -26,6 +30,10 @@ export function pushOfBeats(count: number): Envelope {
   return { ...HEAD, message: { kind: 'push', entries, checksum: 0 } };
 }
 
+/**
+ * Returns a welcome, the answer to a host that joins, whose cluster state has `count` sessions. Up
+ * to seven of those hosts are voters.
+ */
 export function welcomeOf(count: number): Envelope {
   const random = new Random(2);
   const sessions = Array.from({ length: count }, (_, i) => session(random, i)).sort((a, b) =>

@@ -1,4 +1,6 @@
-// Builds member ids, addresses and info for protocol tests.
+// Builds the id, address and other details of a member for protocol tests. They are derived from a
+// small number, the member's *ordinal*, so the same ordinal always stands for the same member. For
+// example, member 3 is named n3 and has the address 10.0.0.3:7946.
 
 import type { Address, Incarnation, MemberInfo, Meta, NodeId } from '../../../src/quorum/index.ts';
 
@@ -10,7 +12,10 @@ export function addressOf(ordinal: number): Address {
   return `10.0.${ordinal >> 8}.${ordinal & 255}:7946` as Address;
 }
 
-/** Differs for each process, like the real hash. */
+/**
+ * Returns an incarnation, which identifies one process of a member. A real one is a hash, whereas
+ * this one is easy to read. Pass another `processNumber` for a member that has restarted.
+ */
 export function plainIncarnation(ordinal: number, process = 1): Incarnation {
   return { lo: (ordinal + 1) * 1000 + process, hi: (ordinal + 1) * 7 + process };
 }

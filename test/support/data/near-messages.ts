@@ -1,5 +1,9 @@
-// Generates plausible messages about the cluster state. They draw on so few ids, sessions, versions
-// and ballots that they collide constantly and get past the first validity checks.
+// Generates plausible messages about the cluster state, for fuzz tests.
+//
+// An agent rejects most messages from arbitraries.ts at its first checks, because their versions
+// and ballots match nothing that it knows. The messages here use only a few ids, sessions, versions
+// and ballots. They often match each other and the agent's state, and so reach the code behind
+// those checks.
 
 import * as fc from 'fast-check';
 import {
@@ -20,6 +24,10 @@ import { infoOf } from './members.ts';
 
 type Kind = Message['kind'];
 
+/**
+ * Generates messages about the hosts in `ids`. A welcome among them carries `clusterState`, with a
+ * random small version.
+ */
 export function nearMessages(
   ids: readonly NodeId[],
   someIncarnation: fc.Arbitrary<Incarnation>,
@@ -36,6 +44,7 @@ export function nearMessages(
     sequence: fc.nat(6),
   });
   const change = nearChanges(ids, someIncarnation);
+  // Generates any message of this kind, and then replaces the fields that `plausibleFields` names.
   const messageWith = <K extends Kind, P extends Partial<Extract<Message, { kind: K }>>>(
     kind: K,
     part: { [F in keyof P]: fc.Arbitrary<P[F]> },
@@ -91,7 +100,7 @@ export function nearMessages(
   );
 }
 
-/** Cluster state changes about these hosts, drawn from a few names, locks and entries. */
+/** Generates changes to the cluster state that involve these hosts, and a few locks and entries. */
 export function nearChanges(
   ids: readonly NodeId[],
   someIncarnation: fc.Arbitrary<Incarnation>,
@@ -142,6 +151,10 @@ export function nearChanges(
   });
 }
 
+/**
+ * Generates envelopes of the cluster `clusterHash` around the given messages. The sender is random,
+ * except that a hello is sent by the incarnation that its own id and nonce imply.
+ */
 export function envelopesOf(
   message: fc.Arbitrary<Message>,
   someIncarnation: fc.Arbitrary<Incarnation>,

@@ -1,4 +1,5 @@
-// Services as a supervisor reports them.
+// Builds a supervisor's report about one service. By default, the service is named `web` and has
+// been running for a minute without trouble.
 
 import type { ServiceJson } from '../../../src/services/service-types.ts';
 

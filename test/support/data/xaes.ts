@@ -1,8 +1,10 @@
-// The randomized XAES-256-GCM test, whose expected hashes are at https://c2sp.org/XAES-256-GCM.
+// Helpers for checking our XAES-256-GCM encryption against the test vectors in its specification,
+// https://c2sp.org/XAES-256-GCM.
 
 import { createHash } from 'node:crypto';
 import { encryptInto, KeyDerivation, TAG_BYTES } from '../../../src/network/encryption/xaes.ts';
 
+/** Encrypts `plaintext` under a 24-byte nonce, and returns the ciphertext followed by its tag. */
 export function encrypt(
   key: Uint8Array,
   nonce: Uint8Array,
@@ -22,7 +24,9 @@ export function encrypt(
 }
 
 /**
- * Reads keys, nonces and plaintexts from one SHAKE-128 stream, and hashes the results with another.
+ * Runs the specification's accumulated randomized test: encrypts `count` pseudorandom inputs, and
+ * returns one hash of all the results. The inputs come from a SHAKE-128 stream, so the hash is the
+ * same for every correct implementation.
  */
 export function accumulated(count: number): string {
   const stream = createHash('shake128', { outputLength: count * 320 + 10_000 }).digest();

@@ -1,5 +1,6 @@
-// Starts API servers on sockets in a temporary directory, and sends them raw bytes. Everything is
-// closed after each test.
+// Starts the real API server on a Unix socket, usually in front of a fake agent (fake-agent.ts). A
+// test can then send it JSON requests, or use a raw connection to control every byte. Servers and
+// raw connections are closed when the test ends.
 
 import { createConnection, type Socket } from 'node:net';
 import { join } from 'node:path';
@@ -11,22 +12,26 @@ import type { MonitorHandle } from '../../../src/monitor/monitor-handle.ts';
 import { ROUTES } from '../../../src/program/agent/layers.ts';
 import { temporaryDir } from '../temporary.ts';
 
+/** A running API server, with several ways to send it requests. */
 export interface Served<Agent extends MonitorHandle = MonitorHandle> {
   readonly agent: Agent;
   readonly server: ApiServer<MonitorHandle>;
+  /** The path of the server's socket. */
   readonly path: string;
   readonly client: Client;
   /**
-   * Sends a request such as `GET /v1/status`, and returns the status along with the response's
-   * fields. Also checks that errors are well formed.
+   * Sends a request such as `GET /v1/status`, and returns the fields of the response's body, with
+   * the HTTP status as `status`. Fails the test if an error response is malformed.
    */
   requestJson(request: string, body?: unknown): Promise<Record<string, unknown>>;
   /**
-   * Sends a request such as `GET /v1/events` on its own connection. Each header must end in CRLF.
+   * Sends a request such as `GET /v1/events` on a new raw connection, and returns the connection.
+   * Each line of `headers` must end in CRLF.
    */
   open(request: string, headers?: string, body?: string): Raw;
 }
 
+/** Serves the API of `agent` until the test ends, by default with all routes and admin access. */
 export async function serve<Agent extends MonitorHandle>(
   agent: Agent,
   options: Partial<ApiServerOptions> = {},
@@ -52,6 +57,7 @@ export async function serve<Agent extends MonitorHandle>(
   return { agent, server, path, client, requestJson, open };
 }
 
+/** Checks that an error's status and type are consistent, and that none of its texts is empty. */
 function checkProblem(problem: ApiErrorBody, status: number): void {
   expect(problem).toMatchObject({ status, type: `urn:quorate:problem:${problem.code}` });
   expect([problem.title, problem.detail, problem.hint]).not.toContain('');
@@ -60,19 +66,22 @@ function checkProblem(problem: ApiErrorBody, status: number): void {
 /** The header that makes the server close the connection after responding. */
 export const CLOSE = 'Connection: close\r\n';
 
+/** Returns true if `text` contains the empty line that ends a response's headers. */
 export const hasHeaders = (text: string): boolean => text.includes('\r\n\r\n');
 
+/** A connection that collects what the server sends as text, without parsing it. */
 export interface Raw {
   readonly socket: Socket;
   /**
-   * Resolves once the received text satisfies the predicate. Rejects if the connection closes
-   * first.
+   * Waits until the text received so far satisfies `isComplete`, and returns that text. Rejects if
+   * the connection closes first.
    */
   until(isComplete: (text: string) => boolean): Promise<string>;
   /** Resolves with everything received, once the connection closes. */
   closed(): Promise<string>;
 }
 
+/** Connects to the Unix socket at `path`, and sends `initialText`. Socket errors are ignored. */
 export function raw(path: string, send = ''): Raw {
   const socket = createConnection({ path });
   onTestFinished(() => void socket.destroy());

@@ -1,5 +1,12 @@
-// Runs command lines inside the test process, capturing their output, against a fake API that
-// serves canned documents.
+// Runs quorate's command lines inside the test process, and captures their output.
+//
+// A command that needs an agent talks to a *fake API*, an HTTP server on a Unix socket that gives
+// whatever answer the test chooses. Most tests only need `runWithAnswer`, which starts the server
+// and runs the command:
+//
+//   const { code, out } = await runWithAnswer('members', membersJson());
+//
+// The functions named `…Json` at the end of the file build typical API documents to answer with.
 
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
 import { join } from 'node:path';
@@ -27,18 +34,20 @@ import { scratchDirectory } from '../temporary.ts';
 import { fakeAgent } from './fake-agent.ts';
 import { memberView } from './fake-view.ts';
 
-/** The agent behind the fake API's default documents. */
+/** The fake agent from which `memberJson` and `statusJson` take their default values. */
 const agent = fakeAgent({
   members: [memberView('n1')],
   handle: { problems: () => [], nowMs: () => asMonotonic(86_234) },
 });
 
+/** A command's exit code, and what it printed to stdout and stderr. */
 export interface Ran {
   readonly code: number;
   readonly out: string;
   readonly err: string;
 }
 
+/** The surroundings of a command. By default, it has no environment variables and no terminal. */
 export interface CliContext {
   readonly env?: Readonly<Record<string, string>>;
   readonly isTerminal?: boolean;
@@ -50,6 +59,10 @@ export interface CliContext {
 /** A terminal without colors. */
 export const PLAIN: CliContext = { isTerminal: true, env: { NO_COLOR: '1' } };
 
+/**
+ * Runs a command line, without the leading `quorate`. A string is split at its spaces, so pass an
+ * array if an argument contains one.
+ */
 export async function run(
   line: string | readonly string[],
   context: CliContext = {},
@@ -67,6 +80,7 @@ export function parsed(argv: readonly string[]): Parsed {
   return parse(argv, COMMANDS, keepingIo().io);
 }
 
+/** Returns an `Io` to run a command with, and a function that returns its output so far. */
 export function keepingIo({ env = {}, isTerminal = false, uid, typed }: CliContext = {}): {
   io: Io;
   written: () => { out: string; err: string };
@@ -94,6 +108,7 @@ export function keepingIo({ env = {}, isTerminal = false, uid, typed }: CliConte
   return { io, written: () => ({ out, err }) };
 }
 
+/** Handles one request to a fake API. `body` is the request's complete body. */
 export type Answer = (request: IncomingMessage, response: ServerResponse, body: string) => void;
 
 export interface FakeApi {
@@ -132,6 +147,7 @@ export async function fakeApi(
   return { socketPath, asked, close };
 }
 
+/** Returns `answer` if it is a handler, and otherwise a handler that replies with it as JSON. */
 function answering(answer: unknown): Answer {
   return typeof answer === 'function'
     ? (answer as Answer)
@@ -139,8 +155,9 @@ function answering(answer: unknown): Answer {
 }
 
 /**
- * Dispatches to the first answer whose key is the request's method or a prefix of its path. Each
- * answer is a handler or a document.
+ * Returns a handler that picks one of `answers` for each request. It takes the first whose key is
+ * the request's method or a prefix of its path, and replies with 404 if there is none. Each answer
+ * is a handler or a document.
  */
 export function routes(answers: Readonly<Record<string, unknown>>): Answer {
   return (request, response, body) => {
@@ -155,11 +172,12 @@ export function routes(answers: Readonly<Record<string, unknown>>): Answer {
   };
 }
 
+/** Returns a handler that replies with an API error. */
 export function refusal(status: number, problem: Partial<ApiErrorBody>): Answer {
   return (_request, response) => replyJson(response, { status, hint: '', ...problem }, status);
 }
 
-/** Streams these events, then ends the response. */
+/** Returns a handler that sends these events, one JSON line each, and then ends the response. */
 export function eventStream(events: readonly object[]): Answer {
   return (_request, response) => {
     response.writeHead(200, { 'Content-Type': 'application/x-ndjson' });
@@ -167,7 +185,10 @@ export function eventStream(events: readonly object[]): Answer {
   };
 }
 
-/** Runs one command line against a fake API that gives this answer. */
+/**
+ * Runs one command line against a fake API that gives this answer. Returns the command's result,
+ * along with the requests that it sent (`asked`).
+ */
 export async function runWithAnswer(
   line: string,
   answer: Answer | object,
@@ -187,12 +208,15 @@ export function replyJson(response: ServerResponse, document: unknown, status = 
   response.end(text);
 }
 
-/** A member as the API shows it. */
+/**
+ * Returns a member as the API shows it. By default, it is n1, the agent's own host, and is alive.
+ */
 export function memberJson(change: Partial<MemberJson> = {}): MemberJson {
   const member = memberView('n1', { address: address('10.0.0.1:7946'), rttMs: null, zone: '' });
   return { ...memberOf(member, agent), ...change };
 }
 
+/** Returns a response to GET /v1/members that lists these members. */
 export function membersJson(members: readonly MemberJson[] = [memberJson()]): MembersJson {
   return {
     revision: 1,
@@ -208,11 +232,15 @@ export function membersJson(members: readonly MemberJson[] = [memberJson()]): Me
   };
 }
 
+/** Returns a response to GET /v1/status. By default, the agent is n1 and is still joining. */
 export function statusJson(change: Partial<StatusJson> = {}): StatusJson {
   return { ...statusOf(agent, agent.nowMs(), '/run/quorate/quorate.sock'), ...change };
 }
 
-/** Serves the overview that `quorate status` reads. */
+/**
+ * Returns a handler that serves what `quorate status` reads: an overview, which is healthy by
+ * default, and an empty list of locks. Any other path returns `status`.
+ */
 export function clusterAnswer(
   status: StatusJson,
   change: Partial<OverviewJson> = {},
@@ -238,8 +266,8 @@ export function clusterAnswer(
 }
 
 /**
- * The response to GET /v1/cluster. `reports` maps each host to its services, or to null if it
- * doesn't answer.
+ * Returns a response to GET /v1/cluster. `reports` maps each host's name to its services, or to
+ * null if the host doesn't answer. `drained` names the hosts that are drained.
  */
 export function clusterJson(
   status: StatusJson,
@@ -261,6 +289,7 @@ export function clusterJson(
   };
 }
 
+/** Returns the status of an agent that holds a lease from all five voters, and is the leader. */
 export function quorateJson(change: Partial<StatusJson> = {}): StatusJson {
   return statusJson({
     state: 'quorate',
@@ -271,6 +300,9 @@ export function quorateJson(change: Partial<StatusJson> = {}): StatusJson {
   });
 }
 
+/**
+ * Returns the status of an agent that is fenced because only one of five voters acknowledges it.
+ */
 export function fencedJson(): StatusJson {
   return statusJson({
     state: 'fenced',

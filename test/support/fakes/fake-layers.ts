@@ -1,4 +1,5 @@
-// What jobs, services and monitoring add to a fake agent's handle (fake-agent.ts).
+// The parts of a fake agent's handle (fake-agent.ts) that belong to the optional layers: jobs,
+// services and monitoring.
 
 import { Histogram } from '../../../src/base/histogram.ts';
 import type { PeriodicJobsDependencies } from '../../../src/jobs/periodic-jobs.ts';
@@ -9,6 +10,11 @@ import { Outages } from '../../../src/services/agent/outages.ts';
 import { OwnServices } from '../../../src/services/agent/own-services.ts';
 import { serviceAnswers } from '../../../src/services/agent/services-layer.ts';
 
+/**
+ * Returns the layers' fields of the handle. Jobs and services use the real classes, whereas the
+ * connection tests and metrics return canned values. Only `services` and `reports` are read from
+ * `overrides`.
+ */
 export function fakeLayers(
   context: Omit<PeriodicJobsDependencies, 'compareClock' | 'isReleasingJob'>,
   overrides: Partial<MonitorHandle> = {},

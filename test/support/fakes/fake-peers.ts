@@ -1,5 +1,9 @@
-// A fake cluster for testing agent components that talk to their counterparts on other hosts. No
-// protocol runs: the test sets the member list, and messages and gossiped values arrive instantly.
+// A fake cluster for testing the parts of an agent that talk to their counterparts on other hosts.
+// No protocol runs: the test sets the member list, and messages and gossiped values arrive
+// instantly.
+//
+// A test creates the component once for each host, and connects it to the cluster with that host's
+// `viewOf`, `commandOf` and `messagesOf`.
 
 import type { AgentContext } from '../../../src/agent/context.ts';
 import { PeerMessages } from '../../../src/agent/peers/peer-messages.ts';
@@ -14,12 +18,15 @@ const PLAIN_VIEW = fakeAgent().view;
 
 export class FakePeers {
   readonly time = new ManualTime();
+  /** The member list, which all hosts share. */
   members: readonly MemberView[];
-  /** Requests from and to these hosts fail. */
+  /** The names of the hosts that are unreachable. Requests from and to them time out at once. */
   readonly unreachable = new Set<string>();
+  /** The names of the hosts whose views report that they aren't quorate. */
   readonly fenced = new Set<string>();
-  /** The recipient of each request so far. */
+  /** The name of the recipient of each request so far, including the requests that failed. */
   readonly asked: string[] = [];
+  /** The request handlers, keyed by host name and channel, such as `n1 keys`. */
   readonly #responders = new Map<string, OnRequest>();
 
   constructor(...names: readonly string[]) {
@@ -30,7 +37,10 @@ export class FakePeers {
     return this.members.find((member) => member.name === name)!;
   }
 
-  /** Changing the state also sets the flags that normally go with it, unless overridden. */
+  /**
+   * Changes fields of a member. A new `state` also sets `isReachable`, `hasSession` and `isOverdue`
+   * to match it, unless `change` sets them too.
+   */
   change(name: string, change: Partial<MemberView>): void {
     const { isReachable, hasSession, isOverdue } = memberView(name, change);
     const flags = change.state === undefined ? {} : { isReachable, hasSession, isOverdue };
@@ -39,7 +49,11 @@ export class FakePeers {
     );
   }
 
-  /** Lets this host set its gossiped values. Exceeding the limits fails the test. */
+  /**
+   * Returns the function through which this host sends commands to its agent. It only supports
+   * `set-values`, which updates the host's gossiped values. It throws for any other command, and
+   * for values that exceed the limits.
+   */
   commandOf(name: string): AgentContext['command'] {
     return (command, done) => {
       if (command.kind !== 'set-values') throw new Error(`unexpected command ${command.kind}`);
@@ -52,7 +66,7 @@ export class FakePeers {
     };
   }
 
-  /** This host's current view. Every member counts as a voter. */
+  /** Returns this host's view of the cluster, in which every member is a voter. */
   viewOf(name: string, change: Partial<NodeView> = {}): NodeView {
     const { id, sessionNumber, address } = this.member(name);
     const voters = this.members.map(({ id, name }) => ({ id, name, ackAgeMs: 0 }));
@@ -79,11 +93,15 @@ export class FakePeers {
     };
   }
 
+  /** Returns the member list with this host marked as `isSelf`. */
   seenBy(name: string): MemberView[] {
     return this.members.map((member) => ({ ...member, isSelf: member.name === name }));
   }
 
-  /** Peer messaging for a new agent on this host. An unreadable message fails the test. */
+  /**
+   * Returns the `PeerMessages` for a new agent on this host. Where a real agent would log that it
+   * has dropped an unreadable message, this one throws, so that the test fails.
+   */
   messagesOf(name: string): PeerMessages {
     return new PeerMessages({
       transport: {

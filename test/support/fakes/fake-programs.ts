@@ -6,12 +6,16 @@ import { onTestFinished, vi } from 'vitest';
 import { scratchDirectory } from '../temporary.ts';
 
 /**
- * What `systemctl show` says about a unit that runs as the same user as the tests, so that its
- * checks need no change of user. A dynamic user works even if ours isn't in /etc/passwd.
+ * The output of `systemctl show` for a unit that runs as the same user as the tests. quorate can
+ * then run the service's checks without switching users. We describe the user as dynamic, because
+ * that works even if the tests' user isn't in /etc/passwd.
  */
 export const OWN_ACCOUNT = `DynamicUser=yes\nUID=${process.getuid?.()}\nGID=${process.getgid?.()}`;
 
-/** Puts the scripts at the front of PATH until the test ends, and returns their directory. */
+/**
+ * Installs fake programs at the front of PATH until the test ends, and returns their directory.
+ * `scripts` maps each program's name to the body of its shell script.
+ */
 export function fakePrograms(scripts: Readonly<Record<string, string>>): string {
   const directory = scratchDirectory();
   for (const [name, script] of Object.entries(scripts)) {

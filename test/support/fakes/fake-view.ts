@@ -1,4 +1,8 @@
-// What the core shows to the layers above it, as plain values that a test chooses.
+// Builds fake views from plain values that a test chooses. A *view* (`NodeView`) is the read-only
+// interface through which the protocol core shows its members, lease and locks to the layers above.
+//
+// `fakeView` describes an agent that has no lease yet. For a quorate agent, pass it
+// `leasedView(heldLease())` as its overrides.
 
 import type { AgentStateJson } from '../../../src/api-types.ts';
 import { Values } from '../../../src/membership/index.ts';
@@ -19,6 +23,7 @@ import {
   PROFILES,
 } from '../../../src/quorum/index.ts';
 
+/** The diagnosis of a member that has no trouble to report. */
 export const NO_DIAGNOSIS: Diagnosis = {
   phase: 'member',
   seeds: [],
@@ -37,6 +42,10 @@ export const NO_DIAGNOSIS: Diagnosis = {
   misaddressed: [],
 };
 
+/**
+ * Returns a member, which is alive by default. Its id and address are derived from its name, and
+ * flags such as `isReachable` from its state. The member named n1 is the agent itself.
+ */
 export function memberView(name: string, overrides: Partial<MemberView> = {}): MemberView {
   const number = [...name].reduce((sum, char) => (sum * 31 + char.charCodeAt(0)) % 0xffffffff, 7);
   const { state = 'alive' } = overrides;
@@ -78,19 +87,22 @@ export function memberView(name: string, overrides: Partial<MemberView> = {}): M
   };
 }
 
-/** A lock that nobody holds or waits for. */
+/** Returns a lock. By default, it has one slot, and nobody holds it or waits for it. */
 export function lockView(name: string, overrides: Partial<LockView> = {}): LockView {
   return { name, slots: 1, holders: [], begunS: null, stop: null, waiting: [], ...overrides };
 }
 
 type Holder = LockView['holders'][number];
 
+/** Returns the member `name` as the holder of a lock's first slot. */
 export function holderView(name: string, overrides: Partial<Holder> = {}): Holder {
   const { id, address, isSelf } = memberView(name);
   return { id, name, address, isSelf, slot: 1, token: 5, since: asMonotonic(0), ...overrides };
 }
 
-/** The view of an agent named n1 that is still joining, unless `overrides` says otherwise. */
+/**
+ * Returns the view of an agent named n1 that is still joining, unless `overrides` says otherwise.
+ */
 export function fakeView(
   members: readonly MemberView[] = [memberView('n1'), memberView('n2')],
   overrides: Partial<NodeView> = {},
@@ -116,7 +128,8 @@ export function fakeView(
     selection(matches, now) {
       return this.members(now, undefined, matches);
     },
-    // Our rows are whole views, so they carry their own measurements.
+    // The real view adds measurements such as phi to a row on demand. Our rows are complete
+    // `MemberView`s, which already contain them.
     measure: (row) => row as MemberView,
     quorumMembers(now) {
       return (this.members(now) as MemberView[]).filter(
@@ -148,7 +161,8 @@ export function fakeView(
     mayLeave: true,
     dropCounts: new Map([['cluster-hash', 3]]),
   };
-  // Copy the descriptors, so that a test's getters remain getters.
+  // Spreading `overrides` would call each of its getters once and keep the result. We copy the
+  // property descriptors instead, so that a getter can return a new value later.
   return Object.defineProperties(defaults, Object.getOwnPropertyDescriptors(overrides));
 }
 
@@ -156,17 +170,19 @@ function hexId(number: number): NodeId {
   return nodeId(number.toString(16).padStart(32, '0'));
 }
 
-/** The mutable lease behind `leasedView`. */
+/** The state behind a `leasedView`. A test changes these fields to renew or end the lease. */
 export interface FakeLease {
+  /** How long the lease still lasts, or 0 if the agent isn't quorate. It doesn't count down. */
   remainingMs: number;
   sessionNumber: number;
   state: AgentStateJson;
-  /** Null if there is no leader. */
+  /** The cluster's leader, or null if there is none. */
   leader: { name: string; token: number; isSelf: boolean } | null;
-  /** This host is the leader, and has been asked to step down. */
+  /** True if this host is the leader and has been asked to step down. */
   isYielding: boolean;
 }
 
+/** Returns overrides for `fakeView` that read from `lease`, and so reflect later changes to it. */
 export function leasedView(lease: FakeLease): Partial<NodeView> {
   return {
     get state() {
@@ -204,6 +220,7 @@ export function leasedView(lease: FakeLease): Partial<NodeView> {
   };
 }
 
+/** Returns the lease of an agent that is quorate and is the leader, unless overridden. */
 export function heldLease(overrides: Partial<FakeLease> = {}): FakeLease {
   return {
     remainingMs: 2710.7,

@@ -1,30 +1,43 @@
-// An in-memory disk that only guarantees what has been synced: a file's content after its fsync,
-// and its name after the directory's. It can fail or hang at any call, and `survivors` lists
-// everything that a crash could leave behind in a file.
+// An in-memory disk for testing that the agent's state file survives a crash at any moment (see
+// src/agent/state/store.ts). It has a single directory, and a test can make it fail or hang at any
+// file system call.
+//
+// Like a real disk, it only guarantees what has been synced: a file's content after an fsync of the
+// file, and its name after an fsync of the directory. Until then, a crash could leave the old
+// version, the new one, or part of a write. The disk keeps track of these possibilities, and
+// `possibleContentsAfterCrash` lists them.
 
 import { SECTOR_BYTES } from '../../../src/agent/state/state-log.ts';
 import type { FileCalls, OpenFile } from '../../../src/agent/state/store.ts';
 
+/** How a call fails: with an error code, or with `stop`, where it never returns, as in a crash. */
 export type Trouble = 'stop' | 'EIO' | 'ENOSPC' | 'EROFS' | 'EACCES';
 
 interface Inode {
+  /** The file's current content, as a running program would read it. */
   text: string;
   /** Everything that the file might contain after a crash. */
   remains: Set<string>;
 }
 
 export class FragileDisk implements FileCalls {
+  /** How many file system calls have been made, not counting `freeBytes`. */
   callCount = 0;
-  /** The total size of all files. Writing more fails with ENOSPC. */
+  /** The limit on the total size of all files. A `writeFile` that exceeds it fails with ENOSPC. */
   capacity = Number.POSITIVE_INFINITY;
-  /** A write in place stops after this many bytes, without an error. */
+  /** Simulates short writes: a write at an offset stops after this many bytes, without an error. */
   writeBytesMax = Number.POSITIVE_INFINITY;
   #trouble: Trouble | null = null;
+  /** The value of `callCount` at which the fault strikes, or -1 if none was injected. */
   #troubleAt = -1;
+  /** The current directory entries, from file name to inode. */
   #names = new Map<string, Inode>();
+  /** Each version of the directory since its last sync. A crash could leave any of them. */
   #possibleNames: Map<string, Inode>[];
+  /** Every call waits for this promise, which `hang` sets. It is null until the first hang. */
   #response: Promise<void> | null = null;
 
+  /** `files` maps the names of the initial files to their contents, which count as synced. */
   constructor(files: Readonly<Record<string, string>>) {
     for (const [name, text] of Object.entries(files)) {
       this.#names.set(name, { text, remains: new Set([text]) });
@@ -38,6 +51,11 @@ export class FragileDisk implements FileCalls {
     this.#troubleAt = this.callCount + callsBefore;
   }
 
+  /**
+   * Opens a file in one of the three ways that the store uses. `r` opens the directory in order to
+   * sync it, and `r+` opens an existing file to overwrite parts of it. Any other flags create or
+   * truncate the file.
+   */
   async open(path: string, flags: string): Promise<OpenFile> {
     await this.#call();
     if (flags === 'r') {
@@ -58,8 +76,11 @@ export class FragileDisk implements FileCalls {
         const write = (part: string): void => {
           inode.text = part;
           inode.remains.add(part);
-          // A file this large is the reserved space, so we needn't track torn writes.
+          // Only the store's reserve file is this large. Its content doesn't matter, so we don't
+          // track its partial writes.
           if (part.length > 1_000_000) return;
+          // A crash may leave only the start of the text, which we sample at a few lengths. It may
+          // also leave a file of the right size that is full of zeros.
           for (let end = 0; end <= part.length; end += Math.max(1, Math.floor(part.length / 7))) {
             inode.remains.add(part.slice(0, end));
           }
@@ -103,7 +124,10 @@ export class FragileDisk implements FileCalls {
     return respond;
   }
 
-  /** Everything that a crash right now could leave under this name. Null stands for no file. */
+  /**
+   * Returns every content that this file could have after a crash right now. A null in the list
+   * means that the file could be missing.
+   */
   survivors(name: string): (string | null)[] {
     const inodes = new Set(this.#possibleNames.map((names) => names.get(name)));
     return [...inodes].flatMap((inode) => (inode === undefined ? [null] : [...inode.remains]));
@@ -114,7 +138,7 @@ export class FragileDisk implements FileCalls {
     if (inode === undefined) throw noSuchFile();
     return {
       ...this.#handle(() => settle(inode)),
-      // Only the reserved space is written like this, and its content doesn't matter.
+      // The store only calls this on its reserve file, whose content doesn't matter.
       writeFile: () => this.#call(),
       write: async (text, offset) => {
         const written = text.slice(0, this.writeBytesMax);
@@ -129,6 +153,7 @@ export class FragileDisk implements FileCalls {
     };
   }
 
+  /** Returns an open file that can be synced and closed, but that rejects writes. */
   #handle(onSynced: () => void): OpenFile {
     const refuse = (): Promise<never> => Promise.reject(new Error('not open for this'));
     const sync = async (): Promise<void> => {
@@ -138,6 +163,11 @@ export class FragileDisk implements FileCalls {
     return { writeFile: refuse, write: refuse, sync, datasync: sync, close: () => this.#call() };
   }
 
+  /**
+   * Counts a file system call, waits while the disk hangs, and then applies the injected fault if
+   * this call is due for it. `applyPartialEffect` does what the call gets done before it fails,
+   * such as writing half of the text.
+   */
   async #call(partly: () => void = () => {}): Promise<void> {
     const isTrouble = this.callCount === this.#troubleAt;
     this.callCount += 1;
@@ -154,12 +184,16 @@ function settle(inode: Inode): void {
   inode.remains = new Set([inode.text]);
 }
 
-/** What `file` may look like after an interrupted write: any of the sectors may have arrived. */
+/**
+ * Returns the contents that `file` could have if a write of `text` at `offset` were interrupted.
+ * Any subset of the write's sectors may have reached the disk.
+ */
 export function tornWrites(file: string, text: string, offset: number): string[] {
   let outcomes = [file];
   for (let start = 0; start < text.length; start += SECTOR_BYTES) {
     const sector = text.slice(start, start + SECTOR_BYTES);
-    // Treating the padding as one piece keeps the number of combinations small.
+    // Records are padded with spaces (see state-log.ts). Each piece doubles the number of outcomes,
+    // so we treat all sectors of padding as a single piece.
     const isPadding = /^ +$/.test(sector);
     const piece = isPadding ? text.slice(start) : sector;
     outcomes = outcomes.flatMap((outcome) => [outcome, overwrite(outcome, piece, offset + start)]);
@@ -168,6 +202,7 @@ export function tornWrites(file: string, text: string, offset: number): string[]
   return outcomes;
 }
 
+/** Returns the content of `file` after a complete write of `text` at `offset`. */
 export function overwrite(file: string, text: string, offset: number): string {
   return file.slice(0, offset) + text + file.slice(offset + text.length);
 }

@@ -2,6 +2,7 @@
 
 import { asMonotonic, type MonotonicMs } from '../../../src/quorum/index.ts';
 
+/** How far the wall clock is ahead of the monotonic clock. This puts the date in September 2026. */
 const WALL_AHEAD_MS = 1_790_000_000_000;
 
 interface Due {
@@ -9,9 +10,13 @@ interface Due {
   readonly callback: () => void;
 }
 
+/**
+ * Stands in for the clocks of a real host. `nowMs` and `hrMs` are monotonic clocks that stop while
+ * the machine is suspended, whereas `bootMs` keeps counting.
+ */
 export class ManualTime {
   #now = 10_000;
-  /** How far the clock that includes suspend is ahead of the monotonic clock. */
+  /** How far `bootMs` is ahead of the monotonic clock. */
   #suspendedMs = 50_000;
   readonly #due = new Set<Due>();
 
@@ -20,6 +25,7 @@ export class ManualTime {
   bootMs = (): number => this.#now + this.#suspendedMs;
   wallClockMs = (instant: MonotonicMs): number => instant + WALL_AHEAD_MS;
 
+  /** Sets a timer that fires after `ms`, and returns a function that cancels it. */
   after = (ms: number, callback: () => void): (() => void) => {
     const due = { atMs: this.#now + ms, callback };
     this.#due.add(due);
@@ -45,7 +51,9 @@ export class ManualTime {
     this.#now = end;
   }
 
-  /** Suspends the machine: only the clock that includes suspend advances. */
+  /**
+   * Simulates a suspend of the machine: `bootMs` advances, but no other clock, and no timer fires.
+   */
   suspend(ms: number): void {
     this.#suspendedMs += ms;
   }

@@ -1,8 +1,12 @@
-// An in-process network for the simulator, which carries datagrams and TCP exchanges.
+// An in-memory network for the simulator. It carries datagrams, and TCP *exchanges*, which consist
+// of one request and its answer. Each agent opens a `MemoryTransport` on the shared
+// `MemoryNetwork`, and uses it in place of its sockets.
 //
-// It has no timers or randomness of its own. The policy decides which packets are lost, duplicated
-// or delayed, and the scheduler decides when things happen. At most one open transport owns an
-// address. Once it closes, packets to that address are lost or reach the next owner.
+// The network has no timers or randomness of its own. Its *policy* decides which packets are lost,
+// duplicated or delayed, and its *scheduler* runs each delivery when it is due.
+//
+// At most one open transport owns an address. Once that transport closes, packets to the address
+// are lost, unless another transport has opened it by the time they arrive.
 
 import type { ExchangeAnswer, Receiver, Transport } from '../../../src/network/transport/types.ts';
 import { type Address, assert } from '../../../src/quorum/index.ts';
@@ -13,24 +17,28 @@ export interface Scheduler {
 
 export interface MemoryPolicy {
   /**
-   * One delay for each copy of the datagram that arrives, so none if it's lost. Must not modify the
-   * bytes.
+   * Returns one delay in milliseconds for each copy of the datagram that will arrive. An empty list
+   * loses the datagram, and two delays duplicate it. Must not modify `bytes`.
    */
   datagram(from: Address, to: Address, bytes: Uint8Array): readonly number[];
   /**
-   * The delay for one leg of a TCP exchange, or null if it's lost. Called once for the request and
-   * once for the answer.
+   * Returns the delay in milliseconds for one leg of a TCP exchange, or null to lose that leg. It
+   * is called for the request, and again for the answer.
    */
   exchange(from: Address, to: Address, leg: 'request' | 'answer'): number | null;
 }
 
-/** Large enough for any datagram. Longer packets get their own buffer. */
+/** The size of a reusable buffer, which fits any real datagram. Longer packets get their own. */
 const PARCEL_BYTES = 2048;
 /** How many unused buffers we keep for reuse. */
 const PARCELS_KEPT_MAX = 4096;
 
-/** A copy of one datagram, shared by its duplicates and recycled after the last one arrives. */
+/**
+ * The network's copy of a datagram in flight, which its duplicates share. After the last of them
+ * has arrived, we reuse the copy for another datagram.
+ */
 interface Parcel {
+  /** The reusable memory behind `bytes`. It is empty if the datagram was too long for it. */
   readonly room: Uint8Array;
   bytes: Uint8Array;
   arrivalsLeft: number;
@@ -47,6 +55,7 @@ export class MemoryNetwork {
     this.#policy = policy;
   }
 
+  /** Returns a new transport that owns `address` until it is closed. */
   open(address: Address): MemoryTransport {
     assert(!this.#open.has(address), `${address} is open already`);
     const transport = new MemoryTransport(this, address);
@@ -58,12 +67,14 @@ export class MemoryNetwork {
     return this.#open.size;
   }
 
-  /** For MemoryTransport. */
+  /** Frees the address of a transport that has closed. Only `MemoryTransport` calls this. */
   closed(transport: MemoryTransport): void {
     if (this.#open.get(transport.address) === transport) this.#open.delete(transport.address);
   }
 
-  /** For MemoryTransport. */
+  /**
+   * Schedules the arrivals of a datagram, as the policy decides. Tests use a transport's `send`.
+   */
   send(from: Address, to: Address, bytes: Uint8Array): void {
     const delaysMs = this.#policy.datagram(from, to, bytes);
     if (delaysMs.length === 0) return;
@@ -77,7 +88,10 @@ export class MemoryNetwork {
     for (let i = 0; i < delaysMs.length; i++) this.#scheduler.schedule(delaysMs[i]!, arrive);
   }
 
-  /** For MemoryTransport. */
+  /**
+   * Sends a request, and calls `done` once with the answer or the failure. If nobody listens at
+   * `to`, the connection is refused. Tests use a transport's `exchange`.
+   */
   exchange(
     from: Address,
     to: Address,
@@ -91,7 +105,7 @@ export class MemoryNetwork {
       isDone = true;
       done(answer);
     };
-    // A lost request or answer surfaces as this timeout, too.
+    // If the request or the answer is lost, this timeout is what ends the exchange.
     this.#scheduler.schedule(timeoutMs, () => finish({ kind: 'failed', reason: 'timeout' }));
     const outboundMs = this.#policy.exchange(from, to, 'request');
     if (outboundMs === null) return;
@@ -116,11 +130,12 @@ export class MemoryNetwork {
     });
   }
 
-  /** For MemoryTransport: an exchange on a closed transport. */
+  /** Fails an exchange that was started on a closed transport. `done` is called asynchronously. */
   refuse(done: (answer: ExchangeAnswer) => void): void {
     this.#scheduler.schedule(0, () => done({ kind: 'failed', reason: 'closed' }));
   }
 
+  /** Copies a datagram, since its sender may reuse `bytes` before the datagram arrives. */
   #pack(bytes: Uint8Array, arrivals: number): Parcel {
     if (bytes.length > PARCEL_BYTES) {
       return { room: new Uint8Array(0), bytes: new Uint8Array(bytes), arrivalsLeft: arrivals };
@@ -137,6 +152,7 @@ export class MemoryNetwork {
   }
 }
 
+/** One agent's connection to a `MemoryNetwork`. Create it with `MemoryNetwork.open`. */
 export class MemoryTransport implements Transport {
   readonly address: Address;
   readonly #network: MemoryNetwork;
@@ -152,7 +168,7 @@ export class MemoryTransport implements Transport {
     return this.#isClosed;
   }
 
-  /** Null before the transport listens, and after it has closed. */
+  /** The handler of incoming packets, or null before `listen` and after `close`. */
   get receiver(): Receiver | null {
     return this.#receiver;
   }

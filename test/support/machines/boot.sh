@@ -1,13 +1,19 @@
 #!/usr/bin/env bash
 # Usage: boot.sh DISK NAME IMAGE DEB SHARE
 #
-# A machine's first process, in its own namespaces. It mounts what a container manager would, then
-# execs systemd.
+# Boots one test machine. index.ts runs this script as the first process in the machine's new
+# namespaces. It mounts the file systems that a container manager would, prints "ready", and then
+# replaces itself with systemd.
+#
+# DISK is the directory that keeps the machine's changes to the disk image IMAGE, and NAME is its
+# host name. The package DEB appears at /mnt/quorate.deb, and the directory SHARE at /mnt/share.
 set -euo pipefail
 disk=$1 name=$2 image=$3 deb=$4 share=$5 root=$1/root
 mount --make-rprivate /
 mkdir -p "$disk"/{changed,work,root}
+# The root has three layers: the image, the installed package (see disks.sh), and our own changes.
 mount -t overlay -o "lowerdir=$disk/../installed:$image,upperdir=$disk/changed,workdir=$disk/work" none "$root"
+# Name the machine on its first boot only, so that a test's edits to these files survive a reboot.
 if [ ! -e "$disk/changed/etc/hostname" ]; then
   echo "$name" >"$root/etc/hostname"
   printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$name" >"$root/etc/hosts"

@@ -1,4 +1,7 @@
-// Machines with Docker or Podman. They can't pull images, so we build a stand-in for Uptime Kuma.
+// Sets up Docker or Podman on test machines (see index.ts). The machines have no internet access
+// and can't pull images, so we build the images from the machines' own files. One is the agent's
+// image. The other is a small Python server that stands in for Uptime Kuma, a web application that
+// keeps its data in SQLite.
 
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -6,16 +9,19 @@ import type { Machine, Machines, MachinesOptions } from './index.ts';
 
 export type EngineName = 'docker' | 'podman';
 
+/** The options for machines that have both Docker and Podman installed. */
 export const WITH_ENGINES: MachinesOptions = {
   suite: 'trixie',
   packages: ['aardvark-dns', 'docker-cli', 'docker-compose', 'docker.io', 'podman', 'python3'],
 };
 
+/** The name of the real Uptime Kuma image, under which we import our stand-in. */
 export const IMAGE = 'louislam/uptime-kuma:2';
 
 /**
- * `/count` inserts a row, `/greeting` returns an environment variable, and `/exit` ends the server.
- * Every other path, and `/count` too, returns the number of rows.
+ * The stand-in for Uptime Kuma, an HTTP server on port 3001 with one database table. `/greeting`
+ * returns the environment variable GREETING, and `/exit` ends the server. Every other path returns
+ * the number of rows in the table, and `/count` inserts a row first.
  */
 const SERVER = `import http.server, os, signal, sqlite3, time
 # A clean stop takes a moment, so that a kill shows in the exit code.
@@ -38,8 +44,9 @@ http.server.HTTPServer(('', 3001), Handler).serve_forever()
 `;
 
 /**
- * A machine's disk is already an overlay, so the engines need the vfs storage driver. Its cgroups
- * may also lack the `pids` controller.
+ * The shell commands that make each engine work inside a machine. The engines need the vfs storage
+ * driver, because a machine's disk is already an overlay file system. Podman's limit on processes
+ * is turned off, because a machine's cgroups may lack the `pids` controller.
  */
 const SET_UP: Readonly<Record<EngineName, string>> = {
   docker: `mkdir -p /etc/docker; echo '{"storage-driver": "vfs"}' >/etc/docker/daemon.json
@@ -49,7 +56,10 @@ printf '[containers]\\npids_limit = 0\\n' >/etc/containers/containers.conf
 printf '[storage]\\ndriver = "vfs"\\nrunroot = "/run/containers"\\ngraphroot = "/var/lib/containers/storage"\\n' >/etc/containers/storage.conf`,
 };
 
-/** Makes this the machine's only engine, and imports the image into it. */
+/**
+ * Configures `engine` on the machine, and imports the stand-in image into it. Choosing Podman also
+ * removes the Docker daemon.
+ */
 export async function installEngine(
   machines: Machines,
   machine: Machine,
@@ -63,8 +73,9 @@ export async function installEngine(
 }
 
 /**
- * Builds the image `quorate` from the last stage of our Dockerfile. Its base image and the earlier
- * stages need the internet, so the machine's own files and the installed package stand in for them.
+ * Builds the image `quorate` on the machine, from the last stage of our Dockerfile. The base image
+ * and the earlier stages would need the internet, so we assemble substitutes for them from the
+ * machine's own programs and the installed package.
  */
 export async function buildAgentImage(machines: Machines, machine: Machine): Promise<void> {
   const dockerfile = readFileSync(join(import.meta.dirname, '../../../Dockerfile'), 'utf8');

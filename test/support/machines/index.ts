@@ -9,11 +9,17 @@
 //       await m1!.run('systemctl start redis-server');
 //       await m1!.powerOff();
 //       await m2!.waitFor('systemctl is-active redis-server');
+//     });
+//   });
+//
+// A *machine* is a container: it shares the real kernel, but has its own namespaces, cgroup and
+// disk. prepare.sh builds the disk image and the package, disks.sh installs the package and holds
+// the disks, and boot.sh starts systemd on each machine.
 //
 // Machines can only reach each other: m1 is 10.77.0.1, m2 is 10.77.0.2, and so on. For network
-// faults other than `machine.cut()`, see `machines.net`. Exchange files through `machines.share`,
-// which every machine mounts at /mnt/share. The package is at /mnt/quorate.deb. Disks live in
-// memory: they survive a power failure, but not the end of the test.
+// faults other than `machine.isolate()`, see `machines.net`. Exchange files through
+// `machines.share`, which every machine mounts at /mnt/share. The package is at /mnt/quorate.deb.
+// Disks live in memory: they survive a simulated power failure, but not the end of the test.
 //
 // Several sets of machines can run at once. The first test builds the image in .cache/machines,
 // which takes about a minute. Each combination of `packages` gets its own image.
@@ -30,26 +36,29 @@ import { type Argv, command, commandNow } from '../netlab/command.ts';
 import { type Lift, Netlab, netlabObstacle } from '../netlab/index.ts';
 import { until } from '../until.ts';
 
-/** Where disk images and packages for this architecture are cached. */
+/** Returns the directory in which disk images and packages for this architecture are cached. */
 const cacheFor = (architecture = ''): string =>
   join(import.meta.dirname, '..', '..', '..', '.cache', `machines${architecture}`);
 const script = (name: string): string => join(import.meta.dirname, name);
 
 export interface MachinesOptions {
-  /** The Debian release. */
+  /** The Debian release. The default is bookworm. */
   readonly suite?: 'bookworm' | 'trixie';
-  /** arm64 machines are emulated, which makes them ten times slower. */
+  /**
+   * Runs arm64 machines. On other hardware they are emulated, which makes them ten times slower.
+   */
   readonly architecture?: 'arm64';
   /** Debian packages that are installed on all machines. */
   readonly packages?: readonly string[];
   /**
-   * Start each disk as a copy of this host, minus its services, and use this host's Node. That
-   * needs no disk image, so it's fast enough for `npm test`.
+   * If true, each disk starts as a copy of the real host without its services, and the machines use
+   * the host's Node. `suite` and `packages` are then ignored. No disk image has to be built, so
+   * this is fast enough for `npm test`.
    */
   readonly areCopies?: boolean;
 }
 
-/** Why machines can't be created here, or null if they can. */
+/** Returns the reason why machines can't be created on this host, or null if they can. */
 function machinesObstacle({
   suite = 'bookworm',
   architecture,
@@ -97,10 +106,11 @@ export function describeMachines(
   describe.skipIf(obstacle !== null)(title, tests);
 }
 
-/** Boots machines that last for one test. */
+/** Boots machines that last for one test. If the test fails, their logs are printed. */
 export async function newMachines(count: number, options?: MachinesOptions): Promise<Machines> {
   const machines = await Machines.open(count, options);
-  // We can't use onTestFailed: by the time it runs, the machines are gone.
+  // We can't print the logs in `onTestFailed`, because that hook runs after this one has closed the
+  // machines.
   onTestFinished(async ({ task }) => {
     if (task.result?.state === 'fail') await machines.printLogs();
     await machines.close();
@@ -108,7 +118,10 @@ export async function newMachines(count: number, options?: MachinesOptions): Pro
   return machines;
 }
 
-/** Machines shared by every test in a `describeMachines`. They boot before the first one. */
+/**
+ * Returns machines that all tests of the enclosing `describeMachines` share. They boot before the
+ * first test, and are closed after the last.
+ */
 export function sharedMachines(count: number, options?: MachinesOptions): Machines {
   const machines = new Machines(count);
   beforeAll(() => machines.boot(options), 900_000);
@@ -117,34 +130,42 @@ export function sharedMachines(count: number, options?: MachinesOptions): Machin
   return machines;
 }
 
+/** A set of machines on one network. Tests get it from `newMachines` or `sharedMachines`. */
 export class Machines {
   readonly all: readonly Machine[];
+  /**
+   * What `boot` has set up, or null before then. `holder` is the disks.sh process, which removes
+   * the machines and their disks when its input closes.
+   */
   #booted: (SetUp & { readonly holder: ChildProcess }) | null = null;
 
   constructor(count: number) {
     this.all = Array.from({ length: count }, (_, i) => new Machine(i + 1, () => this.#booted!));
   }
 
-  /** Resolves when all machines have booted. The caller must close them. */
+  /** Creates machines, and resolves when all of them have booted. The caller must close them. */
   static async open(count: number, options?: MachinesOptions): Promise<Machines> {
     const machines = new Machines(count);
     await machines.boot(options);
     return machines;
   }
 
+  /** The network between the machines. Machine m1 is its host 1, and so on. */
   get net(): Netlab {
     return this.#booted!.net;
   }
 
-  /** The package that the machines have installed. */
+  /** The path of the .deb that is installed on the machines. */
   get deb(): string {
     return this.#booted!.deb;
   }
 
+  /** The directory on the real host that every machine mounts at /mnt/share. */
   get share(): string {
     return this.#booted!.share;
   }
 
+  /** Builds the image and the package if necessary, creates the network, and boots all machines. */
   async boot({
     suite = 'bookworm',
     architecture,
@@ -162,7 +183,7 @@ export class Machines {
     const [image, deb] = prepared.trim().split('\n') as [string, string];
     const directory = mkdtempSync(join(tmpdir(), 'quorate-machines-'));
     const cgroup = join(cgroupRoot(), `quorate-${process.pid}-${randomBytes(3).toString('hex')}`);
-    // Detached, so that Ctrl-C can't kill it before it has cleaned up.
+    // disks.sh runs detached, so that Ctrl-C can't kill it before it has cleaned up.
     const holder = spawn(
       'unshare',
       ['--mount', script('disks.sh'), directory, cgroup, image, deb],
@@ -172,6 +193,7 @@ export class Machines {
       },
     );
     const areDisksReady = firstOutput(holder);
+    // We await this promise further down. A rejection before then mustn't count as unhandled.
     areDisksReady.catch(() => {});
     const net = await Netlab.open(this.all.length);
     this.#booted = {
@@ -209,6 +231,7 @@ export class Machines {
     }
   }
 
+  /** Prints the last 100 lines of each machine's journal to stderr. */
   async printLogs(): Promise<void> {
     for (const machine of this.all) {
       const log = await machine.run('journalctl --output=short-precise --lines=100').catch(String);
@@ -216,6 +239,7 @@ export class Machines {
     }
   }
 
+  /** Kills the machines, and removes their disks and their network. */
   async close(): Promise<void> {
     if (this.#booted === null) return;
     const { holder, net } = this.#booted;
@@ -226,22 +250,27 @@ export class Machines {
   }
 }
 
+/** The resources that the machines of one set share. */
 interface SetUp {
   readonly net: Netlab;
+  /** The cgroup directory below which each machine has a cgroup of its own. */
   readonly cgroup: string;
+  /** The root directory of the disk image. */
   readonly image: string;
   readonly deb: string;
   readonly share: string;
+  /** The directory that holds the disks. It looks empty outside the mount namespace of disks.sh. */
   readonly disks: string;
-  /** A process in the disks' mount namespace. */
+  /** The pid of disks.sh, through which we enter its mount namespace. */
   readonly disksPid: number;
 }
 
 export class Machine {
   readonly name: string;
   readonly #number: number;
-  /** Not available until the machines boot. */
+  /** Returns the shared resources. It's a function because they don't exist until the set boots. */
   readonly #setUp: () => SetUp;
+  /** The machine's systemd process, or null while the machine is off. */
   #system: { readonly pid: number; readonly ended: Promise<unknown> } | null = null;
 
   constructor(number: number, setUp: () => SetUp) {
@@ -306,7 +335,10 @@ export class Machine {
     }
   }
 
-  /** Resolves once all units have started. The disk keeps its contents from the last boot. */
+  /**
+   * Powers the machine on, and resolves once systemd has finished starting its units, even if some
+   * have failed. The disk keeps its contents from the last boot.
+   */
   async boot(): Promise<void> {
     const { net, image, deb, share, disks, disksPid } = this.#setUp();
     const seesDisks = ['nsenter', '--target', String(disksPid), '--mount'];
@@ -322,6 +354,7 @@ export class Machine {
     const parent = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'], detached: true });
     const ended = once(parent, 'exit');
     await firstOutput(parent);
+    // `parent` has become `unshare --fork`. Its only child is boot.sh, which turns into systemd.
     this.#system = {
       pid: Number(readFileSync(`/proc/${parent.pid}/task/${parent.pid}/children`, 'utf8')),
       ended,
@@ -360,15 +393,16 @@ export class Machine {
   }
 
   /**
-   * Kills all processes. Unlike in a power failure, the kernel lives on, so it closes their
-   * connections and keeps the addresses.
+   * Kills all of the machine's processes. Unlike in a power failure, its network stack lives on, so
+   * the kernel closes the processes' connections and the machine keeps its IP addresses.
    */
   async kill(): Promise<void> {
     if (this.#system === null) return;
     await command(['tee', join(this.#cgroup, 'cgroup.kill')], '1');
     await this.#system.ended;
     this.#system = null;
-    // Killed processes outside the machine's pid namespace, such as a shell, can take a moment.
+    // The cgroup can only be removed once it is empty, so we retry. Processes outside the machine's
+    // pid namespace, such as the `nsenter` of a `run`, can take a moment longer to die.
     const removal =
       'for i in $(seq 100); do find "$0" -depth -type d -delete 2>/dev/null && exit; sleep 0.05; done; exit 1';
     await command(['sh', '-c', removal, this.#cgroup]);
@@ -398,6 +432,7 @@ export class Machine {
   }
 }
 
+/** A command prefix that runs one line of Bash, without inheriting the test's environment. */
 const BASH = [
   'env',
   '--ignore-environment',
@@ -408,11 +443,15 @@ const BASH = [
   '-c',
 ];
 
-/** A prefix for a command that runs it in this cgroup, with the same pid. */
+/**
+ * Returns a command prefix that runs the command in this cgroup, which it creates if necessary. The
+ * command keeps the pid of the process that we spawn.
+ */
 function inCgroup(path: string): Argv {
   return ['sh', '-ec', 'mkdir -p "$0"; echo $$ >"$0/cgroup.procs"; exec "$@"', path];
 }
 
+/** Returns the mount point of cgroup version 2, or an empty string if it isn't mounted. */
 function cgroupRoot(): string {
   return commandNow([
     'findmnt',
@@ -423,7 +462,10 @@ function cgroupRoot(): string {
   ]).stdout.trim();
 }
 
-/** Waits until this process has written its first line. */
+/**
+ * Waits until `child` writes to stdout, which is how our scripts say that they are ready. Rejects
+ * if it exits first.
+ */
 async function firstOutput(child: ChildProcess): Promise<void> {
   const ended = once(child, 'exit').then(([code]) => {
     throw new Error(`${child.spawnfile} ended with ${code}: the reason is printed above`);

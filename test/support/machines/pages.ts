@@ -1,8 +1,9 @@
-// Helpers for following a manual page on machines.
+// Writes files on a test machine, for tests that follow the instructions on a page of the manual.
 
 import { exampleOf } from '../markdown.ts';
 import type { Machine } from './index.ts';
 
+/** Writes `text` to `path` on the machine, and creates any missing parent directories. */
 export async function writeFile(
   machine: Machine,
   path: string,
@@ -14,7 +15,10 @@ export async function writeFile(
   );
 }
 
-/** Writes out the manual's example for `path`, which names that path in a comment. */
+/**
+ * Copies an example file from the manual's page `topic` to `path` on the machine. The example is
+ * the first code block that contains the comment `# PATH`.
+ */
 export function createExample(
   machine: Machine,
   topic: string,

@@ -1,11 +1,15 @@
-// Services that record when they run. Each run appends a timestamp to its own file every 10 ms, so
-// a test can check that a service never ran on two machines at once, and measure its downtime.
+// Records when services run on test machines, so that a test can check that a service never ran on
+// two machines at once, and can measure its downtime.
+//
+// The test gives each service the command `/mnt/share/record NAME`. A *run* lasts from one start of
+// that command to its end, and appends a timestamp to a file of its own every 10 ms. All machines
+// share the real kernel's clock, so their timestamps are comparable.
 
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Machine, Machines } from './index.ts';
 
-/** `/mnt/share/record NAME` ignores TERM, so only a KILL ends it. */
+/** The script /mnt/share/record. It ignores SIGTERM, so stopping the service takes a SIGKILL. */
 const RECORD = `#!/bin/bash
 trap '' TERM
 # A pipe without data: \`read\` waits for it without starting a process.
@@ -17,11 +21,13 @@ const SILENT_MS = 1000;
 
 export interface Run {
   readonly host: string;
-  /** Unix time. */
+  /** The run's first timestamp, in Unix time. */
   readonly startedAtMs: number;
+  /** The run's latest timestamp, in Unix time. */
   readonly lastAtMs: number;
 }
 
+/** Installs the `record` script in the machines' shared directory, and reads what it records. */
 export class ServiceRuns {
   readonly #machines: Machines;
   readonly #directory: string;
@@ -34,12 +40,12 @@ export class ServiceRuns {
     writeFileSync(join(machines.share, 'record'), RECORD, { mode: 0o755 });
   }
 
-  /** All services that have run. */
+  /** Returns the sorted names of all services that have run. */
   names(): readonly string[] {
     return [...new Set(readdirSync(this.#directory).map((file) => file.split(' ')[0]!))].sort();
   }
 
-  /** The service's runs, oldest first. */
+  /** Returns the service's runs, oldest first. */
   of(service: string): readonly Run[] {
     return readdirSync(this.#directory)
       .filter((file) => file.startsWith(`${service} `))
@@ -55,14 +61,19 @@ export class ServiceRuns {
       .sort((a, b) => a.startedAtMs - b.startedAtMs);
   }
 
-  /** The machine that is running the service now. */
+  /**
+   * Returns the machine of the service's latest run, or null if that run has ended or none exists.
+   */
   holderOf(service: string): Machine | null {
     const last = this.of(service).at(-1);
     if (last === undefined || last.lastAtMs < Date.now() - SILENT_MS) return null;
     return this.#machines.all.find(({ name }) => name === last.host)!;
   }
 
-  /** Waits for a live run of the service that started after `afterMs`. */
+  /**
+   * Waits until the service is running in a run that started after the Unix time `afterMs`, and
+   * returns that run's machine. Throws after 90 seconds.
+   */
   async started(service: string, afterMs = 0): Promise<Machine> {
     const deadlineMs = performance.now() + 90_000;
     while (performance.now() < deadlineMs) {
@@ -82,7 +93,7 @@ export class ServiceRuns {
     }
   }
 
-  /** Describes every case of one service running twice at the same time. */
+  /** Returns a message for each run that started before an earlier run of its service had ended. */
   overlaps(): readonly string[] {
     return this.names().flatMap((service) => {
       const runs = this.of(service);

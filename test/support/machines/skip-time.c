@@ -1,6 +1,10 @@
-// Preloaded into every process of a machine, so that a test can skip ahead in time.
-// It moves /proc/uptime, Node's clocks, and the one that our Perl helpers share with Node. systemd
-// stays in the present, because it hands absolute times to the kernel.
+// A library that is preloaded into every process of a test machine, so that a test can skip ahead
+// in time (see test/soak/old-age.test.ts). The test writes the number of skipped seconds to the
+// file /mnt/share/time, and the functions below replace those of libc in order to add that number.
+//
+// We shift /proc/uptime, all of Node's clocks, and the monotonic clock of our Perl helpers, which
+// has to agree with Node's. We leave systemd's clocks alone, because it passes absolute times to
+// the kernel, whose clocks haven't moved.
 #define _GNU_SOURCE
 #include <dlfcn.h>
 #include <errno.h>
@@ -16,7 +20,8 @@
 #include <time.h>
 #include <unistd.h>
 
-// The test's file. The uptime counts from `booted_at_s`, on the real monotonic clock.
+// The contents of /mnt/share/time, mapped into memory so that we see the test's changes at once.
+// `booted_at_s` is the time on the real monotonic clock at which the fake uptime was zero.
 static volatile struct { int64_t booted_at_s, skipped_s; } *shared;
 static int is_node;
 
@@ -27,12 +32,14 @@ __attribute__((constructor)) static void map_file(void) {
   is_node = strcmp(program_invocation_short_name, "node") == 0;
 }
 
+// Reads a clock without shifting it.
 static int real_time(clockid_t clock, struct timespec *now) {
   static int (*real)(clockid_t, struct timespec *);
   if (!real) real = dlsym(RTLD_NEXT, "clock_gettime");
   return real(clock, now);
 }
 
+// Returns how many seconds libc's clocks are shifted in this process, which is 0 unless it is Node.
 static int64_t shift_s(void) {
   return is_node ? shared->skipped_s : 0;
 }
@@ -43,7 +50,7 @@ int clock_gettime(clockid_t clock, struct timespec *now) {
   return result;
 }
 
-// This is how Perl reads a clock.
+// Shifts the monotonic clock for our Perl helpers, which read it with a raw system call.
 long syscall(long number, ...) {
   va_list rest;
   va_start(rest, number);
@@ -65,13 +72,15 @@ int gettimeofday(struct timeval *restrict result, void *restrict zone) {
   return 0;
 }
 
-// Atomics.wait() would otherwise wait for all the years that we have skipped.
+// Converts the deadline `at` from the shifted clock back to the real one. Otherwise, Node's
+// Atomics.wait() would wait for all the years that we have skipped.
 int pthread_cond_timedwait(pthread_cond_t *cond, pthread_mutex_t *mutex,
                            const struct timespec *at) {
   typeof(pthread_cond_timedwait) *real = dlsym(RTLD_NEXT, "pthread_cond_timedwait");
   return real(cond, mutex, &(struct timespec){at->tv_sec - shift_s(), at->tv_nsec});
 }
 
+// Opens a file as usual, except that /proc/uptime becomes a pipe that contains the fake uptime.
 int open64(const char *path, int flags, ...) {
   va_list rest;
   va_start(rest, flags);

@@ -4,7 +4,7 @@ import { spawn, spawnSync } from 'node:child_process';
 
 export type Argv = readonly [program: string, ...args: string[]];
 
-/** Resolves to the command's standard output. */
+/** Runs a command with this input, and returns its stdout. Rejects unless it exits with 0. */
 export function command([program, ...args]: Argv, stdin = ''): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'pipe'] });
@@ -25,13 +25,17 @@ export function command([program, ...args]: Argv, stdin = ''): Promise<string> {
         new Error(`${program} ${args.join(' ')} ended with ${code}: ${stderr.trim()}${input}`),
       );
     });
-    // A tool that fails right away closes its input first. Its exit code says more than EPIPE.
+    // A tool that fails right away closes its input, so our write fails with EPIPE. We ignore that
+    // error, because the tool's exit code and stderr explain more.
     child.stdin.on('error', () => {});
     child.stdin.end(stdin);
   });
 }
 
-/** Runs a command synchronously, for exit handlers and for probing tools. Never throws. */
+/**
+ * Runs a command synchronously, for use in exit handlers and to check whether a tool works. If the
+ * command fails, this doesn't throw: `isSuccess` is false, and `problem` says why.
+ */
 export function commandNow(
   [program, ...args]: Argv,
   stdin = '',

@@ -1,8 +1,12 @@
-// Simulates several hosts on one machine. Each host is a network namespace, plugged into a switch,
-// which is a bridge in yet another namespace. Tests start processes on a host with `onHost`.
+// Simulates several hosts on one machine, and network faults between them. Each host of a *lab* is
+// a network namespace, plugged into a *switch*, which is a bridge in yet another namespace. Hosts
+// are numbered from 1, and tests start processes on them with `onHost`.
 //
-// This needs root, but leaves the machine's own network alone. Every name includes our process id,
-// and everything is removed afterward.
+// Most faults are nftables rules on the switch (see rules.ts). Several can be active at once, and
+// each method that injects one returns a function that lifts it.
+//
+// This needs root, but leaves the machine's own network alone. The name of each namespace includes
+// our process id, so that a later run can clean up if this process is killed.
 
 import { randomBytes } from 'node:crypto';
 import { type Argv, command, commandNow } from './command.ts';
@@ -18,9 +22,10 @@ import {
   trafficRules,
 } from './rules.ts';
 
+/** Matches the name of a lab's namespace, and captures the pid of the process that created it. */
 const NAME = /^quorate-(\d+)-[0-9a-f]{6}-(?:switch|\d+)$/;
 
-/** Packets and bytes since the start, by host and protocol. */
+/** The packets and bytes that each host has sent since the lab opened. Host 1 is at index 0. */
 export interface Traffic {
   readonly sentByHost: readonly { readonly udp: Counted; readonly tcp: Counted }[];
 }
@@ -28,7 +33,10 @@ export interface Traffic {
 /** Lifts one fault, leaving any others in place. */
 export type Lift = () => Promise<void>;
 
-/** Why hosts can't be created here, or null if they can. */
+/**
+ * Returns the reason why a lab can't be created on this machine, or null if it can. It finds out by
+ * creating a namespace and loading rules into it.
+ */
 export function netlabObstacle(): string | null {
   if (process.platform !== 'linux') {
     return `network namespaces are Linux's, and this is ${process.platform}`;
@@ -50,10 +58,13 @@ export function netlabObstacle(): string | null {
 
 export class Netlab {
   readonly hostCount: number;
+  /** The start of the names of this lab's namespaces. */
   readonly #prefix: string;
+  /** The host numbers that `addContainer` has handed out. */
   readonly #containers: number[] = [];
   #drops: Drop[] = [];
   #noises: Noise[] = [];
+  /** Cleans up if the process exits without having closed the lab. */
   readonly #abandon = (): void => removeNow(this.#names());
 
   private constructor(prefix: string, hostCount: number) {
@@ -81,19 +92,23 @@ export class Netlab {
     removeNow(this.#names());
   }
 
+  /** Returns the IP address that the host starts with, even after `readdress` has changed it. */
   addressOf(host: number): string {
     return `10.77.0.${host}`;
   }
 
   /**
-   * A command prefix that runs the command on this host, under the same pid. Unlike `ip netns
-   * exec`, it keeps the cgroups that `quorate run` needs.
+   * Returns a command prefix that runs the command on this host, under the pid that we spawn. We
+   * use `nsenter`, because `ip netns exec` would hide the cgroups that `quorate run` needs.
    */
   onHost(host: number): Argv {
     return ['nsenter', `--net=/run/netns/${this.#nameOf(host)}`];
   }
 
-  /** Adds a namespace whose eth0 leads to this host's docker0. Returns its number for `onHost`. */
+  /**
+   * Adds a container to this host: a namespace whose eth0 is connected to the host's new interface
+   * docker0. Returns a host number for the container, to pass to `onHost`.
+   */
   async addContainer(host: number): Promise<number> {
     const container = this.hostCount + this.#containers.length + 1;
     this.#containers.push(container);
@@ -157,8 +172,8 @@ export class Netlab {
   }
 
   /**
-   * Throttles traffic to this host. Up to a megabyte queues up, and arrives in a burst when the
-   * fault is lifted.
+   * Limits the rate of traffic to this host. Up to a megabyte queues up in the switch, and arrives
+   * in a burst when the fault is lifted.
    */
   async hold(host: number, bytesPerSecond: number): Promise<Lift> {
     const queue = (rate: number, burst: number): string[] => [
@@ -177,13 +192,16 @@ export class Netlab {
     };
   }
 
-  /** Lifts all partitions. */
+  /**
+   * Lifts all partitions and cut links, including the one-way ones. Faults from `disturb`,
+   * `throttle` and `unplug` stay in place.
+   */
   async heal(): Promise<void> {
     this.#drops = [];
     await this.#applyDrops();
   }
 
-  /** Replaces the host's address, as DHCP might. */
+  /** Replaces the host's original address with `address`, as DHCP might. */
   async readdress(host: number, address: string): Promise<void> {
     const lines = [
       `addr del ${this.addressOf(host)}/24 dev eth0`,
@@ -225,11 +243,12 @@ export class Netlab {
     await this.#connect([host]);
   }
 
+  /** Creates the switch and the hosts. */
   async #build(): Promise<void> {
     const sw = this.#switchName();
     await command(['ip', 'netns', 'add', sw]);
-    // Spanning tree is off so that ports forward immediately. IPv6 is off so that its own traffic
-    // isn't counted.
+    // Spanning tree is off so that ports forward immediately. `addrgenmode none` leaves an
+    // interface without an IPv6 address, so that IPv6's own background traffic isn't counted.
     const bridge = [
       'link set lo up',
       'link add br0 type bridge stp_state 0 forward_delay 0',
@@ -240,6 +259,9 @@ export class Netlab {
     await this.#onSwitchWith(`${dropRules([])}${trafficRules(this.hostCount)}`);
   }
 
+  /**
+   * Creates a namespace for each of these hosts, plugs it into the switch, and sets its address.
+   */
   async #connect(hosts: readonly number[]): Promise<void> {
     const sw = this.#switchName();
     const lines = (lineOf: (host: number) => string): string =>
@@ -290,6 +312,7 @@ export class Netlab {
     await this.#onSwitchWith(dropRules(this.#drops));
   }
 
+  /** Loads an nftables script into the switch's namespace. */
   async #onSwitchWith(rules: string): Promise<void> {
     await command(['ip', 'netns', 'exec', this.#switchName(), 'nft', '-f', '-'], rules);
   }
@@ -326,7 +349,10 @@ function namePrefix(): string {
   return `quorate-${process.pid}-${randomBytes(3).toString('hex')}`;
 }
 
-/** Removes labs left behind by killed runs. Their names contain the pid of a dead process. */
+/**
+ * Removes the labs that killed test runs have left behind. We recognize them by their names, which
+ * contain the pid of a process that no longer exists.
+ */
 async function sweep(): Promise<void> {
   const names = (await command(['ip', 'netns', 'list']))
     .split('\n')
@@ -334,6 +360,7 @@ async function sweep(): Promise<void> {
   removeNow(names.filter((name) => isAbandoned(Number(NAME.exec(name)?.[1]))));
 }
 
+/** Returns true if no process has this pid. NaN, from a name that isn't a lab's, returns false. */
 function isAbandoned(pid: number): boolean {
   if (Number.isNaN(pid)) return false;
   try {
@@ -344,6 +371,10 @@ function isAbandoned(pid: number): boolean {
   }
 }
 
+/**
+ * Kills the processes in these network namespaces, and deletes the namespaces. It is synchronous,
+ * so that it can run in an exit handler.
+ */
 function removeNow(names: readonly string[]): void {
   for (const name of names) {
     const { isDone, stdout } = commandNow(['ip', 'netns', 'pids', name]);

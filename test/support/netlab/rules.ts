@@ -1,22 +1,24 @@
-// The nftables rules for a lab's switch, which drop frames and count traffic. Each change is a
-// single nft transaction, so a cut is never half applied.
+// Generates the nftables scripts for a lab's switch (see netlab.ts). There is one table each for
+// dropping packets between hosts, for random faults, and for counting traffic. A script replaces
+// its whole table in a single transaction, so a partition is never half applied.
 
 /**
- * Dropping `frames` is like cutting the cable. Dropping only IP `packets` leaves ARP working, so
- * the opposite direction stays open.
+ * What the switch drops. Dropping all Ethernet `frames` is like cutting the cable. A one-way fault
+ * drops only IP `packets`, because the opposite direction still needs ARP to work both ways.
  */
 export type Lost = 'frames' | 'packets';
 
-/** Packets from host `from` to host `to` are dropped. */
+/** Tells the switch to drop the traffic from host `from` to host `to`. */
 export interface Drop {
   readonly from: number;
   readonly to: number;
   readonly lost: Lost;
 }
 
-/** The switch port that this host is plugged into. */
+/** Returns the name of the switch port that this host is plugged into. */
 export const portOf = (host: number): string => `p${host}`;
 
+/** Returns a script that makes the switch apply these drops, in place of any earlier ones. */
 export function dropRules(drops: readonly Drop[]): string {
   const set = (lost: Lost): string => {
     const pairs = drops
@@ -49,7 +51,11 @@ export interface Noise {
   readonly percent: number;
 }
 
-/** These apply as packets leave the switch, so that duplicates can't cross a cut link. */
+/**
+ * Returns a script that makes the switch apply these random faults, in place of any earlier ones.
+ * The rules act on packets as they leave the switch, after `dropRules`, so that a duplicate can't
+ * cross a link that is cut.
+ */
 export function noiseRules(noises: readonly Noise[]): string {
   const chains = [...new Set(noises.map(({ to }) => to))].map((to) => [
     `  chain to_${to} {`,
@@ -68,12 +74,13 @@ export function noiseRules(noises: readonly Noise[]): string {
 }
 
 /**
- * Bit offsets from the start of the UDP or TCP header, covering both the envelope and the encrypted
- * payload. Nothing in a lab verifies checksums.
+ * The places where a `damage` fault overwrites a byte, in bits from the start of the UDP or TCP
+ * header. They cover both our packet's envelope and its encrypted payload. Nothing in a lab
+ * verifies checksums, so the kernel doesn't discard a damaged packet for us.
  */
 const DAMAGED_BITS = [96, 400, 640];
 
-/** The protocol number that keepalived uses. */
+/** The IP protocol number of VRRP, which keepalived uses. Random faults affect its packets too. */
 const VRRP = 112;
 
 function noiseRulesOf({ to, kind, percent }: Noise): string[] {
@@ -84,7 +91,10 @@ function noiseRulesOf({ to, kind, percent }: Noise): string[] {
   return DAMAGED_BITS.map((bit) => `${some(percent / DAMAGED_BITS.length)} @th,${bit},8 set 0x5a`);
 }
 
-/** Counts IPv4 packets by sender and protocol as they enter the switch, before any are lost. */
+/**
+ * Returns a script that counts UDP and TCP packets over IPv4, by sender and protocol. They are
+ * counted as they enter the switch, before any are dropped.
+ */
 export function trafficRules(hostCount: number): string {
   const ports = Array.from({ length: hostCount }, (_, i) => portOf(i + 1));
   const elements = ports.flatMap((port) => [`"${port}" . udp`, `"${port}" . tcp`]).join(', ');
@@ -108,6 +118,7 @@ export interface Counted {
   readonly bytes: number;
 }
 
+/** One element of a set, as `nft -j list set` prints it. */
 interface ElementJson {
   readonly elem: {
     readonly val: number | { readonly concat: readonly string[] };

@@ -1,21 +1,24 @@
-// Starts a site's agents, and judges the cluster that they form.
+// Starts the agents on a site's hosts (see index.ts), and checks the health of their cluster.
 
 import { isIPv6 } from 'node:net';
 import { expect, vi } from 'vitest';
 import type { Host, Settings } from './host.ts';
 
+/** Starts an agent on each host, and waits until they all answer on their sockets. */
 export async function startAll(hosts: readonly Host[], settings?: Settings): Promise<void> {
   await Promise.all(hosts.map((host) => host.start(settings)));
 }
 
+/** Starts an agent on each host, and waits until they have formed a healthy cluster. */
 export async function startCluster(hosts: readonly Host[], settings?: Settings): Promise<void> {
   await startAll(hosts, settings);
   await untilHealthy(hosts);
 }
 
 /**
- * Waits until each host lists exactly these hosts as alive, at their right addresses. Unless it only
- * gossips, it also needs a lease from all voters, of which there are at least three.
+ * Waits until each host lists exactly these hosts as alive, at their correct addresses. Each host
+ * that isn't gossip-only must also be quorate and be acknowledged by all voters, of which there
+ * must be at least three.
  */
 export async function untilHealthy(hosts: readonly Host[]): Promise<void> {
   const wanted = hosts.map(({ name, ip }) => `${name} ${isIPv6(ip) ? `[${ip}]` : ip}:7946`).sort();
@@ -31,7 +34,10 @@ export async function untilHealthy(hosts: readonly Host[]): Promise<void> {
   await vi.waitFor(() => Promise.all(hosts.map(check)), { timeout: 90_000, interval: 500 });
 }
 
-/** Fails if one of these hosts is fenced, suspected, restarted or readdressed during `fault`. */
+/**
+ * Runs `fault`, and fails the test if it disturbed any of these hosts. A host is disturbed if its
+ * agent fenced, restarted, exited, changed its address, or suspected another of these hosts.
+ */
 export async function expectUndisturbed(
   hosts: readonly Host[],
   fault: () => Promise<unknown>,

@@ -1,11 +1,12 @@
-// A container behind NAT, wired as by `docker run -p 7946:7946 -p 7946:7946/udp`. It stands in for
-// its host: the agent has the host's name, and the others reach it at the host's address.
+// A container behind NAT, with the network that `docker run -p 7946:7946 -p 7946:7946/udp` would
+// set up. A test uses it in place of the host that it runs on: the container's agent has the host's
+// name, and other agents reach it at the host's address.
 
 import type { Lift } from '../netlab/index.ts';
 import { Host } from './host.ts';
 
 interface ContainerOptions {
-  /** Default: both. */
+  /** The protocols for which the host forwards port 7946 to the container. The default is both. */
   readonly published?: readonly ('tcp' | 'udp')[];
   /** Whether NAT changes the source port of outgoing packets. */
   readonly hasRandomPorts?: boolean;
@@ -14,6 +15,7 @@ interface ContainerOptions {
 export class Container extends Host {
   readonly #host: Host;
   readonly #published: readonly string[];
+  /** The functions that remove the host's current port forwarding rules. */
   readonly #forwardings: Lift[] = [];
 
   private constructor(host: Host, number: number, published: readonly string[]) {
@@ -24,6 +26,7 @@ export class Container extends Host {
     this.#published = published;
   }
 
+  /** Creates a container on `host`, without starting its agent. */
   static async on(host: Host, options: ContainerOptions = {}): Promise<Container> {
     const { published = ['tcp', 'udp'], hasRandomPorts = false } = options;
     const container = new Container(host, await host.lab.net.addContainer(host.number), published);
@@ -33,13 +36,17 @@ export class Container extends Host {
     return container;
   }
 
-  /** Like a new container with the same volume, which gets another internal address. */
+  /**
+   * Simulates replacing the container with a new one that has the same volume. The agent restarts
+   * with its old state, but at another internal address.
+   */
   async replace(): Promise<void> {
     await this.agent.stop();
     await this.#attach('172.17.0.3');
     await this.start();
   }
 
+  /** Gives the container this internal address, and points the published ports at it. */
   async #attach(internalIp: string): Promise<void> {
     await this.loseAddress();
     await this.run(`ip address add ${internalIp}/16 dev eth0; ip route add default via 172.17.0.1`);

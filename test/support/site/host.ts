@@ -1,4 +1,5 @@
-// One host of a site: its network, its name resolution and its agent.
+// One host of a site (see index.ts). A test uses it to change the host's network and name
+// resolution, to start its agent, and to see what the agent reports.
 
 import { rmSync, writeFileSync } from 'node:fs';
 import { vi } from 'vitest';
@@ -6,8 +7,10 @@ import type { EventTypeJson } from '../../../src/api-types.ts';
 import type { AgentProcess, Fleet } from '../agents/fleet.ts';
 import { command, type Lift, type Netlab } from '../netlab/index.ts';
 
+/** The address of the site's router, which is also each host's default name server. */
 export const ROUTER_IP = '10.77.0.254';
 
+/** What all hosts of a site share: the network, the agents' processes and the cluster's key. */
 interface Lab {
   readonly net: Netlab;
   readonly fleet: Fleet;
@@ -19,20 +22,26 @@ export type Settings = Readonly<Record<string, string>>;
 
 export class Host {
   readonly lab: Lab;
+  /** The host's number in the `Netlab`. */
   readonly number: number;
   readonly stateDir: string;
-  /** Where the other hosts can reach it, so the address that it ought to advertise. */
+  /** The address at which other hosts can reach this one, and which its agent should advertise. */
   ip: string;
 
-  // A test may change these before it starts the agent.
+  // A test may change the next four fields before it starts the agent.
   name: string;
+  /** The lines of the host's /etc/hosts. */
   etcHosts = ['127.0.0.1 localhost'];
   nameServers = [ROUTER_IP];
   /** A command prefix for the agent, such as `env` or `prlimit`. It must keep the process id. */
   via: readonly string[] = [];
 
   #settings: Settings;
+  /** Every agent process that this host has started, oldest first. */
   readonly #runs: AgentProcess[] = [];
+  /**
+   * How many nftables tables we have created. Each rule gets its own, so it can be lifted alone.
+   */
   #tableCount = 0;
 
   constructor(lab: Lab, number: number) {
@@ -51,13 +60,16 @@ export class Host {
     return agent;
   }
 
-  /** Starts the agent, and waits until it answers. Its settings and state survive a restart. */
+  /**
+   * Starts the agent, and waits until it answers on its socket. The agent keeps the state of
+   * earlier starts, and `settings` are added to the settings of those starts.
+   */
   async start(settings: Settings = {}): Promise<void> {
     this.launch(settings);
     await this.lab.fleet.answers(this.agent);
   }
 
-  /** Like `start`, but doesn't wait, so the agent may fail. */
+  /** Like `start`, but doesn't wait for the agent. Use this if the agent is expected to fail. */
   launch(settings: Settings = {}): void {
     this.#settings = { ...this.#settings, ...settings };
     const flags = Object.entries(this.#settings).map(([flag, value]) => `--${flag}=${value}`);
@@ -66,20 +78,26 @@ export class Host {
     this.#runs.push(this.lab.fleet.launch({ name, stateDir, flags, via, bind: '' }));
   }
 
+  /** Deletes the agent's state directory, as if the host had been reinstalled. */
   wipe(): void {
     rmSync(this.stateDir, { recursive: true });
   }
 
-  /** Everything that `quorate WORDS…` prints on this host, whatever its exit code. */
+  /**
+   * Runs `quorate WORDS…` on this host, and returns its stdout and stderr, whatever its exit code.
+   */
   async quorate(...words: readonly string[]): Promise<string> {
     const via = [...this.#inside(), 'env', `QUORATE_SOCKET=${this.agent.socketPath}`];
     const { stdout, stderr } = await this.lab.fleet.run(words, via);
     return stdout + stderr;
   }
 
-  /** The problems and hints of `quorate status`. This is cheaper to poll than the command. */
+  /**
+   * Returns the problems and hints in the agent's status, as text. This asks the API directly,
+   * which is cheaper to poll than `quorate status`.
+   */
   async problems(): Promise<string> {
-    // The socket is briefly gone while an agent starts over.
+    // We retry, because the socket is briefly gone while an agent restarts itself.
     const { problems } = await vi.waitFor(() => this.agent.status(), { timeout: 60_000 });
     return problems.map(({ message, hint }) => `${message}\n${hint}\n`).join('');
   }
@@ -90,7 +108,10 @@ export class Host {
     return stdout + stderr;
   }
 
-  /** How often this host has logged a message, optionally about one member, across restarts. */
+  /**
+   * Returns how often this host's agents have logged `message`, across restarts. If `member` is
+   * given, only lines about that member count.
+   */
   countLogged(message: EventTypeJson | 'starting' | 'address-changed', member?: string): number {
     return this.#runs
       .flatMap(({ stdout }) => stdout.split('\n'))
@@ -98,17 +119,20 @@ export class Host {
       .filter((line) => member === undefined || line.includes(`"member":"${member}"`)).length;
   }
 
-  /** Runs a shell script in this host's network. It shares the real machine's files. */
+  /**
+   * Runs a shell script in this host's network, and returns its stdout. The script sees the real
+   * machine's files, so be careful what it writes.
+   */
   run(script: string): Promise<string> {
     return command([...this.lab.net.onHost(this.number), 'sh', '-ec', script]);
   }
 
-  /** Takes away the IPv4 address of eth0. */
+  /** Removes the IPv4 addresses of eth0. */
   async loseAddress(): Promise<void> {
     await this.run('ip -4 address flush dev eth0');
   }
 
-  /** Gives eth0 this address instead, and announces it with ARP, as a DHCP client would. */
+  /** Replaces the address of eth0 with `ip`, and announces it with ARP, as a DHCP client would. */
   async moveTo(ip: string): Promise<void> {
     this.ip = ip;
     await this.loseAddress();
@@ -126,7 +150,10 @@ export class Host {
       ip address add ${cidr} dev ${device}`);
   }
 
-  /** Adds a second network with the default route, which doesn't lead to the other hosts. */
+  /**
+   * Adds an interface to a second network, and points the default route at it. That network doesn't
+   * lead to the other hosts.
+   */
   async addUplink(): Promise<void> {
     await this.addDeadEnd('wan0', `192.168.${this.number}.2/24`);
     await this.run(`ip route add default via 192.168.${this.number}.1`);
@@ -137,12 +164,15 @@ export class Host {
     return this.#addRule('filter hook input priority 0', `${match} drop`);
   }
 
-  /** Forwards matching packets to another address. */
+  /** Redirects incoming packets that match this nftables expression to the address `to` (DNAT). */
   forward(match: string, to: string): Promise<Lift> {
     return this.#addRule('nat hook prerouting priority -100', `${match} dnat ip to ${to}`);
   }
 
-  /** Routes packets, and replaces the sender of those that match with this host. */
+  /**
+   * Turns this host into a NAT router. Packets that match the nftables expression leave with this
+   * host's address as their source.
+   */
   async masquerade(match: string, flags = ''): Promise<void> {
     await this.run('echo 1 >/proc/sys/net/ipv4/ip_forward');
     await this.#addRule('nat hook postrouting priority 100', `${match} masquerade ${flags}`);
@@ -156,7 +186,10 @@ export class Host {
     };
   }
 
-  /** A command prefix that gives a process this host's network and name resolution. */
+  /**
+   * Returns a command prefix that gives a process this host's network and name resolution. The
+   * process gets a private mount namespace, in which our files replace those in /etc.
+   */
   #inside(): string[] {
     const files = {
       hosts: this.etcHosts,

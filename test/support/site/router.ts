@@ -1,4 +1,5 @@
-// A site's name server and load balancer.
+// The router of a site (see index.ts): a host without an agent, which can act as the other hosts'
+// name server and as a load balancer in front of them.
 
 import { existsSync, writeFileSync } from 'node:fs';
 import type { Lift } from '../netlab/index.ts';
@@ -8,10 +9,13 @@ export class Router extends Host {
   readonly #zoneFile = this.lab.fleet.path('zone');
   readonly #pidFile = this.lab.fleet.path('dnsmasq.pid');
 
-  /** Replaces the DNS records, so that NAME.test is each host's current address. */
+  /**
+   * Makes NAME.test resolve to the given address for each record, and drops all earlier records.
+   * The first call starts dnsmasq, and later calls make it reload.
+   */
   async serveNames(records: readonly Pick<Host, 'name' | 'ip'>[]): Promise<void> {
     writeFileSync(this.#zoneFile, records.map(({ name, ip }) => `${ip} ${name}.test\n`).join(''));
-    // Closing the lab kills the daemon.
+    // We needn't stop dnsmasq ourselves, because closing the lab kills every process in it.
     const start = `dnsmasq --conf-file=/dev/null --no-resolv --no-hosts --local=/#/ --user=root \
       --log-facility=/dev/null --addn-hosts='${this.#zoneFile}' --pid-file='${this.#pidFile}'`;
     await this.run(existsSync(this.#pidFile) ? `kill -HUP $(cat '${this.#pidFile}')` : start);
