@@ -17,13 +17,13 @@ const FRAME_HEADER_BYTES = 5;
 export async function startEtcd(): Promise<LockService> {
   const servers = new PeerProcesses();
   const { fleet } = servers;
-  const hosts = Array.from({ length: SERVER_COUNT }, () => fleet.address());
+  const hosts = Array.from({ length: SERVER_COUNT }, () => fleet.newAddress());
   const clientUrls = hosts.map((host) => `http://${host}:${CLIENT_PORT}`);
   const peerUrls = hosts.map((host) => `http://${host}:${PEER_PORT}`);
   for (const i of hosts.keys()) {
     servers.start('etcd', [
       `--name=e${i}`,
-      `--data-dir=${fleet.path('etcd')}`,
+      `--data-dir=${fleet.newPath('etcd')}`,
       `--initial-cluster=${peerUrls.map((url, j) => `e${j}=${url}`).join(',')}`,
       `--listen-peer-urls=${peerUrls[i]}`,
       `--initial-advertise-peer-urls=${peerUrls[i]}`,

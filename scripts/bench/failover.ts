@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process';
 import { availableParallelism } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { median } from '../../test/simulator/membership/figures.ts';
-import { type Lift, netlabObstacle } from '../../test/support/netlab/index.ts';
+import { type LiftFault, netlabObstacle } from '../../test/support/netlab/index.ts';
 import {
   etcdCluster,
   type FailoverCluster,
@@ -64,13 +64,13 @@ export const FAULTS = {
   powerFailure: {
     name: 'power failure',
     watchS: 15,
-    inject: ({ net }, holder) => net.replace(holder),
+    inject: ({ net }, holder) => net.powerCycle(holder),
   },
   leaderFailure: {
     name: 'leader fails',
     watchS: 15,
     hitsEtcdLeader: true,
-    inject: ({ net }, holder) => net.replace(holder),
+    inject: ({ net }, holder) => net.powerCycle(holder),
   },
   pulledCable: {
     name: 'pulled cable',
@@ -181,7 +181,7 @@ async function measureFault(
 async function measureStrain(
   contenders: readonly Contender[],
   name: string,
-  strain: (clusters: readonly FailoverCluster[]) => Promise<Lift>,
+  strain: (clusters: readonly FailoverCluster[]) => Promise<LiftFault>,
 ): Promise<void> {
   const seen = await withClusters(contenders, async (clusters) => {
     const lift = await strain(clusters);
@@ -201,8 +201,11 @@ async function measureStrain(
   );
 }
 
-async function losePackets(clusters: readonly FailoverCluster[], percent: number): Promise<Lift> {
-  const lifts: Lift[] = [];
+async function losePackets(
+  clusters: readonly FailoverCluster[],
+  percent: number,
+): Promise<LiftFault> {
+  const lifts: LiftFault[] = [];
   for (const { net } of clusters) {
     for (const to of HOSTS) lifts.push(await net.disturb({ to, kind: 'loss', percent }));
   }
@@ -211,7 +214,7 @@ async function losePackets(clusters: readonly FailoverCluster[], percent: number
   };
 }
 
-async function keepCpuBusy(): Promise<Lift> {
+async function keepCpuBusy(): Promise<LiftFault> {
   // The loops also end if we are killed.
   const loops = Array.from({ length: BUSY_LOOPS_PER_CORE * availableParallelism() }, () =>
     spawn('sh', ['-c', `while kill -0 ${process.pid}; do :; done`], { stdio: 'ignore' }),

@@ -46,7 +46,7 @@ function crash(seed: number): { suspectMs: number; failedMs: number } {
 function underLoss(probability: number): { fences: number; perSecond: number } {
   const { sim, world, eventsOfType } = bareCluster(1, HOSTS, HOSTS);
   world.run(SETTLED_MS);
-  sim.begin({ kind: 'loss', from: range(0, HOSTS), to: range(0, HOSTS), probability });
+  sim.beginFault({ kind: 'loss', from: range(0, HOSTS), to: range(0, HOSTS), probability });
   let sent = 0;
   world.links.onSent = () => (sent += 1);
   world.run(SETTLED_MS + LOSSY_MS);

@@ -76,7 +76,7 @@ export class LabCluster {
   /** Waits for the agent to answer, and from then on records its events in `lists`. */
   async follow(agent: AgentProcess, options: FollowOptions = {}): Promise<void> {
     const { downState = 'suspect', onEvent } = options;
-    await this.fleet.answers(agent);
+    await this.fleet.waitForSocket(agent);
     await watchEvents(agent, {
       push: ({ event }) => {
         const { type, member = '' } = event;

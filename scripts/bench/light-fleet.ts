@@ -34,7 +34,7 @@ export class LightFleet {
   private constructor(fleet: Fleet, peers: LightPeers) {
     this.#fleet = fleet;
     this.peers = peers;
-    const binds = range(0, VOTER_COUNT).map(() => `${fleet.address()}:${PORT}`);
+    const binds = range(0, VOTER_COUNT).map(() => `${fleet.newAddress()}:${PORT}`);
     const flags = ['--join', binds.join()];
     this.voters = binds.map((bind, i) => fleet.launch({ name: `n${i + 1}`, bind, flags }));
   }
@@ -49,7 +49,7 @@ export class LightFleet {
     const options = fleetOptions(build);
     const fleet = new Fleet({ ...options, nodeFlags: [...options.nodeFlags!, ...nodeFlags] });
     const started = new LightFleet(fleet, peers);
-    await fleet.settled(started.voters);
+    await fleet.waitUntilSettled(started.voters);
     for (const voter of started.voters) await started.#follow(voter);
     return started;
   }

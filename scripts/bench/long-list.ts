@@ -71,7 +71,7 @@ async function takeLongestTurnMs(agent: AgentProcess): Promise<number> {
   const offset = agent.stderr.length;
   const find = (): string | undefined =>
     /longest turn: (.*)\n/.exec(agent.stderr.slice(offset))?.[1];
-  agent.send('SIGURG');
+  agent.sendSignal('SIGURG');
   await until(() => find() !== undefined, 'the agent reports its longest turn');
   return Number(find());
 }

@@ -35,7 +35,7 @@ export function simulatedOverload(): void {
       `${hosts} simulated at ${datagramMs} ms a datagram, no network for ${outageMs / 1000} s, worst of ${runs}:\n`,
     );
     say('  fenced', Math.max(...all.map(({ fencedCount }) => fencedCount)), 'hosts');
-    say('  whole after', Math.max(...all.map(({ wholeMs }) => wholeMs / 1000)), 's');
+    say('  whole after', Math.max(...all.map(({ recoveryMs }) => recoveryMs / 1000)), 's');
     say("  a voter's worst second", Math.max(...all.map(({ peakRatio }) => peakRatio)), '× calm');
   }
 }

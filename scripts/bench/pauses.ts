@@ -92,9 +92,9 @@ function clusterAtWork({ profile, leaseMs }: Timings, seed: number): ClusterAtWo
   const world = new World({ seed, profile, hasWorkloads: false, rules: 'few', pollMs: 1000 });
   // The checkers would take much of the time.
   world.stepped = () => {};
-  world.ignoresTerm = 0;
-  world.rateOf = () => 1;
-  world.lateMs = (random) => random.between(0, 1.5);
+  world.ignoreSigtermProbability = 0;
+  world.clockRateOf = () => 1;
+  world.drawTimerDelayMs = (random) => random.between(0, 1.5);
   const seen = { startedAtMs: 0, hasStopped: false };
   world.watcher = {
     traced(_, kind) {
@@ -110,7 +110,7 @@ function clusterAtWork({ profile, leaseMs }: Timings, seed: number): ClusterAtWo
     assert(world.violation === null, 'the simulation breaks no rule');
   };
 
-  sim.bootstrapped(HOSTS, () => ({ seeds: [] }));
+  sim.startExistingCluster(HOSTS, () => ({ seeds: [] }));
   pass(1000 + leaseMs * sim.random.between(0.5, 1));
   for (const host of world.hosts) host.requestLock({ lock: 'job' });
   pass(leaseMs * sim.random.between(1, 2));

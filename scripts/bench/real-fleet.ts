@@ -8,8 +8,8 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EventJson } from '../../src/api-types.ts';
-import { AGENT_LOST } from '../../src/commands/members/follow.ts';
-import { type AgentProcess, Running } from '../../test/support/agents/fleet.ts';
+import { AGENT_LOST_WARNING } from '../../src/commands/members/follow.ts';
+import { type AgentProcess, QuorateProcess } from '../../test/support/agents/fleet.ts';
 import { command } from '../../test/support/netlab/index.ts';
 import { root } from '../../test/support/root.ts';
 import type { Build } from './builds.ts';
@@ -65,8 +65,8 @@ class Subnet {
   #voters: readonly AgentProcess[] = [];
   #balancers: readonly AgentProcess[] = [];
   /** The balancers' files, and the commands that maintain them. */
-  #files: readonly { name: string; path: string; writer: Running }[] = [];
-  #watchers: readonly Running[] = [];
+  #files: readonly { name: string; path: string; writer: QuorateProcess }[] = [];
+  #watchers: readonly QuorateProcess[] = [];
   #fenceCount = 0;
   readonly #deadIps = new Set<string>();
 
@@ -99,7 +99,7 @@ class Subnet {
 
     const seeds = VOTER_HOSTS;
     this.#voters = VOTER_HOSTS.map((host) => this.#lab.launch(host, { role: 'voter', seeds }));
-    await this.#lab.fleet.settled(this.#voters);
+    await this.#lab.fleet.waitUntilSettled(this.#voters);
     this.#balancers = BALANCERS.map(({ host, role }) =>
       this.#lab.launch(host, { name: role, role, seeds }),
     );
@@ -128,14 +128,18 @@ class Subnet {
   }
 
   async startClients(): Promise<void> {
-    const members = (host: number, { socketPath }: AgentProcess, ...flags: string[]): Running =>
-      new Running(['members', '--socket', socketPath, '--format', '{ip}', ...flags], {
+    const members = (
+      host: number,
+      { socketPath }: AgentProcess,
+      ...flags: string[]
+    ): QuorateProcess =>
+      new QuorateProcess(['members', '--socket', socketPath, '--format', '{ip}', ...flags], {
         build: this.#build.executable,
         via: this.#lab.net.onHost(host),
       });
     this.#watchers = this.#voters.map((voter, i) => members(VOTER_HOSTS[i]!, voter, '--watch'));
     this.#files = this.#balancers.map((balancer, i) => {
-      const path = this.#lab.fleet.path('servers');
+      const path = this.#lab.fleet.newPath('servers');
       const writer = members(BALANCERS[i]!.host, balancer, '--tag', 'web', '--write', path);
       return { name: balancer.name, path, writer };
     });
@@ -224,7 +228,10 @@ class Subnet {
   }
 
   get #dropCount(): number {
-    return this.#watchers.reduce((sum, { stderr }) => sum + stderr.split(AGENT_LOST).length - 1, 0);
+    return this.#watchers.reduce(
+      (sum, { stderr }) => sum + stderr.split(AGENT_LOST_WARNING).length - 1,
+      0,
+    );
   }
 
   #request(request: LightHostRequest): void {

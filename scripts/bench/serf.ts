@@ -17,7 +17,7 @@ const PROTOCOL_VERSIONS = [1, 5, 2, 2, 5, 4];
 /** Five agents, with encryption. */
 export async function startSerf(): Promise<MemberListService> {
   const agents = new PeerProcesses();
-  const hosts = Array.from({ length: HOST_COUNT }, () => agents.fleet.address());
+  const hosts = Array.from({ length: HOST_COUNT }, () => agents.fleet.newAddress());
   const key = randomBytes(32).toString('base64');
   for (const [i, host] of hosts.entries()) {
     agents.start('serf', [
@@ -43,7 +43,7 @@ export async function startSerfAmong(
   tagsOf: (index: number) => Readonly<Record<string, string>>,
 ): Promise<MemberListService> {
   const agents = new PeerProcesses();
-  const host = agents.fleet.address();
+  const host = agents.fleet.newAddress();
   const addresses = [`-bind=${host}:${GOSSIP_PORT}`, `-rpc-addr=${host}:${RPC_PORT}`];
   agents.start('serf', ['agent', '-node=n1', ...addresses]);
   const service = await untilListing(agents, host, 1);

@@ -8,10 +8,10 @@ import {
   crashBesideFarHost,
   crashMs,
   joinMs,
+  measureTraffic,
   median,
   partition,
   tagMs,
-  traffic,
 } from '../../test/simulator/membership/figures.ts';
 import { say } from './say.ts';
 
@@ -42,7 +42,7 @@ function calm(count: number): void {
   cluster.run(isHuge ? 3000 : WARM_UP_MS);
   say(
     `${count} simulated: sent by each agent when calm`,
-    traffic(cluster, Math.max(2000, 5_000_000 / count)),
+    measureTraffic(cluster, Math.max(2000, 5_000_000 / count)),
     'B/s',
   );
 
@@ -77,7 +77,7 @@ function lossy(count: number): void {
     cluster.suspicions.splice(0).length,
     '',
   );
-  const bytes = traffic(cluster, TEN_HOURS_MS / count);
+  const bytes = measureTraffic(cluster, TEN_HOURS_MS / count);
   say(
     `${count} simulated: false suspicions in the next ten agent-hours`,
     cluster.suspicions.length,

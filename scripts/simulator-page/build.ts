@@ -5,7 +5,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Plugin } from 'esbuild';
 import { CIPHER_OVERHEAD_BYTES } from '../../src/network/encryption/index.ts';
-import { editedTexts, root, sourcesWithRules } from '../../test/simulator/hunt.ts';
+import { applyEdits, REPO_ROOT, readEditableSources } from '../../test/simulator/hunt.ts';
 import { MUTANTS, type Mutant } from '../../test/simulator/mutants.ts';
 import { range } from '../../test/simulator/scenes/simulation.ts';
 import type { Game } from './game.ts';
@@ -25,15 +25,15 @@ export interface Simulation {
 const LATER_MS_MAX = 3000;
 const LATER_STEP_MS = 100;
 
-const folder = join(root, 'scripts', 'simulator-page');
+const folder = join(REPO_ROOT, 'scripts', 'simulator-page');
 
 export async function buildSimulation(): Promise<Simulation> {
-  const sources = sourcesWithRules();
+  const sources = readEditableSources();
   // Several mutants begin with the same edits, so cache the bundles.
   const texts = new Map<string, Promise<string>>();
   const textWith = (edits: Mutant['edits']): Promise<string> => {
     const key = JSON.stringify(edits);
-    if (!texts.has(key)) texts.set(key, bundle(editedTexts({ ...MUTANTS[0]!, edits }, sources)));
+    if (!texts.has(key)) texts.set(key, bundle(applyEdits({ ...MUTANTS[0]!, edits }, sources)));
     return texts.get(key)!;
   };
   const patchesOf = async ({ name, mutants }: Rule): Promise<[string, Patch[]]> => {
@@ -145,7 +145,7 @@ export const Buffer = {
 
 export async function buildPage({ code, patches, rules: played }: Simulation): Promise<string> {
   const { build, transform } = await import('esbuild');
-  const read = (path: string): string => readFileSync(join(root, path), 'utf8');
+  const read = (path: string): string => readFileSync(join(REPO_ROOT, path), 'utf8');
   const own = (file: string): string => read(`scripts/simulator-page/${file}`);
   const { outputFiles } = await build({
     entryPoints: [join(folder, 'page.ts')],

@@ -53,7 +53,7 @@ export class Game implements ClusterHistory {
     this.#world = world;
     this.timings = world.timings;
     this.names = range(0, hosts).map(nameOf);
-    world.isWorst = isWorst;
+    world.isWorstCase = isWorst;
     world.watcher = {
       onEvent: (host, event) => this.#onEvent(host, event),
       traced: (host, kind) => {

@@ -39,7 +39,7 @@ export interface Workloads {
    * Stops all workloads, and calls `onEnded(true)` once they are dead. If that takes a second
    * longer than `stopMs`, it calls `onEnded(false)` first.
    */
-  stop(request: StopRequest, ended: (areDead: boolean) => void): void;
+  stop(request: StopRequest, onEnded: (areDead: boolean) => void): void;
 }
 
 export type StopRequest = Pick<

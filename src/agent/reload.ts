@@ -84,9 +84,13 @@ export class Reloader {
 /** Returns `current` with the values of the reloadable settings taken from `next`. */
 function withReloaded(current: AgentOptions, next: AgentOptions): AgentOptions {
   const reloadable = [...next.reloadable];
-  const values = Object.fromEntries(reloadable.map(([, option]) => [option, next[option]]));
-  const shown = Object.fromEntries(reloadable.map(([name]) => [name, next.settings[name]!]));
-  return { ...current, ...values, settings: { ...current.settings, ...shown } };
+  const reloadedOptions = Object.fromEntries(
+    reloadable.map(([, option]) => [option, next[option]]),
+  );
+  const reloadedSettings = Object.fromEntries(
+    reloadable.map(([name]) => [name, next.settings[name]!]),
+  );
+  return { ...current, ...reloadedOptions, settings: { ...current.settings, ...reloadedSettings } };
 }
 
 function valueText(settings: AgentOptions['settings'], name: string): string {

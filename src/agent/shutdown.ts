@@ -10,19 +10,19 @@ import type { Driver } from './driver.ts';
 import type { LateRef } from './late-ref.ts';
 import type { LeaseRegistry } from './leases/registry.ts';
 import type { Lifetime } from './lifetime.ts';
-import { OWN_DIRECTORY } from './state/identity.ts';
+import { OWN_DIRECTORY_HINT } from './state/identity.ts';
 
 /**
  * How long the node may take to stop, on top of the time to stop the workloads (T_stop). After that
  * we exit anyway, and our peers will notice the silence.
  */
 const STOP_TIMEOUT_MS = 5000;
-const STOP_OVERDUE = {
+const STOP_OVERDUE_LOG_FIELDS = {
   reason:
     'the agent could not stop in time: a command that ran under its lease may still be running, or the disk is not responding',
   hint: 'kill that command now, along with its `quorate run` if that is hung too: other hosts are about to take over',
 };
-const DONE: Finished = { code: 0, message: '', hint: '' };
+const CLEAN_EXIT: Finished = { code: 0, message: '', hint: '' };
 
 interface ShutdownDependencies extends Pick<HostContext, 'emit' | 'logger'> {
   readonly driver: LateRef<Driver>;
@@ -50,9 +50,9 @@ export class Shutdown {
     }
 
     const timeout = setTimeout(() => {
-      logger.error(STOP_OVERDUE, 'stopped-uncleanly');
+      logger.error(STOP_OVERDUE_LOG_FIELDS, 'stopped-uncleanly');
       driver.halt();
-      void lifetime.end(DONE);
+      void lifetime.end(CLEAN_EXIT);
     }, STOP_TIMEOUT_MS + driver.node.timings.stopMs);
     driver.command({ kind: 'stop' }, () => {});
     await lifetime.finished;
@@ -87,7 +87,7 @@ export class Shutdown {
 
 /** Returns the exit code, message and hint with which the agent ends for this reason. */
 function resultOf(reason: ExitReason, message: string): Finished {
-  if (reason === 'left' || reason === 'stopped') return DONE;
+  if (reason === 'left' || reason === 'stopped') return CLEAN_EXIT;
   const failure: Finished = { code: 1, message, hint: hintFor(reason) };
   const mustRestart = reason === 'rejoin' || reason === 'recovered';
   return mustRestart ? { ...failure, mustRestart } : failure;
@@ -98,7 +98,7 @@ function hintFor(reason: ExitReason): string {
     case 'name-clash':
       return `rename one of the hosts: hostnamectl set-hostname NAME. Or only its agent: ${setting('name', 'NAME')}`;
     case 'superseded':
-      return OWN_DIRECTORY;
+      return OWN_DIRECTORY_HINT;
     case 'storage':
       return 'free some space or repair the disk, then start the agent again: it continues with its last state';
     default:

@@ -7,7 +7,7 @@ import type { RouteContext } from './handler.ts';
 import { HttpError } from './http-error.ts';
 import type { TagRemoval, TagWrite } from './validate.ts';
 
-const STATUS_OF: Readonly<Record<TagRefusal['code'], number>> = {
+const STATUS_BY_REFUSAL: Readonly<Record<TagRefusal['code'], number>> = {
   'invalid-tag': 400,
   'needs-ttl': 403,
   'no-such-tag': 404,
@@ -36,6 +36,11 @@ export async function removeTag(
 
 function throwIfRefused(refusal: TagRefusal | null): void {
   if (refusal !== null) {
-    throw new HttpError(STATUS_OF[refusal.code], refusal.code, refusal.message, refusal.hint);
+    throw new HttpError(
+      STATUS_BY_REFUSAL[refusal.code],
+      refusal.code,
+      refusal.message,
+      refusal.hint,
+    );
   }
 }

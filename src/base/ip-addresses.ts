@@ -3,7 +3,7 @@
 import { PROFILES } from './pure/timings.ts';
 
 /** The longest lifetime that a service's floating address can have. */
-export const LIFETIME_MS_MAX = PROFILES.wan.failMs;
+export const FLOATING_LIFETIME_MS_MAX = PROFILES.wan.failMs;
 
 export interface ListedAddress {
   readonly ip: string;
@@ -19,7 +19,7 @@ export function addressesIn(output: string): ListedAddress[] {
   const lines = [...output.matchAll(/ inet6? ([^\s/]+)(.*) valid_lft (?:forever|(\d+)sec)/g)];
   return lines.map(([, ip, flags, seconds]) => ({
     ip: ip!,
-    isFloating: seconds !== undefined && 1000 * Number(seconds) <= LIFETIME_MS_MAX,
+    isFloating: seconds !== undefined && 1000 * Number(seconds) <= FLOATING_LIFETIME_MS_MAX,
     isTemporary: flags!.includes(' temporary '),
   }));
 }

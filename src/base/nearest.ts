@@ -25,8 +25,8 @@ export function nearest(word: string, candidates: Iterable<string>): string | nu
 /** The hint for an unknown word: a suggestion if we have one, followed by every valid word. */
 export function didYouMean(word: string, candidates: readonly string[]): string {
   const suggestion = nearest(word, candidates);
-  const all = `known: ${candidates.join(', ')}`;
-  return suggestion === null ? all : `did you mean ${suggestion}? ${all}`;
+  const knownWords = `known: ${candidates.join(', ')}`;
+  return suggestion === null ? knownWords : `did you mean ${suggestion}? ${knownWords}`;
 }
 
 /**

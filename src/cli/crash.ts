@@ -7,7 +7,7 @@ import { escapeText } from './output.ts';
 const FRAMES_MAX = 5;
 
 /** Returns the text to print for an unexpected error, including a request to report the bug. */
-export function internalError(error: unknown): string {
+export function internalErrorText(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
   const lines = [
     `quorate: internal error: ${message}`,
@@ -30,7 +30,7 @@ export function topFramesOf(error: unknown): string[] {
     frame.replace(
       /(\/[^()]+):(\d+):(\d+)/,
       (location, file: string, line: string, column: string) => {
-        if (!maps.has(file)) maps.set(file, sourceMap(file));
+        if (!maps.has(file)) maps.set(file, readSourceMap(file));
         const origin = maps.get(file)?.findOrigin(Number(line), Number(column));
         return origin !== undefined && 'fileName' in origin
           ? `${origin.fileName.replace(/^(\.\.\/)+/, '')}:${origin.lineNumber}`
@@ -40,7 +40,7 @@ export function topFramesOf(error: unknown): string[] {
   );
 }
 
-function sourceMap(file: string): SourceMap | null {
+function readSourceMap(file: string): SourceMap | null {
   try {
     return new SourceMap(JSON.parse(readFileSync(`${file}.map`, 'utf8')));
   } catch {

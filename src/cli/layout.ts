@@ -38,7 +38,7 @@ const COMMAND = new RegExp(
  * Splits text at the places where a line may break. A command has to work when it is pasted, so we
  * keep it in one piece, except that a line may break after `&&`.
  */
-function wordsOf(text: string): string[] {
+function splitAtBreakPoints(text: string): string[] {
   return text
     .split(COMMAND)
     .flatMap((part, i) => part.split(i % 2 === 1 ? /(?<=&&) / : ' '))
@@ -47,7 +47,7 @@ function wordsOf(text: string): string[] {
 
 /** Wraps text into lines. The first starts with `label`, and the others are indented to match. */
 export function wrapText(text: string, columns: number, label = ''): string[] {
-  return wrapWords(wordsOf(escapeText(text)), columns, label);
+  return wrapWords(splitAtBreakPoints(escapeText(text)), columns, label);
 }
 
 /** Like `wrapText`, for trusted text that the caller has split wherever a line may break. */
@@ -95,14 +95,14 @@ export function alignRows(
       const width = widths[column] ?? 0;
       const isLast = column === row.length - 1;
       if (width === 0 && !isLast) continue;
-      const [first = '', ...more] = isLast
+      const [first = '', ...wrapped] = isLast
         ? wrapText(text, Math.max(WRAPPED_COLUMNS_MIN, columns - indent))
         : [escapeText(text)];
       line +=
         paint(first, color, isColored) +
         (isLast ? '' : ' '.repeat(Math.max(0, width - widthOf(first))));
       continuationLines.push(
-        ...more.map((part) => ' '.repeat(indent) + paint(part, color, isColored)),
+        ...wrapped.map((part) => ' '.repeat(indent) + paint(part, color, isColored)),
       );
       indent += width;
     }

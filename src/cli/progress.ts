@@ -12,11 +12,11 @@ const POLL_INTERVAL_MS = 200;
 const CLEAR_LINE = '\r\u001b[K';
 
 /** Whether a progress line is on the screen, and has to be erased before we print anything. */
-let isShown = false;
+let isProgressShown = false;
 
 /** Prints a sentence for the user, above the progress line. */
 export function printNotice({ err }: Io, sentence: string): void {
-  err.write(`${isShown ? CLEAR_LINE : ''}${escapeText(sentence)}\n`);
+  err.write(`${isProgressShown ? CLEAR_LINE : ''}${escapeText(sentence)}\n`);
 }
 
 /**
@@ -35,14 +35,14 @@ export async function withProgress<T>(
     const seconds = Math.round((performance.now() - startedMs) / 1000);
     const line = `${escapeText(activity())} (${seconds} s of ${Math.ceil(timeoutMs / 1000)} s)`;
     err.write(`${CLEAR_LINE}${truncate(line, (err.columns ?? 80) - 1)}`);
-    isShown = true;
+    isProgressShown = true;
   }, REDRAW_INTERVAL_MS);
   try {
     return await work();
   } finally {
     clearInterval(timer);
-    if (isShown) err.write(CLEAR_LINE);
-    isShown = false;
+    if (isProgressShown) err.write(CLEAR_LINE);
+    isProgressShown = false;
   }
 }
 

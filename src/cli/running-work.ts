@@ -23,7 +23,7 @@ export async function announceWait(args: CommandLine, io: Io, host?: string): Pr
       .map(({ endsWithinMs }) => (endsWithinMs === undefined ? null : { name, endsWithinMs }))
       .filter((work) => work !== null),
   );
-  const slow = work.filter(({ endsWithinMs }) => endsWithinMs > GRACE_MS.default);
-  if (slow.length > 0) printNotice(io, describeWait(slow));
+  const slowWork = work.filter(({ endsWithinMs }) => endsWithinMs > GRACE_MS.default);
+  if (slowWork.length > 0) printNotice(io, describeWait(slowWork));
   return longestWaitMs(work);
 }

@@ -24,7 +24,7 @@ const AGENT_COMMANDS = [
  * Matches one of AGENT_COMMANDS up to its arguments, unless it only asks for help or already has
  * `--socket`. The text may have been wrapped after the word `quorate`.
  */
-const SUGGESTION = new RegExp(
+const SUGGESTED_COMMAND = new RegExp(
   `(?<![\\w/-])quorate(?: |\\n +)(?:${AGENT_COMMANDS.join('|')})(?![\\w-])(?![\\w -]* --(?:help|socket))`,
   'g',
 );
@@ -45,7 +45,7 @@ const ANOTHER_HOST_AFTER = /^[^.,;:\n]* (?:there\b|on (?!this ))/;
  */
 export function withSocket(socket: string | undefined, text: string): string {
   if (socket === undefined) return text;
-  return text.replace(SUGGESTION, (command: string, offset: number) => {
+  return text.replace(SUGGESTED_COMMAND, (command: string, offset: number) => {
     const isForAnotherHost =
       ANOTHER_HOST_BEFORE.test(text.slice(0, offset)) ||
       ANOTHER_HOST_AFTER.test(text.slice(offset + command.length));

@@ -34,16 +34,16 @@ export class SystemdNotifier {
     if (this.#socket === undefined) return;
     this.#notify('READY=1');
     if (this.#watchdogMs === 0) return;
-    let last = progress();
+    let lastProgress = progress();
     const pingWatchdog = (): void => {
       const current = progress();
-      if (current !== last) {
+      if (current !== lastProgress) {
         this.#notify(
           'WATCHDOG=1',
           ...(isStopping() ? [`EXTEND_TIMEOUT_USEC=${this.#watchdogMs * 1000}`] : []),
         );
       }
-      last = current;
+      lastProgress = current;
     };
     setInterval(pingWatchdog, this.#watchdogMs / PINGS_PER_INTERVAL).unref();
   }

@@ -25,13 +25,13 @@ type Candidate = Pick<MemberJson, 'state' | 'isReachable' | 'tags'>;
 /** Returns a predicate that tests whether a member matches the filter. */
 export function memberMatcher({ tag = [], state }: MembersFilter): (member: Candidate) => boolean {
   const states = typeof state === 'string' ? state.split(',') : state;
-  const wanted = [...new Set([tag].flat())].map(splitTag);
+  const wantedTags = [...new Set([tag].flat())].map(splitTag);
   const hasState = (member: Candidate): boolean =>
     states === undefined ||
     states.includes(member.state) ||
     (member.isReachable && states.includes('reachable'));
   const hasTags = ({ tags }: Candidate): boolean =>
-    wanted.every(({ name, value }) =>
+    wantedTags.every(({ name, value }) =>
       value === null ? Object.hasOwn(tags, name) : tags[name] === value,
     );
   return (member) => hasState(member) && hasTags(member);

@@ -31,9 +31,10 @@ export function defaultSockets(
  * first default path that exists and is trusted. If there is none, it is the first default.
  */
 export function findSocket(env: Readonly<Record<string, string | undefined>>, uid: number): string {
-  const usual = defaultSockets(env, uid);
+  const defaults = defaultSockets(env, uid);
   return (
-    env.QUORATE_SOCKET || (usual.find((path) => existsSync(path) && isTrusted(path)) ?? usual[0]!)
+    env.QUORATE_SOCKET ||
+    (defaults.find((path) => existsSync(path) && isTrusted(path)) ?? defaults[0]!)
   );
 }
 
@@ -42,7 +43,7 @@ export function findSocket(env: Readonly<Record<string, string | undefined>>, ui
  * open, or null if there is none. `path` is the socket with full access. A socket that doesn't
  * exist yet counts as allowed, so this works while the agent is down.
  */
-export function findOwnSocket(path: string, purpose: 'locks' | 'reads'): string | null {
+export function findPermittedSocket(path: string, purpose: 'locks' | 'reads'): string | null {
   const paths = [path, locksPath(path), ...(purpose === 'reads' ? [readOnlyPath(path)] : [])];
   return paths.find((candidate) => !isForbidden(candidate)) ?? null;
 }
@@ -82,7 +83,7 @@ function isForbidden(path: string): boolean {
 export function openSocket(path: string, timeoutMs?: number): Socket {
   const options = timeoutMs === undefined ? {} : { timeout: timeoutMs };
   if (!DIRECTORY_IN_TMP.test(dirname(path))) return createConnection({ path, ...options });
-  const directory = openTrusted(dirname(path));
+  const directory = openTrustedDirectory(dirname(path));
   try {
     // Connect through the open descriptor, so that another user can't swap the directory after our
     // check. The path is resolved before `createConnection` returns, so we can close it right away.
@@ -99,7 +100,7 @@ export function openSocket(path: string, timeoutMs?: number): Socket {
 function isTrusted(path: string): boolean {
   if (!DIRECTORY_IN_TMP.test(dirname(path))) return true;
   try {
-    closeSync(openTrusted(dirname(path)));
+    closeSync(openTrustedDirectory(dirname(path)));
     return true;
   } catch {
     return false;
@@ -110,7 +111,7 @@ function isTrusted(path: string): boolean {
  * Opens a directory and returns its file descriptor. Throws unless the directory belongs to root or
  * to the user whose id is in its name.
  */
-function openTrusted(path: string): number {
+function openTrustedDirectory(path: string): number {
   const directory = openSync(
     path,
     constants.O_RDONLY | constants.O_DIRECTORY | constants.O_NOFOLLOW,

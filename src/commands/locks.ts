@@ -68,13 +68,14 @@ async function locksWithWaiters(
 /** Returns a lock's table rows: one for each holder, or a single row if nobody holds it. */
 function rowsOf({ name, holders, stopped, waiting }: LockJson, self: StatusJson): Cell[][] {
   const waiters = waiting === null ? '?' : waiting.join(',');
-  const held = holders.map(({ member, token, heldMs }) => {
+  const holderRows = holders.map(({ member, token, heldMs }) => {
     // A fenced host's list is out of date. It can't learn who holds its former locks now, but it
     // does know that it has lost them.
     if (self.state === 'fenced' && member === self.name) return ['lost', member, String(token), ''];
     const heldFor = heldMs === null ? '' : shortDuration(heldMs);
     return [stopped === null ? 'held' : 'stopping', member, String(token), heldFor];
   });
-  const rows = held.length > 0 ? held : [[stopped === null ? 'free' : 'stopped', '', '', '']];
+  const rows =
+    holderRows.length > 0 ? holderRows : [[stopped === null ? 'free' : 'stopped', '', '', '']];
   return rows.map((row) => [name, ...row, waiters].map((text) => ({ text })));
 }

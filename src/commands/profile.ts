@@ -44,7 +44,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
     const mayChange =
       state !== 'gossip-only' && isProfileName(current) && isLongerProfile(wanted, current);
     if (mayChange && args.yes !== true) {
-      io.err.write(comparison(current, wanted));
+      io.err.write(describeChange(current, wanted));
       const question = `Change the whole cluster to ${wanted}?`;
       if (!(await askToConfirm(io, question, `quorate profile ${wanted}`))) return EXIT.failure;
     }
@@ -52,36 +52,36 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
       agent.requestJson('POST', '/v1/profile', { profile: wanted }),
     );
   }
-  io.out.write(summary(wanted ?? current));
+  io.out.write(describeProfile(wanted ?? current));
   return EXIT.done;
 }
 
 /** Describes what the user gains and loses by changing the profile. */
-function comparison(from: ProfileName, to: ProfileName): string {
+function describeChange(from: ProfileName, to: ProfileName): string {
   // Only the `wan` profile slows the failure detector down (membership/timeout-scale.ts).
-  const balancers =
+  const balancerNote =
     to === 'wan' ? 'It also stays in load balancers about three times as long as with lan.\n' : '';
   return (
-    `With ${to}, work survives a pause of under ${pauseOf(to)} instead of ${pauseOf(from)}.\n` +
-    `But replacing a host that really fails takes ${failoverOf(to)} instead of ${failoverOf(from)}.\n` +
-    balancers +
+    `With ${to}, work survives a pause of under ${pauseLimitText(to)} instead of ${pauseLimitText(from)}.\n` +
+    `But replacing a host that really fails takes ${failoverTimeText(to)} instead of ${failoverTimeText(from)}.\n` +
+    balancerNote +
     `Nothing restarts. There is no way back to ${from}, except for a new cluster.\n`
   );
 }
 
 /** Describes a profile. If a newer agent reports one that we don't know, we only give its name. */
-function summary(profile: string): string {
+function describeProfile(profile: string): string {
   if (!isProfileName(profile)) return `The profile is ${escapeText(profile)}.\n`;
   return (
-    `The profile is ${profile}. Work survives a pause of under ${pauseOf(profile)}.\n` +
-    `A host that fails is replaced after ${failoverOf(profile)}, plus any failover delay.\n`
+    `The profile is ${profile}. Work survives a pause of under ${pauseLimitText(profile)}.\n` +
+    `A host that fails is replaced after ${failoverTimeText(profile)}, plus any failover delay.\n`
   );
 }
 
-function pauseOf(profile: ProfileName): string {
+function pauseLimitText(profile: ProfileName): string {
   return `${pauseLimitMs(PROFILES[profile]) / 1000} s`;
 }
 
-function failoverOf(profile: ProfileName): string {
+function failoverTimeText(profile: ProfileName): string {
   return `${PROFILES[profile].failMs / 1000} s`;
 }

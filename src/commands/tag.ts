@@ -10,7 +10,7 @@ import { table } from '../cli/layout.ts';
 import { durationOf, unwrapOption } from '../cli/option-values.ts';
 import { jsonLine } from '../cli/output.ts';
 import type { Args } from '../cli/parse.ts';
-import { findOwnSocket, findSocket } from '../client/sockets.ts';
+import { findPermittedSocket, findSocket } from '../client/sockets.ts';
 import { parseTagAssignments } from '../settings/tag-settings.ts';
 
 export const command = 'tag [tags..]';
@@ -78,7 +78,7 @@ export async function handler(args: TagArgs): Promise<number> {
       applicationSocket(args),
     );
   } else {
-    await list(args);
+    await printTags(args);
   }
   return EXIT.done;
 }
@@ -89,12 +89,12 @@ export async function handler(args: TagArgs): Promise<number> {
  * serves locks (client/sockets.ts).
  */
 function applicationSocket({ socket, io }: TagArgs): { readonly only: string | null } {
-  const admin = socket ?? findSocket(io.env, io.uid);
-  const own = findOwnSocket(admin, 'locks');
-  return { only: own === admin ? null : own };
+  const adminPath = socket ?? findSocket(io.env, io.uid);
+  const permittedPath = findPermittedSocket(adminPath, 'locks');
+  return { only: permittedPath === adminPath ? null : permittedPath };
 }
 
-async function list(args: TagArgs): Promise<void> {
+async function printTags(args: TagArgs): Promise<void> {
   const { io } = args;
   const answer = await withAgent(args, io, (agent) => agent.requestJson('GET', '/v1/tags'));
   const rows = answer.tags.map((tag) =>

@@ -26,16 +26,16 @@ export const CLOCK_CHANNEL = {
   answer: object({ by: memberId, timeMs: finite }),
 } satisfies PeerChannel;
 
-const ROUND_MS = 55_000;
+const ROUND_INTERVAL_MS = 55_000;
 const ROUND_GAP_MS_MIN = 1000;
 const PEERS_PER_ROUND = 3;
 /** How long a comparison stays valid: through the next two rounds. */
-const VALID_MS = 3 * 60_000;
+const COMPARISON_TTL_MS = 3 * 60_000;
 /** How many comparisons we want before we judge. With only one, the peer's clock may be wrong. */
 const COMPARISONS_MIN = 2;
 const TIMEOUT_MS = 3000;
 /** We report a clock that is off by more than this, and ignore an answer that took this long. */
-const CLOCK_OFF_MS = 2000;
+const CLOCK_SKEW_MS_MAX = 2000;
 
 /** How far another host's clock is ahead of ours. */
 export interface ComparedClock {
@@ -77,13 +77,16 @@ export class ClockComparison {
     const byName = new Map(peers.map((peer) => [peer.name, peer]));
     for (const name of this.unanswered) if (!byName.has(name)) this.unanswered.delete(name);
     for (const [name, { atMs }] of this.#offsets) {
-      if (nowMs - atMs >= VALID_MS) this.#offsets.delete(name);
+      if (nowMs - atMs >= COMPARISON_TTL_MS) this.#offsets.delete(name);
     }
 
     const retried = [...this.unanswered].slice(0, PEERS_PER_ROUND).map((name) => byName.get(name)!);
     for (const peer of retried) this.#requestTime(peer);
-    if (nowMs - this.#roundAtMs >= ROUND_MS || this.#lacksComparisons(peers, PEERS_PER_ROUND)) {
-      this.#round(peers);
+    if (
+      nowMs - this.#roundAtMs >= ROUND_INTERVAL_MS ||
+      this.#lacksComparisons(peers, PEERS_PER_ROUND)
+    ) {
+      this.#startRound(peers);
     }
   }
 
@@ -92,10 +95,10 @@ export class ClockComparison {
    * returns one of those clocks, and otherwise null. Returns `unknown` if we have too few
    * comparisons, and then asks for more.
    */
-  compare(offMs: number): ComparedClock | 'unknown' | null {
+  compare(toleranceMs: number): ComparedClock | 'unknown' | null {
     const peers = peersOf(this.#deps);
-    if (!this.#lacksComparisons(peers, COMPARISONS_MIN)) return this.#differingClock(offMs);
-    if (this.#deps.clock.nowMs() - this.#roundAtMs > ROUND_GAP_MS_MIN) this.#round(peers);
+    if (!this.#lacksComparisons(peers, COMPARISONS_MIN)) return this.#differingClock(toleranceMs);
+    if (this.#deps.clock.nowMs() - this.#roundAtMs > ROUND_GAP_MS_MIN) this.#startRound(peers);
     return 'unknown';
   }
 
@@ -103,7 +106,7 @@ export class ClockComparison {
   problems(): readonly Problem[] {
     const neededCount = Math.min(COMPARISONS_MIN, peersOf(this.#deps).length);
     if (this.#recentComparisons().length < neededCount) return [];
-    const other = this.#differingClock(CLOCK_OFF_MS);
+    const other = this.#differingClock(CLOCK_SKEW_MS_MAX);
     if (other === null) return [];
     const { name, aheadMs } = other;
     const seconds = Math.round(Math.abs(aheadMs) / 1000);
@@ -129,7 +132,7 @@ export class ClockComparison {
    * Asks the next few peers, in order of name, for their time. Each agent begins after its own
    * name, which spreads the requests evenly.
    */
-  #round(peers: readonly MemberView[]): void {
+  #startRound(peers: readonly MemberView[]): void {
     const { view, clock } = this.#deps;
     this.#roundAtMs = clock.nowMs();
     const last = this.#lastQueried ?? view().name;
@@ -156,23 +159,23 @@ export class ClockComparison {
       }
       const atMs = clock.nowMs();
       const tookMs = atMs - sentMs;
-      if (tookMs < CLOCK_OFF_MS) {
+      if (tookMs < CLOCK_SKEW_MS_MAX) {
         this.#offsets.set(name, { offsetMs: answer.timeMs + tookMs / 2 - atMs, atMs });
       }
     });
   }
 
   /** Returns a clock that differs from ours by more than `toleranceMs`, but only if most do. */
-  #differingClock(offMs: number): ComparedClock | null {
+  #differingClock(toleranceMs: number): ComparedClock | null {
     const compared = this.#recentComparisons();
-    const differing = compared.filter(({ aheadMs }) => Math.abs(aheadMs) > offMs);
+    const differing = compared.filter(({ aheadMs }) => Math.abs(aheadMs) > toleranceMs);
     return 2 * differing.length > compared.length ? differing[0]! : null;
   }
 
   #recentComparisons(): readonly ComparedClock[] {
     const nowMs = this.#deps.clock.nowMs();
     return [...this.#offsets]
-      .filter(([, { atMs }]) => nowMs - atMs < VALID_MS)
+      .filter(([, { atMs }]) => nowMs - atMs < COMPARISON_TTL_MS)
       .map(([name, { offsetMs }]) => ({ name, aheadMs: nowMs + offsetMs - this.#wallClockMs() }));
   }
 

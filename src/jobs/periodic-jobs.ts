@@ -28,7 +28,7 @@ import { hasRoomFor, NAMESPACES } from '../quorum/index.ts';
 import type { ClockComparison } from './clock-comparison.ts';
 import { exitText } from './job-problems.ts';
 import { entryFor, isFailing, type LastRun, lastRunOf, lastRuns } from './last-run.ts';
-import { beginningOf, hasBegun, isSameRun, type Period } from './period.ts';
+import { hasAlreadyRun, isSameRun, type Period, unixStartOf } from './period.ts';
 
 export interface PeriodicJobsDependencies
   extends Pick<AgentContext, 'view' | 'command' | 'after' | 'emit'> {
@@ -70,9 +70,9 @@ interface AdjacentTimes {
 export class PeriodicJobs {
   readonly #deps: PeriodicJobsDependencies;
   /** The writes in flight, keyed by lock and token, each with the callback to run afterward. */
-  readonly #writing = new Map<string, () => void>();
+  readonly #pendingWrites = new Map<string, () => void>();
   /** For each lock, the run before the one that this host last began. `#giveBack` restores it. */
-  readonly #before = new Map<string, LastRun | undefined>();
+  readonly #previousRuns = new Map<string, LastRun | undefined>();
 
   /**
    * The cached result of `#newestSettledStartS`, and the version of the cluster state it is for.
@@ -98,7 +98,7 @@ export class PeriodicJobs {
     const { emit, view } = this.#deps;
     const whyClosed: StartGate['whyClosed'] = (token) =>
       this.#whyOverQuota(lock, period, token, jobsMax) ??
-      this.#whyNot(lock, period, token, previousAtS);
+      this.#whyCannotRun(lock, period, token, previousAtS);
     const runWith = (token: number): LastRun => ({
       ...this.#newRun(lock, period, token),
       nextByS,
@@ -111,8 +111,8 @@ export class PeriodicJobs {
       undo: (token, release) => this.#giveBack(runWith(token), release),
       finish: (token, exitCode, release) => this.#finish(lock, token, exitCode, release),
       grantFields: () => ({
-        lastPeriodAt: this.#previousRunOf(lock),
-        ...expectationOf(this.#before.get(lock)),
+        lastPeriodAt: this.#previousPeriodAt(lock),
+        ...expectationOf(this.#previousRuns.get(lock)),
       }),
       onEnded: (turn, exitCode, cause) => {
         if (exitCode === null) this.#lastCrashAtMs = this.#deps.clock.nowMs();
@@ -129,7 +129,7 @@ export class PeriodicJobs {
   /** Returns when the last period of each job began, by the name of its lock. */
   lastPeriods(): ReadonlyMap<string, string> {
     const runs = lastRuns(this.#deps.view());
-    return new Map(runs.map(({ job, period }) => [job, rfc3339(1000 * beginningOf(period))]));
+    return new Map(runs.map(({ job, period }) => [job, rfc3339(1000 * unixStartOf(period))]));
   }
 
   /** Returns when each job is next due according to its last run, by the name of its lock. */
@@ -142,7 +142,7 @@ export class PeriodicJobs {
    * that ran the job may be down.
    */
   onLockLost(member: string, lock: string, slot: number, token: number): void {
-    const last = this.#lastOf(lock);
+    const last = this.#lastRunOf(lock);
     if (last?.token !== token || last.result !== 'interrupted') return;
     const reason = 'its host failed, was paused or was cut off';
     this.#deps.emit({ type: 'job-failed', member, lock, slot, token, reason });
@@ -154,11 +154,11 @@ export class PeriodicJobs {
    */
   #tryStart(run: LastRun): boolean {
     const { job: lock, token } = run;
-    const last = this.#lastOf(lock);
+    const last = this.#lastRunOf(lock);
     if (last?.token === token) return true;
-    if (this.#writing.has(`${lock} ${token}`)) return false;
+    if (this.#pendingWrites.has(`${lock} ${token}`)) return false;
     this.#forgetExpiredJobs();
-    this.#before.set(lock, last);
+    this.#previousRuns.set(lock, last);
     this.#write(run, () => {});
     return false;
   }
@@ -170,12 +170,14 @@ export class PeriodicJobs {
   #forgetExpiredJobs(): void {
     const entries = this.#deps.view().entries('period');
     const known = new Set(entries.map(({ name }) => name));
-    for (const lock of this.#before.keys()) if (!known.has(lock)) this.#before.delete(lock);
+    for (const lock of this.#previousRuns.keys()) {
+      if (!known.has(lock)) this.#previousRuns.delete(lock);
+    }
   }
 
   #newRun(job: string, period: Period, token: number): LastRun {
     const { clock, view } = this.#deps;
-    const last = this.#lastOf(job);
+    const last = this.#lastRunOf(job);
     return {
       job,
       period,
@@ -193,14 +195,14 @@ export class PeriodicJobs {
    * is no majority, so we keep trying until the run has a result or its lock is lost.
    */
   #finish(lock: string, token: number, exitCode: number | null, release: () => void): void {
-    const run = this.#lastOf(lock);
+    const run = this.#lastRunOf(lock);
     if (run?.token !== token || run.result !== 'running') {
       release();
       return;
     }
     this.#write({ ...run, result: exitCode ?? 'unknown' }, () => {
       const retry = (): void => this.#finish(lock, token, exitCode, release);
-      if (this.#lastOf(lock)?.result === 'running') this.#deps.after(RESULT_RETRY_MS, retry);
+      if (this.#lastRunOf(lock)?.result === 'running') this.#deps.after(RESULT_RETRY_MS, retry);
       else release();
     });
   }
@@ -213,15 +215,15 @@ export class PeriodicJobs {
   #giveBack(run: LastRun, release: () => void): void {
     const { job: lock, period, token } = run;
     const key = `${lock} ${token}`;
-    const before: LastRun = this.#before.get(lock) ?? {
+    const previousRun: LastRun = this.#previousRuns.get(lock) ?? {
       ...run,
       period: { ...period, startS: Math.max(0, period.startS - 1) },
       // Leave out the schedule, or `isSameRun` would take the real run for a repeat of this one.
       nextAtS: undefined,
       result: 'unknown',
     };
-    const write = (): void => this.#write({ ...before, token }, release);
-    if (this.#writing.has(key)) this.#writing.set(key, write);
+    const write = (): void => this.#write({ ...previousRun, token }, release);
+    if (this.#pendingWrites.has(key)) this.#pendingWrites.set(key, write);
     else write();
   }
 
@@ -244,15 +246,15 @@ export class PeriodicJobs {
    * Returns the start of the job's last period before this host got the lock, or null for a new
    * job.
    */
-  #previousRunOf(lock: string): string | null {
-    const last = this.#before.get(lock);
-    return last === undefined ? null : timeOf(1000 * beginningOf(last.period));
+  #previousPeriodAt(lock: string): string | null {
+    const last = this.#previousRuns.get(lock);
+    return last === undefined ? null : formatTime(1000 * unixStartOf(last.period));
   }
 
   /** Writes a run to the cluster state, and calls `onSettled` whether or not that succeeds. */
-  #write(run: LastRun, then: () => void): void {
+  #write(run: LastRun, onSettled: () => void): void {
     const key = `${run.job} ${run.token}`;
-    this.#writing.set(key, then);
+    this.#pendingWrites.set(key, onSettled);
     const entry = entryFor(run);
     const entries = this.#deps.view().entries('period');
     const current = entries.find(({ name }) => name === run.job);
@@ -260,8 +262,8 @@ export class PeriodicJobs {
     // forget a weekly job before its week ends.
     const untilS = Math.max(entry.untilS, current?.untilS ?? 0);
     this.#deps.command({ kind: 'entry', entry: { ...entry, untilS } }, () => {
-      const next = this.#writing.get(key);
-      this.#writing.delete(key);
+      const next = this.#pendingWrites.get(key);
+      this.#pendingWrites.delete(key);
       next?.();
     });
   }
@@ -271,14 +273,14 @@ export class PeriodicJobs {
    * make the job miss this period.
    */
   #isStarting(lock: string, token: number): boolean {
-    return this.#lastOf(lock)?.token === token || this.#writing.has(`${lock} ${token}`);
+    return this.#lastRunOf(lock)?.token === token || this.#pendingWrites.has(`${lock} ${token}`);
   }
 
   /**
    * Returns why this host shouldn't request or keep the lock for this period, or null if it may.
    * `token` is null unless this host holds the lock.
    */
-  #whyNot(
+  #whyCannotRun(
     lock: string,
     period: Period,
     token: number | null,
@@ -287,31 +289,32 @@ export class PeriodicJobs {
     const { clock, view, compareClock } = this.#deps;
     const nowMs = clock.wallClockMs(clock.nowMs());
     const toleranceMs = Math.max(CLOCK_TOLERANCE_MS_MIN, 1000 * period.lengthS);
-    const last = this.#lastOf(lock);
+    const last = this.#lastRunOf(lock);
     if (token !== null && this.#isStarting(lock, token)) return null;
     if (
       last !== undefined &&
-      (hasBegun(last.period, period, nowMs / 1000) || wasMoved(last, period, previousAtS))
+      (hasAlreadyRun(last.period, period, nowMs / 1000) ||
+        isRescheduledRun(last, period, previousAtS))
     ) {
-      const holder = this.#starterOf(lock, last, GIVE_BACK_MS);
+      const holder = this.#recentHolderOf(lock, last, GIVE_BACK_MS);
       if (holder !== null) {
         return { reason: `${holder} is starting the job with the lock ${lock}`, cause: 'deciding' };
       }
-      const beganMs = 1000 * beginningOf(last.period);
+      const beganMs = 1000 * unixStartOf(last.period);
       // If the last run is in the future, most clocks must have been wrong when it started. Without
       // this message, nobody would notice that the job has stopped running.
       if (beganMs > nowMs + toleranceMs) {
         return {
-          reason: `the last run of the job with the lock ${lock} was at ${timeOf(beganMs)}, which is in the future`,
+          reason: `the last run of the job with the lock ${lock} was at ${formatTime(beganMs)}, which is in the future`,
           cause: 'clock-skew',
         };
       }
       // The period may yet be given back. If the holder's client never takes up its grant, that
       // happens after a lease, T_stop and T_lag. We add a second lease for writing both entries.
       const { leaseMs, stopMs, lagMs } = view().timings;
-      const isProvisional = this.#starterOf(lock, last, 2 * leaseMs + stopMs + lagMs) !== null;
+      const isProvisional = this.#recentHolderOf(lock, last, 2 * leaseMs + stopMs + lagMs) !== null;
       return {
-        reason: `the job with the lock ${lock} has already run in this period, which began at ${timeOf(beganMs)}`,
+        reason: `the job with the lock ${lock} has already run in this period, which began at ${formatTime(beganMs)}`,
         cause: 'already-run',
         ...(isProvisional && { isProvisional }),
       };
@@ -326,11 +329,11 @@ export class PeriodicJobs {
       };
     }
 
-    const startMs = 1000 * beginningOf(period);
+    const startMs = 1000 * unixStartOf(period);
     // Refuse a future period, or a program could claim next month's and block the job until then.
     if (startMs > nowMs + CLOCK_TOLERANCE_MS_MIN) {
       return {
-        reason: `this period only begins at ${timeOf(startMs)}, and the clock of ${view().name} says ${timeOf(nowMs)}`,
+        reason: `this period only begins at ${formatTime(startMs)}, and the clock of ${view().name} says ${formatTime(nowMs)}`,
         cause: 'clock-skew',
       };
     }
@@ -343,7 +346,7 @@ export class PeriodicJobs {
         cause: 'deciding',
       };
     }
-    const reason = `the clock of this host says ${timeOf(nowMs)}, and the clock of ${other.name} says ${timeOf(nowMs + other.aheadMs)}`;
+    const reason = `the clock of this host says ${formatTime(nowMs)}, and the clock of ${other.name} says ${formatTime(nowMs + other.aheadMs)}`;
     return { reason, cause: 'clock-skew' };
   }
 
@@ -362,11 +365,11 @@ export class PeriodicJobs {
   ): { reason: string } | null {
     const { clock, view } = this.#deps;
     const entries = view().entries('period');
-    if (entries.length + this.#writing.size < jobsMax) return null;
+    if (entries.length + this.#pendingWrites.size < jobsMax) return null;
     const nowS = clock.wallClockMs(clock.nowMs()) / 1000;
-    const newestS = Math.max(period.startS, this.#newestSettledS());
+    const newestS = Math.max(period.startS, this.#newestSettledStartS());
     const jobs = entries.filter(({ untilS }) => untilS > Math.min(nowS, newestS));
-    if (jobs.length + this.#writing.size < jobsMax) return null;
+    if (jobs.length + this.#pendingWrites.size < jobsMax) return null;
     if (jobs.some(({ name, untilS }) => name === lock && untilS > nowS)) return null;
     if (token !== null && this.#isStarting(lock, token)) return null;
     return {
@@ -378,7 +381,7 @@ export class PeriodicJobs {
    * Returns the start of the newest *settled* period: one whose lock is free, so that it can no
    * longer be given back. We cache this per version, because hundreds of waiting jobs may ask.
    */
-  #newestSettledS(): number {
+  #newestSettledStartS(): number {
     const view = this.#deps.view();
     const version = view.clusterState?.version ?? 0;
     if (this.#newestSettled?.version !== version) {
@@ -391,7 +394,7 @@ export class PeriodicJobs {
   }
 
   /** Returns the host that holds the lock for this run, if it got it less than `withinMs` ago. */
-  #starterOf(lock: string, last: LastRun, withinMs: number): string | null {
+  #recentHolderOf(lock: string, last: LastRun, withinMs: number): string | null {
     const nowMs = this.#deps.clock.nowMs();
     const { holders } = this.#deps.view().holdersOf(lock);
     const starter = holders.find(
@@ -400,17 +403,17 @@ export class PeriodicJobs {
     return starter?.name ?? null;
   }
 
-  #lastOf(lock: string): LastRun | undefined {
+  #lastRunOf(lock: string): LastRun | undefined {
     return lastRunOf(this.#deps.view(), lock);
   }
 }
 
 /** Whether this period repeats the last run after a change of schedule (see `isSameRun`). */
-function wasMoved(last: LastRun, period: Period, previousAtS: number | undefined): boolean {
+function isRescheduledRun(last: LastRun, period: Period, previousAtS: number | undefined): boolean {
   if (previousAtS === undefined) return false;
   return isSameRun(
-    { at: beginningOf(last.period), next: last.nextAtS ?? 0 },
-    { at: beginningOf(period), previous: previousAtS },
+    { at: unixStartOf(last.period), next: last.nextAtS ?? 0 },
+    { at: unixStartOf(period), previous: previousAtS },
   );
 }
 
@@ -418,7 +421,7 @@ function expectationOf(run: LastRun | undefined): { expectedAt?: string } {
   return run?.nextAtS === undefined ? {} : { expectedAt: rfc3339(1000 * run.nextAtS) };
 }
 
-function timeOf(unixMs: number): string {
+function formatTime(unixMs: number): string {
   return Math.abs(unixMs) <= DATE_MS_MAX
     ? new Date(unixMs).toISOString().replace('.000', '')
     : `${unixMs / 1000} s`;

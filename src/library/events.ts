@@ -8,7 +8,7 @@ import type { ClusterEventJson, EventJson, EventTypeJson as EventType } from '..
 import { anySignal, type Signals } from '../client/any-signal.ts';
 import { type Client, isTemporary } from '../client/http-client.ts';
 
-const RECONNECT_MS = 100;
+const RECONNECT_DELAY_MS = 100;
 
 export interface EventsFilter<Type extends EventType = EventType> {
   /**
@@ -27,21 +27,23 @@ export type ClusterEvent<Type extends EventType = EventType> = ClusterEventJson 
 };
 
 /** The calls that we need from the agent's client. `quorate/testing` provides them from memory. */
-type Source = Pick<Client, 'members' | 'events'>;
+type EventsClient = Pick<Client, 'members' | 'events'>;
 
 /** Streams events until `signal` or `closing` aborts. */
 export function followEvents<Type extends EventType>(
-  source: Source,
+  source: EventsClient,
   { since, types, signal }: EventsFilter<Type>,
   closing: AbortSignal,
 ): AsyncGenerator<ClusterEvent<Type | 'lost'>, void, undefined> {
   // A generator does nothing until it is first read, so we ask for the current event id here,
   // outside the generator. Otherwise the caller would miss whatever happens before its loop begins.
   // This is also the request that fails if no agent is running.
-  const starting = anySignal(closing, signal);
-  const start = source.members({}, starting.signal).then(({ eventId }) => since ?? eventId);
-  start.then(starting.unlink, starting.unlink);
-  return streamEvents(source, start, new Set<EventType>(types), [
+  const startRequest = anySignal(closing, signal);
+  const startAfterId = source
+    .members({}, startRequest.signal)
+    .then(({ eventId }) => since ?? eventId);
+  startAfterId.then(startRequest.unlink, startRequest.unlink);
+  return streamEvents(source, startAfterId, new Set<EventType>(types), [
     closing,
     signal,
   ]) as AsyncGenerator<ClusterEvent<Type | 'lost'>, void, undefined>;
@@ -52,14 +54,14 @@ export function followEvents<Type extends EventType>(
  * temporarily. An empty `types` means all types.
  */
 async function* streamEvents(
-  source: Source,
-  start: Promise<number>,
+  source: EventsClient,
+  startAfterId: Promise<number>,
   types: ReadonlySet<EventType>,
   signals: Signals,
 ): AsyncGenerator<EventJson, void, undefined> {
   const { signal, unlink } = anySignal(...signals);
   try {
-    let since = await start.catch((error) => {
+    let since = await startAfterId.catch((error) => {
       if (!signal.aborted) throw error;
       return 0;
     });
@@ -73,7 +75,7 @@ async function* streamEvents(
       } catch (error) {
         if (!isTemporary(error)) throw error;
       }
-      await sleep(RECONNECT_MS, null, { signal }).catch(() => {});
+      await sleep(RECONNECT_DELAY_MS, null, { signal }).catch(() => {});
     }
   } finally {
     unlink();

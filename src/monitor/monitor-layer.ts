@@ -15,7 +15,7 @@ import { createProblems, droppedPackets } from './problems/problem-sources.ts';
  * How often we let the clock comparison run, and log dropped packets. The interval begins at
  * `first`, and doubles until it reaches `max`.
  */
-const POLL_MS = { first: 2000, max: 8000 };
+const POLL_INTERVAL_MS = { first: 2000, max: 8000 };
 
 export interface MonitorLayer
   extends Pick<MonitorHandle, 'connectionTests' | 'problems' | 'metrics'> {
@@ -42,28 +42,28 @@ export function createMonitorLayer(
     parts.hooks.handleEvent(event);
   });
 
-  let logged: ReadonlyMap<string, number> = new Map();
+  let loggedCounts: ReadonlyMap<string, number> = new Map();
   const logDroppedPackets = (): void => {
     const dropped = droppedPackets(startup, components, parts);
     const increases = [...dropped]
-      .map(([reason, count]) => [reason, count - (logged.get(reason) ?? 0)] as const)
+      .map(([reason, count]) => [reason, count - (loggedCounts.get(reason) ?? 0)] as const)
       .filter(([, count]) => count > 0);
     if (increases.length > 0) {
       core.context.logger.debug(Object.fromEntries(increases), 'packets-dropped');
     }
-    logged = dropped;
+    loggedCounts = dropped;
   };
   const pollAfter = (ms: number): void => {
     core.polling.after(ms, () => {
       parts.clocks.poll();
       logDroppedPackets();
-      pollAfter(Math.min(POLL_MS.max, 2 * ms));
+      pollAfter(Math.min(POLL_INTERVAL_MS.max, 2 * ms));
     });
   };
   started.subscribe(() => {
     problems.begin();
     connections.begin();
-    pollAfter(POLL_MS.first);
+    pollAfter(POLL_INTERVAL_MS.first);
   });
 
   return {

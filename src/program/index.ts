@@ -1,21 +1,21 @@
 // The entry point of the command line: runs a command and returns its exit code.
 
-import { internalError } from '../cli/crash.ts';
+import { internalErrorText } from '../cli/crash.ts';
 import { EXIT, failureOf } from '../cli/failure.ts';
 import { escapeText, type Io } from '../cli/output.ts';
 import { parse } from '../cli/parse.ts';
 import { withSocketInMessages } from '../cli/same-agent.ts';
 import { COMMANDS, loadCommands } from './commands.ts';
-import { namesFor } from './help/complete-names.ts';
+import { completeNames } from './help/complete-names.ts';
 
-export { internalError } from '../cli/crash.ts';
+export { internalErrorText } from '../cli/crash.ts';
 export { type Io, processIo } from '../cli/output.ts';
 
 /**
  * The first argument when a shell asks for completions. The completion scripts call `quorate
  * --get-yargs-completions quorate WORD…`.
  */
-const COMPLETE = '--get-yargs-completions';
+const COMPLETION_FLAG = '--get-yargs-completions';
 
 const HELP_WORDS = ['help', '--help', '-help', '-h'];
 
@@ -38,14 +38,14 @@ export async function main(argv: readonly string[], plainIo: Io): Promise<number
     const words = name === 'help' ? argv.map((word) => word.replace(/^-+(?=\w)/, '')) : argv;
     const parsed = parse(words, commands, io);
     if (parsed.output !== '') io.out.write(`${parsed.output}\n`);
-    if (argv[0] === COMPLETE) {
-      io.out.write((await namesFor(argv.slice(2), io)).map((name) => `${name}\n`).join(''));
+    if (argv[0] === COMPLETION_FLAG) {
+      io.out.write((await completeNames(argv.slice(2), io)).map((name) => `${name}\n`).join(''));
     }
     return await parsed.run();
   } catch (error) {
     // During Tab completion, an error message would garble the line that the user is typing.
-    if (argv[0] === COMPLETE) return EXIT.failure;
-    return report(error, io);
+    if (argv[0] === COMPLETION_FLAG) return EXIT.failure;
+    return reportError(error, io);
   }
 }
 
@@ -53,7 +53,7 @@ export async function main(argv: readonly string[], plainIo: Io): Promise<number
  * Prints an error that a command has thrown, with its hint, and returns the exit code for it. An
  * error that we didn't expect is reported as a bug in quorate.
  */
-function report(error: unknown, io: Io): number {
+function reportError(error: unknown, io: Io): number {
   const failure = failureOf(error);
   if (failure !== null) {
     const steps = failure.hint === '' ? [] : failure.hint.split('\n');
@@ -62,6 +62,6 @@ function report(error: unknown, io: Io): number {
     io.err.write(`quorate: ${failure.message.split('\n').map(escapeText).join('\n')}\n${hint}`);
     return failure.exitCode;
   }
-  io.err.write(internalError(error));
+  io.err.write(internalErrorText(error));
   return EXIT.failure;
 }

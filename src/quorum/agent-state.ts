@@ -128,7 +128,7 @@ export class AgentStateMachine {
    * Whether this agent is exiting because it has `stopped` or `left`, or null if neither. Its own
    * cluster state may not show that yet.
    */
-  get end(): DeparturePlan['kind'] | null {
+  get departedAs(): DeparturePlan['kind'] | null {
     return this.isShuttingDown ? (this.departure?.plan.kind ?? null) : null;
   }
 

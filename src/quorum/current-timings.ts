@@ -33,10 +33,10 @@ export class CurrentTimings implements Timings {
    * Adopts the profile that a live member gossips, if it is longer than ours. Otherwise a
    * gossip-only host would suspect hosts that the voters still tolerate.
    */
-  follow({ values, isLive }: Member): void {
-    const theirs = values.get(PROFILE);
-    if (isLive && isProfileName(theirs) && isLongerProfile(theirs, this.#fallback)) {
-      this.#fallback = theirs;
+  adoptLongerProfile({ values, isLive }: Member): void {
+    const memberProfile = values.get(PROFILE);
+    if (isLive && isProfileName(memberProfile) && isLongerProfile(memberProfile, this.#fallback)) {
+      this.#fallback = memberProfile;
     }
   }
 
@@ -44,7 +44,7 @@ export class CurrentTimings implements Timings {
    * The profile that a voter should gossip. It is null for profiles up to `lan`, because the
    * failure detector treats those alike.
    */
-  get gossiped(): ProfileName | null {
+  get profileToGossip(): ProfileName | null {
     return isLongerProfile(this.profile, 'lan') ? this.profile : null;
   }
 

@@ -20,7 +20,7 @@ export interface DeparturePlan {
   readonly message: string;
   readonly since: MonotonicMs;
   /** After this deadline, we only keep waiting if the others need our vote. */
-  readonly until: MonotonicMs;
+  readonly deadline: MonotonicMs;
 }
 
 type DeparturePhase = 'workloads' | 'vote' | 'final-messages';

@@ -23,7 +23,7 @@ export class DiskWrites {
   #inFlight: {
     readonly ticket: number;
     readonly writeCount: number;
-    readonly after: readonly Continuation[];
+    readonly continuations: readonly Continuation[];
   } | null = null;
   /** The continuations that need the next write. */
   #waiting: Continuation[] = [];
@@ -57,25 +57,25 @@ export class DiskWrites {
   }
 
   /** Requests a write, and runs `continuation` once it has finished. */
-  write(after: Continuation): void {
-    this.#waiting.push(after);
+  write(continuation: Continuation): void {
+    this.#waiting.push(continuation);
   }
 
   /**
    * Queues this process's final write. Continuations that wait for earlier writes are dropped,
    * because the final state may no longer contain what they depend on.
    */
-  writeLast(after: Continuation): void {
-    if (this.#inFlight !== null) this.#inFlight = { ...this.#inFlight, after: [] };
-    this.#waiting = [after];
+  writeLast(continuation: Continuation): void {
+    if (this.#inFlight !== null) this.#inFlight = { ...this.#inFlight, continuations: [] };
+    this.#waiting = [continuation];
   }
 
   /** Returns the write to start now, or null if none is needed or one is already in flight. */
-  begin(): { readonly ticket: number; readonly writeCount: number } | null {
+  startNextWrite(): { readonly ticket: number; readonly writeCount: number } | null {
     if (this.#inFlight !== null || this.#waiting.length === 0) return null;
     const ticket = this.#nextTicket++;
     const writeCount = this.writeCount + (this.#isCounting ? 1 : 0);
-    this.#inFlight = { ticket, writeCount, after: this.#waiting };
+    this.#inFlight = { ticket, writeCount, continuations: this.#waiting };
     this.#waiting = [];
     return { ticket, writeCount };
   }
@@ -83,10 +83,10 @@ export class DiskWrites {
   /** Completes the write with this ticket, and runs its continuations. */
   onPersisted(ticket: number, step: Step): void {
     if (this.#inFlight?.ticket !== ticket) return;
-    const { writeCount, after } = this.#inFlight;
+    const { writeCount, continuations } = this.#inFlight;
     // If `markAbandoned` was called during the write, the count has to stay at 0.
     if (this.#isCounting) this.writeCount = Math.max(this.writeCount, writeCount);
     this.#inFlight = null;
-    for (const continuation of after) continuation(step);
+    for (const continuation of continuations) continuation(step);
   }
 }

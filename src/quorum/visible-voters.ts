@@ -18,7 +18,7 @@ export const VOTER_COUNT = 'voter-count';
 export class VisibleVoters {
   readonly #list: MemberList;
   /** The count that each *working* (live and unfenced) voter gossips, by name. */
-  readonly #counts = new Map<string, number>();
+  readonly #countByVoter = new Map<string, number>();
   #isNeeded = false;
 
   constructor(list: MemberList) {
@@ -33,7 +33,7 @@ export class VisibleVoters {
   }
 
   get areMostWorking(): boolean {
-    return 2 * this.#counts.size > Math.max(0, ...this.#counts.values());
+    return 2 * this.#countByVoter.size > Math.max(0, ...this.#countByVoter.values());
   }
 
   /** Call this for each member that was added, changed or removed, but not for a mere heartbeat. */
@@ -41,8 +41,8 @@ export class VisibleVoters {
     this.#isNeeded ||= meta.isGossipOnly;
     // After a restart, a host has several processes in the list.
     const voter = this.#list.named(name).find(isWorkingVoter);
-    if (voter === undefined) this.#counts.delete(name);
-    else this.#counts.set(name, Number(voter.values.get(VOTER_COUNT)));
+    if (voter === undefined) this.#countByVoter.delete(name);
+    else this.#countByVoter.set(name, Number(voter.values.get(VOTER_COUNT)));
   }
 }
 

@@ -6,7 +6,7 @@ import { type Address, hostOf } from '../base/pure/ids.ts';
  * Returns the first candidate whose zone has the fewest voters, so that losing a zone costs as few
  * votes as possible.
  */
-export function fromEmptiestZone<Candidate>(
+export function pickFromEmptiestZone<Candidate>(
   eligible: readonly Candidate[],
   votersInZoneOf: (candidate: Candidate) => number,
 ): Candidate | undefined {
@@ -18,9 +18,9 @@ export function fromEmptiestZone<Candidate>(
  * Returns whether `address` shares its IP address with no voter, so that one host can't gain a
  * majority by running several agents. Always true on loopback or with `mayShareHost`.
  */
-export function isSeparate(
+export function isOnSeparateHost(
   address: Address,
-  seats: readonly Address[],
+  voterAddresses: readonly Address[],
   mayShareHost: boolean,
 ): boolean {
   const host = hostOf(address);
@@ -28,6 +28,6 @@ export function isSeparate(
     mayShareHost ||
     host.startsWith('127.') ||
     host === '::1' ||
-    seats.every((seat) => hostOf(seat) !== host)
+    voterAddresses.every((voterAddress) => hostOf(voterAddress) !== host)
   );
 }

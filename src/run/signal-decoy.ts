@@ -9,7 +9,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import type { Socket } from 'node:net';
 
 /** How long we give the decoy to die of the same signal. */
-const SIGNALS_APART_MS = 50;
+const DECOY_WAIT_MS = 50;
 
 export class SignalDecoy {
   #decoy = startDecoy();
@@ -24,7 +24,7 @@ export class SignalDecoy {
         if (isSentToAll) this.#decoy = startDecoy();
         onResult(isSentToAll);
       });
-    }, SIGNALS_APART_MS);
+    }, DECOY_WAIT_MS);
   }
 
   end(): void {

@@ -3,7 +3,7 @@
 
 import type { LockJson } from '../api-types.ts';
 import type { Refusal } from '../base/pure/refusal.ts';
-import { exclusiveIps } from './address/parse-address.ts';
+import { conflictKeysOf } from './address/parse-address.ts';
 import type { ServiceFile } from './service-file.ts';
 
 /** One file of the services' directory, as a scan has found it. */
@@ -42,13 +42,15 @@ export function planScan(scanned: readonly ScannedFile[]): ScanPlan {
   const toRefuse: Conflict[] = [];
   const toApplyAtOnce: ServiceFile[] = [];
   const toCheck: ServiceFile[] = [];
-  const users = namesByResource(scanned);
+  const filesUsing = namesByResource(scanned);
   for (const { name, file, toApply, isRunning } of scanned) {
     // Each file has its own lock. If two files named the same unit or address, two hosts could
     // therefore use it at once. We refuse both files, but leave a running service alone.
-    const shared = exclusiveResources(file).find((resource) => users.get(resource)!.length > 1);
+    const shared = exclusiveResources(file).find(
+      (resource) => filesUsing.get(resource)!.length > 1,
+    );
     if (shared !== undefined && !isRunning) {
-      const rivals = users.get(shared)!.filter((other) => other !== name);
+      const rivals = filesUsing.get(shared)!.filter((other) => other !== name);
       toRefuse.push({ name, resource: shared, rivals });
     } else if (toApply !== null && isRunning) {
       toApplyAtOnce.push(toApply);
@@ -73,7 +75,7 @@ function namesByResource(scanned: readonly ScannedFile[]): ReadonlyMap<string, r
 /** Returns the file's unit and addresses, which no other service may use. */
 function exclusiveResources(file: ServiceFile | null): readonly string[] {
   if (file === null) return [];
-  const ips = new Set(exclusiveIps(file.addresses));
+  const ips = new Set(conflictKeysOf(file.addresses));
   return file.unit === null ? [...ips] : [file.unit, ...ips];
 }
 
@@ -91,9 +93,12 @@ export function whyRenameWaits(
 
   if (oldNames.length === 0) return null;
   if (locks === null) return explain(oldNames[0]!, []);
-  const used = locks.find((lock) => oldNames.includes(lock.name) && isInUse(lock));
-  if (used === undefined) return null;
-  return explain(used.name, [...used.holders.map(({ member }) => member), ...(used.waiting ?? [])]);
+  const lockInUse = locks.find((lock) => oldNames.includes(lock.name) && isInUse(lock));
+  if (lockInUse === undefined) return null;
+  return explain(lockInUse.name, [
+    ...lockInUse.holders.map(({ member }) => member),
+    ...(lockInUse.waiting ?? []),
+  ]);
 }
 
 /** Returns whether some host holds the lock or may still get it. */

@@ -19,7 +19,7 @@ import { resetObstacle } from './systemd/reset.ts';
  * How often we reread a refused file. Its problem may have been fixed without any change to the
  * file, for example by installing a missing unit.
  */
-const CHECK_AGAIN_MS = 30_000;
+const RECHECK_INTERVAL_MS = 30_000;
 
 /**
  * The outcome of checking the file. While an edit is being checked, the previous verdict stands.
@@ -53,7 +53,7 @@ export class ServiceEntry {
   #file: ServiceFile | null = null;
   #verdict: Verdict = { kind: 'unchecked' };
   /** When to read the file again, if it is refused. */
-  #checkAtMs = 0;
+  #recheckAtMs = 0;
   /**
    * The other names under which some host may be running this service: its name before a rename, or
    * the names of files with the same unit or address. The service may only start once the locks of
@@ -88,14 +88,14 @@ export class ServiceEntry {
 
   /** Returns the file's current state for `planScan`, and rereads the file if necessary. */
   scan(): ScannedFile {
-    const toApply = this.#mustRead() ? this.read() : this.#dueEdit();
+    const toApply = this.#mustRead() ? this.read() : this.#deferredEditIfStopped();
     const { name } = this;
     return { name, file: this.#file, toApply, isRunning: readSavedClient(name) !== null };
   }
 
   #mustRead(): boolean {
     if (this.#stamp !== readStamp(this.name)) return true;
-    if (this.#verdict.kind === 'refused' && performance.now() >= this.#checkAtMs) return true;
+    if (this.#verdict.kind === 'refused' && performance.now() >= this.#recheckAtMs) return true;
 
     // Our drop-in ties the unit to its lease (systemd/drop-ins.ts). If `systemctl revert` or a
     // restore of /etc has removed it, systemd could start the unit without the lock. Reading the
@@ -105,7 +105,7 @@ export class ServiceEntry {
   }
 
   /** Returns the deferred edit if the service has stopped by now, and otherwise null. */
-  #dueEdit(): ServiceFile | null {
+  #deferredEditIfStopped(): ServiceFile | null {
     if (this.#verdict.kind !== 'deferred' || this.#service?.isActive) return null;
     return this.#verdict.next;
   }
@@ -113,7 +113,7 @@ export class ServiceEntry {
   /** Reads and validates the file. Returns null if it is gone, or if we had to refuse it. */
   read(): ServiceFile | null {
     this.#stamp = readStamp(this.name);
-    this.#checkAtMs = performance.now() + CHECK_AGAIN_MS;
+    this.#recheckAtMs = performance.now() + RECHECK_INTERVAL_MS;
     try {
       const file = readServiceFile(serviceFilePath(this.name));
       const obstacle = file.orReboot ? resetObstacle() : null;
@@ -159,7 +159,7 @@ export class ServiceEntry {
       return true;
     }
     this.refuse(problem);
-    this.#checkAtMs = 0;
+    this.#recheckAtMs = 0;
     return false;
   }
 
@@ -241,13 +241,13 @@ export class ServiceEntry {
       const warning = this.#file === null ? `its new file cannot be used: ${problem}` : problem;
       return { ...this.#service.report(), warning };
     }
-    const known = this.#service?.report() ?? { name: this.name, ...NO_SERVICE };
-    return { ...known, state: 'invalid', forMs: 0, reason: problem };
+    const baseReport = this.#service?.report() ?? { name: this.name, ...EMPTY_REPORT };
+    return { ...baseReport, state: 'invalid', forMs: 0, reason: problem };
   }
 }
 
 /** The report's fields for a file that has never had a service. */
-const NO_SERVICE = {
+const EMPTY_REPORT = {
   unit: null,
   addresses: [],
   prefer: [],

@@ -45,7 +45,8 @@ export const commands = [
       const { io } = args;
       const settings = args.running
         ? await runningSettings(args, io)
-        : nextOptions(args, io, 'dev' in args && args.dev === true ? '' : SETTINGS_FILE).settings;
+        : optionsAtNextStart(args, io, 'dev' in args && args.dev === true ? '' : SETTINGS_FILE)
+            .settings;
       if (args.json) {
         io.out.write(jsonLine({ settings }));
         return EXIT.done;
@@ -75,7 +76,7 @@ export const handler = async (): Promise<number> => EXIT.usage;
  * Returns the options that the agent would have after its next restart. Unless the user names a
  * settings file, we read `defaultFile` if it exists.
  */
-function nextOptions(args: SettingArgs, io: Io, defaultFile: string) {
+function optionsAtNextStart(args: SettingArgs, io: Io, defaultFile: string) {
   const QUORATE_CONFIG = io.env.QUORATE_CONFIG || (existsSync(defaultFile) ? defaultFile : '');
   return readAgentOptions(args, { ...io.env, QUORATE_CONFIG }, SETTINGS_WITH_HOOKS);
 }
@@ -87,7 +88,7 @@ export async function checkSettings(
   defaultFile = SETTINGS_FILE,
   serviceFiles = serviceNames().map(serviceFilePath),
 ): Promise<number> {
-  const { configFile } = nextOptions(args, io, defaultFile);
+  const { configFile } = optionsAtNextStart(args, io, defaultFile);
   // When we check this host's own settings, we check its service files too. A broken one is easy to
   // miss, because the service keeps running on its last good definition until the next restart.
   if (configFile === defaultFile) {

@@ -17,7 +17,7 @@ import { parseSeed } from '../settings/addresses.ts';
 import { ROLES, SETTINGS_FILE } from '../settings/agent-options.ts';
 import { parseEndpoint } from '../settings/endpoint.ts';
 import { SETTINGS } from '../settings/table.ts';
-import { installThis, requireSystemd } from './install.ts';
+import { installIfNeeded, requireRootAndSystemd } from './install.ts';
 import { configureHost } from './up/configure-host.ts';
 import { LEAVE_FIRST_HINT, readExistingState, refuseOtherCluster } from './up/existing-state.ts';
 import { JoinProgress } from './up/join-progress.ts';
@@ -48,7 +48,7 @@ export const builder = (yargs: Argv) =>
 export async function handler(args: Args<typeof builder>): Promise<number> {
   const { io } = args;
   const seed = args.host === undefined ? null : seedOf(args.host);
-  requireSystemd(io, 'up');
+  requireRootAndSystemd(io, 'up');
 
   // Naming one of our own addresses means "be the first host, and use this address".
   const peer = seed !== null && isOwnAddress(seed) ? null : seed;
@@ -69,7 +69,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
     () => 'starting the agent',
     START_TIMEOUT_MS,
     async () => {
-      installThis(io);
+      installIfNeeded(io);
       await configureHost({ existing, key, seed, role: args.role ?? null });
     },
   );
@@ -83,9 +83,9 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
 
 /** Validates the command's `host` argument, and returns it as a seed without the default port. */
 function seedOf(text: string): string {
-  const read = parseSeed(text);
-  if (read.kind === 'invalid') throw new Failure(EXIT.usage, `up: ${read.reason}`, read.hint);
-  return shortSeed(read.value);
+  const parsed = parseSeed(text);
+  if (parsed.kind === 'invalid') throw new Failure(EXIT.usage, `up: ${parsed.reason}`, parsed.hint);
+  return shortSeed(parsed.value);
 }
 
 /** Returns the first seed in the settings file that is another host's address, or else null. */

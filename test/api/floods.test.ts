@@ -8,7 +8,7 @@ import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { ReadQueue, UrgentQueue } from '../../src/api/fair-queue.ts';
 import { Notifier } from '../../src/base/notifier.ts';
 import type { CommandResult } from '../../src/quorum/index.ts';
-import { CLOSE, hasHeaders, raw, serve } from '../support/fakes/api-server.ts';
+import { CLOSE_HEADER, hasHeaders, openRawConnection, serve } from '../support/fakes/api-server.ts';
 import { fakeAgent } from '../support/fakes/fake-agent.ts';
 import { heldLease, leasedView, memberView } from '../support/fakes/fake-view.ts';
 import { until } from '../support/until.ts';
@@ -26,7 +26,7 @@ describe('pipelined requests', () => {
     const targets = Array.from({ length: 500 }, (_, i) => `/nowhere-${i}`);
     const requests = targets.map((target) => `GET ${target} HTTP/1.1\r\n\r\n`);
 
-    const connection = raw(path, requests.join(''));
+    const connection = openRawConnection(path, requests.join(''));
     connection.socket.end();
 
     expect((await connection.closed()).match(/\/nowhere-\d+/g)).toEqual(targets);
@@ -37,7 +37,10 @@ describe('pipelined requests', () => {
     const answer = () =>
       new Promise<CommandResult>((resolve) => finishers.push(() => resolve({ kind: 'done' })));
     const { path, agent } = await serve(fakeAgent({ answer }));
-    raw(path, 'POST /v1/forget HTTP/1.1\r\nContent-Length: 13\r\n\r\n{"name":"n2"}'.repeat(3));
+    openRawConnection(
+      path,
+      'POST /v1/forget HTTP/1.1\r\nContent-Length: 13\r\n\r\n{"name":"n2"}'.repeat(3),
+    );
 
     for (const count of [1, 2, 3]) {
       await until(() => agent.commands.length >= count);
@@ -57,7 +60,7 @@ describe('pipelined requests', () => {
     onTestFinished(() => setTimeout.mockRestore());
     const { path } = await serve(fakeAgent(), { access: 'locks' });
 
-    await raw(path, WATCH + request.repeat(10_000)).until(hasHeaders);
+    await openRawConnection(path, WATCH + request.repeat(10_000)).until(hasHeaders);
     await passTurns(100);
 
     const sockets = setTimeout.mock.contexts as Socket[];
@@ -72,7 +75,7 @@ describe('pipelined requests', () => {
 
   test("behind a stream don't keep it open after their client has left", async () => {
     const { path, server } = await serve(fakeAgent(), { limits: { stallMs: 100 } });
-    const connection = raw(path, WATCH + GET.repeat(10_000));
+    const connection = openRawConnection(path, WATCH + GET.repeat(10_000));
     await connection.until(hasHeaders);
 
     connection.socket.destroy();
@@ -112,7 +115,7 @@ test('a request keeps only the headers that the server uses', async () => {
 
 test('a stray line after a request does not hide that the client has left', async () => {
   const { path, server } = await serve(fakeAgent(), { limits: { stallMs: 600_000 } });
-  const connection = raw(path, `${WATCH}\r\n`);
+  const connection = openRawConnection(path, `${WATCH}\r\n`);
   await connection.until(hasHeaders);
 
   connection.socket.destroy();
@@ -130,7 +133,7 @@ describe('a body arrives intact', () => {
     ['after 100 Continue', `Expect: 100-continue\r\nContent-Length: ${body.length}\r\n`, body],
   ])('%s', async (_, headers, bytes) => {
     const { open, agent } = await serve(fakeAgent(), { limits: { requestMs: 60_000 } });
-    await open('POST /v1/forget', headers + CLOSE, bytes).closed();
+    await open('POST /v1/forget', headers + CLOSE_HEADER, bytes).closed();
     expect(agent.commands).toEqual([{ kind: 'forget', name: 'n2' }]);
   });
 });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { PLAIN, quorateJson, routes, runWithAnswer } from '../support/fakes/cli.ts';
+import { PLAIN_TERMINAL, quorateStatusJson, routes, runWithAnswer } from '../support/fakes/cli.ts';
 
 const free = { slots: 1, holders: [], lastPeriodAt: null, stopped: null, waiting: [] };
 const holder = {
@@ -16,8 +16,8 @@ test('lists each lock with its holder and its waiters', async () => {
     { ...free, name: 'billing', holders: [holder], waiting: ['n1', 'n3'] },
     { ...free, name: 'mail', stopped: { by: 'anna on n1' } },
   ];
-  const answer = routes({ '/v1/locks': { locks }, '/v1/status': quorateJson() });
-  expect((await runWithAnswer('locks', answer, PLAIN)).out).toBe(
+  const answer = routes({ '/v1/locks': { locks }, '/v1/status': quorateStatusJson() });
+  expect((await runWithAnswer('locks', answer, PLAIN_TERMINAL)).out).toBe(
     [
       'LOCK     STATE    HOLDER  TOKEN  HELD FOR  WAITING',
       'billing  held     n2      7      1m        n1,n3',
@@ -29,7 +29,7 @@ test('lists each lock with its holder and its waiters', async () => {
 
 test('a host without a vote asks the leader who is waiting', async () => {
   const billing = { ...free, name: 'billing', holders: [holder] };
-  const status = quorateJson({ leader: { name: 'n2', token: 3, isSelf: false } });
+  const status = quorateStatusJson({ leader: { name: 'n2', token: 3, isSelf: false } });
   const answer = routes({
     '/at/n2/v1/locks': { locks: [{ ...billing, waiting: ['n4'] }] },
     '/v1/locks': { locks: [{ ...billing, waiting: null }] },

@@ -22,7 +22,7 @@ test('the table of capacities agrees with the source', () => {
     'Services per host': [SERVICE_LIMITS.count],
     'Services that stay listed while their hosts are down': [NAMESPACES.service.countMax],
     'Characters of settings in a fetched service': [
-      constant('services/manage/fetch.ts', 'SHOWN_LENGTH_MAX'),
+      constant('services/manage/fetch.ts', 'DEFINITION_LENGTH_MAX'),
     ],
     'Locks held in a cluster, before requests wait': [LIMITS.heldLocksMax, LIMITS.heldLocksMax / 2],
     // A program may only take as many as it leaves free.

@@ -2,7 +2,7 @@
 
 import { wrapText } from '../../src/cli/layout.ts';
 import { COMMANDS } from '../../src/program/commands.ts';
-import { parsed } from '../support/fakes/cli.ts';
+import { parseCommandLine } from '../support/fakes/cli.ts';
 
 const INTRODUCTION = `# Commands and their options
 
@@ -36,7 +36,7 @@ function paragraphsAbout(command: string, agentRows: readonly string[]): string[
 
 function helpOf(command: string): string {
   // Without a word after it, yargs takes the command `help` for a request to list all commands.
-  return parsed([...command.split(' '), 'word', '--help']).output;
+  return parseCommandLine([...command.split(' '), 'word', '--help']).output;
 }
 
 function rowsOf(help: string): string[] {

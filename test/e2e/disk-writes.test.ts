@@ -19,7 +19,7 @@ let member: AgentProcess;
 
 beforeAll(async () => {
   fleet = new Fleet({ profile: 'wan', hasStateInMemory: true });
-  const config = fleet.path('quorate.toml');
+  const config = fleet.newPath('quorate.toml');
   writeFileSync(config, '[[hook]]\nevent = "alert"\ncommand = "true"\n', { mode: 0o600 });
   const voters = await fleet.cluster(2);
   [holder] = voters;
@@ -31,7 +31,7 @@ beforeAll(async () => {
     });
   witness = traced('witness');
   member = traced('member');
-  await fleet.settled([...voters, witness, member]);
+  await fleet.waitUntilSettled([...voters, witness, member]);
 }, TEST.timeout);
 
 afterAll(() => fleet.close());

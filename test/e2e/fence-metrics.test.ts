@@ -20,14 +20,14 @@ test('a stall leaves a trace on both sides, and the fence survives a restart', a
   const lab = newLab();
   const [peer, stalled] = await lab.cluster(2);
   const stalledAtS = Date.now() / 1000;
-  stalled.send('SIGSTOP');
+  stalled.sendSignal('SIGSTOP');
   await lab.waitFor(
     'n1 counts the failure',
     async () => (await read(peer, 'quorate_events_total{type="member-failed"}')) > 0,
   );
   expect(await read(peer, 'quorate_missed_probes_total')).toBeGreaterThan(0);
 
-  stalled.send('SIGCONT');
+  stalled.sendSignal('SIGCONT');
   await lab.waitFor(
     'n2 reports its fence',
     async () => (await read(stalled, LAST_FENCE)) > stalledAtS,

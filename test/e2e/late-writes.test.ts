@@ -54,8 +54,8 @@ describeMachines(
       // The service can only return to m1 if the leader hears it, and the database host won't.
       await m2.waitFor('quorate status -q --leader || ! quorate move leader m2');
 
-      const reconnectDatabase = await machines.net.loseOneWay([1], [3]);
-      const reconnectCluster = await machines.net.loseOneWay([1], [2]);
+      const reconnectDatabase = await machines.net.dropOneWay([1], [3]);
+      const reconnectCluster = await machines.net.dropOneWay([1], [2]);
       await untilWriting(m2);
       await reconnectCluster();
       await m2.waitFor('quorate move writer m1');

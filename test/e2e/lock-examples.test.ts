@@ -52,11 +52,11 @@ test('no example has two workers when the holder is cut off', {
 async function overlapsAfter(fault: (holder: AgentProcess) => Promise<unknown>): Promise<string[]> {
   const lab = newLab({ hasStateInMemory: true });
   const n1 = await lab.start();
-  await lab.settled([n1]);
+  await lab.waitUntilSettled([n1]);
   const n2 = lab.launch({ name: 'n2', flags: ['--join', n1.bind] });
   // A witness can't lead, so `run --leader` has to move to n2 like everything else.
   const n3 = lab.launch({ name: 'n3', flags: ['--join', n1.bind, '--role', 'witness'] });
-  await lab.settled([n1, n2, n3]);
+  await lab.waitUntilSettled([n1, n2, n3]);
   const project = new Project();
   const untilAllWorkOn = ({ name }: AgentProcess) =>
     lab.waitFor(

@@ -5,7 +5,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { newLab } from '../support/agents/lab.ts';
 import { LightPeers } from '../support/agents/light-peers.ts';
-import { hasHeaders, raw } from '../support/fakes/api-server.ts';
+import { hasHeaders, openRawConnection } from '../support/fakes/api-server.ts';
 
 const PEER_COUNT = 1000;
 const TARGETS = [
@@ -47,11 +47,11 @@ test('a voter keeps its lease while a crowd reads and follows its list', async (
 
   // We connect first, so that the readers can all ask at the same moment.
   const readers = Array.from({ length: 80 }, () =>
-    raw(voter.socketPath, 'HEAD /v1/leader HTTP/1.1\r\n\r\n'),
+    openRawConnection(voter.socketPath, 'HEAD /v1/leader HTTP/1.1\r\n\r\n'),
   );
   await Promise.all(readers.map((reader) => reader.until(hasHeaders)));
   const followers = Array.from({ length: 20 }, () =>
-    raw(voter.socketPath, 'GET /v1/members?watch=true HTTP/1.1\r\n\r\n'),
+    openRawConnection(voter.socketPath, 'GET /v1/members?watch=true HTTP/1.1\r\n\r\n'),
   );
 
   // HEAD makes the agent build each answer, but spares us from reading it.

@@ -43,7 +43,15 @@ test('a voter keeps its lease and its clients when a thousand hosts go and come 
   const peers = await startWebServers(voters);
   const reported: ReportedEvent[] = [];
   await watchEvents(voter, reported);
-  const watch = voter.begin('members', '--watch', '--json', '--tag', 'web', '--state', 'alive');
+  const watch = voter.startCommand(
+    'members',
+    '--watch',
+    '--json',
+    '--tag',
+    'web',
+    '--state',
+    'alive',
+  );
   const untilWatchLists = (count: number): Promise<void> =>
     lab.waitFor(`the client of watch lists ${count} hosts`, () => {
       const line = watch.stdout.split('\n').at(-2);
@@ -78,9 +86,9 @@ test('a balancer keeps its file while it is cut off from a thousand hosts, and a
   const peers = await startWebServers([voter, ...balancers]);
   // The reload command sees every version of the file, however short-lived.
   const reloadLogs = balancers.map((balancer) => {
-    const [path, log] = [lab.path('servers'), lab.path('reloads')];
+    const [path, log] = [lab.newPath('servers'), lab.newPath('reloads')];
     const reload = ['sh', '-c', `wc -l < ${path} >> ${log}`];
-    balancer.begin(
+    balancer.startCommand(
       'members',
       '--tag',
       'web',
@@ -97,7 +105,7 @@ test('a balancer keeps its file while it is cut off from a thousand hosts, and a
   const lineCounts = (): string[] => reloadLogs.map((log) => readFileSync(log, 'utf8').trim());
   await lab.waitFor('both files are written', () => !lineCounts().includes(''));
 
-  voter.send('SIGSTOP');
+  voter.sendSignal('SIGSTOP');
   peers.ignore(balancers.map(({ bind }) => bind));
   for (const balancer of balancers) {
     await balancer.until(
@@ -105,7 +113,7 @@ test('a balancer keeps its file while it is cut off from a thousand hosts, and a
       ({ isCutOff, memberCounts }) => isCutOff && memberCounts.suspect >= PEER_COUNT,
     );
   }
-  voter.send('SIGCONT');
+  voter.sendSignal('SIGCONT');
   peers.ignore([]);
   for (const balancer of balancers) {
     await lab.waitFor(`${balancer.name} trusts its list again`, async () => {

@@ -5,7 +5,7 @@
 
 import { expect, test, vi } from 'vitest';
 import { newLab } from '../support/agents/lab.ts';
-import { program } from '../support/agents/library-program.ts';
+import { startLibraryProgram } from '../support/agents/library-program.ts';
 import { serviceJson } from '../support/data/services.ts';
 import { run } from '../support/fakes/cli.ts';
 import { openPage, waitForText } from '../support/programs/browser.ts';
@@ -21,7 +21,7 @@ async function setUp() {
   const env = { QUORATE_SOCKET: newer.socketPath, FORCE_COLOR: '1' };
   const quorate = (line: string, isTerminal = true) => run(line, { env, isTerminal });
   const begin = (command: string, ...words: string[]) =>
-    lab.begin([command, '--socket', newer.socketPath, ...words]);
+    lab.startCommand([command, '--socket', newer.socketPath, ...words]);
   return { lab, agent, newer, quorate, begin };
 }
 
@@ -64,7 +64,9 @@ test('`run` skips new lines, but stops its command at a renewal that it cannot r
   await lab.waitFor('the command starts', () => holder.stdout !== '', 20_000);
 
   newer.changed = WORDS;
-  const second = await lab.endOf(begin('run', '--lock', 'a', '--if-free', '--', 'echo', 'twice'));
+  const second = await lab.waitForExit(
+    begin('run', '--lock', 'a', '--if-free', '--', 'echo', 'twice'),
+  );
   expect(second.stdout).toBe('');
   const signalCommand = () => process.kill(Number.parseInt(holder.stdout, 10), 0);
   expect(signalCommand).not.toThrow();
@@ -77,7 +79,7 @@ test('`run` skips new lines, but stops its command at a renewal that it cannot r
 test('the library holds a lock, and passes on new events and states', async () => {
   const { newer } = await setUp();
   newer.changed = /\d\.state$/;
-  const user = await program(
+  const user = await startLibraryProgram(
     newer.socketPath,
     `(async () => {
       for await (const { members, isQuorate } of cluster.watch())

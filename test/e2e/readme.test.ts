@@ -32,7 +32,7 @@ test('three real hosts share a key, form a cluster, and list each other over HTT
 
   // Each host has its own name, state directory and /run.
   const agents = [1, 2, 3].map((host) =>
-    lab.begin(agent.slice(1), [
+    lab.startCommand(agent.slice(1), [
       ...net.onHost(host),
       ...['unshare', '--mount', 'sh', '-c', 'mount -t tmpfs run /run && exec "$@"', 'sh'],
       ...inDirectory,
@@ -109,7 +109,7 @@ async function readmeAgents() {
   ];
   const start = (name: Name) => {
     const [, words] = new RegExp(`^quorate (agent .*--name ${name} .*) >`, 'm').exec(script)!;
-    return lab.begin(words!.split(' '), envOf(name));
+    return lab.startCommand(words!.split(' '), envOf(name));
   };
   const run = (name: Name, ...words: string[]) => lab.run(words, envOf(name));
   const status = async (name: Name): Promise<Partial<StatusJson>> =>
@@ -134,7 +134,7 @@ test('each agent returns to the cluster when it is stopped and its command is re
   const { agents, start, status, untilVoting } = await readmeAgents();
   const { clusterId } = await status('a');
   for (const name of NAMES) {
-    await agents[name].signal('SIGTERM');
+    await agents[name].signalAndWait('SIGTERM');
     start(name);
     await untilVoting(name, 3);
     expect(await status(name)).toMatchObject({ clusterId });
@@ -143,7 +143,7 @@ test('each agent returns to the cluster when it is stopped and its command is re
 
 test('c continues alone after `voters recover`', { tags: 'slow' }, async () => {
   const { lab, agents, run, untilVoting } = await readmeAgents();
-  await Promise.all([agents.a.signal('SIGKILL'), agents.b.signal('SIGKILL')]);
+  await Promise.all([agents.a.signalAndWait('SIGKILL'), agents.b.signalAndWait('SIGKILL')]);
   await lab.waitFor(
     'c accepts that a and b are lost',
     async () => (await run('c', 'voters', 'recover', 'a', 'b', '--yes')).code === 0,
@@ -158,6 +158,6 @@ test('the agents remove their state when they are stopped', { tags: 'slow' }, as
   const stateDirs = () =>
     readdirSync(lab.directory).filter((name) => name.startsWith('quorate-dev-'));
   expect(stateDirs()).toHaveLength(3);
-  await Promise.all(NAMES.map((name) => agents[name].signal('SIGTERM')));
+  await Promise.all(NAMES.map((name) => agents[name].signalAndWait('SIGTERM')));
   expect(stateDirs()).toEqual([]);
 });

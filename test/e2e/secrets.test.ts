@@ -7,14 +7,14 @@ import { expect, test } from 'vitest';
 import { connect } from '../../src/client/http-client.ts';
 import { readOnlyPath } from '../../src/client/sockets.ts';
 import { ALL_SETTINGS } from '../../src/program/agent/settings.ts';
-import { optionsOf } from '../../src/settings/table.ts';
+import { optionSpecsOf } from '../../src/settings/table.ts';
 import { newLab } from '../support/agents/lab.ts';
 
 const MARKER = 's3cret';
 const URL = `postgres://app:${MARKER}@localhost/db`;
 
 const MISTAKES = [
-  ...optionsOf(ALL_SETTINGS).flatMap(({ name }) => [
+  ...optionSpecsOf(ALL_SETTINGS).flatMap(({ name }) => [
     `${name} = "${URL} '"`,
     `${name} = [["${URL}"]]`,
   ]),
@@ -39,7 +39,7 @@ command = "https://chat.example/${MARKER}"
 
 test('no setting can put its text into a problem, an event or a metric', async () => {
   const lab = newLab();
-  const path = lab.path('quorate.toml');
+  const path = lab.newPath('quorate.toml');
   writeFileSync(path, '', { mode: 0o600 });
   const agent = await lab.start({ flags: ['--dev', '--config', path] });
   await agent.untilState('quorate');
@@ -49,7 +49,7 @@ test('no setting can put its text into a problem, an event or a metric', async (
   const reloadWith = async (text: string): Promise<void> => {
     const before = reloadCount();
     writeFileSync(path, text);
-    agent.send('SIGHUP');
+    agent.sendSignal('SIGHUP');
     await lab.waitFor('the agent has reloaded', () => reloadCount() > before);
   };
   const expectNoMarker = async (text: string): Promise<void> => {

@@ -22,19 +22,21 @@ test("with serf's habits, three failed commands lead to a cluster", async () => 
 
   await fail('keygen');
   expect(messages).toContain('quorate key new FILE');
-  const key = lab.path('key');
+  const key = lab.newPath('key');
   await lab.run(['key', 'new', key]);
 
   const hosts = ['a', 'b', 'c'].map((name) => ({
     name,
-    bind: `${lab.address()}:17946`,
-    socket: lab.path(`${name}.sock`),
+    bind: `${lab.newAddress()}:17946`,
+    socket: lab.newPath(`${name}.sock`),
   }));
   const seeds = hosts.map(({ bind }) => bind).join();
   await fail('agent -node=a -bind=127.0.0.1 -rpc-addr=127.0.0.1:7373 -encrypt=KEY -tag role=web');
   for (const { name, bind, socket } of hosts) {
     const corrected = `--name=${name} --bind=${bind} --socket=${socket} --key-file=${key} --tag role=web`;
-    lab.begin(learned(`agent ${corrected} --join=${seeds} --state-dir=${lab.newStateDir(name)}`));
+    lab.startCommand(
+      learned(`agent ${corrected} --join=${seeds} --state-dir=${lab.newStateDir(name)}`),
+    );
   }
 
   await fail('members -rpc-addr=127.0.0.1:7373 -format=json');

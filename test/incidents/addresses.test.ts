@@ -97,10 +97,10 @@ incident(
     const { hosts, h1, h3 } = await newSite(3);
     await startCluster(hosts);
 
-    h3.agent.send('SIGSTOP');
+    h3.agent.sendSignal('SIGSTOP');
     await until(() => h1.countLogged('member-failed', 'h3') > 0);
     await h3.moveTo('10.77.0.33');
-    h3.agent.send('SIGCONT');
+    h3.agent.sendSignal('SIGCONT');
     await untilHealthy(hosts);
   },
 );

@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, renameSync, symlinkSync, writeFileSync } from 
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { onTestFinished } from 'vitest';
-import { type AgentProcess, Running } from '../support/agents/fleet.ts';
+import { type AgentProcess, QuorateProcess } from '../support/agents/fleet.ts';
 import { newLab } from '../support/agents/lab.ts';
 import { root } from '../support/root.ts';
 import { temporaryDir } from '../support/temporary.ts';
@@ -46,11 +46,11 @@ export class Application {
   }
 
   /** `code` can use `cluster` and `sleep`. `setup` runs before quorate is imported. */
-  startProgram(code: string, setup = ''): Running {
+  startProgram(code: string, setup = ''): QuorateProcess {
     const build = this.write(`program-${this.#programCount++}.mjs`, setup + PREAMBLE + code);
-    const program = new Running([], { build, env: this.#env });
+    const program = new QuorateProcess([], { build, env: this.#env });
     onTestFinished(async () => {
-      await program.signal('SIGKILL');
+      await program.signalAndWait('SIGKILL');
     });
     return program;
   }
@@ -74,7 +74,7 @@ export class Application {
   }
 }
 
-export function untilPrinted(program: Running, text: string): Promise<void> {
+export function untilPrinted(program: QuorateProcess, text: string): Promise<void> {
   return until(
     () => program.stdout.includes(text),
     () => `the program prints "${text}". It has printed:\n${program.stdout}${program.stderr}`,

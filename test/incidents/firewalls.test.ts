@@ -164,9 +164,9 @@ async function dropLargerThan(host: Host, bytes: number): Promise<void> {
 async function takeLocks({ agent }: Host): Promise<void> {
   let count = 0;
   for (let i = 0; i < 64; i++) {
-    const { since, leave } = requestLock(agent, `shard.${i}`);
-    onTestFinished(leave);
-    since.then(
+    const { granted, disconnect } = requestLock(agent, `shard.${i}`);
+    onTestFinished(disconnect);
+    granted.then(
       () => count++,
       () => {},
     );

@@ -80,7 +80,7 @@ incident(
     await until(async () => (await h1.run('ss -lun')).includes(':7946'));
 
     h1.launch();
-    await untilSaid(() => h1.lastWords());
+    await untilSaid(() => h1.outputAtExit());
   },
 );
 

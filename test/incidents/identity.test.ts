@@ -4,7 +4,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
-import { establish } from '../support/agents/establish.ts';
+import { establishCluster } from '../support/agents/establish.ts';
 import {
   expectUndisturbed,
   type Host,
@@ -87,7 +87,7 @@ incident(
     await expectUndisturbed(seeds, async () => {
       await h4.run(`cp -a '${h3.stateDir}' '${h4.stateDir}'`);
       h4.launch();
-      await untilSaid(() => h4.lastWords());
+      await untilSaid(() => h4.outputAtExit());
     });
     await untilHealthy(seeds);
   },
@@ -107,7 +107,7 @@ incident(
     await expectUndisturbed(seeds, async () => {
       h4.name = 'h3';
       h4.launch();
-      await untilSaid(() => h4.lastWords());
+      await untilSaid(() => h4.outputAtExit());
     });
     await untilHealthy(seeds);
   },
@@ -163,7 +163,7 @@ incident(
     const [older, newer] = await startTwoClusters(hosts, {});
     for (const { voters, member } of [older, newer]) {
       await member.agent.stop();
-      establish(`${member.agent.stateDir}/state.json`);
+      establishCluster(`${member.agent.stateDir}/state.json`);
       await member.start();
       await untilHealthy([...voters, member]);
     }

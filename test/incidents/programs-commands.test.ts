@@ -21,10 +21,10 @@ incident(
       console.log('ready');`,
     );
     const npmStart = ['npm', '--no-update-notifier', '--prefix', app.directory, 'start'];
-    const run = agent.begin('run', '--lock', 'web', '--grace', '30s', '--', ...npmStart);
+    const run = agent.startCommand('run', '--lock', 'web', '--grace', '30s', '--', ...npmStart);
     await untilPrinted(run, 'ready');
 
-    expect((await run.signal('SIGTERM')).stdout).toContain('drained');
+    expect((await run.signalAndWait('SIGTERM')).stdout).toContain('drained');
   },
 );
 
@@ -65,10 +65,10 @@ incident(
       }`,
     );
 
-    const run = agent.begin('run', '--lock', 'web', '--', process.execPath, server);
+    const run = agent.startCommand('run', '--lock', 'web', '--', process.execPath, server);
     await untilPrinted(run, 'ready');
 
-    run.send('SIGHUP');
+    run.sendSignal('SIGHUP');
     await untilPrinted(run, 'worker');
     expect(run.stdout).toBe('ready\nworker reloaded\n');
   },

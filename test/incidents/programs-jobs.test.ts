@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect } from 'vitest';
-import type { Running } from '../support/agents/fleet.ts';
+import type { QuorateProcess } from '../support/agents/fleet.ts';
 import { Application, untilPrinted } from './application.ts';
 import { incident } from './incident.ts';
 
@@ -27,7 +27,7 @@ incident(
     const program = app.startProgram(`${SHORT_JOB} process.on('SIGTERM', () => cluster.close());`);
     await untilPrinted(program, 'started');
 
-    expect((await program.signal('SIGTERM')).stdout).toBe('started\njob finished\n');
+    expect((await program.signalAndWait('SIGTERM')).stdout).toBe('started\njob finished\n');
   },
 );
 
@@ -96,11 +96,11 @@ async function afterMarchRun(): Promise<Application> {
   const program = await deploy(app, '0 9 1 * *');
   app.setClock('2027-03-01T08:59:58Z');
   await untilPrinted(program, 'ran for 2027-03-01T09:00');
-  await program.signal('SIGTERM');
+  await program.signalAndWait('SIGTERM');
   return app;
 }
 
-async function deploy(app: Application, cron: string, options = {}): Promise<Running> {
+async function deploy(app: Application, cron: string, options = {}): Promise<QuorateProcess> {
   const program = app.startProgram(`
     const job = ({ tick }) => console.log('ran for', tick);
     cluster.schedule('invoices', '${cron}', job, ${JSON.stringify(options)});
@@ -110,7 +110,7 @@ async function deploy(app: Application, cron: string, options = {}): Promise<Run
   return program;
 }
 
-async function expectNoRun(program: Running): Promise<void> {
+async function expectNoRun(program: QuorateProcess): Promise<void> {
   await sleep(CATCH_UP_MS);
-  expect(await program.signal('SIGTERM')).toMatchObject({ stdout: 'ready\n', stderr: '' });
+  expect(await program.signalAndWait('SIGTERM')).toMatchObject({ stdout: 'ready\n', stderr: '' });
 }

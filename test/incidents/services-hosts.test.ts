@@ -64,7 +64,7 @@ describeMachines("a service's hosts", () => {
     },
     async () => {
       const [holder, waiting, down] = await web.untilReady();
-      onTestFinished(await down.cut());
+      onTestFinished(await down.isolate());
       const update = `cd /usr/lib/*-linux-gnu; cp -p libc.so.6 new; mv new libc.so.6
         needrestart -l -r a 2>&1`;
       let outputs: string[] = [];

@@ -12,7 +12,7 @@ import { lockTerms } from '../../src/library/locks/agent-lock-source.ts';
 import { Timetable } from '../../src/library/scheduled-jobs/timetable.ts';
 import { asMonotonic, type ClusterEntry } from '../../src/quorum/index.ts';
 import { runOptionsOf } from '../../src/run/run-command.ts';
-import { parsed, run } from '../support/fakes/cli.ts';
+import { parseCommandLine, run } from '../support/fakes/cli.ts';
 import { fakeView } from '../support/fakes/fake-view.ts';
 import { examplesOf, shellWords } from '../support/markdown.ts';
 import { reachableFrom } from '../support/reachable.ts';
@@ -119,7 +119,7 @@ function cronTimes([minute, hour, day, month, weekday]: readonly string[]): numb
 
 function cronStarts(lines: readonly string[]): Start[] {
   const starts = lines.map(shellWords).flatMap((words) => {
-    const { args } = parsed(words.slice(words.indexOf('run')));
+    const { args } = parseCommandLine(words.slice(words.indexOf('run')));
     return cronTimes(words).map((atMs) => {
       vi.setSystemTime(atMs);
       return { atMs, request: runOptionsOf(args as never).lock! };

@@ -8,8 +8,8 @@ import { afterEach, expect, test, vi } from 'vitest';
 import { lastRuns } from '../../src/jobs/last-run.ts';
 import { Timetable } from '../../src/library/scheduled-jobs/timetable.ts';
 import { startedAgent } from '../support/agents/in-process.ts';
-import { PLAIN, run } from '../support/fakes/cli.ts';
-import { ran } from '../support/programs/third-party.ts';
+import { PLAIN_TERMINAL, run } from '../support/fakes/cli.ts';
+import { runThirdParty } from '../support/programs/third-party.ts';
 import { root } from '../support/root.ts';
 import { temporaryDir } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
@@ -27,7 +27,10 @@ function setClockAhead(hours: number): void {
 
 async function setup() {
   const agent = await startedAgent();
-  const context = { ...PLAIN, env: { ...PLAIN.env, QUORATE_SOCKET: agent.socketPath } };
+  const context = {
+    ...PLAIN_TERMINAL,
+    env: { ...PLAIN_TERMINAL.env, QUORATE_SOCKET: agent.socketPath },
+  };
   const quorate = async (line: string) => (await run(line, context)).out.replace(/\s+/g, ' ');
   const backup = async (options = DAILY, program = '/bin/true') => {
     await quorate(`run --lock backup ${options} -- ${program}`);
@@ -164,7 +167,7 @@ test('the shipped Prometheus rules fire for an overdue job', { tags: 'promtool' 
   const rules = join(root, 'src/agent/host/usr/share/quorate/prometheus-alerts.yml');
   const path = join(temporaryDir(), 'test.yml');
   writeFileSync(path, JSON.stringify({ rule_files: [rules], tests: [scraped] }));
-  expect(ran('promtool', ['test', 'rules', path])).toMatchObject({ status: 0 });
+  expect(runThirdParty('promtool', ['test', 'rules', path])).toMatchObject({ status: 0 });
 });
 
 test("dismissing a failure as its hint says keeps the job's period and deadline", async () => {

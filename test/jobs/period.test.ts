@@ -1,7 +1,7 @@
 // The periods of `quorate run --every`, for jobs that cron starts at local times on several hosts.
 
 import { afterEach, expect, test, vi } from 'vitest';
-import { beginningOf, deadlineAfter, hasBegun, periodAt } from '../../src/jobs/period.ts';
+import { deadlineAfter, hasAlreadyRun, periodAt, unixStartOf } from '../../src/jobs/period.ts';
 
 afterEach(() => {
   vi.unstubAllEnvs();
@@ -24,7 +24,9 @@ function runsOf(every: number, times: readonly Date[]): Date[] {
     const { startS } = periodAt(at, every);
     // Any further off, and this host's clock would appear to be wrong.
     expect(Math.abs(startS - Math.floor(at / every) * every)).toBeLessThanOrEqual(every);
-    if (hasBegun({ startS: lastS, lengthS: every }, { startS, lengthS: every }, at)) return false;
+    if (hasAlreadyRun({ startS: lastS, lengthS: every }, { startS, lengthS: every }, at)) {
+      return false;
+    }
     lastS = startS;
     return true;
   });
@@ -64,8 +66,8 @@ test.each(['Europe/Berlin', 'America/Santiago', 'America/Havana', 'Australia/Syd
       for (let hour = 0; hour < 24; hour++) {
         for (const lengthS of [7200, 86_400]) {
           const period = periodAt(Date.UTC(2026, 0, day, hour) / 1000, lengthS);
-          expect(periodAt(beginningOf(period), lengthS)).toEqual(period);
-          expect(periodAt(beginningOf(period) - 1, lengthS).startS).toBeLessThan(period.startS);
+          expect(periodAt(unixStartOf(period), lengthS)).toEqual(period);
+          expect(periodAt(unixStartOf(period) - 1, lengthS).startS).toBeLessThan(period.startS);
         }
       }
     }

@@ -35,7 +35,7 @@ test('a suspicion records the missed probes, and who else had doubts', () => {
   cluster.run(10_000);
   cluster.crash(cluster.host(2));
   cluster.run(10_000);
-  const suspicion = cluster.host(0).view(cluster.host(2))?.probe.suspicion?.evidence;
+  const suspicion = cluster.host(0).rowOf(cluster.host(2))?.probe.suspicion?.evidence;
   expect(suspicion).toMatchObject({ cause: 'missed-probes', doubtedBy: ['host-1'] });
   expect(suspicion?.missedProbes).toBeGreaterThanOrEqual(5);
 });

@@ -34,7 +34,7 @@ has those that the peer knows better. Both keep the highest.`);
   story.say(`C's cable is pulled. Each probe that it misses raises phi. After two misses, a host tells
 its peers of its doubt, and they probe too. Each suspects C when its own phi reaches 8.`);
   story.unplugged = c;
-  story.runUntil(() => a.isSuspicious(c));
+  story.runUntil(() => a.isSuspecting(c));
 
   story.say('A checks that it still reaches the others, in case the fault is its own.');
   story.runUntil(() => a.side === 'majority');
@@ -42,7 +42,7 @@ its peers of its doubt, and they probe too. Each suspects C when its own phi rea
   story.say(`The cable is back, and C answers B. Meanwhile A and B compare their lists, because only
 A suspects C. C has nothing to refute: B vouches for it with a new counter, which clears it.`);
   story.unplugged = null;
-  story.runUntil(() => !a.isSuspicious(c));
+  story.runUntil(() => !a.isSuspecting(c));
 
   await expect(`${story.lines.join('\n').trim()}\n`).toMatchFileSnapshot('worked-example.txt');
 });

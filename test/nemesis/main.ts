@@ -2,7 +2,7 @@
 
 import { randomInt } from 'node:crypto';
 import { join } from 'node:path';
-import { chosen, integerFlag, program } from '../support/flags.ts';
+import { choicesFlag, integerFlag, runProgram } from '../support/flags.ts';
 import { netlabObstacle } from '../support/netlab/index.ts';
 import { FAULTS } from './faults.ts';
 import { nemesis } from './nemesis.ts';
@@ -34,10 +34,10 @@ const options = {
   only: { type: 'string' },
   history: { type: 'string' },
 } as const;
-await program('nemesis', HELP, { options }, async ({ values }) => {
+await runProgram('nemesis', HELP, { options }, async ({ values }) => {
   const minutes = integerFlag('minutes', values.minutes ?? '5', 1, 10_000);
   const seed = integerFlag('seed', values.seed ?? String(randomInt(SEED_MAX)), 0, SEED_MAX);
-  const only = chosen('only', values.only, known);
+  const only = choicesFlag('only', values.only, known);
   const obstacle = netlabObstacle();
   if (obstacle !== null) {
     process.stderr.write(`nemesis: cannot run here: ${obstacle}\n`);

@@ -6,7 +6,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
 import { WorkerWatch } from '../support/agents/worker-watch.ts';
-import { ended, startProgram } from '../support/programs/child.ts';
+import { startProgram, waitForExit } from '../support/programs/child.ts';
 import { sharedNowMs } from '../support/programs/one-clock.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
@@ -19,7 +19,7 @@ async function watchedWorker(): Promise<{ watch: WorkerWatch; worker: ChildProce
   onTestFinished(() => watch.close());
   const [program, ...args] = watch.command('n1', false);
   const worker = startProgram(program!, args);
-  await expect.poll(() => watch.living('n1'), PATIENCE).toBeDefined();
+  await expect.poll(() => watch.findRunning('n1'), PATIENCE).toBeDefined();
   return { watch, worker };
 }
 
@@ -32,7 +32,7 @@ test('a worker that dies while the test is busy has its end recorded at once', {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, BLOCKED_MS);
   const unblockedAtMs = sharedNowMs();
 
-  await expect.poll(() => watch.living('n1'), PATIENCE).toBeUndefined();
+  await expect.poll(() => watch.findRunning('n1'), PATIENCE).toBeUndefined();
   const { endedAtMs } = watch.lifetimes[0]!;
   expect(endedAtMs).toBeGreaterThan(killedAtMs);
   expect(endedAtMs).toBeLessThan(unblockedAtMs);
@@ -41,5 +41,5 @@ test('a worker that dies while the test is busy has its end recorded at once', {
 test('workers exit when the watch is closed', { tags: 'perl' }, async () => {
   const { watch, worker } = await watchedWorker();
   await watch.close();
-  expect(await ended(worker)).toBe(0);
+  expect(await waitForExit(worker)).toBe(0);
 });

@@ -4,7 +4,7 @@ import { expect, test } from 'vitest';
 import { OperationalError } from '../../src/base/errors.ts';
 import { failureOf } from '../../src/cli/failure.ts';
 import { main } from '../../src/program/index.ts';
-import { keepingIo } from '../support/fakes/cli.ts';
+import { capturingIo } from '../support/fakes/cli.ts';
 
 test.each([
   ['usage', 64],
@@ -19,7 +19,7 @@ test.each([
 });
 
 test('a bug is reported with its source location', async () => {
-  const { io, written } = keepingIo();
+  const { io, written } = capturingIo();
   const write = (): never => {
     throw new Error('boom');
   };

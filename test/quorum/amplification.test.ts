@@ -4,7 +4,7 @@
 
 import * as fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { DATAGRAMS_A_SECOND } from '../../src/agent/driver.ts';
+import { DATAGRAMS_PER_SECOND_MAX } from '../../src/agent/driver.ts';
 import type { Address, Incarnation, Message } from '../../src/quorum/index.ts';
 import { atRest } from '../simulator/script/setups.ts';
 import { messagesByKind } from '../support/data/arbitraries.ts';
@@ -55,6 +55,8 @@ test.each(Object.entries(messagesByKind))(
       if (from === flooded.address) sent.set(to, (sent.get(to) ?? 0) + 1);
     }
     // The one-second flood straddles two of the rate limiter's windows.
-    for (const count of sent.values()) expect(count).toBeLessThanOrEqual(2 * DATAGRAMS_A_SECOND);
+    for (const count of sent.values()) {
+      expect(count).toBeLessThanOrEqual(2 * DATAGRAMS_PER_SECOND_MAX);
+    }
   },
 );

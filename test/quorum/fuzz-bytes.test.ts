@@ -75,7 +75,7 @@ describe('random bytes', () => {
     const target = all[0]!;
     const state = (): unknown[] => [
       target.events.length,
-      target.saved.length,
+      target.savedStates.length,
       target.node.revision,
       cluster.datagramCount,
       target.node.state,

@@ -26,7 +26,7 @@ import {
 } from '../../src/quorum/index.ts';
 import { CLUSTER, helloFrom } from '../simulator/script/raw-peer.ts';
 import { messagesByKind, someAddress, someInfo } from '../support/data/arbitraries.ts';
-import { envelopesOf, nearMessages } from '../support/data/near-messages.ts';
+import { envelopesOf, plausibleMessages } from '../support/data/near-messages.ts';
 
 const SELF = nodeId('01'.repeat(16));
 const NONCE = runNonce('ab'.repeat(16));
@@ -70,7 +70,7 @@ const CLUSTER_STATES = [[SELF], ids.slice(0, 3)].map((voters) =>
 const someEnvelope = envelopesOf(
   fc.oneof(
     { weight: 3, arbitrary: someMessage },
-    { weight: 4, arbitrary: nearMessages(ids, someIncarnation, CLUSTER_STATES[1]!) },
+    { weight: 4, arbitrary: plausibleMessages(ids, someIncarnation, CLUSTER_STATES[1]!) },
   ),
   someIncarnation,
   clusterHashOf(CLUSTER),

@@ -21,14 +21,14 @@ import type { FakeLease } from '../support/fakes/fake-view.ts';
 import { heldLease, leasedView } from '../support/fakes/fake-view.ts';
 import {
   bundleChild,
-  ended,
   outputOf,
   signalTree,
   startChild,
   startProgram,
+  waitForExit,
 } from '../support/programs/child.ts';
 import { childrenOf, isAlive, isSleeping } from '../support/programs/proc.ts';
-import { GUARD_SHELLS, pathWith } from '../support/programs/shells.ts';
+import { GUARD_SHELLS, pathWithShell } from '../support/programs/shells.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 import { until } from '../support/until.ts';
 
@@ -548,7 +548,7 @@ function startRunAs(
   chmodSync(path, 0o666);
   return startChild(cliPath, ['run', '--quorate', '--socket', path, '--', ...words], {
     stdio: ['ignore', 'ignore', 'pipe'],
-    env: { ...process.env, PATH: pathWith(shell) },
+    env: { ...process.env, PATH: pathWithShell(shell) },
     ...asUser(user),
   });
 }
@@ -560,7 +560,7 @@ test.each(CONTAINMENTS)(
     const { path } = await agentWith();
     const outputAfterExit = async (run: ChildProcess): Promise<string> => {
       const output = outputOf(run);
-      expect(await ended(run)).toBe(0);
+      expect(await waitForExit(run)).toBe(0);
       return output();
     };
     expect(await outputAfterExit(startRunAs(user, 'bash', path, 'true'))).toBe('');
@@ -660,7 +660,7 @@ describe.each(
       const killAtMs = performance.now() + round / 5;
       while (performance.now() < killAtMs) await next();
       supervisor.kill('SIGKILL');
-      await ended(supervisor);
+      await waitForExit(supervisor);
     }
 
     await until(() => processesWith(mark).length === 0, 'nothing is left of any');
@@ -724,7 +724,7 @@ test.each(GUARD_SHELLS)(
       `until [ -e ${mayEnd} ]; do sleep 0.02; done; exit 7`,
       `trap 'echo >>${mayEnd}.asked' TERM`,
     );
-    const env = { ...process.env, PATH: pathWith(shell) };
+    const env = { ...process.env, PATH: pathWithShell(shell) };
     const supervisor = startChild(
       cliPath,
       ['run', '--quorate', '--socket', path, '--', ...child.words],
@@ -739,7 +739,7 @@ test.each(GUARD_SHELLS)(
     expect(readFileSync(`${mayEnd}.asked`, 'utf8')).toBe('\n');
 
     writeFileSync(mayEnd, '');
-    expect(await ended(supervisor)).toBe(7);
+    expect(await waitForExit(supervisor)).toBe(7);
   },
 );
 
@@ -752,5 +752,5 @@ test('a waiting run exits immediately on TERM', async () => {
   );
   await until(() => agent.leases.count === 1, 'it has registered');
   supervisor.kill('SIGTERM');
-  expect(await ended(supervisor)).toBe(143);
+  expect(await waitForExit(supervisor)).toBe(143);
 });

@@ -24,7 +24,7 @@ function cutOff(seed: number, side: readonly number[], bridge: number) {
   };
   world.run(cutMs + 3500);
   // A heartbeat whose own timer is late counts as overdue, and also goes to one other member.
-  world.lateMs = () => 0;
+  world.drawTimerDelayMs = () => 0;
   world.run(cutMs + 5000);
 
   const asked = new Set<string>();
@@ -67,7 +67,8 @@ test('in a ring of zones, hosts that need a bridge still act as one', { tags: 's
   const { world, eventsOfType } = bareCluster(1, 3 * VOTERS, VOTERS);
   const areNeighbors = (a: number, b: number): boolean =>
     [0, 1, VOTERS - 1].includes(Math.abs(a - b) % VOTERS);
-  world.links.extraMs = (from, to) => (world.nowMs < 6000 || areNeighbors(from, to) ? 0 : null);
+  world.links.extraDelayMs = (from, to) =>
+    world.nowMs < 6000 || areNeighbors(from, to) ? 0 : null;
   world.run(26_000);
   expect(eventsOfType('fenced')).toEqual([]);
 });
@@ -76,8 +77,8 @@ test('in a ring of zones, hosts that need a bridge still act as one', { tags: 's
 test.for(range(1, 6))('a bridge survives packet loss (seed %i)', { tags: 'slow' }, (seed) => {
   const { sim, world, eventsOfType } = bareCluster(seed, 20, 3);
   world.run(7000);
-  sim.begin({ kind: 'partition', side: range(15, 20), otherSide: range(0, 3) });
-  sim.begin({ kind: 'loss', from: range(0, 20), to: range(0, 20), probability: 0.1 });
+  sim.beginFault({ kind: 'partition', side: range(15, 20), otherSide: range(0, 3) });
+  sim.beginFault({ kind: 'loss', from: range(0, 20), to: range(0, 20), probability: 0.1 });
   world.run(27_000);
   expect(eventsOfType('fenced')).toEqual([]);
 });
@@ -98,7 +99,7 @@ test.for(['cut', 'cutOneWay'] as const)('a bridge passes on a change of the vote
   const epoch = () => loner.state.clusterState!.epoch;
   const epochBefore = epoch();
   // Without TCP, no snapshot can come just in time.
-  cluster.hasStreams = false;
+  cluster.isTcpAllowed = false;
   cluster[cut](all.slice(0, 4), [loner]);
   cluster.pass(5000);
   all[0].command({ kind: 'leave' });

@@ -33,7 +33,7 @@ describe('clocks', () => {
     });
     all[2].pause();
     cluster.pass(3000);
-    all[2].host.clock.stoodStill(3000);
+    all[2].host.clock.loseTime(3000);
     all[2].resume();
     cluster.pass(1000);
 

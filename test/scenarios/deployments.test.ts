@@ -4,10 +4,10 @@
 // @module-tag slow
 
 import { describe, expect, test } from 'vitest';
-import { ownProblems } from '../../src/agent/problems/lease-problems.ts';
+import { nodeProblems } from '../../src/agent/problems/lease-problems.ts';
 import { formatAddress } from '../../src/quorum/index.ts';
 import { nameOf, range, Simulation } from '../simulator/scenes/index.ts';
-import type { Launch } from '../simulator/world/host.ts';
+import type { LaunchOptions } from '../simulator/world/host.ts';
 import { seedOf, World } from '../simulator/world/world.ts';
 
 interface Deployment {
@@ -15,7 +15,7 @@ interface Deployment {
   /** The `join` setting of each host. */
   readonly join: (index: number) => readonly string[];
   readonly maxVoters?: number;
-  readonly launch?: (index: number) => Partial<Launch>;
+  readonly launch?: (index: number) => Partial<LaunchOptions>;
   /** These hosts never start. */
   readonly down?: readonly number[];
   /** A firewall separates these hosts from the rest, until `HEAL_MS`. */
@@ -34,7 +34,7 @@ const previous = (index: number): string[] => named([Math.max(0, index - 1)]);
 const witnessAt = (witness: number) => (index: number) => ({ isWitness: index === witness });
 
 function publish(sim: Simulation, name: string, indices: readonly number[]): void {
-  sim.world.names.set(
+  sim.world.dns.set(
     name,
     indices.map((index) => sim.host(index).address),
   );
@@ -45,7 +45,7 @@ function hideBehindSecondAddress(sim: Simulation, indices: readonly number[]): v
   for (const { index, name, address } of indices.map((index) => sim.host(index))) {
     const second = formatAddress(`10.200.0.${index}`, 7946);
     sim.world.secondAddresses.set(second, address);
-    sim.world.names.set(seedOf(name), [second]);
+    sim.world.dns.set(seedOf(name), [second]);
   }
 }
 
@@ -83,7 +83,7 @@ function leftOut({ world }: Simulation): string[] {
 
 function statusOf(sim: Simulation, index: number): string {
   const { process, clock } = sim.host(index);
-  const problems = ownProblems(process!.node, clock.nowMs(), clock.bootMs());
+  const problems = nodeProblems(process!.node, clock.nowMs(), clock.bootMs());
   return problems.map(({ message }) => message).join('\n');
 }
 

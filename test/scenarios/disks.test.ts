@@ -1,7 +1,7 @@
 // Disks that are full, hang, or are as slow as SD cards (R5).
 
 import { expect, test } from 'vitest';
-import { holds, request, stopOf, timeUntil } from '../simulator/script/holders.ts';
+import { holds, request, stopLockCommand, timeUntil } from '../simulator/script/holders.ts';
 import { atRest } from '../simulator/script/setups.ts';
 
 // The voter still works, but may stop at any moment.
@@ -23,7 +23,7 @@ test('a voter with a full disk does not count toward `can lose`', () => {
 // A host with a hung disk keeps its lease and its membership, because neither needs a write. But a
 // cluster state that changes the key only takes effect once it's on disk, and everything after it
 // has to wait. Such a host would never learn that it had been given the lock.
-test.each([{ kind: 'use-key', keyId: 1 }, stopOf('another')] as const)(
+test.each([{ kind: 'use-key', keyId: 1 }, stopLockCommand('another')] as const)(
   'a service does not wait for a host whose disk has been hung since a change of kind $kind',
   (change) => {
     const { cluster, all } = atRest(5, { maxVoters: 3 });
@@ -67,7 +67,7 @@ test('a change to the cluster state takes fewer than five disk writes', () => {
   const diskMs = 200;
   const { cluster, all } = atRest(3, { diskMs }, 30_000);
   for (const [i, agent] of all.entries()) {
-    const change = agent.command(stopOf(`web-${i}`));
+    const change = agent.command(stopLockCommand(`web-${i}`));
     cluster.pass(5 * diskMs);
     expect(change.result).toStrictEqual({ kind: 'done' });
     cluster.pass(3000);

@@ -17,8 +17,8 @@ test.each([
   const sim = new Simulation(world, 3, 25_000);
   const cutMs = WAIT_FROM_MS + 200 + afterMs;
   const isJob = wait.startsWith('a job');
-  world.isWorst = true;
-  sim.bootstrapped(3);
+  world.isWorstCase = true;
+  sim.startExistingCluster(3);
   for (const { clock } of world.hosts) clock.jumpWallClock(1e12 - clock.wallNowMs());
   const holder = sim
     .host(0)

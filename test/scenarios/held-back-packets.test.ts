@@ -14,7 +14,7 @@ const HOSTS = 10;
 test('answering a backlog of heartbeats does not start a storm', () => {
   const world = new World({ seed: 1, profile: 'lan', hasWorkloads: false });
   const sim = new Simulation(world, HOSTS, Number.POSITIVE_INFINITY);
-  sim.bootstrapped(5, () => ({ seeds: [] }));
+  sim.startExistingCluster(5, () => ({ seeds: [] }));
   const everywhere = { from: range(0, HOSTS), to: range(0, HOSTS) };
   sim.injectFault(10_000, 25_000, { kind: 'stall', ...everywhere });
   sim.injectFault(24_000, 26_000, { kind: 'duplication', ...everywhere, probability: 0.9 });

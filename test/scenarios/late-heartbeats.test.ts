@@ -7,7 +7,13 @@ import type {
   SimulatedAgent,
   SimulatedCluster,
 } from '../simulator/script/cluster.ts';
-import { release, request, stopOf, timeUntil, watchHolders } from '../simulator/script/holders.ts';
+import {
+  release,
+  request,
+  stopLockCommand,
+  timeUntil,
+  watchHolders,
+} from '../simulator/script/holders.ts';
 import { atRest, quorate } from '../simulator/script/setups.ts';
 
 function isAbout({ messages }: CapturedPacket, ...kinds: readonly string[]): boolean {
@@ -18,7 +24,7 @@ function isAbout({ messages }: CapturedPacket, ...kinds: readonly string[]): boo
 
 /** Whether this voter has accepted that the host's session ends in the next version. */
 function hasAccepted(voter: SimulatedAgent, host: SimulatedAgent): boolean {
-  const { acceptor = null, clusterState = null } = voter.saved.at(-1) ?? {};
+  const { acceptor = null, clusterState = null } = voter.savedStates.at(-1) ?? {};
   const isNext = acceptor?.version === (clusterState?.version ?? 0) + 1;
   return (
     isNext &&
@@ -43,7 +49,7 @@ class Unaware {
   constructor(cluster: SimulatedCluster, host: SimulatedAgent) {
     this.#cluster = cluster;
     this.#host = host;
-    cluster.loses = (packet) => this.#loses(packet);
+    cluster.shouldDrop = (packet) => this.#loses(packet);
   }
 
   #loses(packet: CapturedPacket): boolean {
@@ -53,7 +59,7 @@ class Unaware {
     if (this.state === 'asks' && beat?.kind === 'heartbeat' && beat.wantsSession) {
       this.state = 'deaf';
     }
-    this.#cluster.hasStreams = this.state === 'asks' || this.state === 'back';
+    this.#cluster.isTcpAllowed = this.state === 'asks' || this.state === 'back';
     if (this.state === 'back') return this.losesLater(packet);
     if (this.state === 'away' && beat !== undefined && to !== undefined) this.#late.set(to, bytes);
     return (
@@ -75,7 +81,7 @@ class Unaware {
     this.state = 'away';
     this.#passUntil(() => voters.filter((voter) => hasAccepted(voter, this.#host)).length >= count);
     this.state = 'back';
-    this.#cluster.hasStreams = true;
+    this.#cluster.isTcpAllowed = true;
     for (const [to, bytes] of this.#late) {
       this.#cluster.resend(this.#host.address, to.address, bytes);
     }
@@ -98,7 +104,7 @@ test('a host gets no lease for a session that is ending before the host has lear
 
   // Hold back one copy of its lock request for several seconds.
   const requests = new Map<SimulatedAgent, Uint8Array>();
-  cluster.loses = ({ from, to, messages, bytes }) => {
+  cluster.shouldDrop = ({ from, to, messages, bytes }) => {
     if (
       from !== host ||
       to === undefined ||
@@ -156,8 +162,8 @@ test.each([
     const host = cluster.restart(all[count]!, { seeds: voters.map(({ address }) => address) });
     const unaware = new Unaware(cluster, host);
     const reached = new Set<SimulatedAgent>();
-    const during = cluster.loses!;
-    cluster.loses = (packet) => {
+    const during = cluster.shouldDrop!;
+    cluster.shouldDrop = (packet) => {
       if (during(packet)) return true;
       const { from, to, messages } = packet;
       if (
@@ -172,7 +178,7 @@ test.each([
     };
 
     unaware.returnAfter(accepting, voters);
-    const stop = voters[0]!.command(stopOf('web'));
+    const stop = voters[0]!.command(stopLockCommand('web'));
     cluster.pass(5000);
     expect(stop.result).toStrictEqual({ kind: 'done' });
   },
@@ -192,12 +198,12 @@ test.each([
     const away = all.slice(count);
     // Cut both hosts off, and stall the voters so that both sessions end in the same version.
     cluster.cut(away, voters);
-    cluster.loses = (packet) => isAbout(packet, 'prepare');
+    cluster.shouldDrop = (packet) => isAbout(packet, 'prepare');
     cluster.pass(6000);
     const accepts = (voter: SimulatedAgent): boolean =>
       away.every((host) => hasAccepted(voter, host));
     const reached = new Set<SimulatedAgent>();
-    cluster.loses = (packet) => {
+    cluster.shouldDrop = (packet) => {
       if (!isAbout(packet, 'accept')) return false;
       reached.add(packet.from!);
       if (reached.size < accepting) reached.add(packet.to!);
@@ -210,9 +216,9 @@ test.each([
     // three seconds later.
     cluster.heal();
     cluster.cut([away[1]!], all);
-    cluster.loses = (packet) => isAbout(packet, 'prepare', 'accept');
+    cluster.shouldDrop = (packet) => isAbout(packet, 'prepare', 'accept');
     cluster.pass(1500);
-    cluster.loses = null;
+    cluster.shouldDrop = null;
     cluster.pass(1500);
     cluster.heal();
     const version = (): number => Math.max(...voters.map(({ node }) => node.clusterState!.version));
@@ -233,7 +239,7 @@ test('a host survives the loss of a voter long after another voter refused to en
 
   // Cut it off as soon as it has asked for a session.
   let hasAsked = false;
-  cluster.loses = ({ from, to, messages }) => {
+  cluster.shouldDrop = ({ from, to, messages }) => {
     hasAsked ||=
       from === host &&
       messages.some((message) => message.kind === 'heartbeat' && message.wantsSession);
@@ -245,7 +251,7 @@ test('a host survives the loss of a voter long after another voter refused to en
   // The promises arrive a second late, by which time the host is back.
   const late: (() => void)[] = [];
   let proposer = voters[0]!;
-  cluster.loses = ({ from, to, messages, bytes }) => {
+  cluster.shouldDrop = ({ from, to, messages, bytes }) => {
     if (!messages.some((message) => message.kind === 'promise' && message.leftMs[0] === 0)) {
       return false;
     }
@@ -256,11 +262,11 @@ test('a host survives the loss of a voter long after another voter refused to en
 
   for (let ms = 0; ms < 10_000 && late.length === 0; ms++) cluster.pass(1);
   cluster.heal();
-  cluster.loses = (packet) => isAbout(packet, 'accept', 'prepare');
+  cluster.shouldDrop = (packet) => isAbout(packet, 'accept', 'prepare');
   cluster.pass(1100);
   for (const send of late) send();
   cluster.pass(1000);
-  cluster.loses = null;
+  cluster.shouldDrop = null;
   cluster.pass(120_000);
   expect(quorate(host)).toBe(true);
 

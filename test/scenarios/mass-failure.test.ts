@@ -4,7 +4,7 @@
 import { expect, test } from 'vitest';
 import { ENDED_MAX, genesis, nodeId, type Session } from '../../src/quorum/index.ts';
 import {
-  hexOf,
+  hexIdOf,
   INVENTED_MEMBERS,
   type SimulatedAgent,
   SimulatedCluster,
@@ -18,7 +18,7 @@ function sessionsFrom(first: number, length: number, change: Partial<Session> = 
 function startWith(sessions: readonly Session[]) {
   const cluster = new SimulatedCluster();
   cluster.switchOff({ ...INVENTED_MEMBERS, 'no-storms': 'its limits only count real hosts' });
-  const clusterState = { ...genesis([{ id: nodeId(hexOf(1)), name: 'n1' }], 'lan', 1), sessions };
+  const clusterState = { ...genesis([{ id: nodeId(hexIdOf(1)), name: 'n1' }], 'lan', 1), sessions };
   const all = cluster.addAgents(2, { clusterState, maxVoters: 1 });
   cluster.pass(2000);
   return { cluster, voter: all[0], member: all[1] };

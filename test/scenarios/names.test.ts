@@ -5,7 +5,7 @@
 
 import { describe, expect, test } from 'vitest';
 import { ELSEWHERE, type SimulatedAgentOptions } from '../simulator/script/cluster.ts';
-import { atRest, grown, quorate } from '../simulator/script/setups.ts';
+import { atRest, grownCluster, quorate } from '../simulator/script/setups.ts';
 
 test('a host that is renamed to a name in use exits, and the running member keeps the name', () => {
   const { cluster, all } = atRest(4);
@@ -25,7 +25,7 @@ test('a host that is renamed to a name in use exits, and the running member keep
 
 describe('a member keeps its name', () => {
   test('against a new host', () => {
-    const { cluster, all } = grown(2, 20_000);
+    const { cluster, all } = grownCluster(2, 20_000);
     const [voter, other] = all;
     const newcomer = cluster.join('n1', other);
     cluster.pass(20_000);
@@ -153,7 +153,7 @@ describe('a gossip-only agent', () => {
     const first = gossipers[0]!;
     first.pause();
     cluster.pass(60_000);
-    first.host.clock.stoodStill(60_000);
+    first.host.clock.loseTime(60_000);
     first.resume();
     cluster.pass(5000);
     const observers = cluster.agents.filter((agent) => agent !== first);

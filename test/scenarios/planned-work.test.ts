@@ -44,7 +44,8 @@ test.for(['stop', 'leave'] as const)('a lock is not lost if a %s overtakes its r
   const holder = all.at(-1)!;
   request(holder, 'web');
   cluster.pass(3000);
-  cluster.loses = ({ messages }) => messages.some((message) => message.kind === 'lock-requests');
+  cluster.shouldDrop = ({ messages }) =>
+    messages.some((message) => message.kind === 'lock-requests');
   holder.command({ kind });
   cluster.pass(3000);
   for (const agent of all.slice(0, -1)) {

@@ -3,7 +3,7 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest';
-import { SimulatedCluster, seedsOf } from '../simulator/script/cluster.ts';
+import { SimulatedCluster, seedAddresses } from '../simulator/script/cluster.ts';
 import { DATED } from '../simulator/script/holders.ts';
 import { quorate } from '../simulator/script/setups.ts';
 
@@ -13,7 +13,7 @@ test.each([7000, 8000])(
   'a restarted voter is not taken for a copy by one that catches up after %i ms',
   (backMs) => {
     const cluster = new SimulatedCluster();
-    const seeds = seedsOf(3);
+    const seeds = seedAddresses(3);
     const { 0: firstRun, 1: b, 2: c } = cluster.addAgents(3);
     cluster.pass(10_000);
     cluster.isolate(c);
@@ -43,7 +43,7 @@ test.each([7000, 8000])(
 // healthy majority. n1 still counted by the old voters, and recovered next to them.
 test('recover is refused on a host that has missed its own replacement', () => {
   const cluster = new SimulatedCluster();
-  const all = cluster.addAgents(4, { ...DATED, maxVoters: 3, seeds: seedsOf(4) });
+  const all = cluster.addAgents(4, { ...DATED, maxVoters: 3, seeds: seedAddresses(4) });
   cluster.pass(15_000);
   cluster.cutOneWay([all[0]], all.slice(1));
   cluster.pass(640_000);

@@ -17,8 +17,8 @@ describe.each([
 ] as const)('with %s, a pause of %i ms', (profile, pauseMs) => {
   test.each(['host', 'agent'])('of the %s stops neither a command nor a program', (paused) => {
     const world = new World({ seed: 1, profile });
-    world.rateOf = () => 1;
-    world.lateMs = (random) => random.between(0, 1.5);
+    world.clockRateOf = () => 1;
+    world.drawTimerDelayMs = (random) => random.between(0, 1.5);
     const sim = new Simulation(world, 3, 600_000);
     const { leaseMs } = world.timings;
     const pass = (ms: number): void => {
@@ -28,7 +28,7 @@ describe.each([
       expect(world.violation).toBeNull();
     };
 
-    sim.bootstrapped(3);
+    sim.startExistingCluster(3);
     const host = sim.host(0);
     const work = { burstMs: 0, workMs: 1e9, onWork: () => {}, onInterrupted: () => {} };
     host.requestLock({ lock: 'command' });

@@ -47,7 +47,7 @@ test('a failed process and its copy that both keep sending do not take turns in 
   cluster.pass(20_000);
 
   // Neither gets a session, and they don't meet.
-  cluster.loses = ({ from, to, messages }) =>
+  cluster.shouldDrop = ({ from, to, messages }) =>
     from?.node.name === 'n5' && (to?.node.name === 'n5' || !messages.every(isGossip));
   original.resume();
   cluster.restart(original, { seeds, address: ELSEWHERE });

@@ -6,18 +6,18 @@
 import { describe, expect, test } from 'vitest';
 import { PROFILES } from '../../src/base/pure/timings.ts';
 import type { SimulatedAgent, SimulatedCluster } from '../simulator/script/cluster.ts';
-import { release, request, stopOf, timeUntil } from '../simulator/script/holders.ts';
+import { release, request, stopLockCommand, timeUntil } from '../simulator/script/holders.ts';
 import { atRest, quorate } from '../simulator/script/setups.ts';
 
 /** From now on, no change reaches the `stuck` hosts. Then `proposer` makes one. */
 function leaveBehind(cluster: SimulatedCluster, stuck: SimulatedAgent[], proposer: SimulatedAgent) {
-  cluster.hasStreams = false;
-  cluster.loses = ({ to, messages }) =>
+  cluster.isTcpAllowed = false;
+  cluster.shouldDrop = ({ to, messages }) =>
     stuck.some(({ address }) => address === to?.address) &&
     messages.some(({ kind }) =>
       ['request', 'promise', 'accept', 'accepted', 'deltas'].includes(kind),
     );
-  proposer.command(stopOf('web'));
+  proposer.command(stopLockCommand('web'));
 }
 
 function namedBy(agent: SimulatedAgent): string[] {
@@ -64,8 +64,8 @@ describe('a voter that stays behind', () => {
       expect(seen).toEqual([`can lose 0, ${stuck.node.name}`]);
       expect(stuck.problemCodes()).toEqual(['voter-behind', 'no-fault-tolerance']);
 
-      cluster.loses = null;
-      cluster.hasStreams = true;
+      cluster.shouldDrop = null;
+      cluster.isTcpAllowed = true;
       cluster.pass(3000);
       expect(all.map(reportOf)).toEqual(all.map(() => 'can lose 1'));
     },
@@ -165,7 +165,7 @@ describe('while locks keep changing hands, no healthy voter', () => {
 
   test('is named if a fifth of the packets is lost', () => {
     const { cluster, all } = atRest(4, { maxVoters: 3 });
-    cluster.loses = () => cluster.datagramCount % 5 === 0;
+    cluster.shouldDrop = () => cluster.datagramCount % 5 === 0;
     expect(seenWhileBusy(cluster, all[3], 30_000, () => all.flatMap(namedBy))).toEqual([]);
   });
 
@@ -176,8 +176,8 @@ describe('while locks keep changing hands, no healthy voter', () => {
     leaveBehind(cluster, [all[2]], all[0]);
     cluster.pass(2000);
     cluster.isolate(all[2]);
-    cluster.loses = null;
-    cluster.hasStreams = true;
+    cluster.shouldDrop = null;
+    cluster.isTcpAllowed = true;
     expect(seenWhileBusy(cluster, all[0], 10_000, look)).toEqual([]);
     cluster.heal();
     expect(seenWhileBusy(cluster, all[0], 5000, look)).toEqual([]);

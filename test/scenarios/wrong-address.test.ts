@@ -16,7 +16,7 @@ import {
 function advertising(advertised: Address, options: Partial<SimulatedAgentOptions> = {}) {
   const cluster = new SimulatedCluster();
   // This tells the checkers that not every packet gets through.
-  cluster.loses = () => false;
+  cluster.shouldDrop = () => false;
   const others = cluster.addAgents(3);
   cluster.pass(3000);
   const n4 = cluster.join('n4', others[0], options);
@@ -51,7 +51,7 @@ test.each([
 test('a host knows if its address is only wrong for some', () => {
   const { cluster, others, n4 } = advertising(ELSEWHERE);
   cluster.world.secondAddresses.set(ELSEWHERE, n4.address);
-  cluster.loses = ({ from, to, messages }) =>
+  cluster.shouldDrop = ({ from, to, messages }) =>
     from === others[0] && to === n4 && messages.some(({ kind }) => kind === 'push');
   cluster.pass(30_000);
   expect(verdictOf(n4)).toStrictEqual({ peer: others[0].address, worksForOthers: true });
@@ -84,7 +84,7 @@ test('partitions and packet loss do not make an address behind NAT look wrong', 
   const { cluster, others, n4 } = advertising(ELSEWHERE);
   cluster.world.secondAddresses.set(ELSEWHERE, n4.address);
   let wasBlamed = false;
-  cluster.onInstant = () => {
+  cluster.afterEachJob = () => {
     wasBlamed ||= verdictOf(n4) !== null;
   };
   for (const [senders, receivers] of [
@@ -98,7 +98,7 @@ test('partitions and packet loss do not make an address behind NAT look wrong', 
   }
 
   const random = new Random(1);
-  cluster.loses = () => random.chance(0.3);
+  cluster.shouldDrop = () => random.chance(0.3);
   cluster.pass(60_000);
   expect(wasBlamed).toBe(false);
 });

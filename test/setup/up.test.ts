@@ -8,7 +8,7 @@ import { expect, test } from 'vitest';
 import { replaceFile } from '../../src/base/text-file.ts';
 import { withSetting } from '../../src/cli/settings/write.ts';
 import { promptForKey } from '../../src/setup/up/key-prompt.ts';
-import { keepingIo, run } from '../support/fakes/cli.ts';
+import { capturingIo, run } from '../support/fakes/cli.ts';
 import { scratchDirectory } from '../support/temporary.ts';
 
 test.each([
@@ -24,7 +24,7 @@ test.each([
   [true, 'Cluster key (`quorate up` on h1 prints it): '],
   [false, ''],
 ])('there is only a prompt for the key if somebody types it: %s', async (isInteractive, prompt) => {
-  const { io, written } = keepingIo({ isTerminal: true, typed: `${'A'.repeat(43)}=` });
+  const { io, written } = capturingIo({ isTerminal: true, typed: `${'A'.repeat(43)}=` });
   expect(await promptForKey({ ...io, isInteractive }, 'h1', false)).not.toBeNull();
   expect(written().err).toBe(prompt);
 });

@@ -18,16 +18,24 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { isMainThread } from 'node:worker_threads';
 import { buildPage, buildSimulation } from '../../scripts/simulator-page/build.ts';
-import { chosen, integerFlag, program, UsageError } from '../support/flags.ts';
-import { coverage, playSchedule, readSchedule, STORIES } from './explore/index.ts';
+import { choicesFlag, integerFlag, runProgram, UsageError } from '../support/flags.ts';
+import { describeExploration, parseSchedule, playSchedule, STORIES } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
-import { describeViolation, narration, run, type Settings, settingsText } from './run.ts';
+import {
+  describeViolation,
+  type RunSettings,
+  runScene,
+  settingsAsFlags,
+  transcriptLine,
+} from './run.ts';
 import { FAILOVER_DELAY_SCENES, SCENES } from './scenes/index.ts';
 import { PARTS, runSuite } from './suite.ts';
-import { serve, Workers } from './workers.ts';
+import { serveTasks, WorkerPool } from './workers.ts';
 
 /** Lists scenes or stories in two columns. */
-function listing(items: readonly { readonly name: string; readonly story: string }[]): string {
+function formatListing(
+  items: readonly { readonly name: string; readonly story: string }[],
+): string {
   const width = Math.max(...items.map(({ name }) => name.length)) + 2;
   return items.map(({ name, story }) => `  ${name.padEnd(width)}${story}`).join('\n');
 }
@@ -57,52 +65,52 @@ history and the same trace.
 Exits with 0 if every invariant held, 1 if not, and 64 for a usage error.
 
 scenes
-${listing(SCENES)}
+${formatListing(SCENES)}
 
 stories
-${listing(STORIES)}
+${formatListing(STORIES)}
 `;
 
-const text = { type: 'string' } as const;
-const flag = { type: 'boolean' } as const;
+const STRING_OPTION = { type: 'string' } as const;
+const BOOLEAN_OPTION = { type: 'boolean' } as const;
 const OPTIONS = {
-  scene: text,
-  seed: text,
-  nodes: text,
-  until: text,
-  runs: text,
-  workers: text,
-  mutate: text,
-  seconds: text,
-  narrate: flag,
-  suite: flag,
-  parts: text,
-  page: text,
-  explore: text,
-  schedules: text,
-  schedule: text,
+  scene: STRING_OPTION,
+  seed: STRING_OPTION,
+  nodes: STRING_OPTION,
+  until: STRING_OPTION,
+  runs: STRING_OPTION,
+  workers: STRING_OPTION,
+  mutate: STRING_OPTION,
+  seconds: STRING_OPTION,
+  narrate: BOOLEAN_OPTION,
+  suite: BOOLEAN_OPTION,
+  parts: STRING_OPTION,
+  page: STRING_OPTION,
+  explore: STRING_OPTION,
+  schedules: STRING_OPTION,
+  schedule: STRING_OPTION,
 };
 
-const PAGE = join('dist', 'simulator.html');
+const DEFAULT_PAGE_PATH = join('dist', 'simulator.html');
 /** How many seeds of each randomized scene the suite plays by default. */
 const SUITE_RUNS = 12;
 const RUNS_MAX = 100_000_000;
 const NODES_MAX = 16_384;
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 
-if (!isMainThread) serve();
+if (!isMainThread) serveTasks();
 else {
   // `--suite` and `--page` take an optional value, which parseArgs doesn't support.
   const args = process.argv.slice(2).flatMap((arg) => {
     if (arg.startsWith('--suite=')) return ['--suite', `--parts=${arg.slice('--suite='.length)}`];
-    return arg === '--page' ? [`--page=${PAGE}`] : [arg];
+    return arg === '--page' ? [`--page=${DEFAULT_PAGE_PATH}`] : [arg];
   });
-  await program('sim', HELP, { args, options: OPTIONS }, async ({ values }) => {
-    const workers = new Workers(integerFlag('workers', values.workers ?? '2', 1, 64));
+  await runProgram('sim', HELP, { args, options: OPTIONS }, async ({ values }) => {
+    const workers = new WorkerPool(integerFlag('workers', values.workers ?? '2', 1, 64));
     try {
-      return (await play(values, workers)) ? 0 : 1;
+      return (await runCommand(values, workers)) ? 0 : 1;
     } finally {
-      await workers.end();
+      await workers.terminate();
     }
   });
 }
@@ -114,36 +122,36 @@ type Flags = {
 };
 
 /** Does what the flags ask for, and returns whether it succeeded. */
-async function play(given: Flags, workers: Workers): Promise<boolean> {
-  const seed = integerFlag('seed', given.seed ?? '1', 0, 4_294_967_295);
-  const nodes = given.nodes === undefined ? null : integerFlag('nodes', given.nodes, 1, NODES_MAX);
-  const runs = given.runs === undefined ? null : integerFlag('runs', given.runs, 1, RUNS_MAX);
-  if (given.suite === true) {
+async function runCommand(flags: Flags, workers: WorkerPool): Promise<boolean> {
+  const seed = integerFlag('seed', flags.seed ?? '1', 0, 4_294_967_295);
+  const nodes = flags.nodes === undefined ? null : integerFlag('nodes', flags.nodes, 1, NODES_MAX);
+  const runs = flags.runs === undefined ? null : integerFlag('runs', flags.runs, 1, RUNS_MAX);
+  if (flags.suite === true) {
     const budget =
-      given.seconds === undefined
+      flags.seconds === undefined
         ? { seed, runs: runs ?? SUITE_RUNS, seconds: Number.POSITIVE_INFINITY }
-        : { seed, runs: RUNS_MAX, seconds: integerFlag('seconds', given.seconds, 1, 86_400) };
-    return runSuite(chosen('suite', given.parts, PARTS), budget, workers, print);
+        : { seed, runs: RUNS_MAX, seconds: integerFlag('seconds', flags.seconds, 1, 86_400) };
+    return runSuite(choicesFlag('suite', flags.parts, PARTS), budget, workers, print);
   }
-  if (given.page !== undefined) {
+  if (flags.page !== undefined) {
     print('building the page, which takes about half a minute …');
-    mkdirSync(dirname(given.page), { recursive: true });
-    writeFileSync(given.page, await buildPage(await buildSimulation()));
-    print(`wrote ${given.page}: open it in a browser`);
+    mkdirSync(dirname(flags.page), { recursive: true });
+    writeFileSync(flags.page, await buildPage(await buildSimulation()));
+    print(`wrote ${flags.page}: open it in a browser`);
     return true;
   }
-  if (given.explore !== undefined) return exploreStories(given.explore, seed, given, workers);
-  if (given.mutate === 'list') {
+  if (flags.explore !== undefined) return exploreStories(flags.explore, seed, flags, workers);
+  if (flags.mutate === 'list') {
     // Print bare names, for use in shell loops, and skip the mutants that no checker should catch.
-    for (const { name, by } of MUTANTS) if (by !== null) print(name);
+    for (const { name, caughtBy } of MUTANTS) if (caughtBy !== null) print(name);
     return true;
   }
-  if (given.mutate !== undefined) {
-    const { isCaught, words } = await workers.do('hunt', mutantOf(given.mutate));
-    for (const line of words) print(line);
-    return isCaught;
+  if (flags.mutate !== undefined) {
+    const { hasPassed, lines } = await workers.runTask('hunt', chooseMutant(flags.mutate));
+    for (const line of lines) print(line);
+    return hasPassed;
   }
-  const [scene] = chooseNames('scene', given.scene ?? 'chaos', [
+  const [scene] = chooseNames('scene', flags.scene ?? 'chaos', [
     ...SCENES,
     ...FAILOVER_DELAY_SCENES,
   ]);
@@ -151,55 +159,55 @@ async function play(given: Flags, workers: Workers): Promise<boolean> {
     seed,
     scene: scene!,
     nodes,
-    untilMs: given.until === undefined ? null : parseDurationMs(given.until),
+    untilMs: flags.until === undefined ? null : parseDurationMs(flags.until),
   };
   print(
-    `sim ${settingsText(settings)}${runs === null ? '' : ` --runs=${runs}`} (Node ${process.versions.node})`,
+    `sim ${settingsAsFlags(settings)}${runs === null ? '' : ` --runs=${runs}`} (Node ${process.versions.node})`,
   );
   return runs === null
-    ? playOne(settings, given.narrate === true)
-    : playMany(settings, runs, workers);
+    ? playOneSeed(settings, flags.narrate === true)
+    : playManySeeds(settings, runs, workers);
 }
 
 /** Handles `--explore` for a comma-separated list of stories, and returns whether all passed. */
 async function exploreStories(
   stories: string,
   seed: number,
-  given: Flags,
-  workers: Workers,
+  flags: Flags,
+  workers: WorkerPool,
 ): Promise<boolean> {
   const names = chooseNames('explore', stories, STORIES);
-  if (given.schedule !== undefined) return playStory(names[0]!, seed, given.schedule);
-  const schedulesMax = integerFlag('schedules', given.schedules ?? '1000', 1, RUNS_MAX);
+  if (flags.schedule !== undefined) return replaySchedule(names[0]!, seed, flags.schedule);
+  const schedulesMax = integerFlag('schedules', flags.schedules ?? '1000', 1, RUNS_MAX);
   const results = await Promise.all(
     names.map(async (name) => {
-      if (given.mutate !== undefined) {
-        const { isCaught, words } = await workers.do(
+      if (flags.mutate !== undefined) {
+        const { hasPassed, lines } = await workers.runTask(
           'plant',
-          mutantOf(given.mutate),
+          chooseMutant(flags.mutate),
           name,
           seed,
           schedulesMax,
         );
-        for (const line of words) print(line);
-        return isCaught;
+        for (const line of lines) print(line);
+        return hasPassed;
       }
-      const explored = await workers.do('explore', name, seed, schedulesMax);
-      for (const line of coverage(explored)) print(line);
-      return explored.broken === null;
+      const explored = await workers.runTask('explore', name, seed, schedulesMax);
+      for (const line of describeExploration(explored)) print(line);
+      return explored.failure === null;
     }),
   );
   return results.every((isOk) => isOk);
 }
 
 /** Plays one schedule of a story, prints what happens, and returns whether every invariant held. */
-function playStory(name: string, seed: number, text: string): boolean {
-  const schedule = readSchedule(text);
+function replaySchedule(name: string, seed: number, text: string): boolean {
+  const schedule = parseSchedule(text);
   if (schedule === null) {
     throw new UsageError(`--schedule=${text}: write it as first-come, or as 12:lost,15:overtaken`);
   }
   const violation = playSchedule(name, seed, schedule, {
-    narrate: (atMs, who, what) => print(narration(atMs, who, what)),
+    narrate: (atMs, who, what) => print(transcriptLine(atMs, who, what)),
   });
   return printVerdict(
     violation === null
@@ -211,21 +219,21 @@ function playStory(name: string, seed: number, text: string): boolean {
 /** Splits a flag's value into names, and throws a usage error if one isn't among the choices. */
 function chooseNames(
   flag: string,
-  given: string,
+  value: string,
   choices: readonly { readonly name: string }[],
 ): readonly string[] {
   const names = choices.map(({ name }) => name);
-  return chosen(flag, given, names);
+  return choicesFlag(flag, value, names);
 }
 
-function mutantOf(given: string): string {
-  return chooseNames('mutate', given, MUTANTS)[0]!;
+function chooseMutant(value: string): string {
+  return chooseNames('mutate', value, MUTANTS)[0]!;
 }
 
-function playOne(settings: Settings, isNarrated: boolean): boolean {
-  const report = run(
+function playOneSeed(settings: RunSettings, isNarrated: boolean): boolean {
+  const report = runScene(
     settings,
-    isNarrated ? { narrate: (atMs, who, what) => print(narration(atMs, who, what)) } : {},
+    isNarrated ? { narrate: (atMs, who, what) => print(transcriptLine(atMs, who, what)) } : {},
   );
   for (const fault of report.faults) print(`  ${fault}`);
   print(
@@ -235,10 +243,14 @@ function playOne(settings: Settings, isNarrated: boolean): boolean {
   return printVerdict(describeViolation(report));
 }
 
-async function playMany(settings: Settings, runs: number, workers: Workers): Promise<boolean> {
-  const sum = await workers.playSeeds(settings, runs);
-  print(`${sum.runs} seeds, ${(sum.virtualMs / 3_600_000).toFixed(1)} virtual hours`);
-  return printVerdict(sum.problem);
+async function playManySeeds(
+  settings: RunSettings,
+  runs: number,
+  workers: WorkerPool,
+): Promise<boolean> {
+  const totals = await workers.playSeeds(settings, runs);
+  print(`${totals.runs} seeds, ${(totals.virtualMs / 3_600_000).toFixed(1)} virtual hours`);
+  return printVerdict(totals.problem);
 }
 
 /** Prints the description of a violation, or says that there was none and returns true. */

@@ -26,7 +26,7 @@ export interface OutageFigures {
   /**
    * The time from the end of the outage until the cluster is healthy, or Infinity if we gave up.
    */
-  readonly wholeMs: number;
+  readonly recoveryMs: number;
   /** The most datagrams that one voter received in one second, as a multiple of the normal rate. */
   readonly peakRatio: number;
 }
@@ -48,9 +48,9 @@ export function measureOutage(outage: Outage): OutageFigures {
     onEvent: ({ index }, { type }) => type === 'fenced' && fenced.add(index),
   };
   world.maxVoters = voters;
-  sim.bootstrapped(voters, () => ({ seeds: ['n1', 'n2', 'n3'].map(seedOf) }));
-  timeUntilWhole(world, 0);
-  for (const host of world.hosts) host.datagramMs = datagramMs;
+  sim.startExistingCluster(voters, () => ({ seeds: ['n1', 'n2', 'n3'].map(seedOf) }));
+  timeUntilHealthy(world, 0);
+  for (const host of world.hosts) host.cpuMsPerDatagram = datagramMs;
   // The random extra time varies how much of each lease is left when the outage begins.
   world.run(world.nowMs + CALM_MS + sim.random.between(0, 1000));
 
@@ -59,35 +59,35 @@ export function measureOutage(outage: Outage): OutageFigures {
   world.run(world.nowMs + CALM_MS);
   const calmRate = arrivalsMs.flat().length / voters / (CALM_MS / 1000);
 
-  const all = range(0, hosts);
+  const allHosts = range(0, hosts);
   const repairs = outage.isPowerLoss
-    ? all.map((host) => sim.begin({ kind: 'power-loss', host }))
-    : [sim.begin({ kind: 'one-way', from: all, to: all })];
+    ? allHosts.map((host) => sim.beginFault({ kind: 'power-loss', host }))
+    : [sim.beginFault({ kind: 'one-way', from: allHosts, to: allHosts })];
   world.run(world.nowMs + outageMs);
   for (const repair of repairs) repair();
   const healedMs = world.nowMs;
-  const wholeMs = timeUntilWhole(world, STABLE_MS);
-  const peakRate = Math.max(...arrivalsMs.map((timesMs) => busiestSecond(timesMs, healedMs)));
-  return { fencedCount: fenced.size, wholeMs, peakRatio: peakRate / calmRate };
+  const recoveryMs = timeUntilHealthy(world, STABLE_MS);
+  const peakRate = Math.max(...arrivalsMs.map((timesMs) => peakPerSecond(timesMs, healedMs)));
+  return { fencedCount: fenced.size, recoveryMs, peakRatio: peakRate / calmRate };
 }
 
 /**
  * Runs the world until the cluster has been healthy for `stableMs`. Returns how long it took until
  * that period began, or Infinity if that is more than GIVE_UP_MS.
  */
-function timeUntilWhole(world: World, stableMs: number): number {
+function timeUntilHealthy(world: World, stableMs: number): number {
   const fromMs = world.nowMs;
-  let wholeMs = 0;
-  for (let ms = 0; ms <= wholeMs + stableMs; ms += POLL_MS) {
+  let healthyAfterMs = 0;
+  for (let ms = 0; ms <= healthyAfterMs + stableMs; ms += POLL_MS) {
     world.run(fromMs + ms);
     if (world.violation !== null) throw new Error(JSON.stringify(world.violation));
-    if (!isWhole(world)) wholeMs = ms + POLL_MS;
-    if (wholeMs > GIVE_UP_MS) return Number.POSITIVE_INFINITY;
+    if (!isHealthy(world)) healthyAfterMs = ms + POLL_MS;
+    if (healthyAfterMs > GIVE_UP_MS) return Number.POSITIVE_INFINITY;
   }
-  return wholeMs;
+  return healthyAfterMs;
 }
 
-function isWhole({ hosts }: World): boolean {
+function isHealthy({ hosts }: World): boolean {
   return hosts.every(
     ({ isQuorate, process, clock }) =>
       isQuorate && process!.node.counts(clock.nowMs()).alive === hosts.length,
@@ -95,7 +95,7 @@ function isWhole({ hosts }: World): boolean {
 }
 
 /** Sorts the times into one-second buckets aligned with `fromMs`, and returns the largest count. */
-function busiestSecond(timesMs: readonly number[], fromMs: number): number {
+function peakPerSecond(timesMs: readonly number[], fromMs: number): number {
   const counts = new Map<number, number>();
   for (const atMs of timesMs) {
     const second = Math.floor((atMs - fromMs) / 1000);

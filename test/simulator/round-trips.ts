@@ -30,10 +30,10 @@ const SLOWDOWN_MAX = 1.4;
  * time to renew a lease, and halve it until it suits.
  */
 export function suitedRoundTripMs(timings: Timings): number {
-  const onLanMs = typicalFailoverMs(timings, LAN_ROUND_TRIP_MS);
+  const onLanMs = medianFailoverMs(timings, LAN_ROUND_TRIP_MS);
   assert(onLanMs !== null, 'the profile works on a LAN');
   const suits = (roundTripMs: number): boolean => {
-    const typicalMs = typicalFailoverMs(timings, roundTripMs);
+    const typicalMs = medianFailoverMs(timings, roundTripMs);
     return typicalMs !== null && typicalMs <= SLOWDOWN_MAX * onLanMs;
   };
   let roundTripMs = pauseLimitMs(timings);
@@ -42,10 +42,10 @@ export function suitedRoundTripMs(timings: Timings): number {
 }
 
 /** Returns the median failover time, or null if any trial goes wrong. */
-function typicalFailoverMs(timings: Timings, roundTripMs: number): number | null {
+function medianFailoverMs(timings: Timings, roundTripMs: number): number | null {
   const timesMs: number[] = [];
   for (const seed of range(0, TRIALS)) {
-    const timeMs = failoverMs(timings, roundTripMs, seed);
+    const timeMs = measureFailoverMs(timings, roundTripMs, seed);
     if (timeMs === null) return null;
     timesMs.push(timeMs);
   }
@@ -57,13 +57,13 @@ function typicalFailoverMs(timings: Timings, roundTripMs: number): number | null
  * power. Returns how long it takes until another host runs the command. Returns null if a stage
  * times out, or if there is a false alarm while we wait to cut the power.
  */
-function failoverMs(timings: Timings, roundTripMs: number, seed: number): number | null {
+function measureFailoverMs(timings: Timings, roundTripMs: number, seed: number): number | null {
   const { profile, leaseMs } = timings;
   const oneWayMs = roundTripMs / 2;
   const latency = { fromMs: (1 - JITTER) * oneWayMs, toMs: (1 + JITTER) * oneWayMs };
   const world = new World({ seed, profile, latency, hasWorkloads: false, rules: 'few' });
-  world.lateMs = (random) => random.between(0, 1.5);
-  world.links.add({ from: range(0, HOSTS), to: range(0, HOSTS), loss: LOSS });
+  world.drawTimerDelayMs = (random) => random.between(0, 1.5);
+  world.links.addFault({ from: range(0, HOSTS), to: range(0, HOSTS), loss: LOSS });
   let hasFalseAlarm = false;
   world.watcher = {
     onEvent(_host, { type }) {

@@ -8,11 +8,11 @@
 // - `stories`: no explored schedule violates an invariant, and the search does catch some mutants.
 // - `seeds`: the scenes that depend most on chance pass with many seeds.
 
-import { coverage, PLANTED, STORIES } from './explore/index.ts';
+import { describeExploration, STORIES, STORY_MUTANTS } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
-import type { Settings } from './run.ts';
+import type { RunSettings } from './run.ts';
 import { findScene, SCENES } from './scenes/index.ts';
-import type { Workers } from './workers.ts';
+import type { WorkerPool } from './workers.ts';
 
 type Print = (line: string) => void;
 
@@ -33,25 +33,25 @@ interface SeedBudget {
  * Four voters have 12 one-way links, and each link either works or doesn't, which makes 2^12
  * graphs.
  */
-const GRAPHS = 4096;
+const GRAPH_COUNT = 4096;
 const SHORT_SCENE_MS_MAX = 600_000;
 
 /**
  * How many schedules we play of each story. That is enough for all schedules with one deviation
  * from the normal order of events, and for some with two (explore/schedule.ts).
  */
-const SCHEDULES = 400;
+const SCHEDULES_PER_STORY = 400;
 /**
  * How many schedules we play of a story with a mutant planted in it. That is enough for all
  * schedules with two deviations. With only a sample, catching the mutant would be a matter of luck.
  */
-const PLANTED_SCHEDULES = 5000;
+const SCHEDULES_PER_MUTANT = 5000;
 
 /**
  * The scenes that simulate a day or more, with the size at which we play them. Each takes about ten
  * seconds. `worst-clocks` is cut to a tenth of its length.
  */
-export const LONG_SCENES: ReadonlyMap<string, Pick<Settings, 'nodes' | 'untilMs'>> = new Map([
+export const LONG_SCENES: ReadonlyMap<string, Pick<RunSettings, 'nodes' | 'untilMs'>> = new Map([
   ['worst-clocks', { nodes: null, untilMs: 10_000_000 }],
   ['long-partition', { nodes: 3, untilMs: null }],
   ['forgotten-while-deaf', { nodes: null, untilMs: null }],
@@ -64,13 +64,13 @@ export const PARTS = ['scenes', 'failover-delay', 'mutants', 'graphs', 'stories'
 export async function runSuite(
   parts: readonly string[],
   budget: SeedBudget,
-  workers: Workers,
+  workers: WorkerPool,
   print: Print,
 ): Promise<boolean> {
   const results: boolean[] = [];
-  const recordResult = (isOk: boolean, words: readonly string[]): void => {
+  const recordResult = (isOk: boolean, lines: readonly string[]): void => {
     results.push(isOk);
-    print(`${isOk ? 'ok' : 'FAILED'}: ${words.join('\n  ')}`);
+    print(`${isOk ? 'ok' : 'FAILED'}: ${lines.join('\n  ')}`);
   };
   if (parts.includes('scenes')) await playLongScenes(budget.seed, workers, recordResult);
   if (parts.includes('failover-delay')) {
@@ -85,16 +85,16 @@ export async function runSuite(
   return failed === 0;
 }
 
-type RecordResult = (isOk: boolean, words: readonly string[]) => void;
+type RecordResult = (isOk: boolean, lines: readonly string[]) => void;
 
 async function playLongScenes(
   seed: number,
-  workers: Workers,
+  workers: WorkerPool,
   recordResult: RecordResult,
 ): Promise<void> {
   await Promise.all(
     [...LONG_SCENES].map(async ([scene, size]) => {
-      const { problem } = await workers.do('playSeed', { seed, scene, ...size });
+      const { problem } = await workers.runTask('playSeed', { seed, scene, ...size });
       recordResult(problem.length === 0, [`scene ${scene}`, ...problem]);
     }),
   );
@@ -103,16 +103,16 @@ async function playLongScenes(
 /** Plays every short scene while the failover delay changes at random. */
 async function playFailoverDelayScenes(
   seed: number,
-  workers: Workers,
+  workers: WorkerPool,
   recordResult: RecordResult,
 ): Promise<void> {
-  const short = SCENES.filter(
+  const shortScenes = SCENES.filter(
     ({ name, untilMs }) =>
       untilMs <= SHORT_SCENE_MS_MAX && findScene(`${name}+failover-delay`) !== null,
   );
-  const sums = await Promise.all(
-    short.map(({ name }) =>
-      workers.do('playSeed', {
+  const results = await Promise.all(
+    shortScenes.map(({ name }) =>
+      workers.runTask('playSeed', {
         seed,
         scene: `${name}+failover-delay`,
         nodes: null,
@@ -120,32 +120,32 @@ async function playFailoverDelayScenes(
       }),
     ),
   );
-  const problems = sums.flatMap(({ problem }) => problem);
+  const problems = results.flatMap(({ problem }) => problem);
   recordResult(problems.length === 0, [
-    `${short.length} scenes with a random failover delay`,
+    `${shortScenes.length} scenes with a random failover delay`,
     ...problems,
   ]);
 }
 
-async function huntMutants(workers: Workers, recordResult: RecordResult): Promise<void> {
+async function huntMutants(workers: WorkerPool, recordResult: RecordResult): Promise<void> {
   // Start the slow ones first, so that the threads finish at about the same time.
   const slowestFirst = [...MUTANTS].sort(
     (a, b) => Number(b.isLong ?? false) - Number(a.isLong ?? false),
   );
   await Promise.all(
     slowestFirst.map(async ({ name }) => {
-      const { isCaught, words } = await workers.do('hunt', name);
-      recordResult(isCaught, words);
+      const { hasPassed, lines } = await workers.runTask('hunt', name);
+      recordResult(hasPassed, lines);
     }),
   );
 }
 
 /** Plays the scene `graph` once per graph. The bits of its seed say which links work. */
-async function playGraphs(workers: Workers, recordResult: RecordResult): Promise<void> {
+async function playGraphs(workers: WorkerPool, recordResult: RecordResult): Promise<void> {
   const settings = { seed: 0, scene: 'graph', nodes: null, untilMs: null };
-  const { runs, problem } = await workers.playSeeds(settings, GRAPHS);
+  const { runs, problem } = await workers.playSeeds(settings, GRAPH_COUNT);
   recordResult(problem.length === 0, [
-    `${runs} of ${GRAPHS} directed graphs of four voters`,
+    `${runs} of ${GRAPH_COUNT} directed graphs of four voters`,
     ...problem,
   ]);
 }
@@ -153,16 +153,22 @@ async function playGraphs(workers: Workers, recordResult: RecordResult): Promise
 /** Explores every story, and checks that the same search catches the mutants in `PLANTED`. */
 async function exploreStories(
   seed: number,
-  workers: Workers,
+  workers: WorkerPool,
   recordResult: RecordResult,
 ): Promise<void> {
-  const planted = PLANTED.map(async ({ story, mutant }) => {
-    const { isCaught, words } = await workers.do('plant', mutant, story, 1, PLANTED_SCHEDULES);
-    recordResult(isCaught, words);
+  const planted = STORY_MUTANTS.map(async ({ story, mutant }) => {
+    const { hasPassed, lines } = await workers.runTask(
+      'plant',
+      mutant,
+      story,
+      1,
+      SCHEDULES_PER_MUTANT,
+    );
+    recordResult(hasPassed, lines);
   });
   const explored = STORIES.map(async ({ name }) => {
-    const story = await workers.do('explore', name, seed, SCHEDULES);
-    recordResult(story.broken === null, coverage(story));
+    const story = await workers.runTask('explore', name, seed, SCHEDULES_PER_STORY);
+    recordResult(story.failure === null, describeExploration(story));
   });
   await Promise.all([...planted, ...explored]);
 }
@@ -170,7 +176,7 @@ async function exploreStories(
 /** Plays many seeds of each scene below. The scenes share the time limit equally. */
 async function playRandomSeeds(
   budget: SeedBudget,
-  workers: Workers,
+  workers: WorkerPool,
   recordResult: RecordResult,
 ): Promise<void> {
   const scenes = [
@@ -201,7 +207,7 @@ async function playRandomSeeds(
 async function playSeedsOf(
   scene: string,
   { seed, runs: runsMax, seconds }: SeedBudget,
-  workers: Workers,
+  workers: WorkerPool,
   recordResult: RecordResult,
 ): Promise<void> {
   const settings = { seed, scene, nodes: null, untilMs: null };

@@ -6,14 +6,14 @@ import { fileURLToPath } from 'node:url';
 import { parentPort, Worker } from 'node:worker_threads';
 import { explore } from './explore/index.ts';
 import { hunt, plant } from './hunt.ts';
-import { describeViolation, run, type Settings } from './run.ts';
+import { describeViolation, type RunSettings, runScene } from './run.ts';
 
 /** The functions that a worker can run. Their arguments and results must be plain data. */
 const TASKS = { playSeed, hunt, explore, plant };
 type Tasks = typeof TASKS;
 
 /** The combined result of playing a scene with one or more seeds. */
-export interface Sum {
+export interface SeedTotals {
   readonly runs: number;
   /** The total simulated time. */
   readonly virtualMs: number;
@@ -22,7 +22,7 @@ export interface Sum {
   readonly problem: readonly string[];
 }
 
-export class Workers {
+export class WorkerPool {
   readonly #threads: Worker[];
   readonly #idle: Worker[];
   /** The callers that are waiting for a thread, in order of arrival. */
@@ -34,7 +34,7 @@ export class Workers {
   }
 
   /** Runs a task on the next free thread, and returns its result. */
-  async do<Name extends keyof Tasks>(
+  async runTask<Name extends keyof Tasks>(
     name: Name,
     ...args: Parameters<Tasks[Name]>
   ): Promise<Awaited<ReturnType<Tasks[Name]>>> {
@@ -56,38 +56,38 @@ export class Workers {
    * seeds after a violation, or once `Date.now()` reaches `deadlineMs`.
    */
   async playSeeds(
-    settings: Settings,
+    settings: RunSettings,
     runs: number,
-    untilMs = Number.POSITIVE_INFINITY,
-  ): Promise<Sum> {
+    deadlineMs = Number.POSITIVE_INFINITY,
+  ): Promise<SeedTotals> {
     let next = 0;
-    let sum: Sum = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
-    const playInTurn = async (): Promise<void> => {
-      while (next < runs && Date.now() < untilMs && sum.problem.length === 0) {
+    let totals: SeedTotals = { runs: 0, virtualMs: 0, faultCount: 0, problem: [] };
+    const playUntilDone = async (): Promise<void> => {
+      while (next < runs && Date.now() < deadlineMs && totals.problem.length === 0) {
         const seed = settings.seed + next;
         next += 1;
-        const part = await this.do('playSeed', { ...settings, seed });
-        sum = addSums(sum, part);
+        const part = await this.runTask('playSeed', { ...settings, seed });
+        totals = addTotals(totals, part);
       }
     };
-    await Promise.all(this.#threads.map(playInTurn));
-    return sum;
+    await Promise.all(this.#threads.map(playUntilDone));
+    return totals;
   }
 
-  async end(): Promise<void> {
+  async terminate(): Promise<void> {
     await Promise.all(this.#threads.map((worker) => worker.terminate()));
   }
 }
 
 /** Runs in a worker thread: performs each task that the pool sends, and posts the result back. */
-export function serve(): void {
+export function serveTasks(): void {
   parentPort?.on('message', async ({ name, args }: { name: keyof Tasks; args: unknown[] }) => {
     parentPort?.postMessage(await Reflect.apply(TASKS[name], null, args));
   });
 }
 
-function playSeed(settings: Settings): Sum {
-  const report = run(settings);
+function playSeed(settings: RunSettings): SeedTotals {
+  const report = runScene(settings);
   return {
     runs: 1,
     virtualMs: report.untilMs,
@@ -96,7 +96,7 @@ function playSeed(settings: Settings): Sum {
   };
 }
 
-function addSums(a: Sum, b: Sum): Sum {
+function addTotals(a: SeedTotals, b: SeedTotals): SeedTotals {
   return {
     runs: a.runs + b.runs,
     virtualMs: a.virtualMs + b.virtualMs,

@@ -3,7 +3,7 @@
 
 import { expect, test } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
-import { createExample, writeFile } from '../support/machines/pages.ts';
+import { installExample, writeFile } from '../support/machines/pages.ts';
 
 /**
  * Just enough of Hetzner's API for `hcloud floating-ip assign`. It records the assigned server in a
@@ -56,7 +56,7 @@ describeMachines('a floating cloud address', () => {
       await host.run('systemctl daemon-reload; systemd-run python3 -m http.server 80');
       await host.waitFor('curl --fail http://127.0.0.1/');
       for (const name of ['floating-ip', 'elastic-ip']) {
-        await createExample(host, 'recipes', `/etc/quorate/services/${name}.toml`);
+        await installExample(host, 'recipes', `/etc/quorate/services/${name}.toml`);
       }
       // Wait here, so that both services start out on m1.
       await provider.waitFor('grep m1 /mnt/share/floating-ip && grep m1 /mnt/share/elastic-ip');

@@ -86,7 +86,7 @@ describeMachines(
     test('ends on a host that is cut off before another one starts it, and Docker cannot start it late', async () => {
       await moveTo(m2);
       await m2.run('systemctl kill --signal=STOP quorate-services');
-      const heal = await m2.cut();
+      const heal = await m2.isolate();
       const hasLease = (machine: Machine): Promise<string> =>
         machine.run(`systemctl is-active '${LEASE}' || true`);
       const leases = (): Promise<string[]> => Promise.all([m1, m3].map(hasLease));

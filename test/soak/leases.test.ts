@@ -60,7 +60,7 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
         ];
 
         await host.run(files.join('\n'));
-        for (const name of names) await runs.started(name);
+        for (const name of names) await runs.waitForStart(name);
         await host.run('systemctl kill --signal=STOP quorate quorate-services');
         const stoppedAtMs = Date.now();
         await until(
@@ -149,10 +149,10 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
           ],
         ])('%s is started again, with a new lease', async (_title, fail) => {
           await host.run(file('web', 'run', 'exec /mnt/share/record web'));
-          await runs.started('web');
+          await runs.waitForStart('web');
           const failedAtMs = Date.now();
           await host.run(fail);
-          await runs.started('web', failedAtMs);
+          await runs.waitForStart('web', failedAtMs);
           expect(runs.overlaps()).toEqual([]);
         });
       });
@@ -170,7 +170,7 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
           until systemctl --quiet is-active ${unit}; do sleep 0.1; done
           module=$(ls /usr/lib/*/security/pam_systemd.so); cp $module $module.new; mv $module.new $module
           until grep -q pam_systemd /proc/$(systemctl show -P MainPID ${unit})/mountinfo; do sleep 0.1; done; touch /run/upgraded`);
-          await runs.started('later');
+          await runs.waitForStart('later');
           expect(await host.run('systemctl list-units --no-legend "session-*.scope"')).toBe('');
           await host.run('rm /etc/quorate/services/later.toml /run/upgraded');
           await until(() => runs.holderOf('later') === null, 'it has ended');
@@ -184,7 +184,7 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
         await host.run(
           `${write('/etc/systemd/system/db.service', unit)}\n${file('db', 'unit', 'db.service')}`,
         );
-        await runs.started('db');
+        await runs.waitForStart('db');
         await host.run(`rm /etc/quorate/services/db.toml
           while [ "$(timeout 2 systemctl is-active db || echo "exit code $?")" = active ]; do :; done
           until [ "$(timeout 2 systemctl is-active db)" = inactive ] || systemctl is-failed db; do timeout 2 systemctl show db >/dev/null; done`);
@@ -193,7 +193,7 @@ for (const suite of ['bookworm', 'trixie'] as const satisfies readonly MachinesO
 
       test('nothing is left when quorate is removed while its supervisor is killed again and again', async () => {
         await host.run(file('last', 'run', `exec su - app -c '/mnt/share/record last'`));
-        await runs.started('last');
+        await runs.waitForStart('last');
         await host.run(`(while sleep 0.05; do systemctl kill --signal=KILL quorate-services 2>/dev/null; done) & killer=$!
           dpkg --remove quorate; kill $killer`);
         await until(() => runs.holderOf('last') === null, 'it has ended', 30_000);

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { describeMachines, newMachines } from '../support/machines/index.ts';
-import { createExample, writeFile } from '../support/machines/pages.ts';
+import { installExample, writeFile } from '../support/machines/pages.ts';
 import { exampleOf } from '../support/markdown.ts';
 
 const FILE = '/etc/nginx/web.servers';
@@ -18,7 +18,7 @@ describeMachines('a load balancer', () => {
     await machines.createCluster();
     for (const server of servers) await server.run('quorate tag web=8080');
 
-    await createExample(m1, 'members', '/etc/systemd/system/web-servers.service');
+    await installExample(m1, 'members', '/etc/systemd/system/web-servers.service');
     await m1.run('systemctl enable --now web-servers');
     await m1.waitFor(`test $(wc -l <${FILE}) = 2`);
     await writeFile(m1, '/etc/nginx/conf.d/web.conf', exampleOf('members', 'upstream web'));
@@ -33,7 +33,7 @@ describeMachines('a load balancer', () => {
     await m1.run('systemctl enable --now quorate');
     await m1.waitFor(`${LOG} | grep updated`);
 
-    const lift = await m1.cut();
+    const lift = await m1.isolate();
     await m1.waitFor(`${LOG} | grep "keeping m2, m3 in"`);
     expect(await m1.run(`cat ${FILE}`)).toContain(lines.join('').trim());
     await lift();

@@ -46,8 +46,8 @@ describeMachines(
     });
 
     async function untilWorking(startedAfterMs: number): Promise<void> {
-      await runs.started('web', startedAfterMs);
-      await runs.started('worker', startedAfterMs);
+      await runs.waitForStart('web', startedAfterMs);
+      await runs.waitForStart('worker', startedAfterMs);
       await onAll('quorate wait members=3 && quorate wait can-lose=1');
     }
 
@@ -60,15 +60,18 @@ describeMachines(
 
     /** With these processes frozen, only the lease unit and the guard are left to stop the work. */
     async function failOver(): Promise<void> {
-      const [webHost, workerHost] = [await runs.started('web'), await runs.started('worker')];
+      const [webHost, workerHost] = [
+        await runs.waitForStart('web'),
+        await runs.waitForStart('worker'),
+      ];
       const send = async (signal: string): Promise<void> => {
         await webHost.run(`systemctl kill --kill-whom=main -s ${signal} quorate-services quorate`);
         await workerHost.run(`systemctl kill --kill-whom=main -s ${signal} run`);
       };
       const frozenAtMs = Date.now();
       await send('STOP');
-      await runs.started('web', frozenAtMs);
-      await runs.started('worker', frozenAtMs);
+      await runs.waitForStart('web', frozenAtMs);
+      await runs.waitForStart('worker', frozenAtMs);
       await send('CONT');
       await untilWorking(frozenAtMs);
     }
@@ -114,7 +117,7 @@ describeMachines(
       await young.run('systemctl restart quorate && quorate wait can-lose=1');
       const movedAtMs = Date.now();
       await young.waitFor(`quorate move web ${young.name}`);
-      expect((await runs.started('web', movedAtMs)).name).toBe(young.name);
+      expect((await runs.waitForStart('web', movedAtMs)).name).toBe(young.name);
     });
   },
   COPY,

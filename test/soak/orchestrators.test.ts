@@ -8,7 +8,7 @@ import { describeMachines, type Machine, newMachines } from '../support/machines
 import { writeFile } from '../support/machines/pages.ts';
 import { ServiceRuns } from '../support/machines/service-runs.ts';
 import { exampleOf } from '../support/markdown.ts';
-import { commandNow } from '../support/netlab/command.ts';
+import { commandSync } from '../support/netlab/command.ts';
 
 const WORKER = `#!/bin/sh
 HOSTNAME=$QUORATE_NODE INVOCATION_ID=$QUORATE_TOKEN exec /mnt/share/record worker
@@ -45,16 +45,16 @@ cp --parents --dereference /etc/passwd /usr/local/bin/worker $(ldd bin/node bin/
 tar --create . | docker import --change 'ENV PATH=/bin' - my-worker`;
 
 async function cutOffHolder(runs: ServiceRuns): Promise<void> {
-  const holder = await runs.started('worker');
+  const holder = await runs.waitForStart('worker');
   await holder.waitFor('quorate status worker | grep waiting:');
   const cutAtMs = Date.now();
-  await holder.cut();
-  expect((await runs.started('worker', cutAtMs)).name).not.toBe(holder.name);
+  await holder.isolate();
+  expect((await runs.waitForStart('worker', cutAtMs)).name).not.toBe(holder.name);
   expect(runs.overlaps()).toEqual([]);
 }
 
 describeMachines('exactly one instance', () => {
-  const nomad = commandNow(['which', 'nomad']).stdout.trim();
+  const nomad = commandSync(['which', 'nomad']).stdout.trim();
 
   // Debian doesn't package Nomad, so it has to be on the PATH. Version 1.6 works, whereas 1.9 may
   // be unable to set up its cgroups inside a test machine.

@@ -20,7 +20,7 @@ describeMachines('the profile', () => {
     await first.run(`echo 'profile = "lan"' >>/etc/quorate/quorate.toml`);
     await up(all, 'quorate up');
     for (const host of all) await writeFile(host, '/etc/quorate/services/web.toml', SERVICE);
-    await runs.started('web');
+    await runs.waitForStart('web');
     const oldToken = await token();
 
     await first.run(`echo y | ${exampleOf('voters', 'quorate profile wan')}`);
@@ -34,7 +34,7 @@ describeMachines('the profile', () => {
     const stoppedAtMs = Date.now();
     await up(all, exampleOf('voters', 'quorate up'));
 
-    await runs.started('web', stoppedAtMs);
+    await runs.waitForStart('web', stoppedAtMs);
     expect(await profilesOf(all)).toEqual(['lan', 'lan', 'lan']);
     expect(await token()).toBeGreaterThan(oldToken);
     expect(runs.overlaps()).toEqual([]);

@@ -3,7 +3,7 @@
 
 import { expect, test, vi } from 'vitest';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
-import { createExample, writeFile } from '../support/machines/pages.ts';
+import { installExample, writeFile } from '../support/machines/pages.ts';
 import { exampleOf } from '../support/markdown.ts';
 
 /**
@@ -32,8 +32,8 @@ describeMachines('hosts with unattended-upgrades', () => {
     const machines = await newMachines(3, { packages: ['unattended-upgrades'] });
     const { all } = machines;
     const update = async (host: Machine): Promise<void> => {
-      await createExample(host, 'recipes', '/usr/local/sbin/reboot-in-turn');
-      await createExample(host, 'recipes', '/etc/systemd/system/reboot-in-turn.service');
+      await installExample(host, 'recipes', '/usr/local/sbin/reboot-in-turn');
+      await installExample(host, 'recipes', '/etc/systemd/system/reboot-in-turn.service');
       await writeFile(
         host,
         '/etc/systemd/system/reboot-in-turn.service.d/often.conf',

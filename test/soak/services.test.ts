@@ -18,7 +18,7 @@ interface Fault {
 
 const FAULTS: readonly Fault[] = [
   { title: 'the agent is killed', fail: (holder) => signal(holder, 'KILL', 'quorate') },
-  { title: 'the network is cut', fail: (holder) => holder.cut() },
+  { title: 'the network is cut', fail: (holder) => holder.isolate() },
   {
     title: 'the power fails',
     fail: async (holder) => holder.powerOff().then(() => () => holder.boot()),
@@ -29,17 +29,17 @@ const FAULTS: readonly Fault[] = [
       process.kill(pid, 'SIGSTOP');
       return () => process.kill(pid, 'SIGCONT');
     },
-    fail: (holder) => holder.cut(),
+    fail: (holder) => holder.isolate(),
   },
   {
     title: 'the network is cut while the supervisor hangs',
     prepare: (holder) => signal(holder, 'STOP', 'quorate-services'),
-    fail: (holder) => holder.cut(),
+    fail: (holder) => holder.isolate(),
   },
   {
     title: 'the network is cut while the lease unit hangs',
     prepare: (holder) => signal(holder, 'STOP', 'quorate-lease@web'),
-    fail: (holder) => holder.cut(),
+    fail: (holder) => holder.isolate(),
   },
   {
     title: 'agent, supervisor and lease unit are killed together',
@@ -132,11 +132,11 @@ describeMachines('services on three machines', () => {
     for (const { title, prepare, fail } of FAULTS) {
       test(`runs on one host only, and soon again, if ${title}`, async () => {
         await addServices(['web'], machines.all);
-        const holder = await runs.started('web');
+        const holder = await runs.waitForStart('web');
         const undo = await prepare?.(holder);
         const failedAtMs = Date.now();
         const repair = await fail(holder);
-        await runs.started('web', failedAtMs);
+        await runs.waitForStart('web', failedAtMs);
         await repair();
         await undo?.();
 
@@ -153,10 +153,10 @@ describeMachines('services on three machines', () => {
 
   test('a service is killed when its machine resumes from a pause', async () => {
     await addServices(['paused'], machines.all);
-    const holder = await runs.started('paused');
+    const holder = await runs.waitForStart('paused');
     const pausedAtMs = Date.now();
     await holder.pause();
-    await runs.started('paused', pausedAtMs);
+    await runs.waitForStart('paused', pausedAtMs);
     const resumedAtMs = Date.now();
     await holder.resume();
     const lastAtMs = (): number =>
@@ -182,13 +182,13 @@ describeMachines('services on three machines', () => {
     for (const name of names) await addServices([name], machines.all, `unit = "${name}.service"`);
     const m1 = machines.all[0]!;
     for (const name of names) {
-      await runs.started(name);
+      await runs.waitForStart(name);
       // m1 may not have read the file yet, so retry.
       await m1.waitFor(`quorate move ${name} m1`);
     }
     const cutAtMs = Date.now();
-    const heal = await m1.cut();
-    for (const name of names) await runs.started(name, cutAtMs);
+    const heal = await m1.isolate();
+    for (const name of names) await runs.waitForStart(name, cutAtMs);
     await heal();
   });
 
@@ -196,7 +196,7 @@ describeMachines('services on three machines', () => {
     await onAll(`printf '%s\\n' [Service] 'ExecStart=/mnt/share/record board' [Install] WantedBy=multi-user.target >/etc/systemd/system/board.service
       systemctl enable board`);
     await addServices(['board'], machines.all, 'unit = "board.service"');
-    const holder = await runs.started('board');
+    const holder = await runs.waitForStart('board');
     const other = machines.all.find((machine) => machine !== holder)!;
     await other.waitFor('systemctl show --property=BindsTo board | grep lease');
 
@@ -226,7 +226,7 @@ describeMachines('services on three machines', () => {
       machines.all,
       'run = "API_TOKEN=hunter2; exec /mnt/share/record secret"',
     );
-    const holder = await runs.started('secret');
+    const holder = await runs.waitForStart('secret');
     expect(await holder.run('ps -o user= -C record')).toBe('daemon\n');
 
     const places = '/run/quorate-services /etc/systemd/system';
@@ -238,7 +238,7 @@ describeMachines('services on three machines', () => {
 
   test('a host where the lease unit does not start takes no services', async () => {
     await addServices(['guarded'], machines.all);
-    const holder = await runs.started('guarded');
+    const holder = await runs.waitForStart('guarded');
     const other = machines.all.find((machine) => machine !== holder)!;
     await holder.waitFor(`quorate status guarded --json | grep '"canRunOn":[^]]*"${other.name}"'`);
     await other.run('systemctl mask --runtime quorate-lease@guarded');
@@ -260,7 +260,7 @@ describeMachines('services on three machines', () => {
     const others = machines.all.filter((machine) => machine !== holder);
 
     // Freeze quorate, so that none of its processes can remove the address.
-    const heal = await holder.cut();
+    const heal = await holder.isolate();
     await holder.run('systemctl kill --signal=STOP quorate quorate-services');
     const next = await holderOf(others);
     expect(await hasAddress(holder)).toBe('');
@@ -415,7 +415,7 @@ describeMachines('services on three machines', () => {
       `printf '%s\\n' [Service] 'ExecStart=/mnt/share/record site' >/etc/systemd/system/site.service`,
     );
     await addServices(['site'], machines.all, 'unit = "site.service"');
-    await runs.started('site');
+    await runs.waitForStart('site');
 
     // Add the second file to the other hosts before the one that runs the unit.
     for (const machine of machines.all.toReversed()) {
@@ -427,12 +427,12 @@ describeMachines('services on three machines', () => {
     expect(runs.of('site')).toHaveLength(1);
 
     await onAll('rm /etc/quorate/services/site.toml');
-    await runs.started('site', Date.now());
+    await runs.waitForStart('site', Date.now());
   });
 
   test('a service that is renamed on one host at a time starts when it has ended everywhere', async () => {
     await addServices(['old'], machines.all, 'run = "exec /mnt/share/record renamed"');
-    const holder = await runs.started('renamed');
+    const holder = await runs.waitForStart('renamed');
     // A supervisor that has not read the old name yet cannot know that the file was renamed.
     await holder.waitFor(
       '[ "$(quorate status old | grep -cE "^m[0-9].* (running|waiting) ")" = 3 ]',
@@ -442,13 +442,13 @@ describeMachines('services on three machines', () => {
       expect(runs.holderOf('renamed')).toBe(holder);
       await machine.run('cd /etc/quorate/services; mv old.toml new.toml; sleep 3');
     }
-    await runs.started('renamed', renamedAtMs);
+    await runs.waitForStart('renamed', renamedAtMs);
   });
 
   test('a service is started again when its main process has ended, even if another process ignores TERM', async () => {
     await addServices(['stubborn'], machines.all, 'run = "/mnt/share/record stubborn & sleep 3"');
-    await runs.started('stubborn');
-    await runs.started('stubborn', Date.now());
+    await runs.waitForStart('stubborn');
+    await runs.waitForStart('stubborn', Date.now());
   });
 
   test('a service survives when another, whose name is a prefix of its own, is killed', async () => {
@@ -458,8 +458,8 @@ describeMachines('services on three machines', () => {
       'run = "exec /mnt/share/record $QUORATE_SERVICE"',
       'prefer = ["m2"]',
     );
-    await runs.started('web');
-    const holder = await runs.started('web-1');
+    await runs.waitForStart('web');
+    const holder = await runs.waitForStart('web-1');
     const before = runs.of('web-1').length;
 
     await holder.run('quorate stop web');
@@ -475,7 +475,7 @@ describeMachines('services on three machines', () => {
     const distributed = () =>
       expect.poll(() => distribution(names), { timeout: 90_000, interval: 200 });
     await addServices(names, machines.all);
-    for (const name of names) await runs.started(name);
+    for (const name of names) await runs.waitForStart(name);
     await Promise.all(machines.all.map((machine) => machine.powerOff()));
     await Promise.all(machines.all.map((machine) => machine.boot()));
     await distributed().toBe('4 3 3');

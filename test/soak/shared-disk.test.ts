@@ -163,7 +163,7 @@ describeMachines("a shared disk, with the manual's recipe,", () => {
   test('loses no file when hosts are cut off, and needs no wait or reset', async () => {
     for (const host of machines.all) {
       await moveTo(host);
-      const reconnect = await host.cut();
+      const reconnect = await host.isolate();
       const next = await nextWriter(machines.all.filter((other) => other !== host));
       expect(await startDurationMs(next)).toBeLessThan(MMP_WAIT_MS_MIN);
       await reconnect();
@@ -189,7 +189,7 @@ describeMachines("a shared disk, with the manual's recipe,", () => {
   test('loses no file when a host is reset because its service cannot be stopped', async () => {
     await moveTo(m3);
     await m3.run('systemctl kill --signal=STOP lun');
-    const reconnect = await m3.cut();
+    const reconnect = await m3.isolate();
     await m3.waitFor('grep b /var/reset');
 
     await crash(m3);

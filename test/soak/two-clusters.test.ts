@@ -3,7 +3,7 @@
 import { join } from 'node:path';
 import { expect, test } from 'vitest';
 import type { StatusJson } from '../../src/api-types.ts';
-import { establish } from '../support/agents/establish.ts';
+import { establishCluster } from '../support/agents/establish.ts';
 import { describeMachines, type Machine, newMachines } from '../support/machines/index.ts';
 import { exampleOf } from '../support/markdown.ts';
 
@@ -59,7 +59,7 @@ systemctl enable --now quorate`);
     await Promise.all(hosts.map((host) => start(host, hosts, HOOK)));
     await hosts[0]!.run('quorate wait can-lose=1 && systemctl stop quorate');
     await hosts[0]!.run('cp /var/lib/quorate/state.json /mnt/share');
-    establish(join(machines.share, 'state.json'));
+    establishCluster(join(machines.share, 'state.json'));
     await hosts[0]!.run('cp /mnt/share/state.json /var/lib/quorate && systemctl start quorate');
     await hosts[0]!.run('quorate wait can-lose=1');
   }

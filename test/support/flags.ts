@@ -12,8 +12,8 @@ const EXIT_USAGE = 64;
  * Parses the command line according to `config`, runs `main`, and uses its result as the exit code.
  * With --help, it prints `help` instead.
  */
-export async function program<const C extends ParseArgsConfig>(
-  npm: string,
+export async function runProgram<const C extends ParseArgsConfig>(
+  scriptName: string,
   help: string,
   config: C,
   main: (given: ReturnType<typeof parseArgs<C>>) => Promise<number> | number,
@@ -31,7 +31,7 @@ export async function program<const C extends ParseArgsConfig>(
       error instanceof UsageError ||
       String((error as NodeJS.ErrnoException).code).startsWith('ERR_PARSE_ARGS');
     if (!isUsage) throw error;
-    process.stderr.write(`${(error as Error).message}\ntry: npm run ${npm} -- --help\n`);
+    process.stderr.write(`${(error as Error).message}\ntry: npm run ${scriptName} -- --help\n`);
     process.exitCode = EXIT_USAGE;
   }
 }
@@ -49,7 +49,7 @@ export function integerFlag(flag: string, given: string, min: number, max: numbe
  * Parses `given` as a comma-separated list of names from `known`, or throws a UsageError. Returns
  * all of `known` if the flag wasn't given.
  */
-export function chosen(
+export function choicesFlag(
   flag: string,
   given: string | undefined,
   known: readonly string[],

@@ -14,7 +14,10 @@ const COUNTED_TYPES = /^(object|closure|.*string)$/;
  * `ignoredFields` has entries such as `EventLog.#events`. A value that is reachable only through
  * those fields isn't counted.
  */
-export function countObjects(json: string, ignored: readonly string[] = []): Map<string, number> {
+export function countObjects(
+  json: string,
+  ignoredFields: readonly string[] = [],
+): Map<string, number> {
   const nodes = parseSnapshot(json);
   const counts = new Map<string, number>();
   const reached = new Set([nodes[0]!]);
@@ -22,7 +25,7 @@ export function countObjects(json: string, ignored: readonly string[] = []): Map
     const kind = type === 'object' ? name : type;
     if (COUNTED_TYPES.test(type)) counts.set(kind, (counts.get(kind) ?? 0) + 1);
     for (const { field, to } of references) {
-      if (field === null || !ignored.includes(`${name}.${field}`)) reached.add(nodes[to]!);
+      if (field === null || !ignoredFields.includes(`${name}.${field}`)) reached.add(nodes[to]!);
     }
   }
   return counts;

@@ -10,10 +10,11 @@ import { type Runtime, Session } from 'node:inspector';
 export function reachableFrom(root: object): Map<unknown, string> {
   const session = new Session();
   session.connect();
-  const found = new Map<unknown, string>([[root, 'root']]);
-  for (const [value, place] of found) {
+  const fieldByValue = new Map<unknown, string>([[root, 'root']]);
+  for (const [value, place] of fieldByValue) {
     if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue;
-    const add = (child: unknown, at: string) => found.has(child) || found.set(child, at);
+    const add = (child: unknown, at: string) =>
+      fieldByValue.has(child) || fieldByValue.set(child, at);
     if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
       for (const item of value) add(item, place);
       continue;
@@ -25,7 +26,7 @@ export function reachableFrom(root: object): Map<unknown, string> {
     }
   }
   session.disconnect();
-  return found;
+  return fieldByValue;
 }
 
 /** Returns the name and value of each of the object's `#private` fields. */

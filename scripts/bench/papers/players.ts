@@ -146,9 +146,9 @@ export const WITH_LEASES: Player = {
     };
     // This replaces the checkers, which would take much of the time.
     world.stepped = recordSelf;
-    world.lateMs = (random) => random.between(0, 1.5);
+    world.drawTimerDelayMs = (random) => random.between(0, 1.5);
     world.maxVoters = VOTERS;
-    world.links.extraMs = (from, to) => recording.travelMs(from, to);
+    world.links.extraDelayMs = (from, to) => recording.travelMs(from, to);
     world.watcher = {
       onEvent(host, event) {
         if (event.type === 'fenced') recording.fenced.push(host.index);
@@ -167,7 +167,7 @@ export const WITH_LEASES: Player = {
       },
     };
     const voters = Math.min(count, VOTERS);
-    sim.bootstrapped(voters, () => ({ seeds: ['n1', 'n2'].map(seedOf) }));
+    sim.startExistingCluster(voters, () => ({ seeds: ['n1', 'n2'].map(seedOf) }));
     return recording.perform({
       runUntil(ms) {
         // The world's clock only moves from one event to the next.

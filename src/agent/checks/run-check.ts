@@ -26,14 +26,18 @@ export interface CheckRun {
 
 /** The time from SIGTERM to SIGKILL for a command that has timed out. */
 const KILL_GRACE_MS = 1000;
-const OUTPUT_LINES = 10;
+const OUTPUT_LINES_MAX = 10;
 /** We hang up on an HTTP server once it has sent more than this. */
 const RESPONSE_BYTES_MAX = 64 * 1024;
 /**
  * A shell that runs the command that it reads from standard input. We don't pass the command as an
  * argument, because it may contain secrets, and any user can see a process's arguments.
  */
-const SHELL = ['/bin/sh', '-c', 'command=$(cat) && exec </dev/null && eval "$command"'];
+const SHELL_READING_STDIN = [
+  '/bin/sh',
+  '-c',
+  'command=$(cat) && exec </dev/null && eval "$command"',
+];
 
 /**
  * Starts a check, which fails if it takes longer than `timeoutMs`. `launcher` is a command prefix,
@@ -46,31 +50,31 @@ export function startCheck(
 ): CheckRun {
   switch (test.kind) {
     case 'http':
-      return checkHttp(test.url, timeoutMs);
+      return startHttpCheck(test.url, timeoutMs);
     case 'tcp': {
       const socket = connect(test.port, test.host);
-      return awaitResult(socket, timeoutMs, (passed) =>
+      return watchNetworkCheck(socket, timeoutMs, (settle) =>
         socket.once('connect', () => {
-          passed(null);
+          settle(null);
           socket.end();
         }),
       );
     }
     case 'shell': {
-      const { ended, kill } = startShortCommand([...launcher, ...SHELL], {
+      const { ended, kill } = startShortCommand([...launcher, ...SHELL_READING_STDIN], {
         env: {},
         stdin: test.text,
         timeoutMs,
         graceMs: KILL_GRACE_MS,
       });
-      const linesOf = (text: string): string[] =>
+      const lastLinesOf = (text: string): string[] =>
         text
           .split('\n')
           .filter((line) => line.trim() !== '')
-          .slice(-OUTPUT_LINES);
+          .slice(-OUTPUT_LINES_MAX);
       return {
         ended: ended.then(({ kind, reason, output }) =>
-          kind === 'done' ? null : { reason, output: linesOf(output) },
+          kind === 'done' ? null : { reason, output: lastLinesOf(output) },
         ),
         kill,
       };
@@ -82,7 +86,7 @@ export function startCheck(
  * Starts a check that passes if a GET request is answered with a 2xx or 3xx status. Redirects count
  * as success, as they do for most load balancers.
  */
-function checkHttp(url: string, timeoutMs: number): CheckRun {
+function startHttpCheck(url: string, timeoutMs: number): CheckRun {
   // Most agents never need TLS, so they don't pay for loading it.
   const { get } = /^https:/i.test(url) ? process.getBuiltinModule('node:https') : http;
   let request: http.ClientRequest;
@@ -95,11 +99,11 @@ function checkHttp(url: string, timeoutMs: number): CheckRun {
       kill: () => {},
     };
   }
-  return awaitResult(request, timeoutMs, (ended) => {
+  return watchNetworkCheck(request, timeoutMs, (settle) => {
     request.once('response', (response) => {
       const { statusCode = 0, statusMessage = '' } = response;
       const isHealthy = statusCode >= 200 && statusCode < 400;
-      ended(isHealthy ? null : `it answered ${statusCode} ${statusMessage}`.trimEnd());
+      settle(isHealthy ? null : `it answered ${statusCode} ${statusMessage}`.trimEnd());
       response.on('error', () => {}).resume();
     });
     // Parsing an endless body, or endless 1xx responses, would keep us too busy to renew leases.
@@ -107,7 +111,7 @@ function checkHttp(url: string, timeoutMs: number): CheckRun {
     request.once('socket', (socket) =>
       socket.on('data', () => {
         if (socket.bytesRead <= RESPONSE_BYTES_MAX) return;
-        ended(`it sent ${RESPONSE_BYTES_MAX / 1024} KiB without a final status`);
+        settle(`it sent ${RESPONSE_BYTES_MAX / 1024} KiB without a final status`);
         request.destroy();
       }),
     );
@@ -119,10 +123,10 @@ function checkHttp(url: string, timeoutMs: number): CheckRun {
  * with null on success, or else with the reason for the failure. The check also fails if the stream
  * errors, closes or times out before that.
  */
-function awaitResult(
+function watchNetworkCheck(
   stream: Duplex | Writable,
   timeoutMs: number,
-  listen: (ended: (problem: string | null) => void) => void,
+  listen: (settle: (problem: string | null) => void) => void,
 ): CheckRun {
   const ended = new Promise<string | null>((resolve) => {
     const timer = setTimeout(() => {

@@ -11,7 +11,7 @@ import { type LoggedEvent, runOf } from './event-log.ts';
 export class LastFence {
   #timeMs = 0;
   /** The `quorate` event that began the current lease, or null if that lease has ended. */
-  #lease: LoggedEvent | null = null;
+  #leaseStartEvent: LoggedEvent | null = null;
 
   /**
    * The Unix time of the last fence, or 0 if we know of none. If a run couldn't record its fence,
@@ -26,13 +26,14 @@ export class LastFence {
    */
   track(event: LoggedEvent): void {
     const { id, type, member, occurredAt } = event;
-    const wasKilled = this.#lease !== null && runOf(this.#lease.id) !== runOf(id);
-    const isGoodbye = type === 'member-stopped' || type === 'member-left';
+    const wasKilled =
+      this.#leaseStartEvent !== null && runOf(this.#leaseStartEvent.id) !== runOf(id);
+    const isCleanExit = type === 'member-stopped' || type === 'member-left';
     if (type === 'fenced' || wasKilled) {
       this.#timeMs = Date.parse(occurredAt);
-      this.#lease = null;
+      this.#leaseStartEvent = null;
     }
-    if (isGoodbye && member === this.#lease?.member) this.#lease = null;
-    if (type === 'quorate') this.#lease = event;
+    if (isCleanExit && member === this.#leaseStartEvent?.member) this.#leaseStartEvent = null;
+    if (type === 'quorate') this.#leaseStartEvent = event;
   }
 }

@@ -31,16 +31,16 @@ export class KeyFileWatch {
   /** The file's inode, size and ctime at the last poll, by which we notice a change. */
   #version: string | null = null;
   /** The keys in the file, or null if we couldn't read it. */
-  #content: Keyring | null = null;
+  #keysInFile: Keyring | null = null;
   /** Why we can't use the file that we follow, or null if we can. */
-  #problem: Problem | null = null;
+  #unusableProblem: Problem | null = null;
 
   constructor(deps: KeyFileWatchDependencies) {
     this.#deps = deps;
   }
 
   get problem(): Problem | null {
-    return this.#deps.isFollowed ? this.#problem : this.#leftoverProblem();
+    return this.#deps.isFollowed ? this.#unusableProblem : this.#leftoverProblem();
   }
 
   /**
@@ -52,22 +52,22 @@ export class KeyFileWatch {
       ({ ino, size, ctimeMs }) => `${ino} ${size} ${ctimeMs}`,
       () => 'missing',
     );
-    if (version !== this.#version || this.#problem !== null) await this.#read();
+    if (version !== this.#version || this.#unusableProblem !== null) await this.#read();
     this.#version = version;
     this.#deps.after(POLL_INTERVAL_MS, () => void this.poll());
   }
 
   async #read(): Promise<void> {
     const { path, isFollowed, manager } = this.#deps;
-    this.#content = null;
+    this.#keysInFile = null;
     try {
-      this.#content = readKeyring(path);
-      if (this.#content === null) return this.#report(`there is no key file ${path}`);
-      if (isFollowed) await manager.replace(this.#content.withoutExpired(Date.now()));
-      this.#problem = null;
+      this.#keysInFile = readKeyring(path);
+      if (this.#keysInFile === null) return this.#reportUnusable(`there is no key file ${path}`);
+      if (isFollowed) await manager.replace(this.#keysInFile.withoutExpired(Date.now()));
+      this.#unusableProblem = null;
     } catch (thrown) {
       if (!(thrown instanceof OperationalError)) throw thrown;
-      this.#report(thrown.message);
+      this.#reportUnusable(thrown.message);
     }
   }
 
@@ -75,7 +75,7 @@ export class KeyFileWatch {
   #leftoverProblem(): Problem | null {
     const { path, manager } = this.#deps;
     const { keyring } = manager;
-    const inFile = this.#content?.withoutExpired(Date.now()).all ?? [];
+    const inFile = this.#keysInFile?.withoutExpired(Date.now()).all ?? [];
     const leftover = inFile.find(({ id }) => keyring.get(id) === undefined);
     // If our key came from a rotation, the file is expected to be out of date. Rotation is routine
     // and never updates key files, so we don't report that.
@@ -91,11 +91,13 @@ export class KeyFileWatch {
     };
   }
 
-  #report(reason: string): void {
+  #reportUnusable(reason: string): void {
     if (!this.#deps.isFollowed) return;
     const message = `${reason}. This agent keeps the keys that it had, until it exits`;
-    if (message !== this.#problem?.message) this.#deps.logger.warn({ reason }, 'keys-not-read');
-    this.#problem = {
+    if (message !== this.#unusableProblem?.message) {
+      this.#deps.logger.warn({ reason }, 'keys-not-read');
+    }
+    this.#unusableProblem = {
       code: 'key-unusable',
       message,
       hint: "install the file again, with mode 0640 and the agent's group: quorate help security",

@@ -54,8 +54,8 @@ export class KeyManager {
     }
   }
 
-  async add(held: KeyringEntry): Promise<void> {
-    await this.#update((keyring) => withKey(keyring, held), 'added');
+  async add(entry: KeyringEntry): Promise<void> {
+    await this.#update((keyring) => withKey(keyring, entry), 'added');
   }
 
   /**
@@ -65,7 +65,7 @@ export class KeyManager {
    * `receivedUnder` is the key that we were encrypting with when we got the new one. If we have
    * switched away from it since, perhaps because it leaked, we ignore the new key.
    */
-  async receive(key: Key, under: Key): Promise<void> {
+  async receive(key: Key, receivedUnder: Key): Promise<void> {
     await this.#update((keyring) => {
       if (keyring.pending !== undefined) {
         const id = keyIdText(keyring.pending.id);
@@ -74,7 +74,7 @@ export class KeyManager {
           `finish it as in: quorate help security. Or, on each host: quorate key drop ${id}`,
         );
       }
-      if (keyring.first.key !== under) return keyring;
+      if (keyring.first.key !== receivedUnder) return keyring;
       // Whoever has any key that we accept can ask us for the new one. So we first drop the key
       // that an operator has replaced by hand, which may have leaked.
       const { replacedByHand } = keyring;
@@ -96,7 +96,7 @@ export class KeyManager {
    * even if the keyring can't be saved, because after a restart the cluster state tells us about
    * the choice again.
    */
-  async follow(next: (keyring: Keyring) => Keyring): Promise<void> {
+  async followCluster(next: (keyring: Keyring) => Keyring): Promise<void> {
     await this.#update(next, 'the cluster state names it', { mustBeWritten: false });
   }
 
@@ -114,9 +114,9 @@ export class KeyManager {
   async replace({ all }: Keyring): Promise<void> {
     await this.#update((keyring) => {
       const next = new Keyring(
-        all.map((held) => ({
-          ...held,
-          sinceMs: held.sinceMs ?? keyring.get(held.id)?.sinceMs ?? Date.now(),
+        all.map((entry) => ({
+          ...entry,
+          sinceMs: entry.sinceMs ?? keyring.get(entry.id)?.sinceMs ?? Date.now(),
         })),
       );
       return next.print() === keyring.print() ? keyring : next;
@@ -162,7 +162,7 @@ export class KeyManager {
 }
 
 /** Parses a key id that a user typed. Throws `key-refused` if the text is not a key id. */
-export function keyIdIn(text: string): number {
+export function requireKeyId(text: string): number {
   const id = parseKeyId(text);
   if (id !== null) return id;
   throw keyRefusedError(
@@ -176,8 +176,8 @@ export function keyRefusedError(message: string, hint: string): OperationalError
 }
 
 /** Returns the keyring with `entry` added. Throws `key-refused` if there is no room. */
-function withKey(keyring: Keyring, held: KeyringEntry): Keyring {
-  const next = keyring.add(held);
+function withKey(keyring: Keyring, entry: KeyringEntry): Keyring {
+  const next = keyring.add(entry);
   if (next !== null) return next;
   throw keyRefusedError(
     `this agent already accepts ${keyring.all.length} keys, and ${KEYS_MAX} is the maximum`,
@@ -186,8 +186,8 @@ function withKey(keyring: Keyring, held: KeyringEntry): Keyring {
 }
 
 function requireKey(keyring: Keyring, id: number): KeyringEntry {
-  const held = keyring.get(id);
-  if (held !== undefined) return held;
+  const entry = keyring.get(id);
+  if (entry !== undefined) return entry;
   throw keyRefusedError(
     `this agent does not have the key ${keyIdText(id)}`,
     'list its keys: quorate key',

@@ -42,28 +42,28 @@ export class ClientLocks {
     // request is inner, we have to withdraw it and make a new one.
     if (client.phase === 'waiting' && hasInnerRequest(client) !== isInner) this.release(client);
     if (client.lock === null || client.requestNumber !== null) return null;
-    if (!client.mayHold() || this.whyClosed(client) !== null) return null;
+    if (!client.mayHold() || this.whyGateClosed(client) !== null) return null;
 
     // The core checks the number of slots at once, so that refusal arrives before `command`
     // returns.
-    let clash: string | null = null;
+    let slotCountRefusal: string | null = null;
     this.#requestCount += 1;
-    const firstOrdinary = client.reportsEnd ? 0 : FIRST_PROGRAM_REQUEST;
-    const number = this.#requestCount + (isInner ? FIRST_INNER_REQUEST : firstOrdinary);
+    const firstOrdinaryNumber = client.reportsEnd ? 0 : FIRST_PROGRAM_REQUEST;
+    const number = this.#requestCount + (isInner ? FIRST_INNER_REQUEST : firstOrdinaryNumber);
     client.requestNumber = number;
     const { name: lock, slots, priority } = client.lock;
     const terms = { number, lock, slots, priority, isJob: isJob(client) };
     this.#deps.command({ kind: 'request-lock', ...terms }, (result) => {
       if (result.kind === 'done') return;
       if (client.requestNumber === number) client.requestNumber = null;
-      if (result.code === 'lock-slots-differ') clash = result.message;
+      if (result.code === 'lock-slots-differ') slotCountRefusal = result.message;
     });
-    return clash;
+    return slotCountRefusal;
   }
 
   /** Releases the client's lock, or withdraws its request. */
-  release(client: RegisteredClient, how: ReleaseOptions = {}): void {
-    const release = this.detachRequest(client, how);
+  release(client: RegisteredClient, options: ReleaseOptions = {}): void {
+    const release = this.detachRequest(client, options);
     release();
   }
 
@@ -83,7 +83,7 @@ export class ClientLocks {
       this.#deps.command({ kind: 'release-lock', number, goesLast }, () => {});
     const token = this.#snapshot.tokenOf(client);
     const wasNeverGranted = client.phase === 'waiting' && client.token !== token;
-    const gate = this.isCommitted(client) ? lock!.gate : null;
+    const gate = this.isGateCommitted(client) ? lock!.gate : null;
 
     client.requestNumber = null;
     if (gate === null) return release;
@@ -92,12 +92,12 @@ export class ClientLocks {
   }
 
   /** Returns why the client's gate is closed, or null if it is open or there is no gate. */
-  whyClosed(client: RegisteredClient): Explanation | null {
+  whyGateClosed(client: RegisteredClient): Explanation | null {
     return client.lock?.gate?.whyClosed(this.#snapshot.tokenOf(client)) ?? null;
   }
 
   /** Returns whether we hold the client's lock and its gate has committed to starting the work. */
-  isCommitted(client: RegisteredClient): boolean {
+  isGateCommitted(client: RegisteredClient): boolean {
     const gate = client.lock?.gate ?? null;
     const token = gate === null ? null : this.#snapshot.tokenOf(client);
     return token !== null && gate?.isCommitted(token) === true;

@@ -6,7 +6,7 @@
 // answers. At any other time, every read goes to the node.
 
 import {
-  type HeldView,
+  type HeldLockView,
   LEADER_REQUEST,
   type MonotonicMs,
   type NodeView,
@@ -16,7 +16,7 @@ import {
 import type { Clock } from '../driver-interfaces.ts';
 import type { RegisteredClient } from './registered-client.ts';
 
-interface Reading {
+interface LeaseReading {
   readonly nowMs: MonotonicMs;
   readonly bootMs: number;
   readonly leaseLeftMs: number;
@@ -25,9 +25,9 @@ interface Reading {
 export class NodeSnapshot {
   readonly #view: () => NodeView;
   readonly #clock: Clock;
-  #frozen: Reading | null = null;
+  #frozenReading: LeaseReading | null = null;
   /** The lock slots that this host held when we froze, by request number. Null unless frozen. */
-  #frozenSlots: ReadonlyMap<number, HeldView> | null = null;
+  #frozenSlots: ReadonlyMap<number, HeldLockView> | null = null;
 
   constructor(view: () => NodeView, clock: Clock) {
     this.#view = view;
@@ -40,19 +40,19 @@ export class NodeSnapshot {
    */
   freeze(): void {
     this.thaw();
-    this.#frozen = this.current();
-    const held = this.#view().held(this.#frozen.nowMs, this.#frozen.bootMs);
+    this.#frozenReading = this.current();
+    const held = this.#view().held(this.#frozenReading.nowMs, this.#frozenReading.bootMs);
     this.#frozenSlots = new Map(held.map((slot) => [slot.request, slot]));
   }
 
   thaw(): void {
-    this.#frozen = null;
+    this.#frozenReading = null;
     this.#frozenSlots = null;
   }
 
   /** Returns the time and what is left of the lease, from the cache if we are frozen. */
-  current(): Reading {
-    if (this.#frozen !== null) return this.#frozen;
+  current(): LeaseReading {
+    if (this.#frozenReading !== null) return this.#frozenReading;
     const view = this.#view();
     const nowMs = this.#clock.nowMs();
     const bootMs = this.#clock.bootMs();
@@ -69,9 +69,9 @@ export class NodeSnapshot {
    * Returns the lock slot that this host holds for a client, or null. For work under `--leader`,
    * that is the agent's own slot of the leader lock.
    */
-  slotOf(client: RegisteredClient): HeldView | null {
+  slotOf(client: RegisteredClient): HeldLockView | null {
     const request = client.scope === 'leader' ? LEADER_REQUEST : client.requestNumber;
-    return request === null ? null : this.slotFor(request);
+    return request === null ? null : this.slotForRequest(request);
   }
 
   /**
@@ -83,7 +83,7 @@ export class NodeSnapshot {
   }
 
   /** Returns the lock slot that this host holds for the request with this number, or null. */
-  slotFor(request: number): HeldView | null {
+  slotForRequest(request: number): HeldLockView | null {
     if (this.#frozenSlots !== null) return this.#frozenSlots.get(request) ?? null;
     return this.#view().heldFor(request, this.#clock.nowMs(), this.#clock.bootMs());
   }

@@ -24,8 +24,8 @@ export class PendingStops {
 
   /** When the next stop becomes overdue, or Infinity if none will. */
   get nextDueAt(): number {
-    const onTime = this.#stops.filter(({ isOverdue }) => !isOverdue);
-    return Math.min(...onTime.map(({ dueAt }) => dueAt));
+    const notOverdue = this.#stops.filter(({ isOverdue }) => !isOverdue);
+    return Math.min(...notOverdue.map(({ dueAt }) => dueAt));
   }
 
   add(now: MonotonicMs, stopMs: number, ended: (areDead: boolean) => void): void {
@@ -36,7 +36,7 @@ export class PendingStops {
    * Returns the answers that are due, as functions for the caller to call. If all work is dead,
    * they confirm every stop. Otherwise they report the stops that have just become overdue.
    */
-  takeDue(now: MonotonicMs, isAllWorkDead: boolean): (() => void)[] {
+  takeDueAnswers(now: MonotonicMs, isAllWorkDead: boolean): (() => void)[] {
     if (isAllWorkDead) return this.#stops.splice(0).map((stop) => () => stop.ended(true));
 
     const overdue = this.#stops.filter((stop) => !stop.isOverdue && now >= stop.dueAt);

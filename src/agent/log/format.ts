@@ -7,7 +7,7 @@
 import { styleText } from 'node:util';
 import { escapeText } from '../../base/escape.ts';
 
-const STYLES: Readonly<Record<string, Parameters<typeof styleText>[0]>> = {
+const LEVEL_COLORS: Readonly<Record<string, Parameters<typeof styleText>[0]>> = {
   fatal: 'red',
   error: 'red',
   warn: 'yellow',
@@ -20,11 +20,11 @@ const STYLES: Readonly<Record<string, Parameters<typeof styleText>[0]>> = {
  */
 export function readableLine(json: string, isColored: boolean): string {
   const { time, level, msg, ...fields } = JSON.parse(json) as Readonly<Record<string, unknown>>;
-  const word = String(level).toUpperCase().padEnd(5);
-  const style = STYLES[String(level)];
+  const levelLabel = String(level).toUpperCase().padEnd(5);
+  const style = LEVEL_COLORS[String(level)];
   const parts = [
     String(time).slice(11, 23),
-    isColored && style !== undefined ? styleText(style, word) : word,
+    isColored && style !== undefined ? styleText(style, levelLabel) : levelLabel,
     valueText(msg),
   ];
   for (const [key, value] of Object.entries(fields)) {

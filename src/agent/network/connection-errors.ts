@@ -43,7 +43,7 @@ const SILENCE_REASONS: ReadonlySet<string> = new Set([
   'ENETUNREACH',
 ]);
 
-export function connectionError(reason: string): string {
+export function describeConnectionError(reason: string): string {
   return MESSAGES[reason] ?? `the request failed (${reason})`;
 }
 

@@ -8,7 +8,7 @@ import { type Address, type Diagnosis, hostOf, type NodeView, portOf } from '../
 import type { Problem } from '../context.ts';
 
 /** The most hosts that we report, since a whole fleet may have made the same mistake. */
-const NAMED_MAX = 8;
+const REPORTED_HOSTS_MAX = 8;
 
 /**
  * Returns a problem for each host, including this one, that says that it can't be reached at its
@@ -18,11 +18,11 @@ const NAMED_MAX = 8;
 export function addressProblems({ misaddressed }: Diagnosis): Problem[] {
   return misaddressed
     .filter(({ source }) => isMemberAddress(source))
-    .slice(0, NAMED_MAX)
+    .slice(0, REPORTED_HOSTS_MAX)
     .map(({ name, address, source }) => ({
       code: 'address-wrong',
       subject: name,
-      ...explain(name, address, source as Address),
+      ...explainWrongAddress(name, address, source as Address),
     }));
 }
 
@@ -46,7 +46,11 @@ export function routeProblems({ name, address }: NodeView, alternative: Address 
 /**
  * Returns the message and the hint for a host that advertises `address`, but sends from `source`.
  */
-function explain(name: string, address: Address, source: Address): Omit<Problem, 'code'> {
+function explainWrongAddress(
+  name: string,
+  address: Address,
+  source: Address,
+): Omit<Problem, 'code'> {
   const [host, port] = [hostOf(source), portOf(address)];
   const symptom = `${name} advertises ${address}, where it doesn't answer`;
   if (host !== hostOf(address)) {

@@ -20,7 +20,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
     subject: name,
     message:
       `${name} may still be running its services because of the failover delay: ` +
-      `they can start again ${deadlineText(endsInMs)}`,
+      `they can start again ${formatDeadline(endsInMs)}`,
     hint:
       'if that host is only cut off, repair its network. ' +
       'A shorter failover delay cannot end this wait, ' +
@@ -31,7 +31,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
       code: 'no-majority',
       message:
         'most voters answer, but cannot renew leases until they have sessions of their own: ' +
-        `this host's services keep running, but will stop ${deadlineText(leaseLeftMs)}`,
+        `this host's services keep running, but will stop ${formatDeadline(leaseLeftMs)}`,
       hint:
         'after a crash or a power failure of these voters, wait: ' +
         'services start again when their last sessions have ended',
@@ -41,7 +41,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
       code: 'no-majority',
       message:
         'this host cannot reach a majority of the voters: its services keep running, ' +
-        `but will stop ${deadlineText(leaseLeftMs)}`,
+        `but will stop ${formatDeadline(leaseLeftMs)}`,
       hint: 'repair the network before then. To test the connections: quorate doctor',
     });
   }
@@ -50,7 +50,7 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
       code: 'waiting-for-session',
       message:
         'hosts that were only cut off may still be running services because of the failover ' +
-        `delay: this cluster will start them ${deadlineText(recoversInMs)}`,
+        `delay: this cluster will start them ${formatDeadline(recoversInMs)}`,
       hint: 'wait until then',
     });
   }
@@ -58,6 +58,6 @@ export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): 
 }
 
 /** Formats the moment `inMs` from now, both as a time of day and as a duration. */
-function deadlineText(inMs: number): string {
+function formatDeadline(inMs: number): string {
   return `at ${timeOfDay(Date.now() + inMs)}, in ${exactDuration(inMs)}`;
 }

@@ -89,13 +89,13 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
  * ids are equal, and the problem disappears.
  */
 export function hostResetProblems(
-  earlierBoot: string | null,
-  boot: string | null,
+  previousBootId: string | null,
+  bootId: string | null,
   path = RESET_FILE,
 ): readonly Problem[] {
-  if (earlierBoot === boot) return [];
-  const [ended, time = '', reason = ''] = readText(path).split('\n');
-  if (ended !== earlierBoot) return [];
+  if (previousBootId === bootId) return [];
+  const [resetBootId, time = '', reason = ''] = readText(path).split('\n');
+  if (resetBootId !== previousBootId) return [];
   return [
     {
       code: 'host-reset',
@@ -114,11 +114,11 @@ export function hostResetProblems(
  */
 export function watchUpgrades(path = UPGRADE_FILE): () => readonly Problem[] {
   const upgradedAtMs = (): number | undefined => statSync(path, { throwIfNoEntry: false })?.mtimeMs;
-  const atStart = upgradedAtMs();
+  const initialUpgradedAtMs = upgradedAtMs();
   const problem: Problem = {
     code: 'upgrade-pending',
     message: `the package was upgraded, but the agent still runs version ${VERSION}`,
     hint: 'once every voter is up and `quorate config check` passes, finish the upgrade on that host: systemctl try-restart quorate && systemctl try-restart quorate-services',
   };
-  return () => (upgradedAtMs() === atStart ? [] : [problem]);
+  return () => (upgradedAtMs() === initialUpgradedAtMs ? [] : [problem]);
 }

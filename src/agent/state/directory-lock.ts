@@ -46,11 +46,11 @@ export async function acquireLock(dir: string): Promise<StateLock> {
     isOpen = false;
   };
   try {
-    const answer = await lockFile(file);
-    if (answer.kind === 'held') throw alreadyLockedError(dir, path);
-    if (answer.kind === 'failed') throw lockFailedError(dir, answer.reason, WRITABLE_HINT);
-    if (answer.kind === 'locked') {
-      writeOwner(file);
+    const result = await runFlock(file);
+    if (result.kind === 'held') throw alreadyLockedError(dir, path);
+    if (result.kind === 'failed') throw lockFailedError(dir, result.reason, WRITABLE_HINT);
+    if (result.kind === 'locked') {
+      writeOwnerPid(file);
       return { warning: null, release };
     }
     const missing = 'the program flock is not installed';
@@ -79,7 +79,7 @@ type LockResult =
 /**
  * Runs `flock` on an open file, which the child sees as descriptor 3. Doesn't wait for the lock.
  */
-function lockFile(file: number): Promise<LockResult> {
+function runFlock(file: number): Promise<LockResult> {
   return new Promise((resolve) => {
     const child = spawn('flock', ['-n', '3'], { stdio: ['ignore', 'ignore', 'pipe', file] });
     let stderr = '';
@@ -105,7 +105,7 @@ function lockFile(file: number): Promise<LockResult> {
 
 // Writes our process id into the lock file. The id only serves to improve the error message of a
 // second agent, so we ignore a failed write.
-function writeOwner(file: number): void {
+function writeOwnerPid(file: number): void {
   try {
     ftruncateSync(file);
     writeSync(file, `${process.pid}\n`);

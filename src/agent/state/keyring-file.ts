@@ -40,28 +40,28 @@ export function readKeyring(path: string): Keyring | null {
     throw unusableKeyError(
       path,
       `cannot be read: ${describeErrno(thrown)}`,
-      errnoOf(thrown) === 'EACCES' ? accessHint(path) : REPLACE_HINT,
+      errnoOf(thrown) === 'EACCES' ? accessDeniedHint(path) : REPLACE_HINT,
       thrown,
     );
   }
   try {
-    const found = fstatSync(file);
-    const { mode, size, uid } = found;
-    if (!found.isFile()) throw unusableKeyError(path, 'is not a regular file', REPLACE_HINT);
+    const stats = fstatSync(file);
+    const { mode, size, uid } = stats;
+    if (!stats.isFile()) throw unusableKeyError(path, 'is not a regular file', REPLACE_HINT);
     if ((mode & 0o007) !== 0) {
-      const shown = (mode & 0o777).toString(8).padStart(4, '0');
+      const octalMode = (mode & 0o777).toString(8).padStart(4, '0');
       throw unusableKeyError(
         path,
-        `can be read by every user of this host (mode ${shown})`,
-        permissionsHint(path, uid),
+        `can be read by every user of this host (mode ${octalMode})`,
+        worldReadableHint(path, uid),
       );
     }
     if (size > FILE_BYTES_MAX) {
       throw unusableKeyError(path, `has ${size} bytes, and a key has 44 characters`, REPLACE_HINT);
     }
-    const read = Keyring.parse(readFileSync(file, 'utf8'));
-    if (read.kind === 'keyring') return read.keyring;
-    throw unusableKeyError(path, `cannot be used: ${read.reason}`, REPLACE_HINT);
+    const parsed = Keyring.parse(readFileSync(file, 'utf8'));
+    if (parsed.kind === 'keyring') return parsed.keyring;
+    throw unusableKeyError(path, `cannot be used: ${parsed.reason}`, REPLACE_HINT);
   } catch (thrown) {
     if (thrown instanceof OperationalError) throw thrown;
     throw unusableKeyError(path, `cannot be read: ${describeErrno(thrown)}`, REPLACE_HINT, thrown);
@@ -129,7 +129,7 @@ function isInKubernetes(): boolean {
 }
 
 /** Returns the hint for a key file that every user can read. */
-function permissionsHint(path: string, owner: number): string {
+function worldReadableHint(path: string, owner: number): string {
   if (isInKubernetes()) return KUBERNETES_HINT;
   const uid = process.getuid?.();
   return uid === 0 || uid === owner
@@ -138,7 +138,7 @@ function permissionsHint(path: string, owner: number): string {
 }
 
 /** Returns the hint for a key file that the agent isn't allowed to read. */
-function accessHint(path: string): string {
+function accessDeniedHint(path: string): string {
   if (isInKubernetes()) return KUBERNETES_HINT;
   return `let the agent's user or group read it. ${credentialHint(path)}`;
 }
@@ -149,13 +149,13 @@ function credentialHint(path: string): string {
 
 function unusableKeyError(
   path: string,
-  what: string,
+  reason: string,
   hint: string,
   cause?: unknown,
 ): OperationalError {
   return new OperationalError(
     'key-unusable',
-    `the key file ${path} ${what}`,
+    `the key file ${path} ${reason}`,
     hint,
     cause === undefined ? undefined : { cause },
   );

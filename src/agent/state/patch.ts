@@ -34,7 +34,7 @@ const LOOKAHEAD_ITEMS = 256;
 
 /** Returns a patch that turns `old` into `next`. An object whose keys differ is stored in full. */
 export function createPatch(old: unknown, next: unknown): Patch {
-  if (Array.isArray(old) && Array.isArray(next)) return { items: itemsOf(old, next) };
+  if (Array.isArray(old) && Array.isArray(next)) return { items: diffArrays(old, next) };
   if (!isObject(old) || !isObject(next) || !haveSameKeys(old, next)) return { value: next };
 
   const changed = Object.keys(next).filter((key) => old[key] !== next[key]);
@@ -63,7 +63,7 @@ export function applyPatch(old: unknown, patch: Patch): unknown {
  * Describes `next` as slices of `old` and new items. We only search forward in `old`, because our
  * arrays are sorted, so the items that remain keep their order.
  */
-function itemsOf(old: readonly unknown[], next: readonly unknown[]): (Replacement | Slice)[] {
+function diffArrays(old: readonly unknown[], next: readonly unknown[]): (Replacement | Slice)[] {
   const items: (Replacement | Slice)[] = [];
   let oldIndex = 0;
   let nextIndex = 0;

@@ -74,7 +74,7 @@ export function encodeRecord<State>(
   return { text, head: { state, sha256, offset: head.offset + text.length } };
 }
 
-export type Replayed<State> =
+export type ReplayResult<State> =
   | { readonly kind: 'state'; readonly state: State }
   | { readonly kind: 'damaged'; readonly offset: number };
 
@@ -82,13 +82,13 @@ export type Replayed<State> =
  * Applies the records that follow `snapshot` in the text of a state file. Returns the final state,
  * or the offset of the first damaged record.
  */
-export function replayLog<State>(file: string, snapshot: LogHead<State>): Replayed<State> {
+export function replayLog<State>(file: string, snapshot: LogHead<State>): ReplayResult<State> {
   let { state, sha256, offset } = snapshot;
   while (offset < file.length) {
-    const rest = file.slice(offset);
-    const record = parseRecord(rest);
+    const tail = file.slice(offset);
+    const record = parseRecord(tail);
     if (record === null || record.sha256 !== checksumOf(sha256, record.body)) {
-      return isEndOfLog(rest, record) ? { kind: 'state', state } : { kind: 'damaged', offset };
+      return isEndOfLog(tail, record) ? { kind: 'state', state } : { kind: 'damaged', offset };
     }
 
     try {
@@ -124,20 +124,20 @@ function parseRecord(text: string): UncheckedRecord | null {
  * Whether `tail`, which doesn't start with a valid record, is unused space or an interrupted write.
  * False means that the log is damaged. `record` is what we could parse there, if anything.
  */
-function isEndOfLog(rest: string, record: UncheckedRecord | null): boolean {
+function isEndOfLog(tail: string, record: UncheckedRecord | null): boolean {
   // A write only starts once the previous one is durable. So if another record follows, this one
   // was once complete, and has been damaged since.
-  const hasLaterRecord = rest.includes(RECORD_START, 1);
+  const hasLaterRecord = tail.includes(RECORD_START, 1);
   if (hasLaterRecord) return false;
   // Without a header, the first sector must be unused: either no write began, or it missed that
   // sector.
-  if (record === null) return rest.startsWith(UNUSED_SECTOR);
+  if (record === null) return tail.startsWith(UNUSED_SECTOR);
 
-  for (let offset = 0; offset < Math.min(record.bytes, rest.length); offset += SECTOR_BYTES) {
+  for (let offset = 0; offset < Math.min(record.bytes, tail.length); offset += SECTOR_BYTES) {
     // An unused sector within the record shows that the write was interrupted, unless the record's
     // end comes before it. In that case the record was written in full, and the length in its
     // header is damaged.
-    if (rest.startsWith(UNUSED_SECTOR, offset)) return !rest.slice(0, offset).includes(RECORD_END);
+    if (tail.startsWith(UNUSED_SECTOR, offset)) return !tail.slice(0, offset).includes(RECORD_END);
   }
   return false;
 }

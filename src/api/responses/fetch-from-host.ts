@@ -7,7 +7,7 @@ import type { RouteContext } from '../handler.ts';
 import { HttpError } from '../http-error.ts';
 
 /** How long we wait for each host, so that an unresponsive one can't hold up the whole response. */
-const VIEW_TIMEOUT_MS = 1500;
+const FETCH_TIMEOUT_MS = 1500;
 
 const BODY_LENGTH_MAX = 1024 * 1024;
 
@@ -16,7 +16,7 @@ const BODY_LENGTH_MAX = 1024 * 1024;
  * once. A host has up to three such listeners, so together they stay well below the 128 connections
  * that an agent accepts from its peers.
  */
-const READS_AT_OTHER_HOSTS_MAX = 16;
+const REMOTE_READS_MAX = 16;
 
 /**
  * Runs `read`, which asks other hosts. Throws an HttpError instead if the request is unprivileged
@@ -24,19 +24,19 @@ const READS_AT_OTHER_HOSTS_MAX = 16;
  * reads, because they only measure the time until a read starts to wait for the network.
  */
 export async function askOtherHosts<T>(
-  { queues: { atOtherHosts }, isUnprivileged }: RouteContext,
+  { queues: { pendingRemoteReads }, isUnprivileged }: RouteContext,
   read: () => Promise<T>,
 ): Promise<T> {
-  if (isUnprivileged && atOtherHosts.size >= READS_AT_OTHER_HOSTS_MAX) {
-    const detail = `${READS_AT_OTHER_HOSTS_MAX} reads are already waiting for other hosts`;
+  if (isUnprivileged && pendingRemoteReads.size >= REMOTE_READS_MAX) {
+    const detail = `${REMOTE_READS_MAX} reads are already waiting for other hosts`;
     throw new HttpError(503, 'busy', detail, 'try again in a moment, or ask those hosts directly');
   }
   const answer = read();
-  atOtherHosts.add(answer);
+  pendingRemoteReads.add(answer);
   try {
     return await answer;
   } finally {
-    atOtherHosts.delete(answer);
+    pendingRemoteReads.delete(answer);
   }
 }
 
@@ -50,7 +50,7 @@ export async function fetchFromHost<T>(
   target: string,
   schema: Schema<T>,
 ): Promise<T | undefined> {
-  const answer = await agent.peers.read(member, target, VIEW_TIMEOUT_MS);
+  const answer = await agent.peers.read(member, target, FETCH_TIMEOUT_MS);
   if (typeof answer === 'string' || answer.status !== 200 || answer.body.length > BODY_LENGTH_MAX) {
     return undefined;
   }

@@ -28,7 +28,7 @@ const MEASUREMENTS_AGE_MS_MAX = 1000;
 /** How many snapshots we keep. We need a limit because each request can have a new filter. */
 const SNAPSHOTS_MAX = 32;
 /** The buffer space that we reserve per member, which is enough for a row with a few tags. */
-const ROW_BYTES = 600;
+const ESTIMATED_ROW_BYTES = 600;
 /** `LineBuilder` collects this much text before it encodes the text into its buffer. */
 const PENDING_CHARS_MAX = 16_384;
 /** Closes the array of members, and the document in which it is the last field. */
@@ -61,7 +61,7 @@ interface OwnState {
 export type SeenSnapshot = Omit<Snapshot, 'line'>;
 
 /** The cached snapshots of each agent, keyed by filter and ordered from oldest to newest. */
-const snapshots = new WeakMap<AgentHandle, Map<string, Snapshot>>();
+const snapshotCache = new WeakMap<AgentHandle, Map<string, Snapshot>>();
 
 /**
  * Returns a snapshot of the members that match `filter`, from the cache if possible. `askedAtMs` is
@@ -74,9 +74,9 @@ export function snapshotFor(
 ): Snapshot {
   const byFilter = recentSnapshots(agent);
   const key = JSON.stringify(filter);
-  const last = byFilter.get(key);
-  if (last !== undefined && isOwnStateCurrent(last, agent)) {
-    if (last.takenAtMs > askedAtMs || isUnchanged(last, agent)) return last;
+  const cached = byFilter.get(key);
+  if (cached !== undefined && isOwnStateCurrent(cached, agent)) {
+    if (cached.takenAtMs > askedAtMs || isUnchanged(cached, agent)) return cached;
   }
 
   const snapshot = takeSnapshot(agent, filter);
@@ -91,7 +91,7 @@ export function isOwnStateCurrent({ ownState }: SeenSnapshot, agent: AgentHandle
 }
 
 /** Whether a watcher that has seen `before` should get a new line for `after`. */
-export function isNews(before: SeenSnapshot, after: SeenSnapshot): boolean {
+export function differsForWatcher(before: SeenSnapshot, after: SeenSnapshot): boolean {
   return (
     !isDeepStrictEqual(before.ownState, after.ownState) ||
     before.head.isCutOff !== after.head.isCutOff ||
@@ -123,8 +123,8 @@ function isUnchanged({ head }: Snapshot, { view, events }: AgentHandle): boolean
 
 /** Returns the agent's cached snapshots by filter, after evicting expired and excess ones. */
 function recentSnapshots(agent: AgentHandle): Map<string, Snapshot> {
-  const byFilter = snapshots.get(agent) ?? new Map<string, Snapshot>();
-  snapshots.set(agent, byFilter);
+  const byFilter = snapshotCache.get(agent) ?? new Map<string, Snapshot>();
+  snapshotCache.set(agent, byFilter);
   for (const [key, { takenAtMs }] of byFilter) {
     const isFresh = performance.now() - takenAtMs < MEASUREMENTS_AGE_MS_MAX;
     if (isFresh && byFilter.size <= SNAPSHOTS_MAX) break;
@@ -144,11 +144,11 @@ function takeSnapshot(agent: AgentHandle, filter: MembersFilter): Snapshot {
   const { head, rows } = selectMembers(agent, filter);
   const rowTexts: string[] = [];
 
-  const line = new LineBuilder(rows.length * ROW_BYTES);
+  const line = new LineBuilder(rows.length * ESTIMATED_ROW_BYTES);
   const emptyList: MembersJson = { ...head, members: [] };
   line.append(JSON.stringify(emptyList).slice(0, -LIST_END.length));
   for (const [i, row] of rows.entries()) {
-    const { fields, start } = textOf(row, wallOffsetMs);
+    const { fields, start } = rowTextOf(row, wallOffsetMs);
     const measurements = measurementsText(view.measure(row, now));
     rowTexts.push(fields);
     line.append(`${i === 0 ? '' : ','}${start}${measurements}}`);
@@ -202,10 +202,10 @@ interface RowText {
 }
 
 /** The text of each row. It can't go stale, because a row that changes becomes a new object. */
-const texts = new WeakMap<MemberRow, RowText>();
+const rowTextCache = new WeakMap<MemberRow, RowText>();
 
-function textOf(row: MemberRow, wallOffsetMs: number): RowText {
-  const cached = texts.get(row);
+function rowTextOf(row: MemberRow, wallOffsetMs: number): RowText {
+  const cached = rowTextCache.get(row);
   if (cached?.wallOffsetMs === wallOffsetMs) return cached;
   const fields = fieldsText(rowJson(row));
   const changedAt = fieldsText(changedAtJson(row.since + wallOffsetMs));
@@ -213,7 +213,7 @@ function textOf(row: MemberRow, wallOffsetMs: number): RowText {
   // template literal, V8 would only link the pieces, and would follow the links for every list.
   const start = ['{', fields, ',', changedAt].join('');
   const text = { fields: start.slice(1, 1 + fields.length), start, wallOffsetMs };
-  texts.set(row, text);
+  rowTextCache.set(row, text);
   return text;
 }
 

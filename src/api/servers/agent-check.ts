@@ -22,7 +22,7 @@ const CONNECTIONS_MAX = 256;
  * noticed yet that the old holder is down would otherwise send traffic to both. With the timings
  * that monitor.md recommends, HAProxy notices within 2 seconds.
  */
-export const TAKE_OVER_MS = 2500;
+export const TAKEOVER_DELAY_MS = 2500;
 /**
  * The lowest weight that we report. HAProxy drains a host at 0 %, so without this floor a busy
  * cluster would have all of its hosts drained at once.
@@ -40,7 +40,7 @@ export class AgentCheck {
 
   constructor(agent: AgentHandle) {
     this.#agent = agent;
-    this.#server = createServer((socket) => this.#answer(socket));
+    this.#server = createServer((socket) => this.#serveConnection(socket));
     this.#server.maxConnections = CONNECTIONS_MAX;
     this.#unsubscribe = agent.events.subscribe(({ type }) => {
       // We skip member events. A mass failure causes one for each host, and going through our locks
@@ -62,11 +62,11 @@ export class AgentCheck {
     return new Promise((resolve) => this.#server.close(() => resolve()));
   }
 
-  #answer(socket: Socket): void {
+  #serveConnection(socket: Socket): void {
     this.#sockets.add(socket);
     const reply = (request: string): void => {
       try {
-        if (socket.writable) socket.end(`${this.#lineFor(request)}\n`);
+        if (socket.writable) socket.end(`${this.#statusLineFor(request)}\n`);
       } catch (error) {
         logOrRethrow(this.#agent, error);
         socket.destroy();
@@ -89,7 +89,7 @@ export class AgentCheck {
   }
 
   /** Returns the answer to a check. The text after `#` is a description that HAProxy displays. */
-  #lineFor(request: string): string {
+  #statusLineFor(request: string): string {
     const { view } = this.#agent;
     const self = view.member(view.name, this.#agent.nowMs());
     if (request === 'load' && self !== null) {
@@ -110,7 +110,7 @@ export class AgentCheck {
     this.#trackHeldLocks();
     const nowMs = this.#agent.nowMs();
     return [...this.#heldSince].some(
-      ([key, sinceMs]) => key.startsWith(`${lock} `) && nowMs - sinceMs >= TAKE_OVER_MS,
+      ([key, sinceMs]) => key.startsWith(`${lock} `) && nowMs - sinceMs >= TAKEOVER_DELAY_MS,
     );
   }
 

@@ -19,16 +19,16 @@ const LOCAL_DOMAIN = /\.(localhost|local|internal|lan|home\.arpa)$/;
  */
 export function refuseOtherOrigins(
   { host = '', origin }: IncomingHttpHeaders,
-  names: readonly string[],
+  allowedNames: readonly string[],
 ): void {
   const name = host.replace(/:\d+$/, '').replace(/\.$/, '').toLowerCase();
   const isAddress = /^(\[[\da-f:.]+\]|[\d.]+)$/.test(name);
-  const isOurs =
+  const isAllowedHost =
     isAddress ||
     !name.includes('.') ||
     LOCAL_DOMAIN.test(name) ||
-    [hostname(), ...names].some((allowed) => allowed.toLowerCase() === name);
-  if (!isOurs) {
+    [hostname(), ...allowedNames].some((allowed) => allowed.toLowerCase() === name);
+  if (!isAllowedHost) {
     const hint = `use an address or a short name, or start the agent with --http-name ${name}`;
     throw new HttpError(
       403,

@@ -63,7 +63,7 @@ const CREATION_DIGITS = 18;
  * recovering host. Versions start from the time in milliseconds, so this only blurs their order
  * by about a minute.
  */
-const RECOVERED_BY = 2 ** 16;
+const HOST_HASH_MODULUS = 2 ** 16;
 
 export function newClusterId(version: number, random: string): ClusterId {
   return clusterId(`${hexOf(version, 11)}${random.slice(0, 7)}${hexOf(version, 14)}`);
@@ -80,13 +80,16 @@ export function firstVersionOf(cluster: ClusterId): number {
 
 /** Returns the first version for a new generation. It exceeds `above`, and encodes who recovers. */
 export function versionAfter(above: number, by: NodeId): number {
-  return (Math.floor(above / RECOVERED_BY) + 1) * RECOVERED_BY + (hash64(by).lo % RECOVERED_BY);
+  return (
+    (Math.floor(above / HOST_HASH_MODULUS) + 1) * HOST_HASH_MODULUS +
+    (hash64(by).lo % HOST_HASH_MODULUS)
+  );
 }
 
 /** Whether the host `by` began this generation with `recover`. */
-export function hasRecovered(cluster: string, by: NodeId): boolean {
+export function wasRecoveredBy(cluster: string, by: NodeId): boolean {
   const firstVersion = Number.parseInt(cluster.slice(CREATION_DIGITS), 16);
-  return firstVersion % RECOVERED_BY === hash64(by).lo % RECOVERED_BY;
+  return firstVersion % HOST_HASH_MODULUS === hash64(by).lo % HOST_HASH_MODULUS;
 }
 
 /** Whether `recover` began this generation, so that its first version isn't the cluster's. */

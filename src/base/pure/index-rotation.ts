@@ -5,7 +5,7 @@
 
 import { assert } from './assert.ts';
 
-const ENDS = 0;
+const SENTINEL = 0;
 
 export class IndexRotation {
   readonly #after: Uint16Array;
@@ -29,8 +29,8 @@ export class IndexRotation {
 
   add(index: number): void {
     if (this.has(index)) return;
-    this.#link(this.#before[ENDS]!, index + 1);
-    this.#link(index + 1, ENDS);
+    this.#link(this.#before[SENTINEL]!, index + 1);
+    this.#link(index + 1, SENTINEL);
     this.#size += 1;
   }
 
@@ -38,7 +38,7 @@ export class IndexRotation {
   delete(index: number): boolean {
     if (!this.has(index)) return false;
     this.#link(this.#before[index + 1]!, this.#after[index + 1]!);
-    this.#before[index + 1] = ENDS;
+    this.#before[index + 1] = SENTINEL;
     this.#size -= 1;
     return true;
   }
@@ -47,7 +47,7 @@ export class IndexRotation {
   next(count: number): number[] {
     const indexes: number[] = [];
     while (indexes.length < Math.min(count, this.#size)) {
-      const index = this.#after[ENDS]! - 1;
+      const index = this.#after[SENTINEL]! - 1;
       this.delete(index);
       this.add(index);
       indexes.push(index);
@@ -57,7 +57,9 @@ export class IndexRotation {
 
   /** While iterating, you may delete the current index, but must change nothing else. */
   *[Symbol.iterator](): Generator<number> {
-    for (let node = this.#after[ENDS]!; node !== ENDS; node = this.#after[node]!) yield node - 1;
+    for (let node = this.#after[SENTINEL]!; node !== SENTINEL; node = this.#after[node]!) {
+      yield node - 1;
+    }
   }
 
   #link(first: number, second: number): void {

@@ -77,7 +77,7 @@ export class Random {
   }
 
   /** Returns the same order as `permutation`, and is quicker if you need all the numbers. */
-  wholePermutation(count: number): Uint32Array {
+  fullPermutation(count: number): Uint32Array {
     const items = new Uint32Array(count).map((_, i) => i);
     for (let i = 0; i < count; i++) {
       const j = i + this.below(count - i);

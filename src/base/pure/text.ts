@@ -29,10 +29,12 @@ export function listOf(names: readonly string[]): string {
   return names.length < 2 ? names.join() : `${names.slice(0, -1).join(', ')} and ${names.at(-1)}`;
 }
 
-const NAMED_MAX = 8;
+const LISTED_NAMES_MAX = 8;
 
 /** Like `listOf`, but a long list ends with `and 12 more`. */
 export function shortListOf(names: readonly string[]): string {
-  const rest = names.length - NAMED_MAX;
-  return listOf(rest > 1 ? [...names.slice(0, NAMED_MAX), `${rest} more`] : names);
+  const omittedCount = names.length - LISTED_NAMES_MAX;
+  return listOf(
+    omittedCount > 1 ? [...names.slice(0, LISTED_NAMES_MAX), `${omittedCount} more`] : names,
+  );
 }

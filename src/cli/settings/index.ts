@@ -5,7 +5,7 @@ import type { AgentOptions } from '../../settings/agent-options.ts';
 import { chooseStateDir } from '../../settings/agent-options.ts';
 import { readOptions, type Source } from '../../settings/index.ts';
 import type { SettingsTable } from '../../settings/table.ts';
-import { optionsOf } from '../../settings/table.ts';
+import { optionSpecsOf } from '../../settings/table.ts';
 import { EXIT, Failure } from '../failure.ts';
 import { type Environment, gatherSettings, type SettingArgs } from './gather-settings.ts';
 
@@ -13,7 +13,9 @@ export { environmentWarnings, type SettingArgs } from './gather-settings.ts';
 
 /** Declares every setting as a command-line option. */
 export function withSettings(yargs: Argv, table: SettingsTable) {
-  for (const { name, placeholder, kind, describe, choices, isHidden = false } of optionsOf(table)) {
+  for (const { name, placeholder, kind, describe, choices, isHidden = false } of optionSpecsOf(
+    table,
+  )) {
     const text = choices === undefined ? describe : `${describe}. One of: ${choices.join(', ')}`;
     yargs.option(name, {
       type: kind === 'flag' ? 'boolean' : 'string',
@@ -41,7 +43,7 @@ export function readAgentOptions(
   env: Environment,
   table: SettingsTable,
 ): AgentOptions {
-  const { settings, configFile } = gatherSettings(args, env, optionsOf(table));
+  const { settings, configFile } = gatherSettings(args, env, optionSpecsOf(table));
   const sources = new Map(
     Object.entries(table).map(([option, { name }]) => [option, settings.get(name) ?? []]),
   ) as Map<keyof SettingsTable | 'dev', readonly Source[]>;

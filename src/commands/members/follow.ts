@@ -6,8 +6,8 @@ import { escapeText, type Io } from '../../cli/output.ts';
 import type { MembersFilter } from '../../client/member-filter.ts';
 import { listUpdates } from '../../client/watch-members.ts';
 
-export const AGENT_LOST = 'the agent is not answering; waiting for it';
-export const CUT_OFF = 'this host is cut off, so its list may be out of date';
+export const AGENT_LOST_WARNING = 'the agent is not answering; waiting for it';
+export const CUT_OFF_WARNING = 'this host is cut off, so its list may be out of date';
 
 /**
  * Prints the member list, and prints it again whenever the formatted text changes. If the agent
@@ -22,11 +22,11 @@ export async function printChanges(
   const warn = warnOnce(io);
   let printed: string | null = null;
   for await (const { list, isStale } of listUpdates(agent, filter, new AbortController().signal)) {
-    if (isStale) printWarning(io, AGENT_LOST);
+    if (isStale) printWarning(io, AGENT_LOST_WARNING);
     const text = format(list);
     if (text !== printed) io.out.write(text);
     printed = text;
-    warn(list.isCutOff && !isStale ? [CUT_OFF] : []);
+    warn(list.isCutOff && !isStale ? [CUT_OFF_WARNING] : []);
   }
 }
 

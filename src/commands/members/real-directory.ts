@@ -12,20 +12,20 @@ import { basename, dirname, join, resolve } from 'node:path';
  * Calls `work` with a path that keeps referring to `directory` even if someone replaces it. Creates
  * the directory if necessary, and throws if any part of its path is a link.
  */
-export function inRealDirectory<T>(directory: string, work: (pinned: string) => T): T {
+export function inRealDirectory<T>(directory: string, work: (pinnedPath: string) => T): T {
   const path = resolve(directory);
   if (!existsSync(path)) {
     inRealDirectory(dirname(path), (parent) => mkdirSync(join(parent, basename(path))));
   }
 
   const descriptor = openSync(path, constants.O_RDONLY | constants.O_DIRECTORY);
-  const pinned = `/proc/self/fd/${descriptor}`;
+  const pinnedPath = `/proc/self/fd/${descriptor}`;
   try {
-    const real = readlinkSync(pinned);
-    if (real !== path) throw new Error(`${path} leads to ${real} through a link`);
-    return work(pinned);
+    const realPath = readlinkSync(pinnedPath);
+    if (realPath !== path) throw new Error(`${path} leads to ${realPath} through a link`);
+    return work(pinnedPath);
   } catch (error) {
-    throw new Error((error as Error).message.replaceAll(pinned, path));
+    throw new Error((error as Error).message.replaceAll(pinnedPath, path));
   } finally {
     closeSync(descriptor);
   }

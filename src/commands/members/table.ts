@@ -26,7 +26,7 @@ const HEADER = [
  */
 const TAGS_COLUMNS_MIN = 24;
 
-const COLORS: Readonly<Record<MemberJson['state'], Color>> = {
+const STATE_COLORS: Readonly<Record<MemberJson['state'], Color>> = {
   alive: 'green',
   suspect: 'yellow',
   fenced: 'yellow',
@@ -57,18 +57,20 @@ const PHI_SHOWN_MAX = 99;
 export function membersTable(io: Io, { members, self }: MembersJson): string {
   if (!io.out.isTerminal) return table(io, HEADER, members.map(scriptRow));
   // To leave room for the tags, we only show SERVICES if it says something that STATE doesn't.
-  const hasServices = members.some(
+  const needsServicesColumn = members.some(
     ({ ineligibleReason }) => ineligibleReason !== null && ineligibleReason !== 'ended',
   );
-  const isUninformed = members.some((member) => member.name === self && isOutsideQuorum(member));
+  const isSelfOutsideQuorum = members.some(
+    (member) => member.name === self && isOutsideQuorum(member),
+  );
   const rows = members.map((member): Cell[] => [
     { text: member.name === self ? `${member.name} (this)` : member.name },
     stateCell(member),
-    ...measuredCells(member),
-    hasServices && !isUninformed ? servicesCell(member) : { text: '' },
+    ...commonCells(member),
+    needsServicesColumn && !isSelfOutsideQuorum ? servicesCell(member) : { text: '' },
   ]);
   const tags = members.map((member) => tagWords(member).join(' '));
-  const lines = withTags(rows, tags, columnsOf(io), hasColor(io));
+  const lines = layOutWithTags(rows, tags, columnsOf(io), hasColor(io));
   return lines.map((line) => `${line}\n`).join('');
 }
 
@@ -84,15 +86,15 @@ function isOutsideQuorum({ isGossipOnly, state, ineligibleReason }: MemberJson):
  * Returns the table's lines. The tags form the last column if there is room, and otherwise each
  * host's tags go on lines of their own below its row.
  */
-function withTags(
+function layOutWithTags(
   rows: readonly Cell[][],
   tags: readonly string[],
   columns: number,
   isColored: boolean,
 ): string[] {
   const layOut = (texts: readonly string[], hasColors: boolean): string[] => {
-    const full = rows.map((row, i) => [...row, { text: texts[i] ?? '' }]);
-    return alignRows(HEADER, full, columns, hasColors);
+    const rowsWithTags = rows.map((row, i) => [...row, { text: texts[i] ?? '' }]);
+    return alignRows(HEADER, rowsWithTags, columns, hasColors);
   };
   const usedColumns = Math.max(...layOut([], false).map(widthOf)) + 2;
   const neededColumns = Math.min(TAGS_COLUMNS_MIN, Math.max(...tags.map(widthOf)));
@@ -109,14 +111,14 @@ function scriptRow(member: MemberJson): Cell[] {
   return [
     { text: member.name },
     { text: member.isReachable && member.isUnstable ? `${member.state},unstable` : member.state },
-    ...measuredCells(member),
+    ...commonCells(member),
     servicesCell(member),
     { text: tagWords(member).join(' ') },
   ];
 }
 
 /** Returns the cells from HEARTBEAT to ZONE, which are the same for a terminal and a pipe. */
-function measuredCells(member: MemberJson): Cell[] {
+function commonCells(member: MemberJson): Cell[] {
   const { counter, load, address, zone } = member;
   return [
     // Counters start at 1, so 0 means that we have never heard from this host.
@@ -136,7 +138,10 @@ function stateCell(member: MemberJson): Cell {
   // In a large cluster, even a healthy gossip-only host's latest heartbeat can be minutes old. So
   // we count its downtime from when its state changed.
   const downMs = member.isGossipOnly ? Date.now() - Date.parse(member.changedAt) : member.ageMs;
-  return { text: isReachable ? state : `${state} ${shortDuration(downMs)}`, color: COLORS[state] };
+  return {
+    text: isReachable ? state : `${state} ${shortDuration(downMs)}`,
+    color: STATE_COLORS[state],
+  };
 }
 
 function phiCell({ phi }: MemberJson): Cell {

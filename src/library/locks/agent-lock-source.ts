@@ -12,7 +12,7 @@
 
 import { setTimeout as sleep } from 'node:timers/promises';
 import { GRACE_MS, type LeaseHeldJson, type LeaseMessageJson } from '../../api-types.ts';
-import { ownProcess } from '../../base/process-id.ts';
+import { ownProcessId } from '../../base/process-id.ts';
 import { anySignal } from '../../client/any-signal.ts';
 import { ApiError, ApiUnreachable, type Client, isTemporary } from '../../client/http-client.ts';
 import type { LockHistoryJson } from '../../jobs/job-types.ts';
@@ -25,7 +25,7 @@ import { HeldLock } from './held-lock.ts';
 import { waitInQueue } from './lock-queue.ts';
 import {
   type JobProblem,
-  type LastTick,
+  type LastScheduledRun,
   type LockSource,
   type ObtainOptions,
   type ObtainResult,
@@ -46,7 +46,7 @@ const IF_AVAILABLE_TIMEOUT_MS = 5000;
  * `LINGER_AFTER_CRASH_MS` (jobs/periodic-jobs.ts), or that host's agent could shut down before we
  * have learned from it that the job crashed.
  */
-const POLL_INTERVAL_MS = 2000;
+const JOB_POLL_MS = 2000;
 
 type OnTrouble = ObtainOptions['onTrouble'];
 
@@ -65,25 +65,25 @@ interface RequestObserver {
   readonly onAnswer: (message: LeaseMessageJson) => void;
   readonly onTemporaryError: (error: ApiUnreachable | ApiError) => void;
   /** Called when the lock was granted, but we didn't take up the grant in time. */
-  readonly onLapse: () => void;
+  readonly onMissedGrant: () => void;
 }
 
 export class AgentLockSource implements LockSource {
   /** The client for queries, which also works for users who aren't allowed to hold locks. */
-  readonly #reader: Client;
-  readonly #client: Client;
+  readonly #readClient: Client;
+  readonly #lockClient: Client;
   /** Whether the agent has ever answered us. */
   #hasAnswered = false;
-  #hasWarnedOfLapses = false;
+  #hasWarnedOfMissedGrants = false;
   /**
    * One reporter for each `onTrouble` callback. A scheduled job makes a new request for every run
    * but passes the same callback, so it doesn't warn about the same outage each time.
    */
   readonly #reporters = new WeakMap<OnTrouble, TroubleReporter>();
 
-  constructor(reader: Client, client: Client) {
-    this.#reader = reader;
-    this.#client = client;
+  constructor(readClient: Client, lockClient: Client) {
+    this.#readClient = readClient;
+    this.#lockClient = lockClient;
   }
 
   check({ overrun }: Pick<ObtainOptions, 'overrun'>): void {
@@ -95,7 +95,7 @@ export class AgentLockSource implements LockSource {
       );
     }
     // This getter throws if the user isn't allowed to hold locks.
-    void this.#client.socketPath;
+    void this.#lockClient.socketPath;
     if (overrun === 'kill') processGuard.requireKillable();
   }
 
@@ -104,11 +104,11 @@ export class AgentLockSource implements LockSource {
     options: ObtainOptions,
     waitSignal: AbortSignal,
   ): Promise<ObtainResult> {
-    if (!options.ifAvailable) return this.#obtainInOrder(name, options, waitSignal);
+    if (!options.ifAvailable) return this.#obtainThroughQueue(name, options, waitSignal);
     const timeout = AbortSignal.timeout(IF_AVAILABLE_TIMEOUT_MS);
     const { signal, unlink } = anySignal(waitSignal, timeout);
     try {
-      return await this.#obtain(name, options, signal);
+      return await this.#obtainWithRetries(name, options, signal);
     } catch (error) {
       if (error !== timeout.reason) throw error;
       // An agent that doesn't decide in time is of no more use than one that has lost its lease, so
@@ -120,7 +120,7 @@ export class AgentLockSource implements LockSource {
   }
 
   /** Obtains the lock after this program's earlier requests for it (lock-queue.ts). */
-  async #obtainInOrder(
+  async #obtainThroughQueue(
     name: string,
     options: ObtainOptions,
     waitSignal: AbortSignal,
@@ -130,14 +130,17 @@ export class AgentLockSource implements LockSource {
     // When a request is canceled, the next one takes over its place at the agent, but only if both
     // have the same options. So each set of options gets its own queue. In a mixed queue, each
     // cancellation could mean starting over, and no request would last until its grant.
-    const key = [this.#client.socketPath, name, slots, priority, atS, graceMs, overrun].join(' ');
+    const key = [this.#lockClient.socketPath, name, slots, priority, atS, graceMs, overrun].join(
+      ' ',
+    );
     const result = await waitInQueue(key, {
       // A request for a tick never hands over its place. Even when it is canceled, it must learn
       // from the agent whether that tick has run.
-      terms: atS === undefined ? String(keepsWaiting) : null,
+      takeoverKey: atS === undefined ? String(keepsWaiting) : null,
       onWait,
       waitSignal,
-      obtain: (notify, signal) => this.#obtain(name, { ...options, onWait: notify }, signal),
+      obtain: (notify, signal) =>
+        this.#obtainWithRetries(name, { ...options, onWait: notify }, signal),
     }).catch((error) => {
       // The error's stack trace ends in the queue. Capture a new one, which leads back to the
       // program's call.
@@ -155,7 +158,7 @@ export class AgentLockSource implements LockSource {
    * Asks the agent for the lock, and retries until it gets a decision. The agent may be busy,
    * restarting or not yet running.
    */
-  async #obtain(
+  async #obtainWithRetries(
     name: string,
     options: ObtainOptions,
     waitSignal: AbortSignal,
@@ -164,8 +167,8 @@ export class AgentLockSource implements LockSource {
     const lock = lockTerms(name, options);
     if (lock.overrun === 'kill') processGuard.start();
 
-    const trouble = this.#reporterFor(onTrouble);
-    const observer = this.#createObserver(name, onWait, trouble);
+    const reporter = this.#reporterFor(onTrouble);
+    const observer = this.#createObserver(name, onWait, reporter);
     // The agent may be restarting, so even `ifAvailable` gets one retry.
     let attemptsLeft = ifAvailable ? 2 : Number.POSITIVE_INFINITY;
 
@@ -180,7 +183,7 @@ export class AgentLockSource implements LockSource {
         await sleep(attempt.afterMs, null, { signal: waitSignal }).catch(() => {});
       }
     } finally {
-      trouble.pause();
+      reporter.pause();
     }
   }
 
@@ -191,15 +194,15 @@ export class AgentLockSource implements LockSource {
     observer: RequestObserver,
     waitSignal: AbortSignal,
   ): Promise<Attempt> {
-    const socketPath = this.#client.socketPath;
+    const socketPath = this.#lockClient.socketPath;
     const permit = new RequestPermit(await permitsFor('request', socketPath).acquire(waitSignal));
     const onMessage = (message: LeaseMessageJson): void => {
       permit.onMessage(message);
       observer.onAnswer(message);
     };
 
-    const client = new LeaseClient(socketPath, { scope: 'lock', lock, process: ownProcess() });
-    let hasBegun = false;
+    const client = new LeaseClient(socketPath, { scope: 'lock', lock, process: ownProcessId() });
+    let hasTakenUpGrant = false;
     try {
       const decision = await awaitDecision(client, options, onMessage, waitSignal);
       if (decision.kind === 'canceled') throw waitSignal.reason;
@@ -207,20 +210,20 @@ export class AgentLockSource implements LockSource {
       if (decision.kind === 'undecided') return { kind: 'retry', afterMs: RETRY_MS };
 
       const { grant } = decision;
-      const held = new HeldLock(
+      const heldLock = new HeldLock(
         lock.name,
         grant,
         client,
         lock.overrun === 'kill',
         options.finishMs,
       );
-      hasBegun = await held.begin(waitSignal);
-      if (hasBegun) return { kind: 'obtained', lock: held, lastRun: lastTickOf(grant) };
-      if (!waitSignal.aborted) observer.onLapse();
+      hasTakenUpGrant = await heldLock.takeUp(waitSignal);
+      if (hasTakenUpGrant) return { kind: 'obtained', lock: heldLock, lastRun: lastRunOf(grant) };
+      if (!waitSignal.aborted) observer.onMissedGrant();
       return { kind: 'retry', afterMs: RETRY_MS };
     } catch (error) {
       const isDenied = error instanceof ApiUnreachable && error.code === 'permission-denied';
-      if (isDenied && this.#client.socketPath !== socketPath) return { kind: 'wrong-socket' };
+      if (isDenied && this.#lockClient.socketPath !== socketPath) return { kind: 'wrong-socket' };
 
       // If this host has reached its limit of leases, a plain request fails, since the caller can
       // ask for fewer locks. `hold` and `schedule` retry instead, because other programs on the
@@ -229,7 +232,7 @@ export class AgentLockSource implements LockSource {
       observer.onTemporaryError(error);
       return { kind: 'retry', afterMs: error instanceof ApiError ? BUSY_RETRY_MS : RETRY_MS };
     } finally {
-      if (!hasBegun) await client.end({ hasNeverStarted: true });
+      if (!hasTakenUpGrant) await client.end({ hasNeverStarted: true });
       permit.release();
     }
   }
@@ -237,35 +240,35 @@ export class AgentLockSource implements LockSource {
   #createObserver(
     name: string,
     onWait: ObtainOptions['onWait'],
-    trouble: TroubleReporter,
+    reporter: TroubleReporter,
   ): RequestObserver {
     let lastError: string | null = null;
-    let lapseCount = 0;
+    let missedGrantCount = 0;
     return {
       onAnswer: (message) => {
         this.#hasAnswered = true;
         lastError = null;
         // Without a cause, the problem is the agent rather than this lock: it may not be quorate.
-        if (isHeld(message) || message.cause !== undefined) trouble.end();
-        else this.#reportTrouble(trouble, notQuorateError(message.reason));
+        if (isHeld(message) || message.cause !== undefined) reporter.endOutage();
+        else this.#reportTrouble(reporter, notQuorateError(message.reason));
       },
       onTemporaryError: (error) => {
         if (error.message !== lastError) onWait({ reason: error.message, holder: null }, false);
         lastError = error.message;
-        this.#reportTrouble(trouble, error);
+        this.#reportTrouble(reporter, error);
       },
-      onLapse: () => {
+      onMissedGrant: () => {
         // Warn only the second time. One missed grant needn't be the program's fault, since the
         // host may have been fenced just then.
-        lapseCount += 1;
-        if (lapseCount === 2) this.#warnOfLapses(name);
+        missedGrantCount += 1;
+        if (missedGrantCount === 2) this.#warnOfMissedGrants(name);
       },
     };
   }
 
-  #warnOfLapses(name: string): void {
-    if (this.#hasWarnedOfLapses) return;
-    this.#hasWarnedOfLapses = true;
+  #warnOfMissedGrants(name: string): void {
+    if (this.#hasWarnedOfMissedGrants) return;
+    this.#hasWarnedOfMissedGrants = true;
     process.emitWarning(
       `the program was granted the lock ${name} twice, and did not take it up in time: its event loop is blocked, or the agent is overloaded`,
       { code: 'QUORATE_WAITS', detail: 'run long computations in a worker thread' },
@@ -282,19 +285,19 @@ export class AgentLockSource implements LockSource {
    * Passes an error to the reporter. It is urgent if the host has too many leases, or if we have
    * never heard from the agent and it doesn't seem to be running.
    */
-  #reportTrouble(trouble: TroubleReporter, error: ApiUnreachable | ApiError): void {
-    trouble.report(error, hasTooManyLeases(error) || (!this.#hasAnswered && !isBusy(error)));
+  #reportTrouble(reporter: TroubleReporter, error: ApiUnreachable | ApiError): void {
+    reporter.report(error, hasTooManyLeases(error) || (!this.#hasAnswered && !isBusy(error)));
   }
 
-  async lastTick(
+  async lastRun(
     name: string,
     waitSignal: AbortSignal,
     onTrouble: ObtainOptions['onTrouble'],
-  ): Promise<LastTick | null> {
-    const trouble = this.#reporterFor(onTrouble);
+  ): Promise<LastScheduledRun | null> {
+    const reporter = this.#reporterFor(onTrouble);
     for (;;) {
       try {
-        const { name: host, state, fence } = await this.#client.status(waitSignal);
+        const { name: host, state, fence } = await this.#lockClient.status(waitSignal);
         this.#hasAnswered = true;
         // A gossip-only agent never becomes quorate, so don't wait for that. It will refuse the
         // job's lock, and that error tells the program why.
@@ -302,59 +305,62 @@ export class AgentLockSource implements LockSource {
         // Until it is quorate, the agent may not know about the latest run.
         if (state !== 'quorate') {
           const reason = fence?.message ?? `${host} is not quorate: ${state}`;
-          this.#reportTrouble(trouble, notQuorateError(reason));
+          this.#reportTrouble(reporter, notQuorateError(reason));
         } else {
-          const { locks } = await this.#client.locks(waitSignal);
-          trouble.end();
-          return lastTickOf(locks.find((lock) => lock.name === name));
+          const { locks } = await this.#lockClient.locks(waitSignal);
+          reporter.endOutage();
+          return lastRunOf(locks.find((lock) => lock.name === name));
         }
       } catch (error) {
         if (!isTemporary(error)) throw error;
-        this.#reportTrouble(trouble, error);
+        this.#reportTrouble(reporter, error);
       }
       await sleep(RETRY_MS, null, { signal: waitSignal }).finally(
-        () => waitSignal.aborted && trouble.pause(),
+        () => waitSignal.aborted && reporter.pause(),
       );
     }
   }
 
-  async postpone(name: string, deadlineAfter: (last: LastTick) => number | null): Promise<void> {
-    const { locks } = await this.#client.locks();
-    const last = lastTickOf(locks.find((lock) => lock.name === name));
+  async postpone(
+    name: string,
+    deadlineAfter: (last: LastScheduledRun) => number | null,
+  ): Promise<void> {
+    const { locks } = await this.#lockClient.locks();
+    const last = lastRunOf(locks.find((lock) => lock.name === name));
     const nextByMs = last && deadlineAfter(last);
     if (last === null || nextByMs === null) return;
-    const body = { name, atS: unixS(last.atMs), nextByS: unixS(nextByMs) };
-    await this.#client.requestJson('POST', '/v1/jobs/postpone', body);
+    const body = { name, atS: toUnixS(last.atMs), nextByS: toUnixS(nextByMs) };
+    await this.#lockClient.requestJson('POST', '/v1/jobs/postpone', body);
   }
 
   async wasInterrupted(name: string, waitSignal: AbortSignal): Promise<boolean> {
-    let run: number | null = null;
+    let runToken: number | null = null;
     for (;;) {
       try {
         const { turns, lastRun } = await this.#history(name);
         // Keep following the run that we saw first, even if a later one starts. In the lock's
         // history, a run is the turn that has its fencing token.
-        run ??= lastRun;
-        const turn = turns.find(({ token }) => token === run);
+        runToken ??= lastRun;
+        const turn = turns.find(({ token }) => token === runToken);
         if (turn === undefined) return false;
         if (turn.isLost) return true;
         if (turn.endedAt !== null) {
           // Only the agent on the host that ran the job knows whether the program crashed, so we
           // ask that agent. If it doesn't answer, we get an error and retry, rather than concluding
           // that the run was fine.
-          const atHolder = await this.#history(name, turn.member);
-          return atHolder.turns.some(({ token, isLost }) => token === run && isLost);
+          const holderHistory = await this.#history(name, turn.member);
+          return holderHistory.turns.some(({ token, isLost }) => token === runToken && isLost);
         }
       } catch (error) {
         if (!isTemporary(error)) throw error;
       }
-      await sleep(POLL_INTERVAL_MS, null, { signal: waitSignal });
+      await sleep(JOB_POLL_MS, null, { signal: waitSignal });
     }
   }
 
   /** Returns the lock's recent holders, as known to the agent of `member`, or else to ours. */
   #history(name: string, member?: string): Promise<LockHistoryJson> {
-    return this.#reader.read(`/v1/locks/${encodeURIComponent(name)}`, member);
+    return this.#readClient.read(`/v1/locks/${encodeURIComponent(name)}`, member);
   }
 
   async claimReport(
@@ -366,21 +372,21 @@ export class AgentLockSource implements LockSource {
     const options = { tick, keepsWaiting: true, onWait: () => {}, onTrouble: () => {} };
     const result = await this.obtain(reportLockName(name, problem), options, waitSignal);
     if (result.kind === 'unavailable') return tick.getTime();
-    await result.lock.giveBack(null);
+    await result.lock.release(null);
     return result.lock.lastTick?.getTime() ?? Number.NEGATIVE_INFINITY;
   }
 
   async query({ signal }: Abortable = {}): Promise<LocksSnapshot> {
-    const { locks } = await this.#reader.locks(signal);
+    const { locks } = await this.#readClient.locks(signal);
     // Only voters know who is waiting. If our agent doesn't, ask the leader, which is a voter.
     const leader = locks.find(({ name }) => name === 'leader')?.holders[0]?.member;
     const isComplete = locks.every(({ waiting }) => waiting !== null) || leader === undefined;
-    const all = isComplete ? locks : (await this.#reader.locks(signal, leader)).locks;
+    const completeLocks = isComplete ? locks : (await this.#readClient.locks(signal, leader)).locks;
     return {
-      held: all.flatMap(({ name, holders }) =>
+      held: completeLocks.flatMap(({ name, holders }) =>
         holders.map(({ member, slot, token }) => ({ name, member, slot, token })),
       ),
-      pending: all.flatMap(({ name, waiting }) =>
+      pending: completeLocks.flatMap(({ name, waiting }) =>
         (waiting ?? []).map((member) => ({ name, member })),
       ),
     };
@@ -390,11 +396,11 @@ export class AgentLockSource implements LockSource {
 /** Converts the library's options into the agent's form of a request, and fills in defaults. */
 export function lockTerms(name: string, options: Partial<ObtainOptions>): LockOrJob {
   const { tick, slots = 1, priority = 0, graceMs = GRACE_MS.default, overrun = 'report' } = options;
-  const nextByS = unixS(options.nextByMs ?? 0);
+  const nextByS = toUnixS(options.nextByMs ?? 0);
   const { context } = options;
   const adjacent = context && {
-    previousAtS: unixS(context.previousMs),
-    ...(Number.isFinite(context.nextMs) && { nextAtS: unixS(context.nextMs) }),
+    previousAtS: toUnixS(context.previousMs),
+    ...(Number.isFinite(context.nextMs) && { nextAtS: toUnixS(context.nextMs) }),
   };
   // The agent grants a job's lock once per period, so we send a tick as a period of one second.
   const period = tick && { everyS: 1, atS: Math.floor(tick.getTime() / 1000), nextByS };
@@ -402,11 +408,13 @@ export function lockTerms(name: string, options: Partial<ObtainOptions>): LockOr
 }
 
 /** Converts to Unix seconds, rounding up and clamping to the range that the agent accepts. */
-function unixS(unixMs: number): number {
+function toUnixS(unixMs: number): number {
   return Math.max(0, Math.min(UNIX_S_MAX, Math.ceil(unixMs / 1000)));
 }
 
-function lastTickOf(job: Pick<LeaseHeldJson, 'lastPeriodAt' | 'expectedAt'> = {}): LastTick | null {
+function lastRunOf(
+  job: Pick<LeaseHeldJson, 'lastPeriodAt' | 'expectedAt'> = {},
+): LastScheduledRun | null {
   const { lastPeriodAt, expectedAt } = job;
   if (!lastPeriodAt) return null;
   return { atMs: Date.parse(lastPeriodAt), nextMs: expectedAt ? Date.parse(expectedAt) : 0 };

@@ -89,11 +89,11 @@ function explainWait(message: LeaseMessageJson, { onWait }: ObtainOptions): void
  * Turns the last answer into a decision. Cancellation overrides every answer except that the tick
  * has run, which the caller needs to know even if it has stopped waiting.
  */
-function decide(last: Answer, isCanceled: boolean): Decision {
-  if (last.kind === 'already-run') return unavailable('done');
-  if (isCanceled && last.kind === 'provisionally-run') return unavailable('done');
+function decide(lastAnswer: Answer, isCanceled: boolean): Decision {
+  if (lastAnswer.kind === 'already-run') return unavailable('done');
+  if (isCanceled && lastAnswer.kind === 'provisionally-run') return unavailable('done');
   if (isCanceled) return { kind: 'canceled' };
-  if (last.kind === 'granted') return last;
-  if (last.kind === 'refused') return unavailable(last.reason);
+  if (lastAnswer.kind === 'granted') return lastAnswer;
+  if (lastAnswer.kind === 'refused') return unavailable(lastAnswer.reason);
   return { kind: 'undecided' };
 }

@@ -11,7 +11,7 @@ import { GRACE_MS } from '../../api-types.ts';
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
 import { describeWait } from '../../base/running-work.ts';
 import { anySignal } from '../../client/any-signal.ts';
-import { finishMsOf } from '../../run/lease-holder.ts';
+import { undisturbedMsOf } from '../../run/lease-holder.ts';
 import { LockError } from '../cluster.ts';
 
 /**
@@ -27,7 +27,7 @@ type Phase =
   | 'closed';
 
 /** A request, job or schedule that `close` waits for. `name` is the name of its lock. */
-interface Pending {
+interface PendingWork {
   readonly name: string;
   readonly graceMs?: number | undefined;
 }
@@ -51,7 +51,7 @@ export class Closing {
   readonly #stopJobs = new AbortController();
   readonly #stopAll = new AbortController();
   /** Each key is a promise that resolves when its work has ended. */
-  readonly #pending = new Map<Promise<void>, Pending>();
+  readonly #pending = new Map<Promise<void>, PendingWork>();
   #runningJobCount = 0;
 
   constructor() {
@@ -72,7 +72,7 @@ export class Closing {
    * Registers a request, so that `close` cancels it and waits until its `end` is called. `signal`
    * is the one that the program passed with the request.
    */
-  admit(kind: 'job' | 'request', pending: Pending, signal: AbortSignal | undefined): Admission {
+  admit(kind: 'job' | 'request', pending: PendingWork, signal: AbortSignal | undefined): Admission {
     const stopWork = kind === 'job' ? this.#stopJobs.signal : this.#stopAll.signal;
     const { signal: cancelWait, unlink } = anySignal(stopWork, signal);
     const untrack = this.track(pending);
@@ -84,7 +84,7 @@ export class Closing {
   }
 
   /** Makes `close` wait until the returned function has been called. */
-  track({ name, graceMs }: Pending): () => void {
+  track({ name, graceMs }: PendingWork): () => void {
     let resolve = (): void => {};
     const ended = new Promise<void>((resolveEnded) => {
       resolve = resolveEnded;
@@ -100,7 +100,7 @@ export class Closing {
    * Runs a job's callback. Meanwhile, `close` holds off canceling other requests, in case the job
    * needs them to finish.
    */
-  async runJob<T>(pending: Pending, job: () => T | PromiseLike<T>): Promise<T> {
+  async runJob<T>(pending: PendingWork, job: () => T | PromiseLike<T>): Promise<T> {
     const untrack = this.track(pending);
     this.#runningJobCount += 1;
     try {
@@ -120,15 +120,15 @@ export class Closing {
     if (this.#phase === 'open') this.#beginClosing();
     this.#closeIfJobsAreOver();
 
-    const jobsMs = this.#runningJobCount === 0 ? 0 : finishMsOf(this.#longestGraceMs);
-    const leftMs = jobsMs + this.#longestGraceMs - EXPLAIN_CLOSE_AFTER_MS;
-    const explanation = setTimeout(() => this.#explainWait(leftMs), EXPLAIN_CLOSE_AFTER_MS);
+    const jobsTimeoutMs = this.#runningJobCount === 0 ? 0 : undisturbedMsOf(this.#longestGraceMs);
+    const leftMs = jobsTimeoutMs + this.#longestGraceMs - EXPLAIN_CLOSE_AFTER_MS;
+    const explainTimer = setTimeout(() => this.#explainWait(leftMs), EXPLAIN_CLOSE_AFTER_MS);
     if (this.#phase === 'finishing-jobs') {
-      await waitAtMost(jobsMs, untilAborted(this.#stopAll.signal));
+      await waitAtMost(jobsTimeoutMs, untilAborted(this.#stopAll.signal));
       this.#finishClosing();
     }
     await waitAtMost(this.#longestGraceMs, Promise.all(this.#pending.keys()));
-    clearTimeout(explanation);
+    clearTimeout(explainTimer);
     this.#warnOfUnfinishedWork();
   }
 

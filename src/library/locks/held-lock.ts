@@ -44,9 +44,9 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   finishMs: number;
   #finishTimer: NodeJS.Timeout | undefined;
   readonly holder = new LeaseHolder('program');
-  readonly #aborting = new AbortController();
+  readonly #abortController = new AbortController();
   /** Tells `takeUp` whether the callback may start. Only the first call counts. */
-  #onDecided: (mayStart: boolean) => void = () => {};
+  #resolveTakeUp: (mayStart: boolean) => void = () => {};
   #warningTimer: NodeJS.Timeout | undefined;
 
   constructor(
@@ -67,7 +67,7 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   get signal(): AbortSignal {
-    return this.#aborting.signal;
+    return this.#abortController.signal;
   }
 
   get socketPath(): string {
@@ -87,14 +87,14 @@ export class HeldLock implements ObtainedLock, ActiveLock {
    * lost first, the request was canceled, or we timed out. Throws a LockError if the guard can't
    * start.
    */
-  async begin(waitSignal: AbortSignal): Promise<boolean> {
+  async takeUp(waitSignal: AbortSignal): Promise<boolean> {
     if (this.#isGuarded) await processGuard.ready();
     if (waitSignal.aborted) return false;
 
     const decided = new Promise<boolean>((resolve) => {
-      this.#onDecided = resolve;
+      this.#resolveTakeUp = resolve;
     });
-    const cancel = (): void => this.#onDecided(false);
+    const cancel = (): void => this.#resolveTakeUp(false);
     waitSignal.addEventListener('abort', cancel);
     // In a slow program, every renewal may have expired by the time we read the answer. Without a
     // timeout, we would never start, while our renewals kept the lock from other hosts.
@@ -107,7 +107,7 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     const mayStart = (await decided) && !this.signal.aborted && !waitSignal.aborted;
     clearTimeout(timeout);
     waitSignal.removeEventListener('abort', cancel);
-    if (!mayStart) this.#end();
+    if (!mayStart) this.#cleanUp();
     return mayStart;
   }
 
@@ -125,23 +125,23 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   abort(reason: LockError): void {
-    this.#aborting.abort(reason);
+    this.#abortController.abort(reason);
   }
 
   /** Treats the lock as lost. Called if the guard has failed. */
   lose(error: LockError): void {
-    this.#onDecided(false);
+    this.#resolveTakeUp(false);
     this.abort(error);
     this.step({ kind: 'give-up', reason: error.message });
   }
 
-  async giveBack(exitCode: number | null): Promise<void> {
+  async release(exitCode: number | null): Promise<void> {
     // Hanging up on a slow agent would only add to its work, so we wait for a permit and for the
     // answer as long as the lease lasts. If we have no permit by then, we send the release anyway.
     const timeoutMs = Math.floor(this.remainingMs());
     const giveUpAtMs = HOST_CLOCKS.hrMs() + timeoutMs;
     const wasLost = this.holder.phase === 'lost';
-    this.#end();
+    this.#cleanUp();
     const releasePermit = await permitsFor('release', this.#client.socketPath)
       .acquire(AbortSignal.timeout(timeoutMs))
       .catch(() => null);
@@ -150,7 +150,7 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   /** Stops renewing the lock, and cancels its timers and the guard's deadline for it. */
-  #end(): void {
+  #cleanUp(): void {
     runningLocks.delete(this);
     activeLocks.delete(this);
     clearTimeout(this.#warningTimer);
@@ -164,9 +164,9 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     // Update the guard only if the time of the kill may have moved. Ticks and reminders are
     // frequent, and normally leave it unchanged. The exception is when they send a renewal, because
     // until the callback starts, that time counts from our latest request.
-    const isPrompt = input.kind === 'tick' || input.kind === 'reminder';
-    const mayHaveMoved = !isPrompt || effects[0]?.kind === 'renew';
-    if (this.#isGuarded && mayHaveMoved) this.#updateGuard();
+    const isTickOrReminder = input.kind === 'tick' || input.kind === 'reminder';
+    const mayHaveMovedKillTime = !isTickOrReminder || effects[0]?.kind === 'renew';
+    if (this.#isGuarded && mayHaveMovedKillTime) this.#updateGuard();
     for (const effect of effects) this.#carryOut(effect);
     return effects;
   }
@@ -182,10 +182,10 @@ export class HeldLock implements ObtainedLock, ActiveLock {
         return activeLocks.confirmAll(this.socketPath, effect.timeoutMs);
       case 'wait':
       case 'reconnect':
-        return this.#onDecided(false);
+        return this.#resolveTakeUp(false);
       case 'start':
         runningLocks.add(this);
-        return this.#onDecided(true);
+        return this.#resolveTakeUp(true);
       case 'wind-down':
         return this.#windDown(effect.reason, effect.isUrgent);
       case 'lose':
@@ -240,7 +240,7 @@ export class HeldLock implements ObtainedLock, ActiveLock {
       // The agent has exited or hung. Unless a renewal succeeds, the holder's deadline ends the
       // lock.
     }
-    this.#onDecided(false);
+    this.#resolveTakeUp(false);
   }
 
   #lostError(reason: string): LockError {

@@ -11,10 +11,10 @@
 
 import { setMaxListeners } from 'node:events';
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
-import { INTERRUPTED } from '../../jobs/period.ts';
+import { INTERRUPTED_EXIT_CODE } from '../../jobs/period.ts';
 import { type AcquiredLock, type Lock, LockError, type LockErrorCode } from '../cluster.ts';
 import type { ObtainedLock } from './lock-source.ts';
-import { ownLocks } from './self-deadlock.ts';
+import { obtainedLocks } from './self-deadlock.ts';
 
 export interface Work<T> {
   readonly callback: (lock: Lock) => T | PromiseLike<T>;
@@ -43,7 +43,7 @@ export async function runHolding<T>(obtained: ObtainedLock, work: Work<T>): Prom
   const { callback, stopWork, task } = work;
   const { signal } = obtained;
   const lock = publicLock(obtained);
-  const stopAborting = abortAfterStop(stopWork, obtained, task?.finishMs);
+  const cancelAbort = abortAfterStop(stopWork, obtained, task?.finishMs);
   abortWithOuterLock(task?.outerSignal, obtained);
   if (task !== null) outerSignals.add(signal);
 
@@ -63,7 +63,7 @@ export async function runHolding<T>(obtained: ObtainedLock, work: Work<T>): Prom
     return result;
   } catch (cause) {
     obtained.checkLease();
-    if (signal.aborted) exitCode = INTERRUPTED;
+    if (signal.aborted) exitCode = INTERRUPTED_EXIT_CODE;
     const isOverrun = cause instanceof LockError && cause.code === 'overrun';
     if (!signal.aborted || cause === signal.reason || isOverrun) throw cause;
     // The callback probably failed because of the abort. So we throw the reason for the abort, with
@@ -71,7 +71,7 @@ export async function runHolding<T>(obtained: ObtainedLock, work: Work<T>): Prom
     const { code, message, hint } = signal.reason as LockError;
     throw new LockError(code, message, hint, { cause });
   } finally {
-    stopAborting();
+    cancelAbort();
     outerSignals.delete(signal);
     await release(obtained, exitCode);
   }
@@ -83,11 +83,11 @@ export function acquiredLock(
   stop: AbortSignal,
   onEnd: () => void,
 ): AcquiredLock {
-  const stopAborting = abortAfterStop(stop, obtained);
+  const cancelAbort = abortAfterStop(stop, obtained);
   let released: Promise<void> | null = null;
   const releaseOnce = (): Promise<void> => {
     released ??= (async () => {
-      stopAborting();
+      cancelAbort();
       await release(obtained, null);
       onEnd();
     })();
@@ -128,12 +128,12 @@ export function abortWithOuterLock(signal: AbortSignal | undefined, inner: Obtai
  */
 function abortAfterStop(stop: AbortSignal, obtained: ObtainedLock, finishMs = 0): () => void {
   let timer: NodeJS.Timeout | undefined;
-  const end = (): void => obtained.abort(stoppedError(obtained.name));
+  const abortLock = (): void => obtained.abort(stoppedError(obtained.name));
   const onStop = (): void => {
-    if (finishMs === 0) end();
-    else timer = setTimeout(end, finishMs);
+    if (finishMs === 0) abortLock();
+    else timer = setTimeout(abortLock, finishMs);
   };
-  if (stop.aborted) end();
+  if (stop.aborted) abortLock();
   stop.addEventListener('abort', onStop);
   return () => {
     clearTimeout(timer);
@@ -146,7 +146,7 @@ function abortAfterStop(stop: AbortSignal, obtained: ObtainedLock, finishMs = 0)
  * as a timer, is told to stop before another host can get the lock.
  */
 async function release(obtained: ObtainedLock, exitCode: number | null): Promise<void> {
-  ownLocks.delete(obtained);
+  obtainedLocks.delete(obtained);
   obtained.abort(
     new LockError(
       'closed',
@@ -154,7 +154,7 @@ async function release(obtained: ObtainedLock, exitCode: number | null): Promise
       'await all work while you hold the lock; to keep a timer running, await lock.lost and then stop it',
     ),
   );
-  await obtained.giveBack(exitCode);
+  await obtained.release(exitCode);
 }
 
 /** Returns the `Lock` that the program sees, without our internal methods. */
@@ -176,7 +176,7 @@ function stoppedError(name: string): LockError {
 }
 
 /** Whether the work, or the wait for its lock, ended only because the program stopped it. */
-export function hasStopped(error: unknown, stop: AbortSignal): boolean {
+export function isCausedByStop(error: unknown, stop: AbortSignal): boolean {
   return stop.aborted && (error === stop.reason || isInterruption(error, 'closed'));
 }
 

@@ -48,9 +48,9 @@ export function checkOptions(name: string, options: unknown, allowed: readonly s
   if (typeof options !== 'object' || options === null) {
     throw new TypeError(`the options for the lock ${name} are not an object: ${USAGE}`);
   }
-  const unknown = Object.keys(options).find((option) => !allowed.includes(option));
-  if (unknown !== undefined) {
-    throw optionError(`there is no option '${unknown}' (only ${allowed.join(', ')})`);
+  const unknownOption = Object.keys(options).find((option) => !allowed.includes(option));
+  if (unknownOption !== undefined) {
+    throw optionError(`there is no option '${unknownOption}' (only ${allowed.join(', ')})`);
   }
 
   const {

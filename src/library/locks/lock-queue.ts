@@ -19,7 +19,7 @@ interface QueuedRequest {
    * A request can take over from another that has the same key. Null if it must not take over or be
    * taken over.
    */
-  readonly terms: string | null;
+  readonly takeoverKey: string | null;
   readonly onWait: OnWait;
   readonly waitSignal: AbortSignal;
   /** Asks the agent. `notify` tells all requests in the queue why they wait. */
@@ -98,8 +98,8 @@ async function serve(key: string, queue: Queue): Promise<void> {
  */
 function cancel(queue: Queue, waiter: Waiter): void {
   const [oldest, next] = queue.waiters;
-  const { terms, waitSignal } = waiter;
-  const hasSuccessor = terms !== null && terms === next?.terms;
+  const { takeoverKey, waitSignal } = waiter;
+  const hasSuccessor = takeoverKey !== null && takeoverKey === next?.takeoverKey;
   if (waiter === oldest && !hasSuccessor) queue.withdrawal.abort(waitSignal.reason);
   else waiter.settle(Promise.reject(waitSignal.reason));
 }

@@ -6,7 +6,7 @@ import { escapeText } from '../../base/escape.ts';
 import type { ApiError, ApiUnreachable } from '../../client/http-client.ts';
 import { LockError, type LockOptions, type LockWait } from '../cluster.ts';
 import type { LockSource, ObtainOptions, ObtainResult } from './lock-source.ts';
-import { ownLocks, watchForSelfDeadlock } from './self-deadlock.ts';
+import { obtainedLocks, watchForSelfDeadlock } from './self-deadlock.ts';
 
 const REPEAT_WARNING_AFTER_MS = 10_000;
 
@@ -77,7 +77,7 @@ export class LockRequester {
     try {
       const allOptions = { ...options, onWait: recordWait, onTrouble };
       const result = await this.#source.obtain(name, allOptions, waitSignal);
-      if (result.kind === 'obtained') ownLocks.add(result.lock);
+      if (result.kind === 'obtained') obtainedLocks.add(result.lock);
       return result;
     } catch (error) {
       const isTimeout =

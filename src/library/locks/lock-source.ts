@@ -31,7 +31,7 @@ export interface ObtainedLock extends Omit<Lock, 'lost'> {
    * Releases the lock. Call this once the work has stopped. `exitCode` is 0 if the work succeeded,
    * another number if it failed or was interrupted, and null if we don't know.
    */
-  giveBack(exitCode: number | null): void | Promise<void>;
+  release(exitCode: number | null): void | Promise<void>;
 }
 
 export interface ObtainOptions extends Omit<LockOptions, 'signal' | 'onWait'> {
@@ -42,7 +42,7 @@ export interface ObtainOptions extends Omit<LockOptions, 'signal' | 'onWait'> {
   /** The Unix time by which the run after `tick` has to start, or 0 if none is expected. */
   readonly nextByMs?: number;
   /** The ticks before and after `tick`, if it comes from a schedule. */
-  readonly context?: TickContext;
+  readonly context?: AdjacentTicks;
   /**
    * Called with the reason why the request is waiting. `isBrief` means that the request will
    * probably be decided in a moment.
@@ -54,7 +54,11 @@ export interface ObtainOptions extends Omit<LockOptions, 'signal' | 'onWait'> {
 
 export type ObtainResult =
   /** `lastRun` is the previous run of the lock's job, if it has one. */
-  | { readonly kind: 'obtained'; readonly lock: ObtainedLock; readonly lastRun: LastTick | null }
+  | {
+      readonly kind: 'obtained';
+      readonly lock: ObtainedLock;
+      readonly lastRun: LastScheduledRun | null;
+    }
   | UnavailableResult;
 
 export interface UnavailableResult {
@@ -72,17 +76,17 @@ export interface LockSource {
   /** Waits for the lock. With `ifAvailable` or `tick`, it may return why it is unavailable. */
   obtain(name: string, options: ObtainOptions, waitSignal: AbortSignal): Promise<ObtainResult>;
   /** Returns the job's last run, or null if it has never run. Waits until that is known. */
-  lastTick(
+  lastRun(
     name: string,
     waitSignal: AbortSignal,
     onTrouble: ObtainOptions['onTrouble'],
-  ): Promise<LastTick | null>;
+  ): Promise<LastScheduledRun | null>;
   /**
    * Postpones the deadline for the job's next run, which the agents use to tell whether it is
    * overdue. `deadlineAfter` computes the new deadline from the last run, or returns null to keep
    * the old one.
    */
-  postpone(name: string, deadlineAfter: (last: LastTick) => number | null): Promise<void>;
+  postpone(name: string, deadlineAfter: (last: LastScheduledRun) => number | null): Promise<void>;
   /** Waits for the job's latest run to end, and returns whether its program or host failed. */
   wasInterrupted(name: string, waitSignal: AbortSignal): Promise<boolean>;
   /**
@@ -100,7 +104,7 @@ export interface LockSource {
 }
 
 /** The last run of a job, as the cluster remembers it. */
-export interface LastTick {
+export interface LastScheduledRun {
   /** The run's tick, in Unix milliseconds. */
   readonly atMs: number;
   /**
@@ -114,7 +118,7 @@ export interface LastTick {
  * The ticks on either side of a given tick, in Unix milliseconds. They are minus or plus infinity
  * if the schedule has no such tick.
  */
-export interface TickContext {
+export interface AdjacentTicks {
   readonly previousMs: number;
   readonly nextMs: number;
 }

@@ -35,7 +35,7 @@ class Semaphore {
   readonly #holders = new Set<() => void>();
   readonly #waiters: (() => void)[] = [];
   /** Whether a request has been canceled since the oldest waiter last had its turn. */
-  #hasCanceled = false;
+  #hasSeenCancellation = false;
   #newestTurnsLeft = 0;
 
   /**
@@ -47,7 +47,7 @@ class Semaphore {
       signal.throwIfAborted();
       const cancel = (): void => {
         this.#waiters.splice(this.#waiters.indexOf(admit), 1);
-        this.#hasCanceled = true;
+        this.#hasSeenCancellation = true;
         reject(signal.reason);
       };
       const admit = (): void => {
@@ -55,7 +55,7 @@ class Semaphore {
         this.#holders.add(admit);
         resolve(() => {
           const wasHeld = this.#holders.delete(admit);
-          if (wasHeld && signal.aborted) this.#hasCanceled = true;
+          if (wasHeld && signal.aborted) this.#hasSeenCancellation = true;
           this.#admitNext();
         });
       };
@@ -71,8 +71,8 @@ class Semaphore {
       this.#newestTurnsLeft -= 1;
       this.#waiters.pop()?.();
     } else {
-      if (this.#hasCanceled) this.#newestTurnsLeft = NEWEST_TURNS_MAX;
-      this.#hasCanceled = false;
+      if (this.#hasSeenCancellation) this.#newestTurnsLeft = NEWEST_TURNS_MAX;
+      this.#hasSeenCancellation = false;
       this.#waiters.shift()?.();
     }
   }

@@ -13,7 +13,7 @@ import { DeadlineGuard } from '../../run/deadline-guard.ts';
 import { LockError } from '../cluster.ts';
 
 /** What the guard needs from a lock that has `overrun: 'kill'`. */
-export interface Guarded {
+export interface GuardedLock {
   readonly name: string;
   /** Called if the guard has failed. */
   lose(error: LockError): void;
@@ -52,7 +52,7 @@ const MESSAGES = {
 const NEGLIGIBLE_MS = 20;
 
 class ProcessGuard {
-  readonly #deadlines = new Map<Guarded, KillDeadline>();
+  readonly #deadlines = new Map<GuardedLock, KillDeadline>();
   #guard: DeadlineGuard | null = null;
   /** The deadline that we last sent to the guard. */
   #sentDeadlineMs = Number.POSITIVE_INFINITY;
@@ -60,20 +60,20 @@ class ProcessGuard {
   /** Starts the guard, unless we already have one. */
   start(): void {
     this.#guard ??= new DeadlineGuard({
-      kill: KILL_SCRIPT,
-      killInNode: KILL_IN_NODE,
+      killScript: KILL_SCRIPT,
+      nodeKillScript: KILL_IN_NODE,
       env: { program: String(process.pid), ...MESSAGES },
       // When a worker thread exits, its callbacks stop with it, and the rest of the process may go
       // on.
       killsAtPipeEnd: false,
       killInMs: () => {
-        this.#sentDeadlineMs = this.#earliest()?.[1].killsAtMs ?? Number.POSITIVE_INFINITY;
+        this.#sentDeadlineMs = this.#earliestDeadline()?.[1].killsAtMs ?? Number.POSITIVE_INFINITY;
         return this.#sentDeadlineMs - hrMs();
       },
-      note: () => killMessageOf(this.#earliest()),
+      note: () => killMessageOf(this.#earliestDeadline()),
       onFailure: (reason) => {
         this.#guard = null;
-        for (const lock of this.#deadlines.keys()) lock.lose(noGuard(reason));
+        for (const lock of this.#deadlines.keys()) lock.lose(noGuardError(reason));
       },
     });
   }
@@ -81,7 +81,7 @@ class ProcessGuard {
   /** Throws a LockError if no guard could kill this process. */
   requireKillable(): void {
     if (process.pid === 1) {
-      throw noGuard(
+      throw noGuardError(
         'the first process of a container cannot be killed from inside',
         'start the container with `docker run --init`',
       );
@@ -97,7 +97,7 @@ class ProcessGuard {
     await guard?.ready.catch(({ message }) => {
       // Another request may already have started a replacement.
       if (this.#guard === guard) this.#guard = null;
-      throw noGuard(message);
+      throw noGuardError(message);
     });
   }
 
@@ -105,7 +105,7 @@ class ProcessGuard {
    * Arranges for this process to be killed in `ms`, unless the lock's deadline is moved or removed
    * first. Pass `afterLossMs` (see `KillDeadline`) if the lock is already lost.
    */
-  killIn(lock: Guarded, ms: number, afterLossMs: number | null = null): void {
+  killIn(lock: GuardedLock, ms: number, afterLossMs: number | null = null): void {
     this.#deadlines.set(lock, { killsAtMs: hrMs() + ms, afterLossMs });
     this.start();
     // A loss may barely move the deadline, but it changes the message that the guard prints. So
@@ -114,20 +114,20 @@ class ProcessGuard {
     else this.#guard?.sendDeadline();
   }
 
-  cancelKill(lock: Guarded): void {
+  cancelKill(lock: GuardedLock): void {
     if (this.#deadlines.delete(lock)) this.#updateGuard();
   }
 
   /** Sends the earliest deadline to the guard, unless it is the same or only negligibly later. */
   #updateGuard(): void {
-    const killsAtMs = this.#earliest()?.[1].killsAtMs ?? Number.POSITIVE_INFINITY;
+    const killsAtMs = this.#earliestDeadline()?.[1].killsAtMs ?? Number.POSITIVE_INFINITY;
     if (killsAtMs < this.#sentDeadlineMs || killsAtMs > this.#sentDeadlineMs + NEGLIGIBLE_MS) {
       this.#guard?.sendDeadline();
     }
   }
 
-  #earliest(): readonly [Guarded, KillDeadline] | undefined {
-    let earliest: readonly [Guarded, KillDeadline] | undefined;
+  #earliestDeadline(): readonly [GuardedLock, KillDeadline] | undefined {
+    let earliest: readonly [GuardedLock, KillDeadline] | undefined;
     for (const entry of this.#deadlines) {
       if (earliest === undefined || entry[1].killsAtMs < earliest[1].killsAtMs) earliest = entry;
     }
@@ -137,20 +137,20 @@ class ProcessGuard {
 
 export const processGuard = new ProcessGuard();
 
-function killMessageOf(earliest: readonly [Guarded, KillDeadline] | undefined): string {
+function killMessageOf(earliest: readonly [GuardedLock, KillDeadline] | undefined): string {
   if (earliest === undefined) return '';
   const [{ name }, { killsAtMs, afterLossMs }] = earliest;
   if (afterLossMs !== null) {
-    return `it kept running for ${seconds(afterLossMs)} after losing the lock ${name}`;
+    return `it kept running for ${formatSeconds(afterLossMs)} after losing the lock ${name}`;
   }
-  return `it did not respond for ${seconds(killsAtMs - hrMs())} while it held the lock ${name}`;
+  return `it did not respond for ${formatSeconds(killsAtMs - hrMs())} while it held the lock ${name}`;
 }
 
-function seconds(ms: number): string {
+function formatSeconds(ms: number): string {
   return `${(Math.max(0, ms) / 1000).toFixed(1)} s`;
 }
 
-function noGuard(reason: string, remedy = 'try again'): LockError {
+function noGuardError(reason: string, remedy = 'try again'): LockError {
   return new LockError(
     'no-guard',
     `cannot start the guard process for overrun: 'kill': ${reason}`,

@@ -9,7 +9,7 @@ import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
 const WARN_AFTER_MS = 5000;
 
 /** The locks that this thread has obtained and not yet released. */
-export const ownLocks = new Set<{ readonly name: string }>();
+export const obtainedLocks = new Set<{ readonly name: string }>();
 /**
  * The held locks that we have already warned about, so that a thousand requests behind one slow
  * callback get a single warning.
@@ -21,11 +21,11 @@ const reportedLocks = new WeakSet<object>();
  * Call this when a request starts to wait, and call the returned function when the wait is over.
  */
 export function watchForSelfDeadlock(name: string, slots: number): () => void {
-  const holders = [...ownLocks].filter((lock) => lock.name === name);
+  const holders = [...obtainedLocks].filter((lock) => lock.name === name);
   if (holders.length < slots) return () => {};
 
   const timer = setTimeout(() => {
-    if (holders.some((lock) => !ownLocks.has(lock) || reportedLocks.has(lock))) return;
+    if (holders.some((lock) => !obtainedLocks.has(lock) || reportedLocks.has(lock))) return;
     for (const lock of holders) reportedLocks.add(lock);
     process.emitWarning(
       `the program has waited ${WARN_AFTER_MS / 1000} s for the lock ${name}, which it holds itself`,

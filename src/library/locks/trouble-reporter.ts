@@ -10,7 +10,7 @@ const WARN_AFTER_MS = 10_000;
 export class TroubleReporter {
   readonly #onTrouble: ObtainOptions['onTrouble'];
   /** When the current outage began, or infinity if there is none. */
-  #sinceMs = Number.POSITIVE_INFINITY;
+  #outageBeganAtMs = Number.POSITIVE_INFINITY;
   /** When the program stopped waiting for the agent, or infinity while it waits. */
   #pausedAtMs = Number.POSITIVE_INFINITY;
   #hasReported = false;
@@ -28,9 +28,9 @@ export class TroubleReporter {
     const nowMs = performance.now();
     // If the program hasn't tried the agent for a while, the earlier outage may have ended
     // unnoticed. So we count this as a new one.
-    if (nowMs - this.#pausedAtMs > WARN_AFTER_MS) this.end();
+    if (nowMs - this.#pausedAtMs > WARN_AFTER_MS) this.endOutage();
     this.#pausedAtMs = Number.POSITIVE_INFINITY;
-    this.#sinceMs = Math.min(this.#sinceMs, nowMs);
+    this.#outageBeganAtMs = Math.min(this.#outageBeganAtMs, nowMs);
     clearTimeout(this.#timer);
     if (this.#hasReported) return;
 
@@ -38,15 +38,15 @@ export class TroubleReporter {
       this.#hasReported = true;
       this.#onTrouble(error);
     };
-    const leftMs = isUrgent ? 0 : this.#sinceMs + WARN_AFTER_MS - nowMs;
+    const leftMs = isUrgent ? 0 : this.#outageBeganAtMs + WARN_AFTER_MS - nowMs;
     if (leftMs <= 0) report();
     else this.#timer = setTimeout(report, leftMs).unref();
   }
 
   /** Records that the outage is over, so that the next one is reported again. */
-  end(): void {
+  endOutage(): void {
     this.pause();
-    this.#sinceMs = Number.POSITIVE_INFINITY;
+    this.#outageBeganAtMs = Number.POSITIVE_INFINITY;
     this.#hasReported = false;
   }
 

@@ -12,9 +12,9 @@
 import { inspect } from 'node:util';
 import { isNativeError } from 'node:util/types';
 import { LockError, type ScheduleOptions } from '../cluster.ts';
-import { hasStopped } from '../locks/holding.ts';
+import { isCausedByStop } from '../locks/holding.ts';
 import { warnOfWait } from '../locks/lock-requester.ts';
-import type { LastTick, LockSource, ObtainOptions } from '../locks/lock-source.ts';
+import type { LastScheduledRun, LockSource, ObtainOptions } from '../locks/lock-source.ts';
 import { sleepUntil, type Timetable } from './timetable.ts';
 
 /**
@@ -55,7 +55,7 @@ export class JobReporter {
 
   /** Reports an error, unless it only says that the program has stopped the schedule. */
   reportError(thrown: unknown, tick: Date): void {
-    if (!hasStopped(thrown, this.#deps.stop)) void this.#deliver(asError(thrown), tick);
+    if (!isCausedByStop(thrown, this.#deps.stop)) void this.#deliver(asError(thrown), tick);
   }
 
   /**
@@ -67,7 +67,7 @@ export class JobReporter {
       if (!(await source.wasInterrupted(name, stop))) return;
       // Claim the report under the tick at which the job really ran. After an edit of the schedule,
       // that may be earlier than `due`, and a claim under `due` would report the same run twice.
-      const last = await source.lastTick(name, stop, this.onTrouble);
+      const last = await source.lastRun(name, stop, this.onTrouble);
       const tick = new Date(Math.min(due.getTime(), last?.atMs ?? due.getTime()));
       const reportedMs = await source.claimReport(name, 'failed', tick, stop);
       if (reportedMs >= tick.getTime()) return;
@@ -77,7 +77,7 @@ export class JobReporter {
   }
 
   /** Reports any ticks that were skipped between `last` and `tick`, which has just started here. */
-  checkForGap(last: LastTick, tick: Date): void {
+  checkForGap(last: LastScheduledRun, tick: Date): void {
     const previousMs = this.#deps.timetable.previous(tick.getTime());
     this.#inBackground(tick, () => this.#reportMissed(last, previousMs));
   }
@@ -95,7 +95,7 @@ export class JobReporter {
       this.#isCheckingExpired = true;
       try {
         await sleepUntil(Date.now() + CLOCK_SKEW_MS, stop);
-        const last = await source.lastTick(name, stop, this.onTrouble);
+        const last = await source.lastRun(name, stop, this.onTrouble);
         if (last === null) return;
         await this.#reportMissed(last, timetable.latestExpiredMs(Date.now() - CLOCK_SKEW_MS));
       } finally {
@@ -105,18 +105,20 @@ export class JobReporter {
   }
 
   /** Reports the ticks after `last` as missed, up to and including `untilMs`. */
-  async #reportMissed(last: LastTick, untilMs: number): Promise<void> {
+  async #reportMissed(last: LastScheduledRun, untilMs: number): Promise<void> {
     const { name, timetable, source, stop } = this.#deps;
-    const owedMs = timetable.owedAfter(last);
-    if (owedMs > untilMs) return;
+    const firstDueMs = timetable.firstDueAfter(last);
+    if (firstDueMs > untilMs) return;
 
     const tick = new Date(untilMs);
     // Without `catchUpMs`, only the program that runs the job next notices the gap, so it needn't
     // claim the report. Waiting for a claim could even lose the report, if the program exits first.
     const mustClaim = timetable.catchUpMs !== undefined;
     const reportedMs = mustClaim ? await source.claimReport(name, 'missed', tick, stop) : last.atMs;
-    const firstMs = Math.max(owedMs, timetable.next(Math.max(last.atMs, reportedMs)));
-    if (firstMs <= untilMs) this.reportError(missedError(name, firstMs, untilMs), tick);
+    const firstUnreportedMs = Math.max(firstDueMs, timetable.next(Math.max(last.atMs, reportedMs)));
+    if (firstUnreportedMs <= untilMs) {
+      this.reportError(missedError(name, firstUnreportedMs, untilMs), tick);
+    }
   }
 
   #inBackground(tick: Date, check: () => Promise<void>): void {

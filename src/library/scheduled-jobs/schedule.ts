@@ -10,7 +10,7 @@ import { LOCK_NAME } from '../../api-types.ts';
 import { assert } from '../../base/pure/assert.ts';
 import { clearInterval, setInterval } from '../../base/real-timers.ts';
 import { anySignal } from '../../client/any-signal.ts';
-import { finishMsOf } from '../../run/lease-holder.ts';
+import { undisturbedMsOf } from '../../run/lease-holder.ts';
 import {
   type Lock,
   LockError,
@@ -19,11 +19,11 @@ import {
   type ScheduleOptions,
 } from '../cluster.ts';
 import type { Closing } from '../locks/closing.ts';
-import { hasStopped, isInterruption, runHolding } from '../locks/holding.ts';
+import { isCausedByStop, isInterruption, runHolding } from '../locks/holding.ts';
 import { checkUsage, SCHEDULE_OPTIONS } from '../locks/lock-arguments.ts';
 import type { LockRequester } from '../locks/lock-requester.ts';
 import {
-  type LastTick,
+  type LastScheduledRun,
   type LockSource,
   type ObtainedLock,
   type ObtainResult,
@@ -135,24 +135,24 @@ type TickOutcome =
 
 /** Runs one scheduled job on this host, competing with the other hosts for each tick. */
 class Job {
-  readonly #job: JobDefinition;
+  readonly #definition: JobDefinition;
   readonly #deps: SchedulerDependencies;
   readonly #reporter: JobReporter;
   readonly #finishMs: number;
 
   constructor(job: JobDefinition, deps: SchedulerDependencies) {
-    this.#job = job;
+    this.#definition = job;
     this.#deps = deps;
     this.#reporter = new JobReporter({ ...job, source: deps.source });
-    this.#finishMs = finishMsOf(job.terms.graceMs);
+    this.#finishMs = undisturbedMsOf(job.terms.graceMs);
   }
 
   /** Runs the job on its schedule. Resolves once `stop` has aborted, or there are no more ticks. */
   async runWhenDue(): Promise<void> {
-    const { name, stop } = this.#job;
+    const { name, stop } = this.#definition;
     const deadlinePoll = setInterval(() => this.#postponeDeadline(), DEADLINE_POLL_MS).unref();
     try {
-      const last = await this.#deps.source.lastTick(name, stop, this.#reporter.onTrouble);
+      const last = await this.#deps.source.lastRun(name, stop, this.#reporter.onTrouble);
       if (last !== null) {
         this.#reporter.checkForInterruption(new Date(last.atMs));
         this.#postponeDeadline();
@@ -167,7 +167,7 @@ class Job {
 
   /** Runs the job outside of its schedule. */
   async runNow(): Promise<unknown> {
-    const { name, terms, stop } = this.#job;
+    const { name, terms, stop } = this.#definition;
     const untrack = this.#deps.closing.track({ name, graceMs: terms.graceMs });
     try {
       const options = { ...terms, finishMs: this.#finishMs, keepsWaiting: false };
@@ -182,17 +182,17 @@ class Job {
   /**
    * Tries to run each tick after the job's last run as it comes due, and reports what goes wrong.
    */
-  async #runTicksAfter(last: LastTick | null): Promise<void> {
-    const { timetable, stop } = this.#job;
+  async #runTicksAfter(last: LastScheduledRun | null): Promise<void> {
+    const { timetable, stop } = this.#definition;
     const reporter = this.#reporter;
     // A job that has never run has missed nothing.
-    const owedMs = last === null ? Number.POSITIVE_INFINITY : timetable.owedAfter(last);
+    const firstDueMs = last === null ? Number.POSITIVE_INFINITY : timetable.firstDueAfter(last);
     let lastKnownRunMs = last?.atMs ?? Date.now();
     reporter.checkForExpired(lastKnownRunMs, new Date());
 
     // Start just before the first tick that is due, but no later than now. If the last run is in
     // the future, a clock was wrong, and we shouldn't wait until then.
-    for await (const due of timetable.runs(Math.min(owedMs - 1, Date.now()), stop)) {
+    for await (const due of timetable.runs(Math.min(firstDueMs - 1, Date.now()), stop)) {
       const tick = new Date(due.atMs);
       const outcome = await this.#runOneTick(due);
       if ('error' in outcome) reporter.reportError(outcome.error, tick);
@@ -205,7 +205,7 @@ class Job {
   /** Requests the lock for one tick, and runs the job if we get it. */
   async #runOneTick({ atMs, untilMs }: DueRun): Promise<TickOutcome> {
     const tick = new Date(atMs);
-    const deadline = new StartDeadline(untilMs, this.#job.stop);
+    const deadline = new StartDeadline(untilMs, this.#definition.stop);
     let result: ObtainResult;
     try {
       result = await this.#obtainFor(tick, deadline.cancelWait);
@@ -232,7 +232,7 @@ class Job {
   }
 
   #obtainFor(tick: Date, cancelWait: AbortSignal): Promise<ObtainResult> {
-    const { name, timetable, terms } = this.#job;
+    const { name, timetable, terms } = this.#definition;
     const atMs = tick.getTime();
     const options = {
       ...terms,
@@ -247,7 +247,7 @@ class Job {
   }
 
   #runHolding(obtained: ObtainedLock, tick: Date, onStart: () => void): Promise<unknown> {
-    const { name, terms, callback, stop } = this.#job;
+    const { name, terms, callback, stop } = this.#definition;
     const start = (lock: Lock): Promise<unknown> => {
       onStart();
       const pending = { name, graceMs: terms.graceMs };
@@ -266,8 +266,8 @@ class Job {
    * to be reported.
    */
   #explainFailure(error: unknown, tick: Date): unknown {
-    const { name, stop } = this.#job;
-    if (hasStopped(error, stop)) {
+    const { name, stop } = this.#definition;
+    if (isCausedByStop(error, stop)) {
       return interruptedError(name, tick, 'because its program stopped it');
     }
     if (!isInterruption(error, 'lock-lost')) return error;
@@ -282,11 +282,11 @@ class Job {
    * run the job and set an early deadline again.
    */
   #postponeDeadline(): void {
-    const { name, timetable } = this.#job;
-    const deadlineAfter = (last: LastTick): number | null => {
-      const owedMs = timetable.owedAfter(last);
-      const isLater = last.nextMs !== 0 && owedMs > last.nextMs;
-      return isLater ? owedMs + (timetable.catchUpMs ?? 0) : null;
+    const { name, timetable } = this.#definition;
+    const deadlineAfter = (last: LastScheduledRun): number | null => {
+      const firstDueMs = timetable.firstDueAfter(last);
+      const isLater = last.nextMs !== 0 && firstDueMs > last.nextMs;
+      return isLater ? firstDueMs + (timetable.catchUpMs ?? 0) : null;
     };
     // If this fails, the next check tries again.
     this.#deps.source.postpone(name, deadlineAfter).catch(() => {});

@@ -4,7 +4,7 @@
 import { Cron } from 'croner';
 import { clearInterval, setInterval } from '../../base/real-timers.ts';
 import { isSameRun } from '../../jobs/period.ts';
-import type { LastTick } from '../locks/lock-source.ts';
+import type { LastScheduledRun } from '../locks/lock-source.ts';
 
 /** An interval must be a multiple of this, because agents record ticks in whole seconds. */
 const INTERVAL_STEP_MS = 1000;
@@ -103,7 +103,7 @@ export class Timetable {
    * never due, so we must neither report it as missed nor catch up on it. The last run expected the
    * next one tomorrow at 03:00, so we skip all ticks before the one that is nearest to that time.
    */
-  owedAfter(last: LastTick): number {
+  firstDueAfter(last: LastScheduledRun): number {
     const firstMs = this.next(last.atMs);
     const isEdited = last.nextMs !== 0 && last.nextMs !== firstMs;
     if (!isEdited || !Number.isFinite(firstMs)) return firstMs;
@@ -114,7 +114,7 @@ export class Timetable {
       { at: last.atMs, next: last.nextMs },
       { at: firstMs, previous: this.previous(firstMs) },
     );
-    return Math.max(isDone ? this.next(firstMs) : firstMs, this.#nearest(last.nextMs));
+    return Math.max(isDone ? this.next(firstMs) : firstMs, this.#nearestTick(last.nextMs));
   }
 
   /**
@@ -129,7 +129,7 @@ export class Timetable {
     return { atMs, untilMs };
   }
 
-  #nearest(ms: number): number {
+  #nearestTick(ms: number): number {
     const beforeMs = this.previous(ms);
     const afterMs = this.#atOrAfter(ms);
     return ms - beforeMs < afterMs - ms ? beforeMs : afterMs;
@@ -163,13 +163,13 @@ export function sleepUntil(
       else timer = setTimeout(check, Math.min(atMs - nowMs, TIMER_MS_MAX));
     };
     const end = (settle: () => void): void => {
-      clearInterval(clock);
+      clearInterval(clockPoll);
       stop.removeEventListener('abort', check);
       settle();
     };
     // This poll notices when the wall clock jumps. It uses a real timer, or a test that skips ahead
     // with fake timers would have to run thousands of polls.
-    const clock = setInterval(check, CLOCK_POLL_MS).unref();
+    const clockPoll = setInterval(check, CLOCK_POLL_MS).unref();
     stop.addEventListener('abort', check);
     check();
   });

@@ -23,7 +23,7 @@ import { IdTable } from './id-table.ts';
 export const TRIES_PER_ABSENT = 3;
 /** Per turn, we call at most this many absent members, and at most this many present ones. */
 const CALLS_MAX = 8;
-const ABSENT_CALLS = { base: 2, perMember: 1 / 75 };
+const CALL_LIMIT_BY_SIZE = { base: 2, perMember: 1 / 75 };
 /** We try to ask our peers about every absent member within this many turns. */
 const TURNS_PER_SWEEP = 2;
 /**
@@ -52,10 +52,10 @@ export class Attendance {
   readonly #absent: IndexRotation;
   // Three subsets of `#absent`, in the order in which we call them: members that have sent us a
   // packet, that were live when we began, and that were already suspect.
-  readonly #heard = new Rotation<number>();
-  readonly #live: IndexRotation;
-  readonly #suspects: IndexRotation;
-  #betterInformed: Incarnation | null = null;
+  readonly #absentHeardFrom = new Rotation<number>();
+  readonly #absentLive: IndexRotation;
+  readonly #absentSuspects: IndexRotation;
+  #peerWithLongerRoll: Incarnation | null = null;
   #turns = 0;
   /** How many turns have begun since we last found an absent member. */
   #quietTurns = { withRoll: 0, total: 0 };
@@ -68,17 +68,17 @@ export class Attendance {
     this.#incarnations = { hi: new Uint32Array(size), lo: new Uint32Array(size) };
     this.#present = new Uint16Array(size);
     this.#absent = new IndexRotation(size);
-    this.#live = new IndexRotation(size);
-    this.#suspects = new IndexRotation(size);
+    this.#absentLive = new IndexRotation(size);
+    this.#absentSuspects = new IndexRotation(size);
 
-    for (const position of random.wholePermutation(size)) {
+    for (const position of random.fullPermutation(size)) {
       const member = list.at(position)!;
       if (member.departed !== null) continue;
       const index = this.#members.add(shortIdOf(member));
       this.#incarnations.hi[index] = member.incarnation.hi;
       this.#incarnations.lo[index] = member.incarnation.lo;
       this.#absent.add(index);
-      (member.isLive ? this.#live : this.#suspects).add(index);
+      (member.isLive ? this.#absentLive : this.#absentSuspects).add(index);
     }
   }
 
@@ -106,8 +106,10 @@ export class Attendance {
    * would keep finding one more of its own hosts, and be slow to learn that it is cut off.
    */
   get isExhausted(): boolean {
-    const callsMax = (1 + this.#presentCount) * CALLS_MAX * QUIET_TURNS.withRoll;
-    return this.#isQuiet || (this.#turns >= QUIET_TURNS.total && callsMax < this.#live.size);
+    const possibleCalls = (1 + this.#presentCount) * CALLS_MAX * QUIET_TURNS.withRoll;
+    return (
+      this.#isQuiet || (this.#turns >= QUIET_TURNS.total && possibleCalls < this.#absentLive.size)
+    );
   }
 
   get absent(): Incarnation[] {
@@ -116,7 +118,7 @@ export class Attendance {
 
   /** How many members `takeNewlyAbsent` has left to return. */
   get newlyAbsentCount(): number {
-    return this.#live.size;
+    return this.#absentLive.size;
   }
 
   /**
@@ -124,8 +126,8 @@ export class Attendance {
    * suspected in batches. Each is returned only once, but stays in `absent`.
    */
   takeNewlyAbsent(count: number): Incarnation[] {
-    const indexes = this.#live.next(count);
-    for (const index of indexes) this.#live.delete(index);
+    const indexes = this.#absentLive.next(count);
+    for (const index of indexes) this.#absentLive.delete(index);
     return indexes.map((index) => this.#incarnationAt(index));
   }
 
@@ -144,9 +146,9 @@ export class Attendance {
     if (index === undefined || !this.#absent.has(index)) return undefined;
     this.#present[this.#presentCount] = index;
     this.#absent.delete(index);
-    this.#heard.delete(index);
-    this.#live.delete(index);
-    this.#suspects.delete(index);
+    this.#absentHeardFrom.delete(index);
+    this.#absentLive.delete(index);
+    this.#absentSuspects.delete(index);
     this.#quietTurns = { withRoll: 0, total: 0 };
     return this.#incarnationAt(index);
   }
@@ -157,7 +159,7 @@ export class Attendance {
    */
   observePacket(sender: Member): void {
     const index = this.#members.indexOf(shortIdOf(sender));
-    if (index !== undefined && this.#absent.has(index)) this.#heard.add(index);
+    if (index !== undefined && this.#absent.has(index)) this.#absentHeardFrom.add(index);
   }
 
   /**
@@ -165,7 +167,7 @@ export class Attendance {
    * that reaches the rest of the fleet.
    */
   observeLongerRoll(caller: Member): void {
-    this.#betterInformed = caller.incarnation;
+    this.#peerWithLongerRoll = caller.incarnation;
   }
 
   /** Begins a new turn, and returns the calls to make in it. */
@@ -174,8 +176,8 @@ export class Attendance {
     this.#quietTurns.total += 1;
     if (this.#absent.size === 0) return [];
     return [
-      ...this.#nextAbsent().map((index) => ({ to: this.#incarnationAt(index), wanted: [] })),
-      ...this.#nextPeers().map((to) => ({ to, wanted: this.#nextWanted() })),
+      ...this.#pickAbsent().map((index) => ({ to: this.#incarnationAt(index), wanted: [] })),
+      ...this.#pickPresent().map((to) => ({ to, wanted: this.#nextWanted() })),
     ];
   }
 
@@ -183,18 +185,18 @@ export class Attendance {
     return this.#absent.next(LIST_LIMITS.shortIdsMax).map((index) => this.#members.at(index));
   }
 
-  #nextAbsent(): number[] {
+  #pickAbsent(): number[] {
     const limit = Math.min(
-      rampedCalls(this.#turns, this.#quietTurns.total),
-      callsForList(this.#members.size),
+      callLimitByTurn(this.#turns, this.#quietTurns.total),
+      callLimitBySize(this.#members.size),
       CALLS_MAX,
     );
-    const indexes = new Set(this.#heard.next(limit / 2));
-    for (const index of indexes) this.#heard.delete(index);
+    const indexes = new Set(this.#absentHeardFrom.next(limit / 2));
+    for (const index of indexes) this.#absentHeardFrom.delete(index);
     // After enough quiet turns we are only waiting for answers from distant hosts, so we call an
     // absent member only if we have heard from it.
     if (this.#isQuiet) return [...indexes];
-    for (const candidates of [this.#live, this.#suspects]) {
+    for (const candidates of [this.#absentLive, this.#absentSuspects]) {
       // We split the calls evenly with the present members, and round our share at random.
       const share = (TRIES_PER_ABSENT * candidates.size) / (1 + this.#presentCount);
       const count = Math.min(Math.floor(share + this.#random.unit()), limit - indexes.size);
@@ -204,13 +206,13 @@ export class Attendance {
   }
 
   /** Picks the present members whose rolls we ask for. We pick more if many are absent. */
-  #nextPeers(): Incarnation[] {
+  #pickPresent(): Incarnation[] {
     const count = 1 + Math.floor(this.#absent.size / LIST_LIMITS.shortIdsMax / TURNS_PER_SWEEP);
     const present = this.#present.subarray(0, this.#presentCount);
     const indexes = this.#random.sample(present, Math.min(count, CALLS_MAX));
     const peers = indexes.map((index) => this.#incarnationAt(index));
-    if (this.#betterInformed !== null) peers[0] = this.#betterInformed;
-    this.#betterInformed = null;
+    if (this.#peerWithLongerRoll !== null) peers[0] = this.#peerWithLongerRoll;
+    this.#peerWithLongerRoll = null;
     return peers;
   }
 }
@@ -219,7 +221,7 @@ export class Attendance {
  * Returns a limit on our calls to absent members that starts at two and grows with each quiet turn.
  * At first everybody is absent, so a few calls get the rolls growing.
  */
-function rampedCalls(turns: number, quietTurns: number): number {
+function callLimitByTurn(turns: number, quietTurns: number): number {
   return Math.ceil(turns / 2) * quietTurns + 1;
 }
 
@@ -227,6 +229,6 @@ function rampedCalls(turns: number, quietTurns: number): number {
  * Returns a second limit, which keeps the calls few in a small cluster. Under overload, late
  * answers make turns look quiet, and the first limit alone would add to the load.
  */
-function callsForList(memberCount: number): number {
-  return ABSENT_CALLS.base + Math.floor(ABSENT_CALLS.perMember * memberCount);
+function callLimitBySize(memberCount: number): number {
+  return CALL_LIMIT_BY_SIZE.base + Math.floor(CALL_LIMIT_BY_SIZE.perMember * memberCount);
 }

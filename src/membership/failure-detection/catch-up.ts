@@ -17,30 +17,30 @@ const AGREEMENT_ROUNDS = 1.5;
  * This long after the first answer, we treat our list as complete anyway. It might never catch up,
  * for example if we reject a member because its tags are invalid.
  */
-const WHOLE_AFTER_MS = 60_000;
+const CATCH_UP_TIMEOUT_MS = 60_000;
 
 export class CatchUp {
   readonly #list: MemberList;
   #firstAnswerAt: number = NEVER;
-  #longestList = 0;
+  #highestLiveCount = 0;
   /** Since when no peer has known more members than we do, or NEVER if the last one did. */
   #agreedSince: number = NEVER;
   /** Whether our list has ever reached `#highestLiveCount`. */
   #hasCaughtUp = false;
-  #hasWholeList = false;
+  #isListComplete = false;
 
   constructor(list: MemberList) {
     this.#list = list;
   }
 
   /** Once our list is complete, this stays true. */
-  get hasWholeList(): boolean {
-    return this.#hasWholeList;
+  get isListComplete(): boolean {
+    return this.#isListComplete;
   }
 
   /** Whether peers have answered us, and all along have known more members than we do. */
   get isBehind(): boolean {
-    return this.#firstAnswerAt !== NEVER && !this.#hasCaughtUp && !this.#hasWholeList;
+    return this.#firstAnswerAt !== NEVER && !this.#hasCaughtUp && !this.#isListComplete;
   }
 
   /**
@@ -53,16 +53,16 @@ export class CatchUp {
   observeAnswer(liveCount: number, now: MonotonicMs): void {
     const list = this.#list;
     this.#firstAnswerAt = Math.min(this.#firstAnswerAt, now);
-    this.#longestList = Math.max(this.#longestList, liveCount);
-    this.#hasCaughtUp ||= list.size >= this.#longestList;
+    this.#highestLiveCount = Math.max(this.#highestLiveCount, liveCount);
+    this.#hasCaughtUp ||= list.size >= this.#highestLiveCount;
 
-    const expected = liveCount < list.liveCount ? this.#longestList : liveCount;
-    this.#agreedSince = expected > list.size ? NEVER : Math.min(this.#agreedSince, now);
-    this.#hasWholeList ||= now - this.#agreedSince >= AGREEMENT_ROUNDS * roundMs(list.timings);
+    const expectedSize = liveCount < list.liveCount ? this.#highestLiveCount : liveCount;
+    this.#agreedSince = expectedSize > list.size ? NEVER : Math.min(this.#agreedSince, now);
+    this.#isListComplete ||= now - this.#agreedSince >= AGREEMENT_ROUNDS * roundMs(list.timings);
   }
 
   /** Ends the wait after `CATCH_UP_TIMEOUT_MS`. Call this once per round. */
-  review(now: MonotonicMs): void {
-    this.#hasWholeList ||= now - this.#firstAnswerAt > WHOLE_AFTER_MS;
+  checkTimeout(now: MonotonicMs): void {
+    this.#isListComplete ||= now - this.#firstAnswerAt > CATCH_UP_TIMEOUT_MS;
   }
 }

@@ -32,7 +32,7 @@ import {
 } from '../list/probe-record.ts';
 import type { DigestEntry, GossipStep } from '../messages.ts';
 import type { MembershipOptions } from '../options.ts';
-import { type Digests, FAN_OUT } from '../spreading/push-counters.ts';
+import { type DigestSender, FAN_OUT } from '../spreading/push-counters.ts';
 import { TRIES_PER_ABSENT } from './attendance.ts';
 import { PHI_PROBE, PHI_SUSPECT, Phi } from './phi.ts';
 import { ProbeTimeouts } from './probe-timeouts.ts';
@@ -47,14 +47,14 @@ const USUAL_MISSES_MAX = 7;
  * send buffer for three seconds while the kernel waits for ARP. If a rack failed and we probed all
  * of it at once, the buffer would fill up and hold back our packets to the hosts that are alive.
  */
-const PROBES_MAX = 6;
+const CONCURRENT_PROBES_MAX = 6;
 /** With more probes than this waiting, a roll call is quicker and cheaper. */
-const QUEUED_MAX = 8;
+const QUEUED_PROBES_MAX = 8;
 const OLD_COUNTER_PROBES_PER_ROUND = 2;
 /** How many more members we probe after one has become suspect or come back. */
-export const FOLLOW_UPS = 4;
+export const FOLLOW_UP_PROBES = 4;
 /** A timer that fires this late means that our process was paused. */
-const PAUSE_MS = 250;
+const PAUSE_THRESHOLD_MS = 250;
 
 /** What a peer has told us about a member. */
 interface Report {
@@ -71,38 +71,38 @@ export class FailureDetector {
   readonly rollCall: RollCall;
   readonly #self: LocalMember;
   readonly #list: MemberList;
-  readonly #digests: Digests;
+  readonly #digests: DigestSender;
   readonly #random: Random;
-  readonly #onReturn: (now: MonotonicMs) => void;
+  readonly #onSuspicionEnd: (now: MonotonicMs) => void;
   readonly #phi = new Phi();
   readonly #probeTimeouts = new ProbeTimeouts(() => this.#list.timings);
   /** The members in each probe state, in the order in which they entered it. */
   readonly #byState: Record<Exclude<ProbeState, 'idle'>, MemberSet>;
   /** The members that `probeNamesakes` has queued, until they answer or miss a probe. */
-  readonly #namesakes = new Set<Member>();
+  readonly #possiblyRestarted = new Set<Member>();
   #followUpCount = 0;
   /** When we started, or last woke from a pause. We don't count silence before that. */
   #listeningSince: MonotonicMs;
 
   constructor(
     { self, list, random }: MembershipOptions,
-    digests: Digests,
-    onReturn: (now: MonotonicMs) => void,
+    digests: DigestSender,
+    onSuspicionEnd: (now: MonotonicMs) => void,
     now: MonotonicMs,
   ) {
     this.#self = self;
     this.#list = list;
     this.#digests = digests;
     this.#random = random;
-    this.#onReturn = onReturn;
+    this.#onSuspicionEnd = onSuspicionEnd;
     // When a partition heals, half of the list may be queued.
     this.#byState = { queued: list.newSet(), probing: new Set(), deferred: new Set() };
     this.#listeningSince = now;
     this.rollCall = new RollCall(self, list, random, {
       turnMs: () => this.#probeTimeouts.timeoutMs([]),
       onPresent: (member, since, at) => this.#observePresent(member, since, at),
-      onAbsent: (absent, at) => this.#observeSomeAbsent(absent, at),
-      onEnd: (absent, at) => this.#observeAbsent(absent, at),
+      onAbsentBatch: (absent, at) => this.#observeAbsentBatch(absent, at),
+      onEnd: (absent, at) => this.#observeRollCallEnd(absent, at),
     });
   }
 
@@ -114,7 +114,9 @@ export class FailureDetector {
 
   get canStartProbe(): boolean {
     const hasWork = this.#inState('queued').size > 0 || this.#inState('deferred').size > 0;
-    return hasWork && this.#inState('probing').size < PROBES_MAX && !this.rollCall.isRunning;
+    return (
+      hasWork && this.#inState('probing').size < CONCURRENT_PROBES_MAX && !this.rollCall.isRunning
+    );
   }
 
   get isFollowingUp(): boolean {
@@ -147,7 +149,7 @@ export class FailureDetector {
    */
   recordLateness(lateMs: number, now: MonotonicMs): void {
     if (lateMs >= 0) this.#probeTimeouts.recordLateness(lateMs);
-    if (lateMs >= PAUSE_MS) this.#listeningSince = now;
+    if (lateMs >= PAUSE_THRESHOLD_MS) this.#listeningSince = now;
   }
 
   /** Handles the probes that have timed out, and starts waiting ones. */
@@ -155,7 +157,7 @@ export class FailureDetector {
     this.rollCall.tick(step);
     // A roll call pauses the probes, but we can't wait for its end to recognize restarted hosts.
     if (this.rollCall.isRunning) {
-      for (const member of this.#namesakes) this.#checkForRestart(member);
+      for (const member of this.#possiblyRestarted) this.#checkForRestart(member);
     }
     for (const member of this.#inState('probing')) {
       if (step.now >= member.probe.timeoutAt && !this.rollCall.isRunning) {
@@ -176,8 +178,8 @@ export class FailureDetector {
   /** Probes the members of this round's digest whose counters are old, and sometimes a suspect. */
   review(members: readonly Member[], step: GossipStep): void {
     const live = members.filter((member) => member.isLive && !isBeingProbed(member));
-    const old = live.filter((member) => this.phiOf(member, step.now) >= PHI_PROBE);
-    for (const member of old.slice(0, OLD_COUNTER_PROBES_PER_ROUND)) this.queueProbe(member);
+    const stale = live.filter((member) => this.phiOf(member, step.now) >= PHI_PROBE);
+    for (const member of stale.slice(0, OLD_COUNTER_PROBES_PER_ROUND)) this.queueProbe(member);
     for (const member of live) this.#phi.sampleAge(this.#ageMs(member, step.now));
 
     // Suspects get no regular pushes, so we probe one as often as a random push would pick it.
@@ -222,7 +224,7 @@ export class FailureDetector {
     for (const member of namesakes) {
       if (!this.#isSilentSinceNamesakeBegan(member)) continue;
       this.queueProbe(member);
-      this.#namesakes.add(member);
+      this.#possiblyRestarted.add(member);
     }
   }
 
@@ -231,7 +233,7 @@ export class FailureDetector {
     if (this.#list.named(member.info.name).includes(member)) {
       this.#update(member, { seemsRestarted: this.#isSilentSinceNamesakeBegan(member) });
     }
-    this.#namesakes.delete(member);
+    this.#possiblyRestarted.delete(member);
   }
 
   /** Whether a process with this member's name began after the last heartbeat that we know of. */
@@ -259,10 +261,10 @@ export class FailureDetector {
     if (misses >= MISSES_BEFORE_SUSPICION && this.phiOf(member, step.now) >= PHI_SUSPECT) {
       this.#suspect(member, 'missed-probes', step.now);
       // We only top up the follow-ups, so that several suspicions can share them.
-      this.#followUp(FOLLOW_UPS - this.#followUpsWithoutMiss);
-      this.#announceOrCallRoll(member, step.now);
+      this.#followUp(FOLLOW_UP_PROBES - this.#followUpsWithoutMiss);
+      this.#announceOrStartRollCall(member, step.now);
     } else {
-      if (isDueToRepeatDoubt(misses)) this.#digests.announce(member);
+      if (shouldRepeatDoubt(misses)) this.#digests.announce(member);
       this.#digests.sendProbe(member, step);
       this.#startTimeout(member, step.now);
     }
@@ -273,9 +275,11 @@ export class FailureDetector {
     // A failed follow-up leads to ordinary probes, not to more follow-ups. Where many links are
     // broken, follow-ups would otherwise keep multiplying, and the list would never settle.
     if (member.probe.isFollowUp) {
-      for (const peer of this.#list.randomPeers(FOLLOW_UPS, this.#random)) this.queueProbe(peer);
+      for (const peer of this.#list.randomPeers(FOLLOW_UP_PROBES, this.#random)) {
+        this.queueProbe(peer);
+      }
     }
-    this.#announceOrCallRoll(member, now);
+    this.#announceOrStartRollCall(member, now);
   }
 
   #suspect(member: Member, cause: SuspicionEvidence['cause'], now: MonotonicMs): void {
@@ -291,8 +295,8 @@ export class FailureDetector {
   }
 
   /** Tells our peers what a probe has found, or starts a roll call if probes have backed up. */
-  #announceOrCallRoll(member: Member, now: MonotonicMs): void {
-    if (this.#inState('queued').size > QUEUED_MAX) this.rollCall.start(now);
+  #announceOrStartRollCall(member: Member, now: MonotonicMs): void {
+    if (this.#inState('queued').size > QUEUED_PROBES_MAX) this.rollCall.start(now);
     if (!this.rollCall.isRunning) this.#digests.announce(member);
   }
 
@@ -325,7 +329,10 @@ export class FailureDetector {
       // We prefer the exact time of our latest probe, if that is the one being answered. `askedAt`
       // is only good to 10 ms, which is far longer than a round trip on a LAN.
       const sentAt = probe.sentAt < askedAt + COUNTER_TICK_MS ? probe.sentAt : askedAt;
-      this.#probeTimeouts.record(member, Math.max(0, step.now - Math.max(sentAt, askedAt)));
+      this.#probeTimeouts.recordRoundTrip(
+        member,
+        Math.max(0, step.now - Math.max(sentAt, askedAt)),
+      );
     }
     // An answer to our first probe cancels the misses, since it was late rather than lost. If phi
     // took them for packet loss, we would be slow to suspect anybody after each busy spell.
@@ -406,8 +413,8 @@ export class FailureDetector {
     if (suspicion !== null) {
       this.#endSuspicion(member, step.now);
       // Probe more suspects, because a partition may have healed.
-      this.#probeNotLive(FOLLOW_UPS, step);
-      this.#announceOrCallRoll(member, step.now);
+      this.#probeNotLive(FOLLOW_UP_PROBES, step);
+      this.#announceOrStartRollCall(member, step.now);
     } else if (state === 'probing') {
       // The misses were packet loss, unless we were paused ourselves.
       if (firstSentAt >= this.#listeningSince) this.#phi.sampleLoss(misses);
@@ -417,7 +424,7 @@ export class FailureDetector {
   #endSuspicion(member: Member, now: MonotonicMs): void {
     this.#stopProbing(member);
     this.#update(member, { suspicion: null });
-    this.#onReturn(now);
+    this.#onSuspicionEnd(now);
   }
 
   #probeNotLive(count: number, step: GossipStep): void {
@@ -453,13 +460,13 @@ export class FailureDetector {
     }
   }
 
-  #observeSomeAbsent(absent: readonly Member[], now: MonotonicMs): void {
+  #observeAbsentBatch(absent: readonly Member[], now: MonotonicMs): void {
     for (const member of absent) if (member.isLive) this.#suspect(member, 'roll-call', now);
     // Follow-ups keep the head count unsettled, so that no balancer acts on a partial result.
-    this.#followUp(FOLLOW_UPS - this.#followUpsWithoutMiss);
+    this.#followUp(FOLLOW_UP_PROBES - this.#followUpsWithoutMiss);
   }
 
-  #observeAbsent(absent: readonly Member[], now: MonotonicMs): void {
+  #observeRollCallEnd(absent: readonly Member[], now: MonotonicMs): void {
     const hasNewSuspects = absent.some(({ isLive }) => isLive);
     for (const member of absent) {
       if (member.isLive) this.#suspect(member, 'roll-call', now);
@@ -470,7 +477,7 @@ export class FailureDetector {
     for (const member of this.#inState('queued')) if (member.isLive) this.#stopProbing(member);
     // Check that we still reach the others. We may have been cut off halfway through, with a roll
     // that looks like a majority.
-    if (hasNewSuspects) this.#followUp(FOLLOW_UPS);
+    if (hasNewSuspects) this.#followUp(FOLLOW_UP_PROBES);
     // Each agent retries a random share of the absent, so that each gets a few more probes in all.
     const share = TRIES_PER_ABSENT / (1 + this.#list.liveCount);
     for (const member of absent) {
@@ -503,7 +510,7 @@ export class FailureDetector {
   #stopProbing(member: Member): void {
     if (member.probe === NOT_PROBED) return;
     const { suspicion, answersDirectly } = member.probe;
-    this.#namesakes.delete(member);
+    this.#possiblyRestarted.delete(member);
     this.#update(member, { ...NOT_PROBED, suspicion, answersDirectly });
   }
 
@@ -516,7 +523,7 @@ export class FailureDetector {
  * Whether to tell more peers of our doubt. On a bad network, a suspicion takes extra misses, and
  * the first three peers may not have heard us, so that nobody would vouch.
  */
-function isDueToRepeatDoubt(misses: number): boolean {
+function shouldRepeatDoubt(misses: number): boolean {
   return misses > USUAL_MISSES_MAX && misses % MISSES_BEFORE_DOUBT === 0;
 }
 

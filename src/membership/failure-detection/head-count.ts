@@ -17,7 +17,7 @@ import type { MemberList } from '../list/member-list.ts';
 import type { Answer } from '../messages.ts';
 import type { MembershipOptions, UpperLayer } from '../options.ts';
 import { CatchUp } from './catch-up.ts';
-import { type FailureDetector, FOLLOW_UPS } from './failure-detector.ts';
+import { type FailureDetector, FOLLOW_UP_PROBES } from './failure-detector.ts';
 
 /** Our side of a partition. `unknown` means that our list is still changing too much to act on. */
 export type Side = 'majority' | 'minority' | 'unknown';
@@ -42,10 +42,10 @@ const SIDE_BY_STATE = {
 type State = keyof typeof SIDE_BY_STATE;
 
 /** How long a suspect still counts as part of the fleet. */
-const COUNTED_FOR_MS = 60_000;
+const SUSPECT_COUNTED_FOR_MS = 60_000;
 
 export class HeadCount {
-  readonly #above: UpperLayer;
+  readonly #upperLayer: UpperLayer;
   readonly #self: LocalMember;
   readonly #list: MemberList;
   readonly #detector: FailureDetector;
@@ -60,10 +60,10 @@ export class HeadCount {
    * The fleet size that a cut-off peer reported. A new agent needs it, because it never learns of
    * hosts that are already suspect.
    */
-  #inherited: { readonly size: number; readonly until: number } | null = null;
+  #inheritedFleet: { readonly size: number; readonly until: number } | null = null;
 
   constructor(options: MembershipOptions, detector: FailureDetector, now: MonotonicMs) {
-    this.#above = options.above;
+    this.#upperLayer = options.above;
     this.#self = options.self;
     this.#list = options.list;
     this.#detector = detector;
@@ -86,7 +86,7 @@ export class HeadCount {
    * `isCatchingUp`, this also holds while no peer answers, however long that lasts.
    */
   get awaitsList(): boolean {
-    return !this.#catchUp.hasWholeList && this.side !== 'majority';
+    return !this.#catchUp.isListComplete && this.side !== 'majority';
   }
 
   /** Recomputes the state. Call this at the end of each step. */
@@ -108,19 +108,19 @@ export class HeadCount {
     const hasSettled = now - this.#changedAt >= timings.failMs && !rollCall.isRunning;
 
     if (size === 0) {
-      if (this.#above.reachesVoters() || !this.#above.expectsPeers()) return 'connected';
+      if (this.#upperLayer.reachesVoters() || !this.#upperLayer.expectsPeers()) return 'connected';
       return now - this.#startedAt < timings.failMs ? 'joining' : 'cut-off';
     }
 
-    const inheritedSize = this.#catchUp.hasWholeList ? (this.#inherited?.size ?? 0) : 0;
+    const inheritedSize = this.#catchUp.isListComplete ? (this.#inheritedFleet?.size ?? 0) : 0;
     if (isOutnumbered(liveCount, Math.max(this.#fleetSize, inheritedSize))) {
-      if (!this.#above.reachesVoters()) return 'cut-off';
+      if (!this.#upperLayer.reachesVoters()) return 'cut-off';
       if (state === 'with-voters' || (state === 'outnumbered' && hasSettled)) return 'with-voters';
       return 'outnumbered';
     }
 
     if (this.#wasOutnumbered || (state === 'recovering' && !hasSettled)) return 'recovering';
-    if (!this.#catchUp.hasWholeList) return 'joining';
+    if (!this.#catchUp.isListComplete) return 'joining';
     // While several hosts flap, one roll call follows another, so we only wait for the first.
     const awaitsRollCall = rollCall.isRunning && rollCall.endedAt < this.#changedAt;
     if (isFollowingUp || (state !== 'connected' && awaitsRollCall)) return 'checking';
@@ -134,7 +134,8 @@ export class HeadCount {
    */
   sizeToReport(now: MonotonicMs): number {
     if (isOutnumbered(this.#list.liveCount, this.#fleetSize)) return this.#fleetSize;
-    const isSure = this.side === 'majority' && !this.#above.reachesVoters() && !this.#isNew(now);
+    const isSure =
+      this.side === 'majority' && !this.#upperLayer.reachesVoters() && !this.#isNew(now);
     return isSure ? this.#fleetSize : 0;
   }
 
@@ -145,26 +146,30 @@ export class HeadCount {
     if (isOutnumbered(liveCount, fleetSize)) {
       // The peer is in a minority. If we are new, we adopt its size, since we never saw the rest.
       if (this.#isNew(now) && fleetSize > this.#fleetSize) {
-        this.#inherited = { size: fleetSize, until: now + COUNTED_FOR_MS };
+        this.#inheritedFleet = { size: fleetSize, until: now + SUSPECT_COUNTED_FOR_MS };
       }
     } else if (this.#wasOutnumbered && !isOutnumbered(this.#list.liveCount, fleetSize)) {
       // The peer's size makes us a majority, so we adopt it: the fleet shrank while we were away.
       this.#fleetSize = fleetSize;
-      this.#inherited = null;
+      this.#inheritedFleet = null;
     }
   }
 
   /** Notes that a suspect is back. If a partition may be healing, we probe more suspects. */
-  observeReturn(now: MonotonicMs): void {
+  observeSuspicionEnd(now: MonotonicMs): void {
     this.#changedAt = now;
-    if (this.#wasOutnumbered || this.#state === 'recovering') this.#probeCounted(FOLLOW_UPS);
+    if (this.#wasOutnumbered || this.#state === 'recovering') {
+      this.#probeCountedSuspects(FOLLOW_UP_PROBES);
+    }
   }
 
   /** Call this once per gossip round. */
   review(now: MonotonicMs): void {
-    this.#catchUp.review(now);
-    if (this.#inherited !== null && now > this.#inherited.until) this.#inherited = null;
-    if (this.#state === 'cut-off') this.#probeCounted(1);
+    this.#catchUp.checkTimeout(now);
+    if (this.#inheritedFleet !== null && now > this.#inheritedFleet.until) {
+      this.#inheritedFleet = null;
+    }
+    if (this.#state === 'cut-off') this.#probeCountedSuspects(1);
     this.#shrinkFleet(now);
   }
 
@@ -175,11 +180,11 @@ export class HeadCount {
   }
 
   #isNew(now: MonotonicMs): boolean {
-    return now - this.#startedAt < COUNTED_FOR_MS || this.#inherited !== null;
+    return now - this.#startedAt < SUSPECT_COUNTED_FOR_MS || this.#inheritedFleet !== null;
   }
 
   #shrinkFleet(now: MonotonicMs): void {
-    if (this.side === 'majority') this.#list.stopCounting(now - COUNTED_FOR_MS);
+    if (this.side === 'majority') this.#list.expireCountedSuspects(now - SUSPECT_COUNTED_FOR_MS);
   }
 
   /**
@@ -194,7 +199,7 @@ export class HeadCount {
   }
 
   /** Probes suspects that still count as part of the fleet. The others may have died long ago. */
-  #probeCounted(count: number): void {
+  #probeCountedSuspects(count: number): void {
     for (const member of this.#list.nextCountedSuspects(count)) this.#detector.queueProbe(member);
   }
 }

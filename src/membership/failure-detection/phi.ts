@@ -25,11 +25,11 @@ const AGE_DEVIATION_MS_MIN = 250;
  * Bounds on the estimated packet loss. Near 0, one miss would be decisive, and near 1, none would
  * count.
  */
-const LOSS = { min: 0.05, max: 0.7 };
+const LOSS_BOUNDS = { min: 0.05, max: 0.7 };
 
 export class Phi {
   readonly #ageMs = new MovingAverage({ mean: 2000, deviation: 1000, gain: 1 / 64 });
-  readonly #loss = new MovingAverage({ mean: LOSS.min, deviation: 0, gain: 1 / 32 });
+  readonly #loss = new MovingAverage({ mean: LOSS_BOUNDS.min, deviation: 0, gain: 1 / 32 });
 
   /** Returns the phi of a counter's age. Ages have an exponential tail, so phi grows linearly. */
   ofAge(ageMs: number): number {
@@ -39,7 +39,7 @@ export class Phi {
 
   /** Returns the phi of n misses in a row, which a live member has with a probability of loss^n. */
   ofMisses(misses: number): number {
-    return misses * -Math.log10(clamp(this.#loss.mean, LOSS));
+    return misses * -Math.log10(clamp(this.#loss.mean, LOSS_BOUNDS));
   }
 
   /** Records the current age of a live member's counter. */

@@ -31,19 +31,19 @@ const ROUND_TRIP_PER_LATENESS = 10;
  * Under a CPU quota, timers run late although answers are prompt. We keep a moving average of that
  * harmless lateness, and ignore up to `margin` times as much.
  */
-const HARMLESS = { gain: 1 / 16, margin: 4 };
+const HARMLESS_LATENESS = { gain: 1 / 16, margin: 4 };
 const SAMPLES_PER_MEMBER = 5;
 /** The typical round trip comes from at most this many members. */
-const RECENT_MAX = 7;
+const RECENT_MEMBERS_MAX = 7;
 
 export class ProbeTimeouts {
   readonly #timings: () => Timings;
   /** The members that have answered most recently, oldest first. */
-  readonly #recent = new Set<Member>();
+  readonly #recentMembers = new Set<Member>();
   /** How late our last three timers fired, newest first. */
   #latenessMs: readonly number[] = [0, 0, 0];
   /** How late our timers may be without lengthening the timeout. */
-  #harmlessMs = 0;
+  #harmlessLatenessMs = 0;
 
   constructor(timings: () => Timings) {
     this.#timings = timings;
@@ -53,34 +53,35 @@ export class ProbeTimeouts {
     this.#latenessMs = [lateMs, ...this.#latenessMs.slice(0, -1)];
   }
 
-  record(member: Member, roundTripMs: number): void {
-    this.#recent.delete(member);
+  recordRoundTrip(member: Member, roundTripMs: number): void {
+    this.#recentMembers.delete(member);
     // The quickest of the other members shows how much of the delay everybody shares.
-    const [sharedMs = 0] = this.#recentMs.toSorted((a, b) => a - b);
+    const [sharedMs = 0] = this.#recentRoundTripsMs.toSorted((a, b) => a - b);
     const roundTrip = { ms: roundTripMs, sharedMs };
     member.roundTrips = [roundTrip, ...member.roundTrips].slice(0, SAMPLES_PER_MEMBER);
     if (roundTripMs < this.#limitsMs.min) this.#learnHarmlessLateness();
-    this.#recent.add(member);
-    const [oldest] = this.#recent;
-    if (this.#recent.size > RECENT_MAX) this.#recent.delete(oldest!);
+    this.#recentMembers.add(member);
+    const [oldest] = this.#recentMembers;
+    if (this.#recentMembers.size > RECENT_MEMBERS_MAX) this.#recentMembers.delete(oldest!);
   }
 
   /** Returns the timeout for a member with these round trips. */
   timeoutMs(roundTrips: readonly RoundTrip[], isDoubted = false): number {
     const { typicalMs } = this;
-    const ownMs = slowRoundTripMs(roundTrips, typicalMs, isDoubted);
-    return clamp(MARGIN * Math.max(ownMs, typicalMs, this.#cpuDelayMs), this.#limitsMs);
+    const memberMs = slowRoundTripMs(roundTrips, typicalMs, isDoubted);
+    return clamp(MARGIN * Math.max(memberMs, typicalMs, this.#cpuDelayMs), this.#limitsMs);
   }
 
   get #cpuDelayMs(): number {
-    return ROUND_TRIP_PER_LATENESS * (lowerMedian(this.#latenessMs)! - this.#harmlessMs);
+    return ROUND_TRIP_PER_LATENESS * (lowerMedian(this.#latenessMs)! - this.#harmlessLatenessMs);
   }
 
   /** After a prompt answer, counts our latest lateness as harmless, unless it was a real stall. */
   #learnHarmlessLateness(): void {
     const lateMs = this.#latenessMs[0]!;
     if (lateMs >= this.#limitsMs.min) return;
-    this.#harmlessMs += HARMLESS.gain * (HARMLESS.margin * lateMs - this.#harmlessMs);
+    this.#harmlessLatenessMs +=
+      HARMLESS_LATENESS.gain * (HARMLESS_LATENESS.margin * lateMs - this.#harmlessLatenessMs);
   }
 
   get #limitsMs(): typeof TIMEOUT_MS {
@@ -93,11 +94,11 @@ export class ProbeTimeouts {
    * cluster, a single member's samples are often missing or old.
    */
   get typicalMs(): number {
-    return lowerMedian(this.#recentMs) ?? 0;
+    return lowerMedian(this.#recentRoundTripsMs) ?? 0;
   }
 
-  get #recentMs(): number[] {
-    const live = [...this.#recent].filter(({ isLive }) => isLive);
+  get #recentRoundTripsMs(): number[] {
+    const live = [...this.#recentMembers].filter(({ isLive }) => isLive);
     return live.map(({ roundTrips }) => roundTrips[0]!.ms);
   }
 }

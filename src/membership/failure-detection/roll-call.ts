@@ -47,11 +47,11 @@ const AGE_MS_MIN = 3000;
  * finished roll may lack a few distant hosts, which would wait in vain for it to grow.
  */
 const KEEPS_UP_SHARE = 0.9;
-const IDS_MAX = 16;
+const JOINED_IDS_MAX = 16;
 /**
  * We report absent members in batches, since suspecting 5,000 at once stalls a voter for 200 ms.
  */
-const SLICE_SIZE = 512;
+const ABSENT_BATCH_SIZE = 512;
 
 /** The failure detector, which draws the conclusions. */
 interface RollCallListener {
@@ -60,11 +60,11 @@ interface RollCallListener {
   /** Reports that the member has answered somebody, no earlier than `since`. */
   onPresent(member: Member, since: number, now: MonotonicMs): void;
   /** Reports some absent members ahead of `onEnd`, if there are too many for one step. */
-  onAbsent(absent: readonly Member[], now: MonotonicMs): void;
+  onAbsentBatch(absent: readonly Member[], now: MonotonicMs): void;
   onEnd(absent: readonly Member[], now: MonotonicMs): void;
 }
 
-interface Running {
+interface RunningRollCall {
   /** Our heartbeat counter when we began. Answers that echo a lower one are stale. */
   readonly firstCounter: number;
   readonly attendance: Attendance;
@@ -88,12 +88,12 @@ export class RollCall {
   /** We keep the roll after the end, for peers that are slower than we are. */
   #roll = new IdTable();
   /** The latest additions to the roll, which our peers are the least likely to have. */
-  #latest: ShortId[] = [];
+  #latestAdditions: ShortId[] = [];
   /** When the roll began. Everybody on it has answered somebody since then. */
-  #since: number = LONG_AGO;
-  #running: Running | null = null;
+  #rollBeganAt: number = LONG_AGO;
+  #running: RunningRollCall | null = null;
   /** The ids of the last roll calls that we have joined, newest first. */
-  #ids: readonly number[] = [];
+  #joinedIds: readonly number[] = [];
 
   constructor(self: LocalMember, list: MemberList, random: Random, listener: RollCallListener) {
     this.#self = self;
@@ -128,12 +128,12 @@ export class RollCall {
     const running = this.#running;
     if (running === null || step.now < running.nextTurnAt) return;
     const { attendance, next } = running;
-    const isOver = attendance.isExhausted && step.now - this.#since >= this.#ageMsMin;
+    const isOver = attendance.isExhausted && step.now - this.#rollBeganAt >= this.#ageMsMin;
     // We end early once all are present. A host with a loose cable starts a roll call whenever it
     // comes back, so that case must be cheap.
     running.isEnding ||= isOver || attendance.isComplete;
     if (!running.isEnding) return this.#takeTurn(running, step);
-    if (attendance.newlyAbsentCount > SLICE_SIZE) return;
+    if (attendance.newlyAbsentCount > ABSENT_BATCH_SIZE) return;
 
     this.#running = null;
     this.endedAt = step.now;
@@ -149,11 +149,11 @@ export class RollCall {
    * Reports one batch of absent members, if there are too many to end the roll call at once. Call
    * this only when the timer fires, since one turn of the event loop can bring dozens of packets.
    */
-  reportSlice(now: MonotonicMs): void {
+  reportAbsentBatch(now: MonotonicMs): void {
     const running = this.#running;
-    if (!running?.isEnding || running.attendance.newlyAbsentCount <= SLICE_SIZE) return;
-    const slice = running.attendance.takeNewlyAbsent(SLICE_SIZE);
-    this.#listener.onAbsent(this.#stillListed(slice), now);
+    if (!running?.isEnding || running.attendance.newlyAbsentCount <= ABSENT_BATCH_SIZE) return;
+    const batch = running.attendance.takeNewlyAbsent(ABSENT_BATCH_SIZE);
+    this.#listener.onAbsentBatch(this.#stillListed(batch), now);
   }
 
   #stillListed(incarnations: readonly Incarnation[]): Member[] {
@@ -169,14 +169,14 @@ export class RollCall {
     if (call.rollSize > this.#roll.size) this.#running?.attendance.observeLongerRoll(caller);
     // If our roll is still outdated, we couldn't join, because we are busy with an earlier roll
     // call.
-    if (this.#isOutdatedBy(since) && !this.#ids.includes(call.id)) {
+    if (this.#isOutdatedBy(since) && !this.#joinedIds.includes(call.id)) {
       return { kind: 'roll', isTakingPart: false, ageMs: 0, present: [], echo };
     }
 
     const wanted = new Set(call.wanted.filter((id) => this.#roll.has(id)));
-    const others = this.#latest.filter((id) => !wanted.has(id));
+    const others = this.#latestAdditions.filter((id) => !wanted.has(id));
     const present = [...wanted, ...others].slice(0, shortIdsMax);
-    return { kind: 'roll', isTakingPart: true, ageMs: now - this.#since, present, echo };
+    return { kind: 'roll', isTakingPart: true, ageMs: now - this.#rollBeganAt, present, echo };
   }
 
   /** Adds the sender and its roll to our roll, and reports the members that were absent so far. */
@@ -188,18 +188,18 @@ export class RollCall {
     const keepsUp =
       roll.present.length >= KEEPS_UP_SHARE * Math.min(this.#roll.size - 1, shortIdsMax);
     if (roll.isTakingPart && keepsUp) running.attendance.observeRoll();
-    this.#since = Math.min(this.#since, now - roll.ageMs);
+    this.#rollBeganAt = Math.min(this.#rollBeganAt, now - roll.ageMs);
 
     // We also pass on ids that we don't know, because a new host isn't in every list yet.
     const ids = new Set([shortIdOf(sender), ...roll.present].filter((id) => !this.#roll.has(id)));
     const added = [...ids].slice(0, membersMax - this.#roll.size);
     for (const id of added) this.#roll.add(id);
-    this.#latest = [...added, ...this.#latest].slice(0, shortIdsMax);
+    this.#latestAdditions = [...added, ...this.#latestAdditions].slice(0, shortIdsMax);
 
     for (const id of ids) {
       const incarnation = running.attendance.markPresent(id);
       const member = incarnation && this.#list.get(incarnation);
-      if (member !== undefined) this.#listener.onPresent(member, this.#since, now);
+      if (member !== undefined) this.#listener.onPresent(member, this.#rollBeganAt, now);
     }
   }
 
@@ -210,22 +210,22 @@ export class RollCall {
 
   /** Whether a roll that began at `since` belongs to a later roll call than ours. */
   #isOutdatedBy(since: number): boolean {
-    return this.#since < since - this.skewMs;
+    return this.#rollBeganAt < since - this.skewMs;
   }
 
   #join(id: number, since: number, now: MonotonicMs): void {
     // We never join the same roll call twice. A call that has waited in a slow host's socket looks
     // new, so that host and its peers would keep restarting each other.
-    if (this.#ids.includes(id)) return;
+    if (this.#joinedIds.includes(id)) return;
     if (this.#running !== null) {
       this.#running.next = { id, since };
       return;
     }
     this.#self.stats.count('roll_calls');
-    this.#ids = [id, ...this.#ids].slice(0, IDS_MAX);
+    this.#joinedIds = [id, ...this.#joinedIds].slice(0, JOINED_IDS_MAX);
     this.#roll = new IdTable(this.#list.size);
-    this.#latest = [];
-    this.#since = since;
+    this.#latestAdditions = [];
+    this.#rollBeganAt = since;
     const attendance = new Attendance(this.#list, this.#random);
     this.#running = {
       firstCounter: this.#self.counterAt(now),
@@ -235,8 +235,12 @@ export class RollCall {
     };
   }
 
-  #takeTurn(running: Running, step: GossipStep): void {
-    const call = { id: this.#ids[0]!, ageMs: step.now - this.#since, rollSize: this.#roll.size };
+  #takeTurn(running: RunningRollCall, step: GossipStep): void {
+    const call = {
+      id: this.#joinedIds[0]!,
+      ageMs: step.now - this.#rollBeganAt,
+      rollSize: this.#roll.size,
+    };
     for (const { to, wanted } of running.attendance.nextTurn()) {
       const address = this.#list.get(to)?.info.address;
       if (address !== undefined) step.send([address], { kind: 'call', ...call, wanted });

@@ -17,7 +17,7 @@ import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { LocalMember } from '../list/local-member.ts';
 import type { Member } from '../list/member.ts';
 import { type Answer, type GossipStep, LIST_LIMITS } from '../messages.ts';
-import type { Digests } from '../spreading/push-counters.ts';
+import type { DigestSender } from '../spreading/push-counters.ts';
 import type { Values } from '../values/values.ts';
 
 /** The key of the value that a process sets while its own network is bad. */
@@ -37,9 +37,9 @@ const OWN_SHARE_MIN = 1 / 2;
  */
 const SILENT_ROUNDS_MAX = 4;
 /** How many controls we probe. They bypass the budget (R14), since a lossy host has none left. */
-const CONTROLS = 2;
+const CONTROL_COUNT = 2;
 /** How many peers' reports we keep, and how many of them `typicalMissedRounds` treats as new. */
-const PEERS = { max: 8, newest: 3 };
+const PEER_REPORTS = { max: 8, newest: 3 };
 /** For this many rounds after we have become unstable, we tell everybody who probes us. */
 const NEWS_ROUNDS = 20;
 
@@ -63,7 +63,7 @@ interface PeerReport {
 
 export class SelfCheck {
   readonly #self: LocalMember;
-  readonly #digests: Digests;
+  readonly #digests: DigestSender;
   /**
    * Our recent rounds, newest first. The first still awaits its answers, so it doesn't count yet.
    */
@@ -78,7 +78,7 @@ export class SelfCheck {
   #silentRounds = 0;
   #newsRoundsLeft = 0;
 
-  constructor(self: LocalMember, digests: Digests) {
+  constructor(self: LocalMember, digests: DigestSender) {
     this.#self = self;
     this.#digests = digests;
   }
@@ -117,7 +117,7 @@ export class SelfCheck {
     if (last === undefined) return [];
     this.#dropSilentControls(last);
     if (!isUnexplainedMiss(last)) return [];
-    return this.#controls.filter((control) => control !== last.peer).slice(0, CONTROLS);
+    return this.#controls.filter((control) => control !== last.peer).slice(0, CONTROL_COUNT);
   }
 
   /**
@@ -125,8 +125,8 @@ export class SelfCheck {
    * either.
    */
   #dropSilentControls({ silentControls }: Round): void {
-    const hasHeardAnybody = this.#silentRounds === 1;
-    if (!hasHeardAnybody) return;
+    const didAnyPeerAnswer = this.#silentRounds === 1;
+    if (!didAnyPeerAnswer) return;
     this.#controls = this.#controls.filter((control) => !silentControls.includes(control));
   }
 
@@ -140,7 +140,7 @@ export class SelfCheck {
     if (!isUnstable(peer)) {
       this.#controls = [
         peer,
-        ...this.#controls.filter((other) => other !== peer).slice(0, CONTROLS),
+        ...this.#controls.filter((other) => other !== peer).slice(0, CONTROL_COUNT),
       ];
     }
 
@@ -150,14 +150,17 @@ export class SelfCheck {
     const others = this.#peerReports.filter(
       (other) => other.peer !== peer && other.counter >= oldest,
     );
-    this.#peerReports = [{ peer, missedRounds, counter: echo }, ...others].slice(0, PEERS.max);
-    this.#decide(now);
+    this.#peerReports = [{ peer, missedRounds, counter: echo }, ...others].slice(
+      0,
+      PEER_REPORTS.max,
+    );
+    this.#updateUnstable(now);
   }
 
   /**
    * Sets or clears `UNSTABLE`. The two thresholds are far apart, or a borderline host would flap.
    */
-  #decide(now: MonotonicMs): void {
+  #updateUnstable(now: MonotonicMs): void {
     const peerMisses = this.#peerReports.map(({ missedRounds }) => missedRounds);
     if (isUnstable(this.#self)) {
       const hasRecovered = this.#countOwnMisses(() => true) <= Math.min(...peerMisses);
@@ -166,7 +169,7 @@ export class SelfCheck {
     }
     // A control that has turned out to be dead says nothing about our network.
     const ownMisses = this.#countOwnMisses(({ isLive }) => isLive);
-    if (ownMisses < EXCESS_MISSES + 2 * typicalOf(peerMisses)) return;
+    if (ownMisses < EXCESS_MISSES + 2 * typicalMissedRounds(peerMisses)) return;
     if (ownMisses < OWN_SHARE_MIN * this.#rounds.filter(isUnexplainedMiss).length) return;
     this.#self.setValues({ [UNSTABLE]: '' }, now);
     this.#newsRoundsLeft = NEWS_ROUNDS;
@@ -176,9 +179,9 @@ export class SelfCheck {
    * Counts the missed rounds after which a stable control was silent too. `isRelevant` filters the
    * controls.
    */
-  #countOwnMisses(counts: (control: Member) => boolean): number {
+  #countOwnMisses(isRelevant: (control: Member) => boolean): number {
     const isConfirmedBy = ({ silentControls }: Round): boolean =>
-      silentControls.some((control) => !isUnstable(control) && counts(control));
+      silentControls.some((control) => !isUnstable(control) && isRelevant(control));
     const rounds = this.#rounds;
     // The controls for round i are in round i - 1, and round 0 is still waiting for answers.
     return rounds.filter(
@@ -228,8 +231,8 @@ function countMissed(rounds: readonly Round[]): number {
  * it began, so the newest ones can raise the result. They only raise it to `EXCESS_MISSES`, or the
  * hosts behind one bad uplink would excuse each other.
  */
-function typicalOf(newestFirst: readonly number[]): number {
+function typicalMissedRounds(newestFirst: readonly number[]): number {
   const median = newestFirst.toSorted((a, b) => a - b)[Math.floor(newestFirst.length / 2)]!;
-  const newest = Math.max(...newestFirst.slice(0, PEERS.newest));
+  const newest = Math.max(...newestFirst.slice(0, PEER_REPORTS.newest));
   return Math.max(median, Math.min(newest, EXCESS_MISSES));
 }

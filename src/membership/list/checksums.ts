@@ -12,18 +12,18 @@ import type { Member } from './member.ts';
 
 export class Checksums {
   /** For each bucket, the XOR of its members' checksums, so that a change takes constant time. */
-  readonly #sums = new Uint32Array(LIST_LIMITS.buckets);
+  readonly #bucketChecksums = new Uint32Array(LIST_LIMITS.buckets);
 
   /** Replaces the member's share of its bucket's checksum. */
   update(member: Member, isLive: boolean): void {
     const checksum = isLive ? checksumOf(member.incarnation, member.values.version) : 0;
-    this.#sums[bucketOf(member.incarnation)]! ^= member.checksum ^ checksum;
+    this.#bucketChecksums[bucketOf(member.incarnation)]! ^= member.checksum ^ checksum;
     member.checksum = checksum;
   }
 
   /** Returns each bucket's checksum. It includes this agent, because our peers' lists do. */
   byBucket({ incarnation, values }: LocalMember): Uint32Array {
-    const sums = this.#sums.slice();
+    const sums = this.#bucketChecksums.slice();
     sums[bucketOf(incarnation)]! ^= checksumOf(incarnation, values.version);
     return sums;
   }

@@ -15,7 +15,7 @@ const PROCESSES_MAX = 4096;
 /** How many addresses we keep. One answer is enough to reunite two groups, so a few will do. */
 const ADDRESSES_MAX = 32;
 
-export class Forgotten {
+export class ForgottenMembers {
   /**
    * Addresses of forgotten gossip-only members, which we keep trying. Such a member has no disk, so
    * it only knows its seeds. If the seeds are gone and a partition lasts until both sides have
@@ -33,7 +33,7 @@ export class Forgotten {
   }
 
   /** Adds a gossip-only member to `addresses`, unless it has left. */
-  keepTrying({ info, departed }: Member): void {
+  rememberAddress({ info, departed }: Member): void {
     if (!info.meta.isGossipOnly || departed === 'left') return;
     this.addresses.add(info.address);
     if (this.addresses.size > ADDRESSES_MAX) this.addresses.delete(this.addresses.next(1)[0]!);

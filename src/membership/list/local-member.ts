@@ -64,7 +64,7 @@ export class LocalMember {
   }
 
   /** Returns when our counter reached this value. */
-  timeOf(counter: number): MonotonicMs {
+  timeOfCounter(counter: number): MonotonicMs {
     return asMonotonic(this.beganAt + COUNTER_TICK_MS * (counter - 1));
   }
 

@@ -11,23 +11,23 @@ import type { Random } from '../../base/pure/random.ts';
 import type { Timings } from '../../base/pure/timings.ts';
 import { LIST_LIMITS } from '../messages.ts';
 import { bucketOf, Checksums } from './checksums.ts';
-import { Forgotten } from './forgotten.ts';
+import { ForgottenMembers } from './forgotten.ts';
 import type { Member } from './member.ts';
 import { type MemberTables, newMemberTables } from './member-tables.ts';
 
 /** The most members with one source. Restarts leave a few, but one host mustn't fill the list. */
-const PER_ADDRESS_MAX = 16;
+const MEMBERS_PER_SOURCE_MAX = 16;
 /** How many random picks we make per wanted peer, before we settle for fewer peers. */
 const PICKS_PER_PEER = 32;
 /** How many suspects one call of `expireCountedSuspects` checks. */
-const RECOUNTS_MAX = 32;
+const EXPIRY_CHECKS_MAX = 32;
 
 export class MemberList {
   readonly checksums = new Checksums();
-  readonly forgotten = new Forgotten();
+  readonly forgotten = new ForgottenMembers();
   readonly newSet: MemberTables['newSet'];
-  readonly #above: { timings(): Timings };
-  readonly #own: Incarnation;
+  readonly #upperLayer: { timings(): Timings };
+  readonly #ownIncarnation: Incarnation;
   readonly #all: MemberTables['all'];
   readonly #byIncarnation: MemberTables['byIncarnation'];
   readonly #byName: MemberTables['byName'];
@@ -40,9 +40,13 @@ export class MemberList {
   #countedSince: number = LONG_AGO;
   #changed = new Set<Member>();
 
-  constructor(own: Incarnation, above: { timings(): Timings }, tables = newMemberTables()) {
-    this.#own = own;
-    this.#above = above;
+  constructor(
+    ownIncarnation: Incarnation,
+    above: { timings(): Timings },
+    tables = newMemberTables(),
+  ) {
+    this.#ownIncarnation = ownIncarnation;
+    this.#upperLayer = above;
     this.newSet = tables.newSet;
     this.#all = tables.all;
     this.#byIncarnation = tables.byIncarnation;
@@ -55,7 +59,7 @@ export class MemberList {
   }
 
   get timings(): Timings {
-    return this.#above.timings();
+    return this.#upperLayer.timings();
   }
 
   get all(): readonly Member[] {
@@ -86,7 +90,7 @@ export class MemberList {
   }
 
   isSelf(incarnation: Incarnation): boolean {
-    return sameIncarnation(incarnation, this.#own);
+    return sameIncarnation(incarnation, this.#ownIncarnation);
   }
 
   get(incarnation: Incarnation): Member | undefined {
@@ -107,7 +111,7 @@ export class MemberList {
   }
 
   /** Returns the members that have joined a cluster other than `clusterHash`. */
-  outside(clusterHash: number): Member[] {
+  inOtherClusters(clusterHash: number): Member[] {
     const others = [...this.#byCluster.keys()].filter((hash) => hash !== 0 && hash !== clusterHash);
     return others.flatMap((hash) => [...this.#byCluster.get(hash)]);
   }
@@ -147,16 +151,18 @@ export class MemberList {
   }
 
   /** Stops counting the hosts that have been suspect since before this time, a batch per call. */
-  stopCounting(before: number): void {
+  expireCountedSuspects(before: number): void {
     this.#countedSince = before;
-    for (const member of this.nextCountedSuspects(RECOUNTS_MAX)) this.#updateCounted(member);
+    for (const member of this.nextCountedSuspects(EXPIRY_CHECKS_MAX)) {
+      this.#updateCountedSuspect(member);
+    }
   }
 
   /**
    * Updates the host's entry in `countedSuspects`. A host doesn't count if one of its processes is
    * live, if the latest has said goodbye, or if the suspicion is too old.
    */
-  #updateCounted(member: Member): void {
+  #updateCountedSuspect(member: Member): void {
     const { name } = member.info;
     const processes = [member, ...this.#byName.get(name)];
     const latest = processes.reduce((a, b) => (b.sentAtByAge > a.sentAtByAge ? b : a));
@@ -201,9 +207,9 @@ export class MemberList {
    * locked out by their predecessors.
    */
   #makeRoomAt(source: Address): boolean {
-    const present = this.#bySource.get(source);
-    if (present.size < PER_ADDRESS_MAX) return true;
-    const oldest = [...present].find(({ isLive }) => !isLive);
+    const atSource = this.#bySource.get(source);
+    if (atSource.size < MEMBERS_PER_SOURCE_MAX) return true;
+    const oldest = [...atSource].find(({ isLive }) => !isLive);
     if (oldest !== undefined) this.remove(oldest);
     return oldest !== undefined;
   }
@@ -277,9 +283,10 @@ export class MemberList {
    * Marks a member as changed if its new heartbeat has overtaken that of another process with the
    * same name. Users may be shown whichever of the two we heard from last.
    */
-  markOvertaken(member: Member, seenBefore: MonotonicMs): void {
+  markIfOvertaking(member: Member, previousSentAt: MonotonicMs): void {
     for (const other of this.#byName.get(member.info.name)) {
-      const isOvertaken = seenBefore <= other.sentAtByAge && other.sentAtByAge < member.sentAtByAge;
+      const isOvertaken =
+        previousSentAt <= other.sentAtByAge && other.sentAtByAge < member.sentAtByAge;
       if (isOvertaken) this.markChanged(member);
     }
   }
@@ -300,7 +307,7 @@ export class MemberList {
     if (member.isLive) this.#notLive.delete(member);
     else this.#notLive.add(member);
     this.checksums.update(member, member.isLive);
-    this.#updateCounted(member);
+    this.#updateCountedSuspect(member);
     this.#changed.add(member);
   }
 

@@ -50,9 +50,9 @@ export const REMOVED = 'removed';
 export const MISSES_BEFORE_DOUBT = 2;
 
 /** How fast two clocks can drift apart. An old calibration loses its weight at this rate. */
-const DRIFT = 2 * CLOCK_RATE_ERROR;
+const DRIFT_RATE_MAX = 2 * CLOCK_RATE_ERROR;
 /** The weight of a new measurement, as in TCP's round-trip estimate. */
-const GAIN = 1 / 8;
+const CALIBRATION_GAIN = 1 / 8;
 const NO_ROUND_TRIPS: readonly RoundTrip[] = [];
 
 export interface RoundTrip {
@@ -218,7 +218,9 @@ export class Member {
    * drifted.
    */
   #calibrate(sentAt: MonotonicMs): void {
-    const old = this.#isCalibrated ? this.#beganAt + DRIFT * (sentAt - this.#calibratedAt) : NEVER;
+    const old = this.#isCalibrated
+      ? this.#beganAt + DRIFT_RATE_MAX * (sentAt - this.#calibratedAt)
+      : NEVER;
     this.#beganAt = asMonotonic(Math.min(old, sentAt - COUNTER_TICK_MS * this.#counter));
     this.#calibratedAt = sentAt;
   }
@@ -234,6 +236,8 @@ export class Member {
     // Direct packets are rarely delayed, so if one looks late, we move the calibration toward it.
     // Otherwise a virtual machine that was paused together with its clock would seem silent for
     // minutes.
-    if (isNewer) this.#beganAt = asMonotonic(this.#beganAt + GAIN * (now - this.sentAtByCounter));
+    if (isNewer) {
+      this.#beganAt = asMonotonic(this.#beganAt + CALIBRATION_GAIN * (now - this.sentAtByCounter));
+    }
   }
 }

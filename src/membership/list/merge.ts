@@ -22,7 +22,7 @@ export function mergeEntry(
   // The reported age calibrates the member's clock only once. If every report did, each agent's
   // error would add to the next one's as the counter travels around the cluster.
   member.mergeCounter(counter, member.calibratedAt === LONG_AGO ? sentAt : now, sentAt);
-  list.markOvertaken(member, sentAtByAge);
+  list.markIfOvertaking(member, sentAtByAge);
   member.load = load;
   return true;
 }
@@ -43,7 +43,7 @@ export function mergeHeader(
   const isFirst = member.directAt === LONG_AGO;
   const { sentAtByAge } = member;
   member.mergeDirectCounter(header.counter, now, isAfterGap);
-  list.markOvertaken(member, sentAtByAge);
+  list.markIfOvertaking(member, sentAtByAge);
   if (isFirst) list.replaceOlderAt(source, member, now);
 }
 
@@ -58,5 +58,5 @@ export function mergeRelayed(
   if (member === undefined) return;
   const { sentAtByAge } = member;
   member.mergeCounter(counter, now);
-  list.markOvertaken(member, sentAtByAge);
+  list.markIfOvertaking(member, sentAtByAge);
 }

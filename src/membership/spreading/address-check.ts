@@ -22,7 +22,7 @@ export const MISADDRESSED = 'misaddressed';
 /** How many complaints prove an address wrong. Chance hardly ever drops just their probes. */
 const COMPLAINTS_MIN = 6;
 /** How long a complaint stays valid, in multiples of T_fail. */
-const STANDS_FACTOR = 4;
+const COMPLAINT_TTL_FACTOR = 4;
 
 export interface WrongAddress {
   /** A peer that can't reach us. */
@@ -32,7 +32,7 @@ export interface WrongAddress {
 }
 
 /** A series of complaints that arrived without their probes. */
-interface Streak {
+interface ComplaintStreak {
   readonly first: Complaint;
   readonly count: number;
   readonly lastBy: Member;
@@ -48,7 +48,7 @@ export class AddressCheck {
   /** The members that say that their own address is wrong. */
   readonly #misaddressed = new Set<Member>();
   #lastPushAt: MonotonicMs = LONG_AGO;
-  #streak: Streak | null = null;
+  #streak: ComplaintStreak | null = null;
 
   constructor(self: LocalMember, list: MemberList) {
     this.#self = self;
@@ -68,7 +68,7 @@ export class AddressCheck {
       ({ departed, isReplaced, sentAtByAge }) =>
         departed === null &&
         !isReplaced &&
-        now - sentAtByAge < STANDS_FACTOR * this.#list.timings.failMs,
+        now - sentAtByAge < COMPLAINT_TTL_FACTOR * this.#list.timings.failMs,
     );
   }
 
@@ -104,10 +104,10 @@ export class AddressCheck {
   }
 
   /** Returns the streak, or null if it has expired or is about an address that we no longer use. */
-  #currentStreak(now: MonotonicMs): Streak | null {
+  #currentStreak(now: MonotonicMs): ComplaintStreak | null {
     const streak = this.#streak;
     if (streak?.first.address !== this.#self.info.address) return null;
-    return now - streak.lastAt < STANDS_FACTOR * this.#list.timings.failMs ? streak : null;
+    return now - streak.lastAt < COMPLAINT_TTL_FACTOR * this.#list.timings.failMs ? streak : null;
   }
 }
 

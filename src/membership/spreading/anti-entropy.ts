@@ -14,17 +14,17 @@ import type { Member } from '../list/member.ts';
 import type { MemberList } from '../list/member-list.ts';
 import type { GossipStep } from '../messages.ts';
 import { Backoff } from './backoff.ts';
-import { type Digests, OTHERS_MAX } from './push-counters.ts';
+import { type DigestSender, OTHER_ENTRIES_MAX } from './push-counters.ts';
 
 /** The most digests in one reply. The deltas that they lead to must fit in the asker's socket. */
 const DIGESTS_MAX = 4;
 /** How many peers we try, since a comparison may be lost, or the peer may know nothing new. */
-const TRIES = 2;
+const PEERS_TO_TRY = 2;
 
 export class AntiEntropy {
   readonly #self: LocalMember;
   readonly #list: MemberList;
-  readonly #digests: Digests;
+  readonly #digests: DigestSender;
   readonly #random: Random;
   /**
    * Backs off from differences that persist. Its key is the XOR of our checksum and the peer's,
@@ -37,7 +37,7 @@ export class AntiEntropy {
   /** Since when a comparison has been pending, or NEVER if none is. */
   dueSince: number = NEVER;
 
-  constructor(self: LocalMember, list: MemberList, digests: Digests, random: Random) {
+  constructor(self: LocalMember, list: MemberList, digests: DigestSender, random: Random) {
     this.#self = self;
     this.#list = list;
     this.#digests = digests;
@@ -58,14 +58,14 @@ export class AntiEntropy {
     this.#backoff.reset(ours ^ this.#lastChecksum);
     this.#lastChecksum = ours;
     const difference = checksum ^ ours;
-    if (difference === 0 || !this.#backoff.allows(difference, now)) return;
-    this.keepComparing(now);
+    if (difference === 0 || !this.#backoff.tryAttempt(difference, now)) return;
+    this.scheduleComparisons(now);
     this.#peers[0] = peer.info.address;
   }
 
   /** Schedules comparisons with random peers. Call this when our list turns out to be behind. */
-  keepComparing(now: MonotonicMs): void {
-    this.#peers = this.#digests.randomAddresses(TRIES);
+  scheduleComparisons(now: MonotonicMs): void {
+    this.#peers = this.#digests.randomAddresses(PEERS_TO_TRY);
     this.dueSince = Math.min(this.dueSince, now);
   }
 
@@ -85,13 +85,13 @@ export class AntiEntropy {
     if (ours.every((checksum, bucket) => checksum === theirs[bucket])) return;
     const first = this.#random.below(ours.length);
     const members: Member[] = [];
-    for (let i = 0; i < ours.length && members.length < DIGESTS_MAX * OTHERS_MAX; i++) {
+    for (let i = 0; i < ours.length && members.length < DIGESTS_MAX * OTHER_ENTRIES_MAX; i++) {
       const bucket = (first + i) % ours.length;
       if (ours[bucket] !== theirs[bucket]) members.push(...this.#list.inBucket(bucket));
     }
     // Send at least one digest, because the difference may be our own entry, which each includes.
     for (let i = 0; i < DIGESTS_MAX && (i === 0 || members.length > 0); i++) {
-      this.#digests.report([to], members.splice(0, OTHERS_MAX), step);
+      this.#digests.sendNewsAbout([to], members.splice(0, OTHER_ENTRIES_MAX), step);
     }
   }
 }

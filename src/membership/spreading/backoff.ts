@@ -13,7 +13,7 @@ export class Backoff {
   readonly #attempts = new Map<number, { readonly count: number; readonly nextAt: number }>();
 
   /** Records an attempt and returns true, or returns false if it's too early for one. */
-  allows(key: number, now: MonotonicMs): boolean {
+  tryAttempt(key: number, now: MonotonicMs): boolean {
     const { count, nextAt } = this.#attempts.get(key) ?? { count: 0, nextAt: now };
     if (now < nextAt) return false;
     if (this.#attempts.size === KEYS_MAX) this.#attempts.clear();

@@ -28,7 +28,7 @@ export class Budget {
   readonly #allowance: () => Allowance;
   readonly #debtMax: number;
   /** What was left when we last spent something, and the allowance at that time. */
-  #last = { at: LONG_AGO, balance: 0, perSecond: 1, burst: 0 };
+  #lastSpend = { at: LONG_AGO, balance: 0, perSecond: 1, burst: 0 };
 
   /** Any debt beyond `debtMax` is forgiven. */
   constructor(allowance: () => Allowance, debtMax = Number.POSITIVE_INFINITY) {
@@ -38,7 +38,7 @@ export class Budget {
 
   /** When the budget is no longer overdrawn. */
   get readyAt(): MonotonicMs {
-    return this.#reachesAt(0);
+    return this.#timeOfBalance(0);
   }
 
   isReady(now: MonotonicMs): boolean {
@@ -47,15 +47,15 @@ export class Budget {
 
   /** Pays for what was sent, in the allowance's units, whether or not the budget was ready. */
   spend(cost: number, now: MonotonicMs): void {
-    const { at, balance, perSecond } = this.#last;
+    const { at, balance, perSecond } = this.#lastSpend;
     const allowance = this.#allowance();
     const saved = Math.min(balance + (perSecond * (now - at)) / 1000, allowance.burst);
-    this.#last = { at: now, balance: Math.max(saved - cost, -this.#debtMax), ...allowance };
+    this.#lastSpend = { at: now, balance: Math.max(saved - cost, -this.#debtMax), ...allowance };
   }
 
   /** Whether at least half of the burst is available. */
   hasSpare(now: MonotonicMs): boolean {
-    return now >= this.#reachesAt(this.#last.burst / 2);
+    return now >= this.#timeOfBalance(this.#lastSpend.burst / 2);
   }
 
   /** Pays for something optional and returns true, unless less than half of the burst is left. */
@@ -66,8 +66,8 @@ export class Budget {
   }
 
   /** Returns when the balance reaches `wanted`, if we spend nothing more. */
-  #reachesAt(wanted: number): MonotonicMs {
-    const { at, balance, perSecond } = this.#last;
+  #timeOfBalance(wanted: number): MonotonicMs {
+    const { at, balance, perSecond } = this.#lastSpend;
     return asMonotonic(at + (1000 * (wanted - balance)) / perSecond);
   }
 }

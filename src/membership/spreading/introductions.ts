@@ -49,7 +49,7 @@ export class Introductions {
   /** Drops a packet from an unknown sender, and asks who it is. */
   requestIntroduction(sender: Incarnation, from: Address, step: GossipStep): void {
     step.drop('unknown-sender');
-    if (this.#rateLimit.allowWho(sender, step)) {
+    if (this.#rateLimit.trySpendOnWho(sender, step)) {
       step.send([from], { kind: 'who', incarnation: sender });
     }
   }
@@ -74,7 +74,7 @@ export class Introductions {
     }
     const member = this.#list.get(header.sender);
     if (member !== undefined) mergeHeader(this.#list, member, header, from, step.now);
-    if (message?.kind === 'who') this.#answer(message, from, member, step);
+    if (message?.kind === 'who') this.#answerWho(message, from, member, step);
     else if (member === undefined) this.requestIntroduction(header.sender, from, step);
     return member;
   }
@@ -91,18 +91,18 @@ export class Introductions {
     if (clusterName !== this.#clusterName) return 'foreign-cluster';
     const member = new Member(id, header.sender, info, header.clusterHash, step.now);
     if (this.#list.add(member, from) === null) return 'list-full';
-    if (wantsAnswer && this.#rateLimit.allow('unknown', step)) {
+    if (wantsAnswer && this.#rateLimit.trySpend('unknown', step)) {
       this.introduce([from], { wantsAnswer: false }, step);
     }
     return null;
   }
 
   /** Replies to a `who` with a `hello`, which asks for one in return if we don't know the asker. */
-  #answer(who: Who, from: Address, asker: Member | undefined, step: GossipStep): void {
+  #answerWho(who: Who, from: Address, asker: Member | undefined, step: GossipStep): void {
     const isForAnyone = sameIncarnation(who.incarnation, NO_INCARNATION);
     if (!isForAnyone && !this.#list.isSelf(who.incarnation)) return step.drop('who-for-another');
     const isKnown = asker?.info.address === from;
-    if (this.#rateLimit.allow(isKnown ? 'known' : 'unknown', step)) {
+    if (this.#rateLimit.trySpend(isKnown ? 'known' : 'unknown', step)) {
       this.introduce([from], { wantsAnswer: asker === undefined }, step);
     }
   }

@@ -24,14 +24,14 @@ export const FAN_OUT = 3;
  */
 const SUSPECTS_PER_PUSH = 12;
 /** How many other members fit in a digest. One entry is our own. */
-export const OTHERS_MAX = LIST_LIMITS.entriesMax - 1;
+export const OTHER_ENTRIES_MAX = LIST_LIMITS.entriesMax - 1;
 
-export class Digests {
+export class DigestSender {
   readonly vouches: Vouches;
   readonly #self: LocalMember;
   readonly #list: MemberList;
   readonly #random: Random;
-  readonly #urgent = new Rotation<Member>();
+  readonly #unsentNews = new Rotation<Member>();
   /** Our position in the list. Each round's push continues from here. */
   #cursor: number;
 
@@ -47,20 +47,20 @@ export class Digests {
    * Queues news about this member, which goes to a few peers without waiting for the next round.
    */
   announce(member: Member): void {
-    this.#urgent.add(member);
+    this.#unsentNews.add(member);
   }
 
   get hasNews(): boolean {
-    return this.#urgent.size > 0;
+    return this.#unsentNews.size > 0;
   }
 
   /** Sends a batch of queued news to random peers, and notes whom we have told of each doubt. */
   sendNews(step: GossipStep): void {
-    const batch = this.#urgent.next(OTHERS_MAX);
+    const batch = this.#unsentNews.next(OTHER_ENTRIES_MAX);
     const peers = this.randomAddresses(FAN_OUT);
-    this.report(peers, batch, step);
+    this.sendNewsAbout(peers, batch, step);
     for (const member of batch) {
-      this.#urgent.delete(member);
+      this.#unsentNews.delete(member);
       if (member.isDoubted) this.vouches.recordDoubt(member, peers, step.now);
     }
   }
@@ -83,9 +83,9 @@ export class Digests {
   /**
    * Returns the members for this round's push: a few recent suspects, and the list's next slice.
    */
-  nextMembers(): Member[] {
+  nextPushMembers(): Member[] {
     const members = new Set(this.#list.nextCountedSuspects(SUSPECTS_PER_PUSH));
-    while (members.size < Math.min(this.#list.size, OTHERS_MAX)) {
+    while (members.size < Math.min(this.#list.size, OTHER_ENTRIES_MAX)) {
       this.#cursor = (this.#cursor + 1) % this.#list.size;
       members.add(this.#list.at(this.#cursor)!);
     }
@@ -115,23 +115,23 @@ export class Digests {
     step.send([to.info.address], { kind: 'push', entries, checksum });
   }
 
-  report(to: readonly Address[], members: readonly Member[], step: GossipStep): void {
+  sendNewsAbout(to: readonly Address[], members: readonly Member[], step: GossipStep): void {
     step.send(to, { kind: 'news', entries: this.#digestOf(members, step.now) });
   }
 
   /** Returns the entries for our answer to a push: whatever we know better than its sender. */
-  answerTo(pushed: readonly DigestEntry[], now: MonotonicMs): DigestEntry[] {
+  entriesForAnswer(pushed: readonly DigestEntry[], now: MonotonicMs): DigestEntry[] {
     const members = pushed
       .map((entry) => {
         const member = this.#list.get(entry.incarnation);
-        return member !== undefined && isBetter(member, entry) ? member : null;
+        return member !== undefined && isWorthAnswering(member, entry) ? member : null;
       })
       .filter((member) => member !== null);
     return this.#digestOf(members, now);
   }
 
   #digestOf(members: readonly Member[], now: MonotonicMs): DigestEntry[] {
-    const others = members.slice(0, OTHERS_MAX).map((member) => digestEntryOf(member, now));
+    const others = members.slice(0, OTHER_ENTRIES_MAX).map((member) => digestEntryOf(member, now));
     return [this.ownEntry(now), ...others];
   }
 
@@ -149,7 +149,7 @@ export function digestEntryOf(member: Member, now: MonotonicMs): DigestEntry {
 }
 
 /** Whether we know something about a member that the pushed entry lacks. */
-function isBetter(ours: Member, theirs: DigestEntry): boolean {
+function isWorthAnswering(ours: Member, theirs: DigestEntry): boolean {
   // Mention a suspect that the sender doesn't doubt, so that it probes that member too.
   if (ours.suspectSince !== null && !theirs.isDoubted) return true;
   return ours.counter > theirs.counter || ours.values.version > theirs.version;

@@ -7,13 +7,13 @@ import { LONG_AGO } from '../../base/pure/monotonic.ts';
 import type { GossipStep } from '../messages.ts';
 
 /** Each quota, per base interval. The quota for known members grows by one for each member. */
-const BUDGET = 64;
+const PACKETS_PER_INTERVAL = 64;
 /** How long we wait for an answer before we ask the same sender `who` again. */
 const WHO_GAP_MS = 50;
-const REMEMBERED_MAX = 1024;
+const ASKED_SENDERS_MAX = 1024;
 
 export class RateLimit {
-  #left = { unknown: 0, known: 0 };
+  #remaining = { unknown: 0, known: 0 };
   #refillAt = 0;
   readonly #askedAt = new Map<number, number>();
 
@@ -21,24 +21,24 @@ export class RateLimit {
   refill(memberCount: number, intervalMs: number, now: number): void {
     if (now < this.#refillAt) return;
     this.#refillAt = now + intervalMs;
-    this.#left = { unknown: BUDGET, known: BUDGET + memberCount };
+    this.#remaining = { unknown: PACKETS_PER_INTERVAL, known: PACKETS_PER_INTERVAL + memberCount };
   }
 
   /** Takes one packet from a quota. If the quota is used up, counts a drop and returns false. */
-  allow(whom: 'unknown' | 'known', step: GossipStep): boolean {
-    if (this.#left[whom] === 0) {
+  trySpend(quota: 'unknown' | 'known', step: GossipStep): boolean {
+    if (this.#remaining[quota] === 0) {
       step.drop('too-many-questions');
       return false;
     }
-    this.#left[whom] -= 1;
+    this.#remaining[quota] -= 1;
     return true;
   }
 
   /** Like `trySpend`, but also returns false if we have only just asked this sender. */
-  allowWho(sender: Incarnation, step: GossipStep): boolean {
+  trySpendOnWho(sender: Incarnation, step: GossipStep): boolean {
     const askedAt = this.#askedAt.get(shortKeyOf(sender)) ?? LONG_AGO;
-    if (step.now - askedAt < WHO_GAP_MS || !this.allow('unknown', step)) return false;
-    if (this.#askedAt.size === REMEMBERED_MAX) this.#askedAt.clear();
+    if (step.now - askedAt < WHO_GAP_MS || !this.trySpend('unknown', step)) return false;
+    if (this.#askedAt.size === ASKED_SENDERS_MAX) this.#askedAt.clear();
     this.#askedAt.set(shortKeyOf(sender), step.now);
     return true;
   }

@@ -25,7 +25,7 @@ import {
 import { validateValues } from '../values/value-limits.ts';
 import { type ValueChanges, Values } from '../values/values.ts';
 import { Backoff } from './backoff.ts';
-import { type Digests, digestEntryOf, FAN_OUT } from './push-counters.ts';
+import { type DigestSender, digestEntryOf, FAN_OUT } from './push-counters.ts';
 
 /** What's left of a datagram after the header and the encryption. */
 const DATAGRAM_PAYLOAD_BYTES = LIST_LIMITS.datagramBytesMax - 120;
@@ -33,7 +33,7 @@ const DATAGRAM_PAYLOAD_BYTES = LIST_LIMITS.datagramBytesMax - 120;
 const STREAM_PAYLOAD_BYTES = 256 * 1024;
 
 /** How far `overwrite` skips ahead: far more versions than the member can have used meanwhile. */
-const OVERWRITE_VERSIONS = 2 ** 24;
+const OVERWRITE_VERSION_GAP = 2 ** 24;
 /**
  * How many peers we forward changes to. With a fan-out of f, news misses a share of about e^-f.
  *
@@ -47,15 +47,15 @@ const FAN_OUT_FOR = { burst: FAN_OUT, single: 4, dismissal: 12 };
 export class Replicator {
   readonly #self: LocalMember;
   readonly #list: MemberList;
-  readonly #digests: Digests;
+  readonly #digests: DigestSender;
   readonly #random: Random;
   /** Changes to pass on, each with the version that we had before. */
   readonly #unsent = new Map<Member, number>();
   /** Keeps us from asking again and again for a version that is on its way, or that we refuse. */
-  readonly #requests = new Backoff();
+  readonly #requestBackoff = new Backoff();
   #sentOwnVersion: number;
 
-  constructor(self: LocalMember, list: MemberList, digests: Digests, random: Random) {
+  constructor(self: LocalMember, list: MemberList, digests: DigestSender, random: Random) {
     this.#self = self;
     this.#list = list;
     this.#digests = digests;
@@ -73,7 +73,7 @@ export class Replicator {
       .map(({ incarnation, version: theirs }) => {
         const version = this.#list.get(incarnation)?.values.version ?? 0;
         if (version >= theirs || (version === 0 && this.#list.isFull)) return null;
-        const isDue = this.#requests.allows(checksumOf(incarnation, theirs), step.now);
+        const isDue = this.#requestBackoff.tryAttempt(checksumOf(incarnation, theirs), step.now);
         return isDue ? { incarnation, version } : null;
       })
       .filter((request) => request !== null);
@@ -100,7 +100,7 @@ export class Replicator {
   }
 
   /** Sends a peer one of our own values with all later changes, as if it had asked for them. */
-  offerOwn(key: string, to: Address, step: GossipStep): void {
+  sendOwnValue(key: string, to: Address, step: GossipStep): void {
     const { incarnation, values } = this.#self;
     const entry = values.entry(key);
     if (entry !== undefined) this.serve(to, [{ incarnation, version: entry.version - 1 }], step);
@@ -121,7 +121,9 @@ export class Replicator {
   /** Changes another member's values, under a version that it can't have used itself. */
   overwrite(member: Member, changes: ValueChanges, { now }: GossipStep): void {
     const { values } = member;
-    member.values = values.rewrittenAfter(values.version + OVERWRITE_VERSIONS).with(changes, now);
+    member.values = values
+      .rewrittenAfter(values.version + OVERWRITE_VERSION_GAP)
+      .with(changes, now);
     this.#list.markChanged(member);
     this.#unsent.set(member, 0);
   }
@@ -142,7 +144,7 @@ export class Replicator {
   apply(sender: Member, { members, isNews }: MemberDeltas, step: GossipStep): void {
     for (const update of members) {
       const before = this.#list.get(update.entry.incarnation)?.values ?? Values.NONE;
-      const member = this.#merge(update, before, step);
+      const member = this.#applyDelta(update, before, step);
       // Don't pass on a delta that we had to request, since the others probably have it already,
       // unless it came from the member itself.
       if (member === null || !(isNews || member === sender)) continue;
@@ -153,7 +155,7 @@ export class Replicator {
   /**
    * Applies one delta, adding its member if necessary. Returns the member, or null if unchanged.
    */
-  #merge(update: MemberDelta, before: Values, step: GossipStep): Member | null {
+  #applyDelta(update: MemberDelta, before: Values, step: GossipStep): Member | null {
     const { clusterHash, entry, delta } = update;
     const identity = update.identity ?? this.#list.get(entry.incarnation);
     const values = before.merge(delta, step.now);
@@ -163,8 +165,14 @@ export class Replicator {
       return null;
     }
     const sentAtByAge = asMonotonic(step.now - entry.ageMs);
-    const row = new Member(identity.id, entry.incarnation, identity.info, clusterHash, sentAtByAge);
-    const member = this.#list.add(row);
+    const candidate = new Member(
+      identity.id,
+      entry.incarnation,
+      identity.info,
+      clusterHash,
+      sentAtByAge,
+    );
+    const member = this.#list.add(candidate);
     if (member === null) {
       step.drop('list-full');
       return null;
@@ -197,18 +205,18 @@ function sendDeltas(
   isNews: boolean,
   step: GossipStep,
 ): void {
-  const small = deltas.filter((delta) => bytesAtMost(delta) <= DATAGRAM_PAYLOAD_BYTES);
+  const small = deltas.filter((delta) => encodedBytesMax(delta) <= DATAGRAM_PAYLOAD_BYTES);
   const large = deltas.filter((delta) => !small.includes(delta));
-  const streams = batches(large, STREAM_PAYLOAD_BYTES).slice(0, 1);
-  const messages = [...batches(small, DATAGRAM_PAYLOAD_BYTES), ...streams];
+  const streams = splitIntoBatches(large, STREAM_PAYLOAD_BYTES).slice(0, 1);
+  const messages = [...splitIntoBatches(small, DATAGRAM_PAYLOAD_BYTES), ...streams];
   for (const members of messages) step.send(to, { kind: 'member-deltas', isNews, members });
 }
 
-function batches(deltas: readonly MemberDelta[], bytesMax: number): MemberDelta[][] {
+function splitIntoBatches(deltas: readonly MemberDelta[], bytesMax: number): MemberDelta[][] {
   const all: MemberDelta[][] = [];
   let roomBytes = 0;
   for (const delta of deltas) {
-    const bytes = bytesAtMost(delta);
+    const bytes = encodedBytesMax(delta);
     if (bytes > roomBytes) {
       all.push([]);
       roomBytes = bytesMax;
@@ -220,7 +228,7 @@ function batches(deltas: readonly MemberDelta[], bytesMax: number): MemberDelta[
 }
 
 /** Returns an upper bound on the encoded size. The numbers cover ids, ages and length prefixes. */
-function bytesAtMost({ identity, delta }: MemberDelta): number {
+function encodedBytesMax({ identity, delta }: MemberDelta): number {
   // No other version is higher than the delta's own.
   const versionBytes = delta.version < 2 ** 7 ? 1 : 9;
   let bytes = 43 + versionBytes * (3 + delta.changed.length + delta.kept.length);

@@ -56,13 +56,13 @@ export class Vouches {
 
   /** Remembers with whom we have exchanged a doubt, so that we can send them a vouch later. */
   recordDoubt(member: Member, sharedWith: readonly Address[], now: MonotonicMs): void {
-    const peers = new Set([...sharedWith, ...this.#peersInDoubt(member, now)]);
+    const peers = new Set([...sharedWith, ...this.#peersSharingDoubt(member, now)]);
     this.#doubts.set(member, { peers: [...peers].slice(0, PEERS_MAX), lastSharedAt: now });
   }
 
   /** Vouches for a member that has answered us, if we have recently exchanged a doubt about it. */
   observeAnswer(member: Member, now: MonotonicMs): void {
-    if (this.#peersInDoubt(member, now).length > 0) this.#endDoubt(member, now, member, now);
+    if (this.#peersSharingDoubt(member, now).length > 0) this.#endDoubt(member, now, member, now);
   }
 
   /** Accepts a peer's vouch and passes it on. Returns false if it's too old to count. */
@@ -100,7 +100,7 @@ export class Vouches {
   /** Queues a vouch for each peer that shares the doubt, except `source`, which told us. */
   #endDoubt(member: Member, answeredAt: number, source: Member, now: MonotonicMs): void {
     this.#answeredAt.set(member, Math.max(answeredAt, this.answeredAt(member)));
-    for (const peer of this.#peersInDoubt(member, now)) {
+    for (const peer of this.#peersSharingDoubt(member, now)) {
       if (peer !== source.info.address) this.#queue(member, peer);
     }
     this.#doubts.delete(member);
@@ -110,7 +110,7 @@ export class Vouches {
     this.#unsent.set(peer, (this.#unsent.get(peer) ?? new Set<Member>()).add(member));
   }
 
-  #peersInDoubt(member: Member, now: MonotonicMs): readonly Address[] {
+  #peersSharingDoubt(member: Member, now: MonotonicMs): readonly Address[] {
     const doubt = this.#doubts.get(member);
     return doubt && this.#isRecent('doubt', doubt.lastSharedAt, now) ? doubt.peers : [];
   }

@@ -20,8 +20,8 @@ const KEY_PATTERN = /^[A-Za-z0-9._/-]+$/;
 export function validateValues(values: Values): Refusal {
   const { countMax, keyBytesMax, valueBytesMax, totalBytesMax } = VALUE_LIMITS;
   const { entries } = values;
-  const ofTags = validateTagList(tagsOf(values));
-  if (ofTags !== null) return ofTags;
+  const tagProblem = validateTagList(tagsOf(values));
+  if (tagProblem !== null) return tagProblem;
   if (entries.length > countMax) return `a host can publish at most ${countMax} values`;
   if (new Set(entries.map(({ key }) => key)).size < entries.length) return 'a key appears twice';
   let totalBytes = 0;

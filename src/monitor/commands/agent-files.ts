@@ -31,12 +31,12 @@ type Unit = Record<(typeof PROPERTIES)[number], string>;
  * nothing if there is no unit, or if `onlyForSettingsFile` is given and isn't the unit's settings
  * file. Only root can run the check, so other users just get a hint to use sudo.
  */
-export async function checkAgentFiles(io: Io, onlyFor?: string): Promise<void> {
+export async function checkAgentFiles(io: Io, onlyForSettingsFile?: string): Promise<void> {
   const unit = (await propertiesOf([UNIT], PROPERTIES))?.[0];
   if (unit === undefined) return;
   const settingsFile = unitSetting(unit, 'config');
   if (settingsFile === undefined || !existsSync(settingsFile)) return;
-  if (onlyFor !== undefined && resolve(onlyFor) !== settingsFile) return;
+  if (onlyForSettingsFile !== undefined && resolve(onlyForSettingsFile) !== settingsFile) return;
   if (io.uid !== 0) {
     io.err.write('to also check that the agent can read its settings and its key, use sudo\n');
     return;
@@ -91,11 +91,11 @@ function keyFileOf(unit: Unit, settingsFile: string): string | null {
   return setting('key-file') ?? DEFAULT_KEY_FILE;
 }
 
-function requireReadable(account: Account, what: string, path: string): void {
+function requireReadable(account: Account, fileLabel: string, path: string): void {
   if (!isDenied(account, '-r', path)) return;
   throw new Failure(
     EXIT.config,
-    `the agent runs as the user ${account.name}, who can't read the ${what} ${path}`,
+    `the agent runs as the user ${account.name}, who can't read the ${fileLabel} ${path}`,
     repairHint(account, path),
   );
 }
@@ -112,16 +112,23 @@ function repairHint(account: Account, path: string): string {
     return `chown --no-dereference ${account.name} ${shellWord(path)}`;
   }
   const directories = new Set([path, realpathSync(path)].flatMap(directoriesAbove));
-  const closed = [...directories].filter((directory) => isDenied(account, '-x', '.', directory));
-  const shared = closed.find((directory) => basename(directory) !== 'quorate');
-  if (shared !== undefined) return `move the file out of ${shared}, which that user can't enter`;
+  const deniedDirectories = [...directories].filter((directory) =>
+    isDenied(account, '-x', '.', directory),
+  );
+  const foreignDirectory = deniedDirectories.find((directory) => basename(directory) !== 'quorate');
+  if (foreignDirectory !== undefined) {
+    return `move the file out of ${foreignDirectory}, which that user can't enter`;
+  }
   // We print the group's name rather than its id, because the id differs between hosts, and the
   // operator may need to run the same command on all of them.
   const entry = spawnSync('getent', ['group', account.gids[0]!], { encoding: 'utf8' }).stdout;
   const group = entry?.split(':')[0] || account.gids[0];
   const grant = (target: string, mode: string): string =>
     `chgrp ${group} ${shellWord(target)} && chmod ${mode} ${shellWord(target)}`;
-  return [...closed.map((directory) => grant(directory, 'g+x')), grant(path, 'g+r')].join(' && ');
+  return [
+    ...deniedDirectories.map((directory) => grant(directory, 'g+x')),
+    grant(path, 'g+r'),
+  ].join(' && ');
 }
 
 function directoriesAbove(path: string): string[] {

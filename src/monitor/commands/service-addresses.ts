@@ -17,8 +17,8 @@ import type { Finding } from './finding.ts';
 
 /** The ports that we try besides the agent's own, which a firewall may hide on a public address. */
 const WEB_PORTS = [80, 443];
-const TIMEOUT_MS = 3000;
-const HINT =
+const CONNECT_TIMEOUT_MS = 3000;
+const UNREACHABLE_HINT =
   'in a cloud, the provider has to route it (quorate help recipes). ' +
   'Otherwise, check the switch and the firewalls';
 
@@ -36,18 +36,23 @@ export async function checkServiceAddresses(
   const findings = services.flatMap(({ name, state, host, addresses, canRunOn }) => {
     if (state !== 'running' || host === null || canRunOn.length === 0) return [];
     return addresses.map(async (ip): Promise<Finding> => {
-      const found = (text: string, next = ''): Finding => ({
+      const finding = (text: string, next = ''): Finding => ({
         host,
         subject: 'address',
         text: `${ip} of the service ${name} ${text}`,
         next,
       });
-      if (!canRunOn.includes(self.name)) return found(`is not tested: run this on ${canRunOn[0]}`);
+      if (!canRunOn.includes(self.name)) {
+        return finding(`is not tested: run this on ${canRunOn[0]}`);
+      }
       const answers = await Promise.all(ports.map((port) => isAnswered(ip, port)));
-      if (answers.includes(true)) return found(`answers ${self.name}`);
+      if (answers.includes(true)) return finding(`answers ${self.name}`);
       return isInOwnSubnet(ip)
-        ? found(`does not answer ${self.name} on any of the ports ${ports.join(', ')}`, HINT)
-        : found(`does not answer ${self.name}, which is in another subnet: try it from a client`);
+        ? finding(
+            `does not answer ${self.name} on any of the ports ${ports.join(', ')}`,
+            UNREACHABLE_HINT,
+          )
+        : finding(`does not answer ${self.name}, which is in another subnet: try it from a client`);
     });
   });
   return Promise.all(findings);
@@ -61,7 +66,9 @@ export async function checkServiceAddresses(
 function isInOwnSubnet(ip: string): boolean {
   const familyOf = (host: string) => (isIP(host) === 6 ? 'ipv6' : 'ipv4');
   const subnets = new BlockList();
-  for (const { address, cidr } of Object.values(networkInterfaces()).flatMap((all = []) => all)) {
+  for (const { address, cidr } of Object.values(networkInterfaces()).flatMap(
+    (addresses = []) => addresses,
+  )) {
     if (cidr !== null && !isLinkLocalHost(address)) {
       subnets.addSubnet(address, Number(cidr.split('/')[1]), familyOf(address));
     }
@@ -71,7 +78,7 @@ function isInOwnSubnet(ip: string): boolean {
 
 /** Returns true if a TCP connection is accepted or refused. Either proves that packets arrive. */
 async function isAnswered(host: string, port: number): Promise<boolean> {
-  const socket = connect({ host, port, signal: AbortSignal.timeout(TIMEOUT_MS) });
+  const socket = connect({ host, port, signal: AbortSignal.timeout(CONNECT_TIMEOUT_MS) });
   try {
     await once(socket, 'connect');
     return true;

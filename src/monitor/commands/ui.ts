@@ -127,11 +127,11 @@ async function findEndpoints(
  * Returns the HOST:PORT at which a browser can reach the agent's page, given the agent's `--http`
  * setting and its advertised address. Returns null if `--http` is off or uses a random port.
  */
-function pageAddress(http: string, address: string): string | null {
-  const [, host = '', port = '0'] = /^(.*):(\d+)$/.exec(http) ?? [];
+function pageAddress(httpSetting: string, advertisedAddress: string): string | null {
+  const [, host = '', port = '0'] = /^(.*):(\d+)$/.exec(httpSetting) ?? [];
   if (port === '0') return null;
   const isWildcard = ['', '0.0.0.0', '[::]'].includes(host);
-  return `${isWildcard ? address.replace(/:\d+$/, '') : host}:${port}`;
+  return `${isWildcard ? advertisedAddress.replace(/:\d+$/, '') : host}:${port}`;
 }
 
 /** Opens the URL in a browser if we are running in a terminal on a desktop. */

@@ -10,13 +10,13 @@ import type { Episodes } from './episodes.ts';
 import type { Exchange } from './receipts.ts';
 
 /** Until the all-clear, we remind the operator this long after the last message. */
-const REPEAT_MS = 4 * 3_600_000;
+const REMINDER_AFTER_MS = 4 * 3_600_000;
 const UNTOLD_WAIT_MS = 90_000;
 /**
  * How long new episodes wait after a message that has reported past ones. Otherwise a fleet with a
  * failover every minute would get a message for each.
  */
-const INCIDENT_GAP_MS = 5 * 60_000;
+const EPISODE_MESSAGE_GAP_MS = 5 * 60_000;
 
 /** The findings of one poll, together with the receipt of the last message. */
 export interface Comparison extends Exchange {
@@ -48,14 +48,14 @@ const REASONS: readonly Reason[] = [
   { applies: hasUntoldEpisode, waitMs: UNTOLD_WAIT_MS },
   { applies: hasUntoldIncident, waitMs: UNTOLD_WAIT_MS, isSentDespiteDoubts: true },
   { applies: mustTestHook, waitMs: 90_000 },
-  { applies: isAllClearNews, waitMs: 0 },
+  { applies: isAllClearDue, waitMs: 0 },
   { applies: isReminderDue, waitMs: 0 },
 ];
 
 function hasProblemBegun({ situation, listed, last }: Facts): boolean {
-  const told = last?.open ?? [];
+  const reportedKeys = last?.open ?? [];
   return [...listed].some(
-    ([key, problem]) => situation.lasting.has(problem) && !told.includes(key),
+    ([key, problem]) => situation.lasting.has(problem) && !reportedKeys.includes(key),
   );
 }
 
@@ -76,13 +76,13 @@ function hasUntoldIncident(facts: Facts): boolean {
 
 /** Returns the untold episodes, except those that have to wait for `EPISODE_MESSAGE_GAP_MS`. */
 function untoldEpisodes({ situation, episodes, last }: Facts) {
-  const hasJustToldOthers =
+  const hasJustReportedEpisodes =
     last !== null &&
     last.earlier.length > 0 &&
-    situation.nowMs - last.sentAtMs < INCIDENT_GAP_MS - UNTOLD_WAIT_MS;
+    situation.nowMs - last.sentAtMs < EPISODE_MESSAGE_GAP_MS - UNTOLD_WAIT_MS;
   // Episodes from before that message don't wait. Its sender didn't know of them, and if that host
   // kept sending, they would never be reported.
-  return episodes.untold(hasJustToldOthers ? last.sentAtMs : Number.POSITIVE_INFINITY);
+  return episodes.untold(hasJustReportedEpisodes ? last.sentAtMs : Number.POSITIVE_INFINITY);
 }
 
 /** Returns whether we should send a message just to test the hook on this host (alerts.ts). */
@@ -90,12 +90,12 @@ function mustTestHook({ situation, doesHookWork }: Facts): boolean {
   return situation.isVoter && !doesHookWork;
 }
 
-function isAllClearNews({ isAllClear, last }: Facts): boolean {
+function isAllClearDue({ isAllClear, last }: Facts): boolean {
   return isAllClear && !last?.isAllClear;
 }
 
 function isReminderDue({ situation, last }: Facts): boolean {
-  return last !== null && !last.isAllClear && situation.nowMs - last.sentAtMs >= REPEAT_MS;
+  return last !== null && !last.isAllClear && situation.nowMs - last.sentAtMs >= REMINDER_AFTER_MS;
 }
 
 /**
@@ -112,9 +112,9 @@ export class Reasons {
    * Returns when the next message is due, or Infinity if there is no reason for one. Most reasons
    * also wait until `doubtsEndedAtMs`, when the last problem ceased to be in doubt (doubts.ts).
    */
-  dueAtMs(sureSinceMs: number): number {
+  dueAtMs(doubtsEndedAtMs: number): number {
     const times = [...this.#dueAtMs].map(([reason, atMs]) =>
-      reason.isSentDespiteDoubts ? atMs : Math.max(atMs, sureSinceMs),
+      reason.isSentDespiteDoubts ? atMs : Math.max(atMs, doubtsEndedAtMs),
     );
     return Math.min(...times);
   }

@@ -25,7 +25,7 @@ const STAGGER_MS = 15_000;
  * After our own hook recovers, the other voters get this long to retry theirs before we report that
  * those are failing.
  */
-const RECOVERY_MS = 3 * 60_000;
+const PEER_RETRY_GRACE_MS = 3 * 60_000;
 
 interface SenderDependencies extends GossipDependencies {
   readonly hooks: Pick<Hooks, 'run'>;
@@ -48,7 +48,7 @@ export function stateAfterRun(failure: string | null): HookState {
 }
 
 /** What a sender takes over from the previous agent on this host. */
-export interface Restored {
+export interface RestoredHook {
   readonly state: HookState;
   readonly downtime: Span;
 }
@@ -83,14 +83,14 @@ export class AlertSender {
    * The time of the last poll at which we saw nothing wrong, but a problem was in doubt
    * (doubts.ts).
    */
-  #lastUnsureAtMs = Number.NEGATIVE_INFINITY;
+  #lastInDoubtAtMs = Number.NEGATIVE_INFINITY;
   #lastFailingAtMs = Number.NEGATIVE_INFINITY;
   #isRunning = false;
 
   constructor(
     command: string,
     episodes: Episodes,
-    restored: Restored | null,
+    restored: RestoredHook | null,
     deps: SenderDependencies,
   ) {
     this.id = shortHash(command);
@@ -111,40 +111,41 @@ export class AlertSender {
   /** Handles one poll, and runs the hook if a message is due and it is our turn. */
   update(hook: HookOptions, situation: Situation): void {
     if (this.#state.kind === 'failing') this.#lastFailingAtMs = situation.nowMs;
-    const comparison = this.#exchangeAndCompare(this.#withoutDisproved(situation));
+    const comparison = this.#exchangeAndCompare(this.#withoutStaleHookFailures(situation));
     this.#updateReasons(comparison);
     this.#updateRetries(hook, comparison);
     if (this.#maySend(comparison)) void this.#send(hook, comparison);
   }
 
   /** Removes the failures of alert hooks that would be out of date if our message arrived. */
-  #withoutDisproved(situation: Situation): Situation {
+  #withoutStaleHookFailures(situation: Situation): Situation {
     const problems = situation.problems.filter(
-      (problem) => !this.#isDisproved(problem, situation.nowMs),
+      (problem) => !this.#isStaleHookFailure(problem, situation.nowMs),
     );
     return { ...situation, problems };
   }
 
-  #isDisproved(problem: HostProblemJson, nowMs: number): boolean {
+  #isStaleHookFailure(problem: HostProblemJson, nowMs: number): boolean {
     if (!hasCode(problem, 'hook-failed') || !problem.subject?.startsWith('alert (')) return false;
     // If the message arrives, then this hook works on this host.
     if (problem.subject === this.subject && problem.host === this.#deps.view().name) return true;
     // If our hook has just failed too, the network or the mail server was probably down for
     // everybody, and the other host hasn't retried yet. But if the last message has already listed
     // that host's failure, it stays on the list.
-    const isKnown = this.#previous?.last?.open.includes(keyOf(problem));
-    return !isKnown && nowMs - this.#lastFailingAtMs < RECOVERY_MS;
+    const isAlreadyReported = this.#previous?.last?.open.includes(keyOf(problem));
+    return !isAlreadyReported && nowMs - this.#lastFailingAtMs < PEER_RETRY_GRACE_MS;
   }
 
   /** Exchanges receipts with the other hosts, and records when each problem began and ended. */
   #exchangeAndCompare(situation: Situation): Comparison {
-    const { nowMs, problems, hasMajority, silent } = situation;
+    const { nowMs, problems, hasMajority, silentHosts } = situation;
     const { listed, present } = keysOf(situation);
     const exchange = this.#withDoubts(this.receipts.exchange(present), situation, listed);
     this.episodes.update(situation, listed, exchange);
 
-    if (problems.length > 0 || !hasMajority || silent.length > 0) this.#lastTroubleAtMs = nowMs;
-    else if (this.#doubts.hasAny) this.#lastUnsureAtMs = nowMs;
+    if (problems.length > 0 || !hasMajority || silentHosts.length > 0) {
+      this.#lastTroubleAtMs = nowMs;
+    } else if (this.#doubts.hasAny) this.#lastInDoubtAtMs = nowMs;
     const isCalm = nowMs - this.#lastTroubleAtMs >= ALL_CLEAR_AFTER_MS;
     const isAllClear = isCalm && exchange.stillOpen.size === 0 && !this.#doubts.hasAny;
     return { ...exchange, situation, listed, isAllClear };
@@ -176,17 +177,17 @@ export class AlertSender {
     const { nowMs, hasMajority } = situation;
     const current = { hook, last, episodeCount: this.episodes.size, hasMajority };
     if (this.#previous !== null && isWorthRetrying(this.#previous, current, hostsAhead)) {
-      this.#retries.hurry(nowMs);
+      this.#retries.shortenBackoff(nowMs);
     }
     this.#previous = current;
   }
 
   #maySend({ situation: { nowMs }, hostsAhead }: Comparison): boolean {
-    if (this.#isRunning || this.#retries.isPausing(hostsAhead, nowMs)) return false;
+    if (this.#isRunning || this.#retries.isBackingOff(hostsAhead, nowMs)) return false;
     // While a problem is in doubt and nothing else is wrong, a message could neither list a problem
     // nor say that all is well, so only an incident is worth sending. The doubt ends on all hosts
     // at about the same time, and they take their turns from then on.
-    const dueAtMs = this.#reasons.dueAtMs(this.#lastUnsureAtMs + 1);
+    const dueAtMs = this.#reasons.dueAtMs(this.#lastInDoubtAtMs + 1);
     return nowMs >= dueAtMs + hostsAhead * STAGGER_MS;
   }
 
@@ -251,6 +252,7 @@ function isWorthRetrying(before: Circumstances, now: Circumstances, hostsAhead: 
   if (now.hook !== before.hook || now.last !== before.last) return true;
   // A command that fails may still deliver its message, for example by email but not by chat. So
   // the first host also retries early when it has something new to say.
-  const isNews = now.episodeCount !== before.episodeCount || now.hasMajority !== before.hasMajority;
-  return hostsAhead === 0 && isNews;
+  const hasSituationChanged =
+    now.episodeCount !== before.episodeCount || now.hasMajority !== before.hasMajority;
+  return hostsAhead === 0 && hasSituationChanged;
 }

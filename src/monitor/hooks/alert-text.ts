@@ -2,11 +2,11 @@
 
 import { hasCode } from '../../agent/problems/problem-codes.ts';
 import { exactDuration, rfc3339 } from '../../base/time.ts';
-import { groupsOf, lineOf } from '../overview/problem-groups.ts';
+import { groupByCodeAndSubject, summarizeGroup } from '../overview/problem-groups.ts';
 import { allClearText } from '../overview/set-aside.ts';
 import { formatNames } from '../overview/timeline.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
-import type { Dated, Situation, Span } from './alert-content.ts';
+import type { DatedProblem, Situation, Span } from './alert-content.ts';
 
 /** The most lines that we show for the open problems, and again for the earlier ones. */
 const LINES_MAX = 30;
@@ -20,9 +20,9 @@ const MINUTE_MS = 60_000;
 export interface Alert {
   /** The name of this host. */
   readonly self: string;
-  readonly open: readonly Dated[];
+  readonly open: readonly DatedProblem[];
   /** The problems and incidents that are over, which appear under "Earlier". */
-  readonly earlier: readonly Dated[];
+  readonly earlier: readonly DatedProblem[];
   readonly isAllClear: boolean;
   /** When our agent was down. It's null unless no host has a receipt, as after a power failure. */
   readonly downtime: Span | null;
@@ -57,7 +57,7 @@ export function alertText(alert: Alert, situation: Situation): string {
 /** Returns the most important fact about the present, with which the first line begins. */
 function stateText(
   { self, isAllClear }: Alert,
-  { hasMajority, problems, silent, services, setAside }: Situation,
+  { hasMajority, problems, silentHosts, services, setAside }: Situation,
   [first, ...others]: readonly { readonly message: string }[],
 ): string {
   // A cluster that has stood down for another one has no leases, although all of its voters may
@@ -73,7 +73,7 @@ function stateText(
     return others.length === 0 ? first.message : `${first.message} (and ${others.length} more)`;
   }
   if (isAllClear) return allClearText(setAside);
-  return silent.length > 0 ? `No answer from ${formatNames(silent)}` : 'Recovering';
+  return silentHosts.length > 0 ? `No answer from ${formatNames(silentHosts)}` : 'Recovering';
 }
 
 /**
@@ -95,10 +95,10 @@ function earlierLines(
 }
 
 /** Merges similar problems into one line each, with a time span that covers all of them. */
-function linesOf(problems: readonly Dated[]) {
+function linesOf(problems: readonly DatedProblem[]) {
   const flat = problems.map(({ problem, ...span }) => ({ ...problem, ...span }));
-  return groupsOf(flat, SUBJECTS_MAX).map((group) => ({
-    ...lineOf(group, null),
+  return groupByCodeAndSubject(flat, SUBJECTS_MAX).map((group) => ({
+    ...summarizeGroup(group, null),
     // A failover's duration is an upper bound, because a host that had no lease can't tell whether
     // other hosts ran the work in the meantime.
     isUpperBound: hasCode(group[0]!, 'failover'),
@@ -132,6 +132,6 @@ function timeText(atMs: number, nowMs: number): string {
 }
 
 function bullets(lines: readonly string[]): string[] {
-  const rest = lines.length > LINES_MAX ? [`and ${lines.length - LINES_MAX} more`] : [];
-  return [...lines.slice(0, LINES_MAX), ...rest].map((line) => `- ${line}`);
+  const overflow = lines.length > LINES_MAX ? [`and ${lines.length - LINES_MAX} more`] : [];
+  return [...lines.slice(0, LINES_MAX), ...overflow].map((line) => `- ${line}`);
 }

@@ -59,11 +59,11 @@ export class Doubts {
     const restarting = restartingHosts();
     for (const [key, { vanishedAtMs, hosts: before }] of this.#byKey) {
       const ageMs = nowMs - vanishedAtMs;
-      const isNew = ageMs < COINCIDENCE_MS;
+      const hasJustVanished = ageMs < COINCIDENCE_MS;
       const hosts = restarting
-        .filter(({ name, ms }) => before.has(name) || (isNew && ms < COINCIDENCE_MS))
+        .filter(({ name, ms }) => before.has(name) || (hasJustVanished && ms < COINCIDENCE_MS))
         .map(({ name }) => name);
-      const isSettled = (hosts.length === 0 && !isNew) || ageMs >= DOUBT_MS_MAX;
+      const isSettled = (hosts.length === 0 && !hasJustVanished) || ageMs >= DOUBT_MS_MAX;
       if (isSettled) this.#byKey.delete(key);
       else this.#byKey.set(key, { vanishedAtMs, hosts: new Set(hosts) });
     }

@@ -8,7 +8,7 @@
 
 import type { HostProblemJson } from '../../api-types.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
-import { type Dated, keyOf, type Situation, shortHash } from './alert-content.ts';
+import { type DatedProblem, keyOf, type Situation, shortHash } from './alert-content.ts';
 import { type Exchange, KEYS_MAX, type Receipt } from './receipts.ts';
 
 /** Another host may have noticed and reported an incident this long before we noticed it. */
@@ -21,12 +21,12 @@ const BREAK_MS = 60_000;
  * How long we keep an episode that has ended, if a message has listed it as open but none has given
  * its duration. That happens when a host that doesn't know the times announces the end.
  */
-const LISTED_KEPT_MS = 5 * 60_000;
+const LISTED_RETENTION_MS = 5 * 60_000;
 /** The most episodes that we keep: as many open and earlier ones as a receipt can name. */
 const EPISODES_MAX = 2 * KEYS_MAX;
 
 /** What one poll has seen of a problem. */
-interface Sighting extends Omit<Dated, 'isRecurring'> {
+interface Sighting extends Omit<DatedProblem, 'isRecurring'> {
   /** Identifies the episode in a receipt's `earlier` list. */
   readonly id: string;
   readonly hadMajority: boolean;
@@ -44,7 +44,7 @@ type Status =
   | 'listed';
 
 /** The sightings of one problem, merged into one record. */
-interface Episode extends Sighting, Dated {
+interface Episode extends Sighting, DatedProblem {
   /** When it began, or last came back after a break. */
   readonly unbrokenSinceMs: number;
   readonly status: Status;
@@ -100,7 +100,7 @@ export class Episodes {
       // A problem counts once it has outlasted its grace period, or a message has listed it.
       if (!situation.lasting.has(problem) && !stillOpen.has(key)) continue;
       // If we have restarted since the problem began, other hosts know an earlier start.
-      const sinceMs = Math.min(situation.sinceOf(problem), stillOpen.get(key) ?? nowMs);
+      const sinceMs = Math.min(situation.beganAtMsOf(problem), stillOpen.get(key) ?? nowMs);
       this.#record(key, { ...sightingNow(key, problem, situation), sinceMs });
     }
   }
@@ -130,7 +130,7 @@ export class Episodes {
   }
 
   /** Returns a current problem with its time span, even if it is too new to have an episode. */
-  dated(problem: HostProblemJson, situation: Situation): Dated {
+  dated(problem: HostProblemJson, situation: Situation): DatedProblem {
     const key = keyOf(problem);
     const episode = withSighting(this.#byKey.get(key), sightingNow(key, problem, situation));
     return { ...episode, problem };
@@ -149,7 +149,7 @@ function sightingNow(key: string, problem: HostProblemJson, situation: Situation
   return {
     id: key,
     problem,
-    sinceMs: situation.sinceOf(problem),
+    sinceMs: situation.beganAtMsOf(problem),
     untilMs: situation.nowMs,
     hadMajority: situation.hasMajority,
     isIncident: false,
@@ -163,18 +163,18 @@ function nextStatus(
   last: Receipt | null,
   { hasMajority, nowMs }: Situation,
 ): Status | 'forgotten' {
-  if (last !== null && hasToldEnd(last, episode)) return 'forgotten';
+  if (last !== null && hasReportedEnd(last, episode)) return 'forgotten';
 
   const isListed = episode.status === 'listed';
   // We have lost the majority, so we can no longer see the problem and won't learn when it ends.
   if (isListed && episode.hadMajority && !hasMajority) return 'forgotten';
   if (last?.open.includes(key)) return 'listed';
-  if (isListed && nowMs - episode.untilMs > LISTED_KEPT_MS) return 'forgotten';
+  if (isListed && nowMs - episode.untilMs > LISTED_RETENTION_MS) return 'forgotten';
   return episode.status;
 }
 
 /** Returns whether the message had this episode under "Earlier", and it hasn't come back since. */
-function hasToldEnd(message: Receipt, episode: Episode): boolean {
+function hasReportedEnd(message: Receipt, episode: Episode): boolean {
   return message.earlier.includes(episode.id) && message.sentAtMs >= episode.untilMs - POLL_SKEW_MS;
 }
 

@@ -8,15 +8,18 @@ import { utimes } from 'node:fs/promises';
 import { join } from 'node:path';
 import { replaceDurably, SYSTEM_FILES } from '../../agent/state/store.ts';
 import { type Checked, list, object, orNull, text } from '../../base/schema.ts';
-import { sentence } from '../problems/peer-reports.ts';
+import { parseSentence } from '../problems/peer-reports.ts';
 
 /** The contents of the file. `hook` is a hash of the command, which may contain a secret. */
-const schema = list(object({ hook: text(8), failure: orNull(sentence) }), 1000);
+const schema = list(object({ hook: text(8), failure: orNull(parseSentence) }), 1000);
 export type Results = Checked<typeof schema>;
 
 export class ResultFile {
   /** The results that the previous agent saved, and how old the file was when we started. */
-  readonly found: { readonly results: Results; readonly ageMs: number } = { results: [], ageMs: 0 };
+  readonly atStartup: { readonly results: Results; readonly ageMs: number } = {
+    results: [],
+    ageMs: 0,
+  };
   readonly #path: string | null;
   #writing = Promise.resolve();
 
@@ -25,7 +28,7 @@ export class ResultFile {
     if (this.#path === null) return;
     try {
       const results = schema(JSON.parse(readFileSync(this.#path, 'utf8'))) ?? [];
-      this.found = { results, ageMs: Math.max(0, Date.now() - statSync(this.#path).mtimeMs) };
+      this.atStartup = { results, ageMs: Math.max(0, Date.now() - statSync(this.#path).mtimeMs) };
     } catch {}
   }
 

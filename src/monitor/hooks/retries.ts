@@ -5,27 +5,27 @@
 // with each host ahead of us in the sending order. The hosts' rates then add up as 1 + 1/2 + 1/4
 // and so on, so a whole fleet retries less than twice as often as its first host.
 
-const PAUSE_MS = { first: 30_000, max: 15 * 60_000 };
+const BACKOFF_MS = { first: 30_000, max: 15 * 60_000 };
 
 export class Retries {
-  #count = 0;
+  #failureCount = 0;
   #failedAtMs = Number.NEGATIVE_INFINITY;
-  #hurriedAtMs = Number.POSITIVE_INFINITY;
+  #shortenedAtMs = Number.POSITIVE_INFINITY;
 
   record(hasFailed: boolean, nowMs: number): void {
-    this.#count = hasFailed ? this.#count + 1 : 0;
+    this.#failureCount = hasFailed ? this.#failureCount + 1 : 0;
     this.#failedAtMs = hasFailed ? nowMs : Number.NEGATIVE_INFINITY;
-    this.#hurriedAtMs = Number.POSITIVE_INFINITY;
+    this.#shortenedAtMs = Number.POSITIVE_INFINITY;
   }
 
   /** Makes the current backoff end within `BACKOFF_MS.first`. Later backoffs aren't affected. */
-  hurry(nowMs: number): void {
-    this.#hurriedAtMs = Math.min(this.#hurriedAtMs, nowMs);
+  shortenBackoff(nowMs: number): void {
+    this.#shortenedAtMs = Math.min(this.#shortenedAtMs, nowMs);
   }
 
-  isPausing(hostsAhead: number, nowMs: number): boolean {
-    const pauseMs =
-      Math.min(PAUSE_MS.max, PAUSE_MS.first * 2 ** (this.#count - 1)) * 2 ** hostsAhead;
-    return nowMs - this.#failedAtMs < pauseMs && nowMs - this.#hurriedAtMs < PAUSE_MS.first;
+  isBackingOff(hostsAhead: number, nowMs: number): boolean {
+    const backoffMs =
+      Math.min(BACKOFF_MS.max, BACKOFF_MS.first * 2 ** (this.#failureCount - 1)) * 2 ** hostsAhead;
+    return nowMs - this.#failedAtMs < backoffMs && nowMs - this.#shortenedAtMs < BACKOFF_MS.first;
   }
 }

@@ -3,7 +3,7 @@
 
 import type { Histogram } from '../../base/histogram.ts';
 
-export const METRICS_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
+export const METRICS_CONTENT_TYPE = 'text/plain; version=0.0.4; charset=utf-8';
 
 export type Sample = readonly [
   labels: Readonly<Record<string, string>>,

@@ -17,7 +17,7 @@ export function groupProblems(
   problems: readonly HostProblemJson[],
   self: string | null,
 ): ProblemGroupJson[] {
-  return groupsOf(problems, SUBJECTS_MAX).map((group) => lineOf(group, self));
+  return groupByCodeAndSubject(problems, SUBJECTS_MAX).map((group) => summarizeGroup(group, self));
 }
 
 /**
@@ -25,7 +25,7 @@ export function groupProblems(
  * for each code and subject, unless a code has more than `subjectsMax` subjects, in which case all
  * of its problems form one group.
  */
-export function groupsOf<Problem extends HostProblemJson>(
+export function groupByCodeAndSubject<Problem extends HostProblemJson>(
   problems: readonly Problem[],
   subjectsMax: number,
 ): Problem[][] {
@@ -34,10 +34,10 @@ export function groupsOf<Problem extends HostProblemJson>(
   const rankOf = (problem: HostProblemJson) => kindOf(problem).rank ?? (problem.host ? 3 : 2);
   const sorted = problems.toSorted((a, b) => rankOf(a) - rankOf(b));
   return [...new Set(sorted.map(({ code }) => code))].flatMap((code) => {
-    const ofCode = sorted.filter((problem) => problem.code === code);
-    const subjects = [...new Set(ofCode.map(({ subject }) => subject))];
-    if (subjects.length > subjectsMax) return [ofCode];
-    return subjects.map((name) => ofCode.filter(({ subject }) => subject === name));
+    const withCode = sorted.filter((problem) => problem.code === code);
+    const subjects = [...new Set(withCode.map(({ subject }) => subject))];
+    if (subjects.length > subjectsMax) return [withCode];
+    return subjects.map((name) => withCode.filter(({ subject }) => subject === name));
   });
 }
 
@@ -48,17 +48,27 @@ export function groupsOf<Problem extends HostProblemJson>(
  * Hosts with a different message are only said to have similar problems. For example, "A and B: the
  * clock is 5 s off" would be false if B's clock were 90 s off.
  */
-export function lineOf(group: readonly HostProblemJson[], self: string | null): ProblemGroupJson {
+export function summarizeGroup(
+  group: readonly HostProblemJson[],
+  self: string | null,
+): ProblemGroupJson {
   const { host, message, hint, subject } = group[0]!;
   const names = (field: 'host' | 'subject', problems = group): string =>
     formatNames([
       ...new Set(problems.map((problem) => problem[field] ?? null).filter((name) => name !== null)),
     ]);
-  const same = group.filter((problem) => problem.message === message);
-  const similar = group.filter((problem) => problem.message !== message);
-  const others = group.filter((problem) => problem.subject !== subject);
-  const where = host === null || names('host') === self ? '' : `${names('host', same)}: `;
-  const [about, on] = [names('subject', others), names('host', similar)];
-  const rest = `${about && ` with ${about}`}${on && ` on ${on}`}`;
-  return { message: `${where}${message}${rest && `; similar problems${rest}`}`, hint };
+  const sameMessage = group.filter((problem) => problem.message === message);
+  const otherMessage = group.filter((problem) => problem.message !== message);
+  const otherSubject = group.filter((problem) => problem.subject !== subject);
+  const hostPrefix =
+    host === null || names('host') === self ? '' : `${names('host', sameMessage)}: `;
+  const [similarSubjects, similarHosts] = [
+    names('subject', otherSubject),
+    names('host', otherMessage),
+  ];
+  const similarText = `${similarSubjects && ` with ${similarSubjects}`}${similarHosts && ` on ${similarHosts}`}`;
+  return {
+    message: `${hostPrefix}${message}${similarText && `; similar problems${similarText}`}`,
+    hint,
+  };
 }

@@ -37,7 +37,7 @@ let collator: Intl.Collator | undefined;
  */
 type LineType = EventTypeJson | 'failover' | 'restart';
 
-interface Superseded {
+interface SupersededTypes {
   /** The types of line that are superseded only while they are recent. */
   readonly recent: readonly LineType[];
   /** The types that are superseded at any age, so that a frequent job doesn't fill the timeline. */
@@ -50,7 +50,7 @@ const JOB_RESULTS = ['job-done', 'job-failed'] as const;
  * For each type of event, the earlier lines that it supersedes. Nothing supersedes a `failover`,
  * because two failovers within a minute would then look like one.
  */
-const SUPERSEDES: Readonly<Partial<Record<EventTypeJson, Superseded>>> = {
+const SUPERSEDES: Readonly<Partial<Record<EventTypeJson, SupersededTypes>>> = {
   'lock-acquired': {
     recent: ['lock-acquired', 'lock-released', 'lock-lost', 'lock-stopped', 'lock-started'],
   },
@@ -230,9 +230,9 @@ export function formatNames(names: readonly string[]): string {
   );
   // "and 1 more" would take as much room as the name itself.
   const shownCount = parts.length === NAMED_MAX + 1 ? parts.length : NAMED_MAX;
-  const rest = parts.slice(shownCount).reduce((sum, { count }) => sum + count, 0);
+  const omittedCount = parts.slice(shownCount).reduce((sum, { count }) => sum + count, 0);
   const shown = parts.slice(0, shownCount).map(({ text }) => text);
-  return listOf(rest === 0 ? shown : [...shown, `${rest} more`]);
+  return listOf(omittedCount === 0 ? shown : [...shown, `${omittedCount} more`]);
 }
 
 /** Returns true if `next` is `name` with its final number increased by one, as `s3` is to `s2`. */

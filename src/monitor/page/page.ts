@@ -39,15 +39,15 @@ const WORST_FIRST: readonly HostJson['shown'][] = [
 const WORK_ROWS_MAX = 12;
 const PROBLEMS_MAX = 8;
 /** How many names a long list shows before "and N more". */
-const NAMED_MAX = 4;
+const NAMES_MAX = 4;
 const PHI_SHOWN_MAX = 99;
 /**
  * The shortest pause between polls of the member list. It is short because a silent host's phi
  * climbs from 0 to 8 in about a second, and its gauge should show that.
  */
-const LIST_EVERY_MS = 300;
+const MEMBER_POLL_MS_MIN = 300;
 /** A long member list is expensive to fetch, so we pause for at least this long per host. */
-const LIST_MS_PER_HOST = 3;
+const MEMBER_POLL_MS_PER_HOST = 3;
 
 const searchBox = byId<HTMLInputElement>('filter');
 /** The last answer to GET /v1/overview. */
@@ -67,7 +67,7 @@ async function fetchJson<Body>(path: string): Promise<Body> {
   return response.json();
 }
 
-function duration(ms: number): string {
+function formatDuration(ms: number): string {
   const inUnits = (unitMs: number, unit: string) =>
     `${Math.max(1, Math.floor(ms / unitMs))} ${unit}`;
   if (ms < 60_000) return inUnits(1000, 's');
@@ -76,24 +76,24 @@ function duration(ms: number): string {
   return inUnits(86_400_000, 'days');
 }
 
-function shortList(names: readonly string[]): string {
+function abbreviateList(names: readonly string[]): string {
   // "and 1 more" would take as much room as the name itself.
-  if (names.length <= NAMED_MAX + 1) return names.join(', ');
-  return `${names.slice(0, NAMED_MAX).join(', ')} and ${names.length - NAMED_MAX} more`;
+  if (names.length <= NAMES_MAX + 1) return names.join(', ');
+  return `${names.slice(0, NAMES_MAX).join(', ')} and ${names.length - NAMES_MAX} more`;
 }
 
 /**
  * Updates the headline, the tab's title and the problems. If the overview is stale, they say
  * instead that the agent isn't answering.
  */
-function showHead(): void {
+function showHeader(): void {
   const ageMs = performance.now() - overviewAtMs;
   const isStale = ageMs > STALE_MS;
   if (overview === null && !isStale) return;
   const name = overview?.status.name ?? 'the agent';
   const noAnswer: Pick<OverviewJson, 'tone' | 'title' | 'summary' | 'problems'> = {
     tone: 'alarm',
-    title: `No answer for ${duration(ageMs)}`,
+    title: `No answer for ${formatDuration(ageMs)}`,
     summary: `Everything below is out of date: ${name} has stopped, or cannot be reached.`,
     problems: [
       {
@@ -137,11 +137,15 @@ function showProblems(problems: readonly ProblemGroupJson[]): void {
 function showVoters({ id: self, clusterState }: StatusJson): void {
   const voters = (clusterState?.voters ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const items = voters.map(({ id, name, ackAgeMs }) => {
-    const answers = id === self || (ackAgeMs !== null && ackAgeMs < STALE_MS);
+    const isAnswering = id === self || (ackAgeMs !== null && ackAgeMs < STALE_MS);
     // If the agent hasn't heard from a voter since it started, it may not know the voter's name,
     // and reports its id instead.
     const shown = name === id ? `${id.slice(0, 8)}…` : name;
-    return make('li', answers ? 'voter' : 'voter silent', answers ? shown : `${shown} is silent`);
+    return make(
+      'li',
+      isAnswering ? 'voter' : 'voter silent',
+      isAnswering ? shown : `${shown} is silent`,
+    );
   });
   byId('voters').replaceChildren(...items);
   byId('voters-row').hidden = items.length === 0;
@@ -153,14 +157,16 @@ function showWork({ status, work, hosts }: OverviewJson): void {
   const isKnown = status.state === 'quorate';
   setText(byId('work-head'), isKnown ? 'What runs where' : 'What ran where, as last known');
   const isLong = work.length > WORK_ROWS_MAX;
-  const isPlain = ({ note }: WorkJson) => note === '';
-  const plainWorkOf = ({ runs }: HostJson) =>
-    work.filter((item) => isPlain(item) && runs.includes(item.name));
+  const isRunningNormally = ({ note }: WorkJson) => note === '';
+  const normalWorkOf = ({ runs }: HostJson) =>
+    work.filter((item) => isRunningNormally(item) && runs.includes(item.name));
   const busyHosts = isLong ? hosts.filter(({ runs }) => runs.length > 0) : [];
   const rows = [
     ...work.filter((item) => item.state === 'failing').map(workRow),
-    ...work.filter((item) => item.state !== 'failing' && !(isLong && isPlain(item))).map(workRow),
-    ...busyHosts.map((host) => rowOfHost(host.name, plainWorkOf(host))),
+    ...work
+      .filter((item) => item.state !== 'failing' && !(isLong && isRunningNormally(item)))
+      .map(workRow),
+    ...busyHosts.map((host) => rowOfHost(host.name, normalWorkOf(host))),
   ];
 
   byId('work').className = isLong ? 'long' : '';
@@ -173,17 +179,19 @@ function rowOfHost(host: string, services: readonly WorkJson[]): HTMLElement {
     .map(({ forMs }) => forMs)
     .filter((ms) => ms !== null)
     .sort((a, b) => a - b);
-  const ageText = (ms: number | undefined) => (ms === undefined ? '' : duration(ms));
-  const least = ageText(ages[0]);
-  const most = ageText(ages.at(-1));
-  const since = least === most ? least : `${least} to ${most}`;
+  const ageText = (ms: number | undefined) => (ms === undefined ? '' : formatDuration(ms));
+  const shortest = ageText(ages[0]);
+  const longest = ageText(ages.at(-1));
+  const since = shortest === longest ? shortest : `${shortest} to ${longest}`;
   const names = services.map(({ name }) => name).join(', ');
   return tableRow('running', [names, host, since, '']);
 }
 
 function workRow({ name, state, hosts, forMs, note, next }: WorkJson): HTMLElement {
-  const since = forMs === null ? '' : duration(forMs);
-  if (note === '') return tableRow(state, [name, shortList(hosts), since, successorsText(next)]);
+  const since = forMs === null ? '' : formatDuration(forMs);
+  if (note === '') {
+    return tableRow(state, [name, abbreviateList(hosts), since, successorsText(next)]);
+  }
   const hasEnded = state === 'stopped' || state === 'done';
   const cell = make('td', '', hasEnded ? `${note} ${since} ago` : note);
   cell.colSpan = 3;
@@ -248,7 +256,7 @@ function allHosts({ hosts }: OverviewJson): HostJson[] {
 }
 
 /** Returns the hosts that match every word of the query. */
-function search(hosts: readonly HostJson[], query: string): HostJson[] {
+function searchHosts(hosts: readonly HostJson[], query: string): HostJson[] {
   const words = query.toLowerCase().split(/\s+/);
   return hosts.filter((host) => {
     const fields = [
@@ -273,11 +281,11 @@ function byRelevance(a: HostJson, b: HostJson): number {
 }
 
 /** Draws each host as a dot in its zone, and dims those that the search didn't find. */
-function showZones(hosts: readonly HostJson[], found: ReadonlySet<HostJson>): void {
+function showZones(hosts: readonly HostJson[], matches: ReadonlySet<HostJson>): void {
   const zones = new Map<string, HostJson[]>(hosts.map(({ zone }) => [zone, []]));
   for (const host of hosts) zones.get(host.zone)!.push(host);
   const dotOf = (host: HostJson) => {
-    const dot = make('i', found.has(host) ? colorOf(host) : `${colorOf(host)} dimmed`);
+    const dot = make('i', matches.has(host) ? colorOf(host) : `${colorOf(host)} dimmed`);
     dot.title = `${host.name}: ${[host.shown, badgeText(host)].filter(Boolean).join(', ')}`;
     dot.dataset.id = host.id;
     return dot;
@@ -297,7 +305,7 @@ function showZones(hosts: readonly HostJson[], found: ReadonlySet<HostJson>): vo
 }
 
 /** Returns the note that says how many hosts match the search, and whether some have no tile. */
-function foundText(foundCount: number, total: number): string {
+function searchResultText(foundCount: number, total: number): string {
   const matches = foundCount < total ? `Found ${foundCount} of ${total} hosts. ` : '';
   if (foundCount <= TILES_MAX) return matches;
   return `${matches}Showing ${TILES_MAX}, with voters and hosts in trouble first.`;
@@ -310,12 +318,13 @@ function showHosts(overview: OverviewJson | null): void {
   if (overview === null || memberList.members.length === 0) return;
   const hosts = allHosts(overview);
   const isFleet = hosts.length >= FLEET_HOSTS_MIN;
-  const found = isFleet ? search(hosts, searchBox.value) : hosts;
-  const shown = found.length > TILES_MAX ? found.toSorted(byRelevance).slice(0, TILES_MAX) : found;
+  const matches = isFleet ? searchHosts(hosts, searchBox.value) : hosts;
+  const shown =
+    matches.length > TILES_MAX ? matches.toSorted(byRelevance).slice(0, TILES_MAX) : matches;
   setText(byId('count'), countText(hosts));
-  setText(byId('found'), foundText(found.length, hosts.length));
+  setText(byId('found'), searchResultText(matches.length, hosts.length));
   searchBox.hidden = !isFleet;
-  showZones(isFleet ? hosts : [], new Set(found));
+  showZones(isFleet ? hosts : [], new Set(matches));
   setChildren(
     byId('hosts'),
     shown.map((host) => updateTile(host, overview)),
@@ -334,8 +343,15 @@ function createTile(id: string): HTMLElement {
   const lines = ['state', 'address', 'loads', 'runs', 'badge', 'tags', 'heartbeat'].map((line) =>
     make('span', line),
   );
-  const tile = make('button', '', make('b', 'name'), ...lines, gauge('load'), gauge('phi'));
-  tile.addEventListener('click', () => showHost(id));
+  const tile = make(
+    'button',
+    '',
+    make('b', 'name'),
+    ...lines,
+    createGauge('load'),
+    createGauge('phi'),
+  );
+  tile.addEventListener('click', () => showHostDialog(id));
   return tile;
 }
 
@@ -352,9 +368,9 @@ function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement
     state: [shown === 'alive' ? '' : shown, isUp ? role : '', self].filter(Boolean).join(', '),
     address,
     loads: hasExcessWork ? `runs ${runs.length} of ${work.length}` : '',
-    runs: isUp ? shortList(runs) : downtimeText(host),
+    runs: isUp ? abbreviateList(runs) : downtimeText(host),
     badge: badgeText(host),
-    tags: shortList(tagWords(host)),
+    tags: abbreviateList(tagWords(host)),
     heartbeat: counter === 0 ? '' : `heartbeat ${counter}`,
   };
   for (const [line, text] of Object.entries(texts)) setText(select(`.${line}`, tile), text);
@@ -365,7 +381,7 @@ function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement
 }
 
 function downtimeText({ shown, changedAt }: HostJson): string {
-  return shown === 'fenced' ? '' : `${duration(Date.now() - Date.parse(changedAt))} ago`;
+  return shown === 'fenced' ? '' : `${formatDuration(Date.now() - Date.parse(changedAt))} ago`;
 }
 
 /** Returns the CSS class that colors a host. An unstable host gets the color of a suspect one. */
@@ -379,7 +395,7 @@ function badgeText({ shown, drained, isUnstable }: HostJson): string {
 }
 
 /** Creates an empty gauge, which consists of a label, a bar and a number. */
-function gauge(label: string): HTMLElement {
+function createGauge(label: string): HTMLElement {
   return make(
     'span',
     `gauge ${label}`,
@@ -395,12 +411,12 @@ function gauge(label: string): HTMLElement {
 function showGauge(
   element: HTMLElement,
   value: number | null,
-  full: number,
+  fullScale: number,
   textOf: (value: number) => string,
 ): void {
   element.hidden = value === null;
   if (value === null) return;
-  select('.bar > span', element).style.width = `${Math.min(100, (100 * value) / full)}%`;
+  select('.bar > span', element).style.width = `${Math.min(100, (100 * value) / fullScale)}%`;
   setText(select('.value', element), textOf(value));
 }
 
@@ -416,7 +432,7 @@ function votesText({ isVoter, isWitness, isGossipOnly }: HostJson, status: Statu
   return isWitness ? 'yes, as a witness' : 'yes';
 }
 
-function showHost(id: string): void {
+function showHostDialog(id: string): void {
   if (overview === null) return;
   const host = allHosts(overview).find((candidate) => candidate.id === id);
   if (host === undefined) return;
@@ -487,7 +503,7 @@ function showTimeline(timeline: readonly IncidentJson[]): void {
   byId('story').replaceChildren(...items);
 }
 
-async function refresh(): Promise<void> {
+async function refreshOverview(): Promise<void> {
   if (document.hidden) return;
   const sentAtMs = performance.now();
   try {
@@ -500,7 +516,7 @@ async function refresh(): Promise<void> {
   } catch {
     // Keep the old overview. Once it is stale, `showHeader` says that the agent isn't answering.
   }
-  showHead();
+  showHeader();
 }
 
 /**
@@ -512,19 +528,22 @@ async function pollMembers(): Promise<void> {
     // On failure we keep the old list. The header already reports an agent that doesn't answer.
     memberList = await fetchJson<MembersJson>('/v1/members').catch(() => before);
     // A new event has probably changed the overview, so we don't wait for its next poll.
-    if (memberList.eventId !== before.eventId) refresh();
+    if (memberList.eventId !== before.eventId) refreshOverview();
     showHosts(overview);
   }
-  setTimeout(pollMembers, Math.max(LIST_EVERY_MS, LIST_MS_PER_HOST * memberList.members.length));
+  setTimeout(
+    pollMembers,
+    Math.max(MEMBER_POLL_MS_MIN, MEMBER_POLL_MS_PER_HOST * memberList.members.length),
+  );
 }
 
 byId('zones').addEventListener('click', ({ target }) => {
-  if (target instanceof HTMLElement && target.dataset.id) showHost(target.dataset.id);
+  if (target instanceof HTMLElement && target.dataset.id) showHostDialog(target.dataset.id);
 });
 searchBox.addEventListener('input', () => showHosts(overview));
 byId('hosts').addEventListener('keydown', moveAmongHosts);
-document.addEventListener('visibilitychange', refresh);
-setInterval(showHead, 500);
-setInterval(refresh, 2000);
-refresh();
+document.addEventListener('visibilitychange', refreshOverview);
+setInterval(showHeader, 500);
+setInterval(refreshOverview, 2000);
+refreshOverview();
 pollMembers();

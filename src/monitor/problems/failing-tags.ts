@@ -25,7 +25,7 @@ interface FailingCheck {
   readonly since: MonotonicMs;
 }
 
-export function failingTags(view: NodeView, now: MonotonicMs): HostProblemJson[] {
+export function failingTagProblems(view: NodeView, now: MonotonicMs): HostProblemJson[] {
   const checks = failingChecks(view, now);
   if (checks.size === 0) return [];
   const offerCounts = countOffers(view, now);

@@ -21,7 +21,7 @@ import { formatNames } from '../overview/timeline.ts';
  */
 const PAUSE_KEYS = { longest: 'pause/longest', fence: 'pause/fence' };
 /** How long `status` keeps showing a pause. */
-const SHOWN_MS = 24 * 3_600_000;
+const SHOW_FOR_MS = 24 * 3_600_000;
 
 /** Gossips the pause that has just ended, if it is our longest recent one or has caused a fence. */
 export function sharePause(
@@ -41,7 +41,7 @@ export function sharePause(
   // A pause that is half a day old is replaced even by a shorter one. Otherwise yesterday's long
   // pause would hide tonight's, and then expire before the operator looks in the morning.
   const shown = shownPause(view, view.name, now);
-  if (shown === null || ms > shown.ms || shown.ageMs > SHOWN_MS / 2) publish(PAUSE_KEYS.longest);
+  if (shown === null || ms > shown.ms || shown.ageMs > SHOW_FOR_MS / 2) publish(PAUSE_KEYS.longest);
   if (hasCausedFence) publish(PAUSE_KEYS.fence);
 }
 
@@ -127,9 +127,10 @@ export function pauseHint(ms: number, { profile }: Timings): string {
  */
 function shownPause(view: NodeView, host: string, now: MonotonicMs) {
   const pause = readPause(view, host, PAUSE_KEYS.longest, now);
-  if (pause === null || pause.ageMs > SHOWN_MS) return null;
-  const isCured = pause.profile !== view.timings.profile && pause.ms <= pauseLimitMs(view.timings);
-  return isCured ? null : pause;
+  if (pause === null || pause.ageMs > SHOW_FOR_MS) return null;
+  const isSurvivableNow =
+    pause.profile !== view.timings.profile && pause.ms <= pauseLimitMs(view.timings);
+  return isSurvivableNow ? null : pause;
 }
 
 function readPause(view: NodeView, host: string, key: string, now: MonotonicMs) {

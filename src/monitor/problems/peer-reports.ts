@@ -12,24 +12,24 @@ const PROBLEMS_KEY = 'problems';
  * The most bytes of this host's gossiped values that problems may use (agent/peers/gossiped.ts).
  */
 const PROBLEMS_BYTES_MAX = 10 * 1024;
-const COUNT_MAX = 16;
+const PROBLEM_COUNT_MAX = 16;
 const SENTENCE_LENGTH_MAX = 600;
 
 /**
  * If only the wording of our problems has changed, we gossip them again at most this often.
  * Messages contain numbers that keep changing, such as "down for 6m".
  */
-const REWORD_MS = 55_000;
+const REWORD_INTERVAL_MS = 55_000;
 
 /** A problem as it is gossiped. Its code may be one that this version doesn't know. */
 export type SharedProblem = Omit<HostProblemJson, 'host'>;
 
-export const sentence = text(SENTENCE_LENGTH_MAX);
+export const parseSentence = text(SENTENCE_LENGTH_MAX);
 const parseProblem = object(
-  { code: text(40, /^[a-z][a-z-]*$/), message: sentence, hint: sentence },
-  { subject: sentence, count: integer(0, LIMITS.membersMax) },
+  { code: text(40, /^[a-z][a-z-]*$/), message: parseSentence, hint: parseSentence },
+  { subject: parseSentence, count: integer(0, LIMITS.membersMax) },
 );
-const parseProblems = list(parseProblem, COUNT_MAX);
+const parseProblems = list(parseProblem, PROBLEM_COUNT_MAX);
 
 export class PeerReports {
   readonly values: JsonValues;
@@ -45,15 +45,15 @@ export class PeerReports {
    */
   shareProblems(problems: readonly SharedProblem[]): void {
     const candidates = problems
-      .slice(0, COUNT_MAX)
+      .slice(0, PROBLEM_COUNT_MAX)
       .map((problem) => parseProblem(truncateTexts(problem)))
       .filter((problem) => problem !== undefined);
     const shared = takeWhileFits(candidates, PROBLEMS_BYTES_MAX, (problem) =>
       Buffer.byteLength(JSON.stringify(problem)),
     );
-    const entry = this.values.own()?.entry(PROBLEMS_KEY);
+    const entry = this.values.publishedValues()?.entry(PROBLEMS_KEY);
     if (entry === undefined && shared.length === 0) return;
-    const isRecent = entry !== undefined && this.values.ageOf(entry) < REWORD_MS;
+    const isRecent = entry !== undefined && this.values.ageMsOf(entry) < REWORD_INTERVAL_MS;
     if (
       isRecent &&
       identityOf(this.values.parse(entry, parseProblems) ?? []) === identityOf(shared)
@@ -66,11 +66,13 @@ export class PeerReports {
   /** Returns the problems that other hosts have gossiped. */
   problems(): readonly (SharedProblem & { readonly host: string })[] {
     // While we are fenced, our knowledge of who has a session may be out of date.
-    const isCurrent = this.#deps.view().state !== 'fenced';
+    const areSessionsCurrent = this.#deps.view().state !== 'fenced';
     return peersOf(this.#deps).flatMap(({ name, values, hasSession }) => {
       const problems = this.values.parse(values.entry(PROBLEMS_KEY), parseProblems) ?? [];
       return problems
-        .filter((problem) => !(isCurrent && hasSession && kindOf(problem).isEndedByJoining))
+        .filter(
+          (problem) => !(areSessionsCurrent && hasSession && kindOf(problem).isEndedByJoining),
+        )
         .map((problem) => ({ ...problem, host: name }));
     });
   }

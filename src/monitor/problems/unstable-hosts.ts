@@ -12,7 +12,7 @@ import { formatNames } from '../overview/timeline.ts';
  */
 const OUTAGE_MS_MAX = 60_000;
 
-export function unstableHosts(view: NodeView, now: MonotonicMs): HostProblemJson[] {
+export function unstableHostProblems(view: NodeView, now: MonotonicMs): HostProblemJson[] {
   const names = view
     .selection(isUnstable, now)
     .filter((host) => host.isReachable || now - host.since < OUTAGE_MS_MAX)

@@ -38,7 +38,7 @@ export const KEPT_MS = 24 * 60 * 60 * 1000;
 /** How long we accept an offered key that the cluster hasn't chosen. A rotation takes seconds. */
 const OFFERED_MS = 10 * 60 * 1000;
 
-type KeyringText =
+type ParseResult =
   | { readonly kind: 'keyring'; readonly keyring: Keyring }
   | { readonly kind: 'unreadable'; readonly reason: string };
 
@@ -63,33 +63,33 @@ export class Keyring {
   }
 
   /** Parses the text format. Empty lines and lines that start with `#` are skipped. */
-  static parse(text: string): KeyringText {
-    const all: KeyringEntry[] = [];
+  static parse(text: string): ParseResult {
+    const entries: KeyringEntry[] = [];
     for (const [i, line] of text.split('\n').entries()) {
-      const [word = '', ...notes] = line.trim().split(/\s+/);
-      if (word === '' || word.startsWith('#')) continue;
-      const key = Key.parse(word);
+      const [keyText = '', ...attributes] = line.trim().split(/\s+/);
+      if (keyText === '' || keyText.startsWith('#')) continue;
+      const key = Key.parse(keyText);
       // Don't quote the line in the message, since it may contain most of a key.
       if (key === null) {
         return unreadable(`line ${i + 1} is not a key, which has 44 characters of base64`);
       }
       const { id } = key;
-      if (all.some((other) => other.id === id)) {
+      if (entries.some((other) => other.id === id)) {
         return unreadable(`line ${i + 1} repeats the key ${keyIdText(id)}`);
       }
-      const since = instantIn(notes, 'since=');
-      const drop = instantIn(notes, 'drop=');
+      const since = parseTimeAttribute(attributes, 'since=');
+      const drop = parseTimeAttribute(attributes, 'drop=');
       if (Number.isNaN(since) || Number.isNaN(drop)) {
         return unreadable(`line ${i + 1} has an invalid time`);
       }
-      const isShared = notes.includes('shared');
-      all.push({ id, key, sinceMs: since, dropAtMs: drop, isShared });
+      const isShared = attributes.includes('shared');
+      entries.push({ id, key, sinceMs: since, dropAtMs: drop, isShared });
     }
-    if (all.length === 0) return unreadable('it contains no key');
-    if (all.length > KEYS_MAX) {
-      return unreadable(`it has ${all.length} keys, and ${KEYS_MAX} is the maximum`);
+    if (entries.length === 0) return unreadable('it contains no key');
+    if (entries.length > KEYS_MAX) {
+      return unreadable(`it has ${entries.length} keys, and ${KEYS_MAX} is the maximum`);
     }
-    return { kind: 'keyring', keyring: new Keyring(all) };
+    return { kind: 'keyring', keyring: new Keyring(entries) };
   }
 
   /** Returns the keyring in the text format, which includes the secrets. */
@@ -110,7 +110,7 @@ export class Keyring {
   }
 
   get(id: number): KeyringEntry | undefined {
-    return this.all.find((held) => held.id === id);
+    return this.all.find((entry) => entry.id === id);
   }
 
   /**
@@ -118,19 +118,19 @@ export class Keyring {
    * was copied by hand replaces it, and a shared entry is ignored. A full keyring makes room by
    * dropping the key that expires soonest. If none of its keys expires, the result is null.
    */
-  add(held: KeyringEntry): Keyring | null {
-    const existing = this.get(held.id);
+  add(entry: KeyringEntry): Keyring | null {
+    const existing = this.get(entry.id);
     if (existing !== undefined) {
-      if (held.isShared) return this;
-      return new Keyring(this.all.map((other) => (other === existing ? held : other)));
+      if (entry.isShared) return this;
+      return new Keyring(this.all.map((other) => (other === existing ? entry : other)));
     }
-    if (this.all.length < KEYS_MAX) return new Keyring([...this.all, held]);
+    if (this.all.length < KEYS_MAX) return new Keyring([...this.all, entry]);
 
-    const [oldest] = this.all
+    const [soonestToExpire] = this.all
       .slice(1)
       .filter(({ dropAtMs }) => dropAtMs !== null)
       .sort((a, b) => a.dropAtMs! - b.dropAtMs!);
-    return oldest === undefined ? null : this.drop(oldest.id).add(held);
+    return soonestToExpire === undefined ? null : this.drop(soonestToExpire.id).add(entry);
   }
 
   /**
@@ -151,7 +151,7 @@ export class Keyring {
 
   /** Returns the keyring without the key `id`. The first key is never dropped. */
   drop(id: number): Keyring {
-    return new Keyring(this.all.filter((held) => held === this.first || held.id !== id));
+    return new Keyring(this.all.filter((entry) => entry === this.first || entry.id !== id));
   }
 
   /**
@@ -169,7 +169,7 @@ export class Keyring {
   /** Keys that we used to encrypt with, and accept until they expire. */
   get retired(): readonly KeyringEntry[] {
     const { offered } = this;
-    return this.all.slice(1).filter((held) => held.dropAtMs !== null && !offered.includes(held));
+    return this.all.slice(1).filter((entry) => entry.dropAtMs !== null && !offered.includes(entry));
   }
 
   /** The key that an operator has replaced by hand, but not yet dropped. It may have leaked. */
@@ -184,14 +184,14 @@ export class Keyring {
 
   /** Returns the keyring without the keys that have expired. */
   withoutExpired(nowMs: number): Keyring {
-    const left = this.all.filter(
-      (held) => held === this.first || held.dropAtMs === null || held.dropAtMs > nowMs,
+    const unexpired = this.all.filter(
+      (entry) => entry === this.first || entry.dropAtMs === null || entry.dropAtMs > nowMs,
     );
-    return left.length === this.all.length ? this : new Keyring(left);
+    return unexpired.length === this.all.length ? this : new Keyring(unexpired);
   }
 }
 
-function unreadable(reason: string): KeyringText {
+function unreadable(reason: string): ParseResult {
   return { kind: 'unreadable', reason };
 }
 
@@ -199,7 +199,7 @@ function unreadable(reason: string): KeyringText {
  * Parses the time in the attribute that starts with `prefix`, such as `since=`. Returns null if
  * there is no such attribute, and NaN if its time is invalid.
  */
-function instantIn(notes: readonly string[], name: string): number | null {
-  const note = notes.find((word) => word.startsWith(name));
-  return note === undefined ? null : Date.parse(note.slice(name.length));
+function parseTimeAttribute(attributes: readonly string[], prefix: string): number | null {
+  const attribute = attributes.find((word) => word.startsWith(prefix));
+  return attribute === undefined ? null : Date.parse(attribute.slice(prefix.length));
 }

@@ -7,25 +7,25 @@
 
 const REMEMBERED_COUNT = 64;
 /** How far a packet's number may lag behind its sender's highest, to allow for reordering. */
-export const OVERTAKEN_US = 10_000_000;
+export const REORDERING_US_MAX = 10_000_000;
 
 export class ReplayFilter {
-  readonly #newest = new Float64Array(REMEMBERED_COUNT);
+  readonly #highest = new Float64Array(REMEMBERED_COUNT);
   /** The index of the smallest number in `#highest`, which is the next to be replaced. */
-  #smallestAt = 0;
+  #smallestIndex = 0;
 
-  constructor(first: number) {
-    this.#newest.fill(first - OVERTAKEN_US);
+  constructor(firstNumber: number) {
+    this.#highest.fill(firstNumber - REORDERING_US_MAX);
   }
 
   /** Records a packet number, and returns false if it is a duplicate or too old to tell. */
   accept(number: number): boolean {
-    const newest = this.#newest;
-    if (number <= newest[this.#smallestAt]! || newest.includes(number)) return false;
+    const highest = this.#highest;
+    if (number <= highest[this.#smallestIndex]! || highest.includes(number)) return false;
 
-    newest[this.#smallestAt] = number;
+    highest[this.#smallestIndex] = number;
     for (let i = 0; i < REMEMBERED_COUNT; i++) {
-      if (newest[i]! < newest[this.#smallestAt]!) this.#smallestAt = i;
+      if (highest[i]! < highest[this.#smallestIndex]!) this.#smallestIndex = i;
     }
     return true;
   }

@@ -12,7 +12,7 @@ export const HALF_NONCE_BYTES = 12;
 export const TAG_BYTES = 16;
 
 const BLOCK_BYTES = 16;
-const GCM = { authTagLength: TAG_BYTES } as const;
+const GCM_OPTIONS = { authTagLength: TAG_BYTES } as const;
 
 /** Derives GCM keys from a cluster key, using the NIST SP 800-108 KDF with single-block CMAC. */
 export class KeyDerivation {
@@ -52,17 +52,19 @@ function doubleBlock(block: Uint8Array): Uint8Array {
  * derived from the first half of the nonce, and `secondHalf` is the rest of the nonce.
  */
 export function encryptInto(
-  into: Uint8Array,
-  at: number,
-  key: Uint8Array,
+  target: Uint8Array,
+  offset: number,
+  gcmKey: Uint8Array,
   secondHalf: Uint8Array,
   plaintext: Uint8Array,
-  associated: Uint8Array,
+  associatedData: Uint8Array,
 ): void {
-  const cipher = createCipheriv('aes-256-gcm', key, secondHalf, GCM).setAAD(associated);
-  into.set(cipher.update(plaintext), at);
+  const cipher = createCipheriv('aes-256-gcm', gcmKey, secondHalf, GCM_OPTIONS).setAAD(
+    associatedData,
+  );
+  target.set(cipher.update(plaintext), offset);
   cipher.final();
-  into.set(cipher.getAuthTag(), at + plaintext.length);
+  target.set(cipher.getAuthTag(), offset + plaintext.length);
 }
 
 /**
@@ -70,17 +72,17 @@ export function encryptInto(
  * fails.
  */
 export function decrypt(
-  key: Uint8Array,
+  gcmKey: Uint8Array,
   secondHalf: Uint8Array,
   encrypted: Uint8Array,
-  associated: Uint8Array,
+  associatedData: Uint8Array,
 ): Uint8Array | null {
-  const tagAt = encrypted.length - TAG_BYTES;
-  if (tagAt < 0) return null;
-  const decipher = createDecipheriv('aes-256-gcm', key, secondHalf, GCM)
-    .setAAD(associated)
-    .setAuthTag(encrypted.subarray(tagAt));
-  const plaintext = decipher.update(encrypted.subarray(0, tagAt));
+  const tagOffset = encrypted.length - TAG_BYTES;
+  if (tagOffset < 0) return null;
+  const decipher = createDecipheriv('aes-256-gcm', gcmKey, secondHalf, GCM_OPTIONS)
+    .setAAD(associatedData)
+    .setAuthTag(encrypted.subarray(tagOffset));
+  const plaintext = decipher.update(encrypted.subarray(0, tagOffset));
   // Node reports a bad tag by throwing. Skip the stack trace, so a flood of forgeries stays cheap.
   const { stackTraceLimit } = Error;
   Error.stackTraceLimit = 0;

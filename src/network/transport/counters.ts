@@ -31,12 +31,12 @@ export type Traffic = Readonly<Record<'packets' | 'bytes', Readonly<Record<Direc
 
 export class Counters {
   readonly traffic = { packets: { sent: 0, received: 0 }, bytes: { sent: 0, received: 0 } };
-  readonly #all = new Map<string, number>();
+  readonly #byName = new Map<string, number>();
   readonly #byReason = new Map<TransportErrorReason, number>();
 
   /** The error counts for the log. A name includes any OS error code, as in `udp-send-EACCES`. */
-  get all(): ReadonlyMap<string, number> {
-    return this.#all;
+  get byName(): ReadonlyMap<string, number> {
+    return this.#byName;
   }
 
   /** The error counts for the metrics, whose labels must be known in advance and so omit codes. */
@@ -46,7 +46,7 @@ export class Counters {
 
   /** Counts an error that we have detected ourselves, such as a timeout. */
   count(reason: TransportErrorReason): void {
-    increment(this.#all, reason);
+    increment(this.#byName, reason);
     increment(this.#byReason, reason);
   }
 
@@ -57,7 +57,7 @@ export class Counters {
 
   /** Counts an error that the operating system has reported. */
   countFailure(operation: SocketOperation, error: Error): void {
-    increment(this.#all, `${operation}-${errnoOf(error)}`);
+    increment(this.#byName, `${operation}-${errnoOf(error)}`);
     increment(this.#byReason, `${operation}-failed`);
   }
 }

@@ -14,7 +14,7 @@ type ReadState = 'partial' | 'whole' | 'too-long' | 'excess';
 
 export class FrameReader {
   readonly #frameBytesMax: number;
-  #prefixBytes = 0;
+  #prefixBytesRead = 0;
   #claimedBytes = 0;
   #buffer: Uint8Array = new Uint8Array(0);
   #arrivedBytes = 0;
@@ -35,18 +35,18 @@ export class FrameReader {
 
   /** Consumes the next chunk of the stream, and returns the state of the frame. */
   push(chunk: Uint8Array): ReadState {
-    let at = 0;
-    while (this.#prefixBytes < PREFIX_BYTES) {
-      if (at === chunk.length) return 'partial';
-      this.#claimedBytes = this.#claimedBytes * 256 + chunk[at]!;
-      this.#prefixBytes += 1;
-      at += 1;
+    let offset = 0;
+    while (this.#prefixBytesRead < PREFIX_BYTES) {
+      if (offset === chunk.length) return 'partial';
+      this.#claimedBytes = this.#claimedBytes * 256 + chunk[offset]!;
+      this.#prefixBytesRead += 1;
+      offset += 1;
     }
     if (this.#claimedBytes > this.#frameBytesMax) return 'too-long';
-    const arrivedBytes = this.#arrivedBytes + chunk.length - at;
+    const arrivedBytes = this.#arrivedBytes + chunk.length - offset;
     if (arrivedBytes > this.#claimedBytes) return 'excess';
     this.#reserve(arrivedBytes);
-    this.#buffer.set(at === 0 ? chunk : chunk.subarray(at), this.#arrivedBytes);
+    this.#buffer.set(offset === 0 ? chunk : chunk.subarray(offset), this.#arrivedBytes);
     this.#arrivedBytes = arrivedBytes;
     return arrivedBytes === this.#claimedBytes ? 'whole' : 'partial';
   }
@@ -63,7 +63,7 @@ export class FrameReader {
 }
 
 /** Returns the length prefix that must be sent before `frame`. */
-export function prefixOf(frame: Uint8Array): Uint8Array {
+export function lengthPrefixOf(frame: Uint8Array): Uint8Array {
   const prefix = new Uint8Array(PREFIX_BYTES);
   new DataView(prefix.buffer).setUint32(0, frame.length);
   return prefix;

@@ -7,19 +7,19 @@ const UNSUITABLE =
   /^(22[4-9]\.|23\d\.|0\.0\.0\.0$|255\.255\.255\.255$|\[ff[\da-f]{2}:|\[::(?!1\]))/;
 
 /** Caches the addresses that have passed, since the same few appear in most packets. */
-const valid = new Set<string>();
-const VALID_MAX = 2048;
+const validAddresses = new Set<string>();
+const CACHE_SIZE_MAX = 2048;
 
 /** Returns whether `text` is an acceptable address, such as `10.0.0.1:9000` or `[::1]:9000`. */
 export function isMemberAddress(text: string): boolean {
-  if (valid.has(text)) return true;
+  if (validAddresses.has(text)) return true;
   const [, host = '', port = ''] = /^([\d.]+|\[[\da-f:]+\]):([1-9]\d{0,4})$/.exec(text) ?? [];
   // The URL parser normalizes IP addresses, so a host that survives it unchanged is canonical.
   const url = `http://${host}`;
   const isCanonical = URL.canParse(url) && new URL(url).hostname === host;
   if (!isCanonical || Number(port) > 0xffff || UNSUITABLE.test(host)) return false;
 
-  if (valid.size === VALID_MAX) valid.clear();
-  valid.add(text);
+  if (validAddresses.size === CACHE_SIZE_MAX) validAddresses.clear();
+  validAddresses.add(text);
   return true;
 }

@@ -7,7 +7,7 @@ import { escapeText, type Io } from '../../cli/output.ts';
 import { startInForeground } from './foreground.ts';
 
 /** How long we wait for a new cluster to become quorate before we go on regardless. */
-const SETTLE_TIMEOUT_MS = 2000;
+const LEASE_WAIT_TIMEOUT_MS = 2000;
 
 /**
  * Implements `quorate agent --dev -- npm test`. The agent lives as long as the command, which finds
@@ -40,7 +40,7 @@ export async function waitUntilQuorate({ handle }: Pick<RunningAgent, 'handle'>)
       stopListening();
       resolve();
     };
-    const timeout = setTimeout(done, SETTLE_TIMEOUT_MS);
+    const timeout = setTimeout(done, LEASE_WAIT_TIMEOUT_MS);
     const stopListening = handle.events.subscribe(() => {
       if (isQuorate()) done();
     });

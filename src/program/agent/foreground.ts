@@ -13,20 +13,20 @@ import { escapeText, type Io } from '../../cli/output.ts';
  * quorate command `commandName`.
  */
 export function startInForeground(
-  verb: string,
+  commandName: string,
   [program = '', ...args]: readonly string[],
   { env, err }: Pick<Io, 'env' | 'err'>,
 ): { readonly child: ChildProcess; readonly ended: Promise<number> } {
   const child = spawn(program, args, { stdio: 'inherit', env });
   const ended = new Promise<number>((resolve) => {
     child.on('error', ({ code, message }: NodeJS.ErrnoException) => {
-      const found = findProgram(program, env.PATH);
+      const lookup = findProgram(program, env.PATH);
       const { reason, hint } =
-        found.kind === 'found'
-          ? { reason: message, hint: `check whether it starts without \`quorate ${verb}\`` }
-          : found;
+        lookup.kind === 'found'
+          ? { reason: message, hint: `check whether it starts without \`quorate ${commandName}\`` }
+          : lookup;
       err.write(
-        `quorate: ${verb}: cannot run '${escapeText(program)}': ${escapeText(reason)}\n  → ${escapeText(hint)}\n`,
+        `quorate: ${commandName}: cannot run '${escapeText(program)}': ${escapeText(reason)}\n  → ${escapeText(hint)}\n`,
       );
       resolve(code === 'ENOENT' ? EXIT.notFound : EXIT.notExecutable);
     });

@@ -8,7 +8,7 @@ import { escapeText, type Io } from '../../cli/output.ts';
  * The kind of name that each command takes, by argument position. `work` is a service or a lock,
  * and `any` is either that or a host.
  */
-const ARGUMENTS: Readonly<Record<string, readonly ('work' | 'host' | 'any')[]>> = {
+const ARGUMENT_KINDS: Readonly<Record<string, readonly ('work' | 'host' | 'any')[]>> = {
   status: ['any'],
   move: ['work', 'host'],
   stop: ['work'],
@@ -25,12 +25,12 @@ const ANSWER_TIMEOUT_MS = 1000;
  * Returns the names that could complete the word at the cursor. It takes the command and its
  * arguments, up to and including that word. If no agent answers, the list is empty.
  */
-export async function namesFor(
+export async function completeNames(
   [command = '', ...typed]: readonly string[],
   io: Io,
 ): Promise<string[]> {
   const words = typed.filter((word) => word !== '--undo');
-  const kind = ARGUMENTS[command]?.[words.length - 1];
+  const kind = ARGUMENT_KINDS[command]?.[words.length - 1];
   if (kind === undefined || words.some((word) => word.startsWith('-'))) return [];
   try {
     const [{ members }, { locks }] = await withAgent(

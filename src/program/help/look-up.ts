@@ -16,12 +16,15 @@ const MENTIONS_MAX = 6;
 export function lookUp(word: string, sections: readonly Section[]): string | null {
   const spellings = spellingsOf(word);
   const searches = [
-    ...spellings.flatMap((key) => [() => definitions(key, sections), () => titled(key, sections)]),
-    () => mentions(spellings, sections),
+    ...spellings.flatMap((key) => [
+      () => findDefinitions(key, sections),
+      () => findTitledSections(key, sections),
+    ]),
+    () => findMentions(spellings, sections),
   ];
   for (const search of searches) {
-    const found = search();
-    if (found.length > 0) return `${found.join('\n\n')}\n`;
+    const results = search();
+    if (results.length > 0) return `${results.join('\n\n')}\n`;
   }
   return null;
 }
@@ -62,13 +65,14 @@ function spellingsOf(word: string): string[] {
 }
 
 /** Returns the rendered table entries that define `key`, each with its page and section. */
-function definitions(key: string, sections: readonly Section[]): string[] {
-  const found = sections.flatMap((section) =>
+function findDefinitions(key: string, sections: readonly Section[]): string[] {
+  const matches = sections.flatMap((section) =>
     section.entries.filter((entry) => defines(entry, key)).map((entry) => ({ section, entry })),
   );
   // Several commands may have the same option, so we show each description only once.
-  const distinct = found.filter(
-    ({ entry }, i) => i === found.findIndex((other) => other.entry.details[0] === entry.details[0]),
+  const distinct = matches.filter(
+    ({ entry }, i) =>
+      i === matches.findIndex((other) => other.entry.details[0] === entry.details[0]),
   );
   return distinct.map(({ section, entry }) =>
     renderEntry(entry, `(${section.page}: ${section.title})`),
@@ -81,7 +85,7 @@ function defines({ kind, names }: ManualEntry, key: string): boolean {
 }
 
 /** Returns the rendered sections whose title is `key`. */
-function titled(key: string, sections: readonly Section[]): string[] {
+function findTitledSections(key: string, sections: readonly Section[]): string[] {
   return sections
     .filter(({ title, markdown }) => normalize(title) === key && markdown !== '')
     .map((section) => `${headingOf(section)}\n\n${renderPage(section.markdown)}`);
@@ -91,23 +95,23 @@ function titled(key: string, sections: readonly Section[]): string[] {
  * Returns a heading and one quoted sentence for each of the best sections that mention the word.
  * Those with the word in their title come first, and then those with the most matching sentences.
  */
-function mentions(spellings: readonly string[], sections: readonly Section[]): string[] {
+function findMentions(spellings: readonly string[], sections: readonly Section[]): string[] {
   const hasWord = (text: string): boolean => {
     const visible = text.replace(/\]\(.*?\)/g, '');
     const words = ` ${normalize(visible)} ${normalize(visible.toLowerCase())} `;
     return spellings.some((key) => words.includes(` ${key} `));
   };
-  const found = sections
+  const matches = sections
     .map((section) => ({ section, quotes: sentencesOf(section).filter(hasWord) }))
     .map((hit) => ({ ...hit, isInTitle: hasWord(hit.section.title) }))
     .filter(({ quotes, isInTitle }) => isInTitle || quotes.length > 0)
     .sort((a, b) => Number(b.isInTitle) - Number(a.isInTitle) || b.quotes.length - a.quotes.length);
 
-  const shown = found.slice(0, MENTIONS_MAX).map(({ section, quotes }) => {
+  const shown = matches.slice(0, MENTIONS_MAX).map(({ section, quotes }) => {
     const [quote = ''] = [...quotes, ...sentencesOf(section)];
     return `${headingOf(section)}\n${renderText(quote, INDENT)}`.trimEnd();
   });
-  const otherPages = new Set(found.slice(MENTIONS_MAX).map(({ section }) => section.page));
+  const otherPages = new Set(matches.slice(MENTIONS_MAX).map(({ section }) => section.page));
   if (otherPages.size === 0) return shown;
   return [...shown, renderText([...otherPages].join(', '), 'There is more in: ')];
 }

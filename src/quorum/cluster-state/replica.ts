@@ -57,9 +57,9 @@ export class Replica {
   readonly adoptions: Adoption[] = [];
   readonly #self: LocalNode;
   /** The cluster state that we will use once it is on disk, or null if there is none. */
-  #adopting: ClusterState | null = null;
+  #beingWritten: ClusterState | null = null;
   /** Whether we have deferred writing a change since the last call of `flushDeferredWrite`. */
-  #isUnwritten = false;
+  #hasDeferredWrite = false;
   /** The current epoch, followed by the previous one if its acks still count. */
   #epochs: readonly Epoch[];
   /** The most recent changes by version, for members that have missed them. */
@@ -83,7 +83,7 @@ export class Replica {
 
   /** The newest cluster state, including one that is still being written. */
   get newest(): ClusterState | null {
-    return this.#adopting ?? this.#self.clusterState;
+    return this.#beingWritten ?? this.#self.clusterState;
   }
 
   /** The version of the cluster state that we act on, or 0 if we have none. */
@@ -112,7 +112,7 @@ export class Replica {
    * That is safe, since nothing that we send depends on it (R5).
    */
   get epochs(): readonly Epoch[] {
-    const next = this.#adopting;
+    const next = this.#beingWritten;
     const [current] = this.#epochs;
     return next !== null && next.epoch - 1 === current?.epoch
       ? [epochOf(next), current]
@@ -141,9 +141,9 @@ export class Replica {
 
   /** Adopts a whole cluster state from a peer, if it should replace ours and we understand it. */
   receiveSnapshot(clusterState: ClusterState | null, step: Step): void {
-    if (clusterState === null || !this.#replaces(clusterState, this.newest)) return;
+    if (clusterState === null || !this.#shouldReplace(clusterState, this.newest)) return;
     if (!this.understands(clusterState.entries)) return step.drop('newer-state');
-    this.#adopt(clusterState, false, step);
+    this.#persistThenAdopt(clusterState, false, step);
   }
 
   /**
@@ -164,7 +164,7 @@ export class Replica {
    * Whether `next` should replace `current`. It has to be newer, unless our copy has diverged, in
    * which case the same version will do.
    */
-  #replaces(next: ClusterState, current: ClusterState | null): boolean {
+  #shouldReplace(next: ClusterState, current: ClusterState | null): boolean {
     const version = current?.version ?? 0;
     return this.hasDiverged ? next.version >= version : next.version > version;
   }
@@ -189,10 +189,10 @@ export class Replica {
       change.profile === null &&
       base === this.clusterState;
     if (mayWriteLater) {
-      this.#isUnwritten = true;
-      this.#use(applied.clusterState, isOwn, step);
+      this.#hasDeferredWrite = true;
+      this.#adoptNow(applied.clusterState, isOwn, step);
     } else {
-      this.#adopt(applied.clusterState, isOwn, step);
+      this.#persistThenAdopt(applied.clusterState, isOwn, step);
     }
   }
 
@@ -200,24 +200,24 @@ export class Replica {
    * Writes the changes that we began to use without waiting for the disk. This is called with our
    * heartbeats, and any other write includes those changes as well.
    */
-  writeLate(step: Step): void {
-    if (this.#isUnwritten) step.persist(() => {});
-    this.#isUnwritten = false;
+  flushDeferredWrite(step: Step): void {
+    if (this.#hasDeferredWrite) step.persist(() => {});
+    this.#hasDeferredWrite = false;
   }
 
   /** Writes a cluster state to disk, and then uses it. */
-  #adopt(clusterState: ClusterState, isOwn: boolean, step: Step): void {
-    this.#adopting = clusterState;
+  #persistThenAdopt(clusterState: ClusterState, isOwn: boolean, step: Step): void {
+    this.#beingWritten = clusterState;
     step.persist((later) => {
-      if (this.#adopting === clusterState) this.#adopting = null;
-      this.#use(clusterState, isOwn, later);
+      if (this.#beingWritten === clusterState) this.#beingWritten = null;
+      this.#adoptNow(clusterState, isOwn, later);
     });
   }
 
   /** Makes this the cluster state that we act on, unless ours is already as new. */
-  #use(clusterState: ClusterState, isOwn: boolean, step: Step): void {
+  #adoptNow(clusterState: ClusterState, isOwn: boolean, step: Step): void {
     const before = this.#self.clusterState;
-    if (before !== null && !this.#replaces(clusterState, before)) return;
+    if (before !== null && !this.#shouldReplace(clusterState, before)) return;
 
     if (before?.epoch !== clusterState.epoch) {
       // Acks from the epoch that we are leaving still count, unless we have skipped one in between.

@@ -80,13 +80,13 @@ export class ClusterStateReplicator {
     const voters = [...clusterState.voters, ...(before?.voters ?? [])]
       .map(({ id }) => this.#members.get(id))
       .filter((voter) => voter !== undefined);
-    const to = new Set(
+    const recipients = new Set(
       isOwn ? [...voters, ...this.#members.sample(RECEIVERS_MAX, this.#random)] : voters,
     );
-    if (this.#members.own !== null) to.delete(this.#members.own);
-    for (const member of to) member.changesSentAt = step.now;
+    if (this.#members.ownMember !== null) recipients.delete(this.#members.ownMember);
+    for (const member of recipients) member.changesSentAt = step.now;
     step.send(
-      [...to].map(({ info }) => info.address),
+      [...recipients].map(({ info }) => info.address),
       deltas,
     );
   }
@@ -108,12 +108,12 @@ export class ClusterStateReplicator {
    * hash, we fetch their copy.
    */
   compareHash(voter: ClusterMember, version: number, hash: number, step: Step): void {
-    voter.verified = { version, hash };
-    const { version: own, hash: ownHash, voterIds } = this.#replica;
-    if (version !== own || hash === ownHash) return;
+    voter.reportedStateHash = { version, hash };
+    const { version: ownVersion, hash: ownHash, voterIds } = this.#replica;
+    if (version !== ownVersion || hash === ownHash) return;
 
     const agreeing = voterIds
-      .map((id) => this.#members.get(id)?.verified)
+      .map((id) => this.#members.get(id)?.reportedStateHash)
       .filter((verified) => verified?.version === version && verified.hash === hash);
     if (agreeing.length < majorityOf(voterIds.length)) return;
     this.#replica.hasDiverged = true;
@@ -124,22 +124,26 @@ export class ClusterStateReplicator {
    * Compares our version with the one in a member's packet. If the member is behind, we may resend
    * the changes that it lacks. If we are behind, we eventually ask it for a snapshot.
    */
-  compareVersion(member: ClusterMember, theirs: number, from: Address, step: Step): void {
+  compareVersion(member: ClusterMember, memberVersion: number, from: Address, step: Step): void {
     const { now } = step;
-    if (theirs >= this.#replica.version) member.behindSince = null;
-    else if (member.behindSince === null || theirs > member.stateVersion) member.behindSince = now;
+    if (memberVersion >= this.#replica.version) member.behindSince = null;
+    else if (member.behindSince === null || memberVersion > member.stateVersion) {
+      member.behindSince = now;
+    }
     // Packets can overtake each other, but a process never goes back to an older version.
-    member.stateVersion = Math.max(member.stateVersion, theirs);
+    member.stateVersion = Math.max(member.stateVersion, memberVersion);
     this.progress.observe(member, now);
 
-    if (this.#replica.isVoter && this.#needsChanges(member, theirs, now)) {
+    if (this.#replica.isVoter && this.#needsChanges(member, memberVersion, now)) {
       // Every voter sees that this member is behind, and a large change takes a TCP connection to
       // send. So only a few random voters resend for free, and the others need budget.
-      const isOurTurn = this.#random.chance(RESENDERS / this.#replica.voterIds.length);
-      if (isOurTurn || this.#budget.trySpend(1, now)) this.resendChanges(member, theirs, step);
+      const isChosenResender = this.#random.chance(RESENDERS / this.#replica.voterIds.length);
+      if (isChosenResender || this.#budget.trySpend(1, now)) {
+        this.resendChanges(member, memberVersion, step);
+      }
     }
 
-    if (theirs <= (this.#replica.newest?.version ?? 0)) return;
+    if (memberVersion <= (this.#replica.newest?.version ?? 0)) return;
     // Usually the changes are already on their way, so wait a moment before requesting them.
     this.#behindSince ??= now;
     const waitMs = this.#retryTimeout.timeoutMs(
@@ -154,16 +158,16 @@ export class ClusterStateReplicator {
   }
 
   /** Sends a member the changes after its version, unless they are already on their way. */
-  resendChanges(member: ClusterMember, theirs: number, step: Step): void {
-    if (!this.#needsChanges(member, theirs, step.now)) return;
+  resendChanges(member: ClusterMember, memberVersion: number, step: Step): void {
+    if (!this.#needsChanges(member, memberVersion, step.now)) return;
     member.changesSentAt = step.now;
-    step.send([member.info.address], this.#replica.deltasAfter(theirs));
+    step.send([member.info.address], this.#replica.deltasAfter(memberVersion));
   }
 
   /** Whether the member is behind, and the changes that it lacks aren't already on their way. */
-  #needsChanges(member: ClusterMember, theirs: number, now: MonotonicMs): boolean {
+  #needsChanges(member: ClusterMember, memberVersion: number, now: MonotonicMs): boolean {
     // A version that was decided in this step is pushed at the end of the step anyway.
-    if (theirs >= this.#replica.version || this.#replica.adoptions.length > 0) return false;
+    if (memberVersion >= this.#replica.version || this.#replica.adoptions.length > 0) return false;
     const waitMs = this.#retryTimeout.timeoutMs(
       RESEND_AFTER_INTERVALS * this.#timings.baseIntervalMs,
     );

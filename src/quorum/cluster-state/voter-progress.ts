@@ -27,12 +27,12 @@ export class VoterProgress {
 
   /** The version of this voter's cluster state, as far as we know. */
   versionOf(id: NodeId): number {
-    if (id === this.#members.own?.id) return this.#replica.version;
+    if (id === this.#members.ownMember?.id) return this.#replica.version;
     return this.#members.get(id)?.stateVersion ?? 0;
   }
 
   /** Whether we still hear from this voter, and it has been stalled for longer than T_fail. */
-  isBehind(id: NodeId, now: MonotonicMs): boolean {
+  isStalled(id: NodeId, now: MonotonicMs): boolean {
     const stall = this.#members.get(id)?.stall;
     if (stall?.version !== this.versionOf(id)) return false;
     const { failMs } = this.#timings;
@@ -47,11 +47,11 @@ export class VoterProgress {
     const { voterIds, version } = this.#replica;
     if (!voterIds.includes(sender.id)) return;
     const newest = Math.max(version, ...voterIds.map((id) => this.versionOf(id)));
-    this.#measure(sender, newest, now);
-    if (this.#members.own !== null) this.#measure(this.#members.own, newest, now);
+    this.#updateStall(sender, newest, now);
+    if (this.#members.ownMember !== null) this.#updateStall(this.#members.ownMember, newest, now);
   }
 
-  #measure(member: ClusterMember, newest: number, now: MonotonicMs): void {
+  #updateStall(member: ClusterMember, newest: number, now: MonotonicMs): void {
     const { stall } = member;
     const version = this.versionOf(member.id);
     // A voter that was cut off had no chance to catch up, so a gap between its packets counts as

@@ -6,4 +6,4 @@ export { Housekeeping } from './housekeeping.ts';
 export { NextChange } from './next-change.ts';
 export { Paxos } from './paxos.ts';
 export { ProposerSchedule } from './proposer-schedule.ts';
-export { Voters } from './voters.ts';
+export { VoterTracker } from './voters.ts';

@@ -17,7 +17,7 @@ import type { NodeId } from '../../base/pure/ids.ts';
 import { type Ballot, type Change, compareBallots, majorityOf } from '../cluster-state-types.ts';
 
 /** One voter's answer to phase 1. */
-export interface PromiseFrom {
+export interface VoterPromise {
   /** The last value that the voter accepted for this version, if any. */
   readonly accepted: { readonly ballot: Ballot; readonly change: Change } | null;
   /** How much longer the voter refuses to change the set of voters (R7). */
@@ -57,7 +57,7 @@ export class Attempt {
   readonly silentIds: readonly NodeId[];
   readonly #voters: readonly NodeId[];
   /** The answers to phase 1, by voter. */
-  readonly #promises = new Map<NodeId, PromiseFrom>();
+  readonly #promises = new Map<NodeId, VoterPromise>();
   /** The voters that have accepted `#change` in phase 2. */
   readonly #acceptances = new Set<NodeId>();
   #phase: Phase;
@@ -95,12 +95,12 @@ export class Attempt {
    * Whether a majority has promised, but we are still in phase 1. That happens when we want to
    * remove a voter, which also takes promises from a majority of the voters that would remain.
    */
-  get isPromised(): boolean {
+  get isAwaitingExtraPromises(): boolean {
     return this.#phase === 'preparing' && this.#promises.size >= majorityOf(this.#voters.length);
   }
 
   /** The voters that have not answered in the current phase. */
-  get missing(): readonly NodeId[] {
+  get pendingVoters(): readonly NodeId[] {
     const answered = this.#phase === 'preparing' ? this.#promises : this.#acceptances;
     return this.#voters.filter((id) => !answered.has(id));
   }
@@ -111,7 +111,7 @@ export class Attempt {
    */
   receivePromise(
     from: NodeId,
-    promise: PromiseFrom,
+    promise: VoterPromise,
     choose: (poll: Poll) => Change | null,
   ): boolean {
     if (this.#change !== null || !this.#voters.includes(from)) return false;
@@ -123,7 +123,7 @@ export class Attempt {
     // Before we remove a voter by choice, a majority of the remaining ones must have promised too.
     // That shows that the cluster will still work afterward (R7).
     const removal = bound === null && change?.voters?.kind === 'remove' ? change.voters : null;
-    if (removal !== null && !this.#isPromisedWithout(removal.id)) return false;
+    if (removal !== null && !this.#hasMajorityWithout(removal.id)) return false;
 
     this.#change = change;
     this.#phase = this.#change === null ? 'idle' : 'accepting';
@@ -134,8 +134,8 @@ export class Attempt {
    * If we are only waiting for the extra promises that a voter's removal needs, moves on to phase 2
    * with another change. Does nothing if there is no other change to make.
    */
-  stopWaiting(choose: (poll: Poll) => Change | null): void {
-    if (!this.isPromised) return;
+  proceedWithoutRemoval(choose: (poll: Poll) => Change | null): void {
+    if (!this.isAwaitingExtraPromises) return;
     const change = this.#boundValue() ?? choose({ ...this.#poll(), isReconfigDelayOver: false });
     if (change === null) return;
     this.#change = change;
@@ -153,7 +153,7 @@ export class Attempt {
   }
 
   /** Whether a majority of the voters other than `id` has promised. */
-  #isPromisedWithout(id: NodeId): boolean {
+  #hasMajorityWithout(id: NodeId): boolean {
     return (
       this.#promises.size - Number(this.#promises.has(id)) >= majorityOf(this.#voters.length - 1)
     );
@@ -164,7 +164,7 @@ export class Attempt {
    * value may have been decided, so we must propose it.
    */
   #boundValue(): Change | null {
-    let bound: PromiseFrom['accepted'] = null;
+    let bound: VoterPromise['accepted'] = null;
     for (const { accepted } of this.#promises.values()) {
       if (accepted === null) continue;
       if (bound === null || compareBallots(accepted.ballot, bound.ballot) > 0) bound = accepted;

@@ -16,7 +16,7 @@ const BACKOFF_INTERVALS_MAX = 16;
 export class PollBackoff {
   readonly #timings: Timings;
   /** Identifies the set of sessions that we have been polling about. */
-  #subject = '';
+  #silentSessionsKey = '';
   /** How many polls about those sessions have been fruitless. */
   #fruitlessPolls = 0;
   /** The earliest time for the next poll. */
@@ -32,9 +32,9 @@ export class PollBackoff {
 
   /** Records which sessions are silent now, and resets the backoff if that set has changed. */
   track(silent: readonly Session[]): void {
-    const subject = silent.map(({ id, number }) => `${id} ${number}`).join();
-    if (subject === this.#subject) return;
-    this.#subject = subject;
+    const key = silent.map(({ id, number }) => `${id} ${number}`).join();
+    if (key === this.#silentSessionsKey) return;
+    this.#silentSessionsKey = key;
     this.#fruitlessPolls = 0;
     this.#nextPollAt = LONG_AGO;
   }

@@ -29,7 +29,7 @@ export class Founder {
   /** The founders that have made us a Paxos promise, and so are committed to this cluster. */
   readonly #promisedBy = new Set<NodeId>();
   /** Since when this process has been in the cluster. */
-  #since: MonotonicMs | null = null;
+  #enteredAt: MonotonicMs | null = null;
   /** Since when some founder has been missing. Null while all are present. */
   #incompleteSince: MonotonicMs | null = null;
   #isDisowned = false;
@@ -42,8 +42,8 @@ export class Founder {
   }
 
   tick(now: MonotonicMs): void {
-    this.#since ??= now;
-    const isComplete = this.missing(now).length === 0;
+    this.#enteredAt ??= now;
+    const isComplete = this.missingFounders(now).length === 0;
     this.#incompleteSince = isComplete ? null : (this.#incompleteSince ?? now);
   }
 
@@ -52,7 +52,7 @@ export class Founder {
    * slow disk may answer long after we have moved on to another ballot.
    */
   recordPromise(from: NodeId): void {
-    if (this.#isActive) this.#promisedBy.add(from);
+    if (this.#isFounding) this.#promisedBy.add(from);
   }
 
   /**
@@ -65,17 +65,17 @@ export class Founder {
 
   /** Returns what to do next, or null unless we are a founder of a cluster that hasn't formed. */
   verdict(step: Step): FounderVerdict | null {
-    return this.#isActive ? founderVerdict(this.#facts(step)) : null;
+    return this.#isFounding ? founderVerdict(this.#facts(step)) : null;
   }
 
   /** Whether we know that our cluster can never form if we leave it now. */
   mayDisown(step: Step): boolean {
-    return this.#isActive && mayDisown(this.#facts(step));
+    return this.#isFounding && mayDisown(this.#facts(step));
   }
 
   /** Returns the other founders that we haven't heard from in this cluster within T_fail. */
-  missing(now: MonotonicMs): readonly Voter[] {
-    if (!this.#isActive) return [];
+  missingFounders(now: MonotonicMs): readonly Voter[] {
+    if (!this.#isFounding) return [];
     const { id, clusterHash } = this.#self;
     const present = this.#list.all
       .filter((member) => member.clusterHash === clusterHash && this.#list.isFresh(member, now))
@@ -85,8 +85,8 @@ export class Founder {
 
   /** Returns what holds up the cluster, to show to the operator, or null if nothing does. */
   waitsFor(now: MonotonicMs): FirstStartWait | null {
-    if (!this.#isActive || this.#founders.length === 1) return null;
-    const missing = this.missing(now).map(({ name }) => name);
+    if (!this.#isFounding || this.#founders.length === 1) return null;
+    const missing = this.missingFounders(now).map(({ name }) => name);
     if (missing.length > 0) {
       return {
         kind: this.#acceptor.hasPromised ? 'founders-missing' : 'founders-awaited',
@@ -94,13 +94,13 @@ export class Founder {
       };
     }
     // A founder with a hung disk still gossips, but never promises.
-    const isStalled = now - (this.#since ?? now) >= STALLED_FACTOR * this.#list.timings.failMs;
+    const isStalled = now - (this.#enteredAt ?? now) >= STALLED_FACTOR * this.#list.timings.failMs;
     const founders = this.#founders.map(({ name }) => name).sort();
     return isStalled ? { kind: 'founders-stalled', founders } : null;
   }
 
   /** Whether we are a founder of a cluster that is still forming, or was dissolved instead. */
-  get #isActive(): boolean {
+  get #isFounding(): boolean {
     const { id, clusterState, isForming, isDissolved } = this.#self;
     return (isForming || isDissolved) && isVoter(clusterState, id);
   }

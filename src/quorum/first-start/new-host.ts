@@ -48,13 +48,13 @@ export class NewHost {
 
   /** Records the addresses that an entry of `join` resolved to. A failed lookup has none. */
   recordLookup(entry: string, addresses: readonly Address[]): void {
-    const hosts = hostsAmong(addresses);
+    const hosts = groupByHost(addresses);
     // Keep the longest answer. A DNS name that lists only healthy hosts shrinks during a partition,
     // and a minority of the seeds could then pass for a majority.
     if (hosts.length < (this.#hostsByEntry.get(entry)?.length ?? 0)) return;
     this.#hostsByEntry.set(entry, hosts);
     for (const address of this.#answeredBy.keys()) {
-      if (!this.#isBehindJoin(address)) this.#answeredBy.delete(address);
+      if (!this.#isSeedAddress(address)) this.#answeredBy.delete(address);
     }
   }
 
@@ -63,7 +63,7 @@ export class NewHost {
    * own, if the address leads back to us.
    */
   recordAnswer(address: Address, sender: Incarnation): void {
-    if (this.#isBehindJoin(address)) this.#answeredBy.set(address, sender);
+    if (this.#isSeedAddress(address)) this.#answeredBy.set(address, sender);
   }
 
   /** Updates `createAt`. Returns the founders if it is our turn to create a cluster now. */
@@ -90,10 +90,11 @@ export class NewHost {
   }
 
   /** Returns the other new hosts that we hear directly. */
-  others(now: MonotonicMs): readonly Member[] {
+  otherNewHosts(now: MonotonicMs): readonly Member[] {
     const list = this.#list;
     return list.all.filter(
-      (member) => isNew(member) && list.isFresh(member, now) && list.isHeardDirectly(member, now),
+      (member) =>
+        isNewHost(member) && list.isFresh(member, now) && list.isHeardDirectly(member, now),
     );
   }
 
@@ -104,15 +105,17 @@ export class NewHost {
       isRejoining: this.#options.isRejoining,
       maxVoters: this.#options.maxVoters,
       mayShareHost: this.#options.mayShareHost,
-      behindJoin: this.#behindJoin(),
+      resolvedSeeds: this.#resolvedSeeds(),
       listed: list.all,
-      withCluster: list.all.filter((member) => !isNew(member) && list.isFresh(member, now)),
-      newHosts: this.others(now),
+      hostsWithCluster: list.all.filter(
+        (member) => !isNewHost(member) && list.isFresh(member, now),
+      ),
+      newHosts: this.otherNewHosts(now),
     });
   }
 
   /** Returns the seeds in hash order, or null until every entry of `join` has been looked up. */
-  #behindJoin(): readonly Seed[] | null {
+  #resolvedSeeds(): readonly Seed[] | null {
     const entries = inHashOrder([...new Set(this.#options.seeds)]);
     if (entries.some((entry) => !this.#hostsByEntry.has(entry))) return null;
     return entries.flatMap((entry) => {
@@ -132,12 +135,12 @@ export class NewHost {
     });
   }
 
-  #isBehindJoin(address: Address): boolean {
+  #isSeedAddress(address: Address): boolean {
     return [...this.#hostsByEntry.values()].flat(2).includes(address);
   }
 }
 
-function isNew({ clusterHash, values }: Member): boolean {
+function isNewHost({ clusterHash, values }: Member): boolean {
   return clusterHash === 0 && values.get(REJOINING) === undefined;
 }
 
@@ -146,7 +149,7 @@ function isNew({ clusterHash, values }: Member): boolean {
  * an IPv6 address and must not count twice, so we go by the family with more addresses. IPv4 wins a
  * tie, because every agent has to choose the same family.
  */
-function hostsAmong(addresses: readonly Address[]): readonly (readonly Address[])[] {
+function groupByHost(addresses: readonly Address[]): readonly (readonly Address[])[] {
   const ipv6 = addresses.filter((address) => address.startsWith('['));
   const ipv4 = addresses.filter((address) => !address.startsWith('['));
   const family = ipv6.length > ipv4.length ? ipv6 : ipv4;

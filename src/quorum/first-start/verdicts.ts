@@ -22,7 +22,7 @@ import type { Address, NodeId } from '../../base/pure/ids.ts';
 import { FOUNDERS_MIN } from '../cluster-state-types.ts';
 import type { MemberInfo } from '../message.ts';
 import type { FirstStartWait, SeedName } from '../view-types.ts';
-import { fromEmptiestZone, isSeparate } from '../voter-placement.ts';
+import { isOnSeparateHost, pickFromEmptiestZone } from '../voter-placement.ts';
 
 // ── Before there is a cluster ──
 
@@ -48,11 +48,11 @@ export interface NewHostFacts {
   readonly maxVoters: number;
   readonly mayShareHost: boolean;
   /** The seeds in hash order, the same on every host. Null until all of `join` is looked up. */
-  readonly behindJoin: readonly Seed[] | null;
+  readonly resolvedSeeds: readonly Seed[] | null;
   /** Everybody on the member list, alive or not. */
   readonly listed: readonly Host[];
   /** The live hosts that have a cluster or are rejoining one, however we have heard of them. */
-  readonly withCluster: readonly Host[];
+  readonly hostsWithCluster: readonly Host[];
   /** The other hosts without a cluster that we hear directly. */
   readonly newHosts: readonly Host[];
 }
@@ -64,28 +64,33 @@ export type NewHostVerdict =
 
 /** Decides whether a host without a cluster may create one, or else what it is waiting for. */
 export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
-  const { self, maxVoters, behindJoin, withCluster } = facts;
+  const { self, maxVoters, resolvedSeeds, hostsWithCluster } = facts;
   // If a cluster exists, we should join it instead. After a recovery, most seeds may be rejoining
   // at once, and a partition at that moment would otherwise let them found a second cluster.
   if (facts.isRejoining) return { kind: 'rejoining' };
-  if (withCluster.length > 0) return { kind: 'cluster-heard', hosts: withCluster.map(nameOf) };
+  if (hostsWithCluster.length > 0) {
+    return { kind: 'cluster-heard', hosts: hostsWithCluster.map(nameOf) };
+  }
   if (maxVoters < FOUNDERS_MIN) return { kind: 'too-few-voters', maxVoters };
-  if (behindJoin === null) return { kind: 'looking-up' };
+  if (resolvedSeeds === null) return { kind: 'looking-up' };
 
   // A host that never votes can't be a founder, so it can't be the one that two attempts share.
-  const seeds = behindJoin.filter((seed) => !isKnownNeverToVote(seed, [self, ...facts.listed]));
+  const seeds = resolvedSeeds.filter((seed) => !isKnownNeverToVote(seed, [self, ...facts.listed]));
   if (seeds.length === 0) return { kind: 'no-voting-seed' };
 
   // If most seeds aren't here as new hosts, they may be running a cluster out of our reach.
   const candidates = [self, ...facts.newHosts].filter(({ info }) => info.meta.hasVoterRole);
-  const anchors = anchorsOf(hasSeveralEntries(behindJoin) ? onePerEntry(seeds) : seeds, maxVoters);
-  const shortfall = shortfallOf(seeds, candidates) ?? shortfallOf(anchors, candidates);
+  const anchors = anchorsOf(
+    hasSeveralEntries(resolvedSeeds) ? onePerEntry(seeds) : seeds,
+    maxVoters,
+  );
+  const shortfall = seedShortfall(seeds, candidates) ?? seedShortfall(anchors, candidates);
   if (shortfall !== null) return shortfall;
 
   // The founders themselves must include most of the anchors, because only founders commit. Any
   // other candidate remains free to found a second cluster.
   const founders = self.info.meta.hasVoterRole ? chooseFounders(facts, candidates, anchors) : [];
-  if (founders.length < FOUNDERS_MIN || shortfallOf(anchors, founders) !== null) {
+  if (founders.length < FOUNDERS_MIN || seedShortfall(anchors, founders) !== null) {
     const needed = Math.max(FOUNDERS_MIN, founders.length + 2);
     return { kind: 'hosts-missing', present: candidates.map(nameOf), needed };
   }
@@ -99,7 +104,7 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
  * Whether this host is that seed. A host that has several addresses, or is behind NAT, may not
  * advertise the seed's address, so it also counts if it has answered us there.
  */
-function isAt({ info, incarnation }: Host, { addresses, answeredBy }: Seed): boolean {
+function isHostAtSeed({ info, incarnation }: Host, { addresses, answeredBy }: Seed): boolean {
   return (
     addresses.includes(info.address) ||
     answeredBy.some((answerer) => sameIncarnation(answerer, incarnation))
@@ -111,8 +116,8 @@ function isAt({ info, incarnation }: Host, { addresses, answeredBy }: Seed): boo
  * passed from one host to another, so every host that we know there must be such a host.
  */
 function isKnownNeverToVote(seed: Seed, hosts: readonly Host[]): boolean {
-  const there = hosts.filter((host) => isAt(host, seed));
-  return there.length > 0 && there.every(({ info }) => !info.meta.hasVoterRole);
+  const hostsAtSeed = hosts.filter((host) => isHostAtSeed(host, seed));
+  return hostsAtSeed.length > 0 && hostsAtSeed.every(({ info }) => !info.meta.hasVoterRole);
 }
 
 /**
@@ -150,10 +155,10 @@ function onePerEntry(seeds: readonly Seed[]): readonly Seed[] {
  * half of `seeds`. A host counts once, however many seeds lead to it. Each missing seed counts as
  * well, since it may be a host of its own.
  */
-function shortfallOf(seeds: readonly Seed[], hosts: readonly Host[]): FirstStartWait | null {
-  const found = seeds.map((seed) => hosts.find((host) => isAt(host, seed)));
-  const presentCount = new Set(found.filter((host) => host !== undefined)).size;
-  const missing = seeds.filter((_, i) => found[i] === undefined).map(({ name }) => name);
+function seedShortfall(seeds: readonly Seed[], hosts: readonly Host[]): FirstStartWait | null {
+  const hostOfEachSeed = seeds.map((seed) => hosts.find((host) => isHostAtSeed(host, seed)));
+  const presentCount = new Set(hostOfEachSeed.filter((host) => host !== undefined)).size;
+  const missing = seeds.filter((_, i) => hostOfEachSeed[i] === undefined).map(({ name }) => name);
   if (presentCount > missing.length) return null;
   const needed = Math.floor((missing.length - presentCount) / 2) + 1;
   return { kind: 'seeds-missing', missing, needed };
@@ -175,12 +180,12 @@ function chooseFounders(
 
   while (chosen.length < maxVoters) {
     const seats = chosen.map(({ info }) => info.address);
-    const needsAnchor = shortfallOf(anchors, chosen) !== null;
+    const needsAnchor = seedShortfall(anchors, chosen) !== null;
     const eligible = byId
       .filter(({ info }) => chosen.every((founder) => founder.info.name !== info.name))
-      .filter(({ info }) => isSeparate(info.address, seats, mayShareHost))
-      .filter((host) => !needsAnchor || anchors.some((anchor) => isAt(host, anchor)));
-    const next = fromEmptiestZone(eligible, countInZoneOf);
+      .filter(({ info }) => isOnSeparateHost(info.address, seats, mayShareHost))
+      .filter((host) => !needsAnchor || anchors.some((anchor) => isHostAtSeed(host, anchor)));
+    const next = pickFromEmptiestZone(eligible, countInZoneOf);
     if (next === undefined) break;
     chosen.push(next);
   }

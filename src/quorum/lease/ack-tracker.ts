@@ -36,7 +36,7 @@ interface StoredAck {
 }
 
 /** How many sent heartbeats we remember. That is more than we can send within one lease. */
-const SENT_MAX = 256;
+const SENT_HISTORY_MAX = 256;
 /** A lease can rest on the current epoch or the previous one. */
 const EPOCHS_KEPT = 2;
 
@@ -44,7 +44,7 @@ const EPOCHS_KEPT = 2;
 export class AckTracker {
   readonly #timings: Timings;
   /** When each counter was first sent, oldest first. */
-  readonly #sent: { counter: number; sent: Instant }[] = [];
+  readonly #sentHeartbeats: { counter: number; sent: Instant }[] = [];
   /** Each voter's newest ack in each of its last two epochs, newest epoch first. */
   readonly #acks = new Map<NodeId, readonly StoredAck[]>();
 
@@ -54,19 +54,21 @@ export class AckTracker {
 
   /** The counter of our last heartbeat, or 0 before the first. */
   get newestCounter(): number {
-    return this.#sent.at(-1)?.counter ?? 0;
+    return this.#sentHeartbeats.at(-1)?.counter ?? 0;
   }
 
   /** Records when a counter was first sent. Sending it again doesn't move that time. */
   recordSent(counter: number, now: Instant): void {
     if (counter <= this.newestCounter) return;
-    if (this.#sent.length === SENT_MAX) this.#sent.shift();
-    this.#sent.push({ counter, sent: now });
+    if (this.#sentHeartbeats.length === SENT_HISTORY_MAX) this.#sentHeartbeats.shift();
+    this.#sentHeartbeats.push({ counter, sent: now });
   }
 
   /** When this counter was first sent, or null if we never sent it or no longer remember. */
   sentAt(counter: number): Instant | null {
-    return this.#sent.findLast((heartbeat) => heartbeat.counter === counter)?.sent ?? null;
+    return (
+      this.#sentHeartbeats.findLast((heartbeat) => heartbeat.counter === counter)?.sent ?? null
+    );
   }
 
   /** Stores an ack, and returns whether it told us anything new. */
@@ -87,7 +89,7 @@ export class AckTracker {
   }
 
   /** Forgets the acks of former voters, which would otherwise pile up as hosts are replaced. */
-  keepOnly(voters: readonly NodeId[]): void {
+  retainVoters(voters: readonly NodeId[]): void {
     for (const id of this.#acks.keys()) if (!voters.includes(id)) this.#acks.delete(id);
   }
 

@@ -52,7 +52,7 @@ export class HeartbeatResponder {
   ): boolean {
     const { members, voteChecker, router, renewRequests } = this.#deps;
     if (members.holdsId(member)) voteChecker.recordWriteCount(member, heartbeat.writeCount);
-    const hasNews = this.recordHeartbeat(member, heartbeat, header, step.now);
+    const needsDecision = this.recordHeartbeat(member, heartbeat, header, step.now);
     const knowsRequests = renewRequests(member, heartbeat.requestsHash, step.now);
     const ack = this.acknowledge(
       member,
@@ -62,7 +62,7 @@ export class HeartbeatResponder {
       step.now,
     );
     if (ack !== null) router.sendToMember(member.id, ack, step, from ?? member.info.address);
-    return hasNews;
+    return needsDecision;
   }
 
   /**
@@ -75,9 +75,11 @@ export class HeartbeatResponder {
     { counter, stateVersion }: HeartbeatHeader,
     now: MonotonicMs,
   ): boolean {
-    if (counter < member.heartbeat.counter) return false;
-    if (now - member.heartbeat.at > 2 * heartbeatMs(this.#deps.timings)) member.steadySince = now;
-    if (counter > member.heartbeat.counter) member.heartbeat = { counter, at: now };
+    if (counter < member.lastHeartbeat.counter) return false;
+    if (now - member.lastHeartbeat.at > 2 * heartbeatMs(this.#deps.timings)) {
+      member.steadySince = now;
+    }
+    if (counter > member.lastHeartbeat.counter) member.lastHeartbeat = { counter, at: now };
 
     // A session's number is the version of the cluster state that opened it, so a sender with that
     // version knows of its session. If the sender still names none, it has given the session up.
@@ -85,10 +87,10 @@ export class HeartbeatResponder {
     const hasSeenSession = stateVersion >= sessionNumber;
     const isOver = hasSeenSession && session === NO_SESSION && sessionNumber > member.endedSession;
     if (isOver) member.endedSession = sessionNumber;
-    const hasNews = isOver || (wantsSession && !member.wantsSession);
+    const needsDecision = isOver || (wantsSession && !member.wantsSession);
     member.candidacy = { isVoterCandidate, isStable };
     member.wantsSession = wantsSession;
-    return hasNews;
+    return needsDecision;
   }
 
   /**

@@ -33,7 +33,7 @@ export function planDeparture(
     exit: kind,
     message,
     since: now,
-    until: asMonotonic(now + timings.stopMs + LEAVE_TIMEOUT_FACTOR * timings.failMs),
+    deadline: asMonotonic(now + timings.stopMs + LEAVE_TIMEOUT_FACTOR * timings.failMs),
   };
 }
 
@@ -93,7 +93,7 @@ function soleVoterRefusal(
   members: ClusterComponents['members'],
 ): CommandResult | null {
   if (members.others.length === 0) {
-    const absent = absentHost(clusterState);
+    const absent = findAbsentHost(clusterState);
     if (absent === undefined) return null;
     return wouldLoseQuorum(
       `this agent is the only voter, and ${absent.name} would come back to a cluster without ` +
@@ -136,9 +136,9 @@ export function prepareExit(
 
   // If we exited as a voter, the others might never have a majority again, so we wait even past the
   // deadline. A rejoin (R11) doesn't wait, because all members are abandoning the cluster.
-  const isBeforeDeadline = step.now < plan.until;
-  const isNeeded = plan.exit === 'left' && departure.hadVote && othersRemain(components);
-  const mayWait = isBeforeDeadline || isNeeded;
+  const isBeforeDeadline = step.now < plan.deadline;
+  const isVoteNeeded = plan.exit === 'left' && departure.hadVote && othersRemain(components);
+  const mayWait = isBeforeDeadline || isVoteNeeded;
   if (mustGiveUpVote) {
     if (mayWait) paxos.request({ kind: 'remove-voter', id: self.id }, step.now);
     return !mayWait;
@@ -162,13 +162,13 @@ function othersRemain({ members, replica }: ClusterComponents): boolean {
     clusterState?.sessions.find((session) => session.id === id)?.end === 'left';
   return (
     members.others.length > 0 ||
-    absentHost(clusterState) !== undefined ||
-    voterIds.some((id) => id !== members.own?.id && !hasLeft(id))
+    findAbsentHost(clusterState) !== undefined ||
+    voterIds.some((id) => id !== members.ownMember?.id && !hasLeft(id))
   );
 }
 
 /** Returns the ended session of a host that may come back, because it hasn't left for good. */
-function absentHost(clusterState: ClusterState | null): Session | undefined {
+function findAbsentHost(clusterState: ClusterState | null): Session | undefined {
   return clusterState?.sessions.find(({ end }) => end !== null && end !== 'left');
 }
 
@@ -178,10 +178,10 @@ function absentHost(clusterState: ClusterState | null): Session | undefined {
  */
 function isAdoptedByMajority(self: LocalNode, { members, replica }: ClusterComponents): boolean {
   const { voterIds, version } = replica;
-  const adopted = voterIds.filter(
+  const adoptedCount = voterIds.filter(
     (id) => id === self.id || (members.get(id)?.stateVersion ?? 0) >= version,
   ).length;
-  return adopted >= majorityOf(voterIds.length);
+  return adoptedCount >= majorityOf(voterIds.length);
 }
 
 function wouldLoseQuorum(message: string): CommandResult {

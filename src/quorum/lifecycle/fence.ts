@@ -29,7 +29,7 @@ export class Fence {
   readonly #cluster: Readonly<CurrentCluster>;
   readonly #lateness: Lateness;
   /** The reason to put in the `fenced` event, while we still have to emit that event. */
-  #pendingMessage: string | null = null;
+  #pendingFencedReason: string | null = null;
   /** Whether the `fence-done` event is waiting for `fenced` to be emitted first. */
   #isDonePending = false;
   /**
@@ -77,14 +77,14 @@ export class Fence {
 
     state.beginFence(reason, message, evidence, step.now);
     heartbeats.stopSending();
-    members.listenFrom(step.now);
+    members.restartSilenceTimers(step.now);
     this.stopWorkloads(timings, step);
 
     this.#hasLeft = state.departure?.plan.kind === 'left' && this.#self.session === null;
     if (this.#hasLeft) return members.emitOwnEnd('left', step);
-    this.#pendingMessage = message;
+    this.#pendingFencedReason = message;
     // If the disk has failed, we can't store the reason, so lifecycle.ts emits the event at once.
-    if (reason !== 'storage') step.persist((later) => this.emitEvent(later));
+    if (reason !== 'storage') step.persist((later) => this.emitFenced(later));
   }
 
   /** Orders the driver to stop our session's workloads. A departure uses this too. */
@@ -94,21 +94,26 @@ export class Fence {
   }
 
   /** Emits `fenced`, which starts the hooks, at most once per fence. */
-  emitEvent(step: Step): void {
+  emitFenced(step: Step): void {
     const { info, sessionNumber } = this.#self;
-    if (this.#pendingMessage === null) return;
-    step.emit({ type: 'fenced', member: info.name, sessionNumber, reason: this.#pendingMessage });
-    this.#pendingMessage = null;
-    if (this.#isDonePending) this.emitDone(step);
+    if (this.#pendingFencedReason === null) return;
+    step.emit({
+      type: 'fenced',
+      member: info.name,
+      sessionNumber,
+      reason: this.#pendingFencedReason,
+    });
+    this.#pendingFencedReason = null;
+    if (this.#isDonePending) this.emitFenceDone(step);
   }
 
   /**
    * Emits `fence-done`. If the workloads have died before the disk write finished, the event is
    * held back until `fenced` has been emitted.
    */
-  emitDone(step: Step): void {
+  emitFenceDone(step: Step): void {
     if (this.#hasLeft) return;
-    if (this.#pendingMessage !== null) {
+    if (this.#pendingFencedReason !== null) {
       this.#isDonePending = true;
       return;
     }

@@ -31,18 +31,18 @@ const OVERDUE_FACTOR = 0.75;
 
 const HOUR_MS = 3_600_000;
 /** How long a host stays listed after its session has ended. */
-const LISTED_MS: Readonly<Record<Exclude<End, 'fenced'>, number>> = {
+const LISTED_AFTER_END_MS: Readonly<Record<Exclude<End, 'fenced'>, number>> = {
   silent: 24 * HOUR_MS,
   stopped: HOUR_MS,
   left: HOUR_MS,
 };
 
 /** Whether a host's session differs from the one it had in the previous cluster state. */
-export function hasChanged(session: Session, last: Session | undefined): boolean {
+export function hasSessionChanged(session: Session, previous: Session | undefined): boolean {
   return (
-    last?.number !== session.number ||
-    last.end !== session.end ||
-    last.meta.version !== session.meta.version
+    previous?.number !== session.number ||
+    previous.end !== session.end ||
+    previous.meta.version !== session.meta.version
   );
 }
 
@@ -66,7 +66,7 @@ export class ClusterMembers {
   readonly #endedAt = new Map<NodeId, MonotonicMs>();
   /** Hosts that were already talking to us again when we learned that they had failed. */
   readonly #backAtVerdict = new Set<NodeId>();
-  #own: ClusterMember | null = null;
+  #ownMember: ClusterMember | null = null;
   /** The cache behind `others`. Adding or removing a member resets it to null. */
   #others: readonly ClusterMember[] | null = null;
 
@@ -79,22 +79,22 @@ export class ClusterMembers {
   }
 
   /** The member that stands for this agent. Null until we are in a cluster. */
-  get own(): ClusterMember | null {
-    return this.#own;
+  get ownMember(): ClusterMember | null {
+    return this.#ownMember;
   }
 
   /** The holders of all ids but ours. Duplicates are left out, here and in `all` and `size`. */
   get others(): readonly ClusterMember[] {
-    this.#others ??= [...this.#byId.values()].filter((member) => member !== this.#own);
+    this.#others ??= [...this.#byId.values()].filter((member) => member !== this.#ownMember);
     return this.#others;
   }
 
   get all(): readonly ClusterMember[] {
-    return this.#own === null ? this.others : [this.#own, ...this.others];
+    return this.#ownMember === null ? this.others : [this.#ownMember, ...this.others];
   }
 
   /** The processes that are asking for a session, including duplicates. */
-  get waiting(): readonly ClusterMember[] {
+  get awaitingSession(): readonly ClusterMember[] {
     return [...this.all, ...this.#duplicates].filter(
       ({ wantsSession, hasSession }) => wantsSession && !hasSession,
     );
@@ -113,7 +113,7 @@ export class ClusterMembers {
   }
 
   /** Restarts every member's timeout, because we were paused (R2) or have lost our lease. */
-  listenFrom(now: MonotonicMs): void {
+  restartSilenceTimers(now: MonotonicMs): void {
     this.#listeningSince = now;
   }
 
@@ -129,10 +129,10 @@ export class ClusterMembers {
     const { id, clusterState, state, hasBaseLease } = this.#self;
     // Two non-voters only hear of each other by gossip, which is slow enough to look like silence.
     // So they trust the cluster state even with a failover delay.
-    const isTrusted =
+    const trustsClusterState =
       clusterState?.failoverDelay.longestMs === 0 ||
       (hasBaseLease && !isVoter(clusterState, id) && !isVoter(clusterState, member.id));
-    if (member === this.#own || (state.isQuorate && isTrusted)) return false;
+    if (member === this.#ownMember || (state.isQuorate && trustsClusterState)) return false;
     return (
       now - Math.max(member.knownAliveAt, this.#listeningSince) >=
       OVERDUE_FACTOR * this.#timings.failMs
@@ -148,7 +148,7 @@ export class ClusterMembers {
    * Returns how much longer some silent member may still be using its lease, thanks to the failover
    * delay (R13). Returns 0 if there is no such delay.
    */
-  silentMs(now: MonotonicMs): number {
+  silentLeaseLeftMs(now: MonotonicMs): number {
     const extraMs = extraWaitOf(this.#self.clusterState);
     if (extraMs === 0) return 0;
     // When we are cut off, our base lease ends before anybody is overdue. So without that lease, we
@@ -189,10 +189,10 @@ export class ClusterMembers {
 
   /** Returns the best address that we have for each id. Our own id and unknown ids are skipped. */
   addressesOf(ids: readonly NodeId[]): Address[] {
-    const { id: own, clusterState } = this.#self;
+    const { id: ownId, clusterState } = this.#self;
     return ids
       .map((id) => {
-        if (id === own) return null;
+        if (id === ownId) return null;
         const info =
           this.#byId.get(id)?.info ??
           clusterState?.sessions.find((session) => session.id === id) ??
@@ -206,8 +206,8 @@ export class ClusterMembers {
   /** Adds ourselves, and the processes with open sessions, none of which we have heard yet. */
   begin(step: Step): void {
     const { id, incarnation, info, clusterState } = this.#self;
-    this.#own = new ClusterMember(id, incarnation, info, this.#list, step.now);
-    this.#makeHolder(this.#own);
+    this.#ownMember = new ClusterMember(id, incarnation, info, this.#list, step.now);
+    this.#makeHolder(this.#ownMember);
     for (const session of clusterState?.sessions ?? []) {
       if (session.end !== null || session.id === id) continue;
       this.#applyOpenSession(session, LONG_AGO, step.now);
@@ -225,7 +225,7 @@ export class ClusterMembers {
       const isFull = this.#byId.size + this.#duplicates.size >= LIMITS.membersMax;
       if (isFull) return step.drop('list-full');
       member = new ClusterMember(id, incarnation, info, this.#list, LONG_AGO);
-      member.answeredSentAt = step.now;
+      member.ackedHeartbeatSentAt = step.now;
       const session = this.#sessionOf(member);
       member.session = session;
 
@@ -254,13 +254,13 @@ export class ClusterMembers {
     // The duplicate's session would let it vote at once, without knowing what another process has
     // promised under its id.
     if (hasSession && hasLostVote) return false;
-    const current = this.#byId.get(id);
-    if (current === undefined || current.hasEnded) return true;
+    const holder = this.#byId.get(id);
+    if (holder === undefined || holder.hasAnnouncedExit) return true;
     // After a restart of the whole cluster, the holder may be a process that we only know from our
     // stored state. If the new process reports that holder's session as over, it needn't wait.
-    const hasEndedCleanly = endedSession >= (current.session?.number ?? 0);
-    if (hasEndedCleanly && !this.#wasAliveSinceStart(current)) return true;
-    return now - Math.max(current.knownAliveAt, this.#startedAt) >= this.#timings.failMs;
+    const hasEndedCleanly = endedSession >= (holder.session?.number ?? 0);
+    if (hasEndedCleanly && !this.#wasAliveSinceStart(holder)) return true;
+    return now - Math.max(holder.knownAliveAt, this.#startedAt) >= this.#timings.failMs;
   }
 
   /**
@@ -282,12 +282,12 @@ export class ClusterMembers {
     if (this.holdsId(member)) {
       return now - member.directSince >= this.#timings.failMs ? 'free' : 'new';
     }
-    const current = this.#byId.get(member.id);
-    if (current === undefined || !this.#wasAliveSinceStart(current)) return 'unclear';
+    const holder = this.#byId.get(member.id);
+    if (holder === undefined || !this.#wasAliveSinceStart(holder)) return 'unclear';
     // We go by the holder's own counter, because merely learning of its session doesn't prove that
     // it still runs. A wrong `in-use` is costly: a restarted voter that is mistaken for a copy
     // gives up its state directory for good.
-    const heardAt = this.#list.get(current.incarnation)?.sentAtByCounter ?? LONG_AGO;
+    const heardAt = this.#list.get(holder.incarnation)?.sentAtByCounter ?? LONG_AGO;
     return now - heardAt < this.#timings.failMs ? 'in-use' : 'unclear';
   }
 
@@ -312,33 +312,35 @@ export class ClusterMembers {
     return (
       end === null ||
       end === 'fenced' ||
-      now - (this.#endedAt.get(id) ?? this.#startedAt) < LISTED_MS[end]
+      now - (this.#endedAt.get(id) ?? this.#startedAt) < LISTED_AFTER_END_MS[end]
     );
   }
 
   /** Adds, updates and removes members to match the sessions in a new cluster state. */
   applySessions(clusterState: ClusterState, before: ClusterState | null, step: Step): void {
     if (clusterState.sessions === before?.sessions) return;
-    const earlier = new Map(before?.sessions.map((session) => [session.id, session]));
+    const previousById = new Map(before?.sessions.map((session) => [session.id, session]));
     for (const session of clusterState.sessions) {
-      const last = earlier.get(session.id);
-      earlier.delete(session.id);
-      if (last !== undefined) {
-        if (last.name !== session.name) this.#unlist(last, step.now);
-        if (!sameIncarnation(last.incarnation, session.incarnation)) this.#unlistIfNeverHeard(last);
+      const previous = previousById.get(session.id);
+      previousById.delete(session.id);
+      if (previous !== undefined) {
+        if (previous.name !== session.name) this.#unlist(previous, step.now);
+        if (!sameIncarnation(previous.incarnation, session.incarnation)) {
+          this.#unlistIfNeverHeard(previous);
+        }
       }
-      if (hasChanged(session, last)) this.#applySession(session, step);
+      if (hasSessionChanged(session, previous)) this.#applySession(session, step);
     }
 
     // The remaining sessions have dropped out of the cluster state, either because the host came
     // back with a new disk or because they ended long ago.
-    for (const session of earlier.values()) {
+    for (const session of previousById.values()) {
       const { id } = session;
       this.#endedAt.delete(id);
       this.#backAtVerdict.delete(id);
       this.#unlist(session, step.now);
       const member = this.#byId.get(id);
-      if (member !== undefined && member !== this.#own) this.#remove(member);
+      if (member !== undefined && member !== this.#ownMember) this.#remove(member);
     }
   }
 
@@ -389,7 +391,7 @@ export class ClusterMembers {
     member.info = session;
     // A host that was fenced is still running, and will ask for its next session.
     const isGone = end === 'stopped' || end === 'left' || (end === 'silent' && !isBack);
-    if (isGone && member !== this.#own) this.#remove(member);
+    if (isGone && member !== this.#ownMember) this.#remove(member);
   }
 
   /** Whether this session's host was already talking to us again when we learned it had failed. */
@@ -416,7 +418,7 @@ export class ClusterMembers {
   }
 
   /** Removes processes without a session that nobody has heard lately. */
-  sweep(now: MonotonicMs): void {
+  removeStale(now: MonotonicMs): void {
     for (const member of [...this.others, ...this.#duplicates]) {
       if (!member.hasSession && now - member.knownAliveAt > 2 * this.#timings.failMs) {
         this.#remove(member);
@@ -440,11 +442,11 @@ export class ClusterMembers {
   }
 
   #makeHolder(member: ClusterMember): void {
-    const before = this.#byId.get(member.id);
+    const previousHolder = this.#byId.get(member.id);
     this.#duplicates.delete(member);
     // As long as the displaced process has an open session, it may be alive.
-    if (before?.hasSession) this.#duplicates.add(before);
-    else if (before !== undefined) this.#remove(before);
+    if (previousHolder?.hasSession) this.#duplicates.add(previousHolder);
+    else if (previousHolder !== undefined) this.#remove(previousHolder);
     this.#byId.set(member.id, member);
     this.#index(member);
     this.#others = null;

@@ -23,7 +23,7 @@ const TIMEOUT_HEARTBEATS_MAX = 1.25;
 export class RetryTimeout {
   readonly #timings: Timings;
   /** The round trip to the slowest voter of the fastest majority. 0 until it is measured. */
-  #majorityMs = 0;
+  #majorityRoundTripMs = 0;
   #latestRoundTripMs = 0;
 
   constructor(timings: Timings) {
@@ -41,7 +41,7 @@ export class RetryTimeout {
   /** Returns how long to wait for an answer. `minMs` is the caller's timeout on a fast network. */
   timeoutMs(minMs: number): number {
     const maxMs = TIMEOUT_HEARTBEATS_MAX * heartbeatMs(this.#timings);
-    return Math.max(minMs, Math.min(MARGIN_FACTOR * this.#majorityMs, maxMs));
+    return Math.max(minMs, Math.min(MARGIN_FACTOR * this.#majorityRoundTripMs, maxMs));
   }
 
   /**
@@ -51,17 +51,17 @@ export class RetryTimeout {
    */
   update(voters: readonly ClusterMember[], needed: number, sentAt: number): void {
     const answering = voters.filter(
-      ({ answeredSentAt }) => sentAt - answeredSentAt <= this.#timings.leaseMs,
+      ({ ackedHeartbeatSentAt }) => sentAt - ackedHeartbeatSentAt <= this.#timings.leaseMs,
     );
-    const ofMajority = (timesMs: number[]): number =>
+    const slowestOfFastestMajority = (timesMs: number[]): number =>
       timesMs
         .sort((a, b) => a - b)
         .slice(0, needed)
         .at(-1) ?? 0;
-    this.#majorityMs = ofMajority(
+    this.#majorityRoundTripMs = slowestOfFastestMajority(
       answering.map(({ roundTripMs }) => roundTripMs).filter((ms) => ms !== null),
     );
-    this.#latestRoundTripMs = ofMajority(
+    this.#latestRoundTripMs = slowestOfFastestMajority(
       answering.map(({ lastRoundTripMs }) => lastRoundTripMs).filter((ms) => ms !== null),
     );
   }

@@ -16,18 +16,18 @@ const REGULAR_ROUNDS = 1.05;
  */
 const SPARE_ROUNDS = { withLease: 1.95, withoutLease: 0.2 };
 /** The spare rounds only shrink once `health` is below this, because retries save leases. */
-const SPARE_HEALTH_MIN = 1 / 4;
+const FULL_SPARE_HEALTH_MIN = 1 / 4;
 /**
  * The extra rounds that small clusters get, before division by the square of the number of hosts:
  * 16 rounds for five hosts, and 1 for twenty. They let a host try every route at once. If all hosts
  * do that, the load on a voter grows with that square.
  */
-const SHARED_ROUNDS = 400;
+const SMALL_CLUSTER_ROUNDS = 400;
 /**
  * A voter counts at most this many hosts when it works out its extra rounds, because every other
  * lease depends on the voters keeping theirs.
  */
-const VOTER_SHARERS_MAX = 9;
+const VOTER_HOST_COUNT_MAX = 9;
 /** How many rounds can be saved up, in addition to the extra rounds. */
 const BURST_ROUNDS = 1;
 
@@ -45,11 +45,11 @@ export function voterAllowance(
   { isVoter, hostCount, voterCount, hasLease, health }: Conditions,
   timings: Timings,
 ): Allowance {
-  const sharers = isVoter ? Math.min(hostCount, VOTER_SHARERS_MAX) : hostCount;
-  const extraRounds = (health * SHARED_ROUNDS) / Math.max(sharers, voterCount) ** 2;
+  const countedHosts = isVoter ? Math.min(hostCount, VOTER_HOST_COUNT_MAX) : hostCount;
+  const extraRounds = (health * SMALL_CLUSTER_ROUNDS) / Math.max(countedHosts, voterCount) ** 2;
   const spareRounds = hasLease ? SPARE_ROUNDS.withLease : SPARE_ROUNDS.withoutLease;
   const rounds =
-    REGULAR_ROUNDS + spareRounds * Math.min(1, health / SPARE_HEALTH_MIN) + extraRounds;
+    REGULAR_ROUNDS + spareRounds * Math.min(1, health / FULL_SPARE_HEALTH_MIN) + extraRounds;
   return {
     perSecond: (1000 * voterCount * rounds) / heartbeatMs(timings),
     burst: voterCount * (BURST_ROUNDS + extraRounds),

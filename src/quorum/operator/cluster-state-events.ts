@@ -19,19 +19,19 @@ import type { Step } from '../step.ts';
 import type { LeaderView } from '../view-types.ts';
 
 /** The most hosts that one event lists by name. */
-const NAMED_MAX = 8;
+const NAMES_PER_EVENT_MAX = 8;
 
 /**
  * Emits `leader-changed` when the leader changes, or when we lose our lease and no longer know it.
  */
 export class LeaderEvents {
   /** Identifies the leader that we last reported. Null if we reported no leader, or nothing yet. */
-  #reported: string | null = null;
+  #reportedLeader: string | null = null;
 
   update(leader: LeaderView | null, step: Step): void {
     const current = leader === null ? null : `${leader.id} ${leader.token} ${leader.isSelf}`;
-    if (current === this.#reported) return;
-    this.#reported = current;
+    if (current === this.#reportedLeader) return;
+    this.#reportedLeader = current;
     const { name = null, token = null, isSelf = false } = leader ?? {};
     step.emit({ type: 'leader-changed', leader: name, token, isSelf });
   }
@@ -60,11 +60,11 @@ export function emitLockEvents(
   });
   if (before === null) return;
 
-  for (const { name: lock, by, value } of newEntries('stopped', clusterState, before)) {
+  for (const { name: lock, by, value } of entriesOnlyIn('stopped', clusterState, before)) {
     const verb = value === '' ? 'stopped' : value.split(' ')[0];
     step.emit({ type: 'lock-stopped', lock, reason: `${by} ${verb} it` });
   }
-  for (const { name: lock } of newEntries('stopped', before, clusterState)) {
+  for (const { name: lock } of entriesOnlyIn('stopped', before, clusterState)) {
     step.emit({ type: 'lock-started', lock, reason: 'an operator started it again' });
   }
 
@@ -91,7 +91,7 @@ function hasLostSession(id: NodeId, before: ClusterState, after: ClusterState): 
 }
 
 /** Returns the entries of a namespace that are in `clusterState` but not in `other`. */
-function newEntries(
+function entriesOnlyIn(
   wanted: Namespace,
   clusterState: ClusterState,
   other: ClusterState,
@@ -102,22 +102,24 @@ function newEntries(
 }
 
 /** The reason that `describeChange` gives for this host's first cluster state. */
-export const FIRST_VERSION = 'the first version that this host has seen';
+export const FIRST_VERSION_REASON = 'the first version that this host has seen';
 
 /**
  * Returns the reason for a `cluster-state-changed` event. It is empty for changes such as locks and
  * sessions, which have their own events.
  */
 export function describeChange({ clusterState, before }: Adoption): string {
-  if (before === null) return FIRST_VERSION;
+  if (before === null) return FIRST_VERSION_REASON;
   if (clusterState.version === before.version) {
     return 'most voters had other data in this version, so this host has replaced its own';
   }
 
   const changes: string[] = [];
   if (clusterState.epoch !== before.epoch) {
-    const names = clusterState.voters.slice(0, NAMED_MAX).map(({ id }) => nameOf(clusterState, id));
-    if (clusterState.voters.length > NAMED_MAX) names.push('…');
+    const names = clusterState.voters
+      .slice(0, NAMES_PER_EVENT_MAX)
+      .map(({ id }) => nameOf(clusterState, id));
+    if (clusterState.voters.length > NAMES_PER_EVENT_MAX) names.push('…');
     changes.push(`voters: ${names.join(', ')}`);
   }
   if (clusterState.profile !== before.profile) changes.push(`profile: ${clusterState.profile}`);

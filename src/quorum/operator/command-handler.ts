@@ -48,7 +48,7 @@ type ChangeCommand = Extract<
 type EntryCommand = Extract<Command, { readonly kind: 'entry' }>;
 
 /** The commands that a gossip-only agent accepts. */
-const NEEDS_NO_SESSION: ReadonlySet<Command['kind']> = new Set([
+const GOSSIP_ONLY_COMMANDS: ReadonlySet<Command['kind']> = new Set([
   'leave',
   'forget',
   'stop',
@@ -97,7 +97,7 @@ export class CommandHandler {
 
   /** Starts a command, and answers it now unless it has to wait. */
   execute(ticket: number, command: Command, timings: Timings, step: Step): void {
-    const result = this.#execute(ticket, command, timings, step);
+    const result = this.#dispatch(ticket, command, timings, step);
     if (result !== null) step.completeCommand(ticket, result);
   }
 
@@ -153,18 +153,18 @@ export class CommandHandler {
   }
 
   /** Refuses a command that this agent can't take now, or else passes it to its handler. */
-  #execute(ticket: number, command: Command, timings: Timings, step: Step): CommandResult | null {
+  #dispatch(ticket: number, command: Command, timings: Timings, step: Step): CommandResult | null {
     const { state, isDeparting, isMember, canChangeClusterState } = this.#self;
     const components = isMember ? this.#lifecycle.components : null;
     // A leave can get stuck, so we still accept `stop` and `forget`, which can end it.
-    const isWayOut =
+    const mayUnblockLeave =
       (command.kind === 'stop' || command.kind === 'forget') && state.leavingSince !== null;
     // Releases stay allowed, so that another host can take over before we have exited.
-    const isAllowed = !isDeparting || isWayOut || command.kind === 'release-lock';
+    const isAllowed = !isDeparting || mayUnblockLeave || command.kind === 'release-lock';
     if (!isAllowed || state.is('exiting')) return refused('leaving', 'this agent is leaving');
     const { info } = this.#self;
-    if (info.meta.isGossipOnly && !NEEDS_NO_SESSION.has(command.kind)) {
-      return onlyGossips(info.name);
+    if (info.meta.isGossipOnly && !GOSSIP_ONLY_COMMANDS.has(command.kind)) {
+      return gossipOnlyRefusal(info.name);
     }
 
     // Without a majority we refuse changes. They could only take effect later, when they may no
@@ -184,7 +184,9 @@ export class CommandHandler {
       case 'profile':
       case 'failover-delay':
       case 'entry':
-        return mayChange ? this.#change(ticket, command, components, step) : NO_MAJORITY;
+        return mayChange
+          ? this.#handleChangeCommand(ticket, command, components, step)
+          : NO_MAJORITY;
       case 'request-lock':
       case 'release-lock':
       case 'yield':
@@ -214,7 +216,7 @@ export class CommandHandler {
     }
   }
 
-  #change(
+  #handleChangeCommand(
     ticket: number,
     command: ChangeCommand,
     components: ClusterComponents,
@@ -225,7 +227,9 @@ export class CommandHandler {
       case 'use-key':
         return this.#requestChange(ticket, command, components, step);
       case 'profile':
-        if (isLongerProfile(timings.profile, command.profile)) return cannotShorten(timings);
+        if (isLongerProfile(timings.profile, command.profile)) {
+          return shorterProfileRefusal(timings);
+        }
         return this.#requestChange(ticket, command, components, step);
       case 'failover-delay':
         return this.#setFailoverDelay(ticket, command, components, step);
@@ -247,11 +251,11 @@ export class CommandHandler {
     switch (command.kind) {
       case 'request-lock': {
         const { lock, slots } = command;
-        const inForce = locks.slotsInForce(lock, slots);
-        if (inForce !== null) {
+        const heldSlots = locks.conflictingSlotCount(lock, slots);
+        if (heldSlots !== null) {
           return refused(
             'lock-slots-differ',
-            `the lock ${lock} is held with ${inForce} ${inForce === 1 ? 'slot' : 'slots'}, not ${slots}`,
+            `the lock ${lock} is held with ${heldSlots} ${heldSlots === 1 ? 'slot' : 'slots'}, not ${slots}`,
           );
         }
         locks.request(command, now);
@@ -280,7 +284,7 @@ export class CommandHandler {
     if (to !== null && entryOf(clusterState, 'drained', to) !== null) {
       return refused('drained', `${to} is drained, so it gets no locks`);
     }
-    if (to !== null && next === null) return nobodyNamed(to);
+    if (to !== null && next === null) return noSuchMemberRefusal(to);
 
     // Only voters know who is waiting. Other agents accept any member as the successor, and if it
     // turns out not to be waiting, another host gets the lock.
@@ -338,12 +342,12 @@ export class CommandHandler {
       current === null &&
       sessionNamed(clusterState, name) === undefined
     ) {
-      return nobodyNamed(name);
+      return noSuchMemberRefusal(name);
     }
 
     // Repeating a stop or drain doesn't change who ordered it, or when.
     const original = isOrder(entry) && current?.value === value ? current : entry;
-    const { by, sinceS = this.#self.clockS(step.now) } = original;
+    const { by, sinceS = this.#self.unixTimeS(step.now) } = original;
     const change = { token: 0, untilS: 0, ...entry, by, sinceS };
     if (withEntry(clusterState?.entries ?? [], change, version) === null) {
       return refused(
@@ -377,7 +381,7 @@ export class CommandHandler {
     { heartbeats, members, replica, paxos, timings }: ClusterComponents,
     now: MonotonicMs,
   ): null {
-    const isConfirmed = heartbeats.confirm(now);
+    const isConfirmed = heartbeats.confirmLease(now);
     let request: Extract<ChangeRequest, { readonly kind: 'entry' }> | null = null;
     let versionOfVoters: number | null = null;
 
@@ -421,7 +425,7 @@ export class CommandHandler {
       forMs === null
         ? { untilS: 0, revertToMs: ms }
         : {
-            untilS: this.#self.clockS(asMonotonic(step.now + forMs)),
+            untilS: this.#self.unixTimeS(asMonotonic(step.now + forMs)),
             revertToMs: clusterState?.failoverDelay.revertToMs ?? 0,
           };
     return this.#requestChange(
@@ -444,8 +448,8 @@ export class CommandHandler {
   #changeAddress(address: Address): CommandResult {
     this.#self.changeAddress(address);
     // We update our own member record too, because a lone voter has to propose the change itself.
-    const own = this.#lifecycle.components?.members.own;
-    if (own) own.info = this.#self.info;
+    const ownMember = this.#lifecycle.components?.members.ownMember;
+    if (ownMember) ownMember.info = this.#self.info;
     return DONE;
   }
 
@@ -462,7 +466,7 @@ export class CommandHandler {
 
     if (clusterState === null || !this.#self.canChangeClusterState) return NO_MAJORITY;
     const id = idNamed(clusterState, name);
-    if (id === undefined) return nobodyNamed(name);
+    if (id === undefined) return noSuchMemberRefusal(name);
     const hasVote = isVoter(clusterState, id);
 
     if (command.add !== undefined) {
@@ -511,14 +515,14 @@ export class CommandHandler {
 
     const isInCluster = idNamed(components?.replica.clusterState ?? null, name) !== undefined;
     if (!isInCluster) {
-      if (name === info.name) return thisAgent(name);
+      if (name === info.name) return isSelfRefusal(name);
       if (gossipOnly.length > 0) {
-        return listed.some(({ isLive }) => isLive) ? stillAlive(name) : DONE;
+        return listed.some(({ isLive }) => isLive) ? memberAliveRefusal(name) : DONE;
       }
     }
     if (components !== null) return this.#forgetInCluster(ticket, name, components, step);
     if (!info.meta.isGossipOnly) return NO_CLUSTER;
-    return listed.length === 0 ? nobodyNamed(name) : onlyGossips(info.name);
+    return listed.length === 0 ? noSuchMemberRefusal(name) : gossipOnlyRefusal(info.name);
   }
 
   /** Removes a host that has failed or stopped from the cluster state, along with its vote. */
@@ -542,14 +546,14 @@ export class CommandHandler {
       );
     }
 
-    if (id === undefined) return nobodyNamed(name);
-    if (id === this.#self.id) return thisAgent(name);
+    if (id === undefined) return noSuchMemberRefusal(name);
+    if (id === this.#self.id) return isSelfRefusal(name);
     const member = members.get(id);
     const isRunning =
       session?.end === null &&
       member?.wasEverAlive === true &&
       !members.isOverdue(member, step.now);
-    if (isRunning) return stillAlive(name);
+    if (isRunning) return memberAliveRefusal(name);
     if (this.#self.canChangeClusterState) {
       const refusal = failoverDelayRefusal(components, step, { id, name });
       if (refusal !== null) return refusal;
@@ -629,7 +633,7 @@ function idNamed(clusterState: ClusterState | null, name: string): NodeId | unde
   return (sessionNamed(clusterState, name) ?? voter)?.id;
 }
 
-function cannotShorten({ profile, leaseMs }: Timings): CommandResult {
+function shorterProfileRefusal({ profile, leaseMs }: Timings): CommandResult {
   return refused(
     'shorter-profile',
     `the profile is ${profile}, and can't get shorter: a host that missed the change would keep ` +
@@ -637,25 +641,25 @@ function cannotShorten({ profile, leaseMs }: Timings): CommandResult {
   );
 }
 
-function onlyGossips(name: string): CommandResult {
+function gossipOnlyRefusal(name: string): CommandResult {
   return refused(
     'gossip-only',
     `${name} only gossips, so it takes no part in the cluster's decisions`,
   );
 }
 
-function thisAgent(name: string): CommandResult {
+function isSelfRefusal(name: string): CommandResult {
   return refused('is-self', `${name} is this agent: use quorate leave`);
 }
 
-function stillAlive(name: string): CommandResult {
+function memberAliveRefusal(name: string): CommandResult {
   return refused(
     'member-alive',
     `${name} is alive, and only a host that failed or stopped can be removed from here`,
   );
 }
 
-function nobodyNamed(name: string): CommandResult {
+function noSuchMemberRefusal(name: string): CommandResult {
   return refused('no-such-member', `no member is named ${name}`);
 }
 

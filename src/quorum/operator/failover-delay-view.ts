@@ -16,10 +16,10 @@ export function failoverDelayOf(
   const { self, replica, acceptor, heartbeats, nextChange, timings } = components;
   const { clusterState } = replica;
   if (clusterState === null) return null;
-  const majorityMs = heartbeats.baseLeaseLeftMs(now, bootMs);
+  const baseLeaseLeftMs = heartbeats.baseLeaseLeftMs(now, bootMs);
   const leaseLeftMs =
     self.state.isQuorate && self.session !== null
-      ? Math.max(0, majorityMs + clusterState.failoverDelay.ms)
+      ? Math.max(0, baseLeaseLeftMs + clusterState.failoverDelay.ms)
       : 0;
   const isHeardByMajority = heartbeats.isHeardByMajority({ now, bootMs });
   const waitMs = majorityWaitMs(clusterState, components, now);
@@ -29,11 +29,11 @@ export function failoverDelayOf(
     isHeardByMajority,
     failoverMs: timings.failMs + extraWaitOf(clusterState),
     leaseLeftMs,
-    isLivingOffDelay: leaseLeftMs > 0 && majorityMs <= 0,
+    isLivingOffDelay: leaseLeftMs > 0 && baseLeaseLeftMs <= 0,
     silent: showsSilent ? silentHosts(clusterState, components, waitMs, now) : [],
     reconfigDelayLeftMs:
       clusterState.voters.length === 1 ? 0 : Math.max(waitMs, acceptor.reconfigDelayLeftMs(now)),
-    recoversInMs: nextChange.waitsAfterRecoveryMs(now),
+    recoversInMs: nextChange.recoveryWaitLeftMs(now),
   };
 }
 

@@ -48,13 +48,13 @@ export function voteVerdict({
   if (writesRemembered > writesOnDisk) return 'disk-is-old';
 
   // Any two majorities of the other voters overlap, so only one process can get this far.
-  const hearOnlyUs = answers.filter((use) => use === 'free' || use === 'new').length;
-  if (hearOnlyUs >= majorityOf(otherVoterCount)) return 'may-vote';
+  const freeOrNewCount = answers.filter((use) => use === 'free' || use === 'new').length;
+  if (freeOrNewCount >= majorityOf(otherVoterCount)) return 'may-vote';
 
   // With one of three voters dead, we could never get a majority of the others, and the cluster
   // would stay down. So we also accept a majority that includes ourselves. Two processes could each
   // find such a majority, which is why its voters must have heard us, and nobody else with our id,
   // for a whole T_fail.
-  const heardUsLong = answers.filter((use) => use === 'free').length;
-  return heardUsLong + 1 >= majorityOf(otherVoterCount + 1) ? 'may-vote' : 'too-few-answers';
+  const freeCount = answers.filter((use) => use === 'free').length;
+  return freeCount + 1 >= majorityOf(otherVoterCount + 1) ? 'may-vote' : 'too-few-answers';
 }

@@ -40,7 +40,7 @@ interface ReportedWrites {
 }
 
 /** One member's answer to whether another process uses our id, and when we asked it. */
-interface Answer {
+interface IdUseAnswer {
   readonly use: VoteCheckReply['use'];
   readonly askedAt: MonotonicMs;
 }
@@ -54,7 +54,7 @@ export class VoteChecker {
   readonly #budget: Budget;
   readonly #timings: Timings;
   /** Each member's latest answer about who uses our id. */
-  readonly #answers = new Map<NodeId, Answer>();
+  readonly #answers = new Map<NodeId, IdUseAnswer>();
   /**
    * For each voter, the two processes with the highest write counts. We go by count rather than by
    * age, because the newest process may be the one on an old disk.
@@ -65,11 +65,11 @@ export class VoteChecker {
   /**
    * Whether another process may have cast our vote while we ran. `#startVoting` resets this.
    */
-  #wasInUse = false;
+  #mayHaveLostVote = false;
   /** When we next ask the other voters whether we may vote. */
-  #queryAt: MonotonicMs = asMonotonic(0);
+  #nextAskAt: MonotonicMs = asMonotonic(0);
   /** When we last asked. */
-  #askedAt: MonotonicMs = LONG_AGO;
+  #lastAskedAt: MonotonicMs = LONG_AGO;
 
   constructor(
     { writeCount, clusterState }: NodeOptions,
@@ -99,7 +99,7 @@ export class VoteChecker {
 
   /** When `tick` should next ask without waiting for a heartbeat, or NEVER. */
   get nextAt(): MonotonicMs {
-    return this.#isSettled || !this.#isVoter ? NEVER : this.#queryAt;
+    return this.#hasNothingToAsk || !this.#isVoter ? NEVER : this.#nextAskAt;
   }
 
   get #isVoter(): boolean {
@@ -109,7 +109,7 @@ export class VoteChecker {
   /**
    * Whether there is nothing to ask, because we hold our id's only session or aren't in a cluster.
    */
-  get #isSettled(): boolean {
+  get #hasNothingToAsk(): boolean {
     return this.#self.session !== null || this.#self.clusterState === null;
   }
 
@@ -137,20 +137,21 @@ export class VoteChecker {
    * heartbeats, as far as its budget for extra traffic allows (R14).
    */
   tick(isHeartbeatDue: boolean, step: Step): void {
-    if (this.#isSettled) return;
+    if (this.#hasNothingToAsk) return;
     const isWaitingToVote = this.#isVoter && !this.#acceptor.ownsIdentity;
     const isRegular =
-      isHeartbeatDue && (isWaitingToVote || step.now - this.#askedAt >= this.#timings.failMs / 3);
+      isHeartbeatDue &&
+      (isWaitingToVote || step.now - this.#lastAskedAt >= this.#timings.failMs / 3);
     if (!isRegular && step.now < this.nextAt) return;
-    this.#evaluate(step.now);
+    this.#applyVerdict(step.now);
     const pauseMs = this.#timings.baseIntervalMs / (this.#acceptor.ownsIdentity ? 1 : 4);
-    this.#queryAt = asMonotonic(step.now + this.#retryTimeout.timeoutMs(pauseMs));
+    this.#nextAskAt = asMonotonic(step.now + this.#retryTimeout.timeoutMs(pauseMs));
 
     const voters = this.#otherVoters;
     const recipients =
       voters.length > 0 ? voters : this.#members.others.slice(0, QUERIED_MAX).map(({ id }) => id);
     if (!isRegular && !this.#budget.trySpend(recipients.length, step.now)) return;
-    this.#askedAt = step.now;
+    this.#lastAskedAt = step.now;
     step.send(this.#members.addressesOf(recipients), { kind: 'vote-check' });
   }
 
@@ -172,11 +173,11 @@ export class VoteChecker {
     // An answer about who uses the id goes stale, because processes come and go.
     const askedAt = asMonotonic(now - (this.#self.counterAt(now) - asked) * COUNTER_TICK_MS);
     if (now - askedAt < this.#timings.failMs) this.#answers.set(from, { use, askedAt });
-    this.#evaluate(now);
+    this.#applyVerdict(now);
   }
 
   /** Whether any member has recently reported another process with our id. */
-  isInUse(now: MonotonicMs): boolean {
+  isIdInUse(now: MonotonicMs): boolean {
     return [...this.#answers.values()].some(
       ({ use, askedAt }) => use === 'in-use' && now - askedAt < this.#timings.failMs,
     );
@@ -221,7 +222,7 @@ export class VoteChecker {
   }
 
   /** Starts or stops voting if the answers that are still fresh call for it. */
-  #evaluate(now: MonotonicMs): void {
+  #applyVerdict(now: MonotonicMs): void {
     const voters = this.#otherVoters;
     const freshAnswers = voters
       .map((id) => this.#answers.get(id))
@@ -230,7 +231,7 @@ export class VoteChecker {
     const verdict = voteVerdict({
       otherVoterCount: voters.length,
       answers: freshAnswers.map(({ use }) => use),
-      isIdInUse: this.isInUse(now),
+      isIdInUse: this.isIdInUse(now),
       writesOnDisk: this.#diskWrites.writeCount,
       writesRemembered: this.#writesRemembered,
     });
@@ -245,7 +246,7 @@ export class VoteChecker {
   #startVoting(now: MonotonicMs): void {
     this.#diskWrites.writeCount = Math.max(this.#diskWrites.writeCount, this.#writesRemembered);
 
-    if (this.#wasInUse) {
+    if (this.#mayHaveLostVote) {
       // The other process may have acknowledged a heartbeat a moment ago. We inherit that promise.
       this.#acceptor.restartWaitsAt(now);
     } else if (!this.#acceptor.ownsIdentity) {
@@ -259,13 +260,13 @@ export class VoteChecker {
       );
     }
     this.#acceptor.startVoting();
-    this.#wasInUse = false;
+    this.#mayHaveLostVote = false;
   }
 
   /** Stops voting, and remembers that another process may be casting our vote. */
   #stopVoting(): void {
     this.#acceptor.stopVoting();
-    this.#wasInUse = true;
+    this.#mayHaveLostVote = true;
   }
 
   /** Stops voting, and discards the answers that allowed us to vote. */

@@ -28,7 +28,7 @@ export const IP_TIMEOUT_MS = 700;
 /** The minimum timeout for `ip` after a successful run. */
 const QUICK_TIMEOUT_MS = 250;
 /** The minimum timeout for `ip` if every address has enough lifetime left for a retry. */
-const HURRIED_TIMEOUT_MS = 150;
+const RETRYABLE_TIMEOUT_MS = 150;
 export const RENEW_EVERY_MS = 500;
 /**
  * The renewal interval for a tentative address, and after a lifetime of only one second, when the
@@ -45,7 +45,7 @@ const TENTATIVE_MS_MAX = 10_000;
  * How many times we announce a newly added address. One announcement may be lost, and some
  * hosts ignore one that comes within a second of another change.
  */
-const ANNOUNCEMENTS = 6;
+const INITIAL_ANNOUNCEMENTS = 6;
 /**
  * Later, we announce the address about every 10 s, because a router that missed the first
  * announcements may cache the old host's MAC address for hours.
@@ -90,16 +90,16 @@ export type IpChange = { readonly commands: readonly string[]; readonly timeoutM
 type NoChange = { readonly kind: 'keep' } | { readonly kind: 'wait' };
 
 /** What floating-addresses.ts tells each address when it plans a batch. */
-interface Circumstances {
+interface BatchFacts {
   /** Whether every address could wait for a second run of `ip`. */
-  readonly mayHurry: boolean;
+  readonly canAllRetry: boolean;
   readonly isOnInterface: boolean;
 }
 
 /**
  * A run of `ip` for one address. The lifetime began at some point between its start and its end.
  */
-interface Run {
+interface IpRun {
   readonly lifetimeS: number;
   readonly startedAtMs: number;
   readonly endedAtMs: number;
@@ -109,7 +109,7 @@ interface Run {
   readonly wasUsable: boolean;
 }
 
-const NO_RUN: Run = {
+const NO_RUN: IpRun = {
   lifetimeS: 0,
   startedAtMs: 0,
   endedAtMs: 0,
@@ -140,7 +140,7 @@ export class AddressHold implements HeldAddress {
   #tentativeSinceMs: number | null = null;
   #renewalCount = 0;
   /** The end of the lease as `prolong` last recorded it. `isNew` is set until the next `begin`. */
-  #extension = { endsAtMs: 0, isNew: false };
+  #leaseExtension = { endsAtMs: 0, isNew: false };
 
   constructor(address: FloatingAddress, deps: HoldDependencies) {
     this.address = address;
@@ -165,7 +165,7 @@ export class AddressHold implements HeldAddress {
   get waitMs(): number {
     if (this.#phase === 'checking' || this.#phase === 'dropped') return RENEW_EVERY_MS;
     if (this.#phase === 'adding' || this.#phase === 'dropping') return RETRY_DELAY_MS;
-    if (this.#extension.isNew) return 0;
+    if (this.#leaseExtension.isNew) return 0;
     if (!this.#lastRun.didSucceed) return RETRY_DELAY_MS;
     if (this.#phase === 'tentative' || this.#lastRun.lifetimeS === 1) return RENEW_SOON_MS;
     return RENEW_EVERY_MS;
@@ -194,8 +194,8 @@ export class AddressHold implements HeldAddress {
 
   prolong(): void {
     const endsAtMs = sharedClockMs() + this.#deps.leaseLeftMs();
-    if (endsAtMs < this.#extension.endsAtMs + DEADLINE_STEP_MS) return;
-    this.#extension = { endsAtMs, isNew: true };
+    if (endsAtMs < this.#leaseExtension.endsAtMs + DEADLINE_STEP_MS) return;
+    this.#leaseExtension = { endsAtMs, isNew: true };
     this.#deps.onChange();
   }
 
@@ -207,7 +207,7 @@ export class AddressHold implements HeldAddress {
   }
 
   /** Returns what to do next. Pass the result to `begin`, and if `ip` had to run, to `finish`. */
-  plan(circumstances: Circumstances): IpChange | NoChange {
+  plan(batchFacts: BatchFacts): IpChange | NoChange {
     const sharesSubnet = this.#sharesSubnet;
     if (this.#phase === 'dropping') {
       const commands = [removalCommand(this.address, sharesSubnet)];
@@ -216,7 +216,7 @@ export class AddressHold implements HeldAddress {
     if (!this.#isWanted) return { kind: 'wait' };
 
     const renewal = planRenewal({
-      ...circumstances,
+      ...batchFacts,
       isInUse: this.#phase === 'in-use',
       lastRun: this.#lastRun,
       leaseLeftMs: this.#deps.leaseLeftMs(),
@@ -231,7 +231,7 @@ export class AddressHold implements HeldAddress {
 
   /** Records that a planned change is being carried out. */
   begin(change: IpChange | NoChange): void {
-    this.#extension.isNew = false;
+    this.#leaseExtension.isNew = false;
     if (change.kind === 'keep') this.#announceIfDue();
     if (change.kind !== 'renew') return;
     const { lifetimeS, isUsable: wasUsable } = change;
@@ -291,13 +291,13 @@ export class AddressHold implements HeldAddress {
   #announceIfDue(): void {
     this.#renewalCount += 1;
     const isReminder = this.#renewalCount % RENEWALS_PER_REMINDER === 0;
-    if (this.#renewalCount <= ANNOUNCEMENTS || isReminder) this.#deps.announce();
+    if (this.#renewalCount <= INITIAL_ANNOUNCEMENTS || isReminder) this.#deps.announce();
   }
 }
 
-interface RenewalFacts extends Circumstances {
+interface RenewalFacts extends BatchFacts {
   readonly isInUse: boolean;
-  readonly lastRun: Run;
+  readonly lastRun: IpRun;
   readonly leaseLeftMs: number;
   readonly nowMs: number;
 }
@@ -312,7 +312,7 @@ function planRenewal(
   const { lastRun, isOnInterface } = facts;
   const mustEndInMs = facts.leaseLeftMs + SLACK_MS;
   // More time for `ip` means a shorter lifetime.
-  const quickMs = facts.mayHurry && isOnInterface ? HURRIED_TIMEOUT_MS : QUICK_TIMEOUT_MS;
+  const quickMs = facts.canAllRetry && isOnInterface ? RETRYABLE_TIMEOUT_MS : QUICK_TIMEOUT_MS;
   const timeoutMsMin = lastRun.didSucceed ? quickMs : IP_TIMEOUT_MS;
   const lifetimeS = Math.floor((mustEndInMs - timeoutMsMin) / 1000);
   if (lifetimeS < 1) return { kind: 'wait' };
@@ -331,7 +331,7 @@ function planRenewal(
  * Returns how much is left of the lifetime that `run` set. The result is a range, because we don't
  * know when during the run `ip` set it.
  */
-function lifetimeLeftMs(run: Run, nowMs: number): { readonly min: number; readonly max: number } {
+function lifetimeLeftMs(run: IpRun, nowMs: number): { readonly min: number; readonly max: number } {
   const lifetimeMs = run.lifetimeS * 1000;
   return { min: run.startedAtMs + lifetimeMs - nowMs, max: run.endedAtMs + lifetimeMs - nowMs };
 }

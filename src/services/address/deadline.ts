@@ -16,7 +16,7 @@ const SYSCALLS: Partial<Record<NodeJS.Architecture, string[]>> = {
 };
 
 /** Whether `untilDeadline` works on this processor architecture. */
-export const HAS_DEADLINES = process.arch in SYSCALLS;
+export const SUPPORTS_DEADLINES = process.arch in SYSCALLS;
 
 /**
  * Sets the timer and executes the command. The timer is relative, so a pause just before setting it

@@ -29,7 +29,7 @@ export class KnownServices {
   /**
    * The services that this host has reported. A name stays here until we have removed its entry.
    */
-  readonly #reported = new Set<string>();
+  readonly #reportedNames = new Set<string>();
   #isWriting = false;
 
   constructor(dependencies: Dependencies) {
@@ -42,7 +42,7 @@ export class KnownServices {
    */
   update(): void {
     const { view, command, after, clock } = this.#deps;
-    for (const name of this.#ownNames()) this.#reported.add(name);
+    for (const name of this.#ownNames()) this.#reportedNames.add(name);
     if (this.#isWriting || !view().isQuorate(clock.nowMs(), clock.bootMs())) return;
     const write = this.#nextWrite();
     if (write === null) return;
@@ -51,7 +51,7 @@ export class KnownServices {
     command({ kind: 'entry', entry: { namespace: 'service', by: '', ...write } }, ({ kind }) => {
       this.#isWriting = false;
       if (kind !== 'done') return;
-      if (write.value === null) this.#reported.delete(write.name);
+      if (write.value === null) this.#reportedNames.delete(write.name);
       after(0, () => this.update());
     });
   }
@@ -63,20 +63,25 @@ export class KnownServices {
   #nextWrite(): Write | null {
     const { clock, services } = this.#deps;
     const view = this.#deps.view();
-    const known = new Set(view.entries('service').map(({ name }) => name));
+    const knownNames = new Set(view.entries('service').map(({ name }) => name));
     const removed = view
       .entries('stopped')
       .filter((stop) => stoppedJson(stop).isRemoved)
       .map((stop) => stop.name);
 
-    const deleted = [...this.#reported].filter((name) => !services.files.includes(name));
+    const deleted = [...this.#reportedNames].filter((name) => !services.files.includes(name));
     // After `quorate services remove`, the hosts that had the file may be gone for good, so the
     // leader removes the entry for them.
     const isLeader = view.leader(clock.nowMs(), clock.bootMs())?.isSelf === true;
-    const [obsolete] = [...deleted, ...(isLeader ? removed.filter((name) => known.has(name)) : [])];
+    const [obsolete] = [
+      ...deleted,
+      ...(isLeader ? removed.filter((name) => knownNames.has(name)) : []),
+    ];
     if (obsolete !== undefined) return { name: obsolete, value: null };
 
-    const missing = [...this.#reported].find((name) => !known.has(name) && !removed.includes(name));
+    const missing = [...this.#reportedNames].find(
+      (name) => !knownNames.has(name) && !removed.includes(name),
+    );
     return missing === undefined ? null : { name: missing, value: '' };
   }
 

@@ -11,7 +11,7 @@ import type { ClusterServiceJson } from '../service-types.ts';
  * How long a service may be starting, stopping or waiting before it counts as down. This leaves
  * time for an ordinary move, including a stop with the default `grace`.
  */
-export const SLOW_MS = 15_000;
+export const SLOW_TRANSITION_MS = 15_000;
 
 export class Outages {
   /** For each service that should be running but isn't, the time from which it counts as down. */
@@ -23,7 +23,8 @@ export class Outages {
     this.#downAtMs = new Map();
     for (const { name, state, forMs } of services) {
       if (state === 'running' || state === 'stopped') continue;
-      const leftMs = state === 'failing' || state === 'unknown' ? 0 : SLOW_MS - (forMs ?? 0);
+      const leftMs =
+        state === 'failing' || state === 'unknown' ? 0 : SLOW_TRANSITION_MS - (forMs ?? 0);
       this.#downAtMs.set(name, Math.min(nowMs + leftMs, earlier.get(name) ?? Infinity));
     }
     return [...this.#downAtMs].filter(([, atMs]) => atMs <= nowMs).map(([name]) => name);

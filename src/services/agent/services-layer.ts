@@ -34,10 +34,10 @@ export interface ServicesLayer extends ServiceAnswers, Pick<LayersForLeases, 'is
 export function createServicesLayer(context: HostContext, started: Notifier): ServicesLayer {
   const services = new OwnServices(context);
   const reports = new ServiceReports({ ...context, services });
-  const known = new KnownServices({ ...context, services });
+  const knownServices = new KnownServices({ ...context, services });
   const share = (): void => {
     reports.shareServices();
-    known.update();
+    knownServices.update();
   };
   services.onReport = share;
   // After the agent starts, `services.files` is empty until the supervisor's next report, so we

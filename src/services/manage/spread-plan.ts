@@ -25,11 +25,12 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
   // First we give each service a host: its preferred one, or else its current one, or else the
   // least loaded one. Services with a preferred host go first, since they have no choice. That
   // keeps the plan for the others stable while services are starting.
-  const rankOf = (service: PlannedService): number => (preferredOf(service) === undefined ? 1 : 0);
+  const rankOf = (service: PlannedService): number =>
+    preferredHostOf(service) === undefined ? 1 : 0;
   const sorted = services.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1));
   for (const { name, hosts, prefer, runsOn } of sorted) {
     const current = hosts.find((host) => host === runsOn);
-    const host = preferredOf({ hosts, prefer }) ?? current ?? leastLoaded(hosts);
+    const host = preferredHostOf({ hosts, prefer }) ?? current ?? leastLoaded(hosts);
     if (host !== undefined) plan.set(name, host);
   }
 
@@ -39,7 +40,9 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
     for (const service of sorted) {
       const from = plan.get(service.name);
       const to = leastLoaded(service.hosts);
-      if (from === undefined || to === undefined || preferredOf(service) !== undefined) continue;
+      if (from === undefined || to === undefined || preferredHostOf(service) !== undefined) {
+        continue;
+      }
       if (loadOf(from) - loadOf(to) >= 2) return [service.name, to];
     }
     return undefined;
@@ -49,7 +52,7 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
 }
 
 /** Returns the first of the service's preferred hosts that can run it, if there is one. */
-function preferredOf({
+function preferredHostOf({
   hosts,
   prefer,
 }: Pick<PlannedService, 'hosts' | 'prefer'>): string | undefined {

@@ -12,7 +12,7 @@ import type { Refusal } from '../../base/pure/refusal.ts';
 import { composeCheckOf } from '../systemd/compose.ts';
 
 /** The properties that we copy from the service's unit to the transient one. */
-const SETTINGS = [
+const COPIED_PROPERTIES = [
   'User',
   'Group',
   'SupplementaryGroups',
@@ -34,11 +34,11 @@ export function tryCompose(
 ): Refusal {
   const check = composeCheckOf(command);
   if (check === null) return null;
-  const shown = run('systemctl', ['show', unit, `--property=${SETTINGS.join(',')}`]);
+  const shown = run('systemctl', ['show', unit, `--property=${COPIED_PROPERTIES.join(',')}`]);
   if (shown.status !== 0) return reasonOf(shown);
   const settings = shown.stdout.split('\n').filter((line) => /=./.test(line));
   const options = [
-    ...settings.map((line) => `--property=${asSetting(line)}`),
+    ...settings.map((line) => `--property=${toUnitFileSyntax(line)}`),
     ...Object.entries(env).map(([name, value]) => `--setenv=${name}=${value}`),
   ];
   const checked = run(
@@ -53,7 +53,7 @@ export function tryCompose(
  * Converts a line from `systemctl show` to the syntax of a unit file. Of the properties that we
  * copy, two are spelled differently there.
  */
-function asSetting(line: string): string {
+function toUnitFileSyntax(line: string): string {
   return line
     .replace(/^WorkingDirectory=!/, 'WorkingDirectory=-')
     .replace(

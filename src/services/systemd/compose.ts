@@ -63,7 +63,7 @@ export function withComposeCheck(command: string): string {
   return `(${composeCheckOf(command)}) || exit\n${parts.context}exec ${parts.up}`;
 }
 
-interface Project {
+interface ComposeProject {
   readonly services?: Readonly<Record<string, Container>>;
 }
 
@@ -86,18 +86,23 @@ interface DockerInfo {
  */
 export async function checkCompose(compose: readonly string[], slice: string): Promise<void> {
   // Naming a container after `up` enables its profile, so we check the containers of all profiles.
-  const project = await readJson<Project>([...compose, '--profile=*', 'config', '--format=json']);
-  const changes = changesFor(project, slice);
-  if (changes.length > 0) {
+  const project = await runForJson<ComposeProject>([
+    ...compose,
+    '--profile=*',
+    'config',
+    '--format=json',
+  ]);
+  const edits = requiredEdits(project, slice);
+  if (edits.length > 0) {
     const lines = [
       'these containers could run on two hosts at once. In the Compose file:',
-      ...changes,
+      ...edits,
     ];
     throw new Failure(EXIT.config, lines.join('\n  '), HINT);
   }
   const docker = compose[0]!.endsWith('-compose') ? 'docker' : compose[0]!;
   const problem = validateDaemon(
-    await readJson<DockerInfo>([docker, 'info', '--format={{json .}}']),
+    await runForJson<DockerInfo>([docker, 'info', '--format={{json .}}']),
   );
   if (problem !== null) throw new Failure(EXIT.config, problem, HINT);
 }
@@ -106,15 +111,18 @@ export async function checkCompose(compose: readonly string[], slice: string): P
  * Lists the edits that would make the Compose file safe. Each kind of edit takes one line, because
  * `quorate status` shows only the last few lines of output.
  */
-function changesFor({ services = {} }: Project, slice: string): string[] {
-  const change = (text: string, isNeeded: (container: Container) => boolean): string[] => {
+function requiredEdits({ services = {} }: ComposeProject, slice: string): string[] {
+  const describeEdit = (text: string, isNeeded: (container: Container) => boolean): string[] => {
     const names = Object.keys(services).filter((name) => isNeeded(services[name]!));
     return names.length === 0 ? [] : [`${text} (in ${names.join(', ')})`];
   };
   return [
-    ...change(`set cgroup_parent: ${slice}`, (container) => container.cgroup_parent !== slice),
-    ...change('remove restart', ({ restart = 'no' }) => restart !== 'no'),
-    ...change('remove deploy.restart_policy', ({ deploy }) => {
+    ...describeEdit(
+      `set cgroup_parent: ${slice}`,
+      (container) => container.cgroup_parent !== slice,
+    ),
+    ...describeEdit('remove restart', ({ restart = 'no' }) => restart !== 'no'),
+    ...describeEdit('remove deploy.restart_policy', ({ deploy }) => {
       const policy = deploy?.restart_policy;
       return policy !== undefined && policy.condition !== 'none';
     }),
@@ -143,7 +151,7 @@ function validateDaemon({
   return `Docker uses the cgroup driver ${CgroupDriver}, ${risk}: set native.cgroupdriver=systemd in /etc/docker/daemon.json`;
 }
 
-function readJson<T>(command: readonly string[]): Promise<T> {
+function runForJson<T>(command: readonly string[]): Promise<T> {
   return new Promise((resolve, reject) => {
     execFile(
       command[0]!,

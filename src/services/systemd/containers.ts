@@ -45,44 +45,49 @@ export function validateContainers(text: string, slice: string): Refusal {
 
 /** Like `validateContainers`, for the words of a single command. */
 function validateEngineCall(words: readonly string[], slice: string): Refusal {
-  const at = words.findIndex((word) => ENGINE.test(basename(word)));
-  if (at < 0) return null;
-  const engine = basename(words[at]!);
-  const rest = words.slice(at + 1).filter((word, i) => i > 0 || word !== 'container');
-  if (engine.endsWith('-compose')) return validateCompose(engine, rest);
+  const engineIndex = words.findIndex((word) => ENGINE.test(basename(word)));
+  if (engineIndex < 0) return null;
+  const engine = basename(words[engineIndex]!);
+  const engineArgs = words
+    .slice(engineIndex + 1)
+    .filter((word, i) => i > 0 || word !== 'container');
+  if (engine.endsWith('-compose')) return validateCompose(engine, engineArgs);
 
-  const actionAt = rest.findIndex((word) => START_ACTION.test(word));
-  if (actionAt < 0) return null;
-  const before = [...words.slice(0, at), ...rest.slice(0, actionAt)];
-  const action = rest[actionAt]!;
-  const options = rest.slice(actionAt + 1);
+  const actionIndex = engineArgs.findIndex((word) => START_ACTION.test(word));
+  if (actionIndex < 0) return null;
+  const wordsBeforeAction = [...words.slice(0, engineIndex), ...engineArgs.slice(0, actionIndex)];
+  const action = engineArgs[actionIndex]!;
+  const options = engineArgs.slice(actionIndex + 1);
 
-  const title = `'${engine} ${action}'`;
+  const quotedCommand = `'${engine} ${action}'`;
   if (action === 'compose') return validateCompose(`${engine} compose`, options);
-  if (before.some((word) => REMOTE_OPTION.test(word))) {
-    return `${title} starts a container through another host, and quorate could not stop it in time`;
+  if (wordsBeforeAction.some((word) => REMOTE_OPTION.test(word))) {
+    return `${quotedCommand} starts a container through another host, and quorate could not stop it in time`;
   }
   // Podman's Quadlet units may detach. There, systemd watches Podman's monitor process, conmon,
   // which lives as long as the container.
-  const isWatched = engine === 'podman' && optionOf(options, '--sdnotify') === 'conmon';
-  if (!isWatched && options.some((word) => word === '--detach' || /^-[itP]*d[itP]*$/.test(word))) {
-    return `${title} must stay in the foreground: remove -d`;
+  const isWatchedBySystemd = engine === 'podman' && optionValue(options, '--sdnotify') === 'conmon';
+  if (
+    !isWatchedBySystemd &&
+    options.some((word) => word === '--detach' || /^-[itP]*d[itP]*$/.test(word))
+  ) {
+    return `${quotedCommand} must stay in the foreground: remove -d`;
   }
   if (action === 'play' || action === 'kube') {
-    return `${title} starts containers outside of the cgroup of the service: use 'podman run --cgroups=split' instead`;
+    return `${quotedCommand} starts containers outside of the cgroup of the service: use 'podman run --cgroups=split' instead`;
   }
   if (action === 'start' || action === 'restart') {
-    return `${title} cannot be stopped in time: use '${engine} run'`;
+    return `${quotedCommand} cannot be stopped in time: use '${engine} run'`;
   }
-  if (/^(?!no$)./.test(optionOf(options, '--restart') ?? 'no')) {
-    return `${title} must not restart the container by itself: remove --restart`;
+  if (/^(?!no$)./.test(optionValue(options, '--restart') ?? 'no')) {
+    return `${quotedCommand} must not restart the container by itself: remove --restart`;
   }
 
-  if (engine === 'podman' && optionOf(options, '--cgroups') === 'split') return null;
+  if (engine === 'podman' && optionValue(options, '--cgroups') === 'split') return null;
   const sliceSpellings = [slice, `$${SLICE_VARIABLE}`, `\${${SLICE_VARIABLE}}`];
-  if (sliceSpellings.includes(optionOf(options, '--cgroup-parent') ?? '')) return null;
+  if (sliceSpellings.includes(optionValue(options, '--cgroup-parent') ?? '')) return null;
   const option = engine === 'podman' ? '--cgroups=split' : `--cgroup-parent=$${SLICE_VARIABLE}`;
-  return `${title} starts a container that quorate could not stop in time, so it could run twice. Add this option: ${option}`;
+  return `${quotedCommand} starts a container that quorate could not stop in time, so it could run twice. Add this option: ${option}`;
 }
 
 /** Refuses a Compose command if it starts containers, since compose.ts won't check its file. */
@@ -94,7 +99,7 @@ function validateCompose(program: string, words: readonly string[]): Refusal {
 }
 
 /** Returns the value of an option that is written as `--name=VALUE` or `--name VALUE`. */
-function optionOf(options: readonly string[], name: string): string | undefined {
-  const at = options.findIndex((word) => word === name || word.startsWith(`${name}=`));
-  return options[at] === name ? options[at + 1] : options[at]?.slice(name.length + 1);
+function optionValue(options: readonly string[], name: string): string | undefined {
+  const index = options.findIndex((word) => word === name || word.startsWith(`${name}=`));
+  return options[index] === name ? options[index + 1] : options[index]?.slice(name.length + 1);
 }

@@ -47,15 +47,15 @@ export class EscapedProcesses {
    * Call this once the slice is empty or has been killed.
    */
   kill(): boolean {
-    const found = markedProcesses(this.#service);
-    for (const pid of found) {
+    const pids = markedProcesses(this.#service);
+    for (const pid of pids) {
       try {
         process.kill(pid, 'SIGKILL');
       } catch {
         // It has just exited.
       }
     }
-    this.#scanCount = found.length > 0 && this.#scanCount < SCANS_MAX ? this.#scanCount + 1 : 0;
+    this.#scanCount = pids.length > 0 && this.#scanCount < SCANS_MAX ? this.#scanCount + 1 : 0;
     return this.#scanCount > 0;
   }
 }

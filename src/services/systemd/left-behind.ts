@@ -18,9 +18,9 @@ export interface LeftBehind {
 }
 
 /** The properties through which starting one unit also starts others. */
-export const DEPENDENCIES = ['Requires', 'Wants', 'BindsTo', 'Upholds'] as const;
+export const DEPENDENCY_PROPERTIES = ['Requires', 'Wants', 'BindsTo', 'Upholds'] as const;
 const PROPERTIES = [
-  ...DEPENDENCIES,
+  ...DEPENDENCY_PROPERTIES,
   'Id',
   'LoadState',
   'Type',
@@ -79,17 +79,19 @@ async function findPulledIn(unit: Partial<Unit>): Promise<Unit[] | null> {
   while (level.length > 0) {
     const names = [...new Set(level.flatMap(dependenciesOf))].filter((name) => !seen.has(name));
     for (const name of names) seen.add(name);
-    const found = await propertiesOf(names, PROPERTIES);
-    if (found === null) return null;
-    const next = found.filter((other) => other.LoadState === 'loaded' && !isHostMount(other));
-    pulledIn.push(...next);
-    level = next;
+    const candidates = await propertiesOf(names, PROPERTIES);
+    if (candidates === null) return null;
+    const nextLevel = candidates.filter(
+      (other) => other.LoadState === 'loaded' && !isHostMount(other),
+    );
+    pulledIn.push(...nextLevel);
+    level = nextLevel;
   }
   return pulledIn;
 }
 
 function dependenciesOf(unit: Partial<Unit>): string[] {
-  return DEPENDENCIES.flatMap((kind) => unitNamesIn(unit[kind] ?? '')).filter(
+  return DEPENDENCY_PROPERTIES.flatMap((kind) => unitNamesIn(unit[kind] ?? '')).filter(
     (name) => /\.(service|timer|target|mount)$/.test(name) && !INFRASTRUCTURE.test(name),
   );
 }

@@ -23,7 +23,7 @@ export class OutsideCopies {
   readonly #onFound: (warning: string) => void;
   readonly #byUnit = new Map<string, Copy>();
   /** When the next poll is due. It is infinite while a poll is running, so that none overlap. */
-  #pollAtMs = 0;
+  #nextPollAtMs = 0;
 
   constructor(onFound: (warning: string) => void) {
     this.#onFound = onFound;
@@ -37,13 +37,13 @@ export class OutsideCopies {
 
   /** Looks for outside copies of these units. Call this often, as it limits its own rate. */
   async poll(units: readonly string[]): Promise<void> {
-    if (performance.now() < this.#pollAtMs) return;
-    this.#pollAtMs = Number.POSITIVE_INFINITY;
-    const found = await propertiesOf(units, ['Id', 'PIDFile', 'ExecStart']);
-    for (const { Id, PIDFile, ExecStart } of found ?? []) {
+    if (performance.now() < this.#nextPollAtMs) return;
+    this.#nextPollAtMs = Number.POSITIVE_INFINITY;
+    const unitProperties = await propertiesOf(units, ['Id', 'PIDFile', 'ExecStart']);
+    for (const { Id, PIDFile, ExecStart } of unitProperties ?? []) {
       await this.#check(Id, basename(/ path=(\S+)/.exec(ExecStart)?.[1] ?? ''), PIDFile);
     }
-    this.#pollAtMs = performance.now() + POLL_INTERVAL_MS;
+    this.#nextPollAtMs = performance.now() + POLL_INTERVAL_MS;
   }
 
   async #check(unit: string, program: string, pidFile: string): Promise<void> {

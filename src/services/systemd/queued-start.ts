@@ -8,7 +8,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { outputOf, propertiesOf } from './systemd.ts';
 
 const POLL_INTERVAL_MS = 1000;
-const UNITS_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, min: 60_000, h: 3_600_000 };
+const MS_PER_TIME_UNIT: Readonly<Record<string, number>> = {
+  ms: 1,
+  s: 1000,
+  min: 60_000,
+  h: 3_600_000,
+};
 
 /** Resolves with a reason once the start has waited for too long. Rejects if `signal` aborts. */
 export async function untilQueuedTooLong(unit: string, signal: AbortSignal): Promise<string> {
@@ -33,7 +38,7 @@ export async function untilQueuedTooLong(unit: string, signal: AbortSignal): Pro
 export function timeSpanMs(text: string): number {
   return text.split(' ').reduce((sumMs, part) => {
     const [, count = 1, unit = ''] = /^([\d.]+)(\D+)$/.exec(part) ?? [];
-    return sumMs + Number(count) * (UNITS_MS[unit] ?? Number.POSITIVE_INFINITY);
+    return sumMs + Number(count) * (MS_PER_TIME_UNIT[unit] ?? Number.POSITIVE_INFINITY);
   }, 0);
 }
 

@@ -29,10 +29,10 @@ export async function whyNotRunning(): Promise<{ readonly reason: string; readon
   const args = ['--unit=quorate', '--since=-1min', '--output=cat', '--no-pager'];
   const { stdout } = await promisify(execFile)('journalctl', args).catch(() => ({ stdout: '' }));
   const lines = stdout.split('\n');
-  const last = lines.findLastIndex((text) => text.startsWith('quorate: '));
-  const [, hint] = /^\s*\u2192 (.*)$/.exec(lines[last + 1] ?? '') ?? [];
+  const lastErrorIndex = lines.findLastIndex((text) => text.startsWith('quorate: '));
+  const [, hint] = /^\s*\u2192 (.*)$/.exec(lines[lastErrorIndex + 1] ?? '') ?? [];
   return {
-    reason: lines[last]?.slice('quorate: '.length) ?? '',
+    reason: lines[lastErrorIndex]?.slice('quorate: '.length) ?? '',
     hint: hint ?? 'see its log: journalctl -u quorate -n 20',
   };
 }

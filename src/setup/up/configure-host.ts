@@ -20,7 +20,7 @@ import type { Role } from '../../settings/agent-options.ts';
 import { SETTINGS_FILE } from '../../settings/agent-options.ts';
 import { controlUnit } from './agent-unit.ts';
 import type { ExistingState } from './existing-state.ts';
-import { ownAddress } from './own-addresses.ts';
+import { defaultAdvertisedAddress } from './own-addresses.ts';
 
 interface HostPlan {
   readonly existing: ExistingState;
@@ -45,18 +45,18 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
     existing.keyring === null || (key !== null && existing.keyring.get(key.id) === undefined);
 
   if (!existsSync(SETTINGS_FILE)) writeSettings('');
-  const before = readFileSync(SETTINGS_FILE, 'utf8');
+  const oldSettings = readFileSync(SETTINGS_FILE, 'utf8');
   const { entries } = readConfigFile(SETTINGS_FILE);
-  let settings = role === null ? before : withSetting(before, 'role', role);
+  let settings = role === null ? oldSettings : withSetting(oldSettings, 'role', role);
   // The settings are complete if they list seeds, or if they set `max-voters`, as those of a
   // single-host cluster do. Such a cluster needs no seeds.
   const isConfigured = entries.has('join') || entries.has('max-voters');
   if (existing.clusterId === null && (seed !== null || !isConfigured)) {
-    settings = withSetting(settings, 'join', [seed ?? (await ownAddress())]);
+    settings = withSetting(settings, 'join', [seed ?? (await defaultAdvertisedAddress())]);
   }
   // We decide on the restart before we add the seeds below. A restart moves this host's services,
   // and those seeds aren't worth that.
-  const needsRestart = settings !== before;
+  const needsRestart = settings !== oldSettings;
 
   // A member without seeds in its settings was started by hand, with the seeds on the command line.
   // We list the known members instead. Without seeds, the agent would advertise the address of its
@@ -76,7 +76,7 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
     const secret = existing.keyring.all.find(({ id }) => id !== Key.LOOPBACK.id);
     if (secret !== undefined) makeKeyFile(DEFAULT_KEY_FILE, secret.key);
   }
-  if (settings !== before) writeSettings(settings);
+  if (settings !== oldSettings) writeSettings(settings);
 
   await controlUnit('enable', 'quorate.service');
   await controlUnit(needsRestart ? 'restart' : 'start', 'quorate.service');

@@ -7,7 +7,7 @@ import { EXIT, Failure } from '../../cli/failure.ts';
 import { isLinkLocalHost, isLoopbackHost, parseEndpoint } from '../../settings/endpoint.ts';
 
 /** Returns the address that the agent would advertise by default, in the form of a seed. */
-export async function ownAddress(): Promise<string> {
+export async function defaultAdvertisedAddress(): Promise<string> {
   const bound = { host: null, port: PORTS.agent };
   try {
     const resolver = new HostResolver();
@@ -30,9 +30,9 @@ export function isOwnAddress(seed: string): boolean {
 }
 
 /** Returns this host's addresses besides `advertised` that other hosts might be able to reach. */
-export function otherAddresses(own: string): string[] {
+export function otherAddresses(advertised: string): string[] {
   const hosts = listInterfaces().map(({ host }) => host);
   return [...new Set(hosts)].filter(
-    (host) => host !== own && !isLoopbackHost(host) && !isLinkLocalHost(host),
+    (host) => host !== advertised && !isLoopbackHost(host) && !isLinkLocalHost(host),
   );
 }

@@ -33,13 +33,13 @@ describe('ids', () => {
 
 describe('a reader', () => {
   test('with id 0 starts at the beginning of this run', () => {
-    expect(logWith(3, 8).after(0, 100).lost).toBe(0);
-    expect(logWith(20, 8).after(0, 100).lost).toBe(12);
+    expect(logWith(3, 8).readAfter(0, 100).lost).toBe(0);
+    expect(logWith(20, 8).readAfter(0, 100).lost).toBe(12);
   });
 
   test('of an empty log gets nothing', () => {
-    expect(new EventLog(3, 8).after(0, 10)).toEqual({ lost: 0, events: [] });
-    expect(new EventLog(3, 8).after(base + 1, 10)).toEqual({ lost: null, events: [] });
+    expect(new EventLog(3, 8).readAfter(0, 10)).toEqual({ lost: 0, events: [] });
+    expect(new EventLog(3, 8).readAfter(base + 1, 10)).toEqual({ lost: null, events: [] });
   });
 });
 
@@ -62,7 +62,7 @@ test('each reader sees each event once and in order, or is told that it was lost
         let lost = 0;
         const seen: number[] = [];
         const read = (limit: number): number => {
-          const slice = log.after(cursor, limit);
+          const slice = log.readAfter(cursor, limit);
           lost += slice.lost ?? Number.NaN;
           for (const logged of slice.events) {
             seen.push(logged.id);
@@ -96,8 +96,8 @@ test('the events of gossip-only members only displace each other', () => {
   for (let i = 0; i < 100; i++) {
     log.append({ ...event(`g${i}`), isGossipOnly: true }, 0, 'gossip-only');
   }
-  expect(log.after(0, 10)).toMatchObject({ lost: 0, events: [{ member: 'n2' }] });
-  expect(log.after(1, 10)).toMatchObject({
+  expect(log.readAfter(0, 10)).toMatchObject({ lost: 0, events: [{ member: 'n2' }] });
+  expect(log.readAfter(1, 10)).toMatchObject({
     lost: 98,
     events: [{ member: 'g98' }, { member: 'g99' }],
   });
@@ -109,10 +109,10 @@ test('a reader misses nothing when ten thousand members change in one step', () 
   for (let step = 0; step < 3; step++) {
     const { lastId } = log;
     for (let i = 0; i < 10_000; i++) log.append(event(`g${i}`), 0, 'gossip-only');
-    const { lost, events } = log.after(lastId, 10_000);
+    const { lost, events } = log.readAfter(lastId, 10_000);
     expect(lost).toBe(0);
     expect(events.length).toBe(10_000);
   }
   // One that never reads can't make the log grow.
-  expect(log.after(0, 1).lost).toBeGreaterThan(10_000);
+  expect(log.readAfter(0, 1).lost).toBeGreaterThan(10_000);
 });

@@ -100,7 +100,7 @@ class Cluster {
   #agent(name: string): AgentKeys {
     const { peers } = this;
     const members = () =>
-      peers.seenBy(name).filter((member) => member.name !== 'mallory' || this.#isAttacked);
+      peers.membersSeenBy(name).filter((member) => member.name !== 'mallory' || this.#isAttacked);
     return new AgentKeys({
       chosen: { keyring: Keyring.of(this.leaked, 0), keyFile: null, overruled: [] },
       stateDir: null,

@@ -6,7 +6,7 @@ import type { NewEvent } from '../../../src/agent/events/event-log.ts';
 import { LeaseRegistry, type LeaseRequest } from '../../../src/agent/leases/registry.ts';
 import type { StartGate } from '../../../src/agent/leases/start-gate.ts';
 import type { LeaseMessageJson } from '../../../src/api-types.ts';
-import { ownProcess } from '../../../src/base/process-id.ts';
+import { ownProcessId } from '../../../src/base/process-id.ts';
 import type { Period } from '../../../src/jobs/period.ts';
 import { PeriodicJobs } from '../../../src/jobs/periodic-jobs.ts';
 import {
@@ -375,11 +375,11 @@ describe('a lease', () => {
 
   test('of a periodic job that its program did not wait for leaves the period to another host', () => {
     const { open, commands, answers } = setup({}, { held, entries: () => [] });
-    const { lost } = open({
+    const { onDisconnected } = open({
       scope: 'lock',
       period: { startS: 60, lengthS: 60 },
     });
-    lost();
+    onDisconnected();
     const sent = (): unknown[] =>
       commands.map((command) => (command.kind === 'entry' ? command.entry.sinceS : command.kind));
     expect(sent()).toEqual(['request-lock', 60]);
@@ -421,7 +421,7 @@ describe('a lease', () => {
     const started = (pid: number) => {
       const entries: ClusterEntry[] = [];
       const agent = setup({}, { held, entries: () => [...entries] });
-      const process = ownProcess().replace(/^\d+/, `${pid}`);
+      const process = ownProcessId().replace(/^\d+/, `${pid}`);
       const job = agent.open({
         scope: 'lock',
         period: { startS: 0, lengthS: 60 },
@@ -438,7 +438,7 @@ describe('a lease', () => {
     };
 
     const dead = started(spawnSync('true').pid);
-    dead.job.lost();
+    dead.job.onDisconnected();
     const reason = 'its program exited or hung';
     expect(dead.events).toEqual([
       { type: 'job-failed', member: 'n1', lock: 'a', slot: 1, token: 5, reason },
@@ -447,7 +447,7 @@ describe('a lease', () => {
 
     // This time the program is alive, and only its report that the job ended was lost.
     const alive = started(process.pid);
-    alive.job.lost();
+    alive.job.onDisconnected();
     alive.time.pass(10_000);
     expect(alive.events).toEqual([]);
     expect(alive.commands).toMatchObject([{ kind: 'release-lock' }]);
@@ -630,7 +630,7 @@ describe('a stop', () => {
   test('waits for the deadline, T_stop and T_lag of a client that disappeared', () => {
     const { open, stop, time } = setup();
     const client = open();
-    client.lost();
+    client.onDisconnected();
     const outcomes = stop();
     time.pass(2000);
     expect(outcomes).toEqual([false]);
@@ -643,7 +643,7 @@ describe('a stop', () => {
 
   test('after an expired lease is confirmed in time, even if a client disappeared', () => {
     const { open, stop, time, lease } = setup();
-    open().lost();
+    open().onDisconnected();
     time.pass(2700);
     lease.remainingMs = 0;
     const outcomes = stop();
@@ -654,7 +654,7 @@ describe('a stop', () => {
   test('counts from the latest deadline of a client that disappeared', () => {
     const { open, stop, time, leases } = setup();
     const client = open();
-    client.lost();
+    client.onDisconnected();
     time.pass(2000);
     leases.renew(client.client);
     const outcomes = stop(1);
@@ -680,7 +680,7 @@ describe('a stop', () => {
     const first = open();
     const second = open({ resume: first.client });
     expect(second.client).toBe(first.client);
-    first.lost();
+    first.onDisconnected();
     const outcomes = stop(100_000);
     expect(second.types()).toEqual(['grant', 'revoke']);
     keepRenewing(50_000, second);
@@ -696,9 +696,9 @@ describe('a stop', () => {
 
   test('stores nothing about clients that are gone', () => {
     const { open, leases, time } = setup();
-    open({ scope: 'leader' }).lost();
+    open({ scope: 'leader' }).onDisconnected();
     const waiting = setup({ remainingMs: 0 });
-    waiting.open().lost();
+    waiting.open().onDisconnected();
     expect(waiting.leases.count).toBe(0);
     time.pass(10_000);
     expect(leases.count).toBe(0);
@@ -721,9 +721,9 @@ test.each([
 
 test('a client that just disconnects, as in a deploy, has not lost its lock', () => {
   const { open, leases, time, events } = setup({}, { held });
-  const { client, lost } = open({ scope: 'lock', lock: LOCK });
+  const { client, onDisconnected } = open({ scope: 'lock', lock: LOCK });
   leases.renew(client);
-  lost();
+  onDisconnected();
   time.pass(10_000);
   expect(events).toEqual([]);
 });
@@ -735,10 +735,10 @@ test.each([
   'a holder on %s socket that hangs until it is killed has lost its lock',
   (_, reportsEnd, request) => {
     const { open, leases, time, events } = setup({}, { held: () => [{ ...held()[0]!, request }] });
-    const { client, lost } = open({ scope: 'lock', lock: LOCK, reportsEnd });
+    const { client, onDisconnected } = open({ scope: 'lock', lock: LOCK, reportsEnd });
     leases.renew(client);
     time.pass(3500);
-    lost();
+    onDisconnected();
     time.pass(10_000);
     expect(events).toMatchObject([{ type: 'lock-lost', reason: 'its holder hung' }]);
   },
@@ -746,7 +746,7 @@ test.each([
 
 test.each([
   ['a command', null],
-  ['a program', ownProcess()],
+  ['a program', ownProcessId()],
 ])('%s that is retired after our pause, before we read its report, is lost once', (_, process) => {
   const lastPause: NodeView['lastPause'] = (endedAt) => ({
     ms: 4000,
@@ -754,11 +754,11 @@ test.each([
     hasCausedFence: false,
   });
   const { open, leases, time, events } = setup({}, { held, lastPause });
-  const { client, lost } = open({ scope: 'lock', lock: LOCK, process });
+  const { client, onDisconnected } = open({ scope: 'lock', lock: LOCK, process });
 
   leases.renew(client);
   time.pass(3000);
-  lost();
+  onDisconnected();
   time.pass(1000);
   leases.recordEnd(client, { wasLost: true });
   expect(events).toMatchObject([

@@ -9,7 +9,12 @@ import fc from 'fast-check';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { readableLine, sanitizedLine } from '../../../src/agent/log/format.ts';
 import { escapeText } from '../../../src/base/escape.ts';
-import { bundleChild, ended, startChild, startProgram } from '../../support/programs/child.ts';
+import {
+  bundleChild,
+  startChild,
+  startProgram,
+  waitForExit,
+} from '../../support/programs/child.ts';
 import { scratchDirectory, temporaryDir } from '../../support/temporary.ts';
 import { until } from '../../support/until.ts';
 
@@ -76,7 +81,7 @@ describe('the log on standard output', () => {
           50_000,
         );
       } else {
-        expect(await ended(child)).toBe(0);
+        expect(await waitForExit(child)).toBe(0);
       }
 
       const { turns, dropped, logged } = JSON.parse(readFileSync(reportPath, 'utf8'));
@@ -91,7 +96,7 @@ describe('the log on standard output', () => {
     const child = startChild(chatter, ['flood', reportPath], {
       stdio: ['ignore', openFor('/dev/full', 'w'), 'inherit'],
     });
-    expect(await ended(child)).toBe(0);
+    expect(await waitForExit(child)).toBe(0);
     const { turns, dropped, logged } = JSON.parse(readFileSync(reportPath, 'utf8'));
     expect(turns).toBe(20);
     expect(dropped).toBeGreaterThan(logged / 2);

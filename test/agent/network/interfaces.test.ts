@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { Advertised } from '../../../src/agent/network/advertise.ts';
-import { AddressWatch, Link } from '../../../src/agent/network/interfaces.ts';
+import { AddressWatch, LinkWatch } from '../../../src/agent/network/interfaces.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { startTimer } from '../../../src/base/time.ts';
 import type { WrongAddress } from '../../../src/membership/index.ts';
@@ -123,12 +123,12 @@ describe('the network link of this agent', () => {
     hint: '',
   }));
   const eth0 = { interfaceName: 'eth0', host: '10.0.0.2' };
-  const codesOf = (link: Link, host: string): string[] =>
+  const codesOf = (link: LinkWatch, host: string): string[] =>
     link.problems(host, [missing!, fence!]).map(({ code }) => code);
 
   test('explains missing members if it is down', () => {
     let interfaces = [eth0];
-    const link = new Link(null, () => interfaces);
+    const link = new LinkWatch(null, () => interfaces);
     expect(codesOf(link, '10.0.0.2')).toEqual(['no-majority', 'fence-failed']);
     interfaces = [];
     expect(codesOf(link, '10.0.0.2')).toEqual(['no-carrier', 'fence-failed']);
@@ -136,13 +136,13 @@ describe('the network link of this agent', () => {
 
   test('costs only one list of the interfaces while the others answer', () => {
     const list = vi.fn(() => [eth0]);
-    const link = new Link(null, list);
+    const link = new LinkWatch(null, list);
     for (let i = 0; i < 10; i++) link.problems('10.0.0.2', [fence!]);
     expect(list).toHaveBeenCalledOnce();
   });
 
   test('is not reported as down behind a NAT gateway', () => {
-    expect(codesOf(new Link('10.0.0.2', () => [eth0]), '192.0.2.7')).toEqual([
+    expect(codesOf(new LinkWatch('10.0.0.2', () => [eth0]), '192.0.2.7')).toEqual([
       'no-majority',
       'fence-failed',
     ]);
@@ -150,7 +150,7 @@ describe('the network link of this agent', () => {
 
   test('is not reported as down for a loopback address such as 127.0.0.2', () => {
     const lo = { interfaceName: 'lo', host: '127.0.0.1' };
-    expect(codesOf(new Link('127.0.0.2', () => [lo]), '127.0.0.2')).toEqual([
+    expect(codesOf(new LinkWatch('127.0.0.2', () => [lo]), '127.0.0.2')).toEqual([
       'no-majority',
       'fence-failed',
     ]);
@@ -158,7 +158,7 @@ describe('the network link of this agent', () => {
 
   test('is up while its interface has another address', () => {
     let interfaces = [eth0];
-    const link = new Link(null, () => interfaces);
+    const link = new LinkWatch(null, () => interfaces);
     codesOf(link, '10.0.0.2');
     interfaces = [{ ...eth0, host: '10.0.0.77' }];
     expect(codesOf(link, '10.0.0.2')).toEqual(['no-majority', 'fence-failed']);

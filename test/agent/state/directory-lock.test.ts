@@ -6,7 +6,7 @@ import { mkdirSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { acquireLock } from '../../../src/agent/state/directory-lock.ts';
-import { bundleChild, ended, startChild } from '../../support/programs/child.ts';
+import { bundleChild, startChild, waitForExit } from '../../support/programs/child.ts';
 import { refusal } from '../../support/refusal.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 
@@ -45,7 +45,7 @@ describe('the lock of a state directory', () => {
       `is in use by the agent with process id ${child.pid}`,
     );
     child.kill('SIGKILL');
-    await ended(child);
+    await waitForExit(child);
     (await acquireLock(dir)).release();
   });
 

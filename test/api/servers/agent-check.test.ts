@@ -3,7 +3,7 @@
 import { connect } from 'node:net';
 import { text } from 'node:stream/consumers';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { AgentCheck, TAKE_OVER_MS } from '../../../src/api/servers/agent-check.ts';
+import { AgentCheck, TAKEOVER_DELAY_MS } from '../../../src/api/servers/agent-check.ts';
 import { hostOf, type NodeView, portOf } from '../../../src/quorum/index.ts';
 import { fakeAgent } from '../../support/fakes/fake-agent.ts';
 import type { FakeLease } from '../../support/fakes/fake-view.ts';
@@ -65,7 +65,7 @@ test('with `leader` only the leader is up, and never two hosts at once', async (
   expect(await ask()).toBe('ready up 100%\n');
   lease.leader = { name: 'n1', token: 5, isSelf: true };
   expect(await ask('leader\n')).toBe('down #not-the-leader\n');
-  time.pass(TAKE_OVER_MS);
+  time.pass(TAKEOVER_DELAY_MS);
   expect(await ask('leader')).toBe('ready up 100%\n');
   // The token has changed, so another host may have led in between.
   lease.leader = { name: 'n1', token: 7, isSelf: true };
@@ -76,7 +76,7 @@ test('with `lock NAME` only the holder is up, and an unknown request gets `down`
   const held = [{ lock: 'db', slot: 1, token: 41, request: 1, mustEnd: false }];
   const { ask, time } = await startCheck(heldLease(), { held: () => held });
   expect(await ask('lock db')).toBe('down #lock-not-held\n');
-  time.pass(TAKE_OVER_MS);
+  time.pass(TAKEOVER_DELAY_MS);
   expect(await ask('lock db')).toBe('ready up 100%\n');
   expect(await ask('lock d')).toBe('down #lock-not-held\n');
   expect(await ask('db')).toBe('down #unknown-agent-send\n');
@@ -92,7 +92,7 @@ test('a drained host gets the requests for a lock until that lock moves', async 
   });
   const { ask, time } = await startCheck(heldLease(), { held: () => held, member: () => drained });
   await ask('lock db');
-  time.pass(TAKE_OVER_MS);
+  time.pass(TAKEOVER_DELAY_MS);
   expect(await ask('lock db')).toBe('ready up 100%\n');
   expect(await ask()).toBe('up drain\n');
   held[0]!.mustEnd = true;

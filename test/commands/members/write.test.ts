@@ -140,7 +140,7 @@ test.each([
         send(
           { isCutOff: side === 'minority', isSettling: side === 'unknown' },
           rows.map((row, i) =>
-            own.view(cluster.host(i))?.isLive === false ? { ...row, ...SILENT } : row,
+            own.rowOf(cluster.host(i))?.isLive === false ? { ...row, ...SILENT } : row,
           ),
         );
       }

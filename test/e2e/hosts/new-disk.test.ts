@@ -6,7 +6,7 @@ import { expect, onTestFinished, test } from 'vitest';
 import { Hosts } from '../../support/agents/hosts.ts';
 
 test('a host with a new disk rejoins with the current key', { tags: 'hosts' }, async () => {
-  const lab = await Hosts.open(3, { canSpoil: true });
+  const lab = await Hosts.open(3, { hasOwnDiskAndClock: true });
   onTestFinished(() => lab.close());
   const host = lab.host(3);
   const first = (await host.agent.keys())[0]!.id;

@@ -4,12 +4,12 @@
 
 import { expect, test } from 'vitest';
 import { startedAgent } from '../../support/agents/in-process.ts';
-import { program } from '../../support/agents/library-program.ts';
+import { startLibraryProgram } from '../../support/agents/library-program.ts';
 import { until } from '../../support/until.ts';
 
 test('a job that dies with its container is reported', async () => {
   const { socketPath, cluster, api } = await startedAgent();
-  const { child, waitForOutput } = await program(
+  const { child, waitForOutput } = await startLibraryProgram(
     socketPath,
     `cluster.schedule('backup', 3000, () => { say('runs'); return pause(1e9); });`,
     { node: ['unshare', '-rpf', '--mount-proc', '--kill-child', process.execPath] },
@@ -29,7 +29,7 @@ test('a job that dies with its container is reported', async () => {
 test('a blocked holder keeps its lock without /proc', async () => {
   const { socketPath, cluster } = await startedAgent();
   const hideProc = 'mount -t tmpfs none /proc && exec "$0" "$@"';
-  const { child, waitForOutput } = await program(
+  const { child, waitForOutput } = await startLibraryProgram(
     socketPath,
     `await locks.request('billing', () => { say('held'); sleep(1e9); });`,
     { node: ['unshare', '-rm', 'sh', '-c', hideProc, process.execPath] },

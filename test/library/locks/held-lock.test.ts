@@ -54,7 +54,7 @@ function grantedLocks(count: number): HeldLock[] {
     (_, i) => new HeldLock(`lock-${i}`, grantOf(`client-${i}`), client, false),
   );
   onTestFinished(async () => {
-    await Promise.all(locks.map((lock) => lock.giveBack(null)));
+    await Promise.all(locks.map((lock) => lock.release(null)));
   });
   return locks;
 }
@@ -67,7 +67,7 @@ function blockFor(ms: number, locks: readonly HeldLock[]): void {
 
 test('a busy program takes up 40 grants with one request', async () => {
   const locks = grantedLocks(40);
-  const started = locks.map((lock) => lock.begin(signal));
+  const started = locks.map((lock) => lock.takeUp(signal));
   blockFor(600, locks);
   expect(clock.nowMs).toBe(600 + ANSWER_MS);
   expect(await Promise.all(started)).not.toContain(false);
@@ -75,9 +75,9 @@ test('a busy program takes up 40 grants with one request', async () => {
 
 test('a grant is taken up along with the confirmation of a lock that is held', async () => {
   const [held, pending] = grantedLocks(2) as [HeldLock, HeldLock];
-  void held.begin(signal);
+  void held.takeUp(signal);
   blockFor(600, [held]);
-  const started = pending.begin(signal);
+  const started = pending.takeUp(signal);
   blockFor(600, [pending, held]);
   expect(clock.nowMs).toBe(2 * (600 + ANSWER_MS));
   expect(await started).toBe(true);
@@ -85,10 +85,10 @@ test('a grant is taken up along with the confirmation of a lock that is held', a
 
 test('a pending grant does not hold up work that has lost its lock', async () => {
   const [lost, pending] = grantedLocks(2);
-  const started = lost!.begin(signal);
+  const started = lost!.takeUp(signal);
   blockFor(600, [lost!]);
   expect(await started).toBe(true);
-  void pending!.begin(signal);
+  void pending!.takeUp(signal);
   lost!.lose(new LockError('lock-lost', 'it is lost', 'stop'));
 
   clock.nowMs += 400;
@@ -99,7 +99,7 @@ test('a pending grant does not hold up work that has lost its lock', async () =>
 
 test('a grant that cannot be taken up is given back', async () => {
   const [lock] = grantedLocks(1);
-  const started = lock!.begin(signal);
+  const started = lock!.takeUp(signal);
   await vi.advanceTimersByTimeAsync(2 * LEASE_MS);
   expect(await started).toBe(false);
 });
@@ -122,7 +122,7 @@ async function costOfHolding(count: number) {
       return { kind: 'answer', message, sentAt: { hrMs: clock.nowMs, bootMs: clock.nowMs } };
     });
     locks.push(new HeldLock(`lock-${i}`, message, client, false));
-    await locks[i]!.begin(signal);
+    await locks[i]!.takeUp(signal);
     await pass(10);
   }
 
@@ -135,7 +135,7 @@ async function costOfHolding(count: number) {
     clockReads: clockReads.length,
   };
   expect(locks.filter((lock) => lock.signal.aborted)).toEqual([]);
-  await Promise.all(locks.map((lock) => lock.giveBack(null)));
+  await Promise.all(locks.map((lock) => lock.release(null)));
   return cost;
 }
 
@@ -163,8 +163,8 @@ test('a reminder for one lock renews all of them at once', async () => {
   });
 
   for (const lock of locks) {
-    onTestFinished(() => lock.giveBack(null));
-    await lock.begin(signal);
+    onTestFinished(() => lock.release(null));
+    await lock.takeUp(signal);
   }
   clock.nowMs += 30;
   remind({ ...grantOf('b'), type: 'renew' });
@@ -178,8 +178,8 @@ test('a loss aborts the signal at once, even while a planned stop lets the work 
   const renew = vi.fn<LeaseClient['renew']>(never);
   renew.mockResolvedValueOnce({ kind: 'answer', message, sentAt: instantOf(HOST_CLOCKS) });
   const lock = new HeldLock('billing', message, clientWith(renew), false, 60_000);
-  onTestFinished(() => lock.giveBack(null));
-  await lock.begin(signal);
+  onTestFinished(() => lock.release(null));
+  await lock.takeUp(signal);
 
   while (clock.nowMs < LEASE_MS) {
     expect(lock.signal.aborted).toBe(false);
@@ -201,8 +201,8 @@ test('a lock is kept if every renewal takes more than a third of the lease', asy
   });
 
   const lock = new HeldLock('lock', message, client, false);
-  onTestFinished(() => lock.giveBack(null));
-  await lock.begin(signal);
+  onTestFinished(() => lock.release(null));
+  await lock.takeUp(signal);
   while (clock.nowMs < 3 * LEASE_MS) {
     clock.nowMs += 50;
     await vi.advanceTimersByTimeAsync(50);

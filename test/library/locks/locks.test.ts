@@ -18,10 +18,10 @@ import {
 } from '../../../src/library/index.ts';
 import { PERMITS } from '../../../src/library/locks/permits.ts';
 import { startedAgent, type TestAgent, threeAgents } from '../../support/agents/in-process.ts';
-import { program } from '../../support/agents/library-program.ts';
+import { startLibraryProgram } from '../../support/agents/library-program.ts';
 import { serviceJson } from '../../support/data/services.ts';
-import { bundleChild, ended, signalTree, startChild } from '../../support/programs/child.ts';
-import { GUARD_SHELLS, pathWith } from '../../support/programs/shells.ts';
+import { bundleChild, signalTree, startChild, waitForExit } from '../../support/programs/child.ts';
+import { GUARD_SHELLS, pathWithShell } from '../../support/programs/shells.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 import { until } from '../../support/until.ts';
 
@@ -230,7 +230,7 @@ describe('a lock', () => {
 
   test('is refused at once to a program that requests too many, but not to other programs', async () => {
     const { socketPath, cluster } = await startedAgent();
-    const greedy = await program(
+    const greedy = await startLibraryProgram(
       socketPath,
       `for (let i = 0; i < 400; i++) locks.request('order-' + i, () => new Promise(() => {})).catch(({ message }) => say(message));`,
     );
@@ -457,13 +457,17 @@ describe('a lock', () => {
       // Start the guard ahead of time.
       await n1.cluster.locks.request('other', () => {});
       const file = join(temporaryDir(), 'noted');
-      const { child, waitForOutput } = await program(cut.socketPath, blockedHolder(file, first), {
-        env: { ...process.env, PATH: pathWith(shell) },
-      });
+      const { child, waitForOutput } = await startLibraryProgram(
+        cut.socketPath,
+        blockedHolder(file, first),
+        {
+          env: { ...process.env, PATH: pathWithShell(shell) },
+        },
+      );
       await until(() => timestampsIn(file).length > 0, 'the other process holds it', 30_000);
       await cut.cutOffFrom([n1, n2]);
       const acquiredAt = await n1.cluster.locks.request('billing', () => process.hrtime.bigint());
-      expect(await ended(child)).toBe('SIGKILL');
+      expect(await waitForExit(child)).toBe('SIGKILL');
       await waitForOutput(`quorate: killed process ${child.pid}: `);
       expect(timestampsIn(file).at(-1)).toBeLessThan(acquiredAt);
     },
@@ -480,13 +484,13 @@ describe('a lock', () => {
         await stop;
         for (let leftMs = Infinity; lock.remainingMs() <= leftMs; await pause(1)) leftMs = lock.remainingMs();
       });`;
-      const { child, waitForOutput } = await program(socketPath, code, {
-        env: { ...process.env, PATH: pathWith(shell) },
+      const { child, waitForOutput } = await startLibraryProgram(socketPath, code, {
+        env: { ...process.env, PATH: pathWithShell(shell) },
       });
       await waitForOutput('held');
 
       signalTree(child.pid!, 'SIGTERM');
-      expect(await ended(child)).toBe(0);
+      expect(await waitForExit(child)).toBe(0);
     },
   );
 
@@ -496,9 +500,9 @@ describe('a lock', () => {
       const { socketPath } = await startedAgent();
       const child = startChild(await bundleChild('lock-thread', temporaryDir()), [socketPath], {
         stdio: 'inherit',
-        env: { ...process.env, PATH: pathWith(shell) },
+        env: { ...process.env, PATH: pathWithShell(shell) },
       });
-      expect(await ended(child)).toBe(0);
+      expect(await waitForExit(child)).toBe(0);
     },
   );
 
@@ -530,8 +534,10 @@ describe('a lock', () => {
       process.execPath,
     ];
 
-    const { child, waitForOutput } = await program(socketPath, blockedHolder(file), { node });
-    expect(await ended(child)).toBe(code);
+    const { child, waitForOutput } = await startLibraryProgram(socketPath, blockedHolder(file), {
+      node,
+    });
+    expect(await waitForExit(child)).toBe(code);
     await waitForOutput(reason);
     expect(timestampsIn(file).length > 0).toBe(code === 137);
   });
@@ -658,7 +664,7 @@ test('a program without permission is told so by its first request, and can read
     ];
     for (const attempt of attempts) say(await attempt().catch(({ code }) => code));`;
 
-  const { waitForOutput } = await program(socketPath, code, NOBODY);
+  const { waitForOutput } = await startLibraryProgram(socketPath, code, NOBODY);
   await waitForOutput(`n1\n${'permission-denied\n'.repeat(3)}`);
   const { hint } = new ApiUnreachable(
     'permission-denied',
@@ -688,7 +694,7 @@ test('a program of a normal user continues if its socket changes while requests 
   const lockDir = dirname(locksPath(agent.socketPath));
   symlinkSync(lockDir, dirname(locksPath(socketPath)));
   for (const path of [dir, dirname(lockDir), lockDir]) chmodSync(path, 0o755);
-  const { child } = await program(
+  const { child } = await startLibraryProgram(
     socketPath,
     `for (let i = 0; i < 20; i++) locks.hold('tenant-' + i, () => {});`,
     NOBODY,
@@ -697,7 +703,7 @@ test('a program of a normal user continues if its socket changes while requests 
 
   chmodSync(socketPath, 0o600);
   for (const socket of unanswered) socket.destroy();
-  expect(await ended(child)).toBe(0);
+  expect(await waitForExit(child)).toBe(0);
 });
 
 test('under Bun, every way to ask for a lock says that it needs Node.js', async () => {
@@ -718,11 +724,11 @@ test('requests that wait for a missing agent share one warning', async () => {
 });
 
 test('a failed request that nobody awaits ends the program with its reason', async () => {
-  const { child, waitForOutput } = await program(
+  const { child, waitForOutput } = await startLibraryProgram(
     '/nowhere/q.sock',
     `locks.request('leader', () => {});`,
   );
-  expect(await ended(child)).toBe(1);
+  expect(await waitForExit(child)).toBe(1);
   await waitForOutput('the lock leader always belongs to the leader');
 });
 

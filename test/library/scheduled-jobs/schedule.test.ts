@@ -7,7 +7,7 @@ import type { LockHistoryJson } from '../../../src/jobs/job-types.ts';
 import { type Cluster, connect, LockError, type ScheduledRun } from '../../../src/library/index.ts';
 import { Timetable } from '../../../src/library/scheduled-jobs/timetable.ts';
 import { startedAgent, type TestAgent, threeAgents } from '../../support/agents/in-process.ts';
-import { program } from '../../support/agents/library-program.ts';
+import { startLibraryProgram } from '../../support/agents/library-program.ts';
 import { exampleOf } from '../../support/markdown.ts';
 import { until } from '../../support/until.ts';
 
@@ -185,7 +185,9 @@ describe('with real agents', () => {
     async (failing) => {
       const agents = await threeAgents();
       const code = `cluster.schedule('backup', 6000, () => { say('runs'); return pause(1e9); }, { onError: ({ message }) => say(message) });`;
-      const programs = await Promise.all(agents.map(({ socketPath }) => program(socketPath, code)));
+      const programs = await Promise.all(
+        agents.map(({ socketPath }) => startLibraryProgram(socketPath, code)),
+      );
       const countOf = (line: RegExp): number =>
         programs.flatMap(({ output }) => output().match(line) ?? []).length;
       await until(() => countOf(/^runs$/gm) === 1, 'it runs', 20_000);

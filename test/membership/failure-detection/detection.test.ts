@@ -5,7 +5,7 @@ import { asMonotonic } from '../../../src/base/pure/monotonic.ts';
 import { Member, tagKey } from '../../../src/membership/index.ts';
 import { digestEntryOf } from '../../../src/membership/spreading/push-counters.ts';
 import { GossipCluster } from '../../simulator/membership/cluster.ts';
-import { crashMs, median, partition, traffic } from '../../simulator/membership/figures.ts';
+import { crashMs, measureTraffic, median, partition } from '../../simulator/membership/figures.ts';
 
 function settled(count: number, seed = 1): GossipCluster {
   const cluster = new GossipCluster(count, { seed });
@@ -27,7 +27,7 @@ describe.each([
   test(`a calm agent sends less than ${bytesLimit} B/s`, () => {
     const cluster = settled(count);
     cluster.run(50_000);
-    expect(traffic(cluster, 1_000_000 / count)).toBeLessThan(bytesLimit);
+    expect(measureTraffic(cluster, 1_000_000 / count)).toBeLessThan(bytesLimit);
   });
 
   test('both sides of a partition suspect only each other, and reunite when it heals', () => {
@@ -70,13 +70,13 @@ test('a host that can send but not receive becomes suspect, and stays that way',
   const cluster = settled(5);
   const deaf = cluster.host(4);
   cluster.network.lossOf = (_from, to) => (to === deaf.number ? 1 : 0);
-  expect(cluster.timeUntil((host) => host === deaf || host.isSuspicious(deaf))).toBeLessThan(
+  expect(cluster.timeUntil((host) => host === deaf || host.isSuspecting(deaf))).toBeLessThan(
     20_000,
   );
   cluster.run(300_000);
   const byOthers = cluster.suspicions.filter(({ by }) => by !== deaf.number);
   expect(byOthers.map(({ of }) => of)).toEqual([4, 4, 4, 4]);
-  expect(cluster.running.filter((host) => host.isSuspicious(deaf))).toHaveLength(4);
+  expect(cluster.running.filter((host) => host.isSuspecting(deaf))).toHaveLength(4);
 
   cluster.network.lossOf = () => 0;
   expect(cluster.timeUntil(({ suspects }) => suspects.size === 0)).toBeLessThan(3000);
@@ -86,7 +86,7 @@ test('timeouts adapt to a round trip of 300 ms, so that agents stop repeating th
   const cluster = new GossipCluster(5);
   cluster.network.latencyMs = 150;
   cluster.run(60_000);
-  expect(traffic(cluster, 300_000)).toBeLessThan(1.2 * traffic(settled(5), 300_000));
+  expect(measureTraffic(cluster, 300_000)).toBeLessThan(1.2 * measureTraffic(settled(5), 300_000));
   expect(cluster.suspicions).toEqual([]);
   expect(crashMs(cluster)).toBeLessThan(8000);
 });
@@ -113,7 +113,7 @@ test('after a long stall, a host is cleared at once and blames nobody', () => {
 test('changing a tag does not reset the phi of a silent member', () => {
   const cluster = settled(2);
   const observer = cluster.host(0);
-  const silent = observer.view(cluster.host(1))!;
+  const silent = observer.rowOf(cluster.host(1))!;
   cluster.crash(cluster.host(1));
   cluster.run(30_000);
   const before = observer.membership.phiOf(silent, asMonotonic(cluster.nowMs));
@@ -140,14 +140,14 @@ test('a member that only the layer above has listed is doubted as soon as a peer
   const [host, peer] = [cluster.host(0), cluster.host(1)];
   cluster.network.lossOf = (from, to) => Number(from === 0 || to === 0);
   const dead = cluster.start();
-  cluster.timeUntil((other) => other !== peer || peer.view(dead) !== undefined);
+  cluster.timeUntil((other) => other !== peer || peer.rowOf(dead) !== undefined);
   cluster.crash(dead);
 
   const { id, incarnation, info } = dead.self;
-  cluster.act(host, (step) => {
+  cluster.runStep(host, (step) => {
     host.list.add(new Member(id, incarnation, info, 0, step.now));
-    const entries = [{ ...digestEntryOf(peer.view(dead)!, step.now), isDoubted: true }];
+    const entries = [{ ...digestEntryOf(peer.rowOf(dead)!, step.now), isDoubted: true }];
     host.membership.receive(peer.address, peer.header(step.now), { kind: 'news', entries }, step);
   });
-  expect(host.view(dead)!.isDoubted).toBe(true);
+  expect(host.rowOf(dead)!.isDoubted).toBe(true);
 });

@@ -118,11 +118,11 @@ test("a new agent doesn't wait for a host that died before it could learn of it"
   const dead = cluster.host(10);
   cluster.crash(dead);
   const seeds = cluster.hosts.slice(0, 3);
-  while (!seeds.every((seed) => seed.view(dead)!.isDoubted)) cluster.run(10);
+  while (!seeds.every((seed) => seed.rowOf(dead)!.isDoubted)) cluster.run(10);
 
   const newcomer = cluster.start();
   cluster.run(1000);
-  expect(newcomer.view(dead)).toBeUndefined();
+  expect(newcomer.rowOf(dead)).toBeUndefined();
   expect(newcomer.membership.headCount.isCatchingUp).toBe(true);
 
   cluster.run(10_000);

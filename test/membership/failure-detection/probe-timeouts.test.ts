@@ -35,7 +35,7 @@ test.each<[string, number, Situation]>([
   const { ownMs = [], sharedMs = 0, othersMs = [], lateMs = [], profile = 'lan' } = situation;
   const timeouts = new ProbeTimeouts(() => PROFILES[profile]);
   for (const [i, ms] of othersMs.entries()) {
-    timeouts.record(memberOf(newProcess(i, new Random(1), 0), 0), ms);
+    timeouts.recordRoundTrip(memberOf(newProcess(i, new Random(1), 0), 0), ms);
   }
   for (const ms of lateMs) timeouts.recordLateness(ms);
   const roundTrips = ownMs.map((ms) => ({ ms, sharedMs }));

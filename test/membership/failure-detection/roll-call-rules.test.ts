@@ -16,7 +16,7 @@ function setUp() {
   };
   const deliver = (message: GossipMessage): void => {
     sent.length = 0;
-    cluster.act(host, (step) =>
+    cluster.runStep(host, (step) =>
       host.membership.receive(peer.address, peer.header(step.now), message, step),
     );
   };
@@ -87,7 +87,7 @@ test.for([
     call();
     const present = [shortIdOf(suspect.self)];
     deliver({ kind: 'roll', isTakingPart: true, ageMs, present, echo: host.self.counter });
-    expect(host.isSuspicious(suspect)).toBe(staysSuspect);
+    expect(host.isSuspecting(suspect)).toBe(staysSuspect);
   },
 );
 

@@ -75,7 +75,7 @@ describe('when many hosts die', () => {
     const crashed = cluster.host(50);
     cluster.crash(crashed);
     const doubterCount = () =>
-      cluster.running.filter((host) => host.view(crashed)?.isDoubted).length;
+      cluster.running.filter((host) => host.rowOf(crashed)?.isDoubted).length;
     while (doubterCount() < 30) cluster.run(20);
     cluster.run(150);
 
@@ -111,7 +111,7 @@ describe('when many hosts die', () => {
     for (const host of dead) cluster.crash(host);
     const { ms } = observeUntil(
       cluster,
-      (host) => host.number < 2 || dead.every((other) => host.isSuspicious(other)),
+      (host) => host.number < 2 || dead.every((other) => host.isSuspecting(other)),
     );
     expect(ms).toBeLessThanOrEqual(5500);
     expect(amongHealthy(cluster, 2)).toEqual([]);
@@ -169,7 +169,7 @@ describe('when many hosts die', () => {
     for (const host of dead) cluster.crash(host);
     cluster.run(2500);
     for (const { from, to, header, message } of heldBack.slice(-20)) {
-      cluster.act(to, (step) => to.membership.receive(from.address, header, message, step));
+      cluster.runStep(to, (step) => to.membership.receive(from.address, header, message, step));
     }
     expect(observeUntil(cluster, ({ suspects }) => suspects.size === 24).ms).toBeLessThan(3000);
   });
@@ -348,7 +348,7 @@ describe('one sick host', () => {
     cluster.network.lossOf = (from, to) => Number(Math.min(from, to) === 0 && from + to >= 6);
     cluster.run(60_000);
     cluster.crash(dead);
-    const hasSettled = () => sick.view(dead)?.isLive === false && sick.side === 'majority';
+    const hasSettled = () => sick.rowOf(dead)?.isLive === false && sick.side === 'majority';
     expect(observeUntil(cluster, hasSettled).ms).toBeLessThan(15_000);
   });
 

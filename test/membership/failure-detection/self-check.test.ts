@@ -28,7 +28,7 @@ function fleet(count: number, seed = 1) {
   };
   const msUntilAllSay = (expected: boolean): number =>
     cluster.timeUntil(
-      (host) => host.number === SICK || isUnstable(host.view(cluster.host(SICK))!) === expected,
+      (host) => host.number === SICK || isUnstable(host.rowOf(cluster.host(SICK))!) === expected,
     );
   return { cluster, named, suffer, msUntilAllSay };
 }

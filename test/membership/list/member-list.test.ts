@@ -116,7 +116,7 @@ test('a dead host is not revived by a peer that was paused', () => {
   });
   b.pause();
   cluster.pass(10_000);
-  b.host.clock.stoodStill(10_000);
+  b.host.clock.loseTime(10_000);
   b.resume();
   for (let i = 0; i < 600; i++) {
     cluster.pass(100);

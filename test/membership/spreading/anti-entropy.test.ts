@@ -53,8 +53,8 @@ test('a dismissal reaches every list, although no checksum shows it', () => {
   const cluster = warmFleet(300);
   const [operator, dead] = [cluster.host(5), cluster.host(299)];
   massFailure(cluster, 1);
-  cluster.act(operator, (step) => operator.membership.dismiss(operator.view(dead)!, step));
-  expect(cluster.timeUntil((host) => host.view(dead)?.departed === 'left')).toBeLessThan(1000);
+  cluster.runStep(operator, (step) => operator.membership.dismiss(operator.rowOf(dead)!, step));
+  expect(cluster.timeUntil((host) => host.rowOf(dead)?.departed === 'left')).toBeLessThan(1000);
 });
 
 test('hosts that were cut off learn that a suspect has said goodbye', () => {
@@ -64,7 +64,9 @@ test('hosts that were cut off learn that a suspect has said goodbye', () => {
   cluster.stop(leaver);
   cluster.run(1000);
   cluster.network.lossOf = () => 0;
-  expect(cluster.timeUntil((host) => host.view(leaver)?.departed === 'stopped')).toBeLessThan(3500);
+  expect(cluster.timeUntil((host) => host.rowOf(leaver)?.departed === 'stopped')).toBeLessThan(
+    3500,
+  );
 });
 
 // Its last packets had waited in the sleeper's socket, so their heartbeats seemed new.
@@ -77,7 +79,7 @@ test.for([1, 2, 3])('a paused host brings back no process that we have dropped (
   cluster.run(34_000);
   for (let ms = 0; ms < 5000; ms += 50) {
     cluster.run(50);
-    expect(cluster.hosts.slice(5).filter((host) => host.view(old)).length).toBe(0);
+    expect(cluster.hosts.slice(5).filter((host) => host.rowOf(old)).length).toBe(0);
   }
 });
 
@@ -94,11 +96,11 @@ test('the same difference is worth a comparison again once it has been made up',
     cluster.run(14_000);
     count = 0;
     const push = { kind: 'push', entries: [], checksum } as const;
-    cluster.act(host, (step) =>
+    cluster.runStep(host, (step) =>
       host.membership.receive(peer.address, peer.header(step.now), push, step),
     );
     cluster.run(900);
-    expect(count > 0, `flap ${flap}`).toBe(host.isSuspicious(flapper));
+    expect(count > 0, `flap ${flap}`).toBe(host.isSuspecting(flapper));
     cluster.run(5000);
   }
 });
@@ -136,7 +138,7 @@ describe('lists that can never agree', () => {
     cluster.run(MINUTE_MS);
     for (const owner of cluster.hosts.slice(10, 15)) {
       changeUnseenBy(cluster, odd, owner);
-      const isRight = () => odd.view(owner)?.values.version === owner.self.values.version;
+      const isRight = () => odd.rowOf(owner)?.values.version === owner.self.values.version;
       expect(cluster.timeUntil((host) => host !== odd || isRight())).toBeLessThan(2000);
     }
   });
@@ -154,12 +156,12 @@ test('whatever happens to a list, its checksums are those of its live members', 
     cluster.network.lossOf = () => 0.1;
     for (const [what, number, ms] of moves) {
       const host = cluster.host(number);
-      const row = operator.view(host);
+      const row = operator.rowOf(host);
       if (what === 'tag') cluster.setValues(host, { [tagKey('a')]: `${ms}` });
       else if (what === 'start') cluster.start(number);
       else if (what === 'stall') cluster.stall(host, 3 * ms);
       else if (what !== 'dismiss') cluster[what](host);
-      else if (row) cluster.act(operator, (step) => operator.membership.dismiss(row, step));
+      else if (row) cluster.runStep(operator, (step) => operator.membership.dismiss(row, step));
       cluster.run(ms);
       for (const { list, self } of cluster.running) {
         const sums = new Uint32Array(LIST_LIMITS.buckets);

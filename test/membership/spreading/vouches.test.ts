@@ -31,13 +31,13 @@ function setUp() {
   const cluster = new GossipCluster(5);
   cluster.run(5000);
   const [host, subject] = [cluster.host(0), cluster.host(4)];
-  const member = host.view(subject)!;
+  const member = host.rowOf(subject)!;
   const vouchedTo: number[] = [];
   cluster.network.onSend = ({ from, to, message }) => {
     if (from === host && message.kind === 'vouch') vouchedTo.push(to.number);
   };
   const hear = (what: 'doubt' | 'vouch' | 'heartbeat', from: number, ageMs = 0): void =>
-    cluster.act(host, (step) => {
+    cluster.runStep(host, (step) => {
       const peer = cluster.host(from);
       const counter = subject.self.counterAt(step.now);
       const entry = {

@@ -28,7 +28,7 @@ test('a host that was cut off learns which tags were changed and removed meanwhi
   cluster.run(60_000);
   cluster.network.lossOf = () => 0;
   cluster.run(5000);
-  expect(contentOf(cluster.host(4).view(owner)!.values)).toEqual({
+  expect(contentOf(cluster.host(4).rowOf(owner)!.values)).toEqual({
     'tag/kept': '1',
     'tag/changed': '2',
   });
@@ -70,12 +70,12 @@ test.each<[string, [string, string][]]>([
   };
 
   const members = [{ identity: { id, info }, clusterHash, entry, delta }];
-  cluster.act(owner, (step) =>
+  cluster.runStep(owner, (step) =>
     step.send([receiver.address], { kind: 'member-deltas', isNews: true, members }),
   );
   cluster.run(1000);
-  expect(receiver.refusals).toContain('invalid-values');
-  expect(receiver.view(owner)?.values).toBe(before);
+  expect(receiver.dropReasons).toContain('invalid-values');
+  expect(receiver.rowOf(owner)?.values).toBe(before);
 });
 
 test('a value that is years old keeps its age on the wire', () => {

@@ -5,7 +5,7 @@ import type { DirectionJson } from '../../../src/monitor/monitor-types.ts';
 import {
   memberJson,
   membersJson,
-  quorateJson,
+  quorateStatusJson,
   routes,
   runWithAnswer,
 } from '../../support/fakes/cli.ts';
@@ -18,7 +18,7 @@ const direction = (arrived: Partial<DirectionJson> = {}): DirectionJson => ({
   ...arrived,
 });
 const path = (there: DirectionJson) => ({ address: '10.0.0.2:7946', there, back: direction() });
-const ALONE = { '/v1/status': quorateJson({ name: 'h1' }), '/v1/members': membersJson([]) };
+const ALONE = { '/v1/status': quorateStatusJson({ name: 'h1' }), '/v1/members': membersJson([]) };
 
 test.each([
   ['all packets arrive', 10, 10, []],
@@ -60,7 +60,7 @@ test('a problem that resolves itself does not fail a check', async () => {
   const disk = { dir: '/var/lib/quorate', writeMs: 3, problem: null };
   const answer = routes({
     ...ALONE,
-    '/v1/status': quorateJson({ name: 'h1', problems }),
+    '/v1/status': quorateStatusJson({ name: 'h1', problems }),
     '/v1/config': { settings: {} },
     '/v1/cluster': { services: [] },
     '/': disk,
@@ -91,7 +91,7 @@ test.each(['h1', 'h2'])('a wrong address of %s is named instead of a firewall', 
   const problems = [{ host: 'h1', code: 'address-wrong', subject, message: 'why', hint: 'how' }];
   const answer = routes({
     ...ALONE,
-    '/v1/status': quorateJson({ name: 'h1', problems }),
+    '/v1/status': quorateStatusJson({ name: 'h1', problems }),
     '/': path(direction({ tcpMs: null, problem: 'no answer' })),
   });
   expect((await runWithAnswer('doctor h2', answer)).out).toBe('fail\th2\tTCP\twhy\thow\n');

@@ -8,11 +8,11 @@ import {
   type Answer,
   clusterAnswer,
   clusterJson,
-  fencedJson,
+  fencedStatusJson,
   memberJson,
   membersJson,
-  PLAIN,
-  quorateJson,
+  PLAIN_TERMINAL,
+  quorateStatusJson,
   refusal,
   routes,
   runWithAnswer,
@@ -65,8 +65,8 @@ describe('the screen', () => {
 
     const { code, out } = await runWithAnswer(
       'status',
-      clusterAnswer(quorateJson(), overview, members),
-      PLAIN,
+      clusterAnswer(quorateStatusJson(), overview, members),
+      PLAIN_TERMINAL,
     );
     expect(out).toBe(
       [
@@ -105,7 +105,7 @@ describe('the screen', () => {
       jobs: [job(evil)],
       title: `${evil} does not run`,
     };
-    const answer = clusterAnswer(quorateJson({ cluster: 'c' }), overview, [
+    const answer = clusterAnswer(quorateStatusJson({ cluster: 'c' }), overview, [
       memberJson({ name: evil, address: evil }),
     ]);
     const { out } = await runWithAnswer('status', answer);
@@ -119,8 +119,13 @@ describe('the screen', () => {
 
   test('of a fenced host does not say that it runs services', async () => {
     expect(
-      (await runWithAnswer('status', clusterAnswer(fencedJson(), { work: [work('web')] }), PLAIN))
-        .out,
+      (
+        await runWithAnswer(
+          'status',
+          clusterAnswer(fencedStatusJson(), { work: [work('web')] }),
+          PLAIN_TERMINAL,
+        )
+      ).out,
     ).toContain('HOST       STATE   ADDRESS\nn1 (this)  fenced  10');
   });
 
@@ -128,7 +133,11 @@ describe('the screen', () => {
     const members = Array.from({ length: 50 }, (_, i) =>
       memberJson({ name: `h${i}`, state: i === 49 ? 'failed' : 'alive' }),
     );
-    const { out } = await runWithAnswer('status', clusterAnswer(quorateJson(), {}, members), PLAIN);
+    const { out } = await runWithAnswer(
+      'status',
+      clusterAnswer(quorateStatusJson(), {}, members),
+      PLAIN_TERMINAL,
+    );
     expect(out).toContain('\nh49 ');
     expect(out).toContain('\nand 30 more: quorate members\n');
   });
@@ -144,14 +153,21 @@ describe('the screen', () => {
       memberJson({ name: 'silent', ...gossipOnly, state: 'suspect' }),
       memberJson({ name: 'voter', isVoter: true }),
     ];
-    const { out } = await runWithAnswer('status', clusterAnswer(quorateJson(), {}, members), PLAIN);
+    const { out } = await runWithAnswer(
+      'status',
+      clusterAnswer(quorateStatusJson(), {}, members),
+      PLAIN_TERMINAL,
+    );
     expect(out).toMatch(/\nHOST .*\nn1 .*\nvoter .*\nsilent .*\nleased .*\ng25 /);
   });
 
   test('is complete with --json, and prints a line per change with --watch', {
     tags: 'slow',
   }, async () => {
-    const answer = clusterAnswer(quorateJson(), { work: [work('web')], jobs: [job('backup')] });
+    const answer = clusterAnswer(quorateStatusJson(), {
+      work: [work('web')],
+      jobs: [job('backup')],
+    });
     expect(JSON.parse((await runWithAnswer('status --json', answer)).out)).toMatchObject({
       state: 'quorate',
       title: 'All is well',
@@ -164,7 +180,7 @@ describe('the screen', () => {
     const ending: Answer = (request, response, body) => {
       count += 1;
       if (count > 5) response.destroy();
-      else clusterAnswer(quorateJson({ uptimeMs: count }))(request, response, body);
+      else clusterAnswer(quorateStatusJson({ uptimeMs: count }))(request, response, body);
     };
     const { code, out } = await runWithAnswer('status --watch --json', ending);
     expect(code).toBe(3);
@@ -229,7 +245,7 @@ describe('status NAME', () => {
     takeovers: 1,
     failures: 1,
   };
-  const statusOf = async (name: string, status: StatusJson = quorateJson()) => {
+  const statusOf = async (name: string, status: StatusJson = quorateStatusJson()) => {
     const answer = routes({
       '/v1/cluster': clusterJson(status, {}),
       '/v1/locks/billlng': { ...history, turns: [] },
@@ -239,7 +255,7 @@ describe('status NAME', () => {
       '/v1/members': members,
       '/': status,
     });
-    return await runWithAnswer(`status ${name}`, answer, PLAIN);
+    return await runWithAnswer(`status ${name}`, answer, PLAIN_TERMINAL);
   };
 
   test('says that a job was stopped', async () => {
@@ -276,7 +292,7 @@ describe('status NAME', () => {
       message: 'the disk is full',
       hint: 'free some space: df -h /srv',
     };
-    expect((await statusOf('n2', quorateJson({ problems: [problem] }))).out).toContain(
+    expect((await statusOf('n2', quorateStatusJson({ problems: [problem] }))).out).toContain(
       '→ n2: the disk is full: free some space: df -h /srv\n',
     );
 
@@ -287,9 +303,9 @@ describe('status NAME', () => {
       maxVoters: 7,
       voters: [{ id: 'e5', name: 'n5', ackAgeMs: null }],
     };
-    expect((await statusOf('n5', quorateJson({ clusterState, uptimeMs: 180_000 }))).out).toMatch(
-      /^n5 is a voter, and n1 has received nothing from it/,
-    );
+    expect(
+      (await statusOf('n5', quorateStatusJson({ clusterState, uptimeMs: 180_000 }))).out,
+    ).toMatch(/^n5 is a voter, and n1 has received nothing from it/);
   });
 
   test('shows why this host is fenced, and which voters are silent', async () => {
@@ -299,7 +315,7 @@ describe('status NAME', () => {
       message: 'n2, n3 were stopped',
       hint: 'start the agents there',
     };
-    const { out } = await statusOf('n1', { ...fencedJson(), problems: [missing] });
+    const { out } = await statusOf('n1', { ...fencedStatusJson(), problems: [missing] });
     expect(out).toMatch(/^n1 has been fenced for \w+: nothing is running here under a lease\n/);
     expect(out).toContain(
       '  n2 had last acknowledged it 3.0s earlier\n  n3 had never acknowledged it\n',
@@ -316,7 +332,7 @@ describe('status NAME', () => {
 
   test('shows the leader, or why there is none', async () => {
     expect((await statusOf('leader')).out).toBe('n1 (this host) is the leader, with token 12\n');
-    expect((await statusOf('leader', fencedJson())).out).toContain(
+    expect((await statusOf('leader', fencedStatusJson())).out).toContain(
       'n1 is fenced: without a quorum it cannot know the leader\n',
     );
   });
@@ -331,7 +347,7 @@ describe('status NAME', () => {
       err: "quorate: no host, service, lock or address is named 'billlng'\n  → did you mean: quorate status billing\n",
     });
     expect((await statusOf('kubernetes')).err).toContain('→ list them: quorate status\n');
-    expect((await statusOf('kubernetes', fencedJson())).err).toContain(
+    expect((await statusOf('kubernetes', fencedStatusJson())).err).toContain(
       '→ n1 is fenced, so it may not know about it: try again on a quorate host\n',
     );
   });
@@ -339,13 +355,15 @@ describe('status NAME', () => {
 
 describe('for scripts, status', () => {
   test('exits with 0 while there is a lease, and with 2 after it has ended', async () => {
-    expect((await runWithAnswer('status -q', quorateJson())).code).toBe(0);
-    expect((await runWithAnswer('status -q', fencedJson())).code).toBe(2);
+    expect((await runWithAnswer('status -q', quorateStatusJson())).code).toBe(0);
+    expect((await runWithAnswer('status -q', fencedStatusJson())).code).toBe(2);
     expect(
       (
         await runWithAnswer(
           'status -q',
-          quorateJson({ lease: { remainingMs: 0, leaseMs: 3000, failMs: 4500, stopMs: 1000 } }),
+          quorateStatusJson({
+            lease: { remainingMs: 0, leaseMs: 3000, failMs: 4500, stopMs: 1000 },
+          }),
         )
       ).code,
     ).toBe(2);
@@ -363,7 +381,7 @@ describe('for scripts, status', () => {
       detail: 'q-ro.sock answers GET and HEAD only',
       hint: 'send it to q.sock',
     });
-    const readOnly = routes({ '/v1/status': quorateJson(), '/': refused });
+    const readOnly = routes({ '/v1/status': quorateStatusJson(), '/': refused });
     const expected = {
       code: 77,
       err: 'quorate: q-ro.sock answers GET and HEAD only\n  → send it to q.sock\n',
@@ -378,7 +396,7 @@ describe('for scripts, status', () => {
 test.each(['-q db', 'db --leader', 'db --lock db', '--leader --lock db'])(
   '`status %s` is refused, because it would ignore one of its tests',
   async (words) => {
-    const { code, err } = await runWithAnswer(`status ${words}`, quorateJson());
+    const { code, err } = await runWithAnswer(`status ${words}`, quorateStatusJson());
     expect(code).toBe(64);
     expect(err).toContain('quorate status -q --lock NAME');
   },

@@ -3,7 +3,7 @@
 
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import type { ShortCommandEnd } from '../../../src/agent/checks/short-command.ts';
+import type { ShortCommandResult } from '../../../src/agent/checks/short-command.ts';
 import { Alerts } from '../../../src/monitor/hooks/alerts.ts';
 import type { HookOptions } from '../../../src/monitor/hooks/hook-settings.ts';
 import { Hooks } from '../../../src/monitor/hooks/hooks.ts';
@@ -24,7 +24,7 @@ function cluster(...settings: readonly HookOptions[]) {
   const broken = new Set<string>();
   const hosts = peers.members.map(({ name }) => {
     const context = { view: () => peers.viewOf(name), after: time.after, clock: time };
-    const run = async (command = '', text = ''): Promise<ShortCommandEnd> => {
+    const run = async (command = '', text = ''): Promise<ShortCommandResult> => {
       if (command === 'hang') await new Promise(() => {});
       const works = command === 'mail' && !broken.has(name);
       if (works) inbox.push(text);
@@ -50,11 +50,11 @@ function cluster(...settings: readonly HookOptions[]) {
         alerts.update({
           nowMs: time.nowMs(),
           problems: all,
-          sinceOf: () => time.nowMs(),
+          beganAtMsOf: () => time.nowMs(),
           lasting: new Set(all),
           incidents: [],
           hasMajority: true,
-          silent: [],
+          silentHosts: [],
           restartingHosts: () => [],
           services: [],
           setAside: '',

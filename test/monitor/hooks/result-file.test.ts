@@ -18,14 +18,14 @@ test('the next agent finds the results, and how long ago the previous one was ru
   await until(() => existsSync(path), 'it is saved');
   const anHourAgo = new Date(Date.now() - 3_600_000);
   utimesSync(path, anHourAgo, anHourAgo);
-  expect(new ResultFile(dir).found).toEqual({ results, ageMs: expect.closeTo(3_600_000, -5) });
+  expect(new ResultFile(dir).atStartup).toEqual({ results, ageMs: expect.closeTo(3_600_000, -5) });
 
   file.touch();
-  await until(() => new ResultFile(dir).found.ageMs < 60_000, 'it is touched');
+  await until(() => new ResultFile(dir).atStartup.ageMs < 60_000, 'it is touched');
 });
 
 test.each(['', 'null', '[{"hook":1}]'])('the damaged file "%s" has no results', (text) => {
   const dir = scratchDirectory();
   writeFileSync(join(dir, 'hooks.json'), text);
-  expect(new ResultFile(dir).found.results).toEqual([]);
+  expect(new ResultFile(dir).atStartup.results).toEqual([]);
 });

@@ -40,7 +40,7 @@ export function startMonitor(agent: Agent) {
     start: agent.startCommand,
   });
   const file = {
-    found: { results: host.hookFile.results, ageMs: cluster.nowMs - host.hookFile.touchedAtMs },
+    atStartup: { results: host.hookFile.results, ageMs: cluster.nowMs - host.hookFile.touchedAtMs },
     save(results: Results): void {
       host.hookFile = { results, touchedAtMs: cluster.nowMs };
     },

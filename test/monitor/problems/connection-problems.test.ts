@@ -26,7 +26,7 @@ class Host {
         diagnosis: () => ({ ...NO_DIAGNOSIS, seeds: ['n4.lan'], misaddressed: this.misaddressed }),
       }),
     connectionTests: {
-      path: async (name) => {
+      testConnection: async (name) => {
         this.tested.push(name);
         return this.paths.get(name) ?? { address: '10.0.0.2:7946', there: OPEN, back: OPEN };
       },

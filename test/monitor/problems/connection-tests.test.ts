@@ -41,7 +41,7 @@ test('an agent tests connections for others at a limited rate, and only to the r
     );
   }
 
-  expect(new Set(peers.asked)).toEqual(new Set(['n1']));
+  expect(new Set(peers.requestRecipients)).toEqual(new Set(['n1']));
   for (let i = 0; i < 100; i++) {
     requester.request(
       CONNECTION_TESTS_CHANNEL,
@@ -79,5 +79,5 @@ test('a path that passes all datagrams but no full TCP segment counts as losing 
     transport: { receiveTestPackets: () => {}, sendTestPacket: () => {} },
     messages,
   });
-  expect((await tests.path('n2')).there).toMatchObject({ small: 10, large: 0 });
+  expect((await tests.testConnection('n2')).there).toMatchObject({ small: 10, large: 0 });
 });

@@ -2,7 +2,7 @@
 
 import { expect, test, vi } from 'vitest';
 import { keysOf, type Situation } from '../../../src/monitor/hooks/alert-content.ts';
-import { failingTags } from '../../../src/monitor/problems/failing-tags.ts';
+import { failingTagProblems } from '../../../src/monitor/problems/failing-tags.ts';
 import { Values } from '../../../src/quorum/index.ts';
 import { FakePeers } from '../../support/fakes/fake-peers.ts';
 
@@ -18,7 +18,7 @@ function fleet(count: number) {
     peers.change(host, { tags: {}, values: Values.NONE.with({ 'failing/web': '' }, time.nowMs()) });
   hosts.forEach(pass);
   for (const host of hosts) peers.change(host, { counter: AN_HOUR_OF_TICKS });
-  const problems = () => failingTags(peers.viewOf('n1'), time.nowMs());
+  const problems = () => failingTagProblems(peers.viewOf('n1'), time.nowMs());
   return { peers, time, hosts, pass, fail, problems };
 }
 
@@ -82,6 +82,6 @@ test('the member list is read twice, however many different tags are failing', (
   }
   const view = peers.viewOf('n1');
   const members = vi.spyOn(view, 'members');
-  expect(failingTags(view, time.nowMs())).toHaveLength(50);
+  expect(failingTagProblems(view, time.nowMs())).toHaveLength(50);
   expect(members).toHaveBeenCalledTimes(2);
 });

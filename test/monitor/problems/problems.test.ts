@@ -52,7 +52,7 @@ class Cluster {
       peers.viewOf(name, {
         members: (_now, _bootMs, matches = () => true) =>
           peers
-            .seenBy(name)
+            .membersSeenBy(name)
             .filter((member) => matches(member) && member.name !== this.unlisted.get(name)),
       });
     const { nowMs, bootMs } = this.time;
@@ -191,9 +191,9 @@ test('hosts without problems send few requests, even in a large cluster', {
 }, () => {
   const cluster = new Cluster(...Array.from({ length: 50 }, (_, i) => `n${i}`));
   cluster.time.pass(MINUTE_MS);
-  cluster.peers.asked.length = 0;
+  cluster.peers.requestRecipients.length = 0;
   cluster.time.pass(3 * MINUTE_MS);
-  expect(cluster.peers.asked.length).toBeLessThanOrEqual(50 * 3 * 4);
+  expect(cluster.peers.requestRecipients.length).toBeLessThanOrEqual(50 * 3 * 4);
 });
 
 test('a service file that differs between hosts is a problem of the cluster until it is the same everywhere', () => {
@@ -309,7 +309,7 @@ test('a gossip-only member keeps its problems to itself, and nobody compares clo
   cluster.time.pass(5 * MINUTE_MS);
   expect(['n1', 'n2'].map((name) => cluster.shownBy(name))).toEqual([[], ['n2 disk-full']]);
   expect(cluster.peers.member('n2').values.entries).toEqual([]);
-  expect(cluster.peers.asked).toEqual([]);
+  expect(cluster.peers.requestRecipients).toEqual([]);
 });
 
 test('the clock comparison reaches every peer in turn, and so finds the one that refuses TCP', () => {

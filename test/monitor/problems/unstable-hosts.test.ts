@@ -3,7 +3,7 @@
 import { expect, test } from 'vitest';
 import { UNSTABLE } from '../../../src/membership/failure-detection/self-check.ts';
 import { keyOf } from '../../../src/monitor/hooks/alert-content.ts';
-import { unstableHosts } from '../../../src/monitor/problems/unstable-hosts.ts';
+import { unstableHostProblems } from '../../../src/monitor/problems/unstable-hosts.ts';
 import { Values } from '../../../src/quorum/index.ts';
 import { FakePeers } from '../../support/fakes/fake-peers.ts';
 
@@ -16,7 +16,7 @@ function rack(count: number) {
       isUnstable: true,
       values: Values.NONE.with({ [UNSTABLE]: '' }, time.nowMs()),
     });
-  const problems = () => unstableHosts(peers.viewOf('n1'), time.nowMs());
+  const problems = () => unstableHostProblems(peers.viewOf('n1'), time.nowMs());
   return { peers, time, hosts, turnUnstable, problems };
 }
 

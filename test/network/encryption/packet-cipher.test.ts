@@ -6,9 +6,9 @@ import * as fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import {
   CIPHER_OVERHEAD_BYTES,
+  type DecryptResult,
   Key,
   Keyring,
-  type Opened,
   PacketCipher,
   PROTOCOL_VERSION,
   type ReplayWindowId,
@@ -20,7 +20,7 @@ const packet = Buffer.from('a packet with the name host-1 and the address 10.77.
 const DATAGRAM = { kind: 'datagram' } as const;
 const QUESTION = { kind: 'question' } as const;
 
-function outcomeOf(opened: Opened): string {
+function outcomeOf(opened: DecryptResult): string {
   if (opened.kind === 'stale') return 'stale';
   return opened.kind === 'opened' ? Buffer.from(opened.packet).toString() : opened.reason;
 }

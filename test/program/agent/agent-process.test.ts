@@ -5,7 +5,7 @@ import { type RunningAgent, type StartDependencies, startAgent } from '../../../
 import type { Finished } from '../../../src/base/errors.ts';
 import { AgentProcess, StopSignals } from '../../../src/program/agent/agent-process.ts';
 import type { AgentOptions } from '../../../src/settings/agent-options.ts';
-import { keepingIo } from '../../support/fakes/cli.ts';
+import { capturingIo } from '../../support/fakes/cli.ts';
 
 vi.mock('../../../src/agent/start-agent.ts', () => ({ startAgent: vi.fn() }));
 // On a terminal, SIGHUP would stop the agent.
@@ -27,7 +27,7 @@ test('a reload during a restart reaches the new agent', async () => {
     return next.agent;
   });
 
-  const agentProcess = new AgentProcess(keepingIo().io, {} as StartDependencies);
+  const agentProcess = new AgentProcess(capturingIo().io, {} as StartDependencies);
   onTestFinished(agentProcess.installHandlers());
   await agentProcess.keepRunning(await agentProcess.start({} as AgentOptions));
 
@@ -37,7 +37,7 @@ test('a reload during a restart reaches the new agent', async () => {
 
 test('a signal during the start is logged once there is a log, and stops the agent', async () => {
   const agent = { handle: { logSignal: vi.fn() }, stop: vi.fn() };
-  const agentProcess = new AgentProcess(keepingIo().io, {} as StartDependencies);
+  const agentProcess = new AgentProcess(capturingIo().io, {} as StartDependencies);
   onTestFinished(agentProcess.installHandlers());
   vi.mocked(startAgent).mockImplementationOnce(async () => {
     process.emit('SIGTERM');

@@ -2,7 +2,7 @@
 
 import { expect, test } from 'vitest';
 import { type ClusterId, newClusterId, nextGeneration } from '../../../src/base/pure/ids.ts';
-import { ESTABLISHED_MS, type OwnCluster } from '../../../src/quorum/index.ts';
+import { type ClusterSummary, ESTABLISHED_MS } from '../../../src/quorum/index.ts';
 import {
   type MeetingFacts,
   type MeetingVerdict,
@@ -13,7 +13,7 @@ const FIRST = newClusterId(1000, 'aaaaaaa');
 const SECOND = newClusterId(2000, 'bbbbbbb');
 const RECOVERED = nextGeneration(FIRST, 5000);
 
-function running(clusterId: ClusterId, change: Partial<OwnCluster> = {}): OwnCluster {
+function running(clusterId: ClusterId, change: Partial<ClusterSummary> = {}): ClusterSummary {
   return {
     clusterId,
     hasFormed: true,
@@ -25,19 +25,19 @@ function running(clusterId: ClusterId, change: Partial<OwnCluster> = {}): OwnClu
   };
 }
 
-function established(clusterId: ClusterId): OwnCluster {
+function established(clusterId: ClusterId): ClusterSummary {
   return running(clusterId, { ageMs: ESTABLISHED_MS });
 }
 
-function minority(clusterId: ClusterId): OwnCluster {
+function minority(clusterId: ClusterId): ClusterSummary {
   return running(clusterId, { hasBaseLease: false });
 }
 
-function forming(clusterId: ClusterId): OwnCluster {
+function forming(clusterId: ClusterId): ClusterSummary {
   return running(clusterId, { hasFormed: false, hasBaseLease: false, mayRun: false });
 }
 
-test.each<[string, OwnCluster, OwnCluster, Partial<MeetingFacts>, MeetingVerdict]>([
+test.each<[string, ClusterSummary, ClusterSummary, Partial<MeetingFacts>, MeetingVerdict]>([
   [
     'a young cluster joins an established one, whatever their ids say',
     running(FIRST),
@@ -141,7 +141,7 @@ test.each<[string, OwnCluster, OwnCluster, Partial<MeetingFacts>, MeetingVerdict
 
 test('of two clusters with majorities, exactly one makes way', () => {
   const all = [FIRST, SECOND, RECOVERED].flatMap((id) => [running(id), established(id)]);
-  const verdict = (ours: OwnCluster, theirs: OwnCluster) =>
+  const verdict = (ours: ClusterSummary, theirs: ClusterSummary) =>
     whichContinues({ ours, theirs, hasPromised: true, mayBeCopy: false });
   for (const a of all) {
     for (const b of all.filter(({ clusterId }) => clusterId !== a.clusterId)) {

@@ -2,7 +2,7 @@
 
 import { spawnSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
-import { HAS_DEADLINES, untilDeadline } from '../../../src/services/address/deadline.ts';
+import { SUPPORTS_DEADLINES, untilDeadline } from '../../../src/services/address/deadline.ts';
 import { sharedClockMs } from '../../../src/services/shared-clock.ts';
 
 /** `spawnSync` blocks this process, just as starvation would. */
@@ -12,7 +12,7 @@ function run(seconds: number, script: string) {
 }
 
 const isSupported =
-  process.platform === 'linux' && HAS_DEADLINES && spawnSync('perl', ['-e', '']).status === 0;
+  process.platform === 'linux' && SUPPORTS_DEADLINES && spawnSync('perl', ['-e', '']).status === 0;
 
 describe.runIf(isSupported)('a program with a deadline (needs Linux and Perl)', () => {
   test('runs if there is time', async () => {

@@ -29,7 +29,7 @@ export class Answers implements Checker {
   /** The history of each cluster, by cluster id. */
   readonly #histories = new Map<string, History>();
   /** Each host's unanswered commands, by the ticket number that their results will carry. */
-  readonly #waiting = new Map<
+  readonly #unanswered = new Map<
     Host,
     Map<number, { readonly issued: IssuedCommand; readonly history: History }>
   >();
@@ -39,20 +39,20 @@ export class Answers implements Checker {
   }
 
   started(host: Host): void {
-    this.#waiting.set(host, new Map());
+    this.#unanswered.set(host, new Map());
   }
 
   stepped(host: Host, input: Input, effects: readonly Effect[]): string | null {
-    if (input.kind === 'command') this.#issue(host, input.ticket, input.command);
+    if (input.kind === 'command') this.#trackCommand(host, input.ticket, input.command);
     for (const effect of effects) {
-      const problem = this.#check(host, effect);
+      const problem = this.#checkEffect(host, effect);
       if (problem !== null) return problem;
     }
     return null;
   }
 
   /** Starts to track a command that a node has received, if it asks for a change of the state. */
-  #issue(host: Host, ticket: number, command: Command): void {
+  #trackCommand(host: Host, ticket: number, command: Command): void {
     const { node } = host.process!;
     const { clusterId } = node;
     if (clusterId === null) return;
@@ -63,10 +63,10 @@ export class Answers implements Checker {
       idOf: (name) => history.idOf(name, versionOf(host)),
     });
     if (expected === null) return;
-    const witnesses = expected.needsCurrentClusterState
+    const referenceHosts = expected.needsCurrentClusterState
       ? this.#world.hosts.filter(({ process }) => process?.node.clusterId === clusterId)
       : [host];
-    const fromVersion = Math.max(...witnesses.map(versionOf));
+    const fromVersion = Math.max(...referenceHosts.map(versionOf));
     const issued = {
       host,
       command,
@@ -76,11 +76,11 @@ export class Answers implements Checker {
       refusal: null,
     };
     history.commands.push(issued);
-    this.#waiting.get(host)!.set(ticket, { issued, history });
+    this.#unanswered.get(host)!.set(ticket, { issued, history });
   }
 
   /** Adds a disk write or a command's result to the history, and returns the violation, if any. */
-  #check(host: Host, effect: Effect): string | null {
+  #checkEffect(host: Host, effect: Effect): string | null {
     if (effect.kind === 'persist') {
       const { clusterId, clusterState } = effect.state;
       return clusterId === null || clusterState === null
@@ -88,7 +88,7 @@ export class Answers implements Checker {
         : this.#historyOf(clusterId).addClusterState(clusterState);
     }
     if (effect.kind !== 'command-result') return null;
-    const waiting = this.#waiting.get(host)!;
+    const waiting = this.#unanswered.get(host)!;
     const answered = waiting.get(effect.ticket);
     waiting.delete(effect.ticket);
     return answered?.history.addAnswer(answered.issued, effect.result, versionOf(host)) ?? null;
@@ -128,7 +128,7 @@ class History {
    * The `done` answers that we have yet to check. An agent uses a cluster state before it writes it
    * (R5), so we may see an answer before the version that justifies it.
    */
-  #claims: { readonly issued: IssuedCommand; readonly version: number }[] = [];
+  #uncheckedDones: { readonly issued: IssuedCommand; readonly version: number }[] = [];
 
   /**
    * Returns the id that had this name in `version`, or in the newest written version if that is
@@ -147,7 +147,7 @@ class History {
     if (this.#clusterStates.has(clusterState.version)) return null;
     this.#clusterStates.set(clusterState.version, clusterState);
     this.#newestVersion = Math.max(this.#newestVersion, clusterState.version);
-    return this.#falseClaim() ?? this.#refusedChange(clusterState.version);
+    return this.#checkDoneAnswers() ?? this.#findRefusedChange(clusterState.version);
   }
 
   /**
@@ -157,8 +157,8 @@ class History {
   addAnswer(issued: IssuedCommand, result: CommandResult, version: number): string | null {
     if (result.kind === 'done') {
       if (issued.expected.isCompareAndSet) issued.lastVersion = version;
-      this.#claims.push({ issued, version });
-      return this.#falseClaim();
+      this.#uncheckedDones.push({ issued, version });
+      return this.#checkDoneAnswers();
     }
     // These two errors aren't definite refusals, because the change may still happen: either no
     // majority answered, or a leave was interrupted.
@@ -172,8 +172,12 @@ class History {
     // `conflict` can also mean that the change was made and then overwritten, so it only rules out
     // later versions. Any other refusal rules out all versions.
     issued.lastVersion = result.code === 'conflict' ? version : 0;
-    for (let since = issued.fromVersion + 1; since <= this.#newestVersion; since++) {
-      const problem = this.#refusedChange(since);
+    for (
+      let laterVersion = issued.fromVersion + 1;
+      laterVersion <= this.#newestVersion;
+      laterVersion++
+    ) {
+      const problem = this.#findRefusedChange(laterVersion);
       if (problem !== null) return problem;
     }
     return null;
@@ -183,9 +187,9 @@ class History {
    * Checks each `done` answer whose version has been written by now. Describes the first answer
    * that no cluster state justified, or returns null.
    */
-  #falseClaim(): string | null {
-    const due = this.#claims.filter(({ version }) => version <= this.#newestVersion);
-    this.#claims = this.#claims.filter((claim) => !due.includes(claim));
+  #checkDoneAnswers(): string | null {
+    const due = this.#uncheckedDones.filter(({ version }) => version <= this.#newestVersion);
+    this.#uncheckedDones = this.#uncheckedDones.filter((claim) => !due.includes(claim));
     for (const { issued, version } of due) {
       const { host, command, expected, fromVersion } = issued;
       const clusterStates = [...this.#clusterStates.values()].filter(
@@ -202,7 +206,7 @@ class History {
    * Describes a change that this version makes although it was refused, and no other command can
    * account for it. Returns null if there is no such change.
    */
-  #refusedChange(version: number): string | null {
+  #findRefusedChange(version: number): string | null {
     const before = this.#clusterStates.get(version - 1);
     const after = this.#clusterStates.get(version);
     if (before === undefined || after === undefined) return null;

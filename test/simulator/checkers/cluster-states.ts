@@ -23,7 +23,7 @@ import { sameValue } from './same-value.ts';
 /** One version of a cluster's state, and when a node first asked to write it. */
 interface ChainLink {
   readonly clusterState: ClusterState;
-  readonly firstMs: number;
+  readonly firstSeenMs: number;
 }
 
 export class ClusterStates implements Checker {
@@ -32,7 +32,7 @@ export class ClusterStates implements Checker {
   /**
    * The objects that we have already checked, so that we can skip them when they are written again.
    */
-  readonly #seen = new WeakSet<ClusterState>();
+  readonly #checked = new WeakSet<ClusterState>();
   /** Every cluster state so far, by cluster id and version. */
   readonly #chains = new Map<string, Map<number, ChainLink>>();
   /** The voters' ids, by cluster and epoch. */
@@ -51,25 +51,25 @@ export class ClusterStates implements Checker {
    * Whether every majority of this epoch overlaps every majority of the next, as `canVotersFollow`
    * defines it. We must have seen both epochs already.
    */
-  doMajoritiesMeet(cluster: string, epoch: number): boolean {
-    return mayFollow(this.votersOf(cluster, epoch)!, this.votersOf(cluster, epoch + 1)!);
+  doMajoritiesOverlap(cluster: string, epoch: number): boolean {
+    return canVotersFollow(this.votersOf(cluster, epoch)!, this.votersOf(cluster, epoch + 1)!);
   }
 
   stepped(_host: Host, _input: Input, effects: readonly Effect[]): string | null {
     for (const effect of effects) {
       if (effect.kind !== 'persist') continue;
       const { clusterState, clusterId } = effect.state;
-      if (clusterState === null || clusterId === null || this.#seen.has(clusterState)) continue;
+      if (clusterState === null || clusterId === null || this.#checked.has(clusterState)) continue;
       if (clusterState === this.#world.tamperedState) continue;
-      this.#seen.add(clusterState);
-      const problem = this.#add(clusterId, clusterState);
+      this.#checked.add(clusterState);
+      const problem = this.#addToChain(clusterId, clusterState);
       if (problem !== null) return problem;
     }
     return null;
   }
 
   /** Adds a cluster state to its cluster's chain. Returns why it doesn't fit there, or null. */
-  #add(cluster: string, clusterState: ClusterState): string | null {
+  #addToChain(cluster: string, clusterState: ClusterState): string | null {
     if (!this.#chains.has(cluster)) {
       this.#chains.set(cluster, new Map());
       this.#voters.set(cluster, []);
@@ -80,7 +80,7 @@ export class ClusterStates implements Checker {
       if (sameValue(link.clusterState, clusterState)) return null;
       return `version ${clusterState.version} is ${JSON.stringify(clusterState)} here and ${JSON.stringify(link.clusterState)} elsewhere`;
     }
-    const added = { clusterState, firstMs: this.#world.nowMs };
+    const added = { clusterState, firstSeenMs: this.#world.nowMs };
     chain.set(clusterState.version, added);
     this.#voters.get(cluster)![clusterState.epoch] = clusterState.voters.map(({ id }) => id);
     const before = chain.get(clusterState.version - 1);
@@ -96,15 +96,15 @@ export class ClusterStates implements Checker {
   #checkTransition(
     chain: ReadonlyMap<number, ChainLink>,
     { clusterState: previous }: ChainLink,
-    { clusterState: next, firstMs }: ChainLink,
+    { clusterState: next, firstSeenMs }: ChainLink,
   ): string | null {
-    const step = `from version ${previous.version} to ${next.version}`;
+    const transition = `from version ${previous.version} to ${next.version}`;
     const open = next.sessions.filter(({ end }) => end === null);
     if (new Set(open.map(({ id }) => id)).size < open.length) {
-      return `${step} an id has two sessions`;
+      return `${transition} an id has two sessions`;
     }
     if (new Set(open.map(({ name }) => name)).size < open.length) {
-      return `${step} a name has two sessions`;
+      return `${transition} a name has two sessions`;
     }
     for (const session of open) {
       const last = previous.sessions.find(({ id }) => id === session.id);
@@ -113,7 +113,7 @@ export class ClusterStates implements Checker {
         last.end === null &&
         last.incarnation.lo === session.incarnation.lo;
       if (!isSame && session.number !== next.version) {
-        return `${step} the session ${session.number} of ${session.name} opens again`;
+        return `${transition} the session ${session.number} of ${session.name} opens again`;
       }
     }
 
@@ -122,31 +122,33 @@ export class ClusterStates implements Checker {
         session.end === null &&
         !next.sessions.some(({ id, name }) => id === session.id || name === session.name),
     );
-    if (lost !== undefined) return `${step} the open session of ${lost.name} disappears`;
+    if (lost !== undefined) return `${transition} the open session of ${lost.name} disappears`;
 
     const stray = next.assignments.find(
       ({ id, token }) => !open.some((session) => session.id === id && session.number <= token),
     );
-    if (stray !== undefined) return `${step} the lock ${stray.lock} belongs to no open session`;
+    if (stray !== undefined) {
+      return `${transition} the lock ${stray.lock} belongs to no open session`;
+    }
     for (const { lock, slot, token } of previous.assignments) {
       if (
         next.assignments.some(
           (other) => other.lock === lock && other.slot === slot && other.token < token,
         )
       ) {
-        return `${step} the token of ${lock} decreases`;
+        return `${transition} the token of ${lock} decreases`;
       }
     }
 
-    if (next.maxVoters !== previous.maxVoters) return `${step} the voter limit changes`;
+    if (next.maxVoters !== previous.maxVoters) return `${transition} the voter limit changes`;
     if (PROFILES[next.profile].failMs < PROFILES[previous.profile].failMs) {
-      return `${step} the profile gets shorter`;
+      return `${transition} the profile gets shorter`;
     }
     if (
       next.failoverDelay.longestMs < previous.failoverDelay.ms &&
       next.failoverDelay.ms !== previous.failoverDelay.ms
     ) {
-      return `${step} the voters shorten their wait immediately`;
+      return `${transition} the voters shorten their wait immediately`;
     }
 
     const previousVoters = previous.voters.map(({ id }) => id);
@@ -154,13 +156,13 @@ export class ClusterStates implements Checker {
     if (previousVoters.join() === nextVoters.join()) {
       return next.epoch === previous.epoch
         ? null
-        : `${step} the epoch changes but the voters do not`;
+        : `${transition} the epoch changes but the voters do not`;
     }
     if (next.epoch !== previous.epoch + 1) {
-      return `${step} the voters change and the epoch goes from ${previous.epoch} to ${next.epoch}`;
+      return `${transition} the voters change and the epoch goes from ${previous.epoch} to ${next.epoch}`;
     }
-    if (!mayFollow(previousVoters, nextVoters)) {
-      return `${step} a majority of ${previousVoters.length} voters misses one of ${nextVoters.length}`;
+    if (!canVotersFollow(previousVoters, nextVoters)) {
+      return `${transition} a majority of ${previousVoters.length} voters misses one of ${nextVoters.length}`;
     }
     if (previousVoters.length === 1) return null;
 
@@ -168,8 +170,8 @@ export class ClusterStates implements Checker {
     const requiredMs =
       PROFILES[previous.profile].reconfigDelayMs / (1 + CLOCK_RATE_ERROR) +
       previous.failoverDelay.longestMs / (1 - CLOCK_RATE_ERROR);
-    if (sinceMs === null || firstMs - sinceMs >= requiredMs) return null;
-    return `${step} the voters change ${(firstMs - sinceMs).toFixed(0)} ms after epoch ${previous.epoch} began`;
+    if (sinceMs === null || firstSeenMs - sinceMs >= requiredMs) return null;
+    return `${transition} the voters change ${(firstSeenMs - sinceMs).toFixed(0)} ms after epoch ${previous.epoch} began`;
   }
 
   // Returns when the epoch's first version appeared. Returns null for epoch 1, which may have begun
@@ -178,7 +180,7 @@ export class ClusterStates implements Checker {
     if (epoch === 1) return null;
     let firstMs = Number.POSITIVE_INFINITY;
     for (const link of chain.values()) {
-      if (link.clusterState.epoch === epoch) firstMs = Math.min(firstMs, link.firstMs);
+      if (link.clusterState.epoch === epoch) firstMs = Math.min(firstMs, link.firstSeenMs);
     }
     return firstMs;
   }
@@ -189,12 +191,12 @@ export class ClusterStates implements Checker {
  * overlap every majority of the other. A lone voter is the exception: it decided the next epoch
  * itself, so it has stopped acknowledging under the old one.
  */
-function mayFollow(previous: readonly string[], next: readonly string[]): boolean {
+function canVotersFollow(previous: readonly string[], next: readonly string[]): boolean {
   if (previous.length === 1 && next.includes(previous[0]!)) return true;
   const sharedCount = previous.filter((voter) => next.includes(voter)).length;
   // Counts the shared voters that a majority must include, even if it has all the unshared ones. If
   // the two counts add up to more than there are shared voters, some voter is in both majorities.
-  const needed = ({ length }: readonly string[]): number =>
+  const sharedInMajority = ({ length }: readonly string[]): number =>
     Math.max(0, Math.floor(length / 2) + 1 - (length - sharedCount));
-  return needed(previous) + needed(next) > sharedCount;
+  return sharedInMajority(previous) + sharedInMajority(next) > sharedCount;
 }

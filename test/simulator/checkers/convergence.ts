@@ -43,7 +43,7 @@ export class Convergence implements Checker {
       if (nowMs < spell.fromMs || nowMs > spell.untilMs) continue;
       const isOverdue = nowMs >= spell.fromMs + spell.withinMs;
       if (progress.convergedMs !== null && !isOverdue) continue;
-      const difference = this.#difference(progress.convergedMs === null);
+      const difference = this.#findDifference(progress.convergedMs === null);
       if (difference === null) progress.convergedMs ??= nowMs;
       else if (isOverdue) {
         const sinceMs = nowMs - spell.fromMs;
@@ -58,7 +58,7 @@ export class Convergence implements Checker {
   }
 
   /** Describes one way in which some agent's list is wrong, or returns null if all are right. */
-  #difference(shouldCompareRows: boolean): string | null {
+  #findDifference(shouldCompareRows: boolean): string | null {
     const running = this.#world.hosts.filter(({ process }) => process !== null);
     for (const { name, process, clock } of running) {
       const { alive, suspect } = process!.node.counts(clock.nowMs());
@@ -73,7 +73,9 @@ export class Convergence implements Checker {
       }
     }
     if (!shouldCompareRows) return null;
-    return running.map((host) => this.#wrongRow(host)).find((problem) => problem !== null) ?? null;
+    return (
+      running.map((host) => this.#findWrongRow(host)).find((problem) => problem !== null) ?? null
+    );
   }
 
   /**
@@ -90,7 +92,7 @@ export class Convergence implements Checker {
 
   // Describes the first wrong row in this host's list, or returns null. The caller has already
   // checked the counts, so a list with no wrong row is also complete.
-  #wrongRow(host: Host): string | null {
+  #findWrongRow(host: Host): string | null {
     const members = host.process!.node.members(host.clock.nowMs());
     for (const member of members) {
       if (member.state === 'suspect' && !this.#diedWithoutSession(member)) {

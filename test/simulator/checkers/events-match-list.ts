@@ -19,7 +19,7 @@ import type { Host } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
-const STATE_AFTER: Partial<Record<CoreEvent['type'], MemberStateJson>> = {
+const STATE_AFTER_EVENT: Partial<Record<CoreEvent['type'], MemberStateJson>> = {
   'member-joined': 'alive',
   'member-alive': 'alive',
   'member-suspect': 'suspect',
@@ -45,8 +45,8 @@ export class EventsMatchList implements Checker {
   /** The list that each agent's events add up to, by host index and member name. */
   readonly #replayed: Map<string, Change>[] = [];
   /** The last change of each agent's own state, by host index. Undefined until its first fence. */
-  readonly #own: (Change | undefined)[] = [];
-  readonly #quorate = new Set<Host>();
+  readonly #ownChanges: (Change | undefined)[] = [];
+  readonly #quorateHosts = new Set<Host>();
 
   constructor(world: World) {
     this.#world = world;
@@ -54,8 +54,8 @@ export class EventsMatchList implements Checker {
 
   started(host: Host): void {
     this.#replayed[host.index] = new Map();
-    this.#own[host.index] = undefined;
-    this.#quorate.delete(host);
+    this.#ownChanges[host.index] = undefined;
+    this.#quorateHosts.delete(host);
   }
 
   /**
@@ -64,36 +64,36 @@ export class EventsMatchList implements Checker {
    * row.
    */
   stepped(host: Host, _input: Input, effects: readonly Effect[]): null {
-    if (!this.#quorate.has(host) || effects.every(({ kind }) => kind === 'send')) return null;
+    if (!this.#quorateHosts.has(host) || effects.every(({ kind }) => kind === 'send')) return null;
     const { node } = host.process!;
     const atMs = host.clock.nowMs();
     if (node.member(node.name, atMs)?.state === 'fenced') {
-      this.#quorate.delete(host);
-      this.#own[host.index] = { state: 'fenced', atMs };
+      this.#quorateHosts.delete(host);
+      this.#ownChanges[host.index] = { state: 'fenced', atMs };
     }
     return null;
   }
 
   onEvent(host: Host, event: CoreEvent): null {
     const atMs = host.clock.nowMs();
-    if (event.type === 'quorate') this.#quorate.add(host);
-    if (event.type === 'quorate') this.#own[host.index] &&= { state: 'alive', atMs };
+    if (event.type === 'quorate') this.#quorateHosts.add(host);
+    if (event.type === 'quorate') this.#ownChanges[host.index] &&= { state: 'alive', atMs };
     if (!('id' in event)) return null;
     const replayed = this.#replayed[host.index]!;
-    const state = STATE_AFTER[event.type];
+    const state = STATE_AFTER_EVENT[event.type];
     if (state !== undefined) replayed.set(event.member, { state, atMs });
     if (event.type === 'member-removed') replayed.delete(event.member);
     return null;
   }
 
-  viewed(host: Host, members: readonly MemberRow[]): string | null {
+  memberListRead(host: Host, members: readonly MemberRow[]): string | null {
     // An agent emits no more member events in the step in which it exits, so its list may be ahead.
     if (host.process?.node.state === 'left') return null;
-    return this.#staleRow(host, members) ?? this.#unreportedRow(host, members);
+    return this.#findStaleRow(host, members) ?? this.#findUnreportedRow(host, members);
   }
 
   /** Describes a row that is missing from the list or out of date in the cache, or returns null. */
-  #staleRow(host: Host, members: readonly MemberRow[]): string | null {
+  #findStaleRow(host: Host, members: readonly MemberRow[]): string | null {
     const { node } = host.process!;
     const now = host.clock.nowMs();
     const listed = new Set(members.map(({ name }) => name));
@@ -101,18 +101,18 @@ export class EventsMatchList implements Checker {
       if (!listed.has(name) && node.member(name, now) !== null) return `${name} is not listed`;
     }
     for (const row of members.filter(({ isGossipOnly }) => isGossipOnly)) {
-      const shared = JSON.stringify({ ...row, ...node.measure(row, now) });
+      const cached = JSON.stringify({ ...row, ...node.measure(row, now) });
       const fresh = JSON.stringify(node.member(row.name, now));
-      if (shared !== fresh) return `${row.name} is listed as ${shared}, but is ${fresh}`;
+      if (cached !== fresh) return `${row.name} is listed as ${cached}, but is ${fresh}`;
     }
     return null;
   }
 
   /** Describes a difference between the list and the replayed events, or returns null. */
-  #unreportedRow(host: Host, members: readonly MemberRow[]): string | null {
+  #findUnreportedRow(host: Host, members: readonly MemberRow[]): string | null {
     const replayed = this.#replayed[host.index]!;
     for (const { name, state, since, isSelf } of members) {
-      const reported = isSelf ? this.#own[host.index] : replayed.get(name);
+      const reported = isSelf ? this.#ownChanges[host.index] : replayed.get(name);
       if (reported?.state === state) {
         if (since === reported.atMs) continue;
         return `${name} is listed as ${state} since ${since}, but the event was at ${reported.atMs}`;

@@ -85,10 +85,10 @@ function entryEffect({ entry, seenVersion }: Extract<Command, { kind: 'entry' }>
   // An *order* is an entry with which an operator stops a lock or drains a host.
   const isOrder = entry.namespace === 'stopped' || entry.namespace === 'drained';
   const isConfirmedBy = ({ entries }: ClusterState): boolean => {
-    const found = entries.find(
+    const stored = entries.find(
       ({ namespace, name }) => namespace === entry.namespace && name === entry.name,
     );
-    return (found?.value ?? null) === entry.value;
+    return (stored?.value ?? null) === entry.value;
   };
   return {
     ...becomesTrue(isConfirmedBy),
@@ -108,8 +108,8 @@ function failoverDelayEffect(
     // An agent that meets another cluster also sets a temporary delay (R13). We tell that delay
     // from the command's by the time at which it expires.
     const { version, untilS } = after.failoverDelay;
-    const hasOurEnd = forMs === null || Math.abs(untilS - (wallMs + forMs) / 1000) < 2;
-    return version === after.version && isConfirmedBy(after) && hasOurEnd && !hasExpired;
+    const hasRequestedExpiry = forMs === null || Math.abs(untilS - (wallMs + forMs) / 1000) < 2;
+    return version === after.version && isConfirmedBy(after) && hasRequestedExpiry && !hasExpired;
   };
   return { isConfirmedBy, explains, isCompareAndSet: true };
 }

@@ -13,7 +13,7 @@ import {
   extraWaitMs,
   type NodeId,
 } from '../../../src/quorum/index.ts';
-import type { End, Host } from '../world/host.ts';
+import type { Host, ProcessEnd } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
@@ -21,10 +21,10 @@ import type { Checker } from './checker.ts';
  * We allow this many base intervals for deciding a version and spreading it, but at least
  * DECISION_MS_MIN.
  */
-const COMMIT_HEARTBEATS = 4;
-const COMMIT_MS_MIN = 2000;
+const DECISION_BASE_INTERVALS = 4;
+const DECISION_MS_MIN = 2000;
 /** We only check a crash after this long without faults, on top of the longest packet delay. */
-const QUIET_MS = 3000;
+const FAULT_FREE_MS = 3000;
 
 interface Crash {
   readonly id: NodeId;
@@ -48,19 +48,21 @@ export class FailureReported implements Checker {
   }
 
   /** The time that the survivors have to report a crash, not counting any failover delay. */
-  get #withinMs(): number {
+  get #timeLimitMs(): number {
     const { failMsMax, longestTimings } = this.#world;
-    return failMsMax + Math.max(COMMIT_MS_MIN, COMMIT_HEARTBEATS * longestTimings.baseIntervalMs);
+    return (
+      failMsMax + Math.max(DECISION_MS_MIN, DECISION_BASE_INTERVALS * longestTimings.baseIntervalMs)
+    );
   }
 
   started(): void {
     this.#cancelChecks();
   }
 
-  ended(host: Host, end: End): string | null {
+  ended(host: Host, end: ProcessEnd): string | null {
     const { nowMs } = this.#world;
-    const others = this.#world.hosts.filter((other) => other.process !== null);
-    if (end.kind !== 'killed' || !this.#isCalm() || !this.#areSurvivorsHealthy(others, host)) {
+    const survivors = this.#world.hosts.filter((other) => other.process !== null);
+    if (end.kind !== 'killed' || !this.#isCalm() || !this.#areSurvivorsHealthy(survivors, host)) {
       this.#cancelChecks();
       return null;
     }
@@ -71,7 +73,7 @@ export class FailureReported implements Checker {
       name,
       sessionNumber: this.#world.leases.of(host).sessionNumber,
       atMs: nowMs,
-      waiting: new Set(others),
+      waiting: new Set(survivors),
     });
     return null;
   }
@@ -97,19 +99,19 @@ export class FailureReported implements Checker {
   polled(): string | null {
     const { nowMs, links, hosts } = this.#world;
     const hasFault =
-      !links.isWhole ||
+      !links.hasNoFaults ||
       links.changeCount !== this.#seenLinkChangeCount ||
       hosts.some(
-        ({ process, isRunning, disk, datagramMs }) =>
-          process !== null && (!isRunning || disk.health !== 'good' || datagramMs > 0),
+        ({ process, isRunning, disk, cpuMsPerDatagram }) =>
+          process !== null && (!isRunning || disk.health !== 'good' || cpuMsPerDatagram > 0),
       );
     this.#seenLinkChangeCount = links.changeCount;
     if (hasFault) this.#cancelChecks();
     for (const { name, atMs, waiting } of this.#crashes) {
       const [first] = waiting;
       const extraMs = extraWaitMs(this.#world.failoverDelayMsMax) / (1 - CLOCK_RATE_ERROR);
-      if (first !== undefined && nowMs > atMs + this.#withinMs + extraMs) {
-        return `${first.name} has not reported that ${name} failed, ${(nowMs - atMs).toFixed(0)} ms after it was killed, bound ${this.#withinMs.toFixed(0)} ms`;
+      if (first !== undefined && nowMs > atMs + this.#timeLimitMs + extraMs) {
+        return `${first.name} has not reported that ${name} failed, ${(nowMs - atMs).toFixed(0)} ms after it was killed, bound ${this.#timeLimitMs.toFixed(0)} ms`;
       }
     }
     this.#crashes = this.#crashes.filter(({ waiting }) => waiting.size > 0);
@@ -122,14 +124,14 @@ export class FailureReported implements Checker {
   }
 
   #isCalm(): boolean {
-    return this.#world.nowMs - this.#lastFaultMs > QUIET_MS + this.#world.delayMsMax;
+    return this.#world.nowMs - this.#lastFaultMs > FAULT_FREE_MS + this.#world.delayMsMax;
   }
 
-  #areSurvivorsHealthy(others: readonly Host[], dead: Host): boolean {
+  #areSurvivorsHealthy(survivors: readonly Host[], dead: Host): boolean {
     const { leases } = this.#world;
-    const clusterState = others[0]?.process?.node.clusterState ?? null;
+    const clusterState = survivors[0]?.process?.node.clusterState ?? null;
     if (clusterState === null || dead.isCopy) return false;
-    for (const other of others) {
+    for (const other of survivors) {
       const node = other.process?.node;
       if (
         node === undefined ||
@@ -147,9 +149,9 @@ export class FailureReported implements Checker {
         return false;
       }
     }
-    const remaining = clusterState.voters.filter(({ id }) =>
-      others.some((other) => other.process?.node.id === id),
+    const survivingVoters = clusterState.voters.filter(({ id }) =>
+      survivors.some((other) => other.process?.node.id === id),
     );
-    return remaining.length > clusterState.voters.length / 2;
+    return survivingVoters.length > clusterState.voters.length / 2;
   }
 }

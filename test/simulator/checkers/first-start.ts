@@ -10,7 +10,7 @@
 // write to disk.
 
 import { type ClusterId, type Effect, formationOf, type Input } from '../../../src/quorum/index.ts';
-import type { End, Host } from '../world/host.ts';
+import type { Host, ProcessEnd } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
@@ -50,7 +50,7 @@ export class FirstStart implements Checker {
     return null;
   }
 
-  ended(host: Host, end: End): string | null {
+  ended(host: Host, end: ProcessEnd): string | null {
     if (end.kind === 'killed' || end.reason !== 'rejoin') return null;
     const isTheOnlyOne = this.#formed.size === 1 && this.#formed.has(this.#clusterOf.get(host)!);
     return isTheOnlyOne && this.#world.brokenAssumption === null

@@ -44,7 +44,7 @@ export class KeepsState implements Checker {
     this.#leavingSinceMs.delete(host);
     // A scene may begin with a cluster that is old already.
     const stored = host.disk.durable;
-    if (stored?.clusterId) this.#record(stored.clusterId, stored.age?.ms ?? 0);
+    if (stored?.clusterId) this.#recordCreation(stored.clusterId, stored.age?.ms ?? 0);
   }
 
   stepped(host: Host, _input: Input, effects: readonly Effect[]): string | null {
@@ -52,12 +52,12 @@ export class KeepsState implements Checker {
       if (effect.kind === 'stop-workloads') this.#leavingSinceMs.set(host, this.#world.nowMs);
       if (effect.kind !== 'persist') continue;
       if (effect.state.clusterId === null) return this.#checkErasure(host);
-      this.#record(effect.state.clusterId, 0);
+      this.#recordCreation(effect.state.clusterId, 0);
     }
     return null;
   }
 
-  #record(cluster: ClusterId, ageMs: number): void {
+  #recordCreation(cluster: ClusterId, ageMs: number): void {
     if (!this.#createdAtMs.has(cluster)) this.#createdAtMs.set(cluster, this.#world.nowMs - ageMs);
   }
 

@@ -9,7 +9,7 @@
 // scene has allowed each host to do.
 
 import type { Effect, Input, NodeId } from '../../../src/quorum/index.ts';
-import type { End, Host } from '../world/host.ts';
+import type { Host, ProcessEnd } from '../world/host.ts';
 import type { World } from '../world/world.ts';
 import type { Checker } from './checker.ts';
 
@@ -20,7 +20,7 @@ export class NoForeignClusterState implements Checker {
   /** The ids that a recovery has already moved to a new cluster. */
   readonly #recovered = new Set<NodeId>();
   /** Every cluster seen so far, and whether it has ever had a session. */
-  readonly #clusters = new Map<string, boolean>();
+  readonly #hasHadSession = new Map<string, boolean>();
 
   constructor(world: World) {
     this.#world = world;
@@ -38,11 +38,11 @@ export class NoForeignClusterState implements Checker {
         this.#recovered.add(id);
       }
       this.#clusterOf.set(id, clusterId);
-      if (clusterState === null || this.#clusters.get(clusterId)) continue;
-      const isNew = !this.#clusters.has(clusterId);
-      this.#clusters.set(clusterId, clusterState.sessions.length > 0);
+      if (clusterState === null || this.#hasHadSession.get(clusterId)) continue;
+      const isNew = !this.#hasHadSession.has(clusterId);
+      this.#hasHadSession.set(clusterId, clusterState.sessions.length > 0);
       const mayFormAlone =
-        host.launch.isFounder || host.mayRecover || this.#world.bootstrappedTogether === clusterId;
+        host.launch.isFounder || host.mayRecover || this.#world.preexistingClusterId === clusterId;
       if (isNew && clusterState.voters.length === 1 && !mayFormAlone) {
         return `holds a cluster state of cluster ${clusterId}, which nobody was allowed to bootstrap`;
       }
@@ -50,10 +50,10 @@ export class NoForeignClusterState implements Checker {
     return null;
   }
 
-  ended(host: Host, end: End): string | null {
+  ended(host: Host, end: ProcessEnd): string | null {
     if (end.kind === 'killed' || end.reason !== 'rejoin') return null;
-    const own = this.#clusterOf.get(host.identity.id) ?? '';
-    return this.#clusters.size > 1 || this.#clusters.get(own) === false
+    const ownCluster = this.#clusterOf.get(host.identity.id) ?? '';
+    return this.#hasHadSession.size > 1 || this.#hasHadSession.get(ownCluster) === false
       ? null
       : `rejoins, but there is no other cluster: ${end.message}`;
   }

@@ -8,7 +8,7 @@
 //
 // play.ts plays one schedule, and explore.ts searches through many, up to a limit.
 
-export { coverage, explore } from './explore.ts';
+export { describeExploration, explore } from './explore.ts';
 export { playSchedule } from './play.ts';
-export { readSchedule, scheduleText } from './schedule.ts';
-export { PLANTED, STORIES } from './stories.ts';
+export { formatSchedule, parseSchedule } from './schedule.ts';
+export { STORIES, STORY_MUTANTS } from './stories.ts';

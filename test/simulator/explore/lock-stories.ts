@@ -2,7 +2,7 @@
 // story.ts explains the fields.
 
 import { nameOf, range, type Simulation } from '../scenes/index.ts';
-import { command, powerLoss, READY_MS, type Story } from './story.ts';
+import { commandAct, powerLossAct, READY_MS, type Story } from './story.ts';
 
 const LOCK_A = { lock: 'a', slots: 1, priority: 0 } as const;
 
@@ -16,7 +16,7 @@ export const twoRequests: Story = {
       what: 'requests the lock',
       happen: () => void sim.host(host).requestLock(LOCK_A),
     })),
-  ending: checkOneHolder,
+  checkEnding: checkOneHolder,
 };
 
 export const givenUp: Story = {
@@ -25,16 +25,16 @@ export const givenUp: Story = {
   nodes: 3,
   isRace: true,
   prepare: (sim) => {
-    sim.bootstrapped(3);
+    sim.startExistingCluster(3);
     sim.at(READY_MS + 1, () =>
-      command(sim, 0, { kind: 'request-lock', number: 1, ...LOCK_A }).happen(),
+      commandAct(sim, 0, { kind: 'request-lock', number: 1, ...LOCK_A }).happen(),
     );
   },
   acts: (sim) => [
-    command(sim, 0, { kind: 'release-lock', number: 1, goesLast: false }),
+    commandAct(sim, 0, { kind: 'release-lock', number: 1, goesLast: false }),
     { host: 1, what: 'requests the lock', happen: () => void sim.host(1).requestLock(LOCK_A) },
   ],
-  ending: checkOneHolder,
+  checkEnding: checkOneHolder,
 };
 
 export const releasedAndMoved: Story = {
@@ -46,14 +46,14 @@ export const releasedAndMoved: Story = {
   prepare: (sim) => requestInTurn(sim, 3),
   acts: (sim) => {
     const holder = Math.max(0, holders(sim)[0] ?? 0);
-    const [other, next] = sim.others(holder);
-    const finish = (): void => sim.host(holder).lockClients[0]?.finish();
+    const [other, next] = sim.hostsExcept(holder);
+    const finish = (): void => sim.host(holder).lockClients[0]?.finishCommand();
     return [
       { host: holder, what: 'finishes its command', happen: finish },
-      command(sim, other!, { kind: 'yield', lock: 'a', to: nameOf(next!) }),
+      commandAct(sim, other!, { kind: 'yield', lock: 'a', to: nameOf(next!) }),
     ];
   },
-  ending: checkOneHolder,
+  checkEnding: checkOneHolder,
 };
 
 export const holderLeaves: Story = {
@@ -61,8 +61,8 @@ export const holderLeaves: Story = {
   story: "a lock's holder leaves while another voter loses power; a waiting host gets the lock",
   nodes: 4,
   prepare: (sim) => requestInTurn(sim, 3),
-  acts: (sim) => [command(sim, 0, { kind: 'leave' }), powerLoss(sim, 3)],
-  ending: checkOneHolder,
+  acts: (sim) => [commandAct(sim, 0, { kind: 'leave' }), powerLossAct(sim, 3)],
+  checkEnding: checkOneHolder,
 };
 
 export const removedHolder: Story = {
@@ -73,19 +73,19 @@ export const removedHolder: Story = {
   nodes: 4,
   prepare: (sim) => requestInTurn(sim, 2),
   acts: (sim) => [
-    command(sim, 2, { kind: 'voters', remove: nameOf(0) }),
+    commandAct(sim, 2, { kind: 'voters', remove: nameOf(0) }),
     {
       host: 0,
       what: 'finishes its command',
-      happen: () => sim.host(0).lockClients[0]?.finish(),
+      happen: () => sim.host(0).lockClients[0]?.finishCommand(),
     },
   ],
-  ending: checkOneHolder,
+  checkEnding: checkOneHolder,
 };
 
 /** Has the first `count` hosts request the lock in turn, so that one holds it and the rest wait. */
 function requestInTurn(sim: Simulation, count: number): void {
-  sim.bootstrapped(sim.nodes);
+  sim.startExistingCluster(sim.nodes);
   for (const index of range(0, count)) {
     sim.at(2000 + 1000 * index, () => void sim.host(index).requestLock(LOCK_A));
   }

@@ -13,32 +13,38 @@
  *
  * Not every deviation applies to every event.
  */
-export const TURNS = ['lost', 'later', 'overtaken', 'crash-before', 'crash-after'] as const;
-export type Turn = (typeof TURNS)[number];
+export const DEVIATION_KINDS = [
+  'lost',
+  'later',
+  'overtaken',
+  'crash-before',
+  'crash-after',
+] as const;
+export type DeviationKind = (typeof DEVIATION_KINDS)[number];
 
 export interface Deviation {
   /** The number of the decision, counting from 0. */
   readonly at: number;
-  readonly turn: Turn;
+  readonly kind: DeviationKind;
 }
 
 export type Schedule = readonly Deviation[];
 
 /** Formats a schedule as in `7:lost,12:overtaken`, or as `first-come` if it has no deviations. */
-export function scheduleText(schedule: Schedule): string {
+export function formatSchedule(schedule: Schedule): string {
   return schedule.length === 0
     ? FIRST_COME
-    : schedule.map(({ at, turn }) => `${at}:${turn}`).join();
+    : schedule.map(({ at, kind }) => `${at}:${kind}`).join();
 }
 
 /** Parses the output of `formatSchedule`. Returns null if the text is not a schedule. */
-export function readSchedule(text: string): Schedule | null {
+export function parseSchedule(text: string): Schedule | null {
   const schedule: Deviation[] = [];
   for (const part of text === FIRST_COME ? [] : text.split(',')) {
     const [, at, name] = /^(\d{1,6}):([a-z-]+)$/.exec(part) ?? [];
-    const turn = TURNS.find((candidate) => candidate === name);
-    if (at === undefined || turn === undefined) return null;
-    schedule.push({ at: Number(at), turn });
+    const kind = DEVIATION_KINDS.find((candidate) => candidate === name);
+    if (at === undefined || kind === undefined) return null;
+    schedule.push({ at: Number(at), kind });
   }
   return schedule;
 }

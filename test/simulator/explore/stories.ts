@@ -15,7 +15,7 @@ export const STORIES: readonly Story[] = [
  * Exploring the story must find a violation in the mutant, which shows that the search can find
  * real bugs.
  */
-export const PLANTED: readonly { readonly story: string; readonly mutant: string }[] = [
+export const STORY_MUTANTS: readonly { readonly story: string; readonly mutant: string }[] = [
   { story: 'resignation', mutant: 'forgetful-promise' },
   { story: 'leave-and-crash', mutant: 'no-epoch-tags' },
   { story: 'condemned-and-back', mutant: 'session-reused' },

@@ -14,7 +14,7 @@ export function median(values: readonly number[]): number {
  * Runs the cluster for `forMs`, and returns the bytes that the average agent sent per second,
  * including encryption and the IP and UDP headers.
  */
-export function traffic(cluster: GossipCluster, forMs: number): number {
+export function measureTraffic(cluster: GossipCluster, forMs: number): number {
   cluster.network.sentBytes = 0;
   cluster.run(forMs);
   const bytes = cluster.network.sentBytes;
@@ -26,7 +26,7 @@ export function traffic(cluster: GossipCluster, forMs: number): number {
 export function crashMs(cluster: GossipCluster): number {
   const victim = pickHost(cluster);
   cluster.crash(victim);
-  return cluster.timeUntil((host) => host.isSuspicious(victim));
+  return cluster.timeUntil((host) => host.isSuspecting(victim));
 }
 
 /** Pauses a random host for a minute, and returns the time until the first peer suspects it. */
@@ -34,7 +34,7 @@ export function pauseUntilSuspectMs(cluster: GossipCluster): number {
   const paused = pickHost(cluster);
   const fromMs = cluster.nowMs;
   cluster.stall(paused, 60_000);
-  const isSuspect = (): boolean => cluster.running.some((host) => host.isSuspicious(paused));
+  const isSuspect = (): boolean => cluster.running.some((host) => host.isSuspecting(paused));
   while (!isSuspect() && cluster.nowMs < paused.stalledUntilMs) cluster.run(10);
   return cluster.nowMs - fromMs;
 }
@@ -48,7 +48,7 @@ export function crashAfterStallMs(cluster: GossipCluster): number {
   cluster.stall(stalled!, 4000);
   cluster.run(5000);
   cluster.crash(victim!);
-  return cluster.timeUntil((host) => host.isSuspicious(victim!));
+  return cluster.timeUntil((host) => host.isSuspecting(victim!));
 }
 
 /**
@@ -63,8 +63,8 @@ export function crashBesideFarHost(
   cluster.network.distancesMs.set(far!.number, roundTripMs);
   cluster.run(120_000);
   cluster.crash(victim!);
-  const nearMs = cluster.timeUntil((host) => host === far || host.isSuspicious(victim!));
-  return { nearMs, farMs: nearMs + cluster.timeUntil((host) => host.isSuspicious(victim!)) };
+  const nearMs = cluster.timeUntil((host) => host === far || host.isSuspecting(victim!));
+  return { nearMs, farMs: nearMs + cluster.timeUntil((host) => host.isSuspecting(victim!)) };
 }
 
 /** Changes a tag on a random host, and returns the time until all the others have the new value. */
@@ -73,7 +73,9 @@ export function tagMs(cluster: GossipCluster): number {
   const key = tagKey('version');
   const value = `1.${owner.self.values.version}`;
   cluster.setValues(owner, { [key]: value });
-  return cluster.timeUntil((host) => host === owner || host.view(owner)?.values.get(key) === value);
+  return cluster.timeUntil(
+    (host) => host === owner || host.rowOf(owner)?.values.get(key) === value,
+  );
 }
 
 /**
@@ -83,9 +85,9 @@ export function joinMs(cluster: GossipCluster): number {
   const others = cluster.running;
   const joiner = cluster.start();
   return cluster.timeUntil((host) => {
-    if (host !== joiner) return host.view(joiner) !== undefined;
+    if (host !== joiner) return host.rowOf(joiner) !== undefined;
     return (
-      host.list.size >= others.length && others.every((other) => host.view(other) !== undefined)
+      host.list.size >= others.length && others.every((other) => host.rowOf(other) !== undefined)
     );
   });
 }
@@ -112,13 +114,13 @@ export interface PartitionFigures {
  */
 export function partition(cluster: GossipCluster, count: number): PartitionFigures {
   const { network, hosts, suspicions } = cluster;
-  const restCount = hosts.length - count;
-  const areApart = (a: number, b: number): boolean => a < restCount !== b < restCount;
+  const mainSideCount = hosts.length - count;
+  const areApart = (a: number, b: number): boolean => a < mainSideCount !== b < mainSideCount;
   const before = suspicions.length;
   network.lossOf = (from, to) => (areApart(from, to) ? 1 : 0);
   network.sentBytes = 0;
   const splitMs = cluster.timeUntil(
-    ({ number, suspects }) => suspects.size >= (number < restCount ? count : restCount),
+    ({ number, suspects }) => suspects.size >= (number < mainSideCount ? count : mainSideCount),
   );
   const bytes = network.sentBytes / hosts.length / (splitMs / 1000);
   network.sentBytes = null;

@@ -6,7 +6,7 @@ import type { GossipHost } from './host.ts';
 import { SOCKET_DATAGRAMS_MAX } from './network.ts';
 
 const POLL_MS = 100;
-const GIVE_UP_MS = 60_000;
+const TIMEOUT_MS = 60_000;
 /** The CPU time that a host with a whole core needs to send or handle a datagram. */
 export const DATAGRAM_MS = 0.2;
 
@@ -39,11 +39,11 @@ export function warmFleet(count: number, options: GossipClusterOptions = {}): Go
  */
 export function observeUntil(
   cluster: GossipCluster,
-  holds: (host: GossipHost) => boolean,
-  limitMs = GIVE_UP_MS,
+  condition: (host: GossipHost) => boolean,
+  limitMs = TIMEOUT_MS,
 ): Observation {
   const { running, network } = cluster;
-  const seen = {
+  const observed = {
     cutOff: new Set<GossipHost>(),
     confident: new Set<GossipHost>(),
     peakReceived: 0,
@@ -53,26 +53,26 @@ export function observeUntil(
   let next = 0;
   const holdsForAll = (): boolean => {
     for (let i = 0; i < running.length; i++) {
-      if (!holds(running[next]!)) return false;
+      if (!condition(running[next]!)) return false;
       next = (next + 1) % running.length;
     }
     return true;
   };
   for (let ms = 0; ms < limitMs; ms += POLL_MS) {
-    if (holdsForAll()) return { ms, ...seen };
+    if (holdsForAll()) return { ms, ...observed };
     if (ms % 1000 === 0) {
       network.sentCount = 0;
       for (const host of running) host.receivedCount = 0;
     }
     cluster.run(POLL_MS);
-    seen.peakSent = Math.max(seen.peakSent, network.sentCount / running.length);
+    observed.peakSent = Math.max(observed.peakSent, network.sentCount / running.length);
     for (const host of running) {
-      if (host.side === 'minority') seen.cutOff.add(host);
-      if (host.side === 'majority' && host.suspects.size > 0) seen.confident.add(host);
-      seen.peakReceived = Math.max(seen.peakReceived, host.receivedCount);
+      if (host.side === 'minority') observed.cutOff.add(host);
+      if (host.side === 'majority' && host.suspects.size > 0) observed.confident.add(host);
+      observed.peakReceived = Math.max(observed.peakReceived, host.receivedCount);
     }
   }
-  return { ms: Number.POSITIVE_INFINITY, ...seen };
+  return { ms: Number.POSITIVE_INFINITY, ...observed };
 }
 
 /** Cuts off the first `count` hosts, and waits until all of them know that they are cut off. */
@@ -162,5 +162,5 @@ export function suspicionsWithinSides({ suspicions }: GossipCluster, count: numb
 }
 
 function suspectsOnly(host: GossipHost, others: readonly GossipHost[]): boolean {
-  return host.suspects.size === others.length && others.every((other) => host.isSuspicious(other));
+  return host.suspects.size === others.length && others.every((other) => host.isSuspecting(other));
 }

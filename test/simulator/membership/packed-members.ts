@@ -27,17 +27,17 @@ import type { Roster } from './roster.ts';
 const [FLAGS, COUNTER, SENT_AT, BEGAN_AT, CALIBRATED_AT, DIRECT_AT, SUSPECT_SINCE] = [
   0, 1, 2, 3, 4, 5, 6,
 ] as const;
-const FIELDS = 7;
+const ROW_LENGTH = 7;
 
 // The layout of the FLAGS column. Bits 0 to 8 are the flags below, and bits 9 to 15 count missed
 // probes. The remaining bits hold the edition of the member's values (roster.ts).
 const IS_LISTED = 1;
 const IS_DIRECT = 2;
 const HAS_ROUND_TRIPS = 4;
-const ANSWERS = 8;
-const DOES_NOT_ANSWER = 16;
+const ANSWERS_DIRECTLY = 8;
+const NO_DIRECT_ANSWER = 16;
 const IS_SUSPECT = 32;
-const WAS_ABSENT = 64;
+const MISSED_ROLL_CALL = 64;
 /** The member is kept as an object in `#kept`, and the rest of its row is out of date. */
 const IS_KEPT = 128;
 const IS_QUEUED = 256;
@@ -50,7 +50,7 @@ const EDITION_SHIFT = 16;
  * profile `lan`, this is longer than vouches.ts remembers anything.
  */
 const KEEP_MS = 5000;
-const NOBODY: readonly string[] = [];
+const NO_DOUBTERS: readonly string[] = [];
 
 export class PackedMembers {
   readonly roster: Roster;
@@ -68,25 +68,25 @@ export class PackedMembers {
 
   constructor(roster: Roster) {
     this.roster = roster;
-    this.#rows = new Int32Array(FIELDS * roster.capacity);
+    this.#rows = new Int32Array(ROW_LENGTH * roster.capacity);
   }
 
   /** Lends out the member with this number, or returns undefined if it isn't in this list. */
   get(number: number): Member | undefined {
-    this.#takeTurn();
+    this.#becomeLender();
     const lent = this.roster.lent[number];
     if (lent !== undefined) return lent;
-    const flags = this.#rows[FIELDS * number + FLAGS]!;
+    const flags = this.#rows[ROW_LENGTH * number + FLAGS]!;
     if (flags === 0) return undefined;
     return this.#lend(
       number,
-      flags & IS_KEPT ? this.#kept.get(number)!.member : this.#read(number),
+      flags & IS_KEPT ? this.#kept.get(number)!.member : this.#readRow(number),
     );
   }
 
   /** Whether the member is suspect. This is quicker than `get`, since it needn't unpack the row. */
   isSuspect(number: number): boolean {
-    const flags = this.#rows[FIELDS * number + FLAGS]!;
+    const flags = this.#rows[ROW_LENGTH * number + FLAGS]!;
     if (flags & IS_KEPT || this.roster.lent[number] !== undefined) {
       return (this.get(number)?.suspectSince ?? null) !== null;
     }
@@ -98,7 +98,7 @@ export class PackedMembers {
   }
 
   add(member: Member): void {
-    this.#takeTurn();
+    this.#becomeLender();
     const number = this.roster.numberOf(member);
     assert(this.#removed.get(number)?.probe.state !== 'queued', 'a process has one probe record');
     this.#lend(number, member);
@@ -107,7 +107,7 @@ export class PackedMembers {
   delete(number: number): void {
     this.#removed.set(number, this.get(number)!);
     this.roster.lent[number] = undefined;
-    this.#rows[FIELDS * number + FLAGS] = 0;
+    this.#rows[ROW_LENGTH * number + FLAGS] = 0;
     this.#kept.delete(number);
     this.#roundTrips.delete(number);
   }
@@ -128,7 +128,7 @@ export class PackedMembers {
       if (!fitsInRow(kept.member)) kept.untilMs = nowMs + KEEP_MS;
       if (nowMs < kept.untilMs) continue;
       this.#kept.delete(number);
-      this.#write(number, kept.member);
+      this.#writeRow(number, kept.member);
     }
   }
 
@@ -141,9 +141,9 @@ export class PackedMembers {
       lent[number] = undefined;
       if (!fitsInRow(member)) {
         this.#kept.set(number, { member, untilMs: this.#nowMs + KEEP_MS });
-        this.#rows[FIELDS * number + FLAGS] = IS_LISTED | IS_KEPT;
-      } else if (!(this.#rows[FIELDS * number + FLAGS]! & IS_KEPT)) {
-        this.#write(number, member);
+        this.#rows[ROW_LENGTH * number + FLAGS] = IS_LISTED | IS_KEPT;
+      } else if (!(this.#rows[ROW_LENGTH * number + FLAGS]! & IS_KEPT)) {
+        this.#writeRow(number, member);
       }
     }
     this.#lentNumbers = [];
@@ -152,7 +152,7 @@ export class PackedMembers {
   /** Writes the row of an initial member whose last heartbeat was sent at this time. */
   writeInitial(number: number, sentAtMs: number): void {
     const rows = this.#rows;
-    const row = FIELDS * number;
+    const row = ROW_LENGTH * number;
     const counter = this.roster.initial[number]!.counter + Math.floor(sentAtMs / COUNTER_TICK_MS);
     rows[row + FLAGS] = IS_LISTED;
     rows[row + COUNTER] = counter;
@@ -161,12 +161,12 @@ export class PackedMembers {
     rows[row + CALIBRATED_AT] = sentAtMs;
   }
 
-  #write(number: number, member: Member): void {
+  #writeRow(number: number, member: Member): void {
     const rows = this.#rows;
-    const row = FIELDS * number;
+    const row = ROW_LENGTH * number;
     const { state, answersDirectly, suspicion } = member.probe;
     let flags = IS_LISTED | (this.roster.editionOf(number, member.values) << EDITION_SHIFT);
-    if (answersDirectly !== null) flags |= answersDirectly ? ANSWERS : DOES_NOT_ANSWER;
+    if (answersDirectly !== null) flags |= answersDirectly ? ANSWERS_DIRECTLY : NO_DIRECT_ANSWER;
     if (member.source !== null) {
       flags |= IS_DIRECT;
       rows[row + DIRECT_AT] = member.directAt;
@@ -179,7 +179,7 @@ export class PackedMembers {
       const { cause, missedProbes } = suspicion.evidence;
       flags |= IS_SUSPECT | (Math.min(missedProbes, MISSES_MAX) << MISSES_SHIFT);
       if (state === 'queued') flags |= IS_QUEUED;
-      if (cause === 'roll-call') flags |= WAS_ABSENT;
+      if (cause === 'roll-call') flags |= MISSED_ROLL_CALL;
       rows[row + SUSPECT_SINCE] = suspicion.since;
     }
     rows[row + FLAGS] = flags;
@@ -189,9 +189,9 @@ export class PackedMembers {
     rows[row + CALIBRATED_AT] = member.calibratedAt;
   }
 
-  #read(number: number): Member {
+  #readRow(number: number): Member {
     const rows = this.#rows;
-    const row = FIELDS * number;
+    const row = ROW_LENGTH * number;
     const flags = rows[row + FLAGS]!;
     const { id, incarnation, info, clusterHash, history } = this.roster.processes[number]!;
     const member = new Member(
@@ -210,7 +210,7 @@ export class PackedMembers {
     member.values = history[flags >>> EDITION_SHIFT]!;
     if (flags & IS_DIRECT) member.source = info.address;
     if (flags & HAS_ROUND_TRIPS) member.roundTrips = this.#roundTrips.get(number)!;
-    if (flags & (ANSWERS | DOES_NOT_ANSWER | IS_SUSPECT)) {
+    if (flags & (ANSWERS_DIRECTLY | NO_DIRECT_ANSWER | IS_SUSPECT)) {
       member.probe = probeRecord(flags, rows[row + SUSPECT_SINCE]!);
     }
     if (member.isLive) member.checksum = checksumOf(incarnation, member.values.version);
@@ -220,7 +220,7 @@ export class PackedMembers {
   /**
    * Claims the roster's shared `lent` array, after the previous list has taken its members back.
    */
-  #takeTurn(): void {
+  #becomeLender(): void {
     if (this.roster.lender === this) return;
     this.roster.lender?.putBack();
     this.roster.lender = this;
@@ -242,11 +242,12 @@ function fitsInRow({ probe, isReplaced, counter, load }: Member): boolean {
 
 /** Rebuilds a member's probe record from its row. */
 function probeRecord(flags: number, suspectSince: number): ProbeRecord {
-  const answersDirectly = flags & (ANSWERS | DOES_NOT_ANSWER) ? (flags & ANSWERS) !== 0 : null;
+  const answersDirectly =
+    flags & (ANSWERS_DIRECTLY | NO_DIRECT_ANSWER) ? (flags & ANSWERS_DIRECTLY) !== 0 : null;
   if (!(flags & IS_SUSPECT)) return { ...NOT_PROBED, answersDirectly };
-  const cause = flags & WAS_ABSENT ? 'roll-call' : 'missed-probes';
+  const cause = flags & MISSED_ROLL_CALL ? 'roll-call' : 'missed-probes';
   const missedProbes = (flags >>> MISSES_SHIFT) & MISSES_MAX;
-  const evidence = { cause, missedProbes, phi: 0, silentMs: 0, doubtedBy: NOBODY } as const;
+  const evidence = { cause, missedProbes, phi: 0, silentMs: 0, doubtedBy: NO_DOUBTERS } as const;
   const state = flags & IS_QUEUED ? 'queued' : 'idle';
   return {
     ...NOT_PROBED,

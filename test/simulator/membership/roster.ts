@@ -18,7 +18,7 @@ interface Process extends Identity {
 }
 
 /** The size of the hash table. It must be a power of two, and larger than the capacity. */
-const SLOTS = 2 ** 16;
+const SLOT_COUNT = 2 ** 16;
 
 export class Roster {
   /** How many processes a run may have in all. */
@@ -38,7 +38,7 @@ export class Roster {
   lender: { putBack(): void } | null = null;
   // A hash table with linear probing, which maps the short key of an incarnation to its number plus
   // one. Zero marks an empty slot. A `Map` would be slow, because the keys exceed 32 bits.
-  readonly #slots = new Uint16Array(SLOTS);
+  readonly #slots = new Uint16Array(SLOT_COUNT);
   /** The short key of each process, by number. */
   readonly #keys: Float64Array;
 
@@ -57,9 +57,9 @@ export class Roster {
 
   /** Returns the slot that holds this key, or else the empty slot where it belongs. */
   #slotOf(key: number): number {
-    let slot = key & (SLOTS - 1);
+    let slot = key & (SLOT_COUNT - 1);
     while (this.#slots[slot] !== 0 && this.#keys[this.#slots[slot]! - 1] !== key) {
-      slot = (slot + 1) % SLOTS;
+      slot = (slot + 1) % SLOT_COUNT;
     }
     return slot;
   }

@@ -23,10 +23,10 @@ export const bootstrap: Scene = {
     const { random, world } = sim;
     const seeds = range(0, random.chance(0.5) ? sim.nodes : 3).map(nameOf);
     sim.addHosts(() => ({ seeds: seeds.map(seedOf) }));
-    const overMs = [0, 500, 2000, 20_000][random.below(4)]!;
+    const startSpreadMs = [0, 500, 2000, 20_000][random.below(4)]!;
     for (const host of world.hosts) {
       host.requestLock({ lock: 'web' });
-      sim.at(random.between(0, overMs), () => startIfDown(host));
+      sim.at(random.between(0, startSpreadMs), () => startIfDown(host));
     }
     if (random.chance(0.5)) replaceDisks(sim, random.between(1000, 20_000), [random.below(3)]);
     expectOneCluster(sim, 90_000);
@@ -54,8 +54,8 @@ export const bootstrap: Scene = {
   },
 };
 
-const CUT_MS = 30_000;
-const HEAL_MS = 130_000;
+const OUTAGE_AT_MS = 30_000;
+const HEALED_AT_MS = 130_000;
 
 export const recovering: Scene = {
   name: 'recovering',
@@ -68,33 +68,45 @@ export const recovering: Scene = {
   play(sim) {
     const { random, world } = sim;
     world.brokenAssumption = 'recover-is-told-the-truth';
-    sim.bootstrapped(Math.min(7, sim.nodes));
+    sim.startExistingCluster(Math.min(7, sim.nodes));
     for (const host of world.hosts) {
       host.requestLock({ lock: 'web' });
-      host.isWantedUp = true;
+      host.restartsAfterCleanExit = true;
     }
-    const site = range(0, 1 + random.below(Math.floor(sim.nodes / 2)));
-    const others = range(site.length, sim.nodes);
-    const isOff = random.chance(0.3);
+    const recoveringSide = range(0, 1 + random.below(Math.floor(sim.nodes / 2)));
+    const others = range(recoveringSide.length, sim.nodes);
+    const areOthersOff = random.chance(0.3);
     // The other hosts are shut down cleanly, lose power, or keep running behind a partition.
-    if (isOff && random.chance(0.5)) {
+    if (areOthersOff && random.chance(0.5)) {
       for (const index of others) {
-        switchOff(sim, CUT_MS + random.between(0, 3000), HEAL_MS, sim.host(index));
+        switchOff(sim, OUTAGE_AT_MS + random.between(0, 3000), HEALED_AT_MS, sim.host(index));
       }
-    } else if (isOff) {
+    } else if (areOthersOff) {
       for (const index of others) {
-        sim.injectFault(CUT_MS, HEAL_MS, { kind: 'power-loss', host: index });
+        sim.injectFault(OUTAGE_AT_MS, HEALED_AT_MS, { kind: 'power-loss', host: index });
       }
     } else {
-      sim.injectFault(CUT_MS, HEAL_MS, { kind: 'partition', side: site, otherSide: others });
+      sim.injectFault(OUTAGE_AT_MS, HEALED_AT_MS, {
+        kind: 'partition',
+        side: recoveringSide,
+        otherSide: others,
+      });
     }
-    recover(sim, CUT_MS + random.between(20_000, 30_000), sim.host(random.below(site.length)));
+    runRecover(
+      sim,
+      OUTAGE_AT_MS + random.between(20_000, 30_000),
+      sim.host(random.below(recoveringSide.length)),
+    );
     // After an even split, neither side has a majority, so an operator recovers the other one too.
-    const isHalf = site.length * 2 === sim.nodes;
-    if (isHalf && !isOff) {
-      recover(sim, CUT_MS + random.between(20_000, 30_000), sim.host(site.length));
+    const isEvenSplit = recoveringSide.length * 2 === sim.nodes;
+    if (isEvenSplit && !areOthersOff) {
+      runRecover(
+        sim,
+        OUTAGE_AT_MS + random.between(20_000, 30_000),
+        sim.host(recoveringSide.length),
+      );
     }
-    expectOneCluster(sim, HEAL_MS + 40_000);
+    expectOneCluster(sim, HEALED_AT_MS + 40_000);
   },
 };
 
@@ -108,15 +120,15 @@ export const lostHostsReturn: Scene = {
   play(sim) {
     const { random, world } = sim;
     world.brokenAssumption = 'recover-is-told-the-truth';
-    sim.bootstrapped(3);
+    sim.startExistingCluster(3);
     for (const host of world.hosts) {
       host.requestLock({ lock: 'web' });
-      host.isWantedUp = true;
+      host.restartsAfterCleanExit = true;
     }
-    const first = sim.host(0);
+    const survivor = sim.host(0);
     for (const index of [1, 2]) switchOff(sim, 20_000, 70_000, sim.host(index));
-    recover(sim, 40_000, first);
-    switchOff(sim, 60_000, 80_000 + random.between(0, 10_000), first);
+    runRecover(sim, 40_000, survivor);
+    switchOff(sim, 60_000, 80_000 + random.between(0, 10_000), survivor);
     expectOneCluster(sim, 130_000);
   },
 };
@@ -130,17 +142,17 @@ export const lostHostsReturnEarly: Scene = {
   untilMs: 150_000,
   play(sim) {
     const { random, world } = sim;
-    sim.bootstrapped(3);
+    sim.startExistingCluster(3);
     for (const host of world.hosts) {
       host.requestLock({ lock: 'web' });
-      host.isWantedUp = true;
+      host.restartsAfterCleanExit = true;
     }
     sim.injectFault(10_000, 10_000, { kind: 'failover-delay', host: 1, ms: 20_000, forMs: null });
-    const backMs = 62_000 + random.between(0, 10_000);
-    for (const index of [1, 2]) switchOff(sim, 20_000, backMs, sim.host(index));
-    recover(sim, 60_000, sim.host(0));
-    const cutMs = backMs + random.between(2500, 4500);
-    sim.injectFault(cutMs, 110_000, { kind: 'partition', side: [0], otherSide: [1, 2] });
+    const returnAtMs = 62_000 + random.between(0, 10_000);
+    for (const index of [1, 2]) switchOff(sim, 20_000, returnAtMs, sim.host(index));
+    runRecover(sim, 60_000, sim.host(0));
+    const partitionAtMs = returnAtMs + random.between(2500, 4500);
+    sim.injectFault(partitionAtMs, 110_000, { kind: 'partition', side: [0], otherSide: [1, 2] });
     expectOneCluster(sim, 145_000);
   },
 };
@@ -186,18 +198,18 @@ export const drill: Scene = {
   play(sim) {
     const { world } = sim;
     world.brokenAssumption = 'recover-is-told-the-truth';
-    sim.bootstrapped(3, (index) => (index < 3 ? {} : { seeds: [] }));
+    sim.startExistingCluster(3, (index) => (index < 3 ? {} : { seeds: [] }));
     const original = sim.host(1);
     const copy = sim.host(3);
-    const fresh = sim.host(4);
+    const newHost = sim.host(4);
     const members = range(0, 3);
     sim.injectFault(0, 90_000, {
       kind: 'partition',
-      side: [copy.index, fresh.index],
+      side: [copy.index, newHost.index],
       otherSide: members,
     });
     sim.at(20_000, () => {
-      for (const host of [copy, fresh]) {
+      for (const host of [copy, newHost]) {
         host.losePower();
         host.wipe();
       }
@@ -207,19 +219,19 @@ export const drill: Scene = {
       copy.launch = { ...original.launch };
       for (const host of [original, copy]) {
         host.isCopy = true;
-        host.mayClash = true;
+        host.mayHaveNameClash = true;
       }
       copy.start();
     });
-    recover(sim, 60_000, copy);
+    runRecover(sim, 60_000, copy);
     sim.at(70_000, () => {
-      fresh.launch = { ...fresh.launch, seeds: [seedOf(copy.name)] };
-      fresh.start();
+      newHost.launch = { ...newHost.launch, seeds: [seedOf(copy.name)] };
+      newHost.start();
     });
     sim.expectTrue(
       89_000,
       'the test network has a cluster of its own',
-      () => copy.isQuorate && fresh.isQuorate,
+      () => copy.isQuorate && newHost.isQuorate,
     );
     sim.at(90_000, () =>
       world.expectOfEvents(
@@ -230,7 +242,7 @@ export const drill: Scene = {
     sim.expectQuorate(140_000, members);
     sim.expectTrue(140_000, 'the members are in their old cluster', () =>
       members.every(
-        (index) => sim.host(index).process?.node.clusterId === world.bootstrappedTogether,
+        (index) => sim.host(index).process?.node.clusterId === world.preexistingClusterId,
       ),
     );
   },
@@ -246,18 +258,18 @@ export const failoverDelayClusters: Scene = {
   play(sim) {
     const recovered = 0;
     const member = 3;
-    const backMs = 80_000;
+    const returnAtMs = 80_000;
     sim.world.brokenAssumption = 'recover-is-told-the-truth';
-    sim.bootstrapped(3, (index) => ({ hasVoterRole: index !== member }));
-    for (const host of sim.world.hosts) host.isWantedUp = true;
+    sim.startExistingCluster(3, (index) => ({ hasVoterRole: index !== member }));
+    for (const host of sim.world.hosts) host.restartsAfterCleanExit = true;
     for (const index of range(1, 4)) switchOff(sim, 10_000, 50_000, sim.host(index));
-    recover(sim, 30_000, sim.host(recovered));
-    switchOff(sim, 45_000, backMs, sim.host(recovered));
+    runRecover(sim, 30_000, sim.host(recovered));
+    switchOff(sim, 45_000, returnAtMs, sim.host(recovered));
     sim.injectFault(70_000, 70_000, { kind: 'failover-delay', host: 1, ms: 40_000, forMs: null });
     // A host is isolated just before the recovered host has a majority again, which takes T_fail
     // (4.5 s) from its start.
     const isolate = (host: number): void =>
-      sim.injectFault(backMs + 4000, sim.untilMs, {
+      sim.injectFault(returnAtMs + 4000, sim.untilMs, {
         kind: 'partition',
         side: [host],
         otherSide: range(0, 4).filter((other) => other !== host),
@@ -267,10 +279,10 @@ export const failoverDelayClusters: Scene = {
     // - The member alone.
     // - The member and one voter. The voter that stays connected is not a majority.
     // - Both voters. The member then hears the recovered host, but no voter of its own cluster.
-    const away = [[member], [member, 2], [1, 2]][sim.seed % 3]!;
-    for (const host of away) isolate(host);
+    const isolatedHosts = [[member], [member, 2], [1, 2]][sim.seed % 3]!;
+    for (const host of isolatedHosts) isolate(host);
     sim.expect(
-      backMs + 20_000,
+      returnAtMs + 20_000,
       'the member only continues if it is cut off, and the other cluster waits for it',
       () => {
         const clusters = new Set(
@@ -279,7 +291,7 @@ export const failoverDelayClusters: Scene = {
             .map(({ process }) => process?.node.clusterId),
         );
         const isQuorate = sim.host(member).isQuorate;
-        return clusters.size < 2 && isQuorate === away.includes(member)
+        return clusters.size < 2 && isQuorate === isolatedHosts.includes(member)
           ? null
           : `${clusters.size} clusters run, the member: ${isQuorate}`;
       },
@@ -351,7 +363,7 @@ function switchOff(sim: Simulation, fromMs: number, untilMs: number, host: Host)
  * Runs `recover` on the host at `atMs`, naming the voters that it can't reach as lost. The scene
  * fails if the agent refuses.
  */
-function recover(sim: Simulation, atMs: number, host: Host): void {
+function runRecover(sim: Simulation, atMs: number, host: Host): void {
   sim.at(atMs, () => {
     // This side kept its majority, so there is nothing to recover.
     if (host.isQuorate) return;

@@ -4,7 +4,7 @@
 import type { Scene } from './scene.ts';
 
 /** The time by which all hosts must have joined, and at which the faults may begin. */
-const JOINED_MS = 12_000;
+const JOINED_BY_MS = 12_000;
 /**
  * The length of the final period without faults. It is long enough for the member lists to
  * converge, and to check that they stay that way.
@@ -23,9 +23,9 @@ export const chaos: Scene = {
     // Every host is a seed, so one that loses its disk can find the cluster through any other.
     sim.addHosts((index) => ({ isFounder: index === 0 }));
     sim.startHosts(1000 * sim.random.unit());
-    sim.joined(JOINED_MS - 1);
-    const healedMs = Math.max(JOINED_MS + 1000, sim.untilMs - CALM_MS);
-    sim.injectRandomFaults(JOINED_MS, healedMs);
-    sim.calm(healedMs);
+    sim.expectAllJoined(JOINED_BY_MS - 1);
+    const healedMs = Math.max(JOINED_BY_MS + 1000, sim.untilMs - CALM_MS);
+    sim.injectRandomFaults(JOINED_BY_MS, healedMs);
+    sim.expectConvergence(healedMs);
   },
 };

@@ -8,9 +8,9 @@ import type { Host } from '../world/host.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, type Simulation } from './simulation.ts';
 
-const RECOVERY_MS = 12_000;
+const RECOVERY_TIMEOUT_MS = 12_000;
 /** The index of the spare machine that runs the copy, in a scene with three other hosts. */
-const COPY = 3;
+const COPY_HOST = 3;
 
 export const clonedState: Scene = {
   name: 'cloned-state',
@@ -20,7 +20,7 @@ export const clonedState: Scene = {
   nodes: 3,
   untilMs: 90_000,
   play(sim) {
-    const copy = bootstrappedWithSpare(sim, nameOf(3));
+    const copy = startClusterWithSpare(sim, nameOf(3));
     sim.at(20_000, () => startCopy(sim.host(Math.max(0, sim.leader)), copy));
     expectOneToExit(sim);
   },
@@ -34,7 +34,7 @@ export const clonedAtOnce: Scene = {
   nodes: 3,
   untilMs: 90_000,
   play(sim) {
-    const copy = bootstrappedWithSpare(sim, 'copy');
+    const copy = startClusterWithSpare(sim, 'copy');
     const original = sim.host(1);
     let disk = original.disk.durable;
     sim.at(10_000, () => original.losePower());
@@ -51,11 +51,11 @@ export const clonedAtOnce: Scene = {
  * Starts a cluster with three voters, and returns a spare machine on which a copy can start. An
  * agent that exits is not restarted.
  */
-function bootstrappedWithSpare(sim: Simulation, name: string): Host {
-  sim.bootstrapped(3);
+function startClusterWithSpare(sim: Simulation, name: string): Host {
+  sim.startExistingCluster(3);
   sim.world.isSupervised = false;
   const spare = sim.world.addHost({ name, isFounder: false, seeds: [] });
-  for (const host of sim.world.hosts) host.mayClash = true;
+  for (const host of sim.world.hosts) host.mayHaveNameClash = true;
   return spare;
 }
 
@@ -70,7 +70,7 @@ function expectOneToExit(sim: Simulation): void {
     ).length;
     return runningCount === 1 ? null : `${runningCount} of them are running`;
   });
-  sim.recovered(60_000, RECOVERY_MS);
+  sim.expectRecovery(60_000, RECOVERY_TIMEOUT_MS);
 }
 
 /**
@@ -94,18 +94,18 @@ export const copyAcknowledges: Scene = {
   nodes: 3,
   untilMs: 60_000,
   play(sim) {
-    const copy = bootstrappedWithSpare(sim, 'copy');
+    const copy = startClusterWithSpare(sim, 'copy');
     const original = sim.host(2);
-    sim.injectFault(10_000, 40_000, { kind: 'partition', side: [COPY], otherSide: [1, 2] });
+    sim.injectFault(10_000, 40_000, { kind: 'partition', side: [COPY_HOST], otherSide: [1, 2] });
     sim.injectFault(10_000, 40_000, { kind: 'partition', side: [0], otherSide: [2] });
     sim.at(11_000, () => startCopy(original, copy));
     // Make the copy's disk writes hang, so that it can't vote. The first write has to succeed,
     // because an agent sends nothing before it.
     let writeCount = 0;
-    copy.disk.hold = () => ++writeCount > 1;
+    copy.disk.interceptWrite = () => ++writeCount > 1;
     sim.injectFault(19_000, 40_000, { kind: 'partition', side: [0], otherSide: [1] });
     sim.at(39_000, () => copy.losePower());
-    sim.recovered(40_000, RECOVERY_MS);
+    sim.expectRecovery(40_000, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -116,12 +116,12 @@ export const copyVotes: Scene = {
   nodes: 3,
   untilMs: 40_000,
   play(sim) {
-    const copy = bootstrappedWithSpare(sim, 'copy');
+    const copy = startClusterWithSpare(sim, 'copy');
     const original = sim.host(2);
-    sim.injectFault(10_000, 13_000, { kind: 'partition', side: [0, COPY], otherSide: [1, 2] });
+    sim.injectFault(10_000, 13_000, { kind: 'partition', side: [0, COPY_HOST], otherSide: [1, 2] });
     sim.at(10_001, () => startCopy(original, copy));
     for (const index of [0, 1]) sim.command(10_500, index, { kind: 'use-key', keyId: index + 1 });
-    sim.recovered(20_000, RECOVERY_MS);
+    sim.expectRecovery(20_000, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -133,12 +133,12 @@ export const copySucceeds: Scene = {
   nodes: 3,
   untilMs: 60_000,
   play(sim) {
-    const copy = bootstrappedWithSpare(sim, 'copy');
+    const copy = startClusterWithSpare(sim, 'copy');
     const original = sim.host(2);
     sim.at(10_000, () => startCopy(original, copy));
-    sim.injectFault(11_000, 40_000, { kind: 'partition', side: [0], otherSide: [1, COPY] });
+    sim.injectFault(11_000, 40_000, { kind: 'partition', side: [0], otherSide: [1, COPY_HOST] });
     sim.at(13_200 + sim.random.between(0, 1200), () => original.command({ kind: 'stop' }));
-    sim.recovered(40_000, RECOVERY_MS);
+    sim.expectRecovery(40_000, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -150,18 +150,18 @@ export const pausedOriginal: Scene = {
   nodes: 3,
   untilMs: 50_000,
   play(sim) {
-    const copy = bootstrappedWithSpare(sim, 'copy');
+    const copy = startClusterWithSpare(sim, 'copy');
     const original = sim.host(2);
     const resumeMs = 27_000;
     // R6 only keeps the original from voting for T_fail after it resumes, so the partition has to
     // end before that.
     const healMs = resumeMs + 3000;
     sim.injectFault(10_000, resumeMs, { kind: 'pause', host: original.index });
-    sim.injectFault(10_000, healMs, { kind: 'partition', side: [0, COPY], otherSide: [1, 2] });
+    sim.injectFault(10_000, healMs, { kind: 'partition', side: [0, COPY_HOST], otherSide: [1, 2] });
     sim.at(10_001, () => startCopy(original, copy));
-    sim.expectQuorate(resumeMs, [0, COPY]);
+    sim.expectQuorate(resumeMs, [0, COPY_HOST]);
     sim.at(healMs, () => original.losePower());
-    sim.recovered(healMs, RECOVERY_MS);
+    sim.expectRecovery(healMs, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -173,17 +173,17 @@ export const copiesApart: Scene = {
   nodes: 3,
   untilMs: 35_000,
   play(sim) {
-    const copy = bootstrappedWithSpare(sim, 'copy');
+    const copy = startClusterWithSpare(sim, 'copy');
     const original = sim.host(2);
     sim.command(10_000, original.index, { kind: 'stop' });
-    sim.injectFault(15_000, 17_000, { kind: 'partition', side: [0, COPY], otherSide: [1, 2] });
+    sim.injectFault(15_000, 17_000, { kind: 'partition', side: [0, COPY_HOST], otherSide: [1, 2] });
     sim.at(15_001, () => {
       original.crash();
       startCopy(original, copy);
       original.start();
     });
     sim.at(17_000, () => copy.losePower());
-    sim.recovered(17_000, RECOVERY_MS);
+    sim.expectRecovery(17_000, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -195,13 +195,13 @@ export const originalReturns: Scene = {
   nodes: 3,
   untilMs: 55_000,
   play(sim) {
-    const copy = bootstrappedWithSpare(sim, 'copy');
+    const copy = startClusterWithSpare(sim, 'copy');
     const original = sim.host(2);
     const stopMs = 28_000;
     const healMs = 40_000;
-    sim.injectFault(10_000, healMs, { kind: 'partition', side: [2], otherSide: [0, COPY] });
+    sim.injectFault(10_000, healMs, { kind: 'partition', side: [2], otherSide: [0, COPY_HOST] });
     sim.at(10_000, () => {
-      const reconnect = sim.begin({ kind: 'partition', side: [2], otherSide: [1] });
+      const reconnect = sim.beginFault({ kind: 'partition', side: [2], otherSide: [1] });
       startCopy(original, copy);
       // Reconnect the original to n2 only when the copy has exited. Nobody then hears both at once,
       // so only the cluster state can tell the original about its copy.
@@ -209,9 +209,9 @@ export const originalReturns: Scene = {
     });
     // From here on, n1's lease depends on the copy.
     sim.injectFault(20_000, healMs, { kind: 'partition', side: [0], otherSide: [1] });
-    sim.expectQuorate(stopMs - 1, [0, COPY]);
-    sim.command(stopMs, COPY, { kind: 'stop' });
-    sim.recovered(healMs, RECOVERY_MS);
+    sim.expectQuorate(stopMs - 1, [0, COPY_HOST]);
+    sim.command(stopMs, COPY_HOST, { kind: 'stop' });
+    sim.expectRecovery(healMs, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -223,7 +223,7 @@ export const onlyVoterRestored: Scene = {
   nodes: 2,
   untilMs: 40_000,
   play(sim) {
-    sim.bootstrapped(1);
+    sim.startExistingCluster(1);
     const voter = sim.host(0);
     sim.at(10_000, () => {
       const snapshot = voter.disk.durable!;
@@ -238,7 +238,7 @@ export const onlyVoterRestored: Scene = {
     // propose.
     sim.injectFault(20_000, 23_000, { kind: 'tcp-blocked', side: [0], otherSide: [1] });
     sim.at(21_000, () => voter.start());
-    sim.recovered(23_000, RECOVERY_MS);
+    sim.expectRecovery(23_000, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -251,30 +251,34 @@ export const failoverDelayCopy: Scene = {
   untilMs: 100_000,
   play(sim) {
     const [n1, n2, n3, member, copy] = [0, 1, 2, 3, 4] as const;
-    const cut = (fromMs: number, untilMs: number, host: number, ...otherSide: number[]): void =>
-      sim.injectFault(fromMs, untilMs, { kind: 'partition', side: [host], otherSide });
-    const spare = bootstrappedWithSpare(sim, 'copy');
+    const disconnect = (
+      fromMs: number,
+      untilMs: number,
+      host: number,
+      ...otherSide: number[]
+    ): void => sim.injectFault(fromMs, untilMs, { kind: 'partition', side: [host], otherSide });
+    const spare = startClusterWithSpare(sim, 'copy');
     sim.injectFault(8000, 8000, { kind: 'failover-delay', host: n1, ms: 30_000, forMs: null });
     sim.at(12_000, () => startCopy(sim.host(n1), spare));
     const variants = [
       // The copy has been running without a network for longer than the failover delay.
       () => {
-        cut(0, 55_500, copy, n1, n2, n3, member);
-        cut(25_000, 50_000, n3, n1, n2, member);
+        disconnect(0, 55_500, copy, n1, n2, n3, member);
+        disconnect(25_000, 50_000, n3, n1, n2, member);
         sim.at(50_000, () => sim.host(n1).losePower());
-        cut(50_000, sim.untilMs, member, n2, n3, copy);
+        disconnect(50_000, sim.untilMs, member, n2, n3, copy);
       },
       // The original returns, and a member can reach only it and one other voter.
       () => {
-        cut(12_000, 19_000, n1, n2, n3, member, copy);
-        cut(12_000, sim.untilMs, member, n3, copy);
-        cut(40_000, sim.untilMs, member, n1, n2);
+        disconnect(12_000, 19_000, n1, n2, n3, member, copy);
+        disconnect(12_000, sim.untilMs, member, n3, copy);
+        disconnect(40_000, sim.untilMs, member, n1, n2);
       },
       // The original returns to a voter that missed one of the copy's decisions.
       () => {
-        cut(12_000, 26_000, n1, n2, n3, member, copy);
-        cut(24_000, sim.untilMs, n3, n2, member, copy);
-        cut(26_000, sim.untilMs, n1, n2, member);
+        disconnect(12_000, 26_000, n1, n2, n3, member, copy);
+        disconnect(24_000, sim.untilMs, n3, n2, member, copy);
+        disconnect(26_000, sim.untilMs, n1, n2, member);
         sim.at(26_000, () => spare.losePower());
         for (const host of [n2, n3]) {
           sim.at(24_500, () =>

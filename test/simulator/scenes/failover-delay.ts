@@ -11,7 +11,7 @@ import { range, type Simulation } from './simulation.ts';
 /** The delays to draw from. Zero is listed twice, so that it is drawn more often. */
 const FAILOVER_DELAYS_MS = [0, 0, 1500, 6000, 20_000];
 /** The longest gap between two changes of the delay. Long scenes use a longer gap. */
-const EVERY_MS = 8000;
+const CHANGE_GAP_MS = 8000;
 
 /**
  * Returns a variant of the scene in which operators keep changing the failover delay at random.
@@ -25,20 +25,20 @@ export function withRandomFailoverDelay(scene: Scene): Scene {
       const { world, untilMs } = sim;
       // The label seeds this random stream. Changing it would change the history of every seed,
       // including those that are known to catch a mutant.
-      const random = world.chance('patience');
+      const random = world.randomFor('patience');
       const longestMs = FAILOVER_DELAYS_MS[2 + random.below(3)]!;
       world.randomFailoverDelayMs = longestMs;
       scene.play(sim);
-      const everyMs = Math.max(EVERY_MS, untilMs / 40);
+      const gapMsMax = Math.max(CHANGE_GAP_MS, untilMs / 40);
       for (
         let atMs = random.between(1500, 4000);
         atMs < (scene.failoverDelayUntilMs ?? 0.6 * untilMs);
-        atMs += random.between(0, everyMs)
+        atMs += random.between(0, gapMsMax)
       ) {
         const ms = random.chance(0.5)
           ? longestMs
           : Math.min(longestMs, FAILOVER_DELAYS_MS[random.below(FAILOVER_DELAYS_MS.length)]!);
-        const forMs = random.chance(0.3) ? Math.round(random.between(1000, everyMs)) : null;
+        const forMs = random.chance(0.3) ? Math.round(random.between(1000, gapMsMax)) : null;
         sim.injectFault(atMs, atMs, {
           kind: 'failover-delay',
           host: random.below(world.hosts.length),
@@ -50,11 +50,11 @@ export function withRandomFailoverDelay(scene: Scene): Scene {
   };
 }
 
-const SET_MS = 8000;
-const CUT_MS = 12_000;
+const DELAY_SET_AT_MS = 8000;
+const FAULT_AT_MS = 12_000;
 const VOTERS = [0, 1, 2];
 /** The index of the host with the slowest clock. It has no vote. */
-const SLOW = 3;
+const SLOW_HOST = 3;
 
 export const failoverDelayWorstCase: Scene = {
   name: 'failover-delay-worst-case',
@@ -65,14 +65,18 @@ export const failoverDelayWorstCase: Scene = {
   untilMs: 160_000,
   play(sim) {
     const { world, random } = sim;
-    world.isWorst = true;
-    world.rateOf = (index) => (index === SLOW ? 0.99 : 1.01);
-    sim.bootstrapped(3, (index) => ({ hasVoterRole: index !== SLOW }));
-    setFailoverDelay(sim, SET_MS, 120_000);
+    world.isWorstCase = true;
+    world.clockRateOf = (index) => (index === SLOW_HOST ? 0.99 : 1.01);
+    sim.startExistingCluster(3, (index) => ({ hasVoterRole: index !== SLOW_HOST }));
+    setFailoverDelay(sim, DELAY_SET_AT_MS, 120_000);
     const cutOff = (): void =>
-      sim.injectFault(CUT_MS, sim.untilMs, { kind: 'partition', side: [SLOW], otherSide: VOTERS });
+      sim.injectFault(FAULT_AT_MS, sim.untilMs, {
+        kind: 'partition',
+        side: [SLOW_HOST],
+        otherSide: VOTERS,
+      });
     const knowsOfWithdrawal = (): boolean => {
-      const { process, clock } = sim.host(SLOW);
+      const { process, clock } = sim.host(SLOW_HOST);
       return process?.node.failoverDelay(clock.nowMs(), clock.bootMs())?.ms === 0;
     };
     const variants = [
@@ -85,8 +89,8 @@ export const failoverDelayWorstCase: Scene = {
       // The slow host hears of the withdrawal, and stops its commands. Only its gossip gets
       // through, so the voters learn that it knows long after they last got one of its heartbeats.
       () => {
-        const onlyGossip: LinkFault = { from: [SLOW], to: VOTERS, loss: 1, spares: 'gossip' };
-        sim.at(CUT_MS, () => world.links.add(onlyGossip));
+        const onlyGossip: LinkFault = { from: [SLOW_HOST], to: VOTERS, loss: 1, spares: 'gossip' };
+        sim.at(FAULT_AT_MS, () => world.links.addFault(onlyGossip));
         setFailoverDelay(sim, 20_000, 0);
         // Keep the leader busy with lock requests. An idle leader only looks for changes once a
         // second, and by then the slow host's commands would have ended.
@@ -99,17 +103,22 @@ export const failoverDelayWorstCase: Scene = {
       () => {
         setFailoverDelay(sim, 20_000, 0);
         sim.when(20_000, knowsOfWithdrawal, () =>
-          sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW).pause()),
+          sim.at(world.nowMs + random.between(0, 1200), () => sim.host(SLOW_HOST).pause()),
         );
       },
       // The slow host hears about the delay, but the voters never find out that it did.
-      () => sim.injectFault(SET_MS, sim.untilMs, { kind: 'one-way', from: [SLOW], to: VOTERS }),
+      () =>
+        sim.injectFault(DELAY_SET_AT_MS, sim.untilMs, {
+          kind: 'one-way',
+          from: [SLOW_HOST],
+          to: VOTERS,
+        }),
       // A voter is paused, and has to vote again afterward.
       () => {
-        sim.injectFault(CUT_MS, 20_000, { kind: 'pause', host: 1 });
+        sim.injectFault(FAULT_AT_MS, 20_000, { kind: 'pause', host: 1 });
         sim.injectFault(30_000, sim.untilMs, {
           kind: 'partition',
-          side: [SLOW],
+          side: [SLOW_HOST],
           otherSide: VOTERS,
         });
         sim.expect(29_000, 'all voters acknowledge', () => {
@@ -121,7 +130,7 @@ export const failoverDelayWorstCase: Scene = {
       },
     ];
     variants[sim.seed % variants.length]!();
-    sim.expectQuorate(sim.untilMs - 1, range(0, SLOW));
+    sim.expectQuorate(sim.untilMs - 1, range(0, SLOW_HOST));
   },
 };
 

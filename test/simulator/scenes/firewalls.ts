@@ -4,7 +4,7 @@ import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
 
 /** The time at which the firewall starts to let UDP through. */
-const OPENED_MS = 60_000;
+const OPENED_AT_MS = 60_000;
 
 export const udpBlocked: Scene = {
   name: 'udp-blocked',
@@ -14,13 +14,13 @@ export const udpBlocked: Scene = {
   untilMs: 120_000,
   play(sim) {
     const blocked = sim.nodes - 1;
-    sim.usual();
-    sim.injectFault(0, OPENED_MS, {
+    sim.startNewCluster();
+    sim.injectFault(0, OPENED_AT_MS, {
       kind: 'udp-blocked',
       side: [blocked],
       otherSide: range(0, blocked),
     });
-    sim.calm(OPENED_MS);
+    sim.expectConvergence(OPENED_AT_MS);
   },
 };
 
@@ -32,14 +32,14 @@ export const tcpBlocked: Scene = {
   untilMs: 160_000,
   play(sim) {
     const middle = sim.nodes >> 1;
-    sim.usual();
-    sim.joined(19_000);
+    sim.startNewCluster();
+    sim.expectAllJoined(19_000);
     sim.injectFault(20_000, 80_000, {
       kind: 'tcp-blocked',
       side: range(0, middle),
       otherSide: range(middle, sim.nodes),
     });
-    sim.calm(80_000);
-    sim.forbid('member-failed', 'member-left', 'member-stopped');
+    sim.expectConvergence(80_000);
+    sim.forbidEvents('member-failed', 'member-left', 'member-stopped');
   },
 };

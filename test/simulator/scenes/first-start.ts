@@ -13,16 +13,16 @@ import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, range, type Simulation } from './simulation.ts';
 
-const HEALED_MS = 45_000;
+const HEALED_AT_MS = 45_000;
 /**
  * No fault is triggered after this time. A later one would hardly last long enough for a founder to
  * give up waiting for the others.
  */
-const LAST_FAULT_MS = 30_000;
+const LAST_FAULT_AT_MS = 30_000;
 /** The most faults that the founders' disk writes may trigger in one run. */
 const FAULTS_MAX = 6;
 /** A DNS name that resolves to the addresses of all the seeds. */
-const ALL_SEEDS = 'seeds.sim:7946';
+const ALL_SEEDS_NAME = 'seeds.sim:7946';
 
 export const firstStart: Scene = {
   name: 'first-start',
@@ -31,25 +31,25 @@ export const firstStart: Scene = {
     'founders; exactly one cluster forms, and once the faults end, every live host is in it',
   nodes: (seed) => [3, 4, 5, 6, 6, 6, 6, 7, 7, 8, 9][seed % 11]!,
   nodesMin: 3,
-  untilMs: HEALED_MS + 40_000,
+  untilMs: HEALED_AT_MS + 40_000,
   play(sim) {
     // Divide the hosts between two sites, which a partition may separate. Hosts only meet through a
     // seed, so two clusters are most likely to form if each site has some of the seeds. The seeds
     // are the first hosts, so we usually take every second host.
-    const all = range(0, sim.nodes);
+    const allHosts = range(0, sim.nodes);
     const site = sim.random.chance(0.7)
-      ? all.filter((index) => index % 2 === 1)
-      : sim.random.sample(all, Math.floor(sim.nodes / 2));
-    const faults = new Faults(sim, addNewHosts(sim, site));
+      ? allHosts.filter((index) => index % 2 === 1)
+      : sim.random.sample(allHosts, Math.floor(sim.nodes / 2));
+    const faults = new FirstStartFaults(sim, addNewHosts(sim, site));
     if (sim.random.chance(0.6)) faults.split(site);
     for (const host of sim.world.hosts) {
       host.requestLock({ lock: 'web' });
-      if (sim.random.chance(0.1)) faults.slowDown(host.index);
-      onProgress(host, () => faults.strike(host));
+      if (sim.random.chance(0.1)) faults.slowDownDisk(host.index);
+      onProgress(host, () => faults.maybeTriggerFault(host));
     }
 
     sim.expect(sim.untilMs - 1, 'every live host is quorate, in one cluster', () => {
-      const live = sim.world.hosts.filter(({ index }) => index !== faults.dead);
+      const live = sim.world.hosts.filter(({ index }) => index !== faults.deadHost);
       const clusters = new Set(live.map(({ process }) => process?.node.clusterId));
       const waiting = live.filter((host) => !host.isQuorate).map(({ name }) => name);
       return clusters.size === 1 && waiting.length === 0
@@ -75,12 +75,13 @@ export const wipedSeeds: Scene = {
     sim.at(10_000, () => {
       const voters = sim.host(0).process!.node.clusterState!.voters.map(({ name }) => name);
       const isVoter = (index: number): boolean => voters.includes(nameOf(index));
-      const others = (indices: number[]): number[] => indices.filter((index) => !isVoter(index));
+      const nonVotersAmong = (indices: number[]): number[] =>
+        indices.filter((index) => !isVoter(index));
       // Only one of the wiped hosts is a voter, so the cluster keeps its majority.
       const wiped = [
         ...random.sample(seeds.filter(isVoter), 1),
-        ...random.sample(others(seeds), 1),
-        ...others([5, 6]),
+        ...random.sample(nonVotersAmong(seeds), 1),
+        ...nonVotersAmong([5, 6]),
       ];
       const otherSide = range(0, sim.nodes).filter((index) => !wiped.includes(index));
       sim.injectFault(world.nowMs, 40_000, { kind: 'partition', side: wiped, otherSide });
@@ -106,33 +107,34 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
   const seeds = range(0, Math.min(nodes, pick(1, 2, 3, 3, 3, 5, 5, nodes)));
   // The forms are: a DNS name for each seed, one name for all seeds, names that only resolve once
   // their host has started, and names for addresses that the seeds don't advertise.
-  const form = pick('names', 'one name', 'names of running hosts', 'second addresses');
+  const seedForm = pick('names', 'one name', 'names of running hosts', 'second addresses');
   const nonVoter = nodes > 3 && seeds.length > 1 && random.chance(0.2) ? seeds.at(-1) : undefined;
   const names = seeds.map((index) => `seed-${index + 1}.sim:7946`);
   sim.addHosts((index) => ({
-    seeds: form === 'one name' ? [ALL_SEEDS] : names,
+    seeds: seedForm === 'one name' ? [ALL_SEEDS_NAME] : names,
     hasVoterRole: index !== nonVoter,
   }));
-  sim.faults.push(
-    `${seeds.length} seeds as ${form}, max-voters ${world.maxVoters}` +
+  sim.faultLog.push(
+    `${seeds.length} seeds as ${seedForm}, max-voters ${world.maxVoters}` +
       (nonVoter === undefined ? '' : `, ${nameOf(nonVoter)} never votes`),
   );
 
   const addresses = seeds.map((index) => {
     const { address } = sim.host(index);
-    if (form !== 'second addresses') return address;
+    if (seedForm !== 'second addresses') return address;
     const second = formatAddress(`10.200.0.${index}`, 7946);
     world.secondAddresses.set(second, address);
     return second;
   });
-  world.names.set(ALL_SEEDS, addresses);
-  const overMs = pick(0, 300, 300, 10_000);
-  const headStartMs = form === 'names of running hosts' ? 12_000 : pick(0, 0, 5000);
+  world.dns.set(ALL_SEEDS_NAME, addresses);
+  const startSpreadMs = pick(0, 300, 300, 10_000);
+  const headStartMs = seedForm === 'names of running hosts' ? 12_000 : pick(0, 0, 5000);
   for (const host of world.hosts) {
-    const startMs = random.between(0, overMs) + (site.includes(host.index) ? 0 : headStartMs);
-    const publish = (): void => world.names.set(names[host.index]!, [addresses[host.index]!]);
+    const startMs =
+      random.between(0, startSpreadMs) + (site.includes(host.index) ? 0 : headStartMs);
+    const publish = (): void => world.dns.set(names[host.index]!, [addresses[host.index]!]);
     if (seeds.includes(host.index)) {
-      sim.at(form === 'names of running hosts' ? startMs : 0, publish);
+      sim.at(seedForm === 'names of running hosts' ? startMs : 0, publish);
     }
     sim.at(startMs + 1, () => host.start());
   }
@@ -146,11 +148,11 @@ function addNewHosts(sim: Simulation, site: readonly number[]): readonly number[
 
 /** Calls `callback` whenever the host has written a further step toward a new cluster to disk. */
 function onProgress(host: Host, callback: () => void): void {
-  let last = '';
+  let lastProgress = '';
   host.disk.onWrite = (phase) => {
     const progress = phase === 'after' ? progressOf(host.disk.durable!) : null;
-    if (progress === null || progress === last) return;
-    last = progress;
+    if (progress === null || progress === lastProgress) return;
+    lastProgress = progress;
     callback();
   };
 }
@@ -171,62 +173,62 @@ function progressOf({ id, clusterId, clusterState, acceptor }: DurableState): st
  * Injects the random faults of the scene `first-start`. They all end by HEALED_AT_MS, except that
  * one expendable host may stay dead.
  */
-class Faults {
+class FirstStartFaults {
   /** The index of the founder that has died for good, if any. */
-  dead: number | null = null;
+  deadHost: number | null = null;
   readonly #sim: Simulation;
   readonly #expendable: readonly number[];
-  readonly #all: readonly number[];
-  #strikes = 0;
+  readonly #allHosts: readonly number[];
+  #triggeredCount = 0;
   /** Heals the current partition. Each new partition replaces the last, so hosts change sides. */
   #healSplit = (): void => {};
 
   constructor(sim: Simulation, expendable: readonly number[]) {
     this.#sim = sim;
     this.#expendable = expendable;
-    this.#all = range(0, sim.nodes);
-    sim.at(HEALED_MS, () => this.#healSplit());
+    this.#allHosts = range(0, sim.nodes);
+    sim.at(HEALED_AT_MS, () => this.#healSplit());
   }
 
   /**
    * Draws whether the step that this founder has just taken triggers a fault. If so, a random fault
    * begins within 2 ms, which is at once or a few packets later.
    */
-  strike(host: Host): void {
+  maybeTriggerFault(host: Host): void {
     const { random, world } = this.#sim;
-    if (world.nowMs > LAST_FAULT_MS || this.#strikes >= FAULTS_MAX) return;
+    if (world.nowMs > LAST_FAULT_AT_MS || this.#triggeredCount >= FAULTS_MAX) return;
     // Faults are more likely once a value has been accepted, because the cluster may then form
     // without some founder knowing it.
     const isDeciding = host.disk.durable!.acceptor?.accepted != null;
     if (!random.chance(isDeciding ? 0.4 : 0.15)) return;
-    this.#strikes += 1;
+    this.#triggeredCount += 1;
     const names = host.disk.durable!.clusterState!.voters.map(({ name }) => name);
-    const founders = this.#all.filter((index) => names.includes(nameOf(index)));
+    const founders = this.#allHosts.filter((index) => names.includes(nameOf(index)));
     const victim = random.chance(0.5) ? host.index : founders[random.below(founders.length)]!;
     const choices = [
-      () => this.split(random.sample(this.#all, Math.floor(this.#all.length / 2))),
+      () => this.split(random.sample(this.#allHosts, Math.floor(this.#allHosts.length / 2))),
       () => this.split(founders),
       () => this.split(founders),
       () => this.split(founders.filter((index) => index !== victim)),
       () => this.#isolate(victim),
       () => this.#isolate(victim),
-      () => this.#kill(victim),
-      () => this.#kill(victim),
-      () => this.slowDown(victim),
+      () => this.#cutPower(victim),
+      () => this.#cutPower(victim),
+      () => this.slowDownDisk(victim),
       () => this.#losePackets(),
     ];
     this.#sim.at(world.nowMs + random.between(0, 2), choices[random.below(choices.length)]!);
   }
 
-  slowDown(host: number): void {
+  slowDownDisk(host: number): void {
     this.#inject({ kind: 'disk', host, health: 'slow' }, this.#drawEndMs());
   }
 
   /** Separates `side` from all other hosts, and heals the partition of the previous call. */
   split(side: readonly number[]): void {
     this.#healSplit();
-    const otherSide = this.#all.filter((index) => !side.includes(index));
-    this.#healSplit = this.#sim.begin({ kind: 'partition', side, otherSide });
+    const otherSide = this.#allHosts.filter((index) => !side.includes(index));
+    this.#healSplit = this.#sim.beginFault({ kind: 'partition', side, otherSide });
   }
 
   /**
@@ -236,28 +238,35 @@ class Faults {
    */
   #isolate(host: number): void {
     const sim = this.#sim;
-    const others = sim.others(host);
-    const endMs = Math.min(HEALED_MS, sim.world.nowMs + sim.random.between(8000, 16_000));
+    const others = sim.hostsExcept(host);
+    const endMs = Math.min(HEALED_AT_MS, sim.world.nowMs + sim.random.between(8000, 16_000));
     this.#inject({ kind: 'partition', side: [host], otherSide: others }, endMs);
     if (sim.random.chance(0.3)) return;
-    const stillCut = sim.random.sample(others, Math.floor(others.length / 2));
-    sim.injectFault(endMs, HEALED_MS, { kind: 'partition', side: [host], otherSide: stillCut });
-    sim.injectFault(endMs, HEALED_MS, { kind: 'udp-blocked', side: [host], otherSide: others });
-    sim.injectFault(endMs, HEALED_MS, { kind: 'disk', host, health: 'slow' });
+    const stillUnreachable = sim.random.sample(others, Math.floor(others.length / 2));
+    sim.injectFault(endMs, HEALED_AT_MS, {
+      kind: 'partition',
+      side: [host],
+      otherSide: stillUnreachable,
+    });
+    sim.injectFault(endMs, HEALED_AT_MS, { kind: 'udp-blocked', side: [host], otherSide: others });
+    sim.injectFault(endMs, HEALED_AT_MS, { kind: 'disk', host, health: 'slow' });
   }
 
   /** Cuts the host's power for a while. One expendable host may stay off for good. */
-  #kill(host: number): void {
+  #cutPower(host: number): void {
     const sim = this.#sim;
-    const mayDie = this.dead === null && this.#expendable.includes(host);
-    if (mayDie && sim.random.chance(0.5)) this.dead = host;
-    const endMs = this.dead === host ? 2 * sim.untilMs : this.#drawEndMs();
+    const mayDie = this.deadHost === null && this.#expendable.includes(host);
+    if (mayDie && sim.random.chance(0.5)) this.deadHost = host;
+    const endMs = this.deadHost === host ? 2 * sim.untilMs : this.#drawEndMs();
     this.#inject({ kind: 'power-loss', host }, endMs);
   }
 
   #losePackets(): void {
     const probability = this.#sim.random.between(0.2, 0.8);
-    this.#inject({ kind: 'loss', from: this.#all, to: this.#all, probability }, this.#drawEndMs());
+    this.#inject(
+      { kind: 'loss', from: this.#allHosts, to: this.#allHosts, probability },
+      this.#drawEndMs(),
+    );
   }
 
   #inject(action: FaultAction, endMs: number): void {
@@ -266,6 +275,6 @@ class Faults {
 
   #drawEndMs(): number {
     const { random, world } = this.#sim;
-    return Math.min(HEALED_MS, world.nowMs + random.between(100, 25_000));
+    return Math.min(HEALED_AT_MS, world.nowMs + random.between(100, 25_000));
   }
 }

@@ -7,9 +7,9 @@ import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, range, type Simulation } from './simulation.ts';
 
-const VOTERS = 3;
-const NODES = 7;
-const OTHERS = range(VOTERS, NODES);
+const VOTER_COUNT = 3;
+const HOST_COUNT = 7;
+const NON_VOTERS = range(VOTER_COUNT, HOST_COUNT);
 
 /**
  * Has the last host set a value while it is briefly cut off. Requires that every non-voter gets the
@@ -19,10 +19,10 @@ const OTHERS = range(VOTERS, NODES);
  * can reveal it.
  */
 function setValueWhileCutOff(sim: Simulation): void {
-  const owner = NODES - 1;
+  const owner = HOST_COUNT - 1;
   sim.isolate(40_000, 40_300, owner);
   sim.command(40_100, owner, { kind: 'set-values', changes: { color: 'green' } });
-  for (const host of OTHERS.map((index) => sim.host(index))) {
+  for (const host of NON_VOTERS.map((index) => sim.host(index))) {
     sim.expectTrue(55_000, `${host.name} has the value of ${nameOf(owner)}`, () => {
       return (
         host.process?.node.member(nameOf(owner), host.clock.nowMs())?.values.get('color') ===
@@ -30,7 +30,7 @@ function setValueWhileCutOff(sim: Simulation): void {
       );
     });
   }
-  const names = OTHERS.map(nameOf);
+  const names = NON_VOTERS.map(nameOf);
   sim.world.expectOfEvents('no running host is suspected', (_host, event) => {
     return (
       sim.world.nowMs < 30_000 || event.type !== 'member-suspect' || !names.includes(event.member)
@@ -42,12 +42,12 @@ export const gossipWithMajority: Scene = {
   name: 'gossip-with-majority',
   story:
     'a member sets a value during a brief outage: the others get it anyway, and nobody is suspected',
-  nodes: NODES,
+  nodes: HOST_COUNT,
   untilMs: 60_000,
   play(sim) {
-    sim.bootstrapped(VOTERS, (index) => ({ hasVoterRole: index < VOTERS }));
+    sim.startExistingCluster(VOTER_COUNT, (index) => ({ hasVoterRole: index < VOTER_COUNT }));
     setValueWhileCutOff(sim);
-    sim.expectMemberState(55_000, OTHERS, range(0, NODES), 'alive');
+    sim.expectMemberState(55_000, NON_VOTERS, range(0, HOST_COUNT), 'alive');
   },
 };
 
@@ -55,14 +55,14 @@ export const gossipWithoutMajority: Scene = {
   name: 'gossip-without-majority',
   story:
     'all voters die, and a member sets a value during a brief outage: the others get it anyway, and suspect only the voters',
-  nodes: NODES,
+  nodes: HOST_COUNT,
   untilMs: 60_000,
   play(sim) {
-    sim.bootstrapped(VOTERS, (index) => ({ hasVoterRole: index < VOTERS }));
-    for (const voter of range(0, VOTERS)) sim.at(20_000, () => sim.host(voter).crash());
+    sim.startExistingCluster(VOTER_COUNT, (index) => ({ hasVoterRole: index < VOTER_COUNT }));
+    for (const voter of range(0, VOTER_COUNT)) sim.at(20_000, () => sim.host(voter).crash());
     setValueWhileCutOff(sim);
-    sim.expectMemberState(55_000, OTHERS, range(0, VOTERS), 'suspect');
-    sim.expectMemberState(55_000, OTHERS, OTHERS, 'fenced');
+    sim.expectMemberState(55_000, NON_VOTERS, range(0, VOTER_COUNT), 'suspect');
+    sim.expectMemberState(55_000, NON_VOTERS, NON_VOTERS, 'fenced');
   },
 };
 
@@ -70,7 +70,7 @@ export const gossipWithoutMajority: Scene = {
  * The number of hosts in the large scenes. They are too many to fit into one gossip digest, and too
  * many to probe one by one.
  */
-const FLEET = 80;
+const FLEET_SIZE = 80;
 
 /** Starts gossip-only hosts, which join through the first three. */
 function startFleet(sim: Simulation): void {
@@ -82,7 +82,7 @@ function startFleet(sim: Simulation): void {
 export const missedNews: Scene = {
   name: 'missed-news',
   story: 'five of 80 gossip-only hosts miss twenty changes, and have them all two seconds later',
-  nodes: FLEET,
+  nodes: FLEET_SIZE,
   untilMs: 14_000,
   play(sim) {
     startFleet(sim);
@@ -104,11 +104,11 @@ export const missedNews: Scene = {
 export const deadRack: Scene = {
   name: 'dead-rack',
   story: '35 of 80 gossip-only hosts die at once, and every list is right six seconds later',
-  nodes: FLEET,
+  nodes: FLEET_SIZE,
   untilMs: 17_000,
   play(sim) {
     startFleet(sim);
-    const [survivors, dead] = [range(0, 45), range(45, FLEET)];
+    const [survivors, dead] = [range(0, 45), range(45, FLEET_SIZE)];
     for (const host of dead) sim.at(10_000, () => sim.host(host).crash());
     sim.expectMemberState(16_000, survivors, dead, 'suspect');
     sim.expectMemberState(16_000, survivors, survivors, 'alive');

@@ -7,15 +7,15 @@
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
 
-const CUT_MS = 2000;
+const LINKS_FAIL_AT_MS = 2000;
 /**
  * How long the majority has to become quorate after the links fail. That is time for a lease to
  * end, a fence, the wait before a voter without a session may vote (R6), and a few relayed
  * heartbeats.
  */
-const SETTLED_MS = 11_000;
+const SETTLE_WITHIN_MS = 11_000;
 /** How long the majority then has to stay quorate. */
-const HELD_MS = 2000;
+const STAY_QUORATE_MS = 2000;
 /** A packet travels directly or through one relay. */
 const HOPS_MAX = 2;
 
@@ -26,21 +26,21 @@ export const graphs: Scene = {
     'connected majority is quorate (L1)',
   nodes: 4,
   nodesMin: 3,
-  untilMs: CUT_MS + SETTLED_MS + HELD_MS,
+  untilMs: LINKS_FAIL_AT_MS + SETTLE_WITHIN_MS + STAY_QUORATE_MS,
   play(sim) {
     const { nodes } = sim;
-    const hears = edgesOf(sim.seed, nodes);
-    sim.bootstrapped(nodes);
+    const hasLink = linksOf(sim.seed, nodes);
+    sim.startExistingCluster(nodes);
     for (const from of range(0, nodes)) {
-      const to = range(0, nodes).filter((index) => index !== from && !hears(from, index));
+      const to = range(0, nodes).filter((index) => index !== from && !hasLink(from, index));
       if (to.length > 0) {
-        sim.injectFault(CUT_MS, sim.untilMs + 1, { kind: 'one-way', from: [from], to });
+        sim.injectFault(LINKS_FAIL_AT_MS, sim.untilMs + 1, { kind: 'one-way', from: [from], to });
       }
     }
-    const majority = mutuallyReachable(nodes, hears).find((members) => members.length > nodes / 2);
+    const majority = connectedSets(nodes, hasLink).find((members) => members.length > nodes / 2);
     if (majority === undefined) return;
-    for (let ms = SETTLED_MS; ms < SETTLED_MS + HELD_MS; ms += 250) {
-      sim.expectQuorate(CUT_MS + ms, majority);
+    for (let ms = SETTLE_WITHIN_MS; ms < SETTLE_WITHIN_MS + STAY_QUORATE_MS; ms += 250) {
+      sim.expectQuorate(LINKS_FAIL_AT_MS + ms, majority);
     }
   },
 };
@@ -49,7 +49,7 @@ export const graphs: Scene = {
  * Returns a function that says whether packets from one host reach another. Each sender has `nodes
  * - 1` consecutive bits of `graph`, one for each of the other hosts.
  */
-function edgesOf(graph: number, nodes: number): (from: number, to: number) => boolean {
+function linksOf(graph: number, nodes: number): (from: number, to: number) => boolean {
   return (from, to) => ((graph >>> (from * (nodes - 1) + (to > from ? to - 1 : to))) & 1) === 1;
 }
 
@@ -57,30 +57,27 @@ function edgesOf(graph: number, nodes: number): (from: number, to: number) => bo
  * Returns every set of hosts whose members all reach each other in HOPS_MAX hops without leaving
  * the set. The largest sets come first.
  */
-function mutuallyReachable(
-  nodes: number,
-  hears: (from: number, to: number) => boolean,
-): number[][] {
-  const found: number[][] = [];
+function connectedSets(nodes: number, hasLink: (from: number, to: number) => boolean): number[][] {
+  const sets: number[][] = [];
   for (let mask = (1 << nodes) - 1; mask > 0; mask--) {
     const members = range(0, nodes).filter((index) => ((mask >>> index) & 1) === 1);
-    if (members.every((from) => reachableFrom(from, members, hears).length === members.length)) {
-      found.push(members);
+    if (members.every((from) => reachableFrom(from, members, hasLink).length === members.length)) {
+      sets.push(members);
     }
   }
-  return found.sort((a, b) => b.length - a.length);
+  return sets.sort((a, b) => b.length - a.length);
 }
 
 /** Returns the `members` that `from` reaches in at most HOPS_MAX hops, including itself. */
 function reachableFrom(
   from: number,
   members: readonly number[],
-  hears: (from: number, to: number) => boolean,
+  hasLink: (from: number, to: number) => boolean,
 ): number[] {
   let reachable = [from];
   for (let hop = 0; hop < HOPS_MAX; hop++) {
     reachable = members.filter(
-      (to) => reachable.includes(to) || reachable.some((via) => hears(via, to)),
+      (to) => reachable.includes(to) || reachable.some((via) => hasLink(via, to)),
     );
   }
   return reachable;

@@ -12,14 +12,14 @@ import type { Host } from '../world/host.ts';
 import type { Scene } from './scene.ts';
 import { range, type Simulation } from './simulation.ts';
 
-const BEGIN_MS = 15_000;
-const RECOVERY_MS = 15_000;
+const BEGIN_AT_MS = 15_000;
+const RECOVERY_TIMEOUT_MS = 15_000;
 /** How long a link is cut to interrupt a decision. It is shorter than a lease. */
-const CUT_MS = 1500;
+const BRIEF_OUTAGE_MS = 1500;
 /**
  * How soon a voter makes its own proposal, although it first gives the voters ahead of it a turn.
  */
-const RIVAL_MS = 250;
+const RIVAL_PROPOSES_WITHIN_MS = 250;
 /** How long a slowed disk write takes: longer than a round trip plus a write on a healthy disk. */
 const SLOW_WRITE_MS = 50;
 
@@ -35,25 +35,25 @@ export const offeredTwice: Scene = {
     // The proposer has to be heard again by then, but not so early that another voter learns of its
     // request and proposes the change itself.
     const silentMs = 3.1 * sim.world.timings.baseIntervalMs;
-    sim.bootstrapped(5);
-    sim.at(BEGIN_MS, () => {
+    sim.startExistingCluster(5);
+    sim.at(BEGIN_AT_MS, () => {
       // The leader would skip phase 1, so we pick the voter whose turn comes right after it.
       const [proposer] = sim
-        .others(sim.leader)
+        .hostsExcept(sim.leader)
         .map((index) => sim.host(index))
         .sort((a, b) => (a.identity.id < b.identity.id ? -1 : 1)) as [Host];
-      const others = sim.others(proposer.index);
+      const others = sim.hostsExcept(proposer.index);
       const mute = (ms: number): void => {
         const { nowMs } = sim.world;
         sim.injectFault(nowMs, nowMs + ms, { kind: 'one-way', from: [proposer.index], to: others });
       };
       const useKey = (keyId: number): void => proposer.command({ kind: 'use-key', keyId });
       const isPromised = (): boolean =>
-        others.filter((index) => sim.promised(index)?.id === proposer.identity.id).length >= 2;
+        others.filter((index) => sim.promisedBy(index)?.id === proposer.identity.id).length >= 2;
 
       // Slow the proposer's disk, so that its own promise arrives last. That promise reports the
       // first change as accepted, and would force the proposer to propose that change again.
-      proposer.disk.hold = (makeDurable, report) => {
+      proposer.disk.interceptWrite = (makeDurable, report) => {
         sim.at(sim.world.nowMs + SLOW_WRITE_MS, () => {
           makeDurable();
           report();
@@ -63,8 +63,8 @@ export const offeredTwice: Scene = {
       // A request is sent to the voters once per base interval (500 ms), and a prepare message four
       // times as often. So after this outage, the voters get a prepare before they get the request.
       mute(700);
-      sim.at(BEGIN_MS + 1, () => useKey(1));
-      sim.when(BEGIN_MS + 1, isPromised, () => {
+      sim.at(BEGIN_AT_MS + 1, () => useKey(1));
+      sim.when(BEGIN_AT_MS + 1, isPromised, () => {
         mute(silentMs);
         sim.at(sim.world.nowMs + 100, () => useKey(2));
       });
@@ -73,7 +73,7 @@ export const offeredTwice: Scene = {
       const keyId = sim.host(0).disk.durable?.clusterState?.keyId;
       return keyId === 2 ? null : `the cluster state names key ${keyId}`;
     });
-    sim.recovered(25_000, RECOVERY_MS);
+    sim.expectRecovery(25_000, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -85,33 +85,34 @@ export const twoProposers: Scene = {
   nodes: 3,
   untilMs: 40_000,
   play(sim) {
-    sim.bootstrapped(3);
-    sim.at(BEGIN_MS, () => {
+    sim.startExistingCluster(3);
+    sim.at(BEGIN_AT_MS, () => {
       const idOf = (index: number): string => sim.host(index).identity.id;
       const { leader } = sim;
-      const [acceptor, rival] = sim.others(leader).sort((a, b) => (idOf(a) < idOf(b) ? -1 : 1)) as [
-        number,
-        number,
-      ];
-      const cut = (from: number, to: number, ms: number): void =>
+      const [acceptor, rival] = sim
+        .hostsExcept(leader)
+        .sort((a, b) => (idOf(a) < idOf(b) ? -1 : 1)) as [number, number];
+      const dropPackets = (from: number, to: number, ms: number): void =>
         sim.injectFault(sim.world.nowMs, sim.world.nowMs + ms, {
           kind: 'one-way',
           from: [from],
           to: [to],
         });
-      cut(leader, rival, CUT_MS);
-      cut(rival, leader, CUT_MS);
+      dropPackets(leader, rival, BRIEF_OUTAGE_MS);
+      dropPackets(rival, leader, BRIEF_OUTAGE_MS);
       // The rival's first proposal is lost, and it retries after `acceptor` has accepted the
       // leader's change.
-      cut(rival, acceptor, RIVAL_MS);
+      dropPackets(rival, acceptor, RIVAL_PROPOSES_WITHIN_MS);
       const request = (index: number, lock: string): void =>
         sim.host(index).command({ kind: 'request-lock', number: 1, lock, slots: 1, priority: 0 });
-      sim.at(BEGIN_MS + 1, () => request(rival, 'a'));
-      sim.at(BEGIN_MS + RIVAL_MS - sim.random.between(1, 20), () => request(leader, 'b'));
-      const hasAccepted = (): boolean => sim.accepted(acceptor)?.ballot.id === idOf(leader);
-      sim.when(BEGIN_MS + 1, hasAccepted, () => cut(leader, acceptor, CUT_MS));
+      sim.at(BEGIN_AT_MS + 1, () => request(rival, 'a'));
+      sim.at(BEGIN_AT_MS + RIVAL_PROPOSES_WITHIN_MS - sim.random.between(1, 20), () =>
+        request(leader, 'b'),
+      );
+      const hasAccepted = (): boolean => sim.acceptedBy(acceptor)?.ballot.id === idOf(leader);
+      sim.when(BEGIN_AT_MS + 1, hasAccepted, () => dropPackets(leader, acceptor, BRIEF_OUTAGE_MS));
     });
-    sim.recovered(BEGIN_MS + 2 * CUT_MS, RECOVERY_MS);
+    sim.expectRecovery(BEGIN_AT_MS + 2 * BRIEF_OUTAGE_MS, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -123,23 +124,23 @@ export const acceptedAndHealed: Scene = {
   nodes: 5,
   untilMs: 70_000,
   play(sim) {
-    const mute = 4;
-    const others = range(0, mute);
-    sim.bootstrapped(5);
-    sim.at(BEGIN_MS, () => {
-      const heal = sim.begin({ kind: 'one-way', from: [mute], to: others });
+    const mutedHost = 4;
+    const others = range(0, mutedHost);
+    sim.startExistingCluster(5);
+    sim.at(BEGIN_AT_MS, () => {
+      const heal = sim.beginFault({ kind: 'one-way', from: [mutedHost], to: others });
       const ballotAt = (index: number): Ballot | null =>
-        endsSession(sim, index, mute) ? sim.accepted(index)!.ballot : null;
+        hasAcceptedEnd(sim, index, mutedHost) ? sim.acceptedBy(index)!.ballot : null;
       const isAccepted = (): boolean =>
         others.filter((index) => ballotAt(index) !== null).length >= 3;
-      sim.when(BEGIN_MS + 1000, isAccepted, () => {
+      sim.when(BEGIN_AT_MS + 1000, isAccepted, () => {
         heal();
         const ballot = others.map(ballotAt).find((found) => found !== null);
         const proposer = others.find((index) => sim.host(index).identity.id === ballot?.id) ?? 0;
         sim.isolate(sim.world.nowMs, 40_000, proposer);
       });
     });
-    sim.recovered(40_000, RECOVERY_MS);
+    sim.expectRecovery(40_000, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -151,25 +152,26 @@ export const changingEars: Scene = {
   nodes: 3,
   untilMs: 60_000,
   play(sim) {
-    const mute = (to: number): (() => void) => sim.begin({ kind: 'one-way', from: [2], to: [to] });
-    sim.bootstrapped(3);
-    sim.at(BEGIN_MS, () => {
-      const healFirst = mute(0);
+    const muteToward = (to: number): (() => void) =>
+      sim.beginFault({ kind: 'one-way', from: [2], to: [to] });
+    sim.startExistingCluster(3);
+    sim.at(BEGIN_AT_MS, () => {
+      const healFirst = muteToward(0);
       // When n1 hasn't heard n3 for over T_fail, n2 stops hearing n3 too.
-      const fromMs = BEGIN_MS + 4700 + sim.random.between(0, 1000);
+      const fromMs = BEGIN_AT_MS + 4700 + sim.random.between(0, 1000);
       sim.at(fromMs, () => {
-        const healSecond = mute(1);
+        const healSecond = muteToward(1);
         // Let n1 hear n3 again once n1 has accepted the end of n3's session. We wait for 2.5 s at
         // most, because n3's lease would run out if nobody heard it for longer.
         sim.when(
           fromMs,
-          () => endsSession(sim, 0, 2) || sim.world.nowMs > fromMs + 2500,
+          () => hasAcceptedEnd(sim, 0, 2) || sim.world.nowMs > fromMs + 2500,
           healFirst,
         );
         sim.at(40_000, healSecond);
       });
     });
-    sim.recovered(40_000, RECOVERY_MS);
+    sim.expectRecovery(40_000, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -184,8 +186,8 @@ export const endingAndDeaf: Scene = {
     const voters = [0, 1];
     const member = 3;
     const restartMs = 25_000;
-    sim.bootstrapped(3, (index) => (index === member ? { hasVoterRole: false } : {}));
-    sim.at(BEGIN_MS, () => {
+    sim.startExistingCluster(3, (index) => (index === member ? { hasVoterRole: false } : {}));
+    sim.at(BEGIN_AT_MS, () => {
       sim.host(2).losePower();
       sim.host(member).losePower();
     });
@@ -193,9 +195,9 @@ export const endingAndDeaf: Scene = {
     // Cuts the member off while the voters are opening its session. It never learns of that
     // session, so it can't report it as over, and the voters have to end it as silent.
     const deafen = (): void => {
-      sim.begin({ kind: 'one-way', from: voters, to: [member] });
-      const unmute = sim.begin({ kind: 'one-way', from: [member], to: voters });
-      const havePromised = (): boolean => voters.every((voter) => sim.promised(voter) !== null);
+      sim.beginFault({ kind: 'one-way', from: voters, to: [member] });
+      const unmute = sim.beginFault({ kind: 'one-way', from: [member], to: voters });
+      const havePromised = (): boolean => voters.every((voter) => sim.promisedBy(voter) !== null);
       sim.when(sim.world.nowMs + sim.world.timings.leaseMs, havePromised, () => interrupt(unmute));
     };
 
@@ -203,15 +205,19 @@ export const endingAndDeaf: Scene = {
     // before it is asked to accept.
     const interrupt = (unmute: () => void): void => {
       const { nowMs } = sim.world;
-      const proposer = sim.promised(0)?.id === sim.host(0).identity.id ? 0 : 1;
+      const proposer = sim.promisedBy(0)?.id === sim.host(0).identity.id ? 0 : 1;
       const other = 1 - proposer;
-      sim.injectFault(nowMs, nowMs + CUT_MS, { kind: 'one-way', from: [proposer], to: [other] });
-      sim.when(nowMs, () => endsSession(sim, proposer, member), unmute);
-      sim.command(nowMs + CUT_MS, proposer, { kind: 'use-key', keyId: 1 });
+      sim.injectFault(nowMs, nowMs + BRIEF_OUTAGE_MS, {
+        kind: 'one-way',
+        from: [proposer],
+        to: [other],
+      });
+      sim.when(nowMs, () => hasAcceptedEnd(sim, proposer, member), unmute);
+      sim.command(nowMs + BRIEF_OUTAGE_MS, proposer, { kind: 'use-key', keyId: 1 });
     };
 
     sim.at(restartMs, () => sim.host(member).start());
-    sim.when(restartMs, () => voters.some((voter) => sim.accepted(voter) !== null), deafen);
+    sim.when(restartMs, () => voters.some((voter) => sim.acceptedBy(voter) !== null), deafen);
     sim.expectTrue(
       restartMs + 30_000,
       'a change that was requested in the meantime is in the cluster state',
@@ -228,15 +234,15 @@ export const endingAndHeard: Scene = {
   nodes: 4,
   untilMs: 60_000,
   play(sim) {
-    sim.bootstrapped(3, (index) => (index === 3 ? { hasVoterRole: false } : {}));
-    sim.at(BEGIN_MS, () => sim.host(2).losePower());
-    const fromMs = BEGIN_MS + 10_000;
+    sim.startExistingCluster(3, (index) => (index === 3 ? { hasVoterRole: false } : {}));
+    sim.at(BEGIN_AT_MS, () => sim.host(2).losePower());
+    const fromMs = BEGIN_AT_MS + 10_000;
     sim.at(fromMs, () => {
-      const heal = sim.begin({ kind: 'one-way', from: [3], to: [0, 1] });
-      const accepting = (): number | undefined =>
-        [0, 1].find((voter) => endsSession(sim, voter, 3));
+      const heal = sim.beginFault({ kind: 'one-way', from: [3], to: [0, 1] });
+      const findAcceptor = (): number | undefined =>
+        [0, 1].find((voter) => hasAcceptedEnd(sim, voter, 3));
       const splitVoters = (): void => {
-        const first = accepting()!;
+        const first = findAcceptor()!;
         const { nowMs } = sim.world;
         sim.injectFault(nowMs, nowMs + 1000, {
           kind: 'partition',
@@ -246,7 +252,7 @@ export const endingAndHeard: Scene = {
         heal();
         sim.command(nowMs + 1100, first, { kind: 'use-key', keyId: 1 });
       };
-      sim.when(fromMs, () => accepting() !== undefined, splitVoters);
+      sim.when(fromMs, () => findAcceptor() !== undefined, splitVoters);
     });
     sim.expectTrue(
       fromMs + 25_000,
@@ -256,8 +262,8 @@ export const endingAndHeard: Scene = {
   },
 };
 
-const MUTED_MS = 10_000;
-const HEALED_MS = 30_000;
+const MUTED_AT_MS = 10_000;
+const HEALED_AT_MS = 30_000;
 
 export const proposerCutOff: Scene = {
   name: 'proposer-cut-off',
@@ -267,32 +273,32 @@ export const proposerCutOff: Scene = {
   nodes: 5,
   untilMs: 60_000,
   play(sim) {
-    const mute = 4;
-    const others = range(0, mute);
-    sim.bootstrapped(5);
-    sim.injectFault(MUTED_MS, HEALED_MS, { kind: 'one-way', from: [mute], to: others });
-    const hasFailed = (index: number): boolean => {
+    const mutedHost = 4;
+    const others = range(0, mutedHost);
+    sim.startExistingCluster(5);
+    sim.injectFault(MUTED_AT_MS, HEALED_AT_MS, { kind: 'one-way', from: [mutedHost], to: others });
+    const showsFailure = (index: number): boolean => {
       const { process, clock } = sim.host(index);
-      return process?.node.member(sim.host(mute).name, clock.nowMs())?.state === 'failed';
+      return process?.node.member(sim.host(mutedHost).name, clock.nowMs())?.state === 'failed';
     };
     // The first member to see the session end must be the one that proposed it.
     let proposer = -1;
-    const watch = (): void => {
-      proposer = others.find(hasFailed) ?? -1;
-      if (proposer < 0) sim.at(sim.world.nowMs + 0.5, watch);
-      else sim.isolate(sim.world.nowMs, HEALED_MS, proposer);
+    const isolateProposerOnceDecided = (): void => {
+      proposer = others.find(showsFailure) ?? -1;
+      if (proposer < 0) sim.at(sim.world.nowMs + 0.5, isolateProposerOnceDecided);
+      else sim.isolate(sim.world.nowMs, HEALED_AT_MS, proposer);
     };
-    sim.at(MUTED_MS, watch);
+    sim.at(MUTED_AT_MS, isolateProposerOnceDecided);
     sim.expect(
-      MUTED_MS + 2 * sim.verdictMs,
+      MUTED_AT_MS + 2 * sim.verdictMs,
       'the other hosts have the decision that it failed',
       () => {
-        const late = others.find((index) => index !== proposer && !hasFailed(index));
+        const uninformed = others.find((index) => index !== proposer && !showsFailure(index));
         if (proposer < 0) return 'the failure was never decided';
-        return late === undefined ? null : `${sim.host(late).name} does not`;
+        return uninformed === undefined ? null : `${sim.host(uninformed).name} does not`;
       },
     );
-    sim.recovered(HEALED_MS, RECOVERY_MS);
+    sim.expectRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -305,10 +311,10 @@ export const oneWrite: Scene = {
   untilMs: 20_000,
   play(sim) {
     const writeMs = 400;
-    sim.bootstrapped(3);
-    sim.at(BEGIN_MS, () => {
+    sim.startExistingCluster(3);
+    sim.at(BEGIN_AT_MS, () => {
       for (const { disk } of sim.world.hosts) {
-        disk.hold = (makeDurable, report) => {
+        disk.interceptWrite = (makeDurable, report) => {
           sim.at(sim.world.nowMs + writeMs, () => {
             makeDurable();
             report();
@@ -322,7 +328,7 @@ export const oneWrite: Scene = {
         leader.process?.node
           .held(leader.clock.nowMs(), leader.clock.bootMs())
           .some(({ lock }) => lock === 'web') === true;
-      sim.expectTrue(BEGIN_MS + 2 * writeMs - 1, 'the lock is assigned', isAssigned);
+      sim.expectTrue(BEGIN_AT_MS + 2 * writeMs - 1, 'the lock is assigned', isAssigned);
     });
   },
 };
@@ -335,7 +341,7 @@ export const alteredClusterState: Scene = {
   nodes: 4,
   untilMs: 35_000,
   play(sim) {
-    sim.bootstrapped(3, (index) => ({ hasVoterRole: index !== 3 }));
+    sim.startExistingCluster(3, (index) => ({ hasVoterRole: index !== 3 }));
     const member = sim.host(3);
     sim.command(10_000, member.index, { kind: 'stop' });
     sim.at(20_000, () => {
@@ -345,13 +351,13 @@ export const alteredClusterState: Scene = {
       member.disk.restore({ ...member.disk.durable!, clusterState });
       member.start();
     });
-    sim.recovered(20_000, 10_000);
+    sim.expectRecovery(20_000, 10_000);
   },
 };
 
 /** Returns whether this voter has accepted a change that ends this host's session. */
-function endsSession(sim: Simulation, voter: number, host: number): boolean {
+function hasAcceptedEnd(sim: Simulation, voter: number, host: number): boolean {
   return (
-    sim.accepted(voter)?.change.ends.some(({ id }) => id === sim.host(host).identity.id) === true
+    sim.acceptedBy(voter)?.change.ends.some(({ id }) => id === sim.host(host).identity.id) === true
   );
 }

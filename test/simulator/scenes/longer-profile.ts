@@ -7,14 +7,14 @@ import { isMajorityLost } from '../world/disk.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, range } from './simulation.ts';
 
-const TO_WAN = { kind: 'profile', profile: 'wan' } as const;
-const CHANGE_MS = 11_000;
-const HEALED_MS = 36_000;
+const SWITCH_TO_WAN = { kind: 'profile', profile: 'wan' } as const;
+const CHANGE_AT_MS = 11_000;
+const HEALED_AT_MS = 36_000;
 /**
  * The time allowed for recovery. It is three times that of `random-faults`, as a `wan` lease is
  * three times as long.
  */
-const RECOVERED_MS = 42_000;
+const RECOVERY_TIMEOUT_MS = 42_000;
 
 export const longerProfile: Scene = {
   name: 'longer-profile',
@@ -24,27 +24,29 @@ export const longerProfile: Scene = {
   nodes: (seed) => 3 + (seed % 4),
   nodesMin: 3,
   untilMs: 82_000,
-  failoverDelayUntilMs: HEALED_MS,
+  failoverDelayUntilMs: HEALED_AT_MS,
   play(sim) {
     const { random, world, nodes } = sim;
-    sim.bootstrapped(nodes < 5 ? 3 : 5);
+    sim.startExistingCluster(nodes < 5 ? 3 : 5);
     world.links.capture(256, 7);
     const names = world.hosts.map(({ name }) => name);
-    for (const host of world.hosts) host.requestLock({ lock: 'web' }).act(random, HEALED_MS, names);
+    for (const host of world.hosts) {
+      host.requestLock({ lock: 'web' }).scheduleRandomActions(random, HEALED_AT_MS, names);
+    }
 
     const operator = random.below(nodes);
     // Sometimes change the voters along with the profile, so that both may land in one version.
     // That change follows the previous one as soon as the T_reconfig of `lan` allows (R7).
     if (random.chance(0.5)) {
       const voter = nameOf(random.below(3));
-      sim.command(CHANGE_MS - PROFILES.lan.reconfigDelayMs - 500, operator, {
+      sim.command(CHANGE_AT_MS - PROFILES.lan.reconfigDelayMs - 500, operator, {
         kind: 'voters',
         remove: voter,
       });
-      sim.command(CHANGE_MS, operator, { kind: 'voters', add: voter });
+      sim.command(CHANGE_AT_MS, operator, { kind: 'voters', add: voter });
     }
-    sim.command(CHANGE_MS, operator, TO_WAN);
-    for (let atMs = CHANGE_MS + 1000; atMs < HEALED_MS; atMs += random.between(0, 2000)) {
+    sim.command(CHANGE_AT_MS, operator, SWITCH_TO_WAN);
+    for (let atMs = CHANGE_AT_MS + 1000; atMs < HEALED_AT_MS; atMs += random.between(0, 2000)) {
       const profile = PROFILE_NAMES[random.below(PROFILE_NAMES.length)]!;
       sim.command(atMs, random.below(nodes), { kind: 'profile', profile });
     }
@@ -52,15 +54,15 @@ export const longerProfile: Scene = {
     // Hit one or two hosts just as the change is decided. A decision takes milliseconds, so random
     // faults alone would hardly ever interrupt it.
     for (const host of random.sample(range(0, nodes), 1 + random.below(2))) {
-      const startMs = CHANGE_MS + random.between(-5, 40);
+      const startMs = CHANGE_AT_MS + random.between(-5, 40);
       const endMs = startMs + random.between(500, 20_000);
       const kind = (['isolate', 'pause', 'crash', 'power-loss'] as const)[random.below(4)]!;
       if (kind === 'isolate') sim.isolate(startMs, endMs, host);
       else sim.injectFault(startMs, endMs, { kind, host });
     }
-    sim.injectRandomFaults(2000, HEALED_MS);
+    sim.injectRandomFaults(2000, HEALED_AT_MS);
 
-    sim.whole(HEALED_MS, RECOVERED_MS);
+    sim.expectFullRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS);
     sim.expectTrue(sim.untilMs - 1, 'all hosts use the longest profile that was decided', () => {
       const profiles = world.hosts
         .map(({ process }) => process?.node.timings.profile)
@@ -75,7 +77,7 @@ export const longerProfile: Scene = {
 
 const VOTERS = [0, 1, 2];
 /** The index of the host with the slowest clock. It has no vote. */
-const SLOW = 3;
+const SLOW_HOST = 3;
 
 export const longerProfileWorstCase: Scene = {
   name: 'longer-profile-worst-case',
@@ -86,24 +88,29 @@ export const longerProfileWorstCase: Scene = {
   untilMs: 30_000,
   play(sim) {
     const { world } = sim;
-    world.isWorst = true;
-    world.rateOf = (index) => (index === SLOW ? 0.99 : 1.01);
-    sim.bootstrapped(3, (index) => ({ hasVoterRole: index !== SLOW }));
-    sim.command(CHANGE_MS, 0, TO_WAN);
+    world.isWorstCase = true;
+    world.clockRateOf = (index) => (index === SLOW_HOST ? 0.99 : 1.01);
+    sim.startExistingCluster(3, (index) => ({ hasVoterRole: index !== SLOW_HOST }));
+    sim.command(CHANGE_AT_MS, 0, SWITCH_TO_WAN);
     const variants = [
       // The slow host is no longer heard, but it learns of the change. That lengthens a lease that
       // the voters granted under the old profile.
-      () => sim.injectFault(CHANGE_MS, sim.untilMs, { kind: 'one-way', from: [SLOW], to: VOTERS }),
+      () =>
+        sim.injectFault(CHANGE_AT_MS, sim.untilMs, {
+          kind: 'one-way',
+          from: [SLOW_HOST],
+          to: VOTERS,
+        }),
       // The slow host is cut off with the longer lease, and an operator tries to go back to `lan`.
       () => {
-        sim.isolate(CHANGE_MS + 2000, sim.untilMs, SLOW);
-        sim.command(CHANGE_MS + 2500, 0, { kind: 'profile', profile: 'lan' });
+        sim.isolate(CHANGE_AT_MS + 2000, sim.untilMs, SLOW_HOST);
+        sim.command(CHANGE_AT_MS + 2500, 0, { kind: 'profile', profile: 'lan' });
       },
       // The slow host never hears of the change.
-      () => sim.isolate(CHANGE_MS - 100, sim.untilMs, SLOW),
+      () => sim.isolate(CHANGE_AT_MS - 100, sim.untilMs, SLOW_HOST),
     ];
     variants[sim.seed % variants.length]!();
-    sim.expectMemberState(CHANGE_MS + PROFILES.wan.failMs + 4000, VOTERS, [SLOW], 'failed');
+    sim.expectMemberState(CHANGE_AT_MS + PROFILES.wan.failMs + 4000, VOTERS, [SLOW_HOST], 'failed');
     sim.expectQuorate(sim.untilMs - 1, VOTERS);
   },
 };

@@ -13,9 +13,9 @@ export const steady: Scene = {
   nodesMin: 1,
   untilMs: 60_000,
   play(sim) {
-    sim.usual();
-    sim.joined(sim.untilMs);
-    sim.forbid('member-failed', 'member-left', 'member-stopped');
+    sim.startNewCluster();
+    sim.expectAllJoined(sim.untilMs);
+    sim.forbidEvents('member-failed', 'member-left', 'member-stopped');
   },
 };
 
@@ -27,15 +27,15 @@ export const crashOne: Scene = {
   untilMs: 45_000,
   play(sim) {
     const dead = sim.nodes - 1;
-    sim.usual();
-    sim.joined(19_999);
+    sim.startNewCluster();
+    sim.expectAllJoined(19_999);
     sim.at(20_000, () => sim.host(dead).crash());
     sim.expectMemberState(20_000 + sim.verdictMs, range(0, dead), [dead], 'failed');
     sim.world.expectOfEvents(
       'only the killed process is reported as failed',
       (_host, event) => event.type !== 'member-failed' || event.member === sim.host(dead).name,
     );
-    sim.calm(20_000);
+    sim.expectConvergence(20_000);
   },
 };
 
@@ -48,16 +48,16 @@ export const restartNewAddress: Scene = {
   nodesMin: 2,
   untilMs: 45_000,
   play(sim) {
-    sim.usual();
-    sim.joined(19_000);
+    sim.startNewCluster();
+    sim.expectAllJoined(19_000);
     sim.at(20_000, () => {
       const host = sim.host(sim.nodes - 1);
       host.losePower();
       sim.world.moveHost(host);
     });
     sim.at(21_000, () => sim.host(sim.nodes - 1).start());
-    sim.calm(21_000);
-    sim.forbid('member-failed', 'member-left', 'member-stopped');
+    sim.expectConvergence(21_000);
+    sim.forbidEvents('member-failed', 'member-left', 'member-stopped');
   },
 };
 
@@ -71,8 +71,8 @@ export const leave: Scene = {
   untilMs: 60_000,
   play(sim) {
     const leaver = sim.nodes - 1;
-    sim.usual();
-    sim.joined(19_000);
+    sim.startNewCluster();
+    sim.expectAllJoined(19_000);
     sim.command(20_000, leaver, { kind: 'leave' });
     sim.expectMemberState(30_000, range(0, leaver), [leaver], 'left');
     sim.expectTrue(
@@ -80,7 +80,7 @@ export const leave: Scene = {
       'the process of the member that left has ended',
       () => sim.host(leaver).process === null,
     );
-    sim.calm(31_000);
-    sim.forbid('member-failed', 'member-stopped');
+    sim.expectConvergence(31_000);
+    sim.forbidEvents('member-failed', 'member-stopped');
   },
 };

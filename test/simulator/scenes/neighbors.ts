@@ -25,17 +25,17 @@ const VARIANTS = ['both-young', 'one-young', 'established', 'namesakes', 'other-
 type Variant = (typeof VARIANTS)[number];
 
 /** The number of voters in each cluster. They are its first hosts. */
-const VOTERS = 3;
-const REUSE_MS = 5000;
-const MEET_MS = 12_000;
+const VOTER_COUNT = 3;
+const ADDRESS_REUSED_AT_MS = 5000;
+const MEET_AT_MS = 12_000;
 /**
  * The time at which the clusters meet if they switch to the `wan` profile. The checker of I11
  * counts from when the network heals, but nobody calls a dead member's address until that member is
  * overdue. That takes longer with `wan`, so we keep the clusters apart for longer.
  */
-const MEET_WAN_MS = REUSE_MS + PROFILES.wan.failMs + 2000;
-const HEALED_MS = 33_000;
-const OUTAGE_MS = 43_000;
+const MEET_WAN_AT_MS = ADDRESS_REUSED_AT_MS + PROFILES.wan.failMs + 2000;
+const HEALED_AT_MS = 33_000;
+const POWER_LOSS_AT_MS = 43_000;
 
 export const neighbors: Scene = {
   name: 'neighbors',
@@ -50,67 +50,81 @@ export const neighbors: Scene = {
     const variant = VARIANTS[sim.seed % VARIANTS.length]!;
     world.brokenAssumption = 'one-key-one-cluster';
     // Pick the size of the first cluster. Each cluster has at least one member besides its voters.
-    const size = [VOTERS + 1, sim.nodes >> 1, sim.nodes - VOTERS - 1][random.below(3)]!;
-    const [one, other] = [range(0, size), range(size, sim.nodes)];
-    createClusters(sim, one, other, variant);
+    const firstSize = [VOTER_COUNT + 1, sim.nodes >> 1, sim.nodes - VOTER_COUNT - 1][
+      random.below(3)
+    ]!;
+    const [firstCluster, secondCluster] = [range(0, firstSize), range(firstSize, sim.nodes)];
+    createClusters(sim, firstCluster, secondCluster, variant);
     sim.startHosts(1000);
     for (const host of world.hosts) host.requestLock({ lock: 'web' });
 
-    const [dead, heir] = random.chance(0.5) ? [one, other] : [other, one];
-    reuseAddress(sim, sim.host(dead[VOTERS]!), sim.host(heir[VOTERS]!));
-    const living = sim.others(dead[VOTERS]!);
-    const apart: FaultAction = { kind: 'partition', side: one, otherSide: other };
-    const takesWan = variant !== 'established' && sim.seed % 3 === 0;
-    if (takesWan) changeToWan(sim, [one[0]!, other[0]!]);
-    const meetMs = takesWan ? MEET_WAN_MS : MEET_MS;
-    sim.injectFault(0, meetMs, apart);
+    const [clusterOfDead, clusterOfHeir] = random.chance(0.5)
+      ? [firstCluster, secondCluster]
+      : [secondCluster, firstCluster];
+    reuseAddress(sim, sim.host(clusterOfDead[VOTER_COUNT]!), sim.host(clusterOfHeir[VOTER_COUNT]!));
+    const living = sim.hostsExcept(clusterOfDead[VOTER_COUNT]!);
+    const partition: FaultAction = {
+      kind: 'partition',
+      side: firstCluster,
+      otherSide: secondCluster,
+    };
+    const switchesToWan = variant !== 'established' && sim.seed % 3 === 0;
+    if (switchesToWan) changeToWan(sim, [firstCluster[0]!, secondCluster[0]!]);
+    const meetMs = switchesToWan ? MEET_WAN_AT_MS : MEET_AT_MS;
+    sim.injectFault(0, meetMs, partition);
     if (random.chance(0.5)) {
-      for (let atMs = meetMs; atMs < HEALED_MS; atMs += 7000) {
-        sim.injectFault(atMs + random.between(0, 3000), atMs + 7000, apart);
+      for (let atMs = meetMs; atMs < HEALED_AT_MS; atMs += 7000) {
+        sim.injectFault(atMs + random.between(0, 3000), atMs + 7000, partition);
       }
     }
     // Spare the heir, because without it the clusters would have no way to find each other.
-    const fallible = living.filter((index) => index !== heir[VOTERS]);
-    for (let left = random.below(6); left > 0; left--) {
-      const startMs = random.between(meetMs, HEALED_MS);
-      sim.injectFault(startMs, random.between(startMs, HEALED_MS), drawFault(sim, fallible));
+    const faultTargets = living.filter((index) => index !== clusterOfHeir[VOTER_COUNT]);
+    for (let faultsLeft = random.below(6); faultsLeft > 0; faultsLeft--) {
+      const startMs = random.between(meetMs, HEALED_AT_MS);
+      sim.injectFault(startMs, random.between(startMs, HEALED_AT_MS), drawFault(sim, faultTargets));
     }
     if (variant === 'established') {
       // Both clusters lose power, and come back without contact to each other. The one that stood
       // down must remember that it did.
       for (const host of living) {
-        sim.injectFault(OUTAGE_MS, OUTAGE_MS + 500, { kind: 'power-loss', host });
+        sim.injectFault(POWER_LOSS_AT_MS, POWER_LOSS_AT_MS + 500, { kind: 'power-loss', host });
       }
-      sim.injectFault(OUTAGE_MS, sim.untilMs, apart);
+      sim.injectFault(POWER_LOSS_AT_MS, sim.untilMs, partition);
     }
     expectOutcome(sim, living, variant);
   },
 };
 
 /** Adds the hosts of both clusters, with disks that already hold their cluster's state. */
-function createClusters(sim: Simulation, one: number[], other: number[], variant: Variant): void {
+function createClusters(
+  sim: Simulation,
+  firstCluster: number[],
+  secondCluster: number[],
+  variant: Variant,
+): void {
   sim.addHosts((index) => {
-    const own = one.includes(index) ? one : other;
+    const ownCluster = firstCluster.includes(index) ? firstCluster : secondCluster;
     return {
-      seeds: own.slice(0, VOTERS).map(nameOf).map(seedOf),
-      hasVoterRole: own.indexOf(index) < VOTERS,
+      seeds: ownCluster.slice(0, VOTER_COUNT).map(nameOf).map(seedOf),
+      hasVoterRole: ownCluster.indexOf(index) < VOTER_COUNT,
     };
   });
-  for (const own of [one, other]) {
-    const hosts = own.map((index) => sim.host(index));
+  for (const cluster of [firstCluster, secondCluster]) {
+    const hosts = cluster.map((index) => sim.host(index));
     // With a random failover delay, we add the address of each cluster's first non-voter to its
     // seeds, which are called every two seconds. Otherwise only gossip would try the dead member's
     // address until the delay is over, at random. That would be too slow for the checker of I11,
     // which counts from when the network heals.
     for (const host of sim.world.randomFailoverDelayMs > 0 ? hosts : []) {
-      host.launch = { ...host.launch, seeds: [...host.launch.seeds, hosts[VOTERS]!.address] };
+      host.launch = { ...host.launch, seeds: [...host.launch.seeds, hosts[VOTER_COUNT]!.address] };
     }
     if (variant === 'namesakes') {
       for (const [i, host] of hosts.entries()) host.launch = { ...host.launch, name: nameOf(i) };
     }
-    const isYoung = variant === 'both-young' || (variant === 'one-young' && own === other);
-    sim.world.bootstrapTogether(hosts.slice(0, VOTERS), hosts.slice(VOTERS), {
-      clusterName: variant === 'other-name' && own === one ? 'staging' : 'sim',
+    const isYoung =
+      variant === 'both-young' || (variant === 'one-young' && cluster === secondCluster);
+    sim.world.bootstrapTogether(hosts.slice(0, VOTER_COUNT), hosts.slice(VOTER_COUNT), {
+      clusterName: variant === 'other-name' && cluster === firstCluster ? 'staging' : 'sim',
       ageMs: isYoung ? 0 : ESTABLISHED_MS,
     });
   }
@@ -123,7 +137,10 @@ function createClusters(sim: Simulation, one: number[], other: number[], variant
  */
 function changeToWan(sim: Simulation, hosts: readonly number[]): void {
   for (const host of hosts) {
-    sim.command(sim.random.between(REUSE_MS, MEET_MS), host, { kind: 'profile', profile: 'wan' });
+    sim.command(sim.random.between(ADDRESS_REUSED_AT_MS, MEET_AT_MS), host, {
+      kind: 'profile',
+      profile: 'wan',
+    });
   }
   sim.extraMs = PROFILES.wan.failMs;
 }
@@ -134,24 +151,25 @@ function changeToWan(sim: Simulation, hosts: readonly number[]): void {
  */
 function expectOutcome(sim: Simulation, living: readonly number[], variant: Variant): void {
   const clusterOf = (index: number) => sim.host(index).disk.durable?.clusterId;
-  const before = range(0, sim.nodes).map(clusterOf);
+  const originalIds = range(0, sim.nodes).map(clusterOf);
   // Cluster ids sort by age, but a young cluster is always newer than an established one.
-  const older = variant === 'one-young' ? before[0] : before.toSorted()[0];
+  const olderId = variant === 'one-young' ? originalIds[0] : originalIds.toSorted()[0];
   for (const index of living) {
-    const cluster = variant === 'both-young' || variant === 'one-young' ? older : before[index];
-    const works = cluster === older || variant === 'other-name';
+    const expectedId =
+      variant === 'both-young' || variant === 'one-young' ? olderId : originalIds[index];
+    const shouldWork = expectedId === olderId || variant === 'other-name';
     sim.expectTrue(
       sim.untilMs + sim.extraMs - 1,
-      `${variant}: ${nameOf(index)} ${works ? 'works' : 'stands down'} in ${cluster}`,
-      () => clusterOf(index) === cluster && sim.host(index).isQuorate === works,
+      `${variant}: ${nameOf(index)} ${shouldWork ? 'works' : 'stands down'} in ${expectedId}`,
+      () => clusterOf(index) === expectedId && sim.host(index).isQuorate === shouldWork,
     );
   }
 }
 
 /** Switches `dead` off for good at ADDRESS_REUSED_AT_MS, and restarts `heir` at its address. */
 function reuseAddress(sim: Simulation, dead: Host, heir: Host): void {
-  sim.command(REUSE_MS - 2000, heir.index, { kind: 'stop' });
-  sim.at(REUSE_MS, () => {
+  sim.command(ADDRESS_REUSED_AT_MS - 2000, heir.index, { kind: 'stop' });
+  sim.at(ADDRESS_REUSED_AT_MS, () => {
     const { address } = dead;
     dead.losePower();
     heir.losePower();

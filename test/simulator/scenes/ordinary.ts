@@ -12,12 +12,12 @@ import type { FaultAction } from '../world/faults.ts';
 import type { Scene } from './scene.ts';
 import { range, type Simulation } from './simulation.ts';
 
-const READY_MS = 4000;
+const FAULTS_FROM_MS = 4000;
 /** The length of the final period without faults. */
 const CALM_MS = 22_000;
-const RECOVERED_MS = 20_000;
+const RECOVERY_TIMEOUT_MS = 20_000;
 /** How long a shutdown waits for the agent before it kills it. */
-const SHUTDOWN_MS = 1500;
+const SHUTDOWN_TIMEOUT_MS = 1500;
 /**
  * The most hosts that may lose their disks in one run. Three hosts with empty disks could create a
  * second cluster (assumption 3).
@@ -35,26 +35,28 @@ export const ordinary: Scene = {
   play(sim) {
     const { random, world } = sim;
     const voters = sim.nodes < 5 ? 3 : 5;
-    sim.bootstrapped(voters);
-    const healedMs = Math.max(READY_MS, sim.untilMs - CALM_MS);
+    sim.startExistingCluster(voters);
+    const healedMs = Math.max(FAULTS_FROM_MS, sim.untilMs - CALM_MS);
     const names = world.hosts.map(({ name }) => name);
-    for (const host of world.hosts) host.requestLock({ lock: 'web' }).act(random, healedMs, names);
+    for (const host of world.hosts) {
+      host.requestLock({ lock: 'web' }).scheduleRandomActions(random, healedMs, names);
+    }
 
-    const script = new Script(sim, healedMs);
+    const events = new RandomEvents(sim, healedMs);
     // Cubing the random number makes most gaps short, so events come in bursts with a few longer
     // breaks between them.
     for (
-      let atMs = READY_MS;
-      atMs < healedMs - SHUTDOWN_MS;
+      let atMs = FAULTS_FROM_MS;
+      atMs < healedMs - SHUTDOWN_TIMEOUT_MS;
       atMs += 100 + 9000 * random.unit() ** 3
     ) {
-      script.addEvent(atMs);
+      events.scheduleEvent(atMs);
     }
-    for (let atMs = READY_MS; atMs < healedMs; atMs += random.between(0, 5000)) {
-      script.addEntry(atMs);
+    for (let atMs = FAULTS_FROM_MS; atMs < healedMs; atMs += random.between(0, 5000)) {
+      events.scheduleEntryWrite(atMs);
     }
 
-    sim.recovered(healedMs, RECOVERED_MS);
+    sim.expectRecovery(healedMs, RECOVERY_TIMEOUT_MS);
     sim.expectTrue(
       sim.untilMs - 1,
       'a command runs under the lock, unless most voters have lost their disks',
@@ -69,7 +71,7 @@ export const ordinary: Scene = {
 };
 
 /** Schedules random events, all of which are over at `healedMs`. */
-class Script {
+class RandomEvents {
   readonly #sim: Simulation;
   readonly #healedMs: number;
   #newDiskCount = 0;
@@ -80,20 +82,20 @@ class Script {
   }
 
   /** Schedules one random event, which hits one host or a random group of hosts. */
-  addEvent(atMs: number): void {
+  scheduleEvent(atMs: number): void {
     const { random, nodes } = this.#sim;
     const host = random.below(nodes);
     const group = range(0, nodes).filter((index) => index === host || random.chance(0.5));
-    const rest = range(0, nodes).filter((index) => !group.includes(index));
+    const outsideGroup = range(0, nodes).filter((index) => !group.includes(index));
     const draw = random.below(12);
     if (draw < 3) {
       this.#restart(atMs, group);
     } else if (draw < 4) {
       this.#restart(atMs, [host]);
     } else if (draw < 5) {
-      this.#split(atMs, [host], this.#sim.others(host));
+      this.#split(atMs, [host], this.#sim.hostsExcept(host));
     } else if (draw < 7) {
-      this.#split(atMs, group, rest);
+      this.#split(atMs, group, outsideGroup);
     } else if (draw < 8) {
       this.#delayPackets(atMs, group);
     } else if (draw < 9) {
@@ -109,7 +111,7 @@ class Script {
    * Has an operator stop or start the lock `db`, which nobody holds. This gives the checker of I12
    * answers to compare with what the cluster has really decided.
    */
-  addEntry(atMs: number): void {
+  scheduleEntryWrite(atMs: number): void {
     const { random, nodes } = this.#sim;
     const entry = {
       namespace: 'stopped',
@@ -127,9 +129,9 @@ class Script {
   #restart(atMs: number, hosts: readonly number[]): void {
     const { random } = this.#sim;
     const outage = (['stop', 'crash', 'power-loss'] as const)[random.below(3)]!;
-    const downMs = outage === 'stop' ? atMs + SHUTDOWN_MS : atMs;
+    const downMs = outage === 'stop' ? atMs + SHUTDOWN_TIMEOUT_MS : atMs;
     for (const host of hosts) {
-      const backMs = this.#drawEnd(downMs);
+      const backMs = this.#drawEndMs(downMs);
       if (outage !== 'crash') this.#sim.injectFault(atMs, backMs, { kind: outage, host });
       this.#sim.injectFault(downMs, backMs, {
         kind: 'crash',
@@ -189,14 +191,14 @@ class Script {
   }
 
   #inject(atMs: number, action: FaultAction): void {
-    this.#sim.injectFault(atMs, this.#drawEnd(atMs), action);
+    this.#sim.injectFault(atMs, this.#drawEndMs(atMs), action);
   }
 
   /**
    * Returns a random end for a fault that begins at `startMs`. Most faults are over within T_fail,
    * and some last several times as long.
    */
-  #drawEnd(startMs: number): number {
+  #drawEndMs(startMs: number): number {
     return Math.min(this.#healedMs, startMs + 100 + 16_000 * this.#sim.random.unit() ** 3);
   }
 }

@@ -9,8 +9,8 @@ import { nameOf, range, type Simulation } from './simulation.ts';
 
 const SLOW_FROM_MS = 4000;
 const FAULTS_FROM_MS = 6000;
-const HEALED_MS = 16_000;
-const WHOLE_WITHIN_MS = 15_000;
+const HEALED_AT_MS = 16_000;
+const RECOVERY_TIMEOUT_MS = 15_000;
 /**
  * The range for the share of its CPU that a voter needs when there are no faults. L6 covers up to a
  * third.
@@ -26,19 +26,19 @@ export const overload: Scene = {
     'cluster is whole again soon afterward (L6)',
   nodes: (seed) => 10 + ((7 * seed) % 27),
   nodesMin: 10,
-  untilMs: HEALED_MS + WHOLE_WITHIN_MS + 3000,
+  untilMs: HEALED_AT_MS + RECOVERY_TIMEOUT_MS + 3000,
   play(sim) {
     const { nodes, random, world } = sim;
     const voters = 3 + 2 * random.below(3);
     // Only this many hosts are in the cluster from the start. Any others join it at `joinMs`.
-    const oldCount = random.chance(0.5) ? nodes : Math.max(voters, Math.floor(nodes / 2));
+    const initialCount = random.chance(0.5) ? nodes : Math.max(voters, Math.floor(nodes / 2));
     world.maxVoters = voters;
     sim.addHosts(() => ({ seeds: range(0, 3).map(nameOf).map(seedOf) }));
-    world.bootstrapTogether(world.hosts.slice(0, voters), world.hosts.slice(voters, oldCount));
+    world.bootstrapTogether(world.hosts.slice(0, voters), world.hosts.slice(voters, initialCount));
 
-    const joinMs = random.between(FAULTS_FROM_MS, HEALED_MS - 500);
+    const joinMs = random.between(FAULTS_FROM_MS, HEALED_AT_MS - 500);
     for (const host of world.hosts) {
-      sim.at((host.index < oldCount ? 0 : joinMs) + random.between(0, 500), () => host.start());
+      sim.at((host.index < initialCount ? 0 : joinMs) + random.between(0, 500), () => host.start());
     }
 
     // Each second, a voter exchanges two datagrams with every host, and two more with every voter.
@@ -47,16 +47,18 @@ export const overload: Scene = {
     const hosts = range(0, random.chance(0.7) ? nodes : voters);
     sim.injectFault(SLOW_FROM_MS, Number.POSITIVE_INFINITY, { kind: 'slow', hosts, datagramMs });
 
-    for (let left = 1 + random.below(2); left > 0; left--) {
-      const startMs = random.between(FAULTS_FROM_MS, HEALED_MS - 500);
-      const endMs = left === 1 ? HEALED_MS : random.between(startMs, HEALED_MS);
-      for (const action of drawMassFault(sim, oldCount)) sim.injectFault(startMs, endMs, action);
+    for (let faultsLeft = 1 + random.below(2); faultsLeft > 0; faultsLeft--) {
+      const startMs = random.between(FAULTS_FROM_MS, HEALED_AT_MS - 500);
+      const endMs = faultsLeft === 1 ? HEALED_AT_MS : random.between(startMs, HEALED_AT_MS);
+      for (const action of drawMassFault(sim, initialCount)) {
+        sim.injectFault(startMs, endMs, action);
+      }
     }
     // Allow extra time for a voter to read and answer the backlog in its socket, because it sees no
     // current packet until then.
     const drainMs = (2 * FULL_SOCKET_DATAGRAMS * datagramMs) / (1 - CALM_LOAD.max);
     sim.extraMs = drainMs;
-    sim.whole(HEALED_MS, WHOLE_WITHIN_MS + drainMs, sim.untilMs + drainMs);
+    sim.expectFullRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS + drainMs, sim.untilMs + drainMs);
   },
 };
 
@@ -64,19 +66,27 @@ export const overload: Scene = {
  * Returns the actions of one random fault that hits many hosts: a partition, heavy packet loss, a
  * power failure, a pause, or a total network outage.
  */
-function drawMassFault({ nodes, random }: Simulation, oldCount: number): FaultAction[] {
-  const all = range(0, nodes);
-  const some = random.sample(range(0, oldCount), 1 + random.below(oldCount - 1));
+function drawMassFault({ nodes, random }: Simulation, initialCount: number): FaultAction[] {
+  const allHosts = range(0, nodes);
+  const victims = random.sample(range(0, initialCount), 1 + random.below(initialCount - 1));
   switch (random.below(6)) {
     case 0:
-      return [{ kind: 'partition', side: some, otherSide: all.filter((i) => !some.includes(i)) }];
+      return [
+        {
+          kind: 'partition',
+          side: victims,
+          otherSide: allHosts.filter((i) => !victims.includes(i)),
+        },
+      ];
     case 1:
-      return [{ kind: 'loss', from: all, to: all, probability: random.between(0.3, 0.8) }];
+      return [
+        { kind: 'loss', from: allHosts, to: allHosts, probability: random.between(0.3, 0.8) },
+      ];
     case 2:
-      return some.map((host) => ({ kind: 'power-loss', host }));
+      return victims.map((host) => ({ kind: 'power-loss', host }));
     case 3:
-      return some.map((host) => ({ kind: 'pause', host }));
+      return victims.map((host) => ({ kind: 'pause', host }));
     default:
-      return [{ kind: 'one-way', from: all, to: all }];
+      return [{ kind: 'one-way', from: allHosts, to: allHosts }];
   }
 }

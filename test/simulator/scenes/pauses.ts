@@ -5,16 +5,16 @@
 import type { Scene } from './scene.ts';
 import { range, type Simulation } from './simulation.ts';
 
-const CUT_MS = 10_000;
-const HEAL_MS = 40_000;
-const RECOVERY_MS = 12_000;
+const FAULT_AT_MS = 10_000;
+const HEALED_AT_MS = 40_000;
+const RECOVERY_TIMEOUT_MS = 12_000;
 const MINUTE_MS = 60_000;
 
 /**
  * Returns how soon a host that is cut off must be fenced (L3): T_lease plus T_lag on the slowest
  * clock, with a small margin.
  */
-function leaseOverMs(sim: Simulation): number {
+function fencedWithinMs(sim: Simulation): number {
   const { leaseMs, lagMs } = sim.world.timings;
   return (leaseMs + lagMs) / 0.99 + 20;
 }
@@ -28,16 +28,18 @@ export const mute: Scene = {
   nodesMin: 3,
   untilMs: 70_000,
   play(sim) {
-    const last = sim.nodes - 1;
-    const others = range(0, last);
-    sim.bootstrapped(sim.nodes);
-    sim.injectFault(CUT_MS, HEAL_MS, { kind: 'one-way', from: [last], to: others });
-    sim.expect(CUT_MS + leaseOverMs(sim), 'the host whose packets are lost is fenced', () =>
-      sim.host(last).isQuorate ? 'it is quorate' : null,
+    const mutedHost = sim.nodes - 1;
+    const others = range(0, mutedHost);
+    sim.startExistingCluster(sim.nodes);
+    sim.injectFault(FAULT_AT_MS, HEALED_AT_MS, { kind: 'one-way', from: [mutedHost], to: others });
+    sim.expect(
+      FAULT_AT_MS + fencedWithinMs(sim),
+      'the host whose packets are lost is fenced',
+      () => (sim.host(mutedHost).isQuorate ? 'it is quorate' : null),
     );
-    sim.expectMemberState(CUT_MS + sim.verdictMs, others, [last], 'failed');
-    sim.expectQuorate(HEAL_MS - 1, others);
-    sim.recovered(HEAL_MS, RECOVERY_MS);
+    sim.expectMemberState(FAULT_AT_MS + sim.verdictMs, others, [mutedHost], 'failed');
+    sim.expectQuorate(HEALED_AT_MS - 1, others);
+    sim.expectRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -50,26 +52,26 @@ export const asleep: Scene = {
   untilMs: 150_000,
   play(sim) {
     const yearMs = 365 * 86_400_000;
-    sim.bootstrapped(3);
-    let subject = 0;
-    sim.at(CUT_MS, () => {
-      subject = Math.max(0, sim.leader);
-      sim.injectFault(CUT_MS, CUT_MS + MINUTE_MS, { kind: 'suspend', host: subject });
+    sim.startExistingCluster(3);
+    let sleeper = 0;
+    sim.at(FAULT_AT_MS, () => {
+      sleeper = Math.max(0, sim.leader);
+      sim.injectFault(FAULT_AT_MS, FAULT_AT_MS + MINUTE_MS, { kind: 'suspend', host: sleeper });
     });
-    sim.at(CUT_MS + MINUTE_MS, () => {
-      if (sim.host(subject).isQuorate) {
-        sim.world.fail('expectation', sim.host(subject).name, 'is quorate when it wakes up');
+    sim.at(FAULT_AT_MS + MINUTE_MS, () => {
+      if (sim.host(sleeper).isQuorate) {
+        sim.world.fail('expectation', sim.host(sleeper).name, 'is quorate when it wakes up');
       }
     });
-    sim.recovered(CUT_MS + MINUTE_MS, RECOVERY_MS, 100_000);
+    sim.expectRecovery(FAULT_AT_MS + MINUTE_MS, RECOVERY_TIMEOUT_MS, 100_000);
     sim.at(100_000, () => {
       for (const [index, host] of sim.world.hosts.entries()) {
         host.clock.jumpWallClock(index % 2 === 0 ? yearMs : -yearMs);
       }
-      sim.forbid('fenced', 'member-failed', 'voter-added');
+      sim.forbidEvents('fenced', 'member-failed', 'voter-added');
     });
     // Allow no time for recovery, because the jump must not disturb anything.
-    sim.recovered(100_000, 0);
+    sim.expectRecovery(100_000, 0);
   },
 };
 
@@ -81,9 +83,9 @@ export const woken: Scene = {
   nodes: 3,
   untilMs: 120_000,
   play(sim) {
-    sim.bootstrapped(3);
+    sim.startExistingCluster(3);
     const host = sim.host(2);
-    for (let ms = CUT_MS; ms < 100_000; ms += 9000) {
+    for (let ms = FAULT_AT_MS; ms < 100_000; ms += 9000) {
       sim.at(ms + sim.random.between(0, 1000), () => {
         // Suspend the host right after its next packet, for a little longer than a lease.
         sim.world.links.onSent = (from) => {
@@ -97,7 +99,7 @@ export const woken: Scene = {
         };
       });
     }
-    sim.recovered(105_000, RECOVERY_MS);
+    sim.expectRecovery(105_000, RECOVERY_TIMEOUT_MS);
   },
 };
 
@@ -110,15 +112,15 @@ export const pausedVoters: Scene = {
   untilMs: 30_000,
   play(sim) {
     const member = 3;
-    const resumeMs = CUT_MS + 4000;
-    sim.bootstrapped(3, (index) => ({ hasVoterRole: index !== member }));
-    for (const host of sim.others(member)) {
-      sim.injectFault(CUT_MS, resumeMs, { kind: 'pause', host });
+    const resumeMs = FAULT_AT_MS + 4000;
+    sim.startExistingCluster(3, (index) => ({ hasVoterRole: index !== member }));
+    for (const host of sim.hostsExcept(member)) {
+      sim.injectFault(FAULT_AT_MS, resumeMs, { kind: 'pause', host });
     }
     // Isolate the member during the pause too. Otherwise its heartbeats would queue up in the
     // voters' socket buffers, and be read as soon as the voters resume.
-    sim.isolate(CUT_MS, resumeMs + 1800, member);
-    sim.forbid('member-failed');
-    sim.recovered(resumeMs + 1800, RECOVERY_MS);
+    sim.isolate(FAULT_AT_MS, resumeMs + 1800, member);
+    sim.forbidEvents('member-failed');
+    sim.expectRecovery(resumeMs + 1800, RECOVERY_TIMEOUT_MS);
   },
 };

@@ -13,11 +13,11 @@ import type { Program } from '../world/program.ts';
 import type { Scene } from './scene.ts';
 import type { Simulation } from './simulation.ts';
 
-const READY_MS = 4000;
-const HEALED_MS = 28_000;
-const RECOVERED_MS = 14_000;
+const FAULTS_FROM_MS = 4000;
+const HEALED_AT_MS = 28_000;
+const RECOVERY_TIMEOUT_MS = 14_000;
 /** Some program has to work under each lock within this time before the end of the scene. */
-const IN_USE_MS = 8000;
+const IN_USE_WITHIN_MS = 8000;
 /** The burst lengths to draw from. Without a guard, assumption 1 allows 600 ms at most. */
 const BURSTS_MS = [0, 100, 300, 600, 600, 600, 2000, 2000];
 
@@ -31,17 +31,17 @@ export const programs: Scene = {
   untilMs: 64_000,
   play(sim) {
     const { random, world } = sim;
-    sim.bootstrapped(Math.min(5, sim.nodes));
+    sim.startExistingCluster(Math.min(5, sim.nodes));
     world.links.capture(256, 5);
     // Programs take turns with the lock `shared`, but never release `kept` of their own accord.
     const [shared, kept] = [new WatchedLock(sim, 'shared'), new WatchedLock(sim, 'kept')];
     for (const host of world.hosts) {
-      disturb(sim, shared.addProgram(host, random.between(500, 2500)));
-      disturb(sim, kept.addProgram(host, Number.POSITIVE_INFINITY));
+      blockAtRandom(sim, shared.addProgram(host, random.between(500, 2500)));
+      blockAtRandom(sim, kept.addProgram(host, Number.POSITIVE_INFINITY));
       if (host.index < 2) hangWhileWaiting(sim, shared.addProgram(host, 500));
     }
 
-    const faults = drawFaults(random, sim.nodes, { fromMs: READY_MS, toMs: HEALED_MS });
+    const faults = drawFaults(random, sim.nodes, { fromMs: FAULTS_FROM_MS, toMs: HEALED_AT_MS });
     // Leave out suspends, which break assumption 1: the guard sleeps along with its machine, and a
     // program resumes its burst as soon as the machine wakes.
     for (const { startMs, endMs, action } of faults.filter((f) => f.action.kind !== 'suspend')) {
@@ -49,13 +49,13 @@ export const programs: Scene = {
     }
     // Crash or pause the agent on the host that last worked under `kept`. Nobody can tell the
     // program about that, so it has to notice by itself.
-    const startMs = random.between(READY_MS, HEALED_MS - 10_000);
+    const startMs = random.between(FAULTS_FROM_MS, HEALED_AT_MS - 10_000);
     const kind = random.chance(0.5) ? 'crash' : 'pause';
     sim.at(startMs, () =>
       sim.injectFault(startMs, startMs + 10_000, { kind, host: kept.lastHost }),
     );
 
-    sim.recovered(HEALED_MS, RECOVERED_MS);
+    sim.expectRecovery(HEALED_AT_MS, RECOVERY_TIMEOUT_MS);
     for (const lock of [shared, kept]) {
       sim.expectTrue(sim.untilMs - 1, `the lock ${lock.name} is in use`, () => lock.isInUse);
     }
@@ -77,7 +77,7 @@ class WatchedLock {
   }
 
   get isInUse(): boolean {
-    return this.#sim.world.nowMs - this.#workedAtMs <= IN_USE_MS;
+    return this.#sim.world.nowMs - this.#workedAtMs <= IN_USE_WITHIN_MS;
   }
 
   /**
@@ -99,7 +99,7 @@ class WatchedLock {
         this.lastHost = host.index;
       },
       onInterrupted: (reason) => {
-        if (world.nowMs > HEALED_MS + RECOVERED_MS) {
+        if (world.nowMs > HEALED_AT_MS + RECOVERY_TIMEOUT_MS) {
           fail(`loses ${this.name} although its agent is healthy: ${reason}`);
         }
       },
@@ -111,19 +111,23 @@ class WatchedLock {
  * Blocks the program at up to three random times, and sometimes hangs it for good. An operator
  * kills a hung program when the faults end.
  */
-function disturb(sim: Simulation, program: Program): void {
+function blockAtRandom(sim: Simulation, program: Program): void {
   const { random } = sim;
   for (let count = random.below(4); count > 0; count--) {
-    sim.at(random.between(READY_MS, HEALED_MS), () => program.block(8000 * random.unit() ** 2));
+    sim.at(random.between(FAULTS_FROM_MS, HEALED_AT_MS), () =>
+      program.block(8000 * random.unit() ** 2),
+    );
   }
   if (!random.chance(0.2)) return;
-  sim.at(random.between(READY_MS, HEALED_MS), () => program.block(Number.POSITIVE_INFINITY));
-  sim.at(HEALED_MS, () => program.kill());
+  sim.at(random.between(FAULTS_FROM_MS, HEALED_AT_MS), () =>
+    program.block(Number.POSITIVE_INFINITY),
+  );
+  sim.at(HEALED_AT_MS, () => program.kill());
 }
 
 /** Hangs the program right after it asks for the lock, or later in its wait. Nobody kills it. */
 function hangWhileWaiting(sim: Simulation, program: Program): void {
-  const fromMs = sim.random.between(READY_MS, HEALED_MS);
+  const fromMs = sim.random.between(FAULTS_FROM_MS, HEALED_AT_MS);
   const hang = (): void =>
     program.isWaiting ? program.block(Number.POSITIVE_INFINITY) : sim.at(sim.world.nowMs + 1, hang);
   sim.at(fromMs, hang);

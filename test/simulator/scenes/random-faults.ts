@@ -6,10 +6,10 @@ import { seedOf } from '../world/world.ts';
 import type { Scene } from './scene.ts';
 import { nameOf, range } from './simulation.ts';
 
-const QUIET_MS = 2000;
+const FAULTS_FROM_MS = 2000;
 /** The length of the final period without faults, in which the members have to converge. */
 const CALM_MS = 16_000;
-const RECOVERED_MS = 14_000;
+const RECOVERY_TIMEOUT_MS = 14_000;
 
 export const randomFaults: Scene = {
   name: 'random-faults',
@@ -21,22 +21,22 @@ export const randomFaults: Scene = {
   untilMs: 32_000,
   play(sim) {
     const { random, world } = sim;
-    const voters = Math.min(9, sim.nodes);
-    const others = sim.nodes - voters + random.below(2);
-    const seeds = range(0, voters).map(nameOf).map(seedOf);
-    sim.addHosts(() => ({ seeds }), voters + others + 1);
+    const voterCount = Math.min(9, sim.nodes);
+    const nonVoterCount = sim.nodes - voterCount + random.below(2);
+    const seeds = range(0, voterCount).map(nameOf).map(seedOf);
+    sim.addHosts(() => ({ seeds }), voterCount + nonVoterCount + 1);
     world.bootstrapTogether(
-      world.hosts.slice(0, voters),
-      world.hosts.slice(voters, voters + others),
+      world.hosts.slice(0, voterCount),
+      world.hosts.slice(voterCount, voterCount + nonVoterCount),
     );
     world.links.capture(256, 7);
-    const healedMs = Math.max(QUIET_MS + 1000, sim.untilMs - CALM_MS);
+    const healedMs = Math.max(FAULTS_FROM_MS + 1000, sim.untilMs - CALM_MS);
     // The last host stays off for now, so that a `join` fault has a new host to start.
-    for (const index of range(0, voters + others)) {
+    for (const index of range(0, voterCount + nonVoterCount)) {
       sim.at(random.unit() * 500, () => sim.host(index).start());
     }
-    sim.injectRandomFaults(QUIET_MS, healedMs);
-    sim.calm(healedMs);
-    sim.recovered(healedMs, RECOVERED_MS);
+    sim.injectRandomFaults(FAULTS_FROM_MS, healedMs);
+    sim.expectConvergence(healedMs);
+    sim.expectRecovery(healedMs, RECOVERY_TIMEOUT_MS);
   },
 };

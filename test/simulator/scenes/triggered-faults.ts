@@ -11,8 +11,8 @@
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
 
-const BEGIN_MS = 10_000;
-const HEALED_MS = 22_000;
+const RESTART_AT_MS = 10_000;
+const HEALED_AT_MS = 22_000;
 
 export const unknownSession: Scene = {
   name: 'unknown-session',
@@ -26,21 +26,21 @@ export const unknownSession: Scene = {
     const { random, world } = sim;
     const host = sim.nodes - 1;
     const voters = range(0, host);
-    const once = (condition: () => boolean, action: () => void): void =>
+    const asSoonAs = (condition: () => boolean, action: () => void): void =>
       sim.when(world.nowMs, condition, action);
 
-    const cutOff = (): void => {
-      const heal = sim.begin({ kind: 'one-way', from: voters, to: [host] });
+    const deafen = (): void => {
+      const endDeafness = sim.beginFault({ kind: 'one-way', from: voters, to: [host] });
       // Within 200 ms, the host has asked for a session.
-      sim.at(world.nowMs + 200, () => mute(heal));
+      sim.at(world.nowMs + 200, () => holdPackets(endDeafness));
     };
 
-    const mute = (heal: () => void): void => {
-      const arrive = sim.begin({ kind: 'stall', from: [host], to: voters });
-      const failedMs = world.nowMs + world.timings.failMs;
+    const holdPackets = (endDeafness: () => void): void => {
+      const releasePackets = sim.beginFault({ kind: 'stall', from: [host], to: voters });
+      const failAtMs = world.nowMs + world.timings.failMs;
       for (const voter of voters) {
         if (random.chance(0.2)) {
-          sim.injectFault(world.nowMs, HEALED_MS, { kind: 'disk', host: voter, health: 'slow' });
+          sim.injectFault(world.nowMs, HEALED_AT_MS, { kind: 'disk', host: voter, health: 'slow' });
         }
       }
       const hasPromised = (voter: number): boolean => {
@@ -51,25 +51,28 @@ export const unknownSession: Scene = {
         );
       };
       const isDeciding = (): boolean =>
-        2 * voters.filter(hasPromised).length > voters.length || world.nowMs > failedMs + 1500;
-      sim.at(failedMs - 1000, () => once(isDeciding, () => interrupt(heal, arrive)));
+        2 * voters.filter(hasPromised).length > voters.length || world.nowMs > failAtMs + 1500;
+      sim.at(failAtMs - 1000, () =>
+        asSoonAs(isDeciding, () => interruptDecision(endDeafness, releasePackets)),
+      );
     };
 
     /** Lets the proposal reach only some voters, and reconnects the host once they've accepted. */
-    const interrupt = (heal: () => void, arrive: () => void): void => {
+    const interruptDecision = (endDeafness: () => void, releasePackets: () => void): void => {
       const { nowMs } = world;
       const proposer =
-        voters.find((voter) => sim.host(voter).identity.id === sim.promised(voter)?.id) ?? 0;
-      const missed = voters.filter((voter) => voter !== proposer && random.chance(0.5));
+        voters.find((voter) => sim.host(voter).identity.id === sim.promisedBy(voter)?.id) ?? 0;
+      const skippedVoters = voters.filter((voter) => voter !== proposer && random.chance(0.5));
       sim.injectFault(nowMs, nowMs + random.between(0, 2000), {
         kind: 'one-way',
         from: [proposer],
-        to: missed,
+        to: skippedVoters,
       });
-      const hasAccepted = (voter: number): boolean => sim.accepted(voter)?.change.ends.length === 1;
-      once(
+      const hasAccepted = (voter: number): boolean =>
+        sim.acceptedBy(voter)?.change.ends.length === 1;
+      asSoonAs(
         () =>
-          voters.filter(hasAccepted).length >= voters.length - missed.length ||
+          voters.filter(hasAccepted).length >= voters.length - skippedVoters.length ||
           world.nowMs > nowMs + 500,
         () => {
           sim.injectFault(world.nowMs, world.nowMs + 1000, {
@@ -78,21 +81,21 @@ export const unknownSession: Scene = {
             to: [host],
             probability: random.unit(),
           });
-          heal();
-          arrive();
+          endDeafness();
+          releasePackets();
         },
       );
     };
 
-    sim.bootstrapped(host, (index) => ({ hasVoterRole: index !== host }));
-    sim.injectFault(BEGIN_MS, BEGIN_MS + 500, { kind: 'stop', host });
-    sim.at(BEGIN_MS, () =>
-      once(
+    sim.startExistingCluster(host, (index) => ({ hasVoterRole: index !== host }));
+    sim.injectFault(RESTART_AT_MS, RESTART_AT_MS + 500, { kind: 'stop', host });
+    sim.at(RESTART_AT_MS, () =>
+      asSoonAs(
         () => sim.host(host).startCount === 2,
         // The host asks for a session a few milliseconds after it starts.
-        () => sim.at(world.nowMs + random.between(0, 30), cutOff),
+        () => sim.at(world.nowMs + random.between(0, 30), deafen),
       ),
     );
-    sim.recovered(HEALED_MS, 14_000);
+    sim.expectRecovery(HEALED_AT_MS, 14_000);
   },
 };

@@ -13,7 +13,7 @@ export const votersInAHurry: Scene = {
   nodes: 5,
   untilMs: 120_000,
   play(sim) {
-    sim.bootstrapped(3);
+    sim.startExistingCluster(3);
     for (const atMs of [5000, 5001]) {
       for (const name of [nameOf(3), nameOf(4)]) {
         sim.command(atMs, 0, { kind: 'voters', add: name });
@@ -22,7 +22,7 @@ export const votersInAHurry: Scene = {
     // The partition begins midway through the changes, leaving one side in the first epoch.
     sim.injectFault(9800, 24_000, { kind: 'partition', side: [0, 1], otherSide: [2, 3, 4] });
     sim.injectFault(16_000, 18_000, { kind: 'power-loss', host: 1 });
-    sim.recovered(24_000, 30_000, 55_000);
+    sim.expectRecovery(24_000, 30_000, 55_000);
     for (const atMs of [55_000, 55_001]) {
       for (const name of [nameOf(0), nameOf(1)]) {
         sim.command(atMs, 2, { kind: 'voters', remove: name });
@@ -30,7 +30,7 @@ export const votersInAHurry: Scene = {
     }
     sim.injectFault(56_500, 75_000, { kind: 'partition', side: [0, 1], otherSide: [2, 3, 4] });
     sim.injectFault(62_000, 64_000, { kind: 'power-loss', host: 0 });
-    sim.recovered(75_000, 30_000);
+    sim.expectRecovery(75_000, 30_000);
   },
 };
 
@@ -42,7 +42,7 @@ export const leaveWhileDown: Scene = {
   nodes: 5,
   untilMs: 90_000,
   play(sim) {
-    sim.bootstrapped(5);
+    sim.startExistingCluster(5);
     sim.at(10_000, () => sim.host(4).crash());
     sim.command(30_000, 3, { kind: 'leave' });
     sim.expectTrue(45_000, 'n4 has left', () => sim.host(3).process === null);
@@ -65,17 +65,17 @@ export const slowDisk: Scene = {
   untilMs: 60_000,
   play(sim) {
     const { world } = sim;
-    sim.bootstrapped(3, (index) => (index === 5 ? { hasVoterRole: false } : {}));
+    sim.startExistingCluster(3, (index) => (index === 5 ? { hasVoterRole: false } : {}));
     const slow = sim.host(5);
     sim.at(5000, () => {
-      slow.disk.hold = (makeDurable, report) => {
+      slow.disk.interceptWrite = (makeDurable, report) => {
         world.scheduler.schedule(3500, () => {
           makeDurable();
           report();
         });
         return true;
       };
-      sim.forbid('fenced');
+      sim.forbidEvents('fenced');
     });
     sim.expectTrue(
       59_000,
@@ -91,8 +91,8 @@ export const newEpoch: Scene = {
   nodes: 5,
   untilMs: 30_000,
   play(sim) {
-    sim.bootstrapped(3);
-    sim.forbid('fenced');
+    sim.startExistingCluster(3);
+    sim.forbidEvents('fenced');
     sim.expectTrue(
       sim.untilMs - 1,
       'there are five voters',

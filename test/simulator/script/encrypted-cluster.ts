@@ -10,9 +10,9 @@ import {
   type Transport,
 } from '../../../src/network/transport/index.ts';
 import { type Address, address } from '../../../src/quorum/index.ts';
-import { wrapped } from '../../support/fakes/memory-network.ts';
-import { type Agents, type SimulatedAgent, SimulatedCluster, seedsOf } from './cluster.ts';
-import { playOn } from './holders.ts';
+import { wrapTransport } from '../../support/fakes/memory-network.ts';
+import { type Agents, type SimulatedAgent, SimulatedCluster, seedAddresses } from './cluster.ts';
+import { passWithRestarts } from './holders.ts';
 
 const KEY = Key.generate();
 const KEYRING = Keyring.of(KEY, 0);
@@ -42,7 +42,7 @@ export class EncryptedCluster extends SimulatedCluster {
     { readonly receiver: Receiver; readonly cipher: PacketCipher }
   >();
   /** The cipher of an imaginary host that has the key, for `deliverEncrypted`. */
-  readonly #insider = this.#newCipher();
+  readonly #insiderCipher = this.#newCipher();
   /** The keys of the addresses that no longer use the shared `KEYRING`. */
   readonly #keyrings = new Map<Address, Keyring>();
 
@@ -64,7 +64,7 @@ export class EncryptedCluster extends SimulatedCluster {
   /** Puts encryption between an agent and its socket, and captures packets on both sides of it. */
   protected override wrapSocket(at: Address, inner: Transport): Transport {
     const cipher = this.#newCipher();
-    const tapped = this.#recording(inner, at, this.encrypted, (receiver) => {
+    const tapped = this.#withCapture(inner, at, this.encrypted, (receiver) => {
       this.#endpoints.set(at, { receiver, cipher });
       return receiver;
     });
@@ -77,7 +77,7 @@ export class EncryptedCluster extends SimulatedCluster {
       },
       onRefusal: () => {},
     });
-    return this.#recording(outer, at, this.plain, (receiver) => ({
+    return this.#withCapture(outer, at, this.plain, (receiver) => ({
       datagram: (from, bytes) => {
         this.openedCount += 1;
         receiver.datagram(from, bytes);
@@ -85,7 +85,7 @@ export class EncryptedCluster extends SimulatedCluster {
       request: (from, bytes, answer) => {
         this.openedCount += 1;
         receiver.request(from, bytes, (response) => {
-          this.#write(this.plain, { use: 'question', bytes: response, from: at });
+          this.#capture(this.plain, { use: 'question', bytes: response, from: at });
           answer(response);
         });
       },
@@ -96,19 +96,19 @@ export class EncryptedCluster extends SimulatedCluster {
    * Returns a wrapper of `inner` that adds what it sends to `packets`. `wrapReceiver` can intercept
    * what it receives.
    */
-  #recording(
+  #withCapture(
     inner: Transport,
     from: Address,
-    tape: Packet[],
+    packets: Packet[],
     wrapReceiver: (receiver: Receiver) => Receiver,
   ): Transport {
-    return wrapped(inner, {
+    return wrapTransport(inner, {
       send: (to, bytes) => {
-        this.#write(tape, { use: 'datagram', bytes, from });
+        this.#capture(packets, { use: 'datagram', bytes, from });
         inner.send(to, bytes);
       },
       exchange: (to, bytes, timeoutMs, done) => {
-        this.#write(tape, { use: 'question', bytes, from });
+        this.#capture(packets, { use: 'question', bytes, from });
         inner.exchange(to, bytes, timeoutMs, done);
       },
       listen: (receiver) => inner.listen(wrapReceiver(receiver)),
@@ -134,7 +134,7 @@ export class EncryptedCluster extends SimulatedCluster {
     const { replayWindow } = this.#endpoints.get(to.address)!.cipher;
     this.deliver(to, {
       use,
-      bytes: this.#insider.encrypt(bytes, KEY, { kind: use, replayWindow }),
+      bytes: this.#insiderCipher.encrypt(bytes, KEY, { kind: use, replayWindow }),
     });
   }
 
@@ -145,8 +145,8 @@ export class EncryptedCluster extends SimulatedCluster {
     });
   }
 
-  #write(all: Packet[], packet: Packet): void {
-    if (this.isCapturing) all.push({ ...packet, bytes: Uint8Array.from(packet.bytes) });
+  #capture(packets: Packet[], packet: Packet): void {
+    if (this.isCapturing) packets.push({ ...packet, bytes: Uint8Array.from(packet.bytes) });
   }
 }
 
@@ -157,10 +157,10 @@ export class EncryptedCluster extends SimulatedCluster {
 export function recordedBootstrap(hasVoterRole: (ordinal: number) => boolean = () => true) {
   const cluster = new EncryptedCluster();
   cluster.isCapturing = true;
-  const seeds = seedsOf(3);
+  const seeds = seedAddresses(3);
   const start = (i: number): SimulatedAgent =>
     cluster.addAgent({ name: `n${i}`, cluster: null, seeds, hasVoterRole: hasVoterRole(i) });
   const founders = [1, 2, 3].map(start);
-  playOn(cluster, founders, 40_000, { seeds });
+  passWithRestarts(cluster, founders, 40_000, { seeds });
   return { cluster, all: [...founders, ...[4, 5].map(start)] as Agents, seeds };
 }

@@ -27,7 +27,10 @@ export function release(agent: SimulatedAgent, number = 1): ReturnType<Simulated
 }
 
 /** Returns the command with which the operator `by` stops a lock, so that nobody gets it (R8). */
-export function stopOf(lock: string, by = 'anna'): Extract<Command, { readonly kind: 'entry' }> {
+export function stopLockCommand(
+  lock: string,
+  by = 'anna',
+): Extract<Command, { readonly kind: 'entry' }> {
   return { kind: 'entry', entry: { namespace: 'stopped', name: lock, value: '', by } };
 }
 
@@ -43,7 +46,7 @@ export function watchHolders(cluster: SimulatedCluster): {
   const seen = { most: 0, twiceMs: 0 };
   let count = 0;
   let lastMs = cluster.scheduler.nowMs;
-  cluster.onInstant = () => {
+  cluster.afterEachJob = () => {
     if (count > 1) seen.twiceMs += cluster.scheduler.nowMs - lastMs;
     count = cluster.agents.filter(holds('web')).length;
     lastMs = cluster.scheduler.nowMs;
@@ -57,19 +60,19 @@ export function watchHolders(cluster: SimulatedCluster): {
  * happens in production. The new agent replaces the old one in `agents`, and requests the lock
  * `web`.
  */
-export function playOn(
+export function passWithRestarts(
   cluster: SimulatedCluster,
-  all: SimulatedAgent[],
+  agents: SimulatedAgent[],
   ms: number,
   options: Partial<SimulatedAgentOptions> = {},
 ): void {
   for (let passed = 0; passed < ms; passed += 100) {
     cluster.pass(100);
-    for (const [i, agent] of all.entries()) {
+    for (const [i, agent] of agents.entries()) {
       if (agent.exit === null || !['rejoin', 'recovered'].includes(agent.exit.reason)) continue;
-      all[i] = cluster.restart(agent, options);
+      agents[i] = cluster.restart(agent, options);
       cluster.pass(10);
-      request(all[i]!, 'web');
+      request(agents[i]!, 'web');
     }
   }
 }

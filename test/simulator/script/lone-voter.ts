@@ -31,7 +31,7 @@ export class LoneVoter {
   #disk: AcceptorState | null = null;
   #writes = new DiskWrites(1);
   /** The disk write that has begun but not completed, if any. */
-  #write: { readonly ticket: number; readonly state: AcceptorState } | null = null;
+  #pendingWrite: { readonly ticket: number; readonly state: AcceptorState } | null = null;
   readonly #timings: Timings;
 
   constructor(
@@ -43,7 +43,7 @@ export class LoneVoter {
     this.id = id;
     this.clusterState = clusterState;
     this.#timings = timings;
-    this.acceptor = this.#start(now);
+    this.acceptor = this.#startAcceptor(now);
   }
 
   /** The acceptor state that would survive a crash, or null if nothing has been written. */
@@ -52,7 +52,7 @@ export class LoneVoter {
   }
 
   get isWriting(): boolean {
-    return this.#write !== null;
+    return this.#pendingWrite !== null;
   }
 
   /**
@@ -64,7 +64,7 @@ export class LoneVoter {
     answer: (message: Answer) => void,
     now: MonotonicMs = asMonotonic(0),
   ): void {
-    const step = this.#step(now);
+    const step = this.#newStep(now);
     if (message.kind === 'prepare') this.acceptor.prepare(message, answer, step);
     else this.acceptor.accept(message, answer, step);
     this.#beginWrite();
@@ -75,32 +75,34 @@ export class LoneVoter {
    * without storing the state, like one that ignores flushes.
    */
   finishWrite(now: MonotonicMs = asMonotonic(0), isKept = true): void {
-    const write = this.#write;
+    const write = this.#pendingWrite;
     if (write === null) return;
     if (isKept) this.#disk = write.state;
-    this.#write = null;
-    this.#writes.onPersisted(write.ticket, this.#step(now));
+    this.#pendingWrite = null;
+    this.#writes.onPersisted(write.ticket, this.#newStep(now));
     this.#beginWrite();
   }
 
   /** Kills the process and restarts it from its disk. Pass `disk` to replace the contents first. */
   crash(now: MonotonicMs = asMonotonic(0), disk = this.#disk): void {
     this.#disk = disk;
-    this.#write = null;
+    this.#pendingWrite = null;
     this.#writes = new DiskWrites(1);
-    this.acceptor = this.#start(now);
+    this.acceptor = this.#startAcceptor(now);
   }
 
   #beginWrite(): void {
-    const write = this.#writes.begin();
-    if (write !== null) this.#write = { ticket: write.ticket, state: this.acceptor.acceptorState };
+    const write = this.#writes.startNextWrite();
+    if (write !== null) {
+      this.#pendingWrite = { ticket: write.ticket, state: this.acceptor.acceptorState };
+    }
   }
 
   /**
    * Creates an acceptor from the state on disk. Its stubbed surroundings say that it may vote, and
    * that the voters and the failover delay last changed long ago.
    */
-  #start(now: MonotonicMs): Acceptor {
+  #startAcceptor(now: MonotonicMs): Acceptor {
     const { clusterState } = this;
     const replica = {
       clusterState,
@@ -126,7 +128,7 @@ export class LoneVoter {
     return acceptor;
   }
 
-  #step(now: MonotonicMs): Step {
+  #newStep(now: MonotonicMs): Step {
     // The acceptor sends no packets itself, so an empty object can stand in for the local node.
     return new Step(now, now, new Outbox(), {} as LocalNode, new IoState(this.#writes));
   }

@@ -20,14 +20,14 @@ export const CLUSTER = 'c'.repeat(32) as ClusterId;
 export class RawPeer {
   readonly #transport: MemoryTransport;
   /** Every message that has arrived by datagram. */
-  readonly heard: Envelope[] = [];
+  readonly received: Envelope[] = [];
 
   /** `answer` returns the reply to a TCP request. If it is or returns null, there is no reply. */
   constructor(transport: MemoryTransport, answer: ((request: Envelope) => Envelope | null) | null) {
     this.#transport = transport;
     transport.listen({
       datagram: (_from, bytes) => {
-        this.heard.push(...decode(bytes).envelopes);
+        this.received.push(...decode(bytes).envelopes);
       },
       request: (_from, bytes, reply) => {
         const [request] = decode(bytes).envelopes;

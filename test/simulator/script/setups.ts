@@ -21,7 +21,7 @@ export function leads(agent: SimulatedAgent): boolean {
 }
 
 /** A cluster that has settled, as `atRest` returns it. */
-export interface Rest {
+export interface SettledCluster {
   readonly cluster: SimulatedCluster;
   readonly all: Agents;
   /** The simulation time at which the setup ended. */
@@ -34,7 +34,7 @@ export interface Rest {
 }
 
 /** Starts `count` agents, lets `ms` pass, and asserts that all of them are quorate. */
-export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_000): Rest {
+export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_000): SettledCluster {
   const { profile } = typeof overrides === 'function' ? overrides(1) : overrides;
   const cluster = new SimulatedCluster(profile);
   const all = cluster.addAgents(count, overrides);
@@ -53,7 +53,7 @@ export function atRest(count: number, overrides: AgentOverrides = {}, ms = 20_00
 }
 
 /** Starts one agent as a cluster of its own, has the others join it at once, and lets `ms` pass. */
-export function grown(
+export function grownCluster(
   count: number,
   ms: number,
   overrides: (ordinal: number) => Partial<SimulatedAgentOptions> = () => ({}),

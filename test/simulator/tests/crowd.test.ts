@@ -32,7 +32,7 @@ test.each([3, 5, 8])('a pause of the whole machine causes no failure: seed %i', 
 test('an agent with slow answers does not become quorate until they are fast enough', () => {
   const { world, eventsOfType } = bareCluster(1, 3, 0);
   // A round trip takes more than half of a lease.
-  world.links.extraMs = (from, to, kind) =>
+  world.links.extraDelayMs = (from, to, kind) =>
     kind === 'datagram' && world.nowMs < 20_000 && (from === 2 || to === 2) ? 850 : 0;
   for (const name of ['n1', 'n2', 'n3']) {
     world

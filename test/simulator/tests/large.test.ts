@@ -3,12 +3,12 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest';
-import { run } from '../run.ts';
+import { runScene } from '../run.ts';
 import { findScene, Simulation } from '../scenes/index.ts';
 import { World } from '../world/world.ts';
 
 test('a cluster that grows to 80 members causes no false suspicion', () => {
-  expect(run({ seed: 1, scene: 'steady', nodes: 80, untilMs: 40_000 }).violation).toBeNull();
+  expect(runScene({ seed: 1, scene: 'steady', nodes: 80, untilMs: 40_000 }).violation).toBeNull();
 });
 
 // The seed picks the variant. The full set of checkers would take minutes.

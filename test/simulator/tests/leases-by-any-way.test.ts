@@ -18,7 +18,7 @@ function countFences(
   play: (sim: Simulation) => void = () => {},
 ): number {
   const { sim, world, eventsOfType } = bareCluster(1, members, voters);
-  world.links.extraMs = (from, to) => delay(from, to, world.nowMs);
+  world.links.extraDelayMs = (from, to) => delay(from, to, world.nowMs);
   play(sim);
   world.run(40_000);
   expect(world.violation).toBeNull();

@@ -2,14 +2,14 @@
 // caught, run `npm run sim -- --suite=mutants`.
 
 import { expect, test } from 'vitest';
-import { editedTexts, sourcesWithRules } from '../hunt.ts';
+import { applyEdits, readEditableSources } from '../hunt.ts';
 import { MUTANTS } from '../mutants.ts';
 
-const sources = sourcesWithRules();
+const sources = readEditableSources();
 
 test.each(MUTANTS.map((mutant) => [mutant.name, mutant.rule, mutant] as const))(
   '%s applies: %s',
   (_name, _rule, mutant) => {
-    expect(() => editedTexts(mutant, sources)).not.toThrow();
+    expect(() => applyEdits(mutant, sources)).not.toThrow();
   },
 );

@@ -5,7 +5,7 @@
 import { expect, test } from 'vitest';
 import { median } from '../membership/figures.ts';
 import { measureOutage } from '../overload.ts';
-import { run } from '../run.ts';
+import { runScene } from '../run.ts';
 import { range } from '../scenes/simulation.ts';
 
 const FLEET = { hosts: 50, datagramMs: 2 };
@@ -16,7 +16,7 @@ test.each([1, 2, 3])('an outage of half a lease fences nobody: seed %i', (seed) 
 
 test('after an outage of 8 s, they are whole within 10 s, and seldom swamp a voter', () => {
   const runs = range(1, 10).map((seed) => measureOutage({ ...FLEET, outageMs: 8000, seed }));
-  expect(Math.max(...runs.map(({ wholeMs }) => wholeMs))).toBeLessThanOrEqual(10_000);
+  expect(Math.max(...runs.map(({ recoveryMs }) => recoveryMs))).toBeLessThanOrEqual(10_000);
   const peakRatios = runs.map(({ peakRatio }) => peakRatio);
   expect(median(peakRatios)).toBeLessThanOrEqual(4);
   // In about one run of three, a voter falls behind for a few seconds, and everybody probes it.
@@ -26,7 +26,7 @@ test('after an outage of 8 s, they are whole within 10 s, and seldom swamp a vot
 // Requests for each other's changed values once used up the budget for probing the suspects.
 test('fourteen hosts on one core are whole about two seconds after such an outage', () => {
   const outage = { hosts: 14, datagramMs: 4, outageMs: 8000 };
-  const timesMs = range(1, 12).map((seed) => measureOutage({ ...outage, seed }).wholeMs);
+  const timesMs = range(1, 12).map((seed) => measureOutage({ ...outage, seed }).recoveryMs);
   expect(median(timesMs)).toBeLessThanOrEqual(2250);
 });
 
@@ -34,13 +34,13 @@ test('fourteen hosts on one core are whole about two seconds after such an outag
 // relays take all the CPU that the voters have left. That is slow, but it ends.
 test('if all restart while the voters have little CPU to spare, they are whole within 30 s', () => {
   const outage = { hosts: 20, voters: 3, datagramMs: 7, outageMs: 2400, isPowerLoss: true };
-  expect(measureOutage({ ...outage, seed: 1 }).wholeMs).toBeLessThanOrEqual(30_000);
+  expect(measureOutage({ ...outage, seed: 1 }).recoveryMs).toBeLessThanOrEqual(30_000);
 });
 
 test.for([71_006, 72_219])(
   'while most voters are paused, relays are no storm (seed %i)',
   { tags: 'slow' },
   (seed) => {
-    expect(run({ scene: 'overload', seed, nodes: null, untilMs: 9500 }).violation).toBeNull();
+    expect(runScene({ scene: 'overload', seed, nodes: null, untilMs: 9500 }).violation).toBeNull();
   },
 );

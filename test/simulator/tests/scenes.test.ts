@@ -4,7 +4,7 @@
 // @module-tag slow
 
 import { expect, test } from 'vitest';
-import { run } from '../run.ts';
+import { runScene } from '../run.ts';
 import { SCENES } from '../scenes/index.ts';
 import { LONG_SCENES } from '../suite.ts';
 
@@ -19,7 +19,7 @@ const UNTIL_MS: Readonly<Record<string, number>> = { 'calm-loss': 600_000 };
 const short = SCENES.filter(({ name }) => !LONG_SCENES.has(name));
 
 test.each(short.map(({ name, story }) => [name, story] as const))('%s: %s', (name) => {
-  const { violation } = run({
+  const { violation } = runScene({
     seed: 1,
     scene: name,
     nodes: NODES[name] ?? null,

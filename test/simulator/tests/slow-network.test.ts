@@ -16,7 +16,7 @@ const END_MS = 35_000;
 /** Counts the datagrams of five voters whose packets all take `delayMs` longer. */
 function countDatagrams(delayMs: number, locks: number): number {
   const { sim, world, eventsOfType } = bareCluster(1, HOSTS, HOSTS);
-  world.links.extraMs = () => (world.nowMs < SLOW_FROM_MS ? 0 : delayMs);
+  world.links.extraDelayMs = () => (world.nowMs < SLOW_FROM_MS ? 0 : delayMs);
   let count = 0;
   world.links.onSent = () => {
     if (world.nowMs >= COUNT_FROM_MS) count += 1;
@@ -49,7 +49,7 @@ test('with a delay of 600 ms and 10 % loss, a host is fenced less than once in t
   let fenceCount = 0;
   for (const seed of range(1, RUNS + 1)) {
     const { sim, world, eventsOfType } = bareCluster(seed, HOSTS, HOSTS);
-    world.links.extraMs = () => {
+    world.links.extraDelayMs = () => {
       if (world.nowMs < SLOW_FROM_MS) return 0;
       return sim.random.chance(0.1) ? null : 600;
     };

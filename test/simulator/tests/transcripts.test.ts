@@ -2,7 +2,7 @@
 // readable diff. Update them with `npx vitest run test/simulator/tests/transcripts.test.ts -u`.
 
 import { describe, expect, test } from 'vitest';
-import { narration, run } from '../run.ts';
+import { runScene, transcriptLine } from '../run.ts';
 
 describe('transcripts', () => {
   test.each([
@@ -11,9 +11,9 @@ describe('transcripts', () => {
     ['restart-new-address', 3],
   ])('%s matches its transcript', async (scene, nodes) => {
     const lines: string[] = [];
-    const report = run(
+    const report = runScene(
       { seed: 1, scene, nodes, untilMs: null },
-      { narrate: (atMs, who, what) => lines.push(narration(atMs, who, what)) },
+      { narrate: (atMs, who, what) => lines.push(transcriptLine(atMs, who, what)) },
     );
     expect(report.violation).toBeNull();
     await expect(`${lines.join('\n')}\n`).toMatchFileSnapshot(`../../scenarios/${scene}.txt`);

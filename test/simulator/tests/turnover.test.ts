@@ -6,7 +6,7 @@ import { beforeAll, describe, expect, test } from 'vitest';
 import { UNLISTED_MAX } from '../../../src/quorum/consensus/failed-hosts.ts';
 import type { Node } from '../../../src/quorum/index.ts';
 import { reachableFrom } from '../../support/reachable.ts';
-import type { Host, Launch } from '../world/host.ts';
+import type { Host, LaunchOptions } from '../world/host.ts';
 import { seedOf, World } from '../world/world.ts';
 
 const MINUTE_MS = 60_000;
@@ -27,7 +27,7 @@ describe('after a day of turnover', () => {
   /** The only agent that runs all day. */
   let veteran: Node;
 
-  function add(role: Partial<Launch>): Host {
+  function add(role: Partial<LaunchOptions>): Host {
     const seeds = [seedOf('host-0')];
     return world.addHost({ name: `host-${world.hosts.length}`, isFounder: false, seeds, ...role });
   }

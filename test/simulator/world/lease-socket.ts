@@ -17,7 +17,7 @@ import type { Host } from './host.ts';
 import type { AgentProcess } from './process.ts';
 
 /** The process at the client's end of the socket. */
-interface Owner {
+interface SocketOwner {
   /** The period in which a job wants to run, or null if the work isn't a job. */
   readonly period: Period | null;
   readonly process: string | null;
@@ -28,12 +28,12 @@ interface Owner {
 }
 
 /** How long a request or an answer takes to cross the socket. */
-const SOCKET_MS = { from: 0.05, to: 2 } as const;
-const RETRY_MS = 100;
+const LATENCY_MS = { from: 0.05, to: 2 } as const;
+const RECONNECT_DELAY_MS = 100;
 
 export class LeaseSocket {
   readonly #deps: ClientDependencies;
-  readonly #owner: Owner;
+  readonly #owner: SocketOwner;
   /** The agent process that we last asked for a stream. */
   #agent: AgentProcess | null = null;
   /**
@@ -42,11 +42,11 @@ export class LeaseSocket {
    */
   #stream: { connection: LeaseConnection | null } = { connection: null };
   /** The id that the agent has given this client, or null before the agent's first message. */
-  #id: string | null = null;
+  #clientId: string | null = null;
   /** The cluster and the id of the agent that sent the latest message. */
-  #member: Pick<Child, 'cluster' | 'id'> | null = null;
+  #agentIdentity: Pick<Child, 'cluster' | 'id'> | null = null;
 
-  constructor(deps: ClientDependencies, owner: Owner) {
+  constructor(deps: ClientDependencies, owner: SocketOwner) {
     this.#deps = deps;
     this.#owner = owner;
     this.#connect();
@@ -56,7 +56,7 @@ export class LeaseSocket {
   childOf({ sessionNumber, token, slot }: GrantedLease): Child {
     const { scope, request } = this.#deps;
     const place = request === null ? null : { lock: request.lock, slot: slot!, token: token! };
-    return { ...this.#member!, scope, sessionNumber, place };
+    return { ...this.#agentIdentity!, scope, sessionNumber, place };
   }
 
   /** Does what the lease holder asks of its connection: renew the lease, or reconnect. */
@@ -102,26 +102,26 @@ export class LeaseSocket {
 
   /** Tries to connect after a short delay, and keeps retrying while the agent is down. */
   connectSoon(): void {
-    this.#owner.after(RETRY_MS, this.#connect);
+    this.#owner.after(RECONNECT_DELAY_MS, this.#connect);
   }
 
   /** Closes the stream, which the agent sees as a lost connection. */
   close(): void {
     const stream = this.#stream;
     this.#stream = { connection: null };
-    this.#request(() => stream.connection?.lost());
+    this.#request(() => stream.connection?.onDisconnected());
   }
 
   /** Closes the stream, and tells the agent that the work has ended or will never start. */
-  end(): void {
-    const id = this.#id;
+  reportEnd(): void {
+    const id = this.#clientId;
     this.close();
     if (id !== null) this.#request((leases) => leases.recordEnd(id));
   }
 
   /** Drops the stream and our client id, and then connects as a new client. */
   #reconnect(): void {
-    this.#id = null;
+    this.#clientId = null;
     this.#agent = null;
     this.close();
     this.connectSoon();
@@ -140,7 +140,7 @@ export class LeaseSocket {
     const messages: LeaseMessageJson[] = [];
     const send = (message: LeaseMessageJson): void => {
       messages.push(message);
-      after(SOCKET_MS.to, () => {
+      after(LATENCY_MS.to, () => {
         const next = messages.shift()!;
         if (this.#stream === stream) this.#onMessage(next);
       });
@@ -156,14 +156,14 @@ export class LeaseSocket {
     };
     this.#request((leases) => {
       if (this.#stream !== stream) return;
-      const resume = this.#id;
+      const resume = this.#clientId;
       stream.connection = leases.open({ scope, lock, process, reportsEnd: true, resume, send });
     });
   };
 
   #onMessage(message: LeaseMessageJson): void {
-    this.#id = message.client;
-    this.#member = { cluster: this.#agent!.node.clusterId, id: this.#agent!.node.id };
+    this.#clientId = message.client;
+    this.#agentIdentity = { cluster: this.#agent!.node.clusterId, id: this.#agent!.node.id };
     this.#owner.onInput({ kind: 'message', message });
   }
 
@@ -174,12 +174,12 @@ export class LeaseSocket {
     const { host, world } = this.#deps;
     const { process } = host;
     world.scheduler.schedule(this.#drawLatencyMs(), () =>
-      process?.complete(() => work(process.leases)),
+      process?.runOrQueue(() => work(process.leases)),
     );
   }
 
   #drawLatencyMs(): number {
-    return this.#deps.random.between(SOCKET_MS.from, SOCKET_MS.to);
+    return this.#deps.random.between(LATENCY_MS.from, LATENCY_MS.to);
   }
 }
 

@@ -107,19 +107,19 @@ class Attempt {
   #isAborted = false;
   #isOver = false;
   /** The callbacks that are waiting for the event loop's next turn. */
-  #jobs: (() => void)[] = [];
+  #queuedJobs: (() => void)[] = [];
   #isBlocked = false;
   /**
    * Whether the callback computes in bursts, and so has its next round at the end of the next turn.
    */
-  #isYielding = false;
+  #isBetweenBursts = false;
   /** The length of a block that a scene asked for while the loop was already blocked, or 0. */
   #nextBlockMs = 0;
   /**
    * Whether the program has blocked for longer than assumption 1 allows. This is true from the
    * start of that block until the callback's next round.
    */
-  #isOutsideAssumption = false;
+  #hasBlockedTooLong = false;
   #cancelTick = (): void => {};
   #cancelGuard = (): void => {};
 
@@ -141,7 +141,7 @@ class Attempt {
    * because the library guarantees nothing then.
    */
   get child(): Child | null {
-    return this.#isOutsideAssumption ? null : (this.#work?.child ?? null);
+    return this.#hasBlockedTooLong ? null : (this.#work?.child ?? null);
   }
 
   get isWaiting(): boolean {
@@ -168,7 +168,7 @@ class Attempt {
   }
 
   /** Sets a timer that fires even while the event loop is blocked. */
-  readonly #afterAnyway = (ms: number, callback: () => void): (() => void) =>
+  readonly #afterEvenIfBlocked = (ms: number, callback: () => void): (() => void) =>
     this.#deps.host.after(ms, () => {
       if (!this.#isOver) callback();
     });
@@ -176,8 +176,8 @@ class Attempt {
   /** Sets an ordinary timer, which has to wait while the event loop is blocked. */
   readonly #after = (ms: number, callback: () => void): (() => void) => {
     let isCancelled = false;
-    const cancel = this.#afterAnyway(ms, () =>
-      this.#run(() => {
+    const cancel = this.#afterEvenIfBlocked(ms, () =>
+      this.#runOrQueue(() => {
         if (!isCancelled) callback();
       }),
     );
@@ -187,28 +187,30 @@ class Attempt {
     };
   };
 
-  #run(job: () => void): void {
-    if (this.#isBlocked) this.#jobs.push(job);
+  #runOrQueue(job: () => void): void {
+    if (this.#isBlocked) this.#queuedJobs.push(job);
     else if (!this.#isOver) job();
   }
 
   #block(ms: number): void {
     this.#isBlocked = true;
     const isTooLong = this.#work !== null && ms > BLOCK_SHARE_MAX * this.#work.stopMs;
-    if (isTooLong && this.#options.overrun === 'report') this.#isOutsideAssumption = true;
-    if (ms !== Number.POSITIVE_INFINITY) this.#afterAnyway(ms, () => this.#resume(this.#tick));
+    if (isTooLong && this.#options.overrun === 'report') this.#hasBlockedTooLong = true;
+    if (ms !== Number.POSITIVE_INFINITY) {
+      this.#afterEvenIfBlocked(ms, () => this.#unblock(this.#tick));
+    }
   }
 
   /**
    * Unblocks the event loop and runs one turn: `first`, then the queued jobs, and then the
    * callback's next round if one is due.
    */
-  #resume(first: () => void): void {
+  #unblock(first: () => void): void {
     this.#isBlocked = false;
-    const jobs = this.#jobs.splice(0);
-    for (const job of [first, ...jobs]) this.#run(job);
+    const jobs = this.#queuedJobs.splice(0);
+    for (const job of [first, ...jobs]) this.#runOrQueue(job);
     if (this.#isBlocked || this.#isOver) return;
-    if (this.#isYielding) this.#turn();
+    if (this.#isBetweenBursts) this.#runRound();
     else this.#compute(0);
   }
 
@@ -220,20 +222,20 @@ class Attempt {
   }
 
   /** Runs one round of the callback, which returns if it was aborted or its time is up. */
-  readonly #turn = (): void => {
+  readonly #runRound = (): void => {
     const { world } = this.#deps;
     const { child, untilMs } = this.#work!;
     if (this.#isAborted || world.scheduler.nowMs >= untilMs) {
       this.#end();
-      this.#socket.end();
+      this.#socket.reportEnd();
       return;
     }
-    this.#isOutsideAssumption = false;
+    this.#hasBlockedTooLong = false;
     this.#options.onWork(child.place!.token);
     const { burstMs } = this.#options;
     this.#compute(burstMs);
-    this.#isYielding = burstMs > 0;
-    if (!this.#isYielding) this.#after(IDLE_MS, this.#turn);
+    this.#isBetweenBursts = burstMs > 0;
+    if (!this.#isBetweenBursts) this.#after(IDLE_MS, this.#runRound);
   };
 
   /** Lets the lease holder check its deadline, and schedules the next check if one is needed. */
@@ -253,8 +255,8 @@ class Attempt {
     const wasWaiting = this.isWaiting;
     const effects = this.#holder.step(input, this.#now);
     if (wasWaiting && !this.isWaiting) this.#armTick();
-    const mayHaveMoved = input.kind !== 'tick' || effects[0]?.kind === 'renew';
-    if (this.#options.overrun === 'kill' && mayHaveMoved) this.#updateGuard();
+    const mayDeadlineHaveMoved = input.kind !== 'tick' || effects[0]?.kind === 'renew';
+    if (this.#options.overrun === 'kill' && mayDeadlineHaveMoved) this.#updateGuard();
     for (const effect of effects) this.#carryOut(effect);
   }
 
@@ -269,8 +271,8 @@ class Attempt {
       // request times out.
       const { client, timeoutMs } = effect;
       this.#isBlocked = true;
-      this.#socket.renew(client, timeoutMs, this.#afterAnyway, (result) =>
-        this.#resume(() => {
+      this.#socket.renew(client, timeoutMs, this.#afterEvenIfBlocked, (result) =>
+        this.#unblock(() => {
           this.#step({ kind: 'confirmed', client, result });
           this.#armTick();
         }),
@@ -288,7 +290,7 @@ class Attempt {
       callback();
     } else {
       this.#deps.world.scheduler.schedule(0.1, () =>
-        this.#run(() => this.#afterTurns(count - 1, callback)),
+        this.#runOrQueue(() => this.#afterTurns(count - 1, callback)),
       );
     }
   }
@@ -299,7 +301,7 @@ class Attempt {
     const untilMs = world.scheduler.nowMs + this.#options.workMs;
     this.#work = { child, stopMs: lease.stopMs, untilMs };
     world.childStarted(host, child);
-    this.#after(0, this.#turn);
+    this.#after(0, this.#runRound);
   }
 
   /** Sets the guard to kill the program shortly before the work must have stopped. */
@@ -307,7 +309,7 @@ class Attempt {
     this.#cancelGuard();
     const killInMs = this.#holder.stopInMs(this.#now) - KILL_RESERVE_MS;
     if (killInMs === Number.POSITIVE_INFINITY) return;
-    this.#cancelGuard = this.#afterAnyway(Math.max(0, killInMs), () => {
+    this.#cancelGuard = this.#afterEvenIfBlocked(Math.max(0, killInMs), () => {
       this.#options.onInterrupted('its guard killed it');
       this.kill();
     });

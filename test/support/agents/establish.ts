@@ -7,7 +7,7 @@ import { ESTABLISHED_MS } from '../../../src/quorum/index.ts';
  * ten minutes (R11). Once the agent is restarted, the other members adopt that age from it.
  * src/quorum/cluster-age.ts explains why the age matters.
  */
-export function establish(stateFile: string): void {
+export function establishCluster(stateFile: string): void {
   const decoded = decodeState(readFileSync(stateFile, 'latin1'));
   if (decoded.kind !== 'state') throw new Error(decoded.reason);
   const state = { ...decoded.state, age: { ms: ESTABLISHED_MS, atWallMs: 0 } };

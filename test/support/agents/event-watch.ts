@@ -36,15 +36,15 @@ export async function watchEvents(
   }
   // An error only means that the agent was stopped or killed. We keep the events we have.
   for (const stream of [request, response]) stream.on('error', () => {});
-  let rest = '';
+  let partialLine = '';
   response.setEncoding('utf8').on('data', (chunk: string) => {
-    const lines = (rest + chunk).split('\n');
-    rest = lines.pop()!;
-    for (const line of lines) if (line !== '') events.push(stamped(name, JSON.parse(line)));
+    const lines = (partialLine + chunk).split('\n');
+    partialLine = lines.pop()!;
+    for (const line of lines) if (line !== '') events.push(withTimestamps(name, JSON.parse(line)));
   });
 }
 
-function stamped(host: string, event: EventJson): ReportedEvent {
+function withTimestamps(host: string, event: EventJson): ReportedEvent {
   const receivedAtMs = sharedNowMs();
   const agentClockMs = sharedMsOf(Date.parse(event.occurredAt));
   // A test may have shifted the agent's wall clock, but only by whole hours (children/clock.cjs).

@@ -45,14 +45,14 @@ const WAIT_MS_MAX = 60_000;
  */
 const PORT = 17_946;
 
-export interface Ended {
+export interface ProcessResult {
   readonly code: number | null;
   readonly signal: NodeJS.Signals | null;
   readonly stdout: string;
   readonly stderr: string;
 }
 
-export interface Answer {
+export interface ApiResponse {
   readonly status: number;
   /** The X-Quorate header, which says whether the agent was quorate when it answered. */
   readonly quorate: string | undefined;
@@ -60,7 +60,7 @@ export interface Answer {
 }
 
 /** How to start one agent. */
-export interface Launch {
+export interface LaunchOptions {
   /** The agent's name. Default: n1. */
   readonly name?: string;
   /** Flags in addition to those that every agent gets. Default: --dev. */
@@ -78,7 +78,7 @@ export interface Launch {
 }
 
 /** How to start one process. `LaunchOptions` and `FleetOptions` describe these fields. */
-interface Start {
+interface ProcessOptions {
   readonly keepsOutput?: boolean;
   readonly via?: readonly string[];
   readonly build?: string;
@@ -87,22 +87,28 @@ interface Start {
 }
 
 /** A `quorate` process and its captured output. The constructor starts the process. */
-export class Running {
+export class QuorateProcess {
   /** Resolves once the process has exited and its output has been read. */
-  readonly ended: Promise<Ended>;
+  readonly ended: Promise<ProcessResult>;
   readonly #child: ChildProcess;
   #stdout = '';
   #stderr = '';
-  #end: Ended | null = null;
+  #result: ProcessResult | null = null;
 
   constructor(
     args: readonly string[],
-    { keepsOutput = true, via = [], build = executable, nodeFlags = [], env = {} }: Start = {},
+    {
+      keepsOutput = true,
+      via = [],
+      build = executable,
+      nodeFlags = [],
+      env = {},
+    }: ProcessOptions = {},
   ) {
     const stdout = keepsOutput ? 'pipe' : 'ignore';
     const [program, ...words] = [...via, process.execPath, ...nodeFlags, build, ...args];
     this.#child = spawn(program!, words, {
-      env: { ...environment(), ...env },
+      env: { ...minimalEnvironment(), ...env },
       stdio: ['ignore', stdout, 'pipe'],
     });
     this.#child.stdout?.setEncoding('utf8').on('data', (chunk: string) => {
@@ -114,14 +120,14 @@ export class Running {
     this.ended = new Promise((resolve, reject) => {
       this.#child.once('error', reject);
       this.#child.once('close', (code, signal) => {
-        this.#end = { code, signal, stdout: this.#stdout, stderr: this.#stderr };
-        resolve(this.#end);
+        this.#result = { code, signal, stdout: this.#stdout, stderr: this.#stderr };
+        resolve(this.#result);
       });
     });
   }
 
   get hasEnded(): boolean {
-    return this.#end !== null;
+    return this.#result !== null;
   }
 
   get pid(): number {
@@ -137,8 +143,8 @@ export class Running {
   }
 
   /** Resumes or pauses reading stdout. While paused, output backs up in the pipe. */
-  readOn(isRead: boolean): void {
-    if (isRead) this.#child.stdout?.resume();
+  setReadingStdout(isReading: boolean): void {
+    if (isReading) this.#child.stdout?.resume();
     else this.#child.stdout?.pause();
   }
 
@@ -148,19 +154,19 @@ export class Running {
     this.#child.stderr?.destroy();
   }
 
-  async signal(signal: NodeJS.Signals): Promise<Ended> {
+  async signalAndWait(signal: NodeJS.Signals): Promise<ProcessResult> {
     this.#child.kill(signal);
     return await this.ended;
   }
 
   /** Sends a signal without waiting for the process to exit. */
-  send(signal: NodeJS.Signals): void {
+  sendSignal(signal: NodeJS.Signals): void {
     this.#child.kill(signal);
   }
 }
 
 /** A `quorate agent` process, with methods that call its API or run commands against it. */
-export class AgentProcess extends Running {
+export class AgentProcess extends QuorateProcess {
   readonly name: string;
   readonly socketPath: string;
   readonly stateDir: string;
@@ -170,8 +176,8 @@ export class AgentProcess extends Running {
 
   constructor(
     fleet: Fleet,
-    launch: Required<Omit<Launch, 'build'>>,
-    { profile = 'lan', ...start }: FleetOptions,
+    launch: Required<Omit<LaunchOptions, 'build'>>,
+    { profile = 'lan', ...processOptions }: FleetOptions,
   ) {
     const { name, bind, stateDir, socketPath, flags, via } = launch;
     const identityFlags = [
@@ -185,7 +191,7 @@ export class AgentProcess extends Running {
       '--profile',
       profile,
     ];
-    super(['agent', ...identityFlags, ...flags], { ...start, via });
+    super(['agent', ...identityFlags, ...flags], { ...processOptions, via });
     this.name = name;
     this.socketPath = socketPath;
     this.stateDir = stateDir;
@@ -199,14 +205,14 @@ export class AgentProcess extends Running {
   }
 
   /** Starts `quorate WORDS…` against this agent's socket, without waiting for it to exit. */
-  begin(...words: readonly string[]): Running {
-    const end = words.includes('--') ? words.indexOf('--') : words.length;
-    return this.#fleet.begin(words.toSpliced(end, 0, '--socket', this.socketPath));
+  startCommand(...words: readonly string[]): QuorateProcess {
+    const flagsEnd = words.includes('--') ? words.indexOf('--') : words.length;
+    return this.#fleet.startCommand(words.toSpliced(flagsEnd, 0, '--socket', this.socketPath));
   }
 
   /** Like `startCommand`, but waits for the command to exit. */
-  run(...words: readonly string[]): Promise<Ended> {
-    return this.#fleet.endOf(this.begin(...words));
+  run(...words: readonly string[]): Promise<ProcessResult> {
+    return this.#fleet.waitForExit(this.startCommand(...words));
   }
 
   /**
@@ -230,7 +236,7 @@ export class AgentProcess extends Running {
   }
 
   /** Sends a request with an optional JSON body. The response's body is returned unparsed. */
-  async requestJson(method: string, path: string, body?: unknown): Promise<Answer> {
+  async requestJson(method: string, path: string, body?: unknown): Promise<ApiResponse> {
     const json = body === undefined ? '' : JSON.stringify(body);
     const headers =
       json === ''
@@ -263,15 +269,15 @@ export class AgentProcess extends Running {
     };
   }
 
-  get(path: string): Promise<Answer> {
+  get(path: string): Promise<ApiResponse> {
     return this.requestJson('GET', path);
   }
 
-  post(path: string, body?: unknown): Promise<Answer> {
+  post(path: string, body?: unknown): Promise<ApiResponse> {
     return this.requestJson('POST', path, body);
   }
 
-  put(path: string, body: unknown): Promise<Answer> {
+  put(path: string, body: unknown): Promise<ApiResponse> {
     return this.requestJson('PUT', path, body);
   }
 
@@ -307,13 +313,13 @@ export class AgentProcess extends Running {
   }
 
   /** Kills the agent with SIGKILL, so that it has no chance to notify the others. */
-  kill(): Promise<Ended> {
-    return this.signal('SIGKILL');
+  kill(): Promise<ProcessResult> {
+    return this.signalAndWait('SIGKILL');
   }
 
   /** Stops the agent the way a service manager would. */
-  stop(): Promise<Ended> {
-    return this.signal('SIGTERM');
+  stop(): Promise<ProcessResult> {
+    return this.signalAndWait('SIGTERM');
   }
 }
 
@@ -353,9 +359,9 @@ export class Fleet {
   readonly directory = mkdtempSync(join(tmpdir(), 'q-'));
   readonly #stateDirectory: string;
   readonly #options: FleetOptions;
-  readonly #processes: Running[] = [];
+  readonly #processes: QuorateProcess[] = [];
   #pathCount = 0;
-  readonly #abandon = (): void => {
+  readonly #cleanUpAtExit = (): void => {
     this.#killAll();
     this.#removeFiles();
   };
@@ -363,14 +369,14 @@ export class Fleet {
   constructor(options: FleetOptions = {}) {
     this.#options = options;
     this.#stateDirectory = options.hasStateInMemory ? mkdtempSync('/dev/shm/q-') : this.directory;
-    process.once('exit', this.#abandon);
+    process.once('exit', this.#cleanUpAtExit);
   }
 
   /** Kills every process, waits for them to exit, and removes their files. */
   async close(): Promise<void> {
     this.#killAll();
     await Promise.all(this.#processes.map((running) => running.ended));
-    process.off('exit', this.#abandon);
+    process.off('exit', this.#cleanUpAtExit);
     this.#removeFiles();
   }
 
@@ -378,32 +384,37 @@ export class Fleet {
    * Returns a new loopback address. Its middle two bytes come from our process id, so that test
    * files that run at the same time don't collide.
    */
-  address(): string {
+  newAddress(): string {
     return `127.${16 + ((process.pid >> 8) % 200)}.${process.pid % 256}.${1 + (addressCount++ % 250)}`;
   }
 
   /** Returns a unique path that ends in `name`, without creating the file. */
-  path(name: string, directory = this.directory): string {
+  newPath(name: string, directory = this.directory): string {
     this.#pathCount += 1;
     return join(directory, `${this.#pathCount}-${name}`);
   }
 
   /** Writes a file with a random key, and returns its path. */
   newKeyFile(): string {
-    const path = this.path('key');
+    const path = this.newPath('key');
     writeFileSync(path, randomBytes(32).toString('base64'), { mode: 0o600 });
     return path;
   }
 
   newStateDir(name: string): string {
-    return this.path(`${name}-state`, this.#stateDirectory);
+    return this.newPath(`${name}-state`, this.#stateDirectory);
   }
 
   /** Starts an agent without waiting for it. */
-  launch(launch: Launch = {}): AgentProcess {
-    const { name = 'n1', flags = ['--dev'], bind = `${this.address()}:${PORT}`, via = [] } = launch;
+  launch(launch: LaunchOptions = {}): AgentProcess {
+    const {
+      name = 'n1',
+      flags = ['--dev'],
+      bind = `${this.newAddress()}:${PORT}`,
+      via = [],
+    } = launch;
     const stateDir = launch.stateDir ?? this.newStateDir(name);
-    const socketPath = launch.socketPath ?? this.path(`${name}.sock`);
+    const socketPath = launch.socketPath ?? this.newPath(`${name}.sock`);
     const agent = new AgentProcess(
       this,
       { name, flags, bind, stateDir, via, socketPath },
@@ -414,15 +425,15 @@ export class Fleet {
   }
 
   /** Starts an agent and waits until its socket answers. */
-  async start(launch: Launch = {}): Promise<AgentProcess> {
+  async start(launch: LaunchOptions = {}): Promise<AgentProcess> {
     const agent = this.launch(launch);
-    await this.answers(agent);
+    await this.waitForSocket(agent);
     return agent;
   }
 
   /** Starts an agent that is expected to fail, and returns its exit code and stderr. */
-  async refused(launch: Launch): Promise<Pick<Ended, 'code' | 'stderr'>> {
-    const { code, stderr } = await this.endOf(this.launch(launch));
+  async failToStart(launch: LaunchOptions): Promise<Pick<ProcessResult, 'code' | 'stderr'>> {
+    const { code, stderr } = await this.waitForExit(this.launch(launch));
     return { code, stderr };
   }
 
@@ -430,8 +441,11 @@ export class Fleet {
    * Restarts an agent that has exited. It keeps its name, address and state directory, but not its
    * flags or socket. `overrides` can change any of these.
    */
-  restart({ name, bind, stateDir }: AgentProcess, change: Launch = {}): Promise<AgentProcess> {
-    return this.start({ name, bind, stateDir, flags: [], ...change });
+  restart(
+    { name, bind, stateDir }: AgentProcess,
+    overrides: LaunchOptions = {},
+  ): Promise<AgentProcess> {
+    return this.start({ name, bind, stateDir, flags: [], ...overrides });
   }
 
   /**
@@ -443,7 +457,7 @@ export class Fleet {
     count: N,
     flagsFor: (host: string) => readonly string[] = () => [],
   ): Promise<Agents<N>> {
-    const hosts = Array.from({ length: count }, () => this.address());
+    const hosts = Array.from({ length: count }, () => this.newAddress());
     const agents: AgentProcess[] = [];
     for (const [i, host] of hosts.entries()) {
       const seeds = i === 0 ? ['--dev'] : ['--join', `${hosts[0]}:${PORT}`];
@@ -451,9 +465,9 @@ export class Fleet {
       agents.push(this.launch({ name: `n${i + 1}`, bind: `${host}:${PORT}`, flags }));
       // Wait until n1 leads before starting the others. If they became voters first, any of them
       // could end up as the leader.
-      if (i === 0) await this.settled(agents);
+      if (i === 0) await this.waitUntilSettled(agents);
     }
-    await this.settled(agents);
+    await this.waitUntilSettled(agents);
     return agents as Agents<N>;
   }
 
@@ -461,18 +475,18 @@ export class Fleet {
    * Waits until every agent is quorate, knows a leader, and has the same cluster state with a full
    * set of voters. After that, no change left over from startup can disturb a test.
    */
-  async settled(agents: readonly AgentProcess[]): Promise<void> {
-    for (const agent of agents) await this.answers(agent);
+  async waitUntilSettled(agents: readonly AgentProcess[]): Promise<void> {
+    for (const agent of agents) await this.waitForSocket(agent);
     const count = Math.min(7, agents.length);
     // The cluster only grows to an odd number of voters (R7), and by default to at most seven.
     const voterCount = count % 2 === 0 ? count - 1 : count;
     await this.waitFor(
       `all are quorate, and hold one cluster state with ${voterCount} voters and a leader`,
       async () => {
-        const all = await Promise.all(agents.map((agent) => agent.status()));
-        const { clusterState: first } = all[0]!;
+        const statuses = await Promise.all(agents.map((agent) => agent.status()));
+        const { clusterState: first } = statuses[0]!;
         if (first?.voters.length !== voterCount) return false;
-        return all.every(
+        return statuses.every(
           ({ state, leader, clusterState }) =>
             state === 'quorate' && leader !== null && clusterState?.version === first.version,
         );
@@ -481,7 +495,7 @@ export class Fleet {
   }
 
   /** Waits until the agent answers on its socket. Throws if it exits first. */
-  async answers(agent: AgentProcess): Promise<void> {
+  async waitForSocket(agent: AgentProcess): Promise<void> {
     await this.waitFor(`${agent.name} answers on its socket`, async () => {
       if (agent.hasEnded) throw new Error(`${agent.name} ended while it started`);
       return (await agent.get('/v1/status')).status === 200;
@@ -515,18 +529,18 @@ export class Fleet {
   }
 
   /** Starts `quorate ARGS…` without waiting for it to exit. `via` is a command prefix. */
-  begin(args: readonly string[], via: readonly string[] = []): Running {
-    const running = new Running(args, { via });
+  startCommand(args: readonly string[], via: readonly string[] = []): QuorateProcess {
+    const running = new QuorateProcess(args, { via });
     this.#processes.push(running);
     return running;
   }
 
   /** Runs `quorate ARGS…` to completion. */
-  run(args: readonly string[], via: readonly string[] = []): Promise<Ended> {
-    return this.endOf(this.begin(args, via));
+  run(args: readonly string[], via: readonly string[] = []): Promise<ProcessResult> {
+    return this.waitForExit(this.startCommand(args, via));
   }
 
-  async endOf(running: Running): Promise<Ended> {
+  async waitForExit(running: QuorateProcess): Promise<ProcessResult> {
     await this.waitFor(`process ${running.pid} ends`, () => running.hasEnded);
     return await running.ended;
   }
@@ -550,7 +564,7 @@ export class Fleet {
       }
     };
     await until(poll, what, timeoutMs).catch((error: Error) => {
-      throw new Error(`${error.message}\n${this.report()}`, { cause: error });
+      throw new Error(`${error.message}\n${this.recentOutput()}`, { cause: error });
     });
   }
 
@@ -560,11 +574,11 @@ export class Fleet {
   }
 
   #killAll(): void {
-    for (const running of this.#processes) if (!running.hasEnded) running.send('SIGKILL');
+    for (const running of this.#processes) if (!running.hasEnded) running.sendSignal('SIGKILL');
   }
 
   /** Returns the last lines of each process that has printed anything, for error messages. */
-  report(lineCount = 20): string {
+  recentOutput(lineCount = 20): string {
     const withOutput = this.#processes.filter(
       ({ stdout, stderr }) => stdout !== '' || stderr !== '',
     );
@@ -605,7 +619,7 @@ function tail(output: string, lineCount: number): string {
  * Returns a minimal environment, so that a developer's own quorate and terminal settings don't
  * affect the tests.
  */
-function environment(): NodeJS.ProcessEnv {
+function minimalEnvironment(): NodeJS.ProcessEnv {
   const { PATH, HOME, TMPDIR } = process.env;
   return { PATH, HOME, ...(TMPDIR === undefined ? {} : { TMPDIR }), NO_COLOR: '1' };
 }

@@ -15,12 +15,12 @@ import { replaceFile } from '../../../src/base/text-file.ts';
 import { command, Netlab } from '../netlab/index.ts';
 import { root } from '../root.ts';
 import { type ReportedEvent, watchEvents } from './event-watch.ts';
-import { type AgentProcess, Fleet, type FleetOptions, type Running } from './fleet.ts';
+import { type AgentProcess, Fleet, type FleetOptions, type QuorateProcess } from './fleet.ts';
 import { SmallDisk } from './small-disk.ts';
 import { WorkerWatch } from './worker-watch.ts';
 
 const PORT = 7946;
-const children = join(root, 'test/support/children');
+const CHILDREN_DIR = join(root, 'test/support/children');
 
 export interface Host {
   /** The host's number in the network, counting from 1. */
@@ -32,7 +32,7 @@ export interface Host {
    * The host's private disk, and a file with its clock offset in hours. This is null unless the
    * option `hasOwnDiskAndClock` is set.
    */
-  readonly own: { readonly disk: SmallDisk; readonly clockFile: string } | null;
+  readonly hardware: { readonly disk: SmallDisk; readonly clockFile: string } | null;
 }
 
 /**
@@ -43,7 +43,7 @@ export type Need = 'leader' | 'quorate' | 'lock';
 
 export interface HostsOptions extends FleetOptions {
   /** Whether each host gets its own disk and wall clock, which a test can then break. */
-  readonly canSpoil?: boolean;
+  readonly hasOwnDiskAndClock?: boolean;
 }
 
 export class Hosts {
@@ -84,7 +84,7 @@ export class Hosts {
   async close(): Promise<void> {
     await this.fleet.close();
     await this.workers.close();
-    for (const { own } of this.hosts) await own?.disk.close();
+    for (const { hardware } of this.hosts) await hardware?.disk.close();
     await this.net.close();
   }
 
@@ -96,7 +96,7 @@ export class Hosts {
     return host;
   }
 
-  those(numbers: readonly number[]): Host[] {
+  withNumbers(numbers: readonly number[]): Host[] {
     return numbers.map((number) => this.host(number));
   }
 
@@ -109,12 +109,12 @@ export class Hosts {
     host: Host,
     need: Need,
     { isOnce = true, isStubborn }: { readonly isOnce?: boolean; readonly isStubborn: boolean },
-  ): Running {
+  ): QuorateProcess {
     const once = isOnce ? ['--once'] : [];
     const [name, lease] =
       need === 'lock' ? [`${host.name} job`, ['--lock', 'job']] : [host.name, [`--${need}`]];
     const child = this.workers.command(name, isStubborn);
-    return this.fleet.begin(
+    return this.fleet.startCommand(
       ['run', ...once, ...lease, '--socket', host.agent.socketPath, '--', ...child],
       this.net.onHost(host.number),
     );
@@ -125,9 +125,9 @@ export class Hosts {
    * just as an operator would supply the current key. The original key may have been rotated out,
    * and the other agents would refuse a host that came back with it.
    */
-  wipe({ agent, own }: Host): void {
-    replaceFile(this.#keyFile, own!.disk.read(join(agent.stateDir, 'key')));
-    own!.disk.wipe();
+  wipe({ agent, hardware }: Host): void {
+    replaceFile(this.#keyFile, hardware!.disk.read(join(agent.stateDir, 'key')));
+    hardware!.disk.wipe();
   }
 
   /** Restarts this host's agent with the same state directory and socket. */
@@ -139,7 +139,7 @@ export class Hosts {
   /** Like `startAgain`, but neither waits for the agent nor collects its events. */
   launchAgain(host: Host, bind = host.agent.bind): void {
     const { stateDir, socketPath } = host.agent;
-    const via = this.#viaOf(host.number, host.own);
+    const via = this.#commandPrefixOf(host.number, host.hardware);
     host.agent = this.fleet.launch({
       name: host.name,
       flags: this.#flags(),
@@ -152,7 +152,7 @@ export class Hosts {
 
   /** Waits until the host's agent answers, and then streams its events into `events`. */
   async collectEvents(host: Host): Promise<void> {
-    await this.fleet.answers(host.agent);
+    await this.fleet.waitForSocket(host.agent);
     await watchEvents(host.agent, this.events);
   }
 
@@ -162,7 +162,7 @@ export class Hosts {
     await command([
       ...net.onHost(from.number),
       process.execPath,
-      join(children, 'flood.mjs'),
+      join(CHILDREN_DIR, 'flood.mjs'),
       net.addressOf(to.number),
       String(PORT),
     ]);
@@ -176,7 +176,7 @@ export class Hosts {
     for (const { name } of hosts) {
       await this.fleet.waitFor(
         `a worker runs on ${name}`,
-        () => this.workers.living(name) !== undefined,
+        () => this.workers.findRunning(name) !== undefined,
       );
     }
   }
@@ -222,35 +222,35 @@ export class Hosts {
   async #start(): Promise<void> {
     for (let number = 1; number <= this.net.hostCount; number++) {
       const name = `n${number}`;
-      const own = this.#options.canSpoil
-        ? { disk: await SmallDisk.open(), clockFile: this.fleet.path(`clock-${number}`) }
+      const hardware = this.#options.hasOwnDiskAndClock
+        ? { disk: await SmallDisk.open(), clockFile: this.fleet.newPath(`clock-${number}`) }
         : null;
       const agent = this.fleet.launch({
         name,
         flags: this.#flags(),
         bind: `${this.net.addressOf(number)}:${PORT}`,
-        via: this.#viaOf(number, own),
-        ...(own !== null && { stateDir: `${own.disk.path}/state` }),
+        via: this.#commandPrefixOf(number, hardware),
+        ...(hardware !== null && { stateDir: `${hardware.disk.path}/state` }),
       });
-      this.hosts.push({ number, name, agent, own });
+      this.hosts.push({ number, name, agent, hardware });
     }
     // Wait before we collect events. Until the cluster has settled, an agent may abandon a newly
     // formed cluster for another one. That restarts the agent, which would end its event stream.
-    await this.fleet.settled(this.hosts.map(({ agent }) => agent));
+    await this.fleet.waitUntilSettled(this.hosts.map(({ agent }) => agent));
     for (const host of this.hosts) await this.collectEvents(host);
   }
 
   /**
    * Returns the command prefix that runs a process on this host, with its disk and clock if any.
    */
-  #viaOf(number: number, own: Host['own']): readonly string[] {
+  #commandPrefixOf(number: number, hardware: Host['hardware']): readonly string[] {
     const onHost = this.net.onHost(number);
-    if (own === null) return onHost;
+    if (hardware === null) return onHost;
     const clock = [
-      `NODE_OPTIONS=--require="${join(children, 'clock.cjs')}"`,
-      `CLOCK_FILE=${own.clockFile}`,
+      `NODE_OPTIONS=--require="${join(CHILDREN_DIR, 'clock.cjs')}"`,
+      `CLOCK_FILE=${hardware.clockFile}`,
     ];
-    return [...own.disk.inside, ...onHost, 'env', ...clock];
+    return [...hardware.disk.commandPrefix, ...onHost, 'env', ...clock];
   }
 
   /**

@@ -44,14 +44,14 @@ export async function startedAgent(options: Partial<AgentOptions> = {}): Promise
     profile: 'lan',
     logLevel: 'silent',
   } as const;
-  const all: AgentOptions = {
+  const agentOptions: AgentOptions = {
     ...readOptions(ALL_SETTINGS, true, new Map(), null),
     ...defaults,
     ...options,
   };
-  const { handle, socketPath, stop } = await startAgent(all, {
+  const { handle, socketPath, stop } = await startAgent(agentOptions, {
     startLayers,
-    readOptions: () => all,
+    readOptions: () => agentOptions,
   });
   renewWithoutBlocking();
   const cluster = connect({ socketPath });
@@ -67,7 +67,7 @@ export async function startedAgent(options: Partial<AgentOptions> = {}): Promise
     });
     expect(status).toBe(200);
   };
-  if (all.isDev && all.seeds.length === 0) {
+  if (agentOptions.isDev && agentOptions.seeds.length === 0) {
     await until(isQuorate, 'the agent is a cluster of its own');
   }
   return {
@@ -84,7 +84,7 @@ export async function startedAgent(options: Partial<AgentOptions> = {}): Promise
   };
 }
 
-const { step } = LeaseHolder.prototype;
+const { step: originalStep } = LeaseHolder.prototype;
 
 /**
  * Keeps the library from blocking the event loop to confirm a lease, until the test ends.
@@ -96,7 +96,11 @@ const { step } = LeaseHolder.prototype;
 function renewWithoutBlocking(): void {
   const spy = vi.spyOn(LeaseHolder.prototype, 'step');
   spy.mockImplementation(function (this: LeaseHolder, input, now) {
-    return step.call(this, input.kind === 'tick' ? { ...input, mustNotBlock: true } : input, now);
+    return originalStep.call(
+      this,
+      input.kind === 'tick' ? { ...input, mustNotBlock: true } : input,
+      now,
+    );
   });
   onTestFinished(() => spy.mockRestore());
 }

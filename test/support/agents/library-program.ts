@@ -23,7 +23,7 @@ interface Options extends SpawnOptions {
  * async function. The code can use `locks`, `pause`, `say`, and the other names in
  * children/program.ts. The process is killed when the test ends.
  */
-export async function program(
+export async function startLibraryProgram(
   socketPath: string,
   code: string,
   { node = [process.execPath], ...options }: Options = {},

@@ -83,8 +83,8 @@ export class LightPeers {
   readonly #clusterName: string;
   readonly #keyring: Keyring;
   /** The addresses of the agents that have pushed to or probed one of our peers. */
-  readonly #agents = new Set<string>();
-  #ignored: ReadonlySet<string> = new Set();
+  readonly #agentAddresses = new Set<string>();
+  #ignoredAddresses: ReadonlySet<string> = new Set();
 
   private constructor(clusterName: string, key: Key) {
     this.#clusterName = clusterName;
@@ -115,7 +115,7 @@ export class LightPeers {
   async introduceTo(agents: readonly string[]): Promise<void> {
     const peer = this.#peers.find(({ silentSince }) => silentSince === null)!;
     const greetStrangers = (): boolean => {
-      const strangers = agents.filter((agent) => !this.#agents.has(agent));
+      const strangers = agents.filter((agent) => !this.#agentAddresses.has(agent));
       for (const agent of strangers) peer.sendHello(address(agent), this.#clusterName);
       return strangers.length === 0;
     };
@@ -125,7 +125,7 @@ export class LightPeers {
   /** Adds a peer for each entry of `options`, and announces the new peers to the agents. */
   async join(options: readonly LightPeerOptions[]): Promise<void> {
     const joined: Peer[] = [];
-    for (const one of options) joined.push(await this.#add(one));
+    for (const peerOptions of options) joined.push(await this.#add(peerOptions));
     this.#announce(joined);
   }
 
@@ -154,7 +154,7 @@ export class LightPeers {
    * list heals it.
    */
   ignore(agents: readonly string[]): void {
-    this.#ignored = new Set(agents);
+    this.#ignoredAddresses = new Set(agents);
   }
 
   async close(): Promise<void> {
@@ -166,7 +166,7 @@ export class LightPeers {
     const socket = new UdpSocket(ip, port, new Counters());
     await socket.bind();
     const self = newMember(name, formatAddress(ip, socket.port), options);
-    const peer = new Peer(self, socket, this.#keyring, (from) => this.#ignored.has(from));
+    const peer = new Peer(self, socket, this.#keyring, (from) => this.#ignoredAddresses.has(from));
     peer.listen((from, envelope) => this.#answer(peer, from, envelope));
     this.#peers.push(peer);
     this.#byIncarnation.set(keyOf(self.incarnation), peer);
@@ -180,7 +180,7 @@ export class LightPeers {
   #announce(changed: readonly Peer[]): void {
     const deltas = changed.map((peer) => peer.delta());
     const senders = this.#peers.filter(({ silentSince }) => silentSince === null);
-    for (const agent of this.#agents) {
+    for (const agent of this.#agentAddresses) {
       for (let i = 0; i < NEWS_COPIES; i++) {
         senders[randomInt(senders.length)]!.sendDeltas(address(agent), deltas, true);
       }
@@ -193,13 +193,14 @@ export class LightPeers {
     if (message.kind === 'who' || (message.kind === 'hello' && message.wantsAnswer)) {
       peer.sendHello(from, this.#clusterName);
     } else if (message.kind === 'push') {
-      this.#agents.add(from);
-      const named = [...new Set([peer, ...this.#find(message.entries)])];
+      this.#agentAddresses.add(from);
+      const named = [...new Set([peer, ...this.#peersNamedIn(message.entries)])];
       peer.send(from, {
         kind: 'answer',
         entries: named.slice(0, LIST_LIMITS.entriesMax).map((other) => other.entry()),
         echo: counter,
-        liveCount: this.#peers.filter(({ isDoubted }) => !isDoubted).length + this.#agents.size - 1,
+        liveCount:
+          this.#peers.filter(({ isDoubted }) => !isDoubted).length + this.#agentAddresses.size - 1,
         fleetSize: 0,
         // Our checksum doesn't cover the agents, so it won't match that of an agent's list.
         checksum:
@@ -217,7 +218,7 @@ export class LightPeers {
     } else if (message.kind === 'member-request') {
       peer.sendDeltas(
         from,
-        this.#find(message.wanted).map((other) => other.delta()),
+        this.#peersNamedIn(message.wanted).map((other) => other.delta()),
       );
     } else if (message.kind === 'compare') {
       const entries = this.#differingFrom(message.checksums).map((other) => other.entry());
@@ -245,10 +246,10 @@ export class LightPeers {
     const ours = this.#checksums();
     const first = randomInt(ours.length);
     const bucket = ({ self }: Peer): number => bucketOf(self.incarnation);
-    const turnOf = (peer: Peer): number => (first + bucket(peer)) % ours.length;
+    const rankOf = (peer: Peer): number => (first + bucket(peer)) % ours.length;
     return this.#peers
       .filter((peer) => ours[bucket(peer)] !== theirs[bucket(peer)])
-      .sort((a, b) => turnOf(a) - turnOf(b))
+      .sort((a, b) => rankOf(a) - rankOf(b))
       .slice(0, 4 * LIST_LIMITS.entriesMax);
   }
 
@@ -263,7 +264,7 @@ export class LightPeers {
     return now() - (this.#heardAt.get(id) ?? LONG_AGO) <= ageMs;
   }
 
-  #find(named: readonly { readonly incarnation: Incarnation }[]): Peer[] {
+  #peersNamedIn(named: readonly { readonly incarnation: Incarnation }[]): Peer[] {
     return named
       .map(({ incarnation }) => this.#byIncarnation.get(keyOf(incarnation)))
       .filter((peer) => peer !== undefined);

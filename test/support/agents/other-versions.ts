@@ -20,29 +20,29 @@ export function nextVersionEdits(raiseAfterMs: number): Edit[] {
   const wire = 'src/network/wire/messages.ts';
   return [
     // Add a fact about each member.
-    after(
+    insertAfter(
       'src/agent/start-agent.ts',
       'core.driver.start();',
       "core.driver.command({ kind: 'set-values', changes: { os: 'plan9' } }, () => {});",
     ),
-    after(
+    insertAfter(
       'src/quorum/operator/member-views.ts',
       'version: meta.software,',
       "os: values.get('os') ?? null,",
     ),
-    after('src/api/responses/views.ts', 'version: row.version,', 'os: row.os,'),
+    insertAfter('src/api/responses/views.ts', 'version: row.version,', 'os: row.os,'),
     // Add a field to the heartbeat. It's a flag, because an `optional` field can only be sent along
     // with all earlier optional fields, and the real code may leave one of those out.
     { file: wire, find: '}),\n  ack:', replace: 'isAdded: flag }), ack:' },
-    after('src/quorum/lease/heartbeats.ts', "kind: 'heartbeat',", 'isAdded: true,'),
+    insertAfter('src/quorum/lease/heartbeats.ts', "kind: 'heartbeat',", 'isAdded: true,'),
     // Add a kind of message.
-    after(wire, '...forwardable,', "'added-kind': kind(200, {}),"),
-    after(
+    insertAfter(wire, '...forwardable,', "'added-kind': kind(200, {}),"),
+    insertAfter(
       'src/quorum/lease/heartbeats.ts',
       'step.send(voters, heartbeat);',
       "step.send(voters, { kind: 'added-kind' });",
     ),
-    after('src/quorum/dispatch.ts', 'switch (message.kind) {', "case 'added-kind': return;"),
+    insertAfter('src/quorum/dispatch.ts', 'switch (message.kind) {', "case 'added-kind': return;"),
     // Add a field to the state file.
     {
       file: 'src/agent/state/state-file.ts',
@@ -63,7 +63,7 @@ export function nextVersionEdits(raiseAfterMs: number): Edit[] {
   ];
 }
 
-function after(file: string, find: string, added: string): Edit {
+function insertAfter(file: string, find: string, added: string): Edit {
   return { file, find, replace: `${find} ${added}` };
 }
 

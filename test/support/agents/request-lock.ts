@@ -3,33 +3,33 @@
 import { connect } from '../../../src/client/http-client.ts';
 import type { AgentProcess } from './fleet.ts';
 
-export interface Hold {
+export interface RequestedLock {
   /** Resolves with the value of `performance.now()` when the lock is granted. */
-  readonly since: Promise<number>;
+  readonly granted: Promise<number>;
   /** Waits until the lock is granted, releases it, and disconnects. */
-  giveBack(): Promise<void>;
+  release(): Promise<void>;
   /** Disconnects without releasing the lock. */
-  leave(): void;
+  disconnect(): void;
 }
 
 /** Requests the lock `name` from the agent, and keeps renewing its lease once it's granted. */
-export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
+export function requestLock({ socketPath }: AgentProcess, name: string): RequestedLock {
   const client = connect(socketPath);
   const closing = new AbortController();
-  let id = '';
-  const ended = async (): Promise<void> => {
-    await client.request('POST', '/v1/lease/ended', { client: id });
+  let clientId = '';
+  const reportEnd = async (): Promise<void> => {
+    await client.request('POST', '/v1/lease/ended', { client: clientId });
   };
-  const since = new Promise<number>((resolve, reject) => {
+  const granted = new Promise<number>((resolve, reject) => {
     const readLines = async (): Promise<void> => {
       const messages = client.lease({ for: 'lock', name, reportsEnd: true }, closing.signal);
       for await (const message of messages) {
-        id = message.client;
+        clientId = message.client;
         if (message.type === 'grant') resolve(performance.now());
-        if (message.type === 'revoke') return ended();
+        if (message.type === 'revoke') return reportEnd();
         // Without renewals, the lock is released when the lease ends (see `quorate help api`).
         if (message.type !== 'wait') {
-          await client.request('POST', '/v1/lease/renew', { client: id });
+          await client.request('POST', '/v1/lease/renew', { client: clientId });
         }
       }
     };
@@ -37,12 +37,12 @@ export function requestLock({ socketPath }: AgentProcess, name: string): Hold {
   });
   // If the caller disconnects before the grant, the promise rejects. That must not count as an
   // unhandled rejection.
-  since.catch(() => {});
-  const leave = (): void => closing.abort();
-  const giveBack = async (): Promise<void> => {
-    await since;
-    await ended();
-    leave();
+  granted.catch(() => {});
+  const disconnect = (): void => closing.abort();
+  const release = async (): Promise<void> => {
+    await granted;
+    await reportEnd();
+    disconnect();
   };
-  return { since, giveBack, leave };
+  return { granted, release, disconnect };
 }

@@ -10,7 +10,7 @@ import { closeSync, openSync, readdirSync, readFileSync, rmSync, writeSync } fro
 import { join } from 'node:path';
 import { type Argv, command } from '../netlab/command.ts';
 
-const MAKE = 'mount -t tmpfs -o size=8m disk /mnt && echo made && exec cat';
+const MOUNT_AND_HOLD = 'mount -t tmpfs -o size=8m disk /mnt && echo made && exec cat';
 /**
  * Remounting the tmpfs itself read-only fails while files on it are open, so this script remounts a
  * bind mount of it instead. Even that fails while a file is being written, so the script retries.
@@ -28,7 +28,7 @@ export class SmallDisk {
   }
 
   static async open(): Promise<SmallDisk> {
-    const holder = spawn('unshare', ['--mount', '/bin/sh', '-c', MAKE], {
+    const holder = spawn('unshare', ['--mount', '/bin/sh', '-c', MOUNT_AND_HOLD], {
       stdio: ['pipe', 'pipe', 'inherit'],
     });
     await once(holder.stdout, 'data');
@@ -40,7 +40,7 @@ export class SmallDisk {
    * command gets its own copy of the mount namespace, so that `makeReadOnlyFor` affects no other
    * command.
    */
-  get inside(): Argv {
+  get commandPrefix(): Argv {
     return ['nsenter', '--target', String(this.#holder.pid), '--mount', 'unshare', '--mount'];
   }
 
@@ -57,12 +57,12 @@ export class SmallDisk {
 
   /** Uses up all free space with a filler file. */
   fill(): void {
-    fill(this.#filler);
+    fill(this.#fillerPath);
   }
 
   /** Undoes `fill`. */
   makeRoom(): void {
-    rmSync(this.#filler, { force: true });
+    rmSync(this.#fillerPath, { force: true });
   }
 
   /** Makes the disk read-only for the process `pid`, which was started with `commandPrefix`. */
@@ -75,7 +75,7 @@ export class SmallDisk {
     if (this.#holder.exitCode === null) await once(this.#holder, 'exit');
   }
 
-  get #filler(): string {
+  get #fillerPath(): string {
     return `/proc/${this.#holder.pid}/root${this.path}/filler`;
   }
 }

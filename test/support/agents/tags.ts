@@ -11,7 +11,7 @@ import { readAgentOptions } from '../../../src/cli/settings/index.ts';
 import { connect } from '../../../src/client/http-client.ts';
 import { ALL_SETTINGS } from '../../../src/program/agent/settings.ts';
 import type { AgentOptions } from '../../../src/settings/agent-options.ts';
-import { parsed } from '../fakes/cli.ts';
+import { parseCommandLine } from '../fakes/cli.ts';
 import { temporaryDir } from '../temporary.ts';
 import type { TestAgent } from './in-process.ts';
 
@@ -25,7 +25,7 @@ export function tagSettings(
   writeFileSync(path, toml, { mode: 0o600 });
   return {
     tags: readAgentOptions(
-      parsed(['agent', '--dev', '--config', path, ...flags]).args,
+      parseCommandLine(['agent', '--dev', '--config', path, ...flags]).args,
       env,
       ALL_SETTINGS,
     ).tags,
@@ -55,7 +55,7 @@ export async function listedTags(agent: TestAgent): Promise<readonly TagJson[]> 
 }
 
 /** Sends a request such as `PUT /v1/tags/web`, and returns the response's status and fields. */
-export async function send(
+export async function sendRequest(
   socketPath: string,
   request: string,
   body?: unknown,
@@ -71,13 +71,13 @@ export function manyTags(count: number, prefix = 't', value = 'x'): Record<strin
 }
 
 /** Listens on a free port until the test ends, and returns the port. */
-export async function listening(server: Server): Promise<number> {
+export async function listenOnFreePort(server: Server): Promise<number> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => void server.close().closeAllConnections());
   return (server.address() as AddressInfo).port;
 }
 
 /** Returns the TOML for a tag `web=80` that is published only while `check` passes. */
-export function checked(check: string, every = '300ms'): string {
+export function checkedTagToml(check: string, every = '300ms'): string {
   return `[tags]\nweb = { value = "80", check = "${check}", check-every = "${every}" }\n`;
 }

@@ -13,7 +13,7 @@ import { Worker as Thread } from 'node:worker_threads';
 import { build } from 'esbuild';
 import { root } from '../root.ts';
 
-const children = join(root, 'test/support/children');
+const CHILDREN_DIR = join(root, 'test/support/children');
 
 /** One run of a worker, from its start to its end. */
 export interface Lifetime {
@@ -50,7 +50,7 @@ export class WorkerWatch {
   static async open(directory: string): Promise<WorkerWatch> {
     // Node 20 can't run TypeScript, so we bundle the thread's code first.
     const { outputFiles } = await build({
-      entryPoints: [join(children, 'worker-listener.ts')],
+      entryPoints: [join(CHILDREN_DIR, 'worker-listener.ts')],
       bundle: true,
       platform: 'node',
       write: false,
@@ -69,14 +69,14 @@ export class WorkerWatch {
   command(name: string, isStubborn: boolean): string[] {
     return [
       'perl',
-      join(children, 'worker.pl'),
+      join(CHILDREN_DIR, 'worker.pl'),
       this.#socketPath,
       name,
       ...(isStubborn ? ['stubborn'] : []),
     ];
   }
 
-  living(name: string): Lifetime | undefined {
+  findRunning(name: string): Lifetime | undefined {
     return this.lifetimes.find((lifetime) => lifetime.name === name && lifetime.endedAtMs === null);
   }
 }

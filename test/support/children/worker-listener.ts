@@ -9,7 +9,7 @@ import type { Lifetime, Report } from '../agents/worker-watch.ts';
 import { sharedNowMs } from '../programs/one-clock.ts';
 import { isAlive } from '../programs/proc.ts';
 
-let count = 0;
+let workerCount = 0;
 
 function report(message: Report): void {
   parentPort!.postMessage(message);
@@ -20,7 +20,7 @@ function listenTo(socket: Socket): void {
   socket.setEncoding('utf8').on('data', (chunk: string) => {
     text += chunk;
     if (!text.endsWith('\n')) return;
-    const index = count++;
+    const index = workerCount++;
     const lifetime: Lifetime = { ...JSON.parse(text), endedAtMs: null };
     report({ type: 'started', lifetime });
     socket.once('close', () => void reportEnd(index, lifetime.pid));

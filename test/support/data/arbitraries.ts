@@ -40,7 +40,7 @@ const uint32 = fc.oneof(
   fc.nat(0xffffffff),
 );
 /** A non-negative safe integer. Small values and the limits of 32 and 53 bits are favored. */
-const safe = fc.oneof(
+const safeInteger = fc.oneof(
   fc.nat(200),
   fc.nat(0xffffffff),
   fc.constantFrom(2 ** 32, Number.MAX_SAFE_INTEGER),
@@ -48,15 +48,15 @@ const safe = fc.oneof(
 );
 
 /** Generates an id of 32 hex digits, from a pool of `poolSize` different ids. */
-function hex32(distinct: number): fc.Arbitrary<string> {
-  return fc.nat(distinct - 1).map((n) => (n + 1).toString(16).padStart(2, '0').repeat(16));
+function someHexId(poolSize: number): fc.Arbitrary<string> {
+  return fc.nat(poolSize - 1).map((n) => (n + 1).toString(16).padStart(2, '0').repeat(16));
 }
 
-export const someNodeId: fc.Arbitrary<NodeId> = hex32(5).map((text) => text as NodeId);
-export const someClusterId: fc.Arbitrary<ClusterId> = hex32(2).map((text) => text as ClusterId);
-const someNonce: fc.Arbitrary<RunNonce> = hex32(3).map((text) => text as RunNonce);
+export const someNodeId: fc.Arbitrary<NodeId> = someHexId(5).map((text) => text as NodeId);
+export const someClusterId: fc.Arbitrary<ClusterId> = someHexId(2).map((text) => text as ClusterId);
+const someNonce: fc.Arbitrary<RunNonce> = someHexId(3).map((text) => text as RunNonce);
 const someIncarnation: fc.Arbitrary<Incarnation> = record({ lo: uint32, hi: uint32 });
-const someCounter: fc.Arbitrary<number> = safe;
+const someCounter: fc.Arbitrary<number> = safeInteger;
 export const someAddress: fc.Arbitrary<Address> = fc
   .tuple(
     fc.constantFrom(
@@ -93,7 +93,7 @@ function someText(bytesMax: number): fc.Arbitrary<string> {
 }
 
 const someMeta: fc.Arbitrary<Meta> = record({
-  version: safe,
+  version: safeInteger,
   zone: someText(LIMITS.zoneLengthMax),
   software: fc.constantFrom('0.1.0', '', 'x'.repeat(LIMITS.softwareLengthMax)),
   hasVoterRole: fc.boolean(),
@@ -111,17 +111,17 @@ export const someInfo: fc.Arbitrary<MemberInfo> = record({
 /** A duration in whole milliseconds, because the wire format has no fractions. */
 const someMs = fc.oneof(fc.nat(5000), fc.constantFrom(0, 0xffffffff));
 
-const someEntry: fc.Arbitrary<DigestEntry> = record({
+const someDigestEntry: fc.Arbitrary<DigestEntry> = record({
   incarnation: someIncarnation,
   counter: someCounter,
   ageMs: someMs,
   load: fc.nat(LIMITS.loadMax),
-  version: fc.oneof(fc.nat(5), safe),
+  version: fc.oneof(fc.nat(5), safeInteger),
   isDoubted: fc.boolean(),
 });
-const someEntries = fc.array(someEntry, { maxLength: 20 });
+const someDigestEntries = fc.array(someDigestEntry, { maxLength: 20 });
 const someShortIds = fc.array(uint32, { maxLength: 20 });
-const somePosition = fc.oneof(fc.nat(5), fc.nat(LIMITS.membersMax));
+const someMemberCount = fc.oneof(fc.nat(5), fc.nat(LIMITS.membersMax));
 const someKey = fc.constantFrom(
   'tag/web',
   'tag/__proto__',
@@ -134,7 +134,7 @@ const someKey = fc.constantFrom(
 const someValue = fc.oneof(fc.constantFrom('stopped', 'left'), someText(600));
 const someDelta: fc.Arbitrary<Delta> = record({
   since: fc.nat(3),
-  version: fc.oneof(fc.nat(5), safe),
+  version: fc.oneof(fc.nat(5), safeInteger),
   changed: fc.array(record({ key: someKey, value: someValue, version: fc.nat(5), ageMs: someMs }), {
     maxLength: 3,
   }),
@@ -142,16 +142,16 @@ const someDelta: fc.Arbitrary<Delta> = record({
 });
 
 export const someBallot: fc.Arbitrary<Ballot> = record({
-  round: safe,
+  round: safeInteger,
   id: someNodeId,
   incarnation: someIncarnation,
-  sequence: safe,
+  sequence: safeInteger,
 });
 const someVoter: fc.Arbitrary<Voter> = record({ id: someNodeId, name: someName });
 const someEnd = fc.constantFrom(...ENDS);
 // The objects named `…Fields` aren't arbitraries themselves. Each holds the arbitraries for a group
 // of fields, and is passed to `record`, often along with further fields.
-const someOpened = {
+const openedSessionFields = {
   id: someNodeId,
   incarnation: someIncarnation,
   name: someName,
@@ -161,34 +161,38 @@ const someOpened = {
 
 const someLockName = fc.constantFrom('a', 'user:42', 'x'.repeat(LIMITS.nameLengthMax));
 const someSlot = fc.integer({ min: 1, max: LIMITS.slotsMax });
-const someHolder = { id: someNodeId, slots: someSlot, request: safe };
+const holderFields = { id: someNodeId, slots: someSlot, request: safeInteger };
 
 const someEntryValue = fc.constantFrom('', '3600', 'é'.repeat(NAMESPACES.level.bytesMax / 2));
-const someClusterEntry = {
+const entryFields = {
   namespace: fc.constantFrom(...NAMESPACE_NAMES),
   name: someLockName,
   by: fc.constantFrom('', 'anna on h1', 'é'.repeat(LIMITS.operatorBytesMax / 2)),
-  token: safe,
-  sinceS: safe,
-  untilS: safe,
+  token: safeInteger,
+  sinceS: safeInteger,
+  untilS: safeInteger,
 };
 /** An entry whose value is as long as the `drained` namespace allows. */
-const someLongEntry = {
-  ...someClusterEntry,
+const longEntryFields = {
+  ...entryFields,
   namespace: fc.constant('drained' as const),
   value: fc.constant('x'.repeat(NAMESPACES.drained.bytesMax)),
 };
 const someEntryChange: fc.Arbitrary<EntryChange> = fc.oneof(
-  record({ ...someClusterEntry, value: fc.option(someEntryValue) }),
-  record(someLongEntry),
+  record({ ...entryFields, value: fc.option(someEntryValue) }),
+  record(longEntryFields),
 );
 
 const someProfile = fc.constantFrom('local', 'fast', 'lan', 'wan');
 const someFailoverDelayMs = fc.nat(LIMITS.failoverDelayMsMax);
-const someSetting = { ms: someFailoverDelayMs, untilS: uint32, revertToMs: someFailoverDelayMs };
+const failoverDelayFields = {
+  ms: someFailoverDelayMs,
+  untilS: uint32,
+  revertToMs: someFailoverDelayMs,
+};
 export const someFailoverDelayChange: fc.Arbitrary<Change['failoverDelay']> = fc.option(
   fc.oneof(
-    record({ kind: fc.constant('set'), ...someSetting }),
+    record({ kind: fc.constant('set'), ...failoverDelayFields }),
     record({ kind: fc.constant('shorten-wait') }),
   ),
 );
@@ -196,7 +200,7 @@ export const someFailoverDelayChange: fc.Arbitrary<Change['failoverDelay']> = fc
 /** Generates the failover delay of a cluster state whose version is `versionMax`. */
 function someFailoverDelay(versionMax: number): fc.Arbitrary<ClusterState['failoverDelay']> {
   return record({
-    ...someSetting,
+    ...failoverDelayFields,
     longestMs: someFailoverDelayMs,
     version: fc.nat(versionMax),
   }).map((delay) => ({
@@ -208,7 +212,7 @@ function someFailoverDelay(versionMax: number): fc.Arbitrary<ClusterState['failo
 /** A change to the cluster state. It is well formed, but needn't be valid for any given state. */
 export const someChange: fc.Arbitrary<Change> = record({
   ends: fc.array(record({ id: someNodeId, how: fc.option(someEnd) }), { maxLength: 4 }),
-  opens: fc.array(record(someOpened), { maxLength: 1 }),
+  opens: fc.array(record(openedSessionFields), { maxLength: 1 }),
   voters: fc.option(
     fc.oneof(
       record({ kind: fc.constant('add' as const), voters: fc.array(someVoter, { maxLength: 2 }) }),
@@ -220,7 +224,7 @@ export const someChange: fc.Arbitrary<Change> = record({
   failoverDelay: someFailoverDelayChange,
   entry: fc.option(someEntryChange),
   locks: fc.array(
-    record({ lock: someLockName, slot: someSlot, holder: fc.option(record(someHolder)) }),
+    record({ lock: someLockName, slot: someSlot, holder: fc.option(record(holderFields)) }),
     {
       maxLength: 3,
     },
@@ -251,7 +255,11 @@ export const someClusterState: fc.Arbitrary<ClusterState> = fc
       profile: someProfile,
       maxVoters: fc.integer({ min: 1, max: LIMITS.votersMax }),
       sessions: sortedById(
-        record<Session>({ ...someOpened, number: fc.nat(version), end: fc.option(someEnd) }),
+        record<Session>({
+          ...openedSessionFields,
+          number: fc.nat(version),
+          end: fc.option(someEnd),
+        }),
         0,
       ),
       keyId: uint32,
@@ -259,8 +267,8 @@ export const someClusterState: fc.Arbitrary<ClusterState> = fc
       entries: fc
         .uniqueArray(
           fc.oneof(
-            record({ ...someClusterEntry, value: someEntryValue, version: fc.nat(version) }),
-            record({ ...someLongEntry, version: fc.nat(version) }),
+            record({ ...entryFields, value: someEntryValue, version: fc.nat(version) }),
+            record({ ...longEntryFields, version: fc.nat(version) }),
           ),
           {
             selector: ({ namespace, name }) => `${namespace} ${name}`,
@@ -275,14 +283,14 @@ export const someClusterState: fc.Arbitrary<ClusterState> = fc
       lastRemovalVersion: fc.nat(version),
       assignments: fc
         .uniqueArray(
-          record({ ...someHolder, lock: someLockName, slot: someSlot, token: fc.nat(version) }),
+          record({ ...holderFields, lock: someLockName, slot: someSlot, token: fc.nat(version) }),
           {
             selector: ({ lock, slot }) => `${lock} ${slot}`,
             maxLength: 5,
           },
         )
-        .map((all) =>
-          all.sort((a, b) => {
+        .map((assignments) =>
+          assignments.sort((a, b) => {
             if (a.lock === b.lock) return a.slot - b.slot;
             return a.lock < b.lock ? -1 : 1;
           }),
@@ -293,24 +301,24 @@ export const someClusterState: fc.Arbitrary<ClusterState> = fc
 const someWaits = fc.array(someMs, { maxLength: 5 });
 
 /** One generator for each kind of message that another host can relay. */
-const innersByKind: {
+const relayableByKind: {
   readonly [K in Relayed['inner']['kind']]: fc.Arbitrary<Extract<Relayed['inner'], { kind: K }>>;
 } = {
   heartbeat: record({
     kind: fc.constant('heartbeat'),
     isStable: fc.boolean(),
     isVoterCandidate: fc.boolean(),
-    session: safe,
+    session: safeInteger,
     wantsSession: fc.boolean(),
-    writeCount: safe,
+    writeCount: safeInteger,
     requestsHash: fc.nat(0xffff_ffff),
   }),
   ack: record({
     kind: fc.constant('ack'),
     incarnation: someIncarnation,
     counter: someCounter,
-    epoch: safe,
-    session: safe,
+    epoch: safeInteger,
+    session: safeInteger,
     isDirect: fc.boolean(),
     nextHeartbeatInMs: someMs,
     waitLeftMs: someMs,
@@ -319,13 +327,13 @@ const innersByKind: {
   }),
   prepare: record({
     kind: fc.constant('prepare'),
-    version: safe,
+    version: safeInteger,
     ballot: someBallot,
     silentIds: fc.array(someNodeId, { maxLength: 5 }),
   }),
   promise: record({
     kind: fc.constant('promise'),
-    version: safe,
+    version: safeInteger,
     ballot: someBallot,
     accepted: fc.option(record({ ballot: someBallot, change: someChange })),
     reconfigDelayLeftMs: someMs,
@@ -333,20 +341,20 @@ const innersByKind: {
   }),
   nack: record({
     kind: fc.constant('nack'),
-    version: safe,
+    version: safeInteger,
     ballot: someBallot,
     promised: someBallot,
   }),
   accept: record({
     kind: fc.constant('accept'),
-    version: safe,
+    version: safeInteger,
     ballot: someBallot,
     change: someChange,
   }),
-  accepted: record({ kind: fc.constant('accepted'), version: safe, ballot: someBallot }),
+  accepted: record({ kind: fc.constant('accepted'), version: safeInteger, ballot: someBallot }),
   deltas: record({
     kind: fc.constant('deltas'),
-    base: safe,
+    base: safeInteger,
     changes: fc.array(someChange, { maxLength: 4 }),
   }),
   request: record({
@@ -356,12 +364,16 @@ const innersByKind: {
       record({
         kind: fc.constant('end'),
         id: someNodeId,
-        number: safe,
+        number: safeInteger,
         how: fc.constantFrom('stopped', 'left'),
       }),
       record({ kind: fc.constant('profile'), profile: someProfile }),
       record({ kind: fc.constant('use-key'), keyId: uint32 }),
-      record({ kind: fc.constant('failover-delay'), ...someSetting, seenVersion: fc.nat() }),
+      record({
+        kind: fc.constant('failover-delay'),
+        ...failoverDelayFields,
+        seenVersion: fc.nat(),
+      }),
       record({ kind: fc.constant('entry'), entry: someEntryChange, seenVersion: fc.nat() }),
     ),
   }),
@@ -369,7 +381,7 @@ const innersByKind: {
     kind: fc.constant('lock-requests'),
     requested: fc.uniqueArray(
       record({
-        number: safe,
+        number: safeInteger,
         lock: someLockName,
         slots: someSlot,
         priority: fc.nat(LIMITS.priorityMax),
@@ -378,12 +390,12 @@ const innersByKind: {
       }),
       { maxLength: 3, selector: ({ number }) => number },
     ),
-    withdrawn: fc.array(safe, { maxLength: 3 }),
+    withdrawn: fc.array(safeInteger, { maxLength: 3 }),
     released: fc.array(
       record({
         lock: someLockName,
         slot: someSlot,
-        token: safe,
+        token: safeInteger,
         next: fc.option(someNodeId),
         goesLast: fc.boolean(),
       }),
@@ -395,7 +407,7 @@ const innersByKind: {
     isAnswer: fc.boolean(),
     lock: someLockName,
     slot: someSlot,
-    token: safe,
+    token: safeInteger,
     next: fc.option(someNodeId),
   }),
 };
@@ -404,7 +416,11 @@ const innersByKind: {
 export const messagesByKind: {
   readonly [K in Message['kind']]: fc.Arbitrary<Extract<Message, { kind: K }>>;
 } = {
-  push: record({ kind: fc.constant('push'), entries: someEntries, checksum: fc.option(uint32) }),
+  push: record({
+    kind: fc.constant('push'),
+    entries: someDigestEntries,
+    checksum: fc.option(uint32),
+  }),
   complaint: record({ kind: fc.constant('complaint'), address: someAddress, source: someAddress }),
   who: record({ kind: fc.constant('who'), incarnation: someIncarnation }),
   hello: record({
@@ -424,24 +440,24 @@ export const messagesByKind: {
     id: someNodeId,
     nonce: someNonce,
     info: someInfo,
-    endedSession: safe,
+    endedSession: safeInteger,
   }),
   answer: record({
     kind: fc.constant('answer'),
-    entries: someEntries,
+    entries: someDigestEntries,
     echo: someCounter,
-    liveCount: somePosition,
-    fleetSize: somePosition,
+    liveCount: someMemberCount,
+    fleetSize: someMemberCount,
     missedRounds: fc.nat(LIMITS.missedRoundsMax),
     checksum: fc.option(uint32),
   }),
-  vouch: record({ kind: fc.constant('vouch'), entries: someEntries }),
-  news: record({ kind: fc.constant('news'), entries: someEntries }),
+  vouch: record({ kind: fc.constant('vouch'), entries: someDigestEntries }),
+  news: record({ kind: fc.constant('news'), entries: someDigestEntries }),
   call: record({
     kind: fc.constant('call'),
     id: uint32,
     ageMs: someMs,
-    rollSize: somePosition,
+    rollSize: someMemberCount,
     wanted: someShortIds,
   }),
   roll: record({
@@ -468,7 +484,7 @@ export const messagesByKind: {
       record({
         identity: fc.option(record({ id: someNodeId, info: someInfo })),
         clusterHash: uint32,
-        entry: someEntry,
+        entry: someDigestEntry,
         delta: someDelta,
       }),
       {
@@ -509,21 +525,21 @@ export const messagesByKind: {
     ),
     detail: someText(LIMITS.nameLengthMax),
   }),
-  ...innersByKind,
+  ...relayableByKind,
   relayed: record({
     kind: fc.constant('relayed'),
     originSender: someIncarnation,
     originCounter: someCounter,
-    originStateVersion: safe,
+    originStateVersion: safeInteger,
     target: fc.option(someNodeId),
-    inner: fc.oneof(...Object.values(innersByKind)) as fc.Arbitrary<Relayed['inner']>,
+    inner: fc.oneof(...Object.values(relayableByKind)) as fc.Arbitrary<Relayed['inner']>,
   }),
   'vote-check': record({ kind: fc.constant('vote-check') }),
   'vote-check-reply': record({
     kind: fc.constant('vote-check-reply'),
-    asked: safe,
+    asked: safeInteger,
     incarnation: someIncarnation,
-    writeCount: safe,
+    writeCount: safeInteger,
     use: fc.constantFrom('free', 'new', 'unclear', 'in-use'),
   }),
 };
@@ -537,7 +553,7 @@ export function envelopeOf(message: fc.Arbitrary<Message>): fc.Arbitrary<Envelop
     sender: someIncarnation,
     counter: someCounter,
     load: fc.nat(LIMITS.loadMax),
-    stateVersion: safe,
+    stateVersion: safeInteger,
     message,
   });
 }

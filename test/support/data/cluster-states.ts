@@ -23,9 +23,9 @@ export function voterOf(ordinal: number): Voter {
 /** Returns a cluster state with these voters. By default, its version and epoch are 1. */
 export function clusterStateOfVoters(
   ordinals: readonly number[],
-  change: Partial<ClusterState> = {},
+  overrides: Partial<ClusterState> = {},
 ): ClusterState {
-  return { ...genesis(ordinals.map(voterOf), 'lan', 7), ...change };
+  return { ...genesis(ordinals.map(voterOf), 'lan', 7), ...overrides };
 }
 
 /** Returns a change to the cluster state that does nothing except what `part` specifies. */
@@ -34,19 +34,19 @@ export function changeOf(part: Partial<Change>): Change {
 }
 
 /** Returns a session of this host, which is open unless `overrides` ends it. */
-export function sessionFor(ordinal: number, change: Partial<Session> = {}): Session {
+export function sessionFor(ordinal: number, overrides: Partial<Session> = {}): Session {
   return {
     id: idOf(ordinal),
     incarnation: plainIncarnation(ordinal),
     ...infoOf(ordinal),
     number: 1,
     end: null,
-    ...change,
+    ...overrides,
   };
 }
 
 /** Returns the assignment of the leader lock that makes the host `id` the leader. */
-export function leadOf(id: NodeId, token: number): Assignment {
+export function leaderAssignmentOf(id: NodeId, token: number): Assignment {
   return { lock: LEADER_LOCK, slot: 1, slots: 1, request: LEADER_REQUEST, id, token };
 }
 
@@ -54,15 +54,20 @@ export function leadOf(id: NodeId, token: number): Assignment {
  * Returns a Paxos ballot of this host. `processNumber` tells apart the processes of a host that has
  * restarted.
  */
-export function ballotOf(round: number, ordinal = 0, sequence = 1, process = 1): Ballot {
-  return { round, id: idOf(ordinal), incarnation: plainIncarnation(ordinal, process), sequence };
+export function ballotOf(round: number, ordinal = 0, sequence = 1, processNumber = 1): Ballot {
+  return {
+    round,
+    id: idOf(ordinal),
+    incarnation: plainIncarnation(ordinal, processNumber),
+    sequence,
+  };
 }
 
 /** Returns an entry of the cluster state, such as the one that marks the host `name` as drained. */
 export function entryAbout(
   namespace: ClusterEntry['namespace'],
   name: string,
-  change: Partial<ClusterEntry> = {},
+  overrides: Partial<ClusterEntry> = {},
 ): ClusterEntry {
   return {
     namespace,
@@ -73,6 +78,6 @@ export function entryAbout(
     sinceS: 1,
     untilS: 0,
     version: 1,
-    ...change,
+    ...overrides,
   };
 }

@@ -3,7 +3,7 @@
 
 import { clusterId, type DurableState, nodeId } from '../../../src/quorum/index.ts';
 
-export function durableState(part: Partial<DurableState> = {}): DurableState {
+export function durableState(overrides: Partial<DurableState> = {}): DurableState {
   return {
     id: nodeId('00112233445566778899aabbccddeeff'),
     clusterName: 'default',
@@ -19,6 +19,6 @@ export function durableState(part: Partial<DurableState> = {}): DurableState {
     disowned: [],
     age: { ms: 5000, atWallMs: 1_790_000_000_000 },
     stoodDown: null,
-    ...part,
+    ...overrides,
   };
 }

@@ -5,7 +5,7 @@
 import type { Address, ClusterId, Envelope, NodeId, Session } from '../../../src/quorum/index.ts';
 import { genesis, Random } from '../../../src/quorum/index.ts';
 
-const HEAD = {
+const ENVELOPE_HEADER = {
   clusterHash: 1,
   sender: { lo: 3, hi: 4 },
   counter: 75_000_000,
@@ -17,7 +17,7 @@ const HEAD = {
  * Returns a gossip push with the counters of `count` members. The counters are of similar size, as
  * if the members had all started within a week.
  */
-export function pushOfBeats(count: number): Envelope {
+export function pushWithCounters(count: number): Envelope {
   const random = new Random(1);
   const entries = Array.from({ length: count }, () => ({
     incarnation: { lo: random.uint32(), hi: random.uint32() },
@@ -27,22 +27,22 @@ export function pushOfBeats(count: number): Envelope {
     version: 1 + random.below(100),
     isDoubted: false,
   }));
-  return { ...HEAD, message: { kind: 'push', entries, checksum: 0 } };
+  return { ...ENVELOPE_HEADER, message: { kind: 'push', entries, checksum: 0 } };
 }
 
 /**
  * Returns a welcome, the answer to a host that joins, whose cluster state has `count` sessions. Up
  * to seven of those hosts are voters.
  */
-export function welcomeOf(count: number): Envelope {
+export function welcomeWithSessions(count: number): Envelope {
   const random = new Random(2);
-  const sessions = Array.from({ length: count }, (_, i) => session(random, i)).sort((a, b) =>
+  const sessions = Array.from({ length: count }, (_, i) => randomSession(random, i)).sort((a, b) =>
     a.id < b.id ? -1 : 1,
   );
   const voters = sessions.slice(0, 7).map(({ id, name }) => ({ id, name }));
   const clusterState = { ...genesis(voters, 'lan', 7), version: count + 1, sessions };
   return {
-    ...HEAD,
+    ...ENVELOPE_HEADER,
     message: {
       kind: 'welcome',
       clusterId: random.hex32() as ClusterId,
@@ -54,7 +54,7 @@ export function welcomeOf(count: number): Envelope {
   };
 }
 
-function session(random: Random, ordinal: number): Session {
+function randomSession(random: Random, ordinal: number): Session {
   return {
     id: random.hex32() as NodeId,
     incarnation: { lo: random.uint32(), hi: random.uint32() },

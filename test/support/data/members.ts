@@ -16,11 +16,11 @@ export function addressOf(ordinal: number): Address {
  * Returns an incarnation, which identifies one process of a member. A real one is a hash, whereas
  * this one is easy to read. Pass another `processNumber` for a member that has restarted.
  */
-export function plainIncarnation(ordinal: number, process = 1): Incarnation {
-  return { lo: (ordinal + 1) * 1000 + process, hi: (ordinal + 1) * 7 + process };
+export function plainIncarnation(ordinal: number, processNumber = 1): Incarnation {
+  return { lo: (ordinal + 1) * 1000 + processNumber, hi: (ordinal + 1) * 7 + processNumber };
 }
 
-export function metaOf(change: Partial<Meta> = {}): Meta {
+export function metaOf(overrides: Partial<Meta> = {}): Meta {
   return {
     version: 1,
     zone: '',
@@ -29,10 +29,10 @@ export function metaOf(change: Partial<Meta> = {}): Meta {
     isWitness: false,
     isGossipOnly: false,
     featureLevel: 1,
-    ...change,
+    ...overrides,
   };
 }
 
-export function infoOf(ordinal: number, change: Partial<MemberInfo> = {}): MemberInfo {
-  return { name: `n${ordinal}`, address: addressOf(ordinal), meta: metaOf(), ...change };
+export function infoOf(ordinal: number, overrides: Partial<MemberInfo> = {}): MemberInfo {
+  return { name: `n${ordinal}`, address: addressOf(ordinal), meta: metaOf(), ...overrides };
 }

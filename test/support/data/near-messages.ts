@@ -28,7 +28,7 @@ type Kind = Message['kind'];
  * Generates messages about the hosts in `ids`. A welcome among them carries `clusterState`, with a
  * random small version.
  */
-export function nearMessages(
+export function plausibleMessages(
   ids: readonly NodeId[],
   someIncarnation: fc.Arbitrary<Incarnation>,
   clusterState: ClusterState,
@@ -43,16 +43,16 @@ export function nearMessages(
     incarnation: someIncarnation,
     sequence: fc.nat(6),
   });
-  const change = nearChanges(ids, someIncarnation);
+  const change = plausibleChanges(ids, someIncarnation);
   // Generates any message of this kind, and then replaces the fields that `plausibleFields` names.
   const messageWith = <K extends Kind, P extends Partial<Extract<Message, { kind: K }>>>(
     kind: K,
-    part: { [F in keyof P]: fc.Arbitrary<P[F]> },
+    plausibleFields: { [F in keyof P]: fc.Arbitrary<P[F]> },
   ) =>
     fc
-      .tuple(messagesByKind[kind] as fc.Arbitrary<Message>, fc.record(part))
-      .map(([whole, near]) => ({ ...whole, ...near }) as Message);
-  const inners = fc.oneof(
+      .tuple(messagesByKind[kind] as fc.Arbitrary<Message>, fc.record(plausibleFields))
+      .map(([message, fields]) => ({ ...message, ...fields }) as Message);
+  const relayable = fc.oneof(
     messagesByKind.heartbeat,
     messageWith('ack', {
       incarnation: someIncarnation,
@@ -73,13 +73,13 @@ export function nearMessages(
     messageWith('deltas', { base: version, changes: fc.array(change, { maxLength: 3 }) }),
   );
   return fc.oneof(
-    { weight: 8, arbitrary: inners },
+    { weight: 8, arbitrary: relayable },
     {
       weight: 2,
       arbitrary: messageWith('relayed', {
         originSender: someIncarnation,
         target: fc.option(someId),
-        inner: inners as fc.Arbitrary<Relayed['inner']>,
+        inner: relayable as fc.Arbitrary<Relayed['inner']>,
       }),
     },
     messagesByKind['vote-check'],
@@ -101,7 +101,7 @@ export function nearMessages(
 }
 
 /** Generates changes to the cluster state that involve these hosts, and a few locks and entries. */
-export function nearChanges(
+export function plausibleChanges(
   ids: readonly NodeId[],
   someIncarnation: fc.Arbitrary<Incarnation>,
 ): fc.Arbitrary<Change> {

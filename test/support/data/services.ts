@@ -3,7 +3,7 @@
 
 import type { ServiceJson } from '../../../src/services/service-types.ts';
 
-export function serviceJson(change: Partial<ServiceJson> = {}): ServiceJson {
+export function serviceJson(overrides: Partial<ServiceJson> = {}): ServiceJson {
   return {
     name: 'web',
     state: 'running',
@@ -19,6 +19,6 @@ export function serviceJson(change: Partial<ServiceJson> = {}): ServiceJson {
     failures: 0,
     lastFailure: null,
     retryInMs: null,
-    ...change,
+    ...overrides,
   };
 }

@@ -28,7 +28,7 @@ export function encrypt(
  * returns one hash of all the results. The inputs come from a SHAKE-128 stream, so the hash is the
  * same for every correct implementation.
  */
-export function accumulated(count: number): string {
+export function accumulatedHash(count: number): string {
   const stream = createHash('shake128', { outputLength: count * 320 + 10_000 }).digest();
   const hash = createHash('shake128', { outputLength: 32 });
   let offset = 0;

@@ -13,7 +13,7 @@ import { ROUTES } from '../../../src/program/agent/layers.ts';
 import { temporaryDir } from '../temporary.ts';
 
 /** A running API server, with several ways to send it requests. */
-export interface Served<Agent extends MonitorHandle = MonitorHandle> {
+export interface ServedApi<Agent extends MonitorHandle = MonitorHandle> {
   readonly agent: Agent;
   readonly server: ApiServer<MonitorHandle>;
   /** The path of the server's socket. */
@@ -28,7 +28,7 @@ export interface Served<Agent extends MonitorHandle = MonitorHandle> {
    * Sends a request such as `GET /v1/events` on a new raw connection, and returns the connection.
    * Each line of `headers` must end in CRLF.
    */
-  open(request: string, headers?: string, body?: string): Raw;
+  open(request: string, headers?: string, body?: string): RawConnection;
 }
 
 /** Serves the API of `agent` until the test ends, by default with all routes and admin access. */
@@ -36,7 +36,7 @@ export async function serve<Agent extends MonitorHandle>(
   agent: Agent,
   options: Partial<ApiServerOptions> = {},
   path = join(temporaryDir(), 'quorate.sock'),
-): Promise<Served<Agent>> {
+): Promise<ServedApi<Agent>> {
   const server = new ApiServer<MonitorHandle>(agent, {
     routes: ROUTES,
     access: 'admin',
@@ -45,32 +45,32 @@ export async function serve<Agent extends MonitorHandle>(
   await server.listen(path);
   onTestFinished(() => server.close());
   const client = connect(path);
-  const requestJson: Served['requestJson'] = async (request, body) => {
+  const requestJson: ServedApi['requestJson'] = async (request, body) => {
     const [method, target] = request.split(' ') as [string, string];
     const response = await client.request(method, target, body);
     const answer = response.body === '' ? {} : JSON.parse(response.body);
-    if (response.status >= 400) checkProblem(answer, response.status);
+    if (response.status >= 400) expectWellFormedError(answer, response.status);
     return { ...answer, status: response.status };
   };
-  const open: Served['open'] = (request, headers = '', body = '') =>
-    raw(path, `${request} HTTP/1.1\r\nHost: q\r\n${headers}\r\n${body}`);
+  const open: ServedApi['open'] = (request, headers = '', body = '') =>
+    openRawConnection(path, `${request} HTTP/1.1\r\nHost: q\r\n${headers}\r\n${body}`);
   return { agent, server, path, client, requestJson, open };
 }
 
 /** Checks that an error's status and type are consistent, and that none of its texts is empty. */
-function checkProblem(problem: ApiErrorBody, status: number): void {
+function expectWellFormedError(problem: ApiErrorBody, status: number): void {
   expect(problem).toMatchObject({ status, type: `urn:quorate:problem:${problem.code}` });
   expect([problem.title, problem.detail, problem.hint]).not.toContain('');
 }
 
 /** The header that makes the server close the connection after responding. */
-export const CLOSE = 'Connection: close\r\n';
+export const CLOSE_HEADER = 'Connection: close\r\n';
 
 /** Returns true if `text` contains the empty line that ends a response's headers. */
 export const hasHeaders = (text: string): boolean => text.includes('\r\n\r\n');
 
 /** A connection that collects what the server sends as text, without parsing it. */
-export interface Raw {
+export interface RawConnection {
   readonly socket: Socket;
   /**
    * Waits until the text received so far satisfies `isComplete`, and returns that text. Rejects if
@@ -82,7 +82,7 @@ export interface Raw {
 }
 
 /** Connects to the Unix socket at `path`, and sends `initialText`. Socket errors are ignored. */
-export function raw(path: string, send = ''): Raw {
+export function openRawConnection(path: string, initialText = ''): RawConnection {
   const socket = createConnection({ path });
   onTestFinished(() => void socket.destroy());
   let received = '';
@@ -91,8 +91,8 @@ export function raw(path: string, send = ''): Raw {
   });
   socket.on('error', () => {});
   const closed = new Promise<string>((resolve) => socket.once('close', () => resolve(received)));
-  if (send !== '') socket.write(send);
-  const until: Raw['until'] = async (isComplete) => {
+  if (initialText !== '') socket.write(initialText);
+  const until: RawConnection['until'] = async (isComplete) => {
     while (!isComplete(received)) {
       if (socket.closed) throw new Error(`closed after ${JSON.stringify(received)}`);
       await Promise.race([closed, new Promise((resolve) => socket.once('data', resolve))]);

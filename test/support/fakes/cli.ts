@@ -41,7 +41,7 @@ const agent = fakeAgent({
 });
 
 /** A command's exit code, and what it printed to stdout and stderr. */
-export interface Ran {
+export interface CliResult {
   readonly code: number;
   readonly out: string;
   readonly err: string;
@@ -57,7 +57,7 @@ export interface CliContext {
 }
 
 /** A terminal without colors. */
-export const PLAIN: CliContext = { isTerminal: true, env: { NO_COLOR: '1' } };
+export const PLAIN_TERMINAL: CliContext = { isTerminal: true, env: { NO_COLOR: '1' } };
 
 /**
  * Runs a command line, without the leading `quorate`. A string is split at its spaces, so pass an
@@ -66,8 +66,8 @@ export const PLAIN: CliContext = { isTerminal: true, env: { NO_COLOR: '1' } };
 export async function run(
   line: string | readonly string[],
   context: CliContext = {},
-): Promise<Ran> {
-  const { io, written } = keepingIo(context);
+): Promise<CliResult> {
+  const { io, written } = capturingIo(context);
   const argv = typeof line === 'string' ? line.split(' ').filter((word) => word !== '') : line;
   const code = await main(argv, io);
   return { code, ...written() };
@@ -76,12 +76,12 @@ export async function run(
 const COMMANDS = await loadCommands();
 
 /** Parses a command line without running it. Throws a Failure if it's invalid. */
-export function parsed(argv: readonly string[]): Parsed {
-  return parse(argv, COMMANDS, keepingIo().io);
+export function parseCommandLine(argv: readonly string[]): Parsed {
+  return parse(argv, COMMANDS, capturingIo().io);
 }
 
 /** Returns an `Io` to run a command with, and a function that returns its output so far. */
-export function keepingIo({ env = {}, isTerminal = false, uid, typed }: CliContext = {}): {
+export function capturingIo({ env = {}, isTerminal = false, uid, typed }: CliContext = {}): {
   io: Io;
   written: () => { out: string; err: string };
 } {
@@ -134,7 +134,7 @@ export async function fakeApi(
     });
     request.on('end', () => {
       asked.push(`${request.method} ${request.url} ${body}`.trimEnd());
-      answering(answer)(request, response, body);
+      toHandler(answer)(request, response, body);
     });
   });
   await new Promise<void>((resolve) => server.listen(socketPath, resolve));
@@ -148,7 +148,7 @@ export async function fakeApi(
 }
 
 /** Returns `answer` if it is a handler, and otherwise a handler that replies with it as JSON. */
-function answering(answer: unknown): Answer {
+function toHandler(answer: unknown): Answer {
   return typeof answer === 'function'
     ? (answer as Answer)
     : (_request, response) => replyJson(response, answer);
@@ -164,7 +164,7 @@ export function routes(answers: Readonly<Record<string, unknown>>): Answer {
     const key = Object.keys(answers).find(
       (start) => start === request.method || request.url?.startsWith(start),
     );
-    answering(key === undefined ? refusal(404, { code: 'no-such-route' }) : answers[key])(
+    toHandler(key === undefined ? refusal(404, { code: 'no-such-route' }) : answers[key])(
       request,
       response,
       body,
@@ -193,10 +193,13 @@ export async function runWithAnswer(
   line: string,
   answer: Answer | object,
   context: CliContext = {},
-): Promise<Ran & Pick<FakeApi, 'asked'>> {
+): Promise<CliResult & Pick<FakeApi, 'asked'>> {
   const { socketPath, asked } = await fakeApi(answer);
-  const ran = await run(line, { ...context, env: { ...context.env, QUORATE_SOCKET: socketPath } });
-  return { ...ran, asked };
+  const result = await run(line, {
+    ...context,
+    env: { ...context.env, QUORATE_SOCKET: socketPath },
+  });
+  return { ...result, asked };
 }
 
 export function replyJson(response: ServerResponse, document: unknown, status = 200): void {
@@ -211,9 +214,9 @@ export function replyJson(response: ServerResponse, document: unknown, status = 
 /**
  * Returns a member as the API shows it. By default, it is n1, the agent's own host, and is alive.
  */
-export function memberJson(change: Partial<MemberJson> = {}): MemberJson {
+export function memberJson(overrides: Partial<MemberJson> = {}): MemberJson {
   const member = memberView('n1', { address: address('10.0.0.1:7946'), rttMs: null, zone: '' });
-  return { ...memberOf(member, agent), ...change };
+  return { ...memberOf(member, agent), ...overrides };
 }
 
 /** Returns a response to GET /v1/members that lists these members. */
@@ -233,8 +236,8 @@ export function membersJson(members: readonly MemberJson[] = [memberJson()]): Me
 }
 
 /** Returns a response to GET /v1/status. By default, the agent is n1 and is still joining. */
-export function statusJson(change: Partial<StatusJson> = {}): StatusJson {
-  return { ...statusOf(agent, agent.nowMs(), '/run/quorate/quorate.sock'), ...change };
+export function statusJson(overrides: Partial<StatusJson> = {}): StatusJson {
+  return { ...statusOf(agent, agent.nowMs(), '/run/quorate/quorate.sock'), ...overrides };
 }
 
 /**
@@ -243,7 +246,7 @@ export function statusJson(change: Partial<StatusJson> = {}): StatusJson {
  */
 export function clusterAnswer(
   status: StatusJson,
-  change: Partial<OverviewJson> = {},
+  overrides: Partial<OverviewJson> = {},
   members = [memberJson()],
 ): Answer {
   const healthy = {
@@ -251,7 +254,7 @@ export function clusterAnswer(
     title: 'All is well',
     summary: 'Seen from n1: 3 of 3 voters answer, so the cluster can lose 1 of them.',
   } as const;
-  const hosts = members.map((member) => hostJson(member, status, change.work ?? []));
+  const hosts = members.map((member) => hostJson(member, status, overrides.work ?? []));
   const overview: OverviewJson = {
     status,
     ...healthy,
@@ -260,7 +263,7 @@ export function clusterAnswer(
     jobs: [],
     hosts,
     timeline: [],
-    ...change,
+    ...overrides,
   };
   return routes({ '/v1/locks': { locks: [] }, '/v1/overview': overview, '/': status });
 }
@@ -290,20 +293,20 @@ export function clusterJson(
 }
 
 /** Returns the status of an agent that holds a lease from all five voters, and is the leader. */
-export function quorateJson(change: Partial<StatusJson> = {}): StatusJson {
+export function quorateStatusJson(overrides: Partial<StatusJson> = {}): StatusJson {
   return statusJson({
     state: 'quorate',
     quorum: { voters: 5, needed: 3, acking: 5, canLose: 2, isVoter: true },
     lease: { remainingMs: 2710, leaseMs: 3000, failMs: 4500, stopMs: 1000 },
     leader: { name: 'n1', token: 12, isSelf: true },
-    ...change,
+    ...overrides,
   });
 }
 
 /**
  * Returns the status of an agent that is fenced because only one of five voters acknowledges it.
  */
-export function fencedJson(): StatusJson {
+export function fencedStatusJson(): StatusJson {
   return statusJson({
     state: 'fenced',
     quorum: { voters: 5, needed: 3, acking: 1, canLose: 0, isVoter: true },

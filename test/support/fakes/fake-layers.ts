@@ -36,12 +36,12 @@ export function fakeLayers(
     reports,
     ...serviceAnswers({ services, reports }),
     connectionTests: {
-      path: async () => ({
+      testConnection: async () => ({
         address: null,
         there: { tcpMs: null, problem: 'no such host', small: null, large: null },
         back: null,
       }),
-      disk: async () => ({ dir: '/var/lib/quorate', writeMs: 3, problem: null }),
+      testDisk: async () => ({ dir: '/var/lib/quorate', writeMs: 3, problem: null }),
     },
     metrics: () => ({
       events: new Map(),

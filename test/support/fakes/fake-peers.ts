@@ -14,7 +14,7 @@ import { fakeAgent } from './fake-agent.ts';
 import { memberView } from './fake-view.ts';
 import { ManualTime } from './manual-time.ts';
 
-const PLAIN_VIEW = fakeAgent().view;
+const DEFAULT_VIEW = fakeAgent().view;
 
 export class FakePeers {
   readonly time = new ManualTime();
@@ -25,7 +25,7 @@ export class FakePeers {
   /** The names of the hosts whose views report that they aren't quorate. */
   readonly fenced = new Set<string>();
   /** The name of the recipient of each request so far, including the requests that failed. */
-  readonly asked: string[] = [];
+  readonly requestRecipients: string[] = [];
   /** The request handlers, keyed by host name and channel, such as `n1 keys`. */
   readonly #responders = new Map<string, OnRequest>();
 
@@ -67,18 +67,18 @@ export class FakePeers {
   }
 
   /** Returns this host's view of the cluster, in which every member is a voter. */
-  viewOf(name: string, change: Partial<NodeView> = {}): NodeView {
+  viewOf(name: string, overrides: Partial<NodeView> = {}): NodeView {
     const { id, sessionNumber, address } = this.member(name);
     const voters = this.members.map(({ id, name }) => ({ id, name, ackAgeMs: 0 }));
     return {
-      ...PLAIN_VIEW,
+      ...DEFAULT_VIEW,
       name,
       id,
       sessionNumber,
       address,
       ...(this.member(name).isGossipOnly && { state: 'gossip-only' }),
       isQuorate: () => !this.fenced.has(name),
-      members: (_now, _bootMs, matches = () => true) => this.seenBy(name).filter(matches),
+      members: (_now, _bootMs, matches = () => true) => this.membersSeenBy(name).filter(matches),
       counts: () => ({
         alive: this.members.length,
         suspect: 0,
@@ -87,14 +87,14 @@ export class FakePeers {
         left: 0,
         stopped: 0,
       }),
-      member: (other) => this.seenBy(name).find((member) => member.name === other) ?? null,
+      member: (other) => this.membersSeenBy(name).find((member) => member.name === other) ?? null,
       clusterState: { version: 9, epoch: 1, maxVoters: 7, keyId: 0, voters },
-      ...change,
+      ...overrides,
     };
   }
 
   /** Returns the member list with this host marked as `isSelf`. */
-  seenBy(name: string): MemberView[] {
+  membersSeenBy(name: string): MemberView[] {
     return this.members.map((member) => ({ ...member, isSelf: member.name === name }));
   }
 
@@ -108,7 +108,7 @@ export class FakePeers {
         respond: (channel, onRequest) => void this.#responders.set(`${name} ${channel}`, onRequest),
         request: (channel, address, packet, _timeoutMs, done) => {
           const to = this.members.find((member) => member.address === address)!.name;
-          this.asked.push(to);
+          this.requestRecipients.push(to);
           if (this.unreachable.has(name) || this.unreachable.has(to)) {
             return done({ kind: 'failed', reason: 'timeout' });
           }

@@ -37,7 +37,7 @@ export const NO_DIAGNOSIS: Diagnosis = {
   namesake: null,
   hasOldState: false,
   leavingMs: 0,
-  emptiedVoters: [],
+  wipedVoters: [],
   votersBehind: [],
   misaddressed: [],
 };
@@ -47,13 +47,13 @@ export const NO_DIAGNOSIS: Diagnosis = {
  * flags such as `isReachable` from its state. The member named n1 is the agent itself.
  */
 export function memberView(name: string, overrides: Partial<MemberView> = {}): MemberView {
-  const number = [...name].reduce((sum, char) => (sum * 31 + char.charCodeAt(0)) % 0xffffffff, 7);
+  const nameHash = [...name].reduce((sum, char) => (sum * 31 + char.charCodeAt(0)) % 0xffffffff, 7);
   const { state = 'alive' } = overrides;
   return {
-    id: hexId(number),
-    incarnation: { lo: number, hi: 1 },
+    id: hexId(nameHash),
+    incarnation: { lo: nameHash, hi: 1 },
     name,
-    address: address(`10.0.0.${(number % 250) + 1}:7946`),
+    address: address(`10.0.0.${(nameHash % 250) + 1}:7946`),
     state,
     isReachable: state === 'alive' || state === 'fenced',
     isUnstable: false,
@@ -145,8 +145,8 @@ export function fakeView(
     entries: () => [],
     locks: () => [],
     holdersOf(lock) {
-      const found = this.locks(asMonotonic(0)).find(({ name }) => name === lock);
-      const { slots = null, holders = [], stop = null } = found ?? {};
+      const matchingLock = this.locks(asMonotonic(0)).find(({ name }) => name === lock);
+      const { slots = null, holders = [], stop = null } = matchingLock ?? {};
       return { slots: holders.length === 0 ? null : slots, holders, stop };
     },
     held: () => [],

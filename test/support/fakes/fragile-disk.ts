@@ -11,44 +11,44 @@ import { SECTOR_BYTES } from '../../../src/agent/state/state-log.ts';
 import type { FileCalls, OpenFile } from '../../../src/agent/state/store.ts';
 
 /** How a call fails: with an error code, or with `stop`, where it never returns, as in a crash. */
-export type Trouble = 'stop' | 'EIO' | 'ENOSPC' | 'EROFS' | 'EACCES';
+export type DiskFault = 'stop' | 'EIO' | 'ENOSPC' | 'EROFS' | 'EACCES';
 
 interface Inode {
   /** The file's current content, as a running program would read it. */
   text: string;
   /** Everything that the file might contain after a crash. */
-  remains: Set<string>;
+  possibleTexts: Set<string>;
 }
 
 export class FragileDisk implements FileCalls {
   /** How many file system calls have been made, not counting `freeBytes`. */
   callCount = 0;
   /** The limit on the total size of all files. A `writeFile` that exceeds it fails with ENOSPC. */
-  capacity = Number.POSITIVE_INFINITY;
+  capacityBytes = Number.POSITIVE_INFINITY;
   /** Simulates short writes: a write at an offset stops after this many bytes, without an error. */
   writeBytesMax = Number.POSITIVE_INFINITY;
-  #trouble: Trouble | null = null;
+  #fault: DiskFault | null = null;
   /** The value of `callCount` at which the fault strikes, or -1 if none was injected. */
-  #troubleAt = -1;
+  #faultAtCall = -1;
   /** The current directory entries, from file name to inode. */
-  #names = new Map<string, Inode>();
+  #directory = new Map<string, Inode>();
   /** Each version of the directory since its last sync. A crash could leave any of them. */
-  #possibleNames: Map<string, Inode>[];
+  #possibleDirectories: Map<string, Inode>[];
   /** Every call waits for this promise, which `hang` sets. It is null until the first hang. */
-  #response: Promise<void> | null = null;
+  #hangEnded: Promise<void> | null = null;
 
   /** `files` maps the names of the initial files to their contents, which count as synced. */
   constructor(files: Readonly<Record<string, string>>) {
     for (const [name, text] of Object.entries(files)) {
-      this.#names.set(name, { text, remains: new Set([text]) });
+      this.#directory.set(name, { text, possibleTexts: new Set([text]) });
     }
-    this.#possibleNames = [new Map(this.#names)];
+    this.#possibleDirectories = [new Map(this.#directory)];
   }
 
   /** Lets `callsBefore` more calls succeed, and makes the next one fail or hang. */
-  inject(trouble: Trouble, callsBefore: number): void {
-    this.#trouble = trouble;
-    this.#troubleAt = this.callCount + callsBefore;
+  inject(fault: DiskFault, callsBefore: number): void {
+    this.#fault = fault;
+    this.#faultAtCall = this.callCount + callsBefore;
   }
 
   /**
@@ -57,36 +57,36 @@ export class FragileDisk implements FileCalls {
    * truncate the file.
    */
   async open(path: string, flags: string): Promise<OpenFile> {
-    await this.#call();
+    await this.#beginCall();
     if (flags === 'r') {
-      return this.#handle(() => {
-        this.#possibleNames = [new Map(this.#names)];
+      return this.#syncOnlyHandle(() => {
+        this.#possibleDirectories = [new Map(this.#directory)];
       });
     }
-    const name = nameOf(path);
+    const name = baseNameOf(path);
     if (flags === 'r+') return this.#openInPlace(name);
-    const inode = this.#names.get(name) ?? { text: '', remains: new Set<string>() };
+    const inode = this.#directory.get(name) ?? { text: '', possibleTexts: new Set<string>() };
     inode.text = '';
-    inode.remains.add('');
-    this.#names.set(name, inode);
-    this.#possibleNames.push(new Map(this.#names));
+    inode.possibleTexts.add('');
+    this.#directory.set(name, inode);
+    this.#possibleDirectories.push(new Map(this.#directory));
     return {
-      ...this.#handle(() => settle(inode)),
+      ...this.#syncOnlyHandle(() => markSynced(inode)),
       writeFile: async (text) => {
         const write = (part: string): void => {
           inode.text = part;
-          inode.remains.add(part);
+          inode.possibleTexts.add(part);
           // Only the store's reserve file is this large. Its content doesn't matter, so we don't
           // track its partial writes.
           if (part.length > 1_000_000) return;
           // A crash may leave only the start of the text, which we sample at a few lengths. It may
           // also leave a file of the right size that is full of zeros.
           for (let end = 0; end <= part.length; end += Math.max(1, Math.floor(part.length / 7))) {
-            inode.remains.add(part.slice(0, end));
+            inode.possibleTexts.add(part.slice(0, end));
           }
-          inode.remains.add('\0'.repeat(part.length));
+          inode.possibleTexts.add('\0'.repeat(part.length));
         };
-        await this.#call(() => write(text.slice(0, text.length / 2)));
+        await this.#beginCall(() => write(text.slice(0, text.length / 2)));
         const free = await this.freeBytes();
         write(text.slice(0, free));
         if (text.length > free) throw noSpace();
@@ -95,58 +95,60 @@ export class FragileDisk implements FileCalls {
   }
 
   async rename(from: string, to: string): Promise<void> {
-    await this.#call();
-    const inode = this.#names.get(nameOf(from));
+    await this.#beginCall();
+    const inode = this.#directory.get(baseNameOf(from));
     if (inode === undefined) throw noSuchFile();
-    this.#names.delete(nameOf(from));
-    this.#names.set(nameOf(to), inode);
-    this.#possibleNames.push(new Map(this.#names));
+    this.#directory.delete(baseNameOf(from));
+    this.#directory.set(baseNameOf(to), inode);
+    this.#possibleDirectories.push(new Map(this.#directory));
   }
 
   async remove(path: string): Promise<void> {
-    await this.#call();
-    this.#names.delete(nameOf(path));
-    this.#possibleNames.push(new Map(this.#names));
+    await this.#beginCall();
+    this.#directory.delete(baseNameOf(path));
+    this.#possibleDirectories.push(new Map(this.#directory));
   }
 
   async freeBytes(): Promise<number> {
-    let free = this.capacity;
-    for (const { text } of this.#names.values()) free -= text.length;
+    let free = this.capacityBytes;
+    for (const { text } of this.#directory.values()) free -= text.length;
     return free;
   }
 
   /** Blocks every call until the returned function is called. */
   hang(): () => void {
-    let respond = (): void => {};
-    this.#response = new Promise((resolve) => {
-      respond = resolve;
+    let endHang = (): void => {};
+    this.#hangEnded = new Promise((resolve) => {
+      endHang = resolve;
     });
-    return respond;
+    return endHang;
   }
 
   /**
    * Returns every content that this file could have after a crash right now. A null in the list
    * means that the file could be missing.
    */
-  survivors(name: string): (string | null)[] {
-    const inodes = new Set(this.#possibleNames.map((names) => names.get(name)));
-    return [...inodes].flatMap((inode) => (inode === undefined ? [null] : [...inode.remains]));
+  possibleContentsAfterCrash(name: string): (string | null)[] {
+    const inodes = new Set(this.#possibleDirectories.map((names) => names.get(name)));
+    return [...inodes].flatMap((inode) =>
+      inode === undefined ? [null] : [...inode.possibleTexts],
+    );
   }
 
   #openInPlace(name: string): OpenFile {
-    const inode = this.#names.get(name);
+    const inode = this.#directory.get(name);
     if (inode === undefined) throw noSuchFile();
     return {
-      ...this.#handle(() => settle(inode)),
+      ...this.#syncOnlyHandle(() => markSynced(inode)),
       // The store only calls this on its reserve file, whose content doesn't matter.
-      writeFile: () => this.#call(),
+      writeFile: () => this.#beginCall(),
       write: async (text, offset) => {
         const written = text.slice(0, this.writeBytesMax);
         const write = (): void => {
-          for (const torn of tornWrites(inode.text, written, offset)) inode.remains.add(torn);
+          for (const torn of tornWrites(inode.text, written, offset)) inode.possibleTexts.add(torn);
           inode.text = overwrite(inode.text, written, offset);
         };
-        await this.#call(write);
+        await this.#beginCall(write);
         write();
         return { bytesWritten: written.length };
       },
@@ -154,13 +156,19 @@ export class FragileDisk implements FileCalls {
   }
 
   /** Returns an open file that can be synced and closed, but that rejects writes. */
-  #handle(onSynced: () => void): OpenFile {
+  #syncOnlyHandle(onSynced: () => void): OpenFile {
     const refuse = (): Promise<never> => Promise.reject(new Error('not open for this'));
     const sync = async (): Promise<void> => {
-      await this.#call();
+      await this.#beginCall();
       onSynced();
     };
-    return { writeFile: refuse, write: refuse, sync, datasync: sync, close: () => this.#call() };
+    return {
+      writeFile: refuse,
+      write: refuse,
+      sync,
+      datasync: sync,
+      close: () => this.#beginCall(),
+    };
   }
 
   /**
@@ -168,20 +176,20 @@ export class FragileDisk implements FileCalls {
    * this call is due for it. `applyPartialEffect` does what the call gets done before it fails,
    * such as writing half of the text.
    */
-  async #call(partly: () => void = () => {}): Promise<void> {
-    const isTrouble = this.callCount === this.#troubleAt;
+  async #beginCall(applyPartialEffect: () => void = () => {}): Promise<void> {
+    const isFaultDue = this.callCount === this.#faultAtCall;
     this.callCount += 1;
-    if (this.#response !== null) await this.#response;
-    if (!isTrouble) return;
-    partly();
+    if (this.#hangEnded !== null) await this.#hangEnded;
+    if (!isFaultDue) return;
+    applyPartialEffect();
     // With `stop`, the machine never returns from this call.
-    if (this.#trouble === 'stop') await new Promise(() => {});
-    throw Object.assign(new Error('injected'), { code: this.#trouble });
+    if (this.#fault === 'stop') await new Promise(() => {});
+    throw Object.assign(new Error('injected'), { code: this.#fault });
   }
 }
 
-function settle(inode: Inode): void {
-  inode.remains = new Set([inode.text]);
+function markSynced(inode: Inode): void {
+  inode.possibleTexts = new Set([inode.text]);
 }
 
 /**
@@ -215,6 +223,6 @@ function noSpace(): Error {
   return Object.assign(new Error('full'), { code: 'ENOSPC' });
 }
 
-function nameOf(path: string): string {
+function baseNameOf(path: string): string {
   return path.slice(path.lastIndexOf('/') + 1);
 }

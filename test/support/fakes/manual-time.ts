@@ -3,9 +3,9 @@
 import { asMonotonic, type MonotonicMs } from '../../../src/quorum/index.ts';
 
 /** How far the wall clock is ahead of the monotonic clock. This puts the date in September 2026. */
-const WALL_AHEAD_MS = 1_790_000_000_000;
+const WALL_CLOCK_OFFSET_MS = 1_790_000_000_000;
 
-interface Due {
+interface Timer {
   readonly atMs: number;
   readonly callback: () => void;
 }
@@ -18,33 +18,33 @@ export class ManualTime {
   #now = 10_000;
   /** How far `bootMs` is ahead of the monotonic clock. */
   #suspendedMs = 50_000;
-  readonly #due = new Set<Due>();
+  readonly #timers = new Set<Timer>();
 
   nowMs = (): MonotonicMs => asMonotonic(this.#now);
   hrMs = (): number => this.#now;
   bootMs = (): number => this.#now + this.#suspendedMs;
-  wallClockMs = (instant: MonotonicMs): number => instant + WALL_AHEAD_MS;
+  wallClockMs = (instant: MonotonicMs): number => instant + WALL_CLOCK_OFFSET_MS;
 
   /** Sets a timer that fires after `ms`, and returns a function that cancels it. */
   after = (ms: number, callback: () => void): (() => void) => {
-    const due = { atMs: this.#now + ms, callback };
-    this.#due.add(due);
-    return () => void this.#due.delete(due);
+    const timer = { atMs: this.#now + ms, callback };
+    this.#timers.add(timer);
+    return () => void this.#timers.delete(timer);
   };
 
   get timerCount(): number {
-    return this.#due.size;
+    return this.#timers.size;
   }
 
   /** Advances the clocks, and runs all timers that become due, in order. */
   pass(ms: number): void {
     const end = this.#now + ms;
     for (;;) {
-      const [next] = [...this.#due]
+      const [next] = [...this.#timers]
         .filter(({ atMs }) => atMs <= end)
         .sort((a, b) => a.atMs - b.atMs);
       if (next === undefined) break;
-      this.#due.delete(next);
+      this.#timers.delete(next);
       this.#now = Math.max(this.#now, next.atMs);
       next.callback();
     }

@@ -29,17 +29,17 @@ export interface MemoryPolicy {
 }
 
 /** The size of a reusable buffer, which fits any real datagram. Longer packets get their own. */
-const PARCEL_BYTES = 2048;
+const BUFFER_BYTES = 2048;
 /** How many unused buffers we keep for reuse. */
-const PARCELS_KEPT_MAX = 4096;
+const FREE_BUFFERS_MAX = 4096;
 
 /**
  * The network's copy of a datagram in flight, which its duplicates share. After the last of them
  * has arrived, we reuse the copy for another datagram.
  */
-interface Parcel {
+interface DatagramCopy {
   /** The reusable memory behind `bytes`. It is empty if the datagram was too long for it. */
-  readonly room: Uint8Array;
+  readonly buffer: Uint8Array;
   bytes: Uint8Array;
   arrivalsLeft: number;
 }
@@ -47,8 +47,8 @@ interface Parcel {
 export class MemoryNetwork {
   readonly #scheduler: Scheduler;
   readonly #policy: MemoryPolicy;
-  readonly #open = new Map<Address, MemoryTransport>();
-  readonly #parcels: Parcel[] = [];
+  readonly #openTransports = new Map<Address, MemoryTransport>();
+  readonly #freeCopies: DatagramCopy[] = [];
 
   constructor(scheduler: Scheduler, policy: MemoryPolicy) {
     this.#scheduler = scheduler;
@@ -57,19 +57,21 @@ export class MemoryNetwork {
 
   /** Returns a new transport that owns `address` until it is closed. */
   open(address: Address): MemoryTransport {
-    assert(!this.#open.has(address), `${address} is open already`);
+    assert(!this.#openTransports.has(address), `${address} is open already`);
     const transport = new MemoryTransport(this, address);
-    this.#open.set(address, transport);
+    this.#openTransports.set(address, transport);
     return transport;
   }
 
   get openCount(): number {
-    return this.#open.size;
+    return this.#openTransports.size;
   }
 
   /** Frees the address of a transport that has closed. Only `MemoryTransport` calls this. */
-  closed(transport: MemoryTransport): void {
-    if (this.#open.get(transport.address) === transport) this.#open.delete(transport.address);
+  releaseAddress(transport: MemoryTransport): void {
+    if (this.#openTransports.get(transport.address) === transport) {
+      this.#openTransports.delete(transport.address);
+    }
   }
 
   /**
@@ -78,12 +80,12 @@ export class MemoryNetwork {
   send(from: Address, to: Address, bytes: Uint8Array): void {
     const delaysMs = this.#policy.datagram(from, to, bytes);
     if (delaysMs.length === 0) return;
-    const parcel = this.#pack(bytes, delaysMs.length);
+    const copy = this.#copyDatagram(bytes, delaysMs.length);
     const arrive = (): void => {
-      this.#open.get(to)?.receiver?.datagram(from, parcel.bytes);
-      parcel.arrivalsLeft -= 1;
-      const isReusable = parcel.arrivalsLeft === 0 && parcel.room.length > 0;
-      if (isReusable && this.#parcels.length < PARCELS_KEPT_MAX) this.#parcels.push(parcel);
+      this.#openTransports.get(to)?.receiver?.datagram(from, copy.bytes);
+      copy.arrivalsLeft -= 1;
+      const isReusable = copy.arrivalsLeft === 0 && copy.buffer.length > 0;
+      if (isReusable && this.#freeCopies.length < FREE_BUFFERS_MAX) this.#freeCopies.push(copy);
     };
     for (let i = 0; i < delaysMs.length; i++) this.#scheduler.schedule(delaysMs[i]!, arrive);
   }
@@ -109,20 +111,20 @@ export class MemoryNetwork {
     this.#scheduler.schedule(timeoutMs, () => finish({ kind: 'failed', reason: 'timeout' }));
     const outboundMs = this.#policy.exchange(from, to, 'request');
     if (outboundMs === null) return;
-    const question = new Uint8Array(bytes);
+    const requestBytes = new Uint8Array(bytes);
 
     const sendBack = (answer: ExchangeAnswer): void => {
       const backMs = this.#policy.exchange(to, from, 'answer');
       if (backMs !== null) this.#scheduler.schedule(backMs, () => finish(answer));
     };
     this.#scheduler.schedule(outboundMs, () => {
-      const peer = this.#open.get(to);
+      const peer = this.#openTransports.get(to);
       if (peer === undefined || peer.receiver === null) {
         sendBack({ kind: 'failed', reason: 'ECONNREFUSED' });
         return;
       }
       let isAnswered = false;
-      peer.receiver.request(from, question, (answer) => {
+      peer.receiver.request(from, requestBytes, (answer) => {
         if (isAnswered || peer.isClosed) return;
         isAnswered = true;
         sendBack({ kind: 'answer', bytes: new Uint8Array(answer) });
@@ -131,24 +133,24 @@ export class MemoryNetwork {
   }
 
   /** Fails an exchange that was started on a closed transport. `done` is called asynchronously. */
-  refuse(done: (answer: ExchangeAnswer) => void): void {
+  failAsClosed(done: (answer: ExchangeAnswer) => void): void {
     this.#scheduler.schedule(0, () => done({ kind: 'failed', reason: 'closed' }));
   }
 
   /** Copies a datagram, since its sender may reuse `bytes` before the datagram arrives. */
-  #pack(bytes: Uint8Array, arrivals: number): Parcel {
-    if (bytes.length > PARCEL_BYTES) {
-      return { room: new Uint8Array(0), bytes: new Uint8Array(bytes), arrivalsLeft: arrivals };
+  #copyDatagram(bytes: Uint8Array, arrivals: number): DatagramCopy {
+    if (bytes.length > BUFFER_BYTES) {
+      return { buffer: new Uint8Array(0), bytes: new Uint8Array(bytes), arrivalsLeft: arrivals };
     }
-    const parcel = this.#parcels.pop() ?? {
-      room: new Uint8Array(PARCEL_BYTES),
+    const copy = this.#freeCopies.pop() ?? {
+      buffer: new Uint8Array(BUFFER_BYTES),
       bytes,
       arrivalsLeft: 0,
     };
-    parcel.room.set(bytes);
-    parcel.bytes = parcel.room.subarray(0, bytes.length);
-    parcel.arrivalsLeft = arrivals;
-    return parcel;
+    copy.buffer.set(bytes);
+    copy.bytes = copy.buffer.subarray(0, bytes.length);
+    copy.arrivalsLeft = arrivals;
+    return copy;
   }
 }
 
@@ -183,7 +185,7 @@ export class MemoryTransport implements Transport {
     timeoutMs: number,
     done: (answer: ExchangeAnswer) => void,
   ): void {
-    if (this.#isClosed) this.#network.refuse(done);
+    if (this.#isClosed) this.#network.failAsClosed(done);
     else this.#network.exchange(this.address, to, bytes, timeoutMs, done);
   }
 
@@ -195,12 +197,12 @@ export class MemoryTransport implements Transport {
   close(): void {
     this.#isClosed = true;
     this.#receiver = null;
-    this.#network.closed(this);
+    this.#network.releaseAddress(this);
   }
 }
 
 /** Returns a transport that delegates to `inner`, except for the overridden methods. */
-export function wrapped(inner: Transport, overrides: Partial<Transport>): Transport {
+export function wrapTransport(inner: Transport, overrides: Partial<Transport>): Transport {
   return {
     send: (to, bytes) => inner.send(to, bytes),
     exchange: (to, bytes, timeoutMs, done) => inner.exchange(to, bytes, timeoutMs, done),

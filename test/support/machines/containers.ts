@@ -23,7 +23,7 @@ export const IMAGE = 'louislam/uptime-kuma:2';
  * returns the environment variable GREETING, and `/exit` ends the server. Every other path returns
  * the number of rows in the table, and `/count` inserts a row first.
  */
-const SERVER = `import http.server, os, signal, sqlite3, time
+const SERVER_SCRIPT = `import http.server, os, signal, sqlite3, time
 # A clean stop takes a moment, so that a kill shows in the exit code.
 signal.signal(signal.SIGTERM, lambda *_: (time.sleep(1), os._exit(0)))
 database = sqlite3.connect('/app/data/kuma.db', isolation_level=None)
@@ -48,7 +48,7 @@ http.server.HTTPServer(('', 3001), Handler).serve_forever()
  * driver, because a machine's disk is already an overlay file system. Podman's limit on processes
  * is turned off, because a machine's cgroups may lack the `pids` controller.
  */
-const SET_UP: Readonly<Record<EngineName, string>> = {
+const ENGINE_SETUP_SCRIPTS: Readonly<Record<EngineName, string>> = {
   docker: `mkdir -p /etc/docker; echo '{"storage-driver": "vfs"}' >/etc/docker/daemon.json
 systemctl stop docker; rm -rf /var/lib/docker; systemctl reset-failed; systemctl start docker`,
   podman: `systemctl disable --now docker.socket docker containerd; rm /usr/sbin/dockerd; iptables --policy FORWARD ACCEPT
@@ -65,11 +65,11 @@ export async function installEngine(
   machine: Machine,
   engine: EngineName,
 ): Promise<void> {
-  writeFileSync(join(machines.share, 'server.py'), SERVER);
+  writeFileSync(join(machines.share, 'server.py'), SERVER_SCRIPT);
   const files = `/usr/bin/python3* /usr/lib/python3.* $(ldd /usr/bin/python3 /usr/lib/python3.*/lib-dynload/_sqlite3* | grep -o '[[:space:]]/lib[^ :]* ' | sort -u)`;
-  const image = `tar --create --dereference --hard-dereference ${files} /mnt/share/server.py --transform s,mnt/share,app, 2>/dev/null |
+  const importImage = `tar --create --dereference --hard-dereference ${files} /mnt/share/server.py --transform s,mnt/share,app, 2>/dev/null |
   ${engine} import --change 'CMD ["/usr/bin/python3", "/app/server.py"]' - docker.io/${IMAGE}`;
-  await machine.run(`set -e\n${SET_UP[engine]}\n${image}`);
+  await machine.run(`set -e\n${ENGINE_SETUP_SCRIPTS[engine]}\n${importImage}`);
 }
 
 /**
@@ -83,7 +83,7 @@ export async function buildAgentImage(machines: Machines, machine: Machine): Pro
   writeFileSync(join(machines.share, 'Dockerfile'), lastStage);
   const programs = '/bin/sh /usr/bin/{cat,date,env,flock,sleep}';
   await machine.run(`set -e
-${SET_UP.docker}
+${ENGINE_SETUP_SCRIPTS.docker}
 cd $(mktemp --directory)
 mkdir -p base build/build/empty
 cp --parents --dereference ${programs} $(ldd ${programs} /usr/lib/quorate/node | grep -o '[[:space:]]/lib[^ :]* ' | sort -u) base

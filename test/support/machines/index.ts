@@ -32,14 +32,14 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { text } from 'node:stream/consumers';
 import { afterAll, beforeAll, beforeEach, describe, onTestFailed, onTestFinished } from 'vitest';
-import { type Argv, command, commandNow } from '../netlab/command.ts';
-import { type Lift, Netlab, netlabObstacle } from '../netlab/index.ts';
+import { type Argv, command, commandSync } from '../netlab/command.ts';
+import { type LiftFault, Netlab, netlabObstacle } from '../netlab/index.ts';
 import { until } from '../until.ts';
 
 /** Returns the directory in which disk images and packages for this architecture are cached. */
-const cacheFor = (architecture = ''): string =>
+const cacheDirectoryFor = (architecture = ''): string =>
   join(import.meta.dirname, '..', '..', '..', '.cache', `machines${architecture}`);
-const script = (name: string): string => join(import.meta.dirname, name);
+const scriptPath = (name: string): string => join(import.meta.dirname, name);
 
 export interface MachinesOptions {
   /** The Debian release. The default is bookworm. */
@@ -64,15 +64,15 @@ function machinesObstacle({
   architecture,
   areCopies = false,
 }: MachinesOptions = {}): string | null {
-  const lab = netlabObstacle();
-  if (lab !== null) return lab;
+  const networkObstacle = netlabObstacle();
+  if (networkObstacle !== null) return networkObstacle;
   if (!existsSync(join(cgroupRoot(), 'cgroup.procs'))) {
     return 'cgroup version 2 is not mounted here';
   }
   const needed = areCopies
     ? ['dpkg-deb', '/lib/systemd/systemd', 'dbus-daemon']
     : ['dpkg-deb', 'debootstrap'];
-  const missing = needed.filter((program) => !commandNow(['which', program]).isDone);
+  const missing = needed.filter((program) => !commandSync(['which', program]).isSuccess);
   if (missing.length > 0) return `there is no ${missing.join(' and no ')}`;
   if (
     architecture === 'arm64' &&
@@ -81,8 +81,8 @@ function machinesObstacle({
   ) {
     return 'programs for arm64 cannot run here; on Debian: apt install qemu-user-static';
   }
-  if (areCopies || existsSync(join(cacheFor(architecture), suite))) return null;
-  const mirrorCheck = commandNow([
+  if (areCopies || existsSync(join(cacheDirectoryFor(architecture), suite))) return null;
+  const mirrorCheck = commandSync([
     'wget',
     '-q',
     '--spider',
@@ -90,7 +90,7 @@ function machinesObstacle({
     '-T10',
     `http://deb.debian.org/debian/dists/${suite}/Release`,
   ]);
-  return mirrorCheck.isDone
+  return mirrorCheck.isSuccess
     ? null
     : 'deb.debian.org cannot be reached, and there is no disk image yet';
 }
@@ -137,7 +137,7 @@ export class Machines {
    * What `boot` has set up, or null before then. `holder` is the disks.sh process, which removes
    * the machines and their disks when its input closes.
    */
-  #booted: (SetUp & { readonly holder: ChildProcess }) | null = null;
+  #booted: (SharedResources & { readonly holder: ChildProcess }) | null = null;
 
   constructor(count: number) {
     this.all = Array.from({ length: count }, (_, i) => new Machine(i + 1, () => this.#booted!));
@@ -172,13 +172,13 @@ export class Machines {
     packages = [],
     areCopies = false,
   }: MachinesOptions = {}): Promise<void> {
-    const from = areCopies ? ['--this-host'] : [suite, ...packages];
+    const imageArgs = areCopies ? ['--this-host'] : [suite, ...packages];
     const prepared = await command([
       'env',
       `ARCHITECTURE=${architecture ?? ''}`,
-      script('prepare.sh'),
-      cacheFor(architecture),
-      ...from,
+      scriptPath('prepare.sh'),
+      cacheDirectoryFor(architecture),
+      ...imageArgs,
     ]);
     const [image, deb] = prepared.trim().split('\n') as [string, string];
     const directory = mkdtempSync(join(tmpdir(), 'quorate-machines-'));
@@ -186,13 +186,13 @@ export class Machines {
     // disks.sh runs detached, so that Ctrl-C can't kill it before it has cleaned up.
     const holder = spawn(
       'unshare',
-      ['--mount', script('disks.sh'), directory, cgroup, image, deb],
+      ['--mount', scriptPath('disks.sh'), directory, cgroup, image, deb],
       {
         stdio: ['pipe', 'pipe', 'inherit'],
         detached: true,
       },
     );
-    const areDisksReady = firstOutput(holder);
+    const areDisksReady = waitForFirstOutput(holder);
     // We await this promise further down. A rejection before then mustn't count as unhandled.
     areDisksReady.catch(() => {});
     const net = await Netlab.open(this.all.length);
@@ -251,7 +251,7 @@ export class Machines {
 }
 
 /** The resources that the machines of one set share. */
-interface SetUp {
+interface SharedResources {
   readonly net: Netlab;
   /** The cgroup directory below which each machine has a cgroup of its own. */
   readonly cgroup: string;
@@ -269,32 +269,32 @@ export class Machine {
   readonly name: string;
   readonly #number: number;
   /** Returns the shared resources. It's a function because they don't exist until the set boots. */
-  readonly #setUp: () => SetUp;
+  readonly #resources: () => SharedResources;
   /** The machine's systemd process, or null while the machine is off. */
-  #system: { readonly pid: number; readonly ended: Promise<unknown> } | null = null;
+  #systemd: { readonly pid: number; readonly ended: Promise<unknown> } | null = null;
 
-  constructor(number: number, setUp: () => SetUp) {
+  constructor(number: number, resources: () => SharedResources) {
     this.name = `m${number}`;
     this.#number = number;
-    this.#setUp = setUp;
+    this.#resources = resources;
   }
 
   get address(): string {
-    return this.#setUp().net.addressOf(this.#number);
+    return this.#resources().net.addressOf(this.#number);
   }
 
   get #cgroup(): string {
-    return join(this.#setUp().cgroup, this.name);
+    return join(this.#resources().cgroup, this.name);
   }
 
   get isOn(): boolean {
-    return this.#system !== null;
+    return this.#systemd !== null;
   }
 
   /** systemd's process id, as seen from the test. */
   get pid(): number {
-    if (this.#system === null) throw new Error(`${this.name} is off`);
-    return this.#system.pid;
+    if (this.#systemd === null) throw new Error(`${this.name} is off`);
+    return this.#systemd.pid;
   }
 
   /** Runs a shell command as root and returns its stdout. On failure, throws with all output. */
@@ -340,22 +340,22 @@ export class Machine {
    * have failed. The disk keeps its contents from the last boot.
    */
   async boot(): Promise<void> {
-    const { net, image, deb, share, disks, disksPid } = this.#setUp();
-    const seesDisks = ['nsenter', '--target', String(disksPid), '--mount'];
+    const { net, image, deb, share, disks, disksPid } = this.#resources();
+    const inDiskNamespace = ['nsenter', '--target', String(disksPid), '--mount'];
     const namespaces = ['unshare', '--mount', '--pid', '--uts', '--ipc', '--cgroup', '--fork'];
-    const init = [script('boot.sh'), join(disks, this.name), this.name, image, deb, share];
+    const init = [scriptPath('boot.sh'), join(disks, this.name), this.name, image, deb, share];
     const [program, ...args] = [
       ...inCgroup(this.#cgroup),
       ...net.onHost(this.#number),
-      ...seesDisks,
+      ...inDiskNamespace,
       ...namespaces,
       ...init,
     ];
     const parent = spawn(program, args, { stdio: ['ignore', 'pipe', 'inherit'], detached: true });
     const ended = once(parent, 'exit');
-    await firstOutput(parent);
+    await waitForFirstOutput(parent);
     // `parent` has become `unshare --fork`. Its only child is boot.sh, which turns into systemd.
-    this.#system = {
+    this.#systemd = {
       pid: Number(readFileSync(`/proc/${parent.pid}/task/${parent.pid}/children`, 'utf8')),
       ended,
     };
@@ -365,8 +365,8 @@ export class Machine {
   }
 
   /** Drops all packets between this machine and the others. Call the result to reconnect. */
-  cut(): Promise<Lift> {
-    const { net } = this.#setUp();
+  isolate(): Promise<LiftFault> {
+    const { net } = this.#resources();
     const others = Array.from({ length: net.hostCount }, (_, i) => i + 1).filter(
       (number) => number !== this.#number,
     );
@@ -376,7 +376,7 @@ export class Machine {
   /** Runs `systemctl poweroff`, and waits until the machine is off. */
   async shutDown(timeoutMs: number): Promise<void> {
     let isOff = false;
-    void this.#system!.ended.then(() => {
+    void this.#systemd!.ended.then(() => {
       isOff = true;
     });
     // The shutdown may kill this command before it returns.
@@ -388,7 +388,7 @@ export class Machine {
   /** Simulates a power failure: everything stops at once, without sending another packet. */
   async powerOff(): Promise<void> {
     await this.pause();
-    await this.#setUp().net.replace(this.#number);
+    await this.#resources().net.powerCycle(this.#number);
     await this.kill();
   }
 
@@ -397,10 +397,10 @@ export class Machine {
    * the kernel closes the processes' connections and the machine keeps its IP addresses.
    */
   async kill(): Promise<void> {
-    if (this.#system === null) return;
+    if (this.#systemd === null) return;
     await command(['tee', join(this.#cgroup, 'cgroup.kill')], '1');
-    await this.#system.ended;
-    this.#system = null;
+    await this.#systemd.ended;
+    this.#systemd = null;
     // The cgroup can only be removed once it is empty, so we retry. Processes outside the machine's
     // pid namespace, such as the `nsenter` of a `run`, can take a moment longer to die.
     const removal =
@@ -419,7 +419,7 @@ export class Machine {
 
   /** Gives a powered-off machine a fresh disk, with quorate installed but not configured. */
   async wipe(): Promise<void> {
-    const { disks, disksPid } = this.#setUp();
+    const { disks, disksPid } = this.#resources();
     await command([
       'nsenter',
       '--target',
@@ -453,7 +453,7 @@ function inCgroup(path: string): Argv {
 
 /** Returns the mount point of cgroup version 2, or an empty string if it isn't mounted. */
 function cgroupRoot(): string {
-  return commandNow([
+  return commandSync([
     'findmnt',
     '--noheadings',
     '--first-only',
@@ -466,7 +466,7 @@ function cgroupRoot(): string {
  * Waits until `child` writes to stdout, which is how our scripts say that they are ready. Rejects
  * if it exits first.
  */
-async function firstOutput(child: ChildProcess): Promise<void> {
+async function waitForFirstOutput(child: ChildProcess): Promise<void> {
   const ended = once(child, 'exit').then(([code]) => {
     throw new Error(`${child.spawnfile} ended with ${code}: the reason is printed above`);
   });

@@ -19,7 +19,7 @@ export async function writeFile(
  * Copies an example file from the manual's page `topic` to `path` on the machine. The example is
  * the first code block that contains the comment `# PATH`.
  */
-export function createExample(
+export function installExample(
   machine: Machine,
   topic: string,
   path: string,

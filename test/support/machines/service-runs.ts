@@ -10,14 +10,14 @@ import { join } from 'node:path';
 import type { Machine, Machines } from './index.ts';
 
 /** The script /mnt/share/record. It ignores SIGTERM, so stopping the service takes a SIGKILL. */
-const RECORD = `#!/bin/bash
+const RECORD_SCRIPT = `#!/bin/bash
 trap '' TERM
 # A pipe without data: \`read\` waits for it without starting a process.
 exec 3<> <(:)
 while echo "$EPOCHREALTIME"; do read -rt 0.01 -u 3; done >>"/mnt/share/runs/$1 $HOSTNAME $INVOCATION_ID"
 `;
 /** A run that has recorded nothing for this long has ended, even on a busy machine. */
-const SILENT_MS = 1000;
+const ENDED_AFTER_SILENCE_MS = 1000;
 
 export interface Run {
   readonly host: string;
@@ -37,7 +37,7 @@ export class ServiceRuns {
     this.#directory = join(machines.share, 'runs');
     mkdirSync(this.#directory);
     chmodSync(this.#directory, 0o777);
-    writeFileSync(join(machines.share, 'record'), RECORD, { mode: 0o755 });
+    writeFileSync(join(machines.share, 'record'), RECORD_SCRIPT, { mode: 0o755 });
   }
 
   /** Returns the sorted names of all services that have run. */
@@ -66,7 +66,7 @@ export class ServiceRuns {
    */
   holderOf(service: string): Machine | null {
     const last = this.of(service).at(-1);
-    if (last === undefined || last.lastAtMs < Date.now() - SILENT_MS) return null;
+    if (last === undefined || last.lastAtMs < Date.now() - ENDED_AFTER_SILENCE_MS) return null;
     return this.#machines.all.find(({ name }) => name === last.host)!;
   }
 
@@ -74,7 +74,7 @@ export class ServiceRuns {
    * Waits until the service is running in a run that started after the Unix time `afterMs`, and
    * returns that run's machine. Throws after 90 seconds.
    */
-  async started(service: string, afterMs = 0): Promise<Machine> {
+  async waitForStart(service: string, afterMs = 0): Promise<Machine> {
     const deadlineMs = performance.now() + 90_000;
     while (performance.now() < deadlineMs) {
       const holder = this.holderOf(service);
@@ -103,10 +103,10 @@ export class ServiceRuns {
           const before = runs
             .slice(0, i + 1)
             .reduce((latest, other) => (other.lastAtMs > latest.lastAtMs ? other : latest));
-          const ms = Math.round(before.lastAtMs - run.startedAtMs);
-          return ms < 0
+          const overlapMs = Math.round(before.lastAtMs - run.startedAtMs);
+          return overlapMs < 0
             ? null
-            : `${service} ran on ${before.host} and ${run.host} at once, for ${ms} ms`;
+            : `${service} ran on ${before.host} and ${run.host} at once, for ${overlapMs} ms`;
         })
         .filter((overlap) => overlap !== null);
     });

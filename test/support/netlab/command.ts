@@ -36,14 +36,14 @@ export function command([program, ...args]: Argv, stdin = ''): Promise<string> {
  * Runs a command synchronously, for use in exit handlers and to check whether a tool works. If the
  * command fails, this doesn't throw: `isSuccess` is false, and `problem` says why.
  */
-export function commandNow(
+export function commandSync(
   [program, ...args]: Argv,
   stdin = '',
-): { readonly isDone: boolean; readonly stdout: string; readonly problem: string } {
+): { readonly isSuccess: boolean; readonly stdout: string; readonly problem: string } {
   const { status, error, stdout, stderr } = spawnSync(program, args, {
     input: stdin,
     encoding: 'utf8',
   });
   const problem = error === undefined ? `it ended with ${status}: ${stderr.trim()}` : error.message;
-  return { isDone: status === 0, stdout: stdout ?? '', problem };
+  return { isSuccess: status === 0, stdout: stdout ?? '', problem };
 }

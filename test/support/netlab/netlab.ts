@@ -9,29 +9,29 @@
 // our process id, so that a later run can clean up if this process is killed.
 
 import { randomBytes } from 'node:crypto';
-import { type Argv, command, commandNow } from './command.ts';
+import { type Argv, command, commandSync } from './command.ts';
 import {
-  type Counted,
   type Drop,
+  type DropScope,
   dropRules,
-  type Lost,
   type Noise,
   noiseRules,
   portOf,
   readCounters,
+  type TrafficCount,
   trafficRules,
 } from './rules.ts';
 
 /** Matches the name of a lab's namespace, and captures the pid of the process that created it. */
-const NAME = /^quorate-(\d+)-[0-9a-f]{6}-(?:switch|\d+)$/;
+const NAMESPACE_PATTERN = /^quorate-(\d+)-[0-9a-f]{6}-(?:switch|\d+)$/;
 
 /** The packets and bytes that each host has sent since the lab opened. Host 1 is at index 0. */
 export interface Traffic {
-  readonly sentByHost: readonly { readonly udp: Counted; readonly tcp: Counted }[];
+  readonly sentByHost: readonly { readonly udp: TrafficCount; readonly tcp: TrafficCount }[];
 }
 
 /** Lifts one fault, leaving any others in place. */
-export type Lift = () => Promise<void>;
+export type LiftFault = () => Promise<void>;
 
 /**
  * Returns the reason why a lab can't be created on this machine, or null if it can. It finds out by
@@ -42,18 +42,18 @@ export function netlabObstacle(): string | null {
     return `network namespaces are Linux's, and this is ${process.platform}`;
   }
   if (process.getuid?.() !== 0) return 'only root can create them';
-  const trial = namePrefix();
-  const name = `${trial}-switch`;
-  const added = commandNow(['ip', 'netns', 'add', name]);
-  if (!added.isDone) return `ip netns add does not work here (${added.problem})`;
-  const ruled = commandNow(
+  const trialPrefix = namePrefix();
+  const name = `${trialPrefix}-switch`;
+  const added = commandSync(['ip', 'netns', 'add', name]);
+  if (!added.isSuccess) return `ip netns add does not work here (${added.problem})`;
+  const rulesLoaded = commandSync(
     ['ip', 'netns', 'exec', name, 'nft', '-f', '-'],
     `${dropRules([])}${trafficRules(1)}`,
   );
-  commandNow(['ip', 'netns', 'del', name]);
-  return ruled.isDone
+  commandSync(['ip', 'netns', 'del', name]);
+  return rulesLoaded.isSuccess
     ? null
-    : `nft does not work here; Debian's package is nftables (${ruled.problem})`;
+    : `nft does not work here; Debian's package is nftables (${rulesLoaded.problem})`;
 }
 
 export class Netlab {
@@ -65,17 +65,17 @@ export class Netlab {
   #drops: Drop[] = [];
   #noises: Noise[] = [];
   /** Cleans up if the process exits without having closed the lab. */
-  readonly #abandon = (): void => removeNow(this.#names());
+  readonly #removeOnExit = (): void => removeNamespaces(this.#allNamespaces());
 
   private constructor(prefix: string, hostCount: number) {
     this.#prefix = prefix;
     this.hostCount = hostCount;
-    process.once('exit', this.#abandon);
+    process.once('exit', this.#removeOnExit);
   }
 
   /** Creates connected hosts 1 to `hostCount` (at most 250). The caller must close the lab. */
   static async open(hostCount: number): Promise<Netlab> {
-    await sweep();
+    await removeAbandonedLabs();
     const lab = new Netlab(namePrefix(), hostCount);
     try {
       await lab.#build();
@@ -88,8 +88,8 @@ export class Netlab {
 
   /** Kills all processes on the hosts, then removes the hosts. */
   async close(): Promise<void> {
-    process.off('exit', this.#abandon);
-    removeNow(this.#names());
+    process.off('exit', this.#removeOnExit);
+    removeNamespaces(this.#allNamespaces());
   }
 
   /** Returns the IP address that the host starts with, even after `readdress` has changed it. */
@@ -102,7 +102,7 @@ export class Netlab {
    * use `nsenter`, because `ip netns exec` would hide the cgroups that `quorate run` needs.
    */
   onHost(host: number): Argv {
-    return ['nsenter', `--net=/run/netns/${this.#nameOf(host)}`];
+    return ['nsenter', `--net=/run/netns/${this.#namespaceOf(host)}`];
   }
 
   /**
@@ -112,10 +112,10 @@ export class Netlab {
   async addContainer(host: number): Promise<number> {
     const container = this.hostCount + this.#containers.length + 1;
     this.#containers.push(container);
-    const name = this.#nameOf(container);
+    const name = this.#namespaceOf(container);
     await command(['ip', 'netns', 'add', name]);
     await command(
-      ['ip', '-n', this.#nameOf(host), '-batch', '-'],
+      ['ip', '-n', this.#namespaceOf(host), '-batch', '-'],
       `link add docker0 up type veth peer name eth0 netns ${name}\n`,
     );
     await command(['ip', '-n', name, '-batch', '-'], 'link set lo up\nlink set eth0 up\n');
@@ -123,7 +123,7 @@ export class Netlab {
   }
 
   /** Partitions the groups from each other. Links within a group stay up. */
-  async split(...groups: readonly (readonly number[])[]): Promise<Lift> {
+  async split(...groups: readonly (readonly number[])[]): Promise<LiftFault> {
     const pairs = groups.flatMap((group, i) =>
       group.flatMap((from) =>
         groups.filter((_, j) => j !== i).flatMap((other) => other.map((to) => [from, to] as const)),
@@ -133,7 +133,7 @@ export class Netlab {
   }
 
   /** Cuts the link between each pair of hosts, in both directions. */
-  async separate(pairs: readonly (readonly [number, number])[]): Promise<Lift> {
+  async separate(pairs: readonly (readonly [number, number])[]): Promise<LiftFault> {
     const bothWays = pairs.flatMap(([one, other]) => [
       [one, other] as const,
       [other, one] as const,
@@ -142,7 +142,7 @@ export class Netlab {
   }
 
   /** Drops packets from `from` to `to`, but not in the other direction. */
-  async loseOneWay(from: readonly number[], to: readonly number[]): Promise<Lift> {
+  async dropOneWay(from: readonly number[], to: readonly number[]): Promise<LiftFault> {
     return await this.#drop(
       from.flatMap((one) =>
         to.filter((other) => other !== one).map((other) => [one, other] as const),
@@ -152,17 +152,17 @@ export class Netlab {
   }
 
   /** Drops all packets to this host. */
-  async deafen(host: number): Promise<Lift> {
-    return await this.loseOneWay(this.#others(host), [host]);
+  async deafen(host: number): Promise<LiftFault> {
+    return await this.dropOneWay(this.#others(host), [host]);
   }
 
   /** Drops all packets from this host. */
-  async mute(host: number): Promise<Lift> {
-    return await this.loseOneWay([host], this.#others(host));
+  async mute(host: number): Promise<LiftFault> {
+    return await this.dropOneWay([host], this.#others(host));
   }
 
   /** Randomly drops, corrupts or duplicates packets to a host. */
-  async disturb(noise: Noise): Promise<Lift> {
+  async disturb(noise: Noise): Promise<LiftFault> {
     this.#noises.push(noise);
     await this.#applyNoises();
     return async () => {
@@ -175,7 +175,7 @@ export class Netlab {
    * Limits the rate of traffic to this host. Up to a megabyte queues up in the switch, and arrives
    * in a burst when the fault is lifted.
    */
-  async hold(host: number, bytesPerSecond: number): Promise<Lift> {
+  async throttle(host: number, bytesPerSecond: number): Promise<LiftFault> {
     const queue = (rate: number, burst: number): string[] => [
       'tbf',
       'rate',
@@ -208,13 +208,13 @@ export class Netlab {
       `addr add ${address}/24 dev eth0`,
     ];
     await command(
-      ['ip', '-n', this.#nameOf(host), '-batch', '-'],
+      ['ip', '-n', this.#namespaceOf(host), '-batch', '-'],
       lines.map((line) => `${line}\n`).join(''),
     );
   }
 
   /** Disconnects this host from the switch. */
-  async unplug(host: number): Promise<Lift> {
+  async unplug(host: number): Promise<LiftFault> {
     await this.#onSwitch('ip', 'link', 'set', portOf(host), 'down');
     return async () => {
       await this.#onSwitch('ip', 'link', 'set', portOf(host), 'up');
@@ -225,7 +225,7 @@ export class Netlab {
     const bySender = readCounters(
       await this.#onSwitch('nft', '-j', 'list', 'set', 'bridge', 'traffic', 'sent'),
     );
-    const sent = (host: number, protocol: string): Counted =>
+    const sent = (host: number, protocol: string): TrafficCount =>
       bySender.get(`${portOf(host)} ${protocol}`) ?? { packets: 0, bytes: 0 };
     return {
       sentByHost: this.#hosts().map((host) => ({ udp: sent(host, 'udp'), tcp: sent(host, 'tcp') })),
@@ -236,17 +236,17 @@ export class Netlab {
    * Simulates a power failure. Kills the host's processes and gives it a fresh network stack,
    * without any of its added addresses, rules or connections.
    */
-  async replace(host: number): Promise<void> {
+  async powerCycle(host: number): Promise<void> {
     // Unplug first, so that the dying connections can't send anything.
     await this.#onSwitch('ip', 'link', 'del', portOf(host));
-    removeNow([this.#nameOf(host)]);
+    removeNamespaces([this.#namespaceOf(host)]);
     await this.#connect([host]);
   }
 
   /** Creates the switch and the hosts. */
   async #build(): Promise<void> {
-    const sw = this.#switchName();
-    await command(['ip', 'netns', 'add', sw]);
+    const switchName = this.#switchName();
+    await command(['ip', 'netns', 'add', switchName]);
     // Spanning tree is off so that ports forward immediately. `addrgenmode none` leaves an
     // interface without an IPv6 address, so that IPv6's own background traffic isn't counted.
     const bridge = [
@@ -254,47 +254,53 @@ export class Netlab {
       'link add br0 type bridge stp_state 0 forward_delay 0',
       'link set br0 addrgenmode none up',
     ];
-    await command(['ip', '-n', sw, '-batch', '-'], bridge.map((line) => `${line}\n`).join(''));
+    await command(
+      ['ip', '-n', switchName, '-batch', '-'],
+      bridge.map((line) => `${line}\n`).join(''),
+    );
     await this.#connect(this.#hosts());
-    await this.#onSwitchWith(`${dropRules([])}${trafficRules(this.hostCount)}`);
+    await this.#loadRules(`${dropRules([])}${trafficRules(this.hostCount)}`);
   }
 
   /**
    * Creates a namespace for each of these hosts, plugs it into the switch, and sets its address.
    */
   async #connect(hosts: readonly number[]): Promise<void> {
-    const sw = this.#switchName();
+    const switchName = this.#switchName();
     const lines = (lineOf: (host: number) => string): string =>
       hosts.map((host) => `${lineOf(host)}\n`).join('');
     await command(
       ['ip', '-batch', '-'],
-      lines((host) => `netns add ${this.#nameOf(host)}`),
+      lines((host) => `netns add ${this.#namespaceOf(host)}`),
     );
     await command(
       ['ip', '-batch', '-'],
       lines(
         (host) =>
-          `link add eth0 netns ${this.#nameOf(host)} type veth peer name ${portOf(host)} netns ${sw}`,
+          `link add eth0 netns ${this.#namespaceOf(host)} type veth peer name ${portOf(host)} netns ${switchName}`,
       ),
     );
     await command(
-      ['ip', '-n', sw, '-batch', '-'],
+      ['ip', '-n', switchName, '-batch', '-'],
       lines((host) => `link set ${portOf(host)} master br0 addrgenmode none up`),
     );
     for (const host of hosts) {
-      const ownLines = [
+      const hostLines = [
         `addr add ${this.addressOf(host)}/24 dev eth0`,
         'link set lo up',
         'link set eth0 addrgenmode none up',
       ];
       await command(
-        ['ip', '-n', this.#nameOf(host), '-batch', '-'],
-        ownLines.map((line) => `${line}\n`).join(''),
+        ['ip', '-n', this.#namespaceOf(host), '-batch', '-'],
+        hostLines.map((line) => `${line}\n`).join(''),
       );
     }
   }
 
-  async #drop(pairs: readonly (readonly [from: number, to: number])[], lost: Lost): Promise<Lift> {
+  async #drop(
+    pairs: readonly (readonly [from: number, to: number])[],
+    lost: DropScope,
+  ): Promise<LiftFault> {
     const drops = pairs.map(([from, to]) => ({ from, to, lost }));
     this.#drops.push(...drops);
     await this.#applyDrops();
@@ -305,15 +311,15 @@ export class Netlab {
   }
 
   async #applyNoises(): Promise<void> {
-    await this.#onSwitchWith(noiseRules(this.#noises));
+    await this.#loadRules(noiseRules(this.#noises));
   }
 
   async #applyDrops(): Promise<void> {
-    await this.#onSwitchWith(dropRules(this.#drops));
+    await this.#loadRules(dropRules(this.#drops));
   }
 
   /** Loads an nftables script into the switch's namespace. */
-  async #onSwitchWith(rules: string): Promise<void> {
+  async #loadRules(rules: string): Promise<void> {
     await command(['ip', 'netns', 'exec', this.#switchName(), 'nft', '-f', '-'], rules);
   }
 
@@ -329,7 +335,7 @@ export class Netlab {
     return this.#hosts().filter((other) => other !== host);
   }
 
-  #nameOf(host: number): string {
+  #namespaceOf(host: number): string {
     return `${this.#prefix}-${host}`;
   }
 
@@ -337,9 +343,9 @@ export class Netlab {
     return `${this.#prefix}-switch`;
   }
 
-  #names(): string[] {
+  #allNamespaces(): string[] {
     return [
-      ...[...this.#hosts(), ...this.#containers].map((host) => this.#nameOf(host)),
+      ...[...this.#hosts(), ...this.#containers].map((host) => this.#namespaceOf(host)),
       this.#switchName(),
     ];
   }
@@ -353,15 +359,17 @@ function namePrefix(): string {
  * Removes the labs that killed test runs have left behind. We recognize them by their names, which
  * contain the pid of a process that no longer exists.
  */
-async function sweep(): Promise<void> {
+async function removeAbandonedLabs(): Promise<void> {
   const names = (await command(['ip', 'netns', 'list']))
     .split('\n')
     .map((line) => line.split(' ')[0]!);
-  removeNow(names.filter((name) => isAbandoned(Number(NAME.exec(name)?.[1]))));
+  removeNamespaces(
+    names.filter((name) => hasProcessEnded(Number(NAMESPACE_PATTERN.exec(name)?.[1]))),
+  );
 }
 
 /** Returns true if no process has this pid. NaN, from a name that isn't a lab's, returns false. */
-function isAbandoned(pid: number): boolean {
+function hasProcessEnded(pid: number): boolean {
   if (Number.isNaN(pid)) return false;
   try {
     process.kill(pid, 0);
@@ -375,16 +383,16 @@ function isAbandoned(pid: number): boolean {
  * Kills the processes in these network namespaces, and deletes the namespaces. It is synchronous,
  * so that it can run in an exit handler.
  */
-function removeNow(names: readonly string[]): void {
+function removeNamespaces(names: readonly string[]): void {
   for (const name of names) {
-    const { isDone, stdout } = commandNow(['ip', 'netns', 'pids', name]);
-    if (!isDone) continue;
-    for (const pid of stdout.split('\n').filter((line) => line !== '')) killNow(Number(pid));
-    commandNow(['ip', 'netns', 'del', name]);
+    const { isSuccess, stdout } = commandSync(['ip', 'netns', 'pids', name]);
+    if (!isSuccess) continue;
+    for (const pid of stdout.split('\n').filter((line) => line !== '')) killIfRunning(Number(pid));
+    commandSync(['ip', 'netns', 'del', name]);
   }
 }
 
-function killNow(pid: number): void {
+function killIfRunning(pid: number): void {
   try {
     process.kill(pid, 'SIGKILL');
   } catch {

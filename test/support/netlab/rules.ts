@@ -6,13 +6,13 @@
  * What the switch drops. Dropping all Ethernet `frames` is like cutting the cable. A one-way fault
  * drops only IP `packets`, because the opposite direction still needs ARP to work both ways.
  */
-export type Lost = 'frames' | 'packets';
+export type DropScope = 'frames' | 'packets';
 
 /** Tells the switch to drop the traffic from host `from` to host `to`. */
 export interface Drop {
   readonly from: number;
   readonly to: number;
-  readonly lost: Lost;
+  readonly lost: DropScope;
 }
 
 /** Returns the name of the switch port that this host is plugged into. */
@@ -20,7 +20,7 @@ export const portOf = (host: number): string => `p${host}`;
 
 /** Returns a script that makes the switch apply these drops, in place of any earlier ones. */
 export function dropRules(drops: readonly Drop[]): string {
-  const set = (lost: Lost): string => {
+  const set = (lost: DropScope): string => {
     const pairs = drops
       .filter((drop) => drop.lost === lost)
       .map(({ from, to }) => `"${portOf(from)}" . "${portOf(to)}"`);
@@ -78,17 +78,19 @@ export function noiseRules(noises: readonly Noise[]): string {
  * header. They cover both our packet's envelope and its encrypted payload. Nothing in a lab
  * verifies checksums, so the kernel doesn't discard a damaged packet for us.
  */
-const DAMAGED_BITS = [96, 400, 640];
+const DAMAGE_BIT_OFFSETS = [96, 400, 640];
 
 /** The IP protocol number of VRRP, which keepalived uses. Random faults affect its packets too. */
 const VRRP = 112;
 
 function noiseRulesOf({ to, kind, percent }: Noise): string[] {
-  const some = (share: number): string =>
+  const matchRandomly = (share: number): string =>
     `    ip protocol { tcp, udp, ${VRRP} } numgen random mod 1000 < ${Math.round(share * 10)}`;
-  if (kind === 'loss') return [`${some(percent)} drop`];
-  if (kind === 'duplicates') return [`${some(percent)} dup to "${portOf(to)}"`];
-  return DAMAGED_BITS.map((bit) => `${some(percent / DAMAGED_BITS.length)} @th,${bit},8 set 0x5a`);
+  if (kind === 'loss') return [`${matchRandomly(percent)} drop`];
+  if (kind === 'duplicates') return [`${matchRandomly(percent)} dup to "${portOf(to)}"`];
+  return DAMAGE_BIT_OFFSETS.map(
+    (bit) => `${matchRandomly(percent / DAMAGE_BIT_OFFSETS.length)} @th,${bit},8 set 0x5a`,
+  );
 }
 
 /**
@@ -112,7 +114,7 @@ export function trafficRules(hostCount: number): string {
   ].join('\n');
 }
 
-export interface Counted {
+export interface TrafficCount {
   readonly packets: number;
   /** Includes the IP header. */
   readonly bytes: number;
@@ -122,12 +124,12 @@ export interface Counted {
 interface ElementJson {
   readonly elem: {
     readonly val: number | { readonly concat: readonly string[] };
-    readonly counter: Counted;
+    readonly counter: TrafficCount;
   };
 }
 
 /** Parses the counters from `nft -j list set`, keyed by element, such as `p1 udp` or `7`. */
-export function readCounters(json: string): ReadonlyMap<string, Counted> {
+export function readCounters(json: string): ReadonlyMap<string, TrafficCount> {
   const { nftables } = JSON.parse(json) as {
     readonly nftables: readonly { readonly set?: { readonly elem?: readonly ElementJson[] } }[];
   };

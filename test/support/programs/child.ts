@@ -72,7 +72,7 @@ export function outputOf(child: ChildProcess): () => string {
 }
 
 /** Waits for the process to exit, and returns its exit code or the signal that killed it. */
-export function ended(child: ChildProcess): Promise<number | string> {
+export function waitForExit(child: ChildProcess): Promise<number | string> {
   return new Promise((resolve) => {
     if (child.exitCode !== null || child.signalCode !== null) {
       resolve(child.exitCode ?? child.signalCode ?? '');

@@ -15,7 +15,7 @@ export const GUARD_SHELLS = ['bash', 'busybox sh', 'dash'].filter(
 );
 
 /** Returns a PATH on which the command `bash` runs `shell`. */
-export function pathWith(shell: string): string {
+export function pathWithShell(shell: string): string {
   const { PATH = '' } = process.env;
   if (shell === 'bash') return PATH;
   const dir = temporaryDir();

@@ -6,12 +6,12 @@ import { PATH_WITH_SBIN as PATH } from '../vitest/requirements.ts';
 import { outputOf, startProgram } from './child.ts';
 
 /** Runs a program until the test ends. Returns a function that gives its output so far. */
-export function begin(program: string, args: readonly string[]): () => string {
+export function startThirdParty(program: string, args: readonly string[]): () => string {
   return outputOf(startProgram(program, args, { env: { PATH } }));
 }
 
 /** Runs a program to completion. Returns its exit code, and its stdout followed by its stderr. */
-export function ran(
+export function runThirdParty(
   program: string,
   args: readonly string[],
   input = '',

@@ -42,7 +42,7 @@ export async function expectUndisturbed(
   hosts: readonly Host[],
   fault: () => Promise<unknown>,
 ): Promise<void> {
-  const count = () =>
+  const countDisturbances = () =>
     hosts.map((host) => ({
       name: host.name,
       fences: host.countLogged('fenced'),
@@ -50,8 +50,8 @@ export async function expectUndisturbed(
       moves: host.countLogged('address-changed'),
       suspicions: hosts.map(({ name }) => host.countLogged('member-suspect', name)),
     }));
-  const before = count();
+  const before = countDisturbances();
   await fault();
-  expect(count()).toEqual(before);
+  expect(countDisturbances()).toEqual(before);
   expect(hosts.filter(({ agent }) => agent.hasEnded).map(({ name }) => name)).toEqual([]);
 }

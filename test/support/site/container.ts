@@ -2,7 +2,7 @@
 // set up. A test uses it in place of the host that it runs on: the container's agent has the host's
 // name, and other agents reach it at the host's address.
 
-import type { Lift } from '../netlab/index.ts';
+import type { LiftFault } from '../netlab/index.ts';
 import { Host } from './host.ts';
 
 interface ContainerOptions {
@@ -16,7 +16,7 @@ export class Container extends Host {
   readonly #host: Host;
   readonly #published: readonly string[];
   /** The functions that remove the host's current port forwarding rules. */
-  readonly #forwardings: Lift[] = [];
+  readonly #forwardings: LiftFault[] = [];
 
   private constructor(host: Host, number: number, published: readonly string[]) {
     super(host.lab, number);

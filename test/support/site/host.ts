@@ -5,7 +5,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { vi } from 'vitest';
 import type { EventTypeJson } from '../../../src/api-types.ts';
 import type { AgentProcess, Fleet } from '../agents/fleet.ts';
-import { command, type Lift, type Netlab } from '../netlab/index.ts';
+import { command, type LiftFault, type Netlab } from '../netlab/index.ts';
 
 /** The address of the site's router, which is also each host's default name server. */
 export const ROUTER_IP = '10.77.0.254';
@@ -38,7 +38,7 @@ export class Host {
 
   #settings: Settings;
   /** Every agent process that this host has started, oldest first. */
-  readonly #runs: AgentProcess[] = [];
+  readonly #agents: AgentProcess[] = [];
   /**
    * How many nftables tables we have created. Each rule gets its own, so it can be lifted alone.
    */
@@ -55,7 +55,7 @@ export class Host {
 
   /** The agent that was started last. */
   get agent(): AgentProcess {
-    const agent = this.#runs.at(-1);
+    const agent = this.#agents.at(-1);
     if (agent === undefined) throw new Error(`${this.name} has never started an agent`);
     return agent;
   }
@@ -66,16 +66,16 @@ export class Host {
    */
   async start(settings: Settings = {}): Promise<void> {
     this.launch(settings);
-    await this.lab.fleet.answers(this.agent);
+    await this.lab.fleet.waitForSocket(this.agent);
   }
 
   /** Like `start`, but doesn't wait for the agent. Use this if the agent is expected to fail. */
   launch(settings: Settings = {}): void {
     this.#settings = { ...this.#settings, ...settings };
     const flags = Object.entries(this.#settings).map(([flag, value]) => `--${flag}=${value}`);
-    const via = [...this.#inside(), ...this.via];
+    const via = [...this.#commandPrefix(), ...this.via];
     const { name, stateDir } = this;
-    this.#runs.push(this.lab.fleet.launch({ name, stateDir, flags, via, bind: '' }));
+    this.#agents.push(this.lab.fleet.launch({ name, stateDir, flags, via, bind: '' }));
   }
 
   /** Deletes the agent's state directory, as if the host had been reinstalled. */
@@ -87,7 +87,7 @@ export class Host {
    * Runs `quorate WORDS…` on this host, and returns its stdout and stderr, whatever its exit code.
    */
   async quorate(...words: readonly string[]): Promise<string> {
-    const via = [...this.#inside(), 'env', `QUORATE_SOCKET=${this.agent.socketPath}`];
+    const via = [...this.#commandPrefix(), 'env', `QUORATE_SOCKET=${this.agent.socketPath}`];
     const { stdout, stderr } = await this.lab.fleet.run(words, via);
     return stdout + stderr;
   }
@@ -103,8 +103,8 @@ export class Host {
   }
 
   /** Waits for the agent to exit, and returns what it has printed. */
-  async lastWords(): Promise<string> {
-    const { stdout, stderr } = await this.lab.fleet.endOf(this.agent);
+  async outputAtExit(): Promise<string> {
+    const { stdout, stderr } = await this.lab.fleet.waitForExit(this.agent);
     return stdout + stderr;
   }
 
@@ -113,7 +113,7 @@ export class Host {
    * given, only lines about that member count.
    */
   countLogged(message: EventTypeJson | 'starting' | 'address-changed', member?: string): number {
-    return this.#runs
+    return this.#agents
       .flatMap(({ stdout }) => stdout.split('\n'))
       .filter((line) => line.includes(`"msg":"${message}"`))
       .filter((line) => member === undefined || line.includes(`"member":"${member}"`)).length;
@@ -160,12 +160,12 @@ export class Host {
   }
 
   /** Drops incoming packets that match this nftables expression. */
-  drop(match: string): Promise<Lift> {
+  drop(match: string): Promise<LiftFault> {
     return this.#addRule('filter hook input priority 0', `${match} drop`);
   }
 
   /** Redirects incoming packets that match this nftables expression to the address `to` (DNAT). */
-  forward(match: string, to: string): Promise<Lift> {
+  forward(match: string, to: string): Promise<LiftFault> {
     return this.#addRule('nat hook prerouting priority -100', `${match} dnat ip to ${to}`);
   }
 
@@ -178,7 +178,7 @@ export class Host {
     await this.#addRule('nat hook postrouting priority 100', `${match} masquerade ${flags}`);
   }
 
-  async #addRule(chainType: string, rule: string): Promise<Lift> {
+  async #addRule(chainType: string, rule: string): Promise<LiftFault> {
     const table = `table inet t${this.#tableCount++}`;
     await this.run(`nft '${table} { chain c { type ${chainType}; ${rule}; }; }'`);
     return async () => {
@@ -190,7 +190,7 @@ export class Host {
    * Returns a command prefix that gives a process this host's network and name resolution. The
    * process gets a private mount namespace, in which our files replace those in /etc.
    */
-  #inside(): string[] {
+  #commandPrefix(): string[] {
     const files = {
       hosts: this.etcHosts,
       'resolv.conf': this.nameServers.map((ip) => `nameserver ${ip}`),
@@ -198,7 +198,7 @@ export class Host {
       'nsswitch.conf': ['hosts: files dns'],
     };
     const mounts = Object.entries(files).map(([name, lines]) => {
-      const path = this.lab.fleet.path(name);
+      const path = this.lab.fleet.newPath(name);
       writeFileSync(path, `${lines.join('\n')}\n`);
       return `mount --bind '${path}' /etc/${name}`;
     });

@@ -2,12 +2,12 @@
 // name server and as a load balancer in front of them.
 
 import { existsSync, writeFileSync } from 'node:fs';
-import type { Lift } from '../netlab/index.ts';
+import type { LiftFault } from '../netlab/index.ts';
 import { Host } from './host.ts';
 
 export class Router extends Host {
-  readonly #zoneFile = this.lab.fleet.path('zone');
-  readonly #pidFile = this.lab.fleet.path('dnsmasq.pid');
+  readonly #zoneFile = this.lab.fleet.newPath('zone');
+  readonly #pidFile = this.lab.fleet.newPath('dnsmasq.pid');
 
   /**
    * Makes NAME.test resolve to the given address for each record, and drops all earlier records.
@@ -22,7 +22,7 @@ export class Router extends Host {
   }
 
   /** Forwards each new connection on port 7946 to a random one of these hosts. */
-  async balance(hosts: readonly Host[], protocols = 'tcp, udp'): Promise<Lift> {
+  async balance(hosts: readonly Host[], protocols = 'tcp, udp'): Promise<LiftFault> {
     await this.masquerade('ct status dnat');
     return await this.forward(
       `ip daddr ${this.ip} meta l4proto { ${protocols} } th dport 7946`,
