@@ -8,7 +8,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { EventJson } from '../../src/api-types.ts';
-import { AGENT_LOST_WARNING } from '../../src/commands/members/follow.ts';
+import { AGENT_LOST_WARNING } from '../../src/commands/members/print-changes.ts';
 import { type AgentProcess, QuorateProcess } from '../../test/support/agents/fleet.ts';
 import { command } from '../../test/support/netlab/index.ts';
 import { root } from '../../test/support/root.ts';

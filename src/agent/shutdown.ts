@@ -3,7 +3,7 @@
 // lease is told to stop before the process goes away.
 
 import type { Finished } from '../base/errors.ts';
-import { setting } from '../base/setting.ts';
+import { setting } from '../base/setting-hint.ts';
 import type { ExitReason } from '../quorum/index.ts';
 import type { HostContext } from './context.ts';
 import type { Driver } from './driver.ts';

@@ -13,11 +13,11 @@ import {
   type ProfileName,
   pauseLimitMs,
 } from '../base/pure/timings.ts';
+import { askToConfirm } from '../cli/confirm.ts';
 import { EXIT } from '../cli/failure.ts';
 import { withAgent } from '../cli/find-agent.ts';
 import { escapeText } from '../cli/output.ts';
 import type { Args } from '../cli/parse.ts';
-import { askToConfirm } from '../cli/question.ts';
 
 export const command = 'profile [profile]';
 export const describe = 'Let work ride out longer pauses';

@@ -4,7 +4,7 @@ import { internalErrorText } from '../cli/crash.ts';
 import { EXIT, failureOf } from '../cli/failure.ts';
 import { escapeText, type Io } from '../cli/output.ts';
 import { parse } from '../cli/parse.ts';
-import { withSocketInMessages } from '../cli/same-agent.ts';
+import { withSocketInMessages } from '../cli/socket-in-hints.ts';
 import { COMMANDS, loadCommands } from './commands.ts';
 import { completeNames } from './help/complete-names.ts';
 

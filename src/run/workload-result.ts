@@ -1,8 +1,8 @@
 // How a workload has ended, and the result and exit code that follow from that.
 
 import { constants } from 'node:os';
+import type { ChildEnd } from './child-group.ts';
 import type { Instant } from './deadline.ts';
-import type { ChildEnd } from './group.ts';
 
 export type RunResult =
   /** The command has ended. `killed` names the processes that it left behind, if we stopped any. */

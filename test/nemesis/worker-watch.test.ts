@@ -7,7 +7,7 @@ import type { ChildProcess } from 'node:child_process';
 import { expect, onTestFinished, test } from 'vitest';
 import { WorkerWatch } from '../support/agents/worker-watch.ts';
 import { startProgram, waitForExit } from '../support/programs/child.ts';
-import { sharedNowMs } from '../support/programs/one-clock.ts';
+import { sharedNowMs } from '../support/programs/shared-clock.ts';
 import { temporaryDir } from '../support/temporary.ts';
 
 const PATIENCE = { timeout: 30_000 };

@@ -26,7 +26,7 @@ import {
 } from '../../src/quorum/index.ts';
 import { CLUSTER, helloFrom } from '../simulator/script/raw-peer.ts';
 import { messagesByKind, someAddress, someInfo } from '../support/data/arbitraries.ts';
-import { envelopesOf, plausibleMessages } from '../support/data/near-messages.ts';
+import { envelopesOf, plausibleMessages } from '../support/data/plausible-messages.ts';
 
 const SELF = nodeId('01'.repeat(16));
 const NONCE = runNonce('ab'.repeat(16));

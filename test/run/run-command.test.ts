@@ -13,7 +13,7 @@ import {
 import { dirname, join } from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test, vi } from 'vitest';
 import { PROFILES } from '../../src/quorum/index.ts';
-import { findHostFeatures } from '../../src/run/group.ts';
+import { findHostFeatures } from '../../src/run/child-group.ts';
 import { serve } from '../support/fakes/api-server.ts';
 import { run } from '../support/fakes/cli.ts';
 import { fakeAgent } from '../support/fakes/fake-agent.ts';

@@ -5,7 +5,7 @@ import http from 'node:http';
 import { connect } from 'node:net';
 import type { Duplex, Writable } from 'node:stream';
 import { describeCode } from '../../base/errors.ts';
-import type { CheckTest } from '../../settings/check-settings.ts';
+import type { CheckTest } from '../../settings/health-check-settings.ts';
 import { startShortCommand } from './short-command.ts';
 
 export interface CheckFailure {

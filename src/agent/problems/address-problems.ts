@@ -2,7 +2,7 @@
 // firewall were blocking it, so these problems name the real cause.
 // membership/spreading/address-check.ts explains how a host finds out that its address is wrong.
 
-import { setting } from '../../base/setting.ts';
+import { setting } from '../../base/setting-hint.ts';
 import { isMemberAddress } from '../../network/wire/index.ts';
 import { type Address, type Diagnosis, hostOf, type NodeView, portOf } from '../../quorum/index.ts';
 import type { Problem } from '../context.ts';

@@ -3,7 +3,7 @@
 
 import { statSync } from 'node:fs';
 import { isLongerProfile, type ProfileName } from '../../base/pure/timings.ts';
-import { setting } from '../../base/setting.ts';
+import { setting } from '../../base/setting-hint.ts';
 import { readText } from '../../base/text-file.ts';
 import { VERSION } from '../../base/version.ts';
 import type { Problem } from '../context.ts';

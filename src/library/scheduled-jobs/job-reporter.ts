@@ -12,9 +12,9 @@
 import { inspect } from 'node:util';
 import { isNativeError } from 'node:util/types';
 import { LockError, type ScheduleOptions } from '../cluster.ts';
-import { isCausedByStop } from '../locks/holding.ts';
 import { warnOfWait } from '../locks/lock-requester.ts';
 import type { LastScheduledRun, LockSource, ObtainOptions } from '../locks/lock-source.ts';
+import { isCausedByStop } from '../locks/run-under-lock.ts';
 import { sleepUntil, type Timetable } from './timetable.ts';
 
 /**

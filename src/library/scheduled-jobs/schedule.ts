@@ -19,7 +19,6 @@ import {
   type ScheduleOptions,
 } from '../cluster.ts';
 import type { Closing } from '../locks/closing.ts';
-import { isCausedByStop, isInterruption, runHolding } from '../locks/holding.ts';
 import { checkUsage, SCHEDULE_OPTIONS } from '../locks/lock-arguments.ts';
 import type { LockRequester } from '../locks/lock-requester.ts';
 import {
@@ -29,6 +28,7 @@ import {
   type ObtainResult,
   reportLockName,
 } from '../locks/lock-source.ts';
+import { isCausedByStop, isInterruption, runHolding } from '../locks/run-under-lock.ts';
 import { interruptedError, JobReporter } from './job-reporter.ts';
 import { type DueRun, sleepUntil, Timetable } from './timetable.ts';
 

@@ -18,7 +18,7 @@ import type {
   Introduction,
   Who,
 } from '../messages.ts';
-import { RateLimit } from './rate-limit.ts';
+import { RateLimit } from './introduction-limit.ts';
 
 export class Introductions {
   readonly #rateLimit = new RateLimit();

@@ -15,7 +15,7 @@ import type { Io } from '../../cli/output.ts';
 import { readConfigFile } from '../../cli/settings/config-file.ts';
 import { environmentName } from '../../cli/settings/gather-settings.ts';
 import { type Account, accountOf } from '../../services/health/unit-account.ts';
-import { propertiesOf } from '../../services/systemd/systemd.ts';
+import { propertiesOf } from '../../services/systemd/systemctl.ts';
 
 const UNIT = 'quorate.service';
 const PROPERTIES = ['ActiveState', 'ExecStart', 'Environment', 'EnvironmentFiles'] as const;

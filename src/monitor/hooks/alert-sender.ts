@@ -4,7 +4,7 @@
 // and check whether that calls for a new message (alert-reasons.ts). The hosts with this hook take
 // turns, so we only run it once the hosts ahead of us have had their chance.
 
-import type { GossipDependencies } from '../../agent/peers/gossiped.ts';
+import type { GossipDependencies } from '../../agent/peers/gossiped-json.ts';
 import { hasCode } from '../../agent/problems/problem-codes.ts';
 import type { HostProblemJson } from '../../api-types.ts';
 import { keyOf, keysOf, type Situation, type Span, shortHash } from './alert-content.ts';

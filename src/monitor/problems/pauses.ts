@@ -5,7 +5,7 @@
 // stayed on the list until the morning, it would page somebody and hold back the all-clear.
 
 import type { Clock } from '../../agent/driver-interfaces.ts';
-import { type GossipDependencies, JsonValues } from '../../agent/peers/gossiped.ts';
+import { type GossipDependencies, JsonValues } from '../../agent/peers/gossiped-json.ts';
 import type { HostProblemJson } from '../../api-types.ts';
 import { PROFILES, pauseLimitMs, type Timings } from '../../base/pure/timings.ts';
 import { shortDuration } from '../../base/time.ts';

@@ -1,6 +1,10 @@
 // Publishes this host's problems as gossiped values, and reads those of its peers.
 
-import { type GossipDependencies, JsonValues, takeWhileFits } from '../../agent/peers/gossiped.ts';
+import {
+  type GossipDependencies,
+  JsonValues,
+  takeWhileFits,
+} from '../../agent/peers/gossiped-json.ts';
 import { peersOf } from '../../agent/peers/peers.ts';
 import type { HostProblemJson } from '../../api-types.ts';
 import { integer, list, object, text } from '../../base/schema.ts';
@@ -9,7 +13,7 @@ import { kindOf } from './problem-kinds.ts';
 
 const PROBLEMS_KEY = 'problems';
 /**
- * The most bytes of this host's gossiped values that problems may use (agent/peers/gossiped.ts).
+ * The most bytes of this host's gossiped values that problems may use (agent/peers/gossiped-json.ts).
  */
 const PROBLEMS_BYTES_MAX = 10 * 1024;
 const PROBLEM_COUNT_MAX = 16;

@@ -9,7 +9,7 @@
 // an address up to a second late if another one has just changed. Both delays must fit into the
 // time between the end of the lease and a takeover. That is T_stop plus T_lag (quorum/RULES.md), at
 // least 1250 ms for leases long enough to carry an address. So `ip` is killed if it takes too long
-// (deadline.ts), and the more time we allow it, the shorter the lifetime has to be.
+// (kernel-deadline.ts), and the more time we allow it, the shorter the lifetime has to be.
 //
 // Second, lifetimes are whole seconds. Rounding down could turn a lease of 3 s into a lifetime of
 // 2 s, and the address would vanish during a pause that its service survives. So we renew the

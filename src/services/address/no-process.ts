@@ -7,7 +7,7 @@
 // we report every outcome as an exit, after which the supervisor waits until the addresses are
 // gone.
 
-import type { ChildGroup, WorkloadContext } from '../../run/group.ts';
+import type { ChildGroup, WorkloadContext } from '../../run/child-group.ts';
 
 interface Events {
   readonly onStarted: () => void;

@@ -8,7 +8,7 @@
 // We can't see whether a disk is shared. So we report the disks that are mounted only for the
 // service, and assume that those mounted at boot or by an automount are the host's own.
 
-import { commandsOfUnit, outputOf, propertiesOf, unitNamesIn } from './systemd.ts';
+import { commandsOfUnit, outputOf, propertiesOf, unitNamesIn } from './systemctl.ts';
 
 export interface LeftBehind {
   /** The mount points or devices of the disks that stay mounted. */

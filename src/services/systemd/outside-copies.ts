@@ -8,7 +8,7 @@
 import { readFile } from 'node:fs/promises';
 import { basename } from 'node:path';
 import type { Refusal } from '../../base/pure/refusal.ts';
-import { outputOf, propertiesOf } from './systemd.ts';
+import { outputOf, propertiesOf } from './systemctl.ts';
 
 const POLL_INTERVAL_MS = 10_000;
 /** The kernel truncates the name of a process to this length. */

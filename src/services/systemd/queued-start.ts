@@ -5,7 +5,7 @@
 // could run the service. We therefore apply the same timeout to that wait.
 
 import { setTimeout as sleep } from 'node:timers/promises';
-import { outputOf, propertiesOf } from './systemd.ts';
+import { outputOf, propertiesOf } from './systemctl.ts';
 
 const POLL_INTERVAL_MS = 1000;
 const MS_PER_TIME_UNIT: Readonly<Record<string, number>> = {

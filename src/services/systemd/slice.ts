@@ -5,7 +5,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { CGROUPS } from './paths.ts';
-import { escapeUnitName, systemctl } from './systemd.ts';
+import { escapeUnitName, systemctl } from './systemctl.ts';
 
 export class Slice {
   readonly name: string;

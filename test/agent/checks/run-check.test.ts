@@ -5,7 +5,7 @@ import { createServer as createHttpServer } from 'node:http';
 import { type AddressInfo, createServer, type Server } from 'node:net';
 import { expect, onTestFinished, test } from 'vitest';
 import { startCheck } from '../../../src/agent/checks/run-check.ts';
-import type { CheckTest } from '../../../src/settings/check-settings.ts';
+import type { CheckTest } from '../../../src/settings/health-check-settings.ts';
 
 const WAIT_MS_MAX = 10_000;
 

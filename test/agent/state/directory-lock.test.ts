@@ -11,7 +11,7 @@ import { refusal } from '../../support/refusal.ts';
 import { temporaryDir } from '../../support/temporary.ts';
 
 async function starters(count: number): Promise<ChildProcess[]> {
-  const file = await bundleChild('lock', temporaryDir());
+  const file = await bundleChild('lock-directory', temporaryDir());
   const children = Array.from({ length: count }, () =>
     startChild(file, [], { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] }),
   );

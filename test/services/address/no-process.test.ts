@@ -2,7 +2,7 @@
 
 import { type NetworkInterfaceInfo, networkInterfaces } from 'node:os';
 import { expect, test, vi } from 'vitest';
-import type { WorkloadContext } from '../../../src/run/group.ts';
+import type { WorkloadContext } from '../../../src/run/child-group.ts';
 import {
   type FloatingAddresses,
   untilExpired,

@@ -1,5 +1,5 @@
 // Follows an agent's events, and timestamps them on the clock that all processes share
-// (programs/one-clock.ts).
+// (programs/shared-clock.ts).
 //
 // We have two times for each event: when the agent says that it occurred, and when the test
 // received it. To show that event A came before event B, a test takes the strict view and compares
@@ -8,7 +8,7 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
 import type { EventJson } from '../../../src/api-types.ts';
-import { sharedMsOf, sharedNowMs } from '../programs/one-clock.ts';
+import { sharedMsOf, sharedNowMs } from '../programs/shared-clock.ts';
 import type { AgentProcess } from './fleet.ts';
 
 const HOUR_MS = 3_600_000;

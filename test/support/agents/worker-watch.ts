@@ -1,7 +1,7 @@
 // Records when each worker starts and ends, so that tests can check that two holders of a lock
 // never overlap. A *worker* (children/worker.pl) is a dummy command for `quorate run`, which
 // connects to our socket when it starts. It only counts as ended once its process is gone. All
-// times are on the shared clock of programs/one-clock.ts.
+// times are on the shared clock of programs/shared-clock.ts.
 //
 // If we noticed an end late, it would look like an overlap with the next holder. The caller's event
 // loop can be blocked for seconds, as when `npm run nemesis` checks the history of a long run. So a

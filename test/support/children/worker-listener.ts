@@ -6,8 +6,8 @@ import { createServer, type Socket } from 'node:net';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { parentPort, workerData } from 'node:worker_threads';
 import type { Lifetime, Report } from '../agents/worker-watch.ts';
-import { sharedNowMs } from '../programs/one-clock.ts';
 import { isAlive } from '../programs/proc.ts';
+import { sharedNowMs } from '../programs/shared-clock.ts';
 
 let workerCount = 0;
 

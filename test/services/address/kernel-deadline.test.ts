@@ -2,7 +2,10 @@
 
 import { spawnSync } from 'node:child_process';
 import { describe, expect, test } from 'vitest';
-import { SUPPORTS_DEADLINES, untilDeadline } from '../../../src/services/address/deadline.ts';
+import {
+  SUPPORTS_DEADLINES,
+  untilDeadline,
+} from '../../../src/services/address/kernel-deadline.ts';
 import { sharedClockMs } from '../../../src/services/shared-clock.ts';
 
 /** `spawnSync` blocks this process, just as starvation would. */

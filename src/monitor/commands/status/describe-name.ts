@@ -6,7 +6,7 @@ import { EXIT, Failure } from '../../../cli/failure.ts';
 import { withAgent } from '../../../cli/find-agent.ts';
 import { type Io, jsonLine } from '../../../cli/output.ts';
 import type { CommandLine } from '../../../cli/parse.ts';
-import { withSocket } from '../../../cli/same-agent.ts';
+import { withSocket } from '../../../cli/socket-in-hints.ts';
 import { LEADER_LOCK } from '../../../quorum/cluster-state-types.ts';
 import { readCluster, readReportsWithOutput } from '../../../services/manage/read-cluster.ts';
 import {

@@ -3,7 +3,7 @@
 import { type ChildProcess, execFile } from 'node:child_process';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { timeSpanMs } from '../../../src/services/systemd/queued-start.ts';
-import { outputOfRun } from '../../../src/services/systemd/systemd.ts';
+import { outputOfRun } from '../../../src/services/systemd/systemctl.ts';
 import { whyNotService } from '../../../src/services/systemd/unit-check.ts';
 
 vi.mock('node:child_process', () => ({ execFile: vi.fn() }));

@@ -2,7 +2,7 @@
 
 import { afterEach, beforeEach, describe, expect, test, vi } from 'vitest';
 import type { Advertised } from '../../../src/agent/network/advertise.ts';
-import { AddressWatch, LinkWatch } from '../../../src/agent/network/interfaces.ts';
+import { AddressWatch, LinkWatch } from '../../../src/agent/network/interface-watch.ts';
 import { OperationalError } from '../../../src/base/errors.ts';
 import { startTimer } from '../../../src/base/time.ts';
 import type { WrongAddress } from '../../../src/membership/index.ts';
