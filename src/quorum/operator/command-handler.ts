@@ -537,15 +537,6 @@ export class CommandHandler {
     const session = sessionNamed(clusterState, name);
     const id = idNamed(clusterState, name);
 
-    // A host that is gone for good needn't stay drained.
-    const drained = entryOf(clusterState, 'drained', name);
-    if (drained !== null && session?.end !== null) {
-      paxos.request(
-        { kind: 'entry', entry: { ...drained, value: null }, seenVersion: version },
-        step.now,
-      );
-    }
-
     if (id === undefined) return noSuchMemberRefusal(name);
     if (id === this.#self.id) return isSelfRefusal(name);
     const member = members.get(id);
@@ -554,9 +545,23 @@ export class CommandHandler {
       member?.wasEverAlive === true &&
       !members.isOverdue(member, step.now);
     if (isRunning) return memberAliveRefusal(name);
-    if (this.#self.canChangeClusterState) {
+    const { canChangeClusterState } = this.#self;
+    if (canChangeClusterState) {
       const refusal = failoverDelayRefusal(components, step, { id, name });
       if (refusal !== null) return refusal;
+    }
+
+    // A host that is gone for good needn't stay drained. We only ask for that after the last
+    // refusal, because a refused command must change nothing (I12).
+    const drained = entryOf(clusterState, 'drained', name);
+    if (drained !== null && session?.end !== null) {
+      paxos.request(
+        { kind: 'entry', entry: { ...drained, value: null }, seenVersion: version },
+        step.now,
+      );
+    }
+
+    if (canChangeClusterState) {
       // Gossip-only members never see the cluster state, so we also tell them through gossip.
       if (session?.end === 'silent') {
         const failed = this.#membership.list.get(session.incarnation);
