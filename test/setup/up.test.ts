@@ -48,6 +48,11 @@ test('other settings and comments stay as they are', () => {
   );
 });
 
+test.each(['role = "db"', '#role = "db"'])('a tag is not mistaken for a setting: %s', (line) => {
+  const before = `zone = "a"\n\n[tags] # ours\n${line}\n`;
+  expect(withSetting(before, 'role', 'witness')).toBe(`role = "witness"\n${before}`);
+});
+
 test('a settings file keeps its restricted permissions', () => {
   const path = join(scratchDirectory(), 'quorate.toml');
   writeFileSync(path, 'on = ["problem=page --token SECRET"]', { mode: 0o640 });

@@ -2,6 +2,8 @@
 
 /** Matches a boolean, a string, or a list of strings that may span several lines. */
 const VALUE = String.raw`(?:true|false|"[^"\n]*"|'[^'\n]*'|\[(?:\s|,|#.*|"[^"\n]*"|'[^'\n]*')*\])`;
+/** Matches the header of a table, such as `[tags]` or `[[hook]]`. */
+const TABLE_HEADER = /^[ \t]*\[\[?[ \t]*["']?[\w.-]+["']?[ \t]*\]/m;
 
 /**
  * Returns `toml` with the setting `name` set to `value`. We replace the setting's line, or else its
@@ -13,9 +15,13 @@ export function withSetting(toml: string, name: string, value: string | readonly
     ? `[${value.map((item) => JSON.stringify(item)).join(', ')}]`
     : JSON.stringify(value);
   const line = `${name} = ${literal}`;
+  // Settings come before the first table. After that, a line such as `role = "db"` may be a tag.
+  const tablesStart = TABLE_HEADER.exec(toml)?.index ?? toml.length;
+  const settings = toml.slice(0, tablesStart);
+  const tables = toml.slice(tablesStart);
   for (const prefix of ['', '#\\s*']) {
     const pattern = new RegExp(`^${prefix}${name}[ \\t]*=[ \\t]*${VALUE}`, 'm');
-    if (pattern.test(toml)) return toml.replace(pattern, () => line);
+    if (pattern.test(settings)) return settings.replace(pattern, () => line) + tables;
   }
   return `${line}\n${toml}`;
 }
