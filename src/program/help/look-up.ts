@@ -53,7 +53,7 @@ function keyOf(name: string): string {
 /**
  * Returns the keys to search for, best first: that of the word as it was typed, and then the forms
  * that the manual may have instead. These include the singular and the plural, a histogram's name
- * without its suffix, and the setting behind a variable such as `QUORATE_JOIN`.
+ * without its suffix, and the setting behind a variable such as `QUORATE_SOCKET`.
  */
 function spellingsOf(word: string): string[] {
   const key = keyOf(word);
