@@ -16,7 +16,7 @@ export interface MembershipOptions {
   readonly above: UpperLayer;
 }
 
-/** Everything that the member list asks of the layer above. Any answer may change at any time. */
+/** What the member list asks of the layer above it, the quorum. Any answer may change over time. */
 export interface UpperLayer {
   /** The cluster's timings, or our own until we have joined one. */
   timings(): Timings;

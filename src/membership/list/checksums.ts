@@ -21,7 +21,7 @@ export class Checksums {
     member.checksum = checksum;
   }
 
-  /** Returns each bucket's checksum. It includes this agent, because our peers' lists do. */
+  /** Returns each bucket's checksum. We add our own entry, because our peers list us too. */
   byBucket({ incarnation, values }: LocalMember): Uint32Array {
     const sums = this.#bucketChecksums.slice();
     sums[bucketOf(incarnation)]! ^= checksumOf(incarnation, values.version);

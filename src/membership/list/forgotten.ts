@@ -8,7 +8,7 @@ import { Rotation } from '../../base/pure/rotation.ts';
 import type { DigestEntry } from '../messages.ts';
 import type { Member } from './member.ts';
 
-/** How long after its last heartbeat we keep a member that isn't live. */
+/** How long after its last heartbeat we normally keep a member that isn't live. */
 export const FORGET_AFTER_MS = 3_600_000;
 /** How many counters we keep: enough for every host of a large fleet to restart a few times. */
 const PROCESSES_MAX = 4096;
@@ -17,9 +17,10 @@ const ADDRESSES_MAX = 32;
 
 export class ForgottenMembers {
   /**
-   * Addresses of forgotten gossip-only members, which we keep trying. Such a member has no disk, so
-   * it only knows its seeds. If the seeds are gone and a partition lasts until both sides have
-   * forgotten each other, they would otherwise never meet again.
+   * Addresses of forgotten gossip-only members, which we keep trying. Such a member stores nothing
+   * on disk, so it only knows its seeds. Suppose the seeds are gone, and a partition lasts until
+   * both sides have forgotten each other. Without these addresses, the sides would never meet
+   * again.
    */
   readonly addresses = new Rotation<Address>();
   /** For each process, the counter that it would have reached by the time we suspected it. */
@@ -42,10 +43,10 @@ export class ForgottenMembers {
   /**
    * Whether an entry is too old to put its member back on our list.
    *
-   * Suppose B is paused while A restarts, and then offers us A's old process. If we took it back,
-   * our peers would fetch it before we forget it again, and it could circulate for an hour. The
-   * reported age may look fresh, because B finds A's last packets in its socket when it wakes. So
-   * we check the counter too.
+   * Suppose B is paused while A restarts and we forget A's old process. B then wakes, and offers us
+   * that process. If we took it back, our peers would fetch it from us, and it could circulate for
+   * an hour. The reported age may look fresh, because B finds A's last packets in its socket when
+   * it wakes. So we check the counter too.
    */
   isOutdated({ incarnation, counter, ageMs }: DigestEntry): boolean {
     const lastCounter = this.#counters.get(shortKeyOf(incarnation)) ?? -1;

@@ -77,9 +77,9 @@ export class LocalMember {
   }
 
   /**
-   * Raises the version of our values above `version`, which a peer holds for us. A peer can only be
-   * ahead of us if an operator has dismissed us, or our machine was restored from a snapshot. It
-   * would then ignore our changes for good.
+   * If a peer holds a higher `version` of our values than we do, moves ours past it, or the peer
+   * would ignore our changes. This happens when an operator has removed us while we were still
+   * running, or when our machine was restored from a snapshot.
    */
   overrule(version: number): void {
     if (version > this.#values.version) this.#values = this.#values.rewrittenAfter(version);

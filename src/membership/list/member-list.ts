@@ -70,7 +70,7 @@ export class MemberList {
     return this.#all.length;
   }
 
-  /** Whether live members fill the list. Others can make way for new ones (`#makeRoom`). */
+  /** Whether live members alone fill the list, so that `#makeRoom` has nobody to drop. */
   get isFull(): boolean {
     return this.liveCount >= LIST_LIMITS.membersMax;
   }
@@ -116,8 +116,8 @@ export class MemberList {
     return others.flatMap((hash) => [...this.#byCluster.get(hash)]);
   }
 
-  // The layer above must not depend on the failure detector, so the next two methods use a fixed
-  // timeout, T_fail. Both return false for a member that has been replaced.
+  // The quorum layer must not depend on the failure detector, so the next two methods use the fixed
+  // timeout `failMs`. Both return false once another process has taken over the member's address.
 
   /** Whether the member has sent a heartbeat recently, however that reached us. */
   isFresh({ sentAtByCounter, isReplaced }: Member, now: MonotonicMs): boolean {
@@ -221,7 +221,7 @@ export class MemberList {
    */
   #makeRoom(): boolean {
     if (this.size < LIST_LIMITS.membersMax) return true;
-    // Only gossip-only members are numerous. The layer above may still need any other.
+    // We only drop gossip-only members. The others are few, and the quorum layer may need them.
     for (const member of this.#notLive) {
       if (!member.info.meta.isGossipOnly) continue;
       this.remove(member);
@@ -263,9 +263,9 @@ export class MemberList {
   }
 
   /**
-   * Gives a replaced member its address back if it has answered a push that we sent after the
-   * replacement, at `askedAt`. This corrects a mistake: a late packet can make a dead process look
-   * like the successor of a running one.
+   * Handles an answer to a packet that we sent at `askedAt`. If the member was already marked as
+   * replaced by then, it gets its address back. The mark was a mistake: a late packet can make a
+   * dead process look like the successor of a running one.
    */
   reclaimSource(member: Member, source: Address, askedAt: MonotonicMs): void {
     if (askedAt < member.replacedAt) return;

@@ -1,4 +1,5 @@
-// Another process, as this agent knows it. A member is always one of these:
+// Another process, as this agent knows it. We compare our terms with those of SWIM, the best-known
+// membership protocol. A member can be:
 //
 // - *live:* we take it to be running. Users see `alive`.
 // - *suspect:* it has missed too many probes, or a roll call (failure-detector.ts). Unlike in SWIM,
@@ -10,9 +11,9 @@
 // accuses nobody, so the member has nothing to refute. `isDoubted` says whom we doubt, and
 // vouches.ts explains how a doubt ends.
 //
-// These are our opinions. Comments say that a host is alive or dead when they mean the truth.
-// Neither doubt nor suspicion makes a host *overdue* or *failed*. Those states belong to the quorum
-// layer, and rest on fixed timeouts (quorum/RULES.md).
+// All of these are only our opinions. Where comments call a host alive or dead, they mean its real
+// state. Neither doubt nor suspicion makes a host *overdue* or *failed*. Those states belong to the
+// quorum layer, and rest on fixed timeouts (quorum/RULES.md).
 //
 // A member is identified by its *incarnation*, which stands for one run of an agent. Unlike SWIM's,
 // it's never incremented: a restarted agent is a new member with the same name.
@@ -22,8 +23,9 @@
 //
 // - `sentAtByAge` believes the age that comes with a counter. It's accurate, and drives the failure
 //   detector, but it's fooled by a packet that sat in a queue for a minute.
-// - `sentAtByCounter` reads the counter as the member's clock, calibrated by the fastest packet so
-//   far. A delayed counter is already old when it arrives, whatever its sender claims.
+// - `sentAtByCounter` reads the counter as the member's clock. We *calibrate* that clock against
+//   ours by the fastest packet so far. A delayed counter is then already old when it arrives,
+//   whatever its sender claims.
 
 import type { Incarnation } from '../../base/pure/hash.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
@@ -43,21 +45,23 @@ import { NOT_PROBED } from './probe-record.ts';
 export const DEPARTED = 'departed';
 /** How a process has departed: its agent has `stopped`, or its host has `left` the cluster. */
 export type Departed = 'stopped' | 'left';
-/** An operator sets `DEPARTED` to this to have a suspect forgotten. It doesn't count as a goodbye. */
+/**
+ * The value of `DEPARTED` that asks everyone to forget a suspect. It doesn't count as a goodbye.
+ */
 export const REMOVED = 'removed';
 
 /** After this many unanswered probes in a row, we doubt a member. */
 export const MISSES_BEFORE_DOUBT = 2;
 
-/** How fast two clocks can drift apart. An old calibration loses its weight at this rate. */
+/** How fast two clocks can drift apart, in milliseconds per millisecond. */
 const DRIFT_RATE_MAX = 2 * CLOCK_RATE_ERROR;
-/** The weight of a new measurement, as in TCP's round-trip estimate. */
+/** How far one late direct packet moves the calibration. TCP's round-trip estimate uses 1/8 too. */
 const CALIBRATION_GAIN = 1 / 8;
 const NO_ROUND_TRIPS: readonly RoundTrip[] = [];
 
 export interface RoundTrip {
   readonly ms: number;
-  /** The quickest recent round trip to any other member, which shows a delay that all share. */
+  /** The quickest recent round trip to another member. It estimates the network-wide delay. */
   readonly sharedMs: number;
 }
 
@@ -162,7 +166,7 @@ export class Member {
     return this.#directAt;
   }
 
-  /** Since when its packets have arrived without a long gap. NEVER until the first one. */
+  /** Since when its packets have arrived without a gap of `failMs`. NEVER until the first one. */
   get directSince(): MonotonicMs {
     return this.#directSince;
   }
@@ -189,8 +193,8 @@ export class Member {
   }
 
   /**
-   * Whether we doubt this member: it isn't live, it has missed two probes in a row, or a peer
-   * doubts it and we have no recent heartbeat of it either.
+   * Whether we doubt this member: it isn't live, it has missed two probes in a row, or we have
+   * adopted a peer's doubt (`ProbeRecord.sharesPeerDoubt`).
    */
   get isDoubted(): boolean {
     const { sharesPeerDoubt, misses } = this.probe;
@@ -198,8 +202,9 @@ export class Member {
   }
 
   /**
-   * Records a heartbeat, unless we already have a counter at least as high. `sentNoLaterThan`
-   * calibrates `sentAtByCounter`, and the last argument updates `sentAtByAge`.
+   * Records a heartbeat, unless we are calibrated and already have a counter at least as high.
+   * `sentNoLaterThan` is the latest time at which it can have been sent, and calibrates
+   * `sentAtByCounter`. `sentAtByAge` is when it was sent according to its reported age.
    */
   mergeCounter(counter: number, sentNoLaterThan: MonotonicMs, sentAtByAge = sentNoLaterThan): void {
     if (this.#isCalibrated && counter <= this.#counter) return;

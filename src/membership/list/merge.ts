@@ -1,5 +1,6 @@
-// Merges the heartbeat counters that we receive into our list. A counter can reach us in three
-// ways, and in each of them the highest one wins (`Member.mergeCounter`).
+// Merges the heartbeat counters that we receive into our list. A counter can come from a peer's
+// report, straight from its member, or in a relayed packet. The highest one wins
+// (`Member.mergeCounter`).
 
 import type { Incarnation } from '../../base/pure/hash.ts';
 import type { Address } from '../../base/pure/ids.ts';
@@ -19,8 +20,8 @@ export function mergeEntry(
   if (member.counter === 0) list.markChanged(member);
   const sentAt = asMonotonic(now - ageMs);
   const { sentAtByAge } = member;
-  // The reported age calibrates the member's clock only once. If every report did, each agent's
-  // error would add to the next one's as the counter travels around the cluster.
+  // We only calibrate the member's clock (member.ts) by a reported age if we have nothing else.
+  // Otherwise each agent's error would add to the next one's as the counter travels around.
   member.mergeCounter(counter, member.calibratedAt === LONG_AGO ? sentAt : now, sentAt);
   list.markIfOvertaking(member, sentAtByAge);
   member.load = load;

@@ -15,8 +15,8 @@ export type ProbeState =
   | 'probing'
   /**
    * The probe has low priority, and starts once the queue is empty. Either the member is new to us,
-   * or it was absent from a roll call. We recheck such members because a small minority can't call
-   * everybody in time, and may have overlooked a host on its own side.
+   * or it was absent from a roll call (roll-call.ts). We recheck absent members because a small
+   * minority can't call everybody in time, and may have overlooked a host on its own side.
    */
   | 'deferred';
 
@@ -49,15 +49,15 @@ export interface ProbeRecord {
   /** Some peers that doubt this member too, for the log. */
   readonly doubters: readonly MemberInfo[];
   /**
-   * We have adopted a peer's doubt without waiting for misses of our own, because we have no recent
-   * heartbeat of this member either.
+   * We have adopted a peer's doubt without waiting for misses of our own. We do that if we lack the
+   * member's values, or know of no heartbeat from it since we started or woke from a pause.
    */
   readonly sharesPeerDoubt: boolean;
   /** How many probes in a row have timed out. */
   readonly misses: number;
   /**
-   * The member has not answered in time, and has been silent since another process with its name
-   * began.
+   * The member has been silent since another process with its name began. We check this after each
+   * miss, and during a roll call.
    */
   readonly seemsRestarted: boolean;
   /** When we sent the first of the current series of probes. */

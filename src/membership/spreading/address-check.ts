@@ -19,9 +19,12 @@ import type { Complaint, GossipStep } from '../messages.ts';
 /** The key that a member sets if its address is wrong. The value is where its packets come from. */
 export const MISADDRESSED = 'misaddressed';
 
-/** How many complaints prove an address wrong. Chance hardly ever drops just their probes. */
+/**
+ * How many complaints prove an address wrong. Random loss would hardly ever drop this many probes
+ * in a row while their complaints get through.
+ */
 const COMPLAINTS_MIN = 6;
-/** How long a complaint stays valid, in multiples of T_fail. */
+/** How long a complaint stays valid, in multiples of `Timings.failMs`. */
 const COMPLAINT_TTL_FACTOR = 4;
 
 export interface WrongAddress {
@@ -72,7 +75,7 @@ export class AddressCheck {
     );
   }
 
-  /** Returns who can't reach us if our address has proved to be wrong, and otherwise null. */
+  /** Returns the evidence that our address is wrong, or null if we have too few complaints. */
   verdict(now: MonotonicMs): WrongAddress | null {
     const streak = this.#currentStreak(now);
     if (streak === null || streak.count < COMPLAINTS_MIN) return null;

@@ -1,10 +1,10 @@
-// Finds out what our list lacks, whatever the reason (Demers et al., 1987).
+// Finds out what our list lacks, by comparing it with our peers' lists (Demers et al., 1987).
 //
-// Each piece of news misses about one host in twenty, and a host that is new, paused or cut off
-// misses all of it. So each round's push and its answer carry a checksum of the list. If ours
-// differs, we start a *comparison*: we send that peer one checksum per bucket of the list
-// (checksums.ts), and it answers with ordinary digests of the buckets that differ. As long as those
-// digests show us something new, we go on with other peers.
+// A change that spreads as news (push-counters.ts) misses up to about one host in twenty, and a
+// host that is new, paused or cut off misses all news. So each round's push and its answer carry a
+// checksum of the list. If ours differs, we start a *comparison*: we send that peer one checksum
+// per bucket of the list (checksums.ts), and it answers with ordinary digests of the buckets that
+// differ. As long as those digests show us something new, we go on with other peers.
 
 import type { Address } from '../../base/pure/ids.ts';
 import { type MonotonicMs, NEVER } from '../../base/pure/monotonic.ts';
@@ -48,7 +48,7 @@ export class AntiEntropy {
     return this.#list.checksums.byBucket(this.#self).reduce((a, b) => a ^ b) >>> 0;
   }
 
-  /** Schedules a comparison with the peer if its checksum differs from ours. */
+  /** Schedules a comparison with the peer if its checksum differs, unless we are backing off. */
   observeChecksum(peer: Member, checksum: number | null, now: MonotonicMs): void {
     if (checksum === null || !peer.isLive || this.#list.isFull) return;
     const ours = this.checksum;
@@ -77,8 +77,9 @@ export class AntiEntropy {
   }
 
   /**
-   * Answers a comparison with digests of the buckets that differ. They may not all fit, so we start
-   * at a random bucket, or permanent differences could hide the others.
+   * Answers a comparison with digests of the buckets that differ. Those may not all fit, so we
+   * start at a random bucket. Otherwise permanent differences in the first buckets could hide the
+   * rest.
    */
   serve(to: Address, theirs: readonly number[], step: GossipStep): void {
     const ours = this.#list.checksums.byBucket(this.#self);
@@ -89,7 +90,7 @@ export class AntiEntropy {
       const bucket = (first + i) % ours.length;
       if (ours[bucket] !== theirs[bucket]) members.push(...this.#list.inBucket(bucket));
     }
-    // Send at least one digest, because the difference may be our own entry, which each includes.
+    // Send at least one digest. Each includes our own entry, which may be the only difference.
     for (let i = 0; i < DIGESTS_MAX && (i === 0 || members.length > 0); i++) {
       this.#digests.sendNewsAbout([to], members.splice(0, OTHER_ENTRIES_MAX), step);
     }

@@ -6,7 +6,7 @@ import { type Incarnation, shortKeyOf } from '../../base/pure/hash.ts';
 import { LONG_AGO } from '../../base/pure/monotonic.ts';
 import type { GossipStep } from '../messages.ts';
 
-/** Each quota, per base interval. The quota for known members grows by one for each member. */
+/** The size of each quota. The quota for known members gets one more packet per member. */
 const PACKETS_PER_INTERVAL = 64;
 /** How long we wait for an answer before we ask the same sender `who` again. */
 const WHO_GAP_MS = 50;

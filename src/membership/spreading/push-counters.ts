@@ -1,9 +1,9 @@
 // Builds and sends *digests*, the messages that list members with their heartbeat counters.
 //
 // A digest has to fit in one datagram, so in a large cluster each round's push covers only a slice
-// of the list, and a member would take minutes to come up. Urgent changes, such as a doubt,
-// therefore go to a few random peers right away as *news*, and those peers pass them on. That
-// reaches about 19 in 20 members, and anti-entropy.ts the rest.
+// of the list, and a change could wait minutes to be included. Urgent changes, such as a doubt
+// (list/member.ts), therefore go to a few random peers right away as *news*, and those peers pass
+// them on. That reaches about 19 in 20 members, and anti-entropy.ts covers the rest.
 
 import type { Address } from '../../base/pure/ids.ts';
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
@@ -19,8 +19,8 @@ import { Vouches } from './vouches.ts';
 /** How many peers get a piece of news from each member that learns it. */
 export const FAN_OUT = 3;
 /**
- * How many suspects each push includes. The answer tells us if they said goodbye while we were cut
- * off, which no checksum would show.
+ * How many recent suspects we add to a round's push. The answer tells us if they said goodbye while
+ * we were cut off, which no checksum would show.
  */
 const SUSPECTS_PER_PUSH = 12;
 /** How many other members fit in a digest. One entry is our own. */
@@ -98,7 +98,8 @@ export class DigestSender {
   }
 
   /**
-   * Probes a member that we list as departed, and includes that entry so that it can correct us.
+   * Probes a member that we list as departed. We include our entry for it, so that it can correct
+   * us if it's still running.
    */
   sendProbeWithEntry(to: Member, step: GossipStep): void {
     this.sendPush(to, [to], null, step);

@@ -153,7 +153,8 @@ export class Replicator {
   }
 
   /**
-   * Applies one delta, adding its member if necessary. Returns the member, or null if unchanged.
+   * Applies one delta, and adds its member if that is new. Returns the member, or null if the delta
+   * changed nothing or was refused.
    */
   #applyDelta(update: MemberDelta, before: Values, step: GossipStep): Member | null {
     const { clusterHash, entry, delta } = update;
@@ -189,8 +190,8 @@ export class Replicator {
 
   #deltaOf(member: Member | LocalMember, since: number, now: MonotonicMs): MemberDelta {
     const { id, info, clusterHash, values } = member;
-    // We don't record at which version a member's info changed, so after any change, every delta
-    // carries the info.
+    // We don't record at which version a member's info changed, so once the info has changed at
+    // all, every delta carries it.
     const identity = since > 0 && info.meta.version === 1 ? null : { id, info };
     const entry =
       member instanceof Member ? digestEntryOf(member, now) : this.#digests.ownEntry(now);

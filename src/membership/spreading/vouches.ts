@@ -19,8 +19,8 @@ import type { MemberList } from '../list/member-list.ts';
 import { timeoutScaleOf } from '../timeout-scale.ts';
 
 /**
- * How many peers we remember per doubt. We tell three of the doubt and three of the suspicion, and
- * about as many tell us.
+ * How many peers we remember per doubt. We tell three peers when we begin to doubt a member, and
+ * three more when we suspect it. About as many tell us.
  */
 const PEERS_MAX = 12;
 /** How long doubts and answers stay relevant with the `lan` profile (see timeout-scale.ts). */
@@ -73,7 +73,8 @@ export class Vouches {
   }
 
   /**
-   * Replies to a peer's doubt with a vouch if the member has just answered. Returns whether we did.
+   * Replies to a peer's doubt with a vouch, if an answer from the member has only just ended our
+   * own doubt. Returns whether we did.
    */
   tryVouch(member: Member, doubter: Address, now: MonotonicMs): boolean {
     if (member.isDoubted || !this.#isRecent('offeredAnswer', this.answeredAt(member), now)) {

@@ -1,11 +1,12 @@
-// The keys and values that one member publishes, such as its tags. Only that member writes them
-// while it runs, so a single version number orders all changes, as in Scuttlebutt (van Renesse et
-// al., 2008). Other agents update their copies with *deltas*, the changes since some version.
+// The keys and values that one member publishes, such as its tags. Only that member writes them,
+// unless an operator removes it (`Replicator.overwrite`). So a single version number orders all
+// changes, as in Scuttlebutt (van Renesse et al., 2008). Other agents update their copies with
+// *deltas*, the changes since some version.
 //
 // Deletions are the hard part. The usual answer is a tombstone, which has to be kept until every
-// member has seen it, and a member that was away for longer brings the key back. Our deltas instead
-// list the entries that survive. Any other entry was deleted, so there are no tombstones to clean
-// up, and a copy is always a state that the owner really had.
+// member has seen it, or a member that missed it brings the key back. Our deltas instead list the
+// entries that survive. Any other entry was deleted, so there are no tombstones to clean up, and a
+// copy is always a state that the writer really had.
 
 import { asMonotonic, type MonotonicMs } from '../../base/pure/monotonic.ts';
 
@@ -73,7 +74,7 @@ export class Values {
     return new Values(this.version + 1, this.entries);
   }
 
-  /** Renumbers all entries above `version`, so that they replace any copy up to that version. */
+  /** Returns the same entries with versions above `version`, so that they replace older copies. */
   rewrittenAfter(version: number): Values {
     const first = Math.min(version, REWRITE_VERSION_MAX) + 1;
     const entries = this.entries.map((entry, i) => ({ ...entry, version: first + i }));
