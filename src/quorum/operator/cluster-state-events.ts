@@ -38,8 +38,8 @@ export class LeaderEvents {
 }
 
 /**
- * Emits an event for each lock that a new version has changed. `LeaderEvents` reports the holder of
- * `leader`.
+ * Emits an event for each lock that a new version has changed. A new holder of the leader lock is
+ * left to `LeaderEvents`.
  */
 export function emitLockEvents(
   { clusterState, before }: Adoption,
@@ -52,7 +52,7 @@ export function emitLockEvents(
     token,
     member: nameOf(clusterState, id),
     isSelf: id === self.id,
-    // The event gets the current time, so we flag a change that may have happened long ago.
+    // The event is stamped with the current time, so we flag a change that may be much older.
     ...(self.state.isCatchingUp && {
       isLate: true,
       reason: `${self.info.name} was away, and only learned of this now`,

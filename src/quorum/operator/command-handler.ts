@@ -2,13 +2,14 @@
 // them exactly once.
 //
 // Suppose an operator stops a service, is told "done" as soon as the request is sent, and starts
-// working on its disk. If the request was lost, the service is still running. So "done" means that
-// a decided cluster state shows the change (I12). When we can't tell, we answer `not-confirmed`,
-// which says that the change may still happen.
+// working on its disk. If the request was lost, the service is still running. So for a change to
+// the cluster state, "done" means that a decided version shows the change (I12). When we can't
+// tell, we answer `not-confirmed`, which says that the change may still happen.
 //
 // Each command comes with a *ticket*, a number that its answer repeats. A method here returns
-// either the answer, or null if the answer comes later. Such a command waits in `#pending`, which
-// we check after each step, except that lifecycle/ answers `leave`, `stop` and `recover` itself.
+// either the answer, or null if the answer comes later. The command then waits in `#pending`, which
+// we check after each step. The exceptions are `leave`, `stop` and `recover`, whose later answers
+// come from lifecycle/.
 
 import { assertNever } from '../../base/pure/assert.ts';
 import type { Address, NodeId } from '../../base/pure/ids.ts';
@@ -167,8 +168,8 @@ export class CommandHandler {
       return gossipOnlyRefusal(info.name);
     }
 
-    // Without a majority we refuse changes. They could only take effect later, when they may no
-    // longer be wanted.
+    // Without a majority, we refuse to change a setting or an entry. The change could only take
+    // effect later, when it may no longer be wanted.
     const mayChange = components !== null && canChangeClusterState;
     switch (command.kind) {
       case 'leave': {
@@ -302,7 +303,8 @@ export class CommandHandler {
     if (oldest === undefined) return refused('not-held', `nobody holds the lock ${lock}`);
     const { id, slot, token } = oldest;
     if (id === this.#self.id) {
-      // If our session doesn't hold it after all, it's already being released (R8).
+      // `yield` returns false if we no longer hold the lock. In that case we are already releasing
+      // it (R8), so the answer is the same.
       locks.yield({ kind: 'yield', isAnswer: false, lock, slot, token, next });
       return DONE;
     }
@@ -318,9 +320,9 @@ export class CommandHandler {
   }
 
   /**
-   * Writes or removes an entry of the cluster state (R9). We do so even if the entry already seems
-   * to have this value, because our copy may be stale, and another operator may have changed the
-   * entry a moment ago.
+   * Writes or removes an *entry*, a small named value in the cluster state, such as the mark on a
+   * drained host (R9). We do so even if the entry already seems to have this value, because our
+   * copy may be stale, and another operator may have changed the entry a moment ago.
    */
   #changeEntry(
     ticket: number,
@@ -372,8 +374,8 @@ export class CommandHandler {
    *
    * Suppose our cluster state is stale: `web` was stopped in version 11 and started again in 12,
    * and we're still at 10. If we asked to stop it now, we would take version 11 for our own success
-   * while `web` is running. So we first learn a majority's version, and catch up to it. Any version
-   * after that one is decided after the command began, so it is safe to take as our answer.
+   * while `web` is running. So we first learn a majority's version, and catch up to it. Every later
+   * version was the newest at some point after the command began, so it is safe to answer from it.
    */
   #writeOrder(
     ticket: number,
@@ -453,7 +455,10 @@ export class CommandHandler {
     return DONE;
   }
 
-  /** R7: adds or removes a voter. The change may have to wait for T_reconfig. */
+  /**
+   * R7: adds or removes a voter. This may take a while, because two changes of the voters have to
+   * be a minimum time apart (T_reconfig).
+   */
   #changeVoters(
     ticket: number,
     command: Extract<Command, { readonly kind: 'voters' }>,
@@ -565,8 +570,8 @@ export class CommandHandler {
       // Gossip-only members never see the cluster state, so we also tell them through gossip.
       if (session?.end === 'silent') {
         const failed = this.#membership.list.get(session.incarnation);
-        // If the host's goodbye has reached us late, we don't dismiss it, which would overwrite
-        // that.
+        // The host's goodbye may have reached us late. A dismissal would overwrite it, so we only
+        // dismiss a host that is merely silent.
         const isSuspect = failed?.isLive === false && failed.departed === null;
         if (isSuspect) this.#membership.dismiss(failed, step);
       }

@@ -1,8 +1,9 @@
-// Caches the rows of the member list as of the last step, sorted by name. `MemberEvents` needs them
-// to tell what has changed, and readers share them instead of building 10,000 rows of their own.
+// Caches the rows of the member list (member-views.ts) as of the last step, sorted by name.
+// `MemberEvents` needs them to tell what has changed. Readers share them too, so that each doesn't
+// have to build up to 10,000 rows of its own.
 //
-// Even scanning 10,000 rows takes 20 ms, and the check for problems needs five subsets of them,
-// such as the unstable members. So we also cache each such *selection*, and update it row by row.
+// Even scanning 10,000 rows takes 20 ms, and several callers keep asking for subsets of them, such
+// as the unstable members. So we also cache each such *selection*, and update it row by row.
 
 import { assert } from '../../base/pure/assert.ts';
 import type { MemberMatcher, MemberRow } from '../view-types.ts';
