@@ -4,9 +4,10 @@
 // Such an agent has nowhere to store a key. If it took one from a peer or a command, it would fall
 // back on the file at its next restart, and be locked out.
 //
-// Other agents keep their keys in the state directory, and only fall back on the key file if they
-// lose that directory. But the file may still hold a key that an operator has replaced, perhaps
-// after a leak. The agent can't write to the file, so it reports the leftover key as a problem.
+// Other agents copy the keys into their state directory at the first start, and only fall back on
+// the file if they lose that copy. But the file may still hold a key that an operator has replaced,
+// perhaps after a leak. The agent can't write to the file, so it reports the leftover key as a
+// problem.
 
 import { stat } from 'node:fs/promises';
 import { OperationalError } from '../../base/errors.ts';
@@ -44,8 +45,9 @@ export class KeyFileWatch {
   }
 
   /**
-   * Reads the file if it has changed or was unusable, and schedules the next poll. Reading blocks,
-   * and a hung file server must not stall the agent, so we begin with an asynchronous `stat`.
+   * Reads the file if it has changed or was unusable, and schedules the next poll. The read is
+   * synchronous, so it would stall the agent if a file server hung. That is why we first look for a
+   * change with an asynchronous `stat`.
    */
   async poll(): Promise<void> {
     const version = await stat(this.#deps.path).then(
@@ -91,6 +93,7 @@ export class KeyFileWatch {
     };
   }
 
+  /** Records that we can't use the file that we follow, and logs the reason if it is new. */
   #reportUnusable(reason: string): void {
     if (!this.#deps.isFollowed) return;
     const message = `${reason}. This agent keeps the keys that it had, until it exits`;

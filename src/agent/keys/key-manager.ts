@@ -1,6 +1,6 @@
-// Owns the keyring of a running agent. Every change is written to disk before it takes effect, so
-// that a restart doesn't lose a key that is in use. If the write fails, the change is abandoned,
-// except in `followCluster`.
+// Owns the keyring of a running agent. If the agent has a state directory, every change is saved
+// there before it takes effect, so that a restart doesn't lose a key that is in use. If the write
+// fails, the change is abandoned, except in `followCluster`.
 //
 // network/encryption/keyring.ts defines the kinds of keys: offered, pending, retired and shared.
 
@@ -27,7 +27,7 @@ export interface KeyManagerDependencies {
 export class KeyManager {
   readonly #deps: KeyManagerDependencies;
   #keyring: Keyring;
-  /** Updates run one at a time, each chained to this promise. */
+  /** The most recently queued update. The next one waits for it, so they run one at a time. */
   #lastUpdate: Promise<unknown> = Promise.resolve();
 
   constructor(deps: KeyManagerDependencies) {
@@ -110,7 +110,10 @@ export class KeyManager {
     }, 'dropped');
   }
 
-  /** Replaces our keys with those of a key file. An undated key keeps the date that it had. */
+  /**
+   * Replaces our keys with those of a key file. If the file doesn't say when a key was added, we
+   * keep the time that we already have for that key, or else use the current time.
+   */
   async replace({ all }: Keyring): Promise<void> {
     await this.#update((keyring) => {
       const next = new Keyring(
@@ -124,8 +127,8 @@ export class KeyManager {
   }
 
   /**
-   * Queues a change. When its turn comes, `next` gets the current keyring, and we save and adopt
-   * the result. To change nothing, `next` returns its argument.
+   * Queues a change. Once the earlier changes have finished, `next` gets the current keyring, and
+   * we save and adopt the result. To change nothing, `next` returns its argument.
    */
   #update(
     next: (keyring: Keyring) => Keyring,

@@ -1,4 +1,5 @@
 // The problems that `quorate status` shows when a key change goes wrong or is left unfinished.
+// key-rotation.ts explains the two kinds of change: a rotation, and a change by hand.
 //
 // No hint tells the operator to copy a key to a host that lacks it, because we can't tell a
 // forgotten host from an intruder that is being locked out. The manual covers both cases.

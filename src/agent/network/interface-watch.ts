@@ -46,6 +46,7 @@ export interface AddressWatchDependencies {
  */
 export class AddressWatch {
   readonly #deps: AddressWatchDependencies;
+  /** The interface that had our address when we chose it, or null if none had it. */
   #interfaceName: string | null;
   /** Whether our address was missing from this host at the last poll. */
   #isLost = false;
@@ -78,6 +79,7 @@ export class AddressWatch {
     after(ROUTE_CHECK_INTERVAL_MS, () => void this.#checkRoutes());
   }
 
+  /** Reports a lost address, moves to a better one if there is any, and schedules the next poll. */
   async #poll(): Promise<void> {
     const { advertised, hasAddress, interfaceOf, moved, lost } = this.#deps;
     const address = advertised();
@@ -110,8 +112,8 @@ export class AddressWatch {
   }
 
   /**
-   * Whether `address` can replace our lost one, which takes the same interface and IP version.
-   * Otherwise we would move to the IPv6 address that remains during a DHCP outage.
+   * Whether `address` can replace our lost address. It must be on the same interface and have the
+   * same IP version, or we would move to the IPv6 address that remains during a DHCP outage.
    */
   #isReplacement(address: Address): boolean {
     const { advertised, interfaceOf } = this.#deps;
@@ -119,7 +121,10 @@ export class AddressWatch {
     return isSameFamily && interfaceOf(address) === this.#interfaceName;
   }
 
-  /** Returns our address on the route to these hosts, or null if there is no usable route. */
+  /**
+   * Returns our address on the route to these hosts, or null if there is no usable route. If
+   * `hosts` is empty, we choose as an agent without seeds would.
+   */
   async #chooseToward(hosts: readonly string[]): Promise<Advertised | null> {
     try {
       const chosen = await this.#deps.choose(hosts);
@@ -158,12 +163,13 @@ export class LinkWatch {
 
   /**
    * Returns `others`, the problems found so far. If the link for our address `host` is down, a
-   * `no-carrier` problem takes the place of its symptoms.
+   * `no-carrier` problem replaces those in `UNREACHABLE_CODES`.
    */
   problems(host: string, others: readonly Problem[]): readonly Problem[] {
     // On Linux all addresses in 127.0.0.0/8 work, but only 127.0.0.1 is listed.
     if (isLoopbackHost(host)) return others;
-    // Listing a thousand interfaces is slow, so once we know ours, we only look again on a symptom.
+    // Listing the interfaces is slow on a host with many containers. So once we have looked up this
+    // address, we only look again if members are unreachable.
     const hasSymptoms = others.some(({ code }) => UNREACHABLE_CODES.has(code));
     if (host === this.#host && !hasSymptoms) return others;
     this.#host = host;

@@ -1,11 +1,11 @@
-// Lets parts of the agent and its layers gossip JSON, such as key ids, problems and service
-// reports. They publish it as *values*: the key-value pairs that gossip spreads for each member,
-// which also carry the member's tags. Each publisher chooses its own keys.
+// Lets parts of the agent gossip JSON, such as key ids, problems and service reports. They publish
+// it as *values*: the key-value pairs that gossip spreads for each member, which also carry the
+// member's tags. Each publisher chooses its own keys.
 //
 // All of a host's values share one size limit, and a change that exceeds it is refused. So each
-// layer keeps to a fixed share of that limit. Otherwise a host with many failing services could no
-// longer set a tag, or announce that it is fenced. The shares leave room for both, and a test fills
-// all shares at once.
+// publisher keeps to a fixed share of that limit. Otherwise a host with many failing services could
+// no longer set a tag, or announce that it is fenced. A test fills the shares at the same time, and
+// checks that there is still room for the tags and that announcement.
 
 import type { ValueChanges } from '../../membership/values/values.ts';
 import type { Entry, NodeView, Values } from '../../quorum/index.ts';
@@ -47,7 +47,7 @@ export interface GossipDependencies extends Pick<AgentContext, 'view' | 'command
 export class JsonValues {
   /** How many values didn't match their schema. */
   readonly dropped = new Map<'value-invalid', number>();
-  /** Caches the results of `parse`. An entry is one version of a value, so it never goes stale. */
+  /** Caches the results of `parse`. Entries are immutable, so a result never goes stale. */
   readonly #parsed = new WeakMap<Entry, unknown>();
   readonly #deps: GossipDependencies;
 
@@ -69,8 +69,9 @@ export class JsonValues {
   }
 
   /**
-   * Sets or deletes values of this host. We ignore the result: each layer's share always fits, so a
-   * change is only refused while the agent is stopping.
+   * Sets or deletes values of this host. We ignore the result, since each publisher's share fits
+   * within the size limit. A change can still be refused while the agent is stopping, or has too
+   * many commands waiting.
    */
   publish(changes: ValueChanges): void {
     this.#deps.command({ kind: 'set-values', changes }, () => {});

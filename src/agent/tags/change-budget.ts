@@ -3,6 +3,7 @@
 // whole cluster busy.
 
 export const CHANGES_PER_SECOND = 5;
+/** How many tokens the bucket holds. Each change costs one. */
 const BURST = 15;
 /** Tokens that only admins can spend, so that a runaway application can't lock the operator out. */
 const RESERVED_FOR_ADMINS = 5;

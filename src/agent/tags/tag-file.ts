@@ -47,8 +47,8 @@ export class TagFile {
     if (this.#path === null) return;
     const json = `${JSON.stringify(tags.map(({ name, value }) => ({ name, value })))}\n`;
     try {
-      // The state directory has space reserved for a full disk. That space is for votes, so we
-      // don't free it for tags.
+      // The state directory has a reserve file that can be deleted to make room on a full disk.
+      // That room is meant for votes, so we don't use it for tags.
       await replaceDurably(SYSTEM_FILES, this.#path, json);
     } catch (thrown) {
       const message = `the tags cannot be saved in ${this.#path}: ${describeErrno(thrown)}`;
