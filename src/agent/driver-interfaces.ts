@@ -1,5 +1,5 @@
-// The driver's view of the outside world. The agent implements these interfaces with real sockets,
-// files and clocks, and the simulator implements them with fake ones.
+// The interfaces through which the driver (driver.ts) reaches the outside world. The agent
+// implements them with real sockets, files and clocks, and the simulator with fake ones.
 
 import type { Address, DurableState, Effect, MonotonicMs } from '../quorum/index.ts';
 
@@ -49,7 +49,10 @@ export type StopRequest = Pick<
 
 /** Resolves host names to addresses. Results are not cached. */
 export interface Resolver {
-  /** `seed` is HOST, HOST:PORT, ADDRESS or [ADDRESS]:PORT. The results are in canonical form. */
+  /**
+   * Looks up `seed`, which is HOST, HOST:PORT, ADDRESS or [ADDRESS]:PORT. Calls `done` with its
+   * addresses in canonical form, or with the reason why the lookup failed.
+   */
   resolve(
     seed: string,
     done: (addresses: readonly Address[], problem: string | null) => void,

@@ -34,9 +34,7 @@ export class Lifetime {
     return () => clearTimeout(timeout);
   };
 
-  /**
-   * Registers a function that closes a resource. If it returns a promise, `close` waits for that.
-   */
+  /** Registers a function that closes a resource. The function may be asynchronous. */
   onClose(close: () => unknown): void {
     this.#closers.push(close);
   }

@@ -45,7 +45,10 @@ export class Reloader {
     return this.#hasFailed;
   }
 
-  /** Rereads the settings and applies the reloadable ones. The result reports invalid settings. */
+  /**
+   * Rereads the settings and applies the reloadable ones. If the settings are invalid or can't be
+   * applied, the result's `problem` says why.
+   */
   async reload(): Promise<ReloadResult> {
     const { log, readOptions, apply } = this.#deps;
     let next: AgentOptions;

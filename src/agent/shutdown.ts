@@ -38,7 +38,10 @@ export class Shutdown {
     this.#deps = deps;
   }
 
-  /** Lets the workloads finish while we still hold the lease, then says goodbye to our peers. */
+  /**
+   * Stops the agent cleanly. The workloads finish while we still hold the lease, and then the node
+   * tells our peers that we are stopping.
+   */
   async stop(): Promise<void> {
     const { leases, lifetime, logger } = this.#deps;
     const driver = this.#deps.driver.get();

@@ -12,8 +12,8 @@ export interface CheckFailure {
   /** Why the check failed, in words that are shown on all hosts. */
   readonly reason: string;
   /**
-   * The last lines that the command printed. They may contain secrets, so only this host's admins
-   * get to see them.
+   * The last lines of the command's captured output, which is cut off after 8 KiB. They may contain
+   * secrets, so only this host's admins get to see them.
    */
   readonly output: readonly string[];
 }
@@ -87,7 +87,7 @@ export function startCheck(
  * as success, as they do for most load balancers.
  */
 function startHttpCheck(url: string, timeoutMs: number): CheckRun {
-  // Most agents never need TLS, so they don't pay for loading it.
+  // Most agents never need TLS, so we only load it for an HTTPS check.
   const { get } = /^https:/i.test(url) ? process.getBuiltinModule('node:https') : http;
   let request: http.ClientRequest;
   try {
@@ -119,9 +119,9 @@ function startHttpCheck(url: string, timeoutMs: number): CheckRun {
 }
 
 /**
- * Waits for the outcome of a network check on `stream`. `listen` gets a callback, which it calls
- * with null on success, or else with the reason for the failure. The check also fails if the stream
- * errors, closes or times out before that.
+ * Waits for the outcome of a network check on `stream`. `addListeners` gets a callback, which it
+ * calls with null on success, or else with the reason for the failure. The check also fails if the
+ * stream errors, closes or times out before that.
  */
 function watchNetworkCheck(
   stream: Duplex | Writable,

@@ -35,7 +35,8 @@ export class ClientLocks {
    * now. Returns the core's refusal if the lock is in use with a different number of slots, and
    * otherwise null.
    *
-   * `isInner` makes it an *inner request*, which the voters serve although this host is drained.
+   * `isInner` makes it an *inner request*, which the voters serve even if this host is drained,
+   * because a job that is finishing here may be waiting for it (R8).
    */
   request(client: RegisteredClient, isInner: boolean): Refusal {
     // Voters recognize an inner request by the range that its number is in. So to change whether a
@@ -44,10 +45,12 @@ export class ClientLocks {
     if (client.lock === null || client.requestNumber !== null) return null;
     if (!client.mayHold() || this.whyGateClosed(client) !== null) return null;
 
-    // The core checks the number of slots at once, so that refusal arrives before `command`
-    // returns.
+    // The core checks the number of slots at once, so our callback has set this variable by the
+    // time that `command` returns.
     let slotCountRefusal: string | null = null;
     this.#requestCount += 1;
+    // Clients that don't report their end, such as unprivileged programs, get numbers from a range
+    // of their own, so that the voters can keep them from crowding out services.
     const firstOrdinaryNumber = client.reportsEnd ? 0 : FIRST_PROGRAM_REQUEST;
     const number = this.#requestCount + (isInner ? FIRST_INNER_REQUEST : firstOrdinaryNumber);
     client.requestNumber = number;
@@ -69,8 +72,11 @@ export class ClientLocks {
 
   /**
    * Takes the request away from the client, so that the lock can't be granted to it again. Returns
-   * a function that releases the lock in the core. If the client's gate has committed to the work,
-   * that function first has the gate undo the start, or record a reported result.
+   * a function that releases the lock in the core.
+   *
+   * If the client's gate has committed to the work, the release may have to wait for the gate. The
+   * gate first undoes its commitment if the work never started, or records the result if the client
+   * has reported one.
    */
   detachRequest(
     client: RegisteredClient,

@@ -1,8 +1,9 @@
 // A *gate* lets a higher layer add a condition for starting work, besides holding the lock.
 //
 // Periodic jobs use a gate to run at most once per period (jobs/periodic-jobs.ts). Their gate is
-// *closed* if the job has already run in this period. Otherwise it *commits* to the work by writing
-// the period into the cluster state, and lets the work start once that write has succeeded.
+// *closed* if the job may not start, usually because it has already run in this period. An open
+// gate *commits* to the work by writing the period into the cluster state, and lets the work start
+// once that write has succeeded.
 
 import type { LeaseHeldJson, LeaseNotHeldJson } from '../../api-types.ts';
 
