@@ -169,7 +169,10 @@ export class Replica {
     return this.hasDiverged ? next.version >= version : next.version > version;
   }
 
-  /** Applies a decided change if it is the next one that we need, and otherwise ignores it. */
+  /**
+   * Applies a decided change if it is the next one that we need. We ignore it if our copy has
+   * diverged, or if this release can't apply it.
+   */
   #applyDecided(version: number, change: Change, isOwn: boolean, step: Step): void {
     const base = this.newest;
     if (base === null || version !== base.version + 1 || this.hasDiverged) return;
@@ -183,6 +186,7 @@ export class Replica {
     this.#deltas.set(version, change);
     this.#deltas.delete(version - LIMITS.deltasMax);
 
+    // While an earlier version is still being written, this one has to queue behind it.
     const mayWriteLater =
       change.voters === null &&
       change.keyId === null &&

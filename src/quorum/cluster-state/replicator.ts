@@ -23,7 +23,10 @@ import { VoterProgress } from './voter-progress.ts';
  * next heartbeat shows that they are behind.
  */
 const RECEIVERS_MAX = 256;
-/** The least time, in base intervals, between two sends of changes to the same member. */
+/**
+ * After sending a member changes, we wait at least this many base intervals before we resend any. A
+ * base interval is a sixth of a lease.
+ */
 const RESEND_AFTER_INTERVALS = 1 / 2;
 /** The least time, in base intervals, that we stay behind before we fetch a snapshot. */
 const SYNC_AFTER_INTERVALS = 1 / 2;
@@ -43,7 +46,8 @@ export class ClusterStateReplicator {
   readonly #timings: Timings;
   readonly #random: Random;
   /**
-   * When we noticed that a peer has a newer version, or last asked for it. Null if we know of none.
+   * When we noticed that a peer has a newer version, or last asked for it. Adopting a version
+   * resets this to null.
    */
   #behindSince: MonotonicMs | null = null;
 
@@ -67,8 +71,8 @@ export class ClusterStateReplicator {
   }
 
   /**
-   * Pushes a newly adopted change to the members if we proposed it. Otherwise, if it changes the
-   * voters and we are one, pushes it to the old and new voters.
+   * Pushes a newly adopted change to the members if we proposed it. If another voter's change
+   * alters the set of voters and we are in the new set, we push it to the old and new voters.
    */
   onAdopted({ clusterState, before, isOwn }: Adoption, step: Step): void {
     this.#behindSince = null;
@@ -103,9 +107,9 @@ export class ClusterStateReplicator {
   }
 
   /**
-   * Compares our cluster state with the hash in a voter's acknowledgement. For one version, they
-   * can only differ after a bug or a tampered disk. If a majority of the voters agrees on another
-   * hash, we fetch their copy.
+   * Compares the hash of our cluster state with the one in a voter's acknowledgement. For the same
+   * version, the hashes can only differ after a bug or a tampered disk. If a majority of the voters
+   * agrees on another hash, we fetch their copy.
    */
   compareHash(voter: ClusterMember, version: number, hash: number, step: Step): void {
     voter.reportedStateHash = { version, hash };
@@ -166,7 +170,7 @@ export class ClusterStateReplicator {
 
   /** Whether the member is behind, and the changes that it lacks aren't already on their way. */
   #needsChanges(member: ClusterMember, memberVersion: number, now: MonotonicMs): boolean {
-    // A version that was decided in this step is pushed at the end of the step anyway.
+    // If we have adopted a version in this very step, its proposer's push is probably under way.
     if (memberVersion >= this.#replica.version || this.#replica.adoptions.length > 0) return false;
     const waitMs = this.#retryTimeout.timeoutMs(
       RESEND_AFTER_INTERVALS * this.#timings.baseIntervalMs,

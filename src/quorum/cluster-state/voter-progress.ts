@@ -31,7 +31,10 @@ export class VoterProgress {
     return this.#members.get(id)?.stateVersion ?? 0;
   }
 
-  /** Whether we still hear from this voter, and it has been stalled for longer than T_fail. */
+  /**
+   * Whether we still hear from this voter, and it has been stalled for longer than it takes to
+   * declare a silent host failed.
+   */
   isStalled(id: NodeId, now: MonotonicMs): boolean {
     const stall = this.#members.get(id)?.stall;
     if (stall?.version !== this.versionOf(id)) return false;

@@ -9,8 +9,9 @@
 // if anyone reports a value, we must propose the one with the highest ballot instead of our own.
 // This is rule P2c in Lamport's "Paxos Made Simple" (2001).
 //
-// We also use phase 1 as a poll. Each promise says how long that voter's waits still run (R2, R7),
-// so when we are free to choose, we choose something that a majority will accept.
+// We also use phase 1 as a *poll*. Each promise says how much longer that voter refuses to end
+// silent sessions (R2) or to change the voters (R7). So when we are free to choose, we choose
+// something that a majority will accept.
 
 import { assert } from '../../base/pure/assert.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
@@ -106,8 +107,8 @@ export class Attempt {
   }
 
   /**
-   * Records a promise. Returns true if there are now enough promises, so that we have either picked
-   * a value or gone idle. `choose` supplies the value unless Paxos binds us to an earlier one.
+   * Records a promise. Returns true if it leads us to pick a value or to go idle. `choose` supplies
+   * the value, unless a promise reports one that we have to propose instead.
    */
   receivePromise(
     from: NodeId,

@@ -2,7 +2,7 @@
 // failed (paxos-proposer.ts). A poll is *fruitless* if it leads to no proposal.
 //
 // Suppose host A's packets reach every voter except B. To B, A looks silent forever, so B would
-// poll the others every few seconds, and every poll costs each voter a disk write.
+// poll the others again and again, and every poll costs each voter a disk write.
 
 import { LONG_AGO, type MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { Timings } from '../../base/pure/timings.ts';

@@ -6,10 +6,10 @@
 // side could have a majority. The same goes for a process on an old copy of A's disk, which has
 // forgotten what A promised to Paxos proposers.
 //
-// A process with a session is safe, because the cluster state allows one open session per id. After
-// a power failure, though, nobody has a session until a majority votes again. So a process without
-// one asks the other voters whether they hear another process with its id, and how many disk writes
-// they remember from that id. `voteVerdict` turns their answers into a verdict.
+// A process with a session may vote, because the cluster state allows one open session per id.
+// After a power failure, though, nobody has a session until a majority votes again. So a process
+// without a session asks the other voters whether they hear another process with its id, and how
+// many disk writes they remember from that id. `voteVerdict` turns their answers into a verdict.
 
 import { majorityOf } from '../cluster-state-types.ts';
 import type { VoteCheckReply } from '../message.ts';
@@ -17,8 +17,9 @@ import type { VoteCheckReply } from '../message.ts';
 export interface VoteFacts {
   readonly otherVoterCount: number;
   /**
-   * What other voters have said about our id within T_fail, one answer from each at most. Both
-   * `free` and `new` mean that the voter hears only us, and `free` adds that it has for T_fail.
+   * Each other voter's latest answer about our id, if it is from within T_fail, the time after
+   * which a silent host counts as failed. `free` and `new` both mean that the voter hears no other
+   * process with our id. With `free`, it has also been hearing us for a whole T_fail.
    */
   readonly answers: readonly VoteCheckReply['use'][];
   /** Some member, voter or not, has heard another process with our id within T_fail. */
@@ -47,7 +48,7 @@ export function voteVerdict({
   if (isIdInUse) return 'id-in-use';
   if (writesRemembered > writesOnDisk) return 'disk-is-old';
 
-  // Any two majorities of the other voters overlap, so only one process can get this far.
+  // Any two majorities of the other voters overlap, so two processes can't both pass this check.
   const freeOrNewCount = answers.filter((use) => use === 'free' || use === 'new').length;
   if (freeOrNewCount >= majorityOf(otherVoterCount)) return 'may-vote';
 

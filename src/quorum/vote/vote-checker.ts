@@ -56,8 +56,9 @@ export class VoteChecker {
   /** Each member's latest answer about who uses our id. */
   readonly #answers = new Map<NodeId, IdUseAnswer>();
   /**
-   * For each voter, the two processes with the highest write counts. We go by count rather than by
-   * age, because the newest process may be the one on an old disk.
+   * For each voter, the two processes with the highest write counts. We keep two because an answer
+   * leaves out the process that asks. We go by count rather than by age, because the newest process
+   * may be the one on an old disk.
    */
   readonly #writesByVoter = new Map<NodeId, readonly ReportedWrites[]>();
   /** The most writes that any voter remembers from another process with our id. */
@@ -132,9 +133,9 @@ export class VoteChecker {
   }
 
   /**
-   * Sends a `vote-check` when one is due, until we have a session. The question shares a
-   * heartbeat's datagram often enough to keep the answers fresh. A voter also asks between
-   * heartbeats, as far as its budget for extra traffic allows (R14).
+   * Sends a `vote-check` when one is due, until we have a session. Regular checks go out with our
+   * heartbeats, often enough to keep the answers fresh. A voter also asks between heartbeats, as
+   * far as its budget for extra traffic allows (R14).
    */
   tick(isHeartbeatDue: boolean, step: Step): void {
     if (this.#hasNothingToAsk) return;
@@ -170,7 +171,8 @@ export class VoteChecker {
       this.#writesRemembered = Math.max(this.#writesRemembered, writeCount);
     }
 
-    // An answer about who uses the id goes stale, because processes come and go.
+    // An answer about who uses the id goes stale, because processes come and go. `asked` is the
+    // heartbeat counter that our question carried, which tells us when we sent it.
     const askedAt = asMonotonic(now - (this.#self.counterAt(now) - asked) * COUNTER_TICK_MS);
     if (now - askedAt < this.#timings.failMs) this.#answers.set(from, { use, askedAt });
     this.#applyVerdict(now);
@@ -251,7 +253,8 @@ export class VoteChecker {
       this.#acceptor.restartWaitsAt(now);
     } else if (!this.#acceptor.ownsIdentity) {
       // Until we heard from the voters, another process could have granted leases in our name
-      // without our knowing.
+      // without our knowing. So the waits count from when we began to hear the last of those that
+      // answered. We backdate them by `failMs` at most (R13).
       const heardSince = [...this.#answers.keys()].map((id) =>
         Math.min(now, this.#members.get(id)?.directSince ?? now),
       );
