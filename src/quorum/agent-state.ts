@@ -1,5 +1,5 @@
-// The states that an agent goes through, from the search for a cluster to its exit. R4 and R11 in
-// RULES.md have the rules.
+// The states that an agent goes through, from the search for a cluster to its exit. RULES.md
+// defines the terms, and has the rules for losing a lease (R4) and for finding a cluster (R11).
 //
 //   seeking ──has a cluster──▶ entering ──on disk──▶ joining ──session and lease──▶ quorate
 //                                                       ▲                             │
@@ -23,12 +23,13 @@ export type State =
   /** The agent is waiting for a session or a lease. */
   | { readonly kind: 'joining' }
   | { readonly kind: 'quorate'; readonly since: MonotonicMs }
-  /** The workloads are being stopped. `hasFailed` means that one of them didn't die in time. */
+  /** The workloads are being stopped. `hasFailed` is set if one wasn't confirmed dead in time. */
   | { readonly kind: 'fencing'; readonly hasFailed: boolean }
   /** The agent is sending its last messages and making its last write, and ignores packets. */
   | { readonly kind: 'exiting' }
   | { readonly kind: 'exited' };
 
+/** The diagram's arrows. `fencing` changes to itself in order to set `hasFailed`. */
 const TRANSITIONS: Readonly<Record<State['kind'], readonly State['kind'][]>> = {
   seeking: ['entering'],
   entering: ['joining'],
@@ -51,7 +52,7 @@ export class AgentStateMachine {
     this.#lastFence = lastFence;
   }
 
-  /** Moves to the next state, and asserts that the diagram above allows it. */
+  /** Moves to the next state, and asserts that the transition is allowed. */
   become(next: State): void {
     const isExit = next.kind === 'exiting' || next.kind === 'exited';
     assert(

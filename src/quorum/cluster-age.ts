@@ -1,10 +1,10 @@
 // Tracks how long our cluster has existed. For its first ten minutes a cluster is *young*, and from
-// then on it is *established* (R11).
+// then on it is *established* (R11 in RULES.md).
 //
 // A young cluster erases itself when it meets an older one, so we must never mistake an established
-// cluster for a young one. We can't use the creation time in the cluster's id, which came from
-// another host's wall clock. A timer in memory would be reset by every restart, and a host that was
-// down would miss an entry in the cluster state.
+// cluster for a young one. That rules out the simple ways to tell the age. The creation time in the
+// cluster's id came from another host's wall clock. A timer in memory would be reset by every
+// restart. And if the cluster state recorded the fact, a host that was down would miss it.
 //
 // So each host counts for itself, keeps the count on its disk, and adopts any higher count that it
 // hears from a member. The wall clock only measures how long the agent was down.
@@ -46,7 +46,7 @@ export class ClusterAge {
   advance(now: number, bootMs: number, wallMs: number): void {
     if (isEstablished(this.#ms)) return;
     const last = this.#lastStep;
-    // `bootMs` is coarse, but it keeps running during a suspend.
+    // `now` stands still during a suspend, so we also consult the coarser `bootMs`, which doesn't.
     this.#ms +=
       last === null
         ? this.#downtimeMs(wallMs)

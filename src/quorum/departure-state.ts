@@ -19,7 +19,7 @@ export interface DeparturePlan {
   readonly exit: ExitReason;
   readonly message: string;
   readonly since: MonotonicMs;
-  /** After this deadline, we only keep waiting if the others need our vote. */
+  /** When the `vote` phase gives up waiting, unless the others still need our vote. */
   readonly deadline: MonotonicMs;
 }
 

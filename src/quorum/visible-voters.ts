@@ -32,6 +32,7 @@ export class VisibleVoters {
     return this.#isNeeded;
   }
 
+  /** Whether we see more than half of the voters working, going by the highest gossiped count. */
   get areMostWorking(): boolean {
     return 2 * this.#countByVoter.size > Math.max(0, ...this.#countByVoter.values());
   }
