@@ -1,5 +1,5 @@
-// Errors caused by the machine rather than by a bug, such as a full disk. Each carries a code,
-// which the command line maps to an exit code, and a hint for the operator.
+// Errors caused by the machine or its settings rather than by a bug, such as a full disk. Each
+// carries a code, which the command line maps to an exit code, and a hint for the operator.
 
 export type OperationalCode =
   | 'lock-slots-differ'
@@ -22,7 +22,7 @@ export type OperationalCode =
 export class OperationalError extends Error {
   override readonly name = 'OperationalError';
   readonly code: OperationalCode;
-  /** The next step: a sentence or a command. */
+  /** What the operator should do next: a sentence or a command. */
   readonly hint: string;
 
   /** `message` says what the agent tried to do, with which value, and what went wrong. */
@@ -63,9 +63,12 @@ export interface Finished {
   readonly code: number;
   /** The reason for a nonzero exit code. Empty after a clean stop. */
   readonly message: string;
-  /** The next step. Can be empty. */
+  /** What the operator should do next. It may be empty. */
   readonly hint: string;
-  /** Set if the agent has to restart in the same process, because its cluster has changed (R11). */
+  /**
+   * Set if the agent has to restart in the same process, because it now belongs to another cluster
+   * (R11 in quorum/RULES.md).
+   */
   readonly mustRestart?: true;
 }
 

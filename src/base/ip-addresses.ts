@@ -2,13 +2,16 @@
 
 import { PROFILES } from './pure/timings.ts';
 
-/** The longest lifetime that a service's floating address can have. */
+/**
+ * The longest lifetime that a *floating* address can have. Such an address belongs to a service,
+ * moves with it from host to host, and expires along with the lease.
+ */
 export const FLOATING_LIFETIME_MS_MAX = PROFILES.wan.failMs;
 
 export interface ListedAddress {
   readonly ip: string;
   /**
-   * Whether it belongs to a service. We go by the short lifetime, since DHCP addresses expire too.
+   * Whether it belongs to a service. DHCP addresses expire too, so only a short lifetime counts.
    */
   readonly isFloating: boolean;
   /** Whether it is an IPv6 privacy address, which the kernel replaces every day. */

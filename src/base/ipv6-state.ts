@@ -15,7 +15,8 @@ export interface Ipv6State {
 }
 
 /**
- * Returns null if the device lacks this address, or if this isn't Linux. `ip` must be canonical.
+ * Returns the state of `ip`, which must be in canonical form. Returns null if the device lacks this
+ * address, or if this isn't Linux.
  */
 export function ipv6StateOf(ip: string, device: string): Ipv6State | null {
   for (const line of readText('/proc/net/if_inet6').split('\n')) {

@@ -1,5 +1,6 @@
-// Node's real timers, for leases, which expire in real time even in a user's tests. Tests may fake
-// the globals before we are loaded, and `node:timers` afterward, so we copy the latter at once.
+// Node's real timers. A lease expires in real time, even in the tests of a program that uses our
+// library. Those tests may have faked the global timers before we are loaded, so we use
+// `node:timers`. They may fake that module later, so we copy its functions right away.
 
 import timers from 'node:timers';
 

@@ -36,11 +36,12 @@ export function hash32(text: string, seed: number): number {
   return mix32(h ^ text.length);
 }
 
+/** Returns a 64-bit hash of any text, in the form of an `Incarnation`. */
 export function hash64(text: string): Incarnation {
   return { lo: hash32(text, 0x9747b28c), hi: hash32(text, 0x3c6ef372) };
 }
 
-/** Versions of the cluster state share most of their objects, so we hash each object only once. */
+/** The cache of `hashOfData`. Versions of the cluster state share most of their objects. */
 const hashes = new WeakMap<object, number>();
 
 /** Hashes immutable, JSON-like data. The order of an object's properties doesn't matter. */

@@ -1,21 +1,21 @@
 // Identifiers for members, processes and clusters. They are branded types, so that the compiler
-// notices if one is passed for another.
+// notices if one is passed for another. R11 and R12 are rules in quorum/RULES.md.
 
 import { hash64, type Incarnation } from './hash.ts';
 
 declare const brand: unique symbol;
 type Brand<T, Name extends string> = T & { readonly [brand]: Name };
 
-/** 128 random bits as 32 lower-case hex digits, generated once per state directory. */
+/** A host's id: 128 bits as 32 lower-case hex digits, which it keeps in its state directory. */
 export type NodeId = Brand<string, 'NodeId'>;
-/** 128 bits as 32 hex digits. Each packet names its cluster (R12). */
+/** A cluster's id: 32 hex digits, laid out as described below. */
 export type ClusterId = Brand<string, 'ClusterId'>;
 /** 128 random bits as 32 hex digits, generated at each start of the process. */
 export type RunNonce = Brand<string, 'RunNonce'>;
 /** `1.2.3.4:7946` or `[::1]:7946` in canonical form, so that equal addresses are equal strings. */
 export type Address = Brand<string, 'Address'>;
 
-// These functions validate a string and brand it. Nothing else should cast to these types.
+// These three functions validate a string and brand it. Nothing else should cast to their types.
 
 const hex32 = /^[0-9a-f]{32}$/;
 
@@ -50,18 +50,19 @@ export function hasRejoinedAs(former: NodeId, id: NodeId): boolean {
   return id.endsWith(former.slice(-INHERITED_DIGITS));
 }
 
-// A cluster id has three parts (R11):
+// When the majority is lost for good, `quorate recover` begins a new *generation* of the cluster. A
+// cluster id has three parts (R11), where a *version* is that of the cluster state:
 //
 //   11 digits   the cluster's very first version, which is the time of its creation
 //    7 digits   random
-//   14 digits   the generation: the version with which it began, or began again after `recover`
+//   14 digits   the version with which this generation began
 
 /** The leading digits, which all generations of a cluster share. */
 const CREATION_DIGITS = 18;
 /**
- * We choose the first version after `recover` so that its remainder by this is a hash of the
- * recovering host. Versions start from the time in milliseconds, so this only blurs their order
- * by about a minute.
+ * We choose the first version after `recover` so that its remainder modulo this number is a hash of
+ * the recovering host. Versions start from the time in milliseconds, so the hash shifts them by
+ * only about a minute.
  */
 const HOST_HASH_MODULUS = 2 ** 16;
 
@@ -86,7 +87,7 @@ export function versionAfter(above: number, by: NodeId): number {
   );
 }
 
-/** Whether the host `by` began this generation with `recover`. */
+/** Whether the host `by` seems to have begun this generation, going by a 16-bit hash of its id. */
 export function wasRecoveredBy(cluster: string, by: NodeId): boolean {
   const firstVersion = Number.parseInt(cluster.slice(CREATION_DIGITS), 16);
   return firstVersion % HOST_HASH_MODULUS === hash64(by).lo % HOST_HASH_MODULUS;
@@ -124,14 +125,14 @@ export function portOf(address: Address): number {
   return Number(address.slice(address.lastIndexOf(':') + 1));
 }
 
-/** The eight bytes that identify a process in each packet header (R12). */
+/** Returns the eight bytes that identify a process in each packet header (R12). */
 export function incarnationOf(id: NodeId, nonce: RunNonce): Incarnation {
   return hash64(`${id} ${nonce}`);
 }
 
 /**
- * The four bytes that identify the cluster in each packet header, so that foreign packets are
- * recognized early. It is never 0, which means "no cluster yet".
+ * Returns the four bytes that identify the cluster in each packet header, so that foreign packets
+ * are recognized early. The result is never 0, which means "no cluster yet".
  */
 export function clusterHashOf(cluster: string): number {
   const hash = hash64(cluster);

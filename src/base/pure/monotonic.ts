@@ -1,4 +1,5 @@
-// Monotonic time. The core never reads a clock; the time is always passed in.
+// Monotonic time. The protocol's code (membership and quorum) never reads a clock. Its caller
+// passes the time in, so that the simulator can run the same code.
 
 declare const brand: unique symbol;
 

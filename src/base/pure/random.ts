@@ -103,7 +103,7 @@ export class Random {
     return picked;
   }
 
-  /** Returns 32 hex digits. The simulator uses them for ids and nonces. */
+  /** Returns 128 random bits as 32 hex digits, the format of our ids. */
   hex32(): string {
     let text = '';
     for (let i = 0; i < 4; i++) text += this.uint32().toString(16).padStart(8, '0');

@@ -1,6 +1,5 @@
 // Tracks who is still absent from one running roll call, and picks the members to call in each
-// turn. Read roll-call.ts first, which explains the protocol and sends the calls. (Whether we are
-// cut off is decided in head-count.ts.)
+// turn. Read roll-call.ts first, which explains rolls and turns, and sends the calls.
 //
 // A member is *absent* until we learn that it has answered us or another agent, and *present* from
 // then on. In each turn we call a few absent members to see whether they answer, and a few present
@@ -16,9 +15,9 @@ import { LIST_LIMITS, type ShortId, shortIdOf } from '../messages.ts';
 import { IdTable } from './id-table.ts';
 
 /**
- * How many calls an absent member should get per turn, from all agents together. They pick at
- * random, so it still gets none in one turn of twenty. If they all called, they would swamp a slow
- * host.
+ * How many calls an absent member should get per turn, from all agents together. If every agent
+ * called, a slow host would be swamped. The agents pick at random, so a member still gets no call
+ * in one turn out of twenty.
  */
 export const TRIES_PER_ABSENT = 3;
 /** Per turn, we call at most this many absent members, and at most this many present ones. */
@@ -27,9 +26,10 @@ const CALL_LIMIT_BY_SIZE = { base: 2, perMember: 1 / 75 };
 /** We try to ask our peers about every absent member within this many turns. */
 const TURNS_PER_SWEEP = 2;
 /**
- * How many quiet turns in a row end the search. `withRoll` counts only turns in which a peer sent
- * us its roll, since others prove little on a lossy or busy network. `allPresent` applies when
- * nobody is absent, and lets slow hosts drain their queues before probes resume.
+ * How many quiet turns in a row end the search:
+ * - `withRoll` counts only the turns in which a peer sent us its roll.
+ * - `total` counts every turn. It's higher, since the network may merely be lossy or busy.
+ * - `allPresent` applies if nobody is absent. Slow hosts drain their queues before probes resume.
  */
 const QUIET_TURNS = { withRoll: 6, total: 17, allPresent: 3 };
 
@@ -101,9 +101,9 @@ export class Attendance {
   }
 
   /**
-   * Whether we should give up on the absent members. We do after enough quiet turns, or when a long
-   * search has found too few agents to call them all. Without the second test, a tiny minority
-   * would keep finding one more of its own hosts, and be slow to learn that it is cut off.
+   * Whether we should give up on the absent members. We do after enough quiet turns, or if after a
+   * long search too few members are present to call all the absent. Without the second test, a tiny
+   * minority would keep finding one more of its own hosts, and be slow to learn that it is cut off.
    */
   get isExhausted(): boolean {
     const possibleCalls = (1 + this.#presentCount) * CALLS_MAX * QUIET_TURNS.withRoll;
@@ -140,7 +140,7 @@ export class Attendance {
     this.#lastTurnWithRoll = this.#turns;
   }
 
-  /** Returns the member's incarnation if it was absent until now. */
+  /** Marks a member as present. Returns its incarnation if it was absent until now. */
   markPresent(id: ShortId): Incarnation | undefined {
     const index = this.#members.indexOf(id);
     if (index === undefined || !this.#absent.has(index)) return undefined;
@@ -163,8 +163,8 @@ export class Attendance {
   }
 
   /**
-   * Makes us ask for the caller's roll in the next turn, because the caller may be the only host
-   * that reaches the rest of the fleet.
+   * Notes that the caller's roll is longer than ours, so that we ask for it in the next turn. The
+   * caller may be the only host that reaches the rest of the fleet.
    */
   observeLongerRoll(caller: Member): void {
     this.#peerWithLongerRoll = caller.incarnation;
@@ -219,7 +219,7 @@ export class Attendance {
 
 /**
  * Returns a limit on our calls to absent members that starts at two and grows with each quiet turn.
- * At first everybody is absent, so a few calls get the rolls growing.
+ * In the first turns nearly everybody is absent, so almost any call finds somebody.
  */
 function callLimitByTurn(turns: number, quietTurns: number): number {
   return Math.ceil(turns / 2) * quietTurns + 1;

@@ -23,7 +23,7 @@ export class CatchUp {
   readonly #list: MemberList;
   #firstAnswerAt: number = NEVER;
   #highestLiveCount = 0;
-  /** Since when no peer has known more members than we do, or NEVER if the last one did. */
+  /** Since when no peer has known more members than we do. NEVER while we are behind. */
   #agreedSince: number = NEVER;
   /** Whether our list has ever reached `#highestLiveCount`. */
   #hasCaughtUp = false;

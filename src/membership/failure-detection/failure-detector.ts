@@ -1,4 +1,5 @@
-// Decides which members are suspect. list/member.ts defines live, doubted and departed.
+// Decides which members are suspect. list/member.ts defines live, doubted and departed, and
+// membership.ts explains gossip rounds, pushes and digests.
 //
 // Suppose the link between hosts A and B is broken while everything else works. If A trusted its
 // own timeouts, it would suspect a healthy host. If it could also accuse B, as in SWIM, the whole
@@ -7,10 +8,10 @@
 // 1. A probes B when a gossip push goes unanswered, or when B's heartbeat counter is unusually old.
 //    A *probe* is one packet. If it times out, that is a *miss*, and A sends the next.
 // 2. After two misses, A tells a few peers that it doubts B. They probe B too, and if they miss
-//    twice, they pass the doubt on. Soon everyone is probing, unless B answers any one of them,
-//    which ends the doubt for all (vouches.ts).
-// 3. Each agent suspects B once its own phi (phi.ts) has reached 8. That takes at least five
-//    misses, usually six, and more on a lossy network.
+//    twice, they pass the doubt on. Soon everyone is probing, unless B answers any one of them.
+//    That agent then *vouches* for B, which ends the doubt for all (vouches.ts).
+// 3. Each agent suspects B once its own measure of B's silence, phi (phi.ts), has reached 8. That
+//    takes at least five misses, usually six, and more on a lossy network.
 // 4. Hosts rarely fail alone, so after each suspicion we send *follow-up* probes to a few other
 //    members. If those fail too, the probes multiply and back up, and a roll call replaces them.
 //    Whoever is absent from it becomes suspect, whatever its phi (roll-call.ts).
@@ -95,7 +96,7 @@ export class FailureDetector {
     this.#digests = digests;
     this.#random = random;
     this.#onSuspicionEnd = onSuspicionEnd;
-    // When a partition heals, half of the list may be queued.
+    // `queued` needs a large set, because half of the list may be in it when a partition heals.
     this.#byState = { queued: list.newSet(), probing: new Set(), deferred: new Set() };
     this.#listeningSince = now;
     this.rollCall = new RollCall(self, list, random, {
@@ -155,7 +156,8 @@ export class FailureDetector {
   /** Handles the probes that have timed out, and starts waiting ones. */
   tick(step: GossipStep): void {
     this.rollCall.tick(step);
-    // A roll call pauses the probes, but we can't wait for its end to recognize restarted hosts.
+    // A roll call pauses the probes, and restarted hosts must be recognized before it ends. So we
+    // check for restarts now, without waiting for a miss.
     if (this.rollCall.isRunning) {
       for (const member of this.#possiblyRestarted) this.#checkForRestart(member);
     }
@@ -175,7 +177,9 @@ export class FailureDetector {
 
   // From silence to suspicion.
 
-  /** Probes the members of this round's digest whose counters are old, and sometimes a suspect. */
+  /**
+   * Probes a few members of this round's digest whose counters are old, and sometimes a suspect.
+   */
   review(members: readonly Member[], step: GossipStep): void {
     const live = members.filter((member) => member.isLive && !isBeingProbed(member));
     const stale = live.filter((member) => this.phiOf(member, step.now) >= PHI_PROBE);
@@ -211,12 +215,12 @@ export class FailureDetector {
   }
 
   /**
-   * Probes the processes that have the same name as a new member. Either their host has restarted
-   * at another address, or two hosts share a name. One miss by the older process tells us that it
-   * was a restart, long before any suspicion.
+   * Probes a new member's *namesakes*, the other processes with its name. Either the host has
+   * restarted at another address, or two hosts share a name. One miss by the older process tells us
+   * that it was a restart, long before any suspicion.
    *
-   * We skip the new process. Every agent does this at about the same time, and a process that is
-   * busy starting might answer a whole fleet so late that it would be suspected.
+   * We skip the new process, which is busy starting. If the whole fleet probed it at once, it might
+   * answer so late that it would be suspected.
    */
   probeNamesakes({ info }: Member): void {
     const namesakes = this.#list.named(info.name).filter(({ isLive }) => isLive);
@@ -260,7 +264,7 @@ export class FailureDetector {
 
     if (misses >= MISSES_BEFORE_SUSPICION && this.phiOf(member, step.now) >= PHI_SUSPECT) {
       this.#suspect(member, 'missed-probes', step.now);
-      // We only top up the follow-ups, so that several suspicions can share them.
+      // Recent follow-ups serve this suspicion too, so we only start as many as are lacking.
       this.#followUp(FOLLOW_UP_PROBES - this.#followUpsWithoutMiss);
       this.#announceOrStartRollCall(member, step.now);
     } else {
@@ -300,7 +304,7 @@ export class FailureDetector {
     if (!this.rollCall.isRunning) this.#digests.announce(member);
   }
 
-  /** Probes `count` more members after a suspicion. head-count.ts waits for the outcome. */
+  /** Probes `count` more members. head-count.ts calls our list unsettled until they are done. */
   #followUp(count: number): void {
     // Queued and running probes become follow-ups too. In an even split, a single one of them may
     // decide whether we are in the majority.
@@ -360,8 +364,8 @@ export class FailureDetector {
   }
 
   /**
-   * Clears the member unless the vouch has expired. The answer behind it may be older than our
-   * probes, because a doubt takes time to reach us.
+   * Treats a peer's vouch as a sign of life, unless it has expired. It counts even if the member
+   * answered before our own probes began, because the doubt took time to reach us.
    */
   #observeVouch(report: Report, step: GossipStep): void {
     const { reporter, member } = report;
@@ -378,9 +382,9 @@ export class FailureDetector {
     const { doubters, sharesPeerDoubt } = member.probe;
     this.queueProbe(member);
     vouches.recordDoubt(member, [reporter.info.address], now);
-    // We share the doubt at once if we have had no heartbeat from the member since we started or
-    // woke up, or don't have its values yet. It may have died long ago, and a new agent would take
-    // our word and list it as live.
+    // We adopt the doubt without waiting for misses of our own if we have had no heartbeat from the
+    // member since we started or woke up, or don't have its values (such as tags) yet. It may have
+    // died long ago, and if we gossiped it as undoubted, a new agent would list it as live.
     const isUnconfirmed =
       member.sentAtByCounter < this.#listeningSince || member.values.version === 0;
     this.#update(member, {
@@ -407,6 +411,7 @@ export class FailureDetector {
     else if (isNewer) this.queueProbe(member);
   }
 
+  /** Stops probing a member that has proved alive, and ends our suspicion of it, if any. */
   #observeSignOfLife(member: Member, step: GossipStep): void {
     const { state, suspicion, firstSentAt, misses } = member.probe;
     this.#stopProbing(member);
@@ -435,18 +440,19 @@ export class FailureDetector {
   }
 
   /**
-   * Whether a departed member could restart without finding us, so that we keep probing it.
+   * Whether this is a departed member that might not find us after a restart.
    *
    * A gossip-only agent saves no peer's address, and no peer saves its address. So if either side
-   * is gossip-only and the seeds are down, we have to find the restarted agent. The probes also
-   * tell a member if an operator has dismissed it by mistake.
+   * is gossip-only and the seed hosts (`--join`) are down, we have to keep probing to find the
+   * restarted agent. The probes also tell a member if an operator has dismissed it by mistake.
    */
   #mayRestartUnseen({ departed, info }: Member): boolean {
     if (info.meta.isGossipOnly) return departed !== null;
     return departed === 'stopped' && this.#self.info.meta.isGossipOnly;
   }
 
-  // The results of a roll call. We don't announce them, because our peers take part in it too.
+  // The results of a roll call. We don't announce them, because our peers take part in the roll
+  // call too.
 
   #observePresent(member: Member, since: number, now: MonotonicMs): void {
     if (member.suspectSince === null) {
@@ -462,7 +468,8 @@ export class FailureDetector {
 
   #observeAbsentBatch(absent: readonly Member[], now: MonotonicMs): void {
     for (const member of absent) if (member.isLive) this.#suspect(member, 'roll-call', now);
-    // Follow-ups keep the head count unsettled, so that no balancer acts on a partial result.
+    // More suspects will follow. While follow-ups run, head-count.ts calls our list unsettled, so
+    // load balancers don't act on a partial result.
     this.#followUp(FOLLOW_UP_PROBES - this.#followUpsWithoutMiss);
   }
 
@@ -514,6 +521,9 @@ export class FailureDetector {
     this.#update(member, { ...NOT_PROBED, suspicion, answersDirectly });
   }
 
+  /**
+   * Returns the age of the member's latest heartbeat, without the time before we were listening.
+   */
   #ageMs(member: Member, now: MonotonicMs): number {
     return now - Math.max(member.sentAtByAge, this.#listeningSince);
   }

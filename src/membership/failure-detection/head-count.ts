@@ -1,15 +1,15 @@
-// Decides whether this host is *cut off*: it reaches neither the voters nor more than half of the
-// fleet. Unlike a roll call (roll-call.ts), which asks the other hosts who is alive, the *head
-// count* only counts the live members in our own list.
+// Decides whether this host is *cut off*: it reaches neither a majority of the voters nor more than
+// half of the fleet. Unlike a roll call (roll-call.ts), which asks the other hosts who is alive,
+// this *head count* only counts the live members in our own list.
 //
-// A balancer that is cut off from a thousand hosts would otherwise suspect them all, drop healthy
-// servers, and never conclude that the fault is its own.
+// Without it, a load balancer that is cut off from a thousand hosts would suspect them all, drop
+// healthy servers, and never conclude that the fault is its own.
 //
 // The *fleet* is every host in our list, except those that have departed, and those that we have
 // suspected for a minute while we were in the majority. A minority keeps counting its suspects
-// until the list forgets them, an hour later. Each new host first takes a suspect's place in the
-// count, or a rollout that replaces hosts would look like a partition. Lists differ between hosts,
-// so nothing that must be exclusive may rely on the result.
+// until the list forgets them, an hour later. While we count suspects, a new host takes the place
+// of one instead of growing the fleet, or a rollout that replaces hosts would look like a
+// partition. Lists differ between hosts, so locks and leases must not rely on the result.
 
 import type { MonotonicMs } from '../../base/pure/monotonic.ts';
 import type { LocalMember } from '../list/local-member.ts';
@@ -41,7 +41,7 @@ const SIDE_BY_STATE = {
 } as const satisfies Record<string, Side>;
 type State = keyof typeof SIDE_BY_STATE;
 
-/** How long a suspect still counts as part of the fleet. */
+/** How long a suspect still counts as part of the fleet, if we are in the majority. */
 const SUSPECT_COUNTED_FOR_MS = 60_000;
 
 export class HeadCount {
@@ -96,8 +96,8 @@ export class HeadCount {
     if (state === this.#state) return;
     this.#state = state;
     this.#changedAt = now;
-    // `review` also shrinks the fleet, but where hosts crash all the time, it may always find us in
-    // `checking`.
+    // `review` also shrinks the fleet, but only in the majority. Where hosts crash all the time, we
+    // may be back in `checking` before each round, so we use this moment too.
     this.#shrinkFleet(now);
   }
 
@@ -139,6 +139,7 @@ export class HeadCount {
     return isSure ? this.#fleetSize : 0;
   }
 
+  /** Learns from a peer's answer whether our list is complete, and how large the fleet is. */
   observeAnswer({ liveCount, fleetSize }: Answer, now: MonotonicMs): void {
     this.#catchUp.observeAnswer(liveCount, now);
 
@@ -163,7 +164,9 @@ export class HeadCount {
     }
   }
 
-  /** Call this once per gossip round. */
+  /**
+   * Expires old counts, and probes a suspect if we are cut off. Call this once per gossip round.
+   */
   review(now: MonotonicMs): void {
     this.#catchUp.checkTimeout(now);
     if (this.#inheritedFleet !== null && now > this.#inheritedFleet.until) {
@@ -188,8 +191,8 @@ export class HeadCount {
   }
 
   /**
-   * Keeps the fleet size between the number of live hosts and that number plus the counted
-   * suspects.
+   * Keeps the fleet size at least at the number of live hosts, and at most at that number plus the
+   * suspects that still count.
    */
   #resizeFleet(): void {
     const { liveCount, countedSuspects } = this.#list;

@@ -11,7 +11,7 @@ import type { ShortId } from '../messages.ts';
 const EMPTY = 0;
 /** The most ids that the 16-bit slots can number. */
 const SIZE_MAX = 2 ** 16 - 1;
-/** We keep a third of the slots empty, so that a lookup soon reaches an empty one. */
+/** We keep at least a third of the slots empty, so that a lookup soon reaches an empty one. */
 const SLOTS_PER_ID = 1.5;
 
 export class IdTable {
@@ -21,7 +21,6 @@ export class IdTable {
   /** A hash table with linear probing. A slot holds an id's index plus one, since 0 is EMPTY. */
   #slots: Uint16Array;
 
-  /** The table grows as needed. */
   constructor(expectedSize = 0) {
     const slotCount = 2 ** Math.ceil(Math.log2(SLOTS_PER_ID * (expectedSize + 1)));
     this.#slots = new Uint16Array(slotCount);

@@ -14,7 +14,7 @@
 
 import { clamp } from '../../base/pure/numbers.ts';
 
-/** At this phi, a member's counter is so old that we probe it. */
+/** At this phi, a member's heartbeat counter is so old that we probe the member. */
 export const PHI_PROBE = 3;
 /** At this phi, a member that keeps missing probes becomes suspect. */
 export const PHI_SUSPECT = 8;
@@ -22,8 +22,8 @@ export const PHI_SUSPECT = 8;
 /** A floor for the deviation, so that a slight delay on a very regular network raises no alarm. */
 const AGE_DEVIATION_MS_MIN = 250;
 /**
- * Bounds on the estimated packet loss. Near 0, one miss would be decisive, and near 1, none would
- * count.
+ * Bounds on the estimated packet loss. With a loss near 0, a single missed probe would be decisive,
+ * and near 1, misses would count for nothing.
  */
 const LOSS_BOUNDS = { min: 0.05, max: 0.7 };
 

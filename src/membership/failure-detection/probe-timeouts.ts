@@ -17,14 +17,17 @@ import type { Timings } from '../../base/pure/timings.ts';
 import type { Member, RoundTrip } from '../list/member.ts';
 import { timeoutScaleOf } from '../timeout-scale.ts';
 
-/** The limits with `lan`. A late answer still counts, so a round trip may span several timeouts. */
+/**
+ * The timeout's bounds with the profile `lan`. A late answer still counts, so a member's round trip
+ * may exceed `max`.
+ */
 const TIMEOUT_MS = { min: 150, max: 1000 };
 /** The timeout, as a multiple of the largest estimate. */
 const MARGIN = 1.5;
 /**
- * We expect a round trip to take this many times as long as our timers are late, because a timer
- * waits for the CPU once, and a packet in the socket's queue many times. Late answers would only
- * reveal a busy CPU after our retries had made it worse.
+ * We expect a round trip to take this many times as long as our timers are late. A timer waits for
+ * the CPU once, but a packet also waits for each packet ahead of it in the socket's queue. Late
+ * answers would only reveal a busy CPU after our retries had made it worse.
  */
 const ROUND_TRIP_PER_LATENESS = 10;
 /**
@@ -65,7 +68,6 @@ export class ProbeTimeouts {
     if (this.#recentMembers.size > RECENT_MEMBERS_MAX) this.#recentMembers.delete(oldest!);
   }
 
-  /** Returns the timeout for a member with these round trips. */
   timeoutMs(roundTrips: readonly RoundTrip[], isDoubted = false): number {
     const { typicalMs } = this;
     const memberMs = slowRoundTripMs(roundTrips, typicalMs, isDoubted);

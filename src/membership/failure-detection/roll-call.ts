@@ -11,8 +11,9 @@
 // 2. In each *turn*, which lasts one probe timeout, we call a few members. Each answers with ids
 //    from its roll, and we add them and the member itself to ours, so rolls grow exponentially. Ids
 //    only travel in answers, so a host that can't both receive and send gets on nobody's roll.
-// 3. Some calls go to members that are still absent, enough that all agents together try each of
-//    them in every turn. A turn that finds nobody therefore counts as a missed probe of them all.
+// 3. Some calls go to members that are still absent, so that each of them gets about three per turn
+//    from all agents together. A turn that finds nobody is therefore like a missed probe of them
+//    all.
 //
 // Nobody coordinates this. Many agents start at about the same time, and their rolls merge.
 
@@ -35,16 +36,18 @@ import { Attendance } from './attendance.ts';
 import { IdTable } from './id-table.ts';
 
 const { shortIdsMax, membersMax } = LIST_LIMITS;
-/** With `lan`, rolls that began within this time of each other belong to the same roll call. */
+/** Rolls that began within this time of each other belong to the same roll call. */
 const SKEW_MS = 2000;
 /**
- * How long we wait for absent members at least, so that a distant host's answer can get around. We
- * count from the oldest roll that we have merged, so that all agents finish together.
+ * The shortest time that we wait for absent members, so that a distant host's answer can get
+ * around. We count from the start of the oldest roll that we have merged, so that all agents finish
+ * together.
  */
 const AGE_MS_MIN = 3000;
 /**
- * A peer keeps up if its roll has this share of our roll's length. It's below 1 because even a
- * finished roll may lack a few distant hosts, which would wait in vain for it to grow.
+ * A peer keeps up with us if its roll is at least this share of ours in length. Even a peer's
+ * finished roll may lack a few distant hosts. With a share of 1, those hosts would have longer
+ * rolls than their peers, and would wait in vain for the peers to catch up.
  */
 const KEEPS_UP_SHARE = 0.9;
 const JOINED_IDS_MAX = 16;
@@ -147,7 +150,8 @@ export class RollCall {
 
   /**
    * Reports one batch of absent members, if there are too many to end the roll call at once. Call
-   * this only when the timer fires, since one turn of the event loop can bring dozens of packets.
+   * this only when the timer fires. If each packet caused a batch, dozens of batches could run in
+   * one pass of the event loop.
    */
   reportAbsentBatch(now: MonotonicMs): void {
     const running = this.#running;
@@ -167,8 +171,8 @@ export class RollCall {
     const since = now - call.ageMs;
     if (this.#isOutdatedBy(since)) this.#join(call.id, since, now);
     if (call.rollSize > this.#roll.size) this.#running?.attendance.observeLongerRoll(caller);
-    // If our roll is still outdated, we couldn't join, because we are busy with an earlier roll
-    // call.
+    // If our roll is still outdated, `#join` has declined. Unless we have already joined that roll
+    // call, we are busy with an earlier one, and say so.
     if (this.#isOutdatedBy(since) && !this.#joinedIds.includes(call.id)) {
       return { kind: 'roll', isTakingPart: false, ageMs: 0, present: [], echo };
     }
@@ -184,7 +188,8 @@ export class RollCall {
     const running = this.#running;
     // An answer that was held up in the network says nothing about who is alive now.
     if (running === null || roll.echo < running.firstCounter) return;
-    // A peer whose roll is much shorter than ours is behind, and hasn't made its share of calls.
+    // A peer whose roll is much shorter than ours is behind, and hasn't made its share of calls. So
+    // its roll is no evidence that the absent members are dead.
     const keepsUp =
       roll.present.length >= KEEPS_UP_SHARE * Math.min(this.#roll.size - 1, shortIdsMax);
     if (roll.isTakingPart && keepsUp) running.attendance.observeRoll();
@@ -213,6 +218,7 @@ export class RollCall {
     return this.#rollBeganAt < since - this.skewMs;
   }
 
+  /** Joins a roll call with an empty roll, or queues it if another is still running. */
   #join(id: number, since: number, now: MonotonicMs): void {
     // We never join the same roll call twice. A call that has waited in a slow host's socket looks
     // new, so that host and its peers would keep restarting each other.

@@ -23,7 +23,7 @@ import type { Values } from '../values/values.ts';
 /** The key of the value that a process sets while its own network is bad. */
 export const UNSTABLE = 'unstable';
 
-/** How many rounds we remember, and how many we need before we report on them. */
+/** How many rounds we remember, and how many we need before we report our misses to peers. */
 const ROUNDS = { max: LIST_LIMITS.missedRoundsMax, min: 16 };
 /** We are unstable with this many own misses, plus twice the missed rounds of a typical peer. */
 const EXCESS_MISSES = 6;
@@ -33,14 +33,18 @@ const EXCESS_MISSES = 6;
  */
 const OWN_SHARE_MIN = 1 / 2;
 /**
- * We stop counting after this many rounds without any answer, so one outage can't make us unstable.
+ * After this many rounds without any answer, we stop counting misses, so that a single outage can't
+ * make us unstable.
  */
 const SILENT_ROUNDS_MAX = 4;
-/** How many controls we probe. They bypass the budget (R14), since a lossy host has none left. */
+/**
+ * How many controls we probe. These probes bypass the rate limit on other probes (budget.ts, R14),
+ * which a lossy host has already used up.
+ */
 const CONTROL_COUNT = 2;
 /** How many peers' reports we keep, and how many of them `typicalMissedRounds` treats as new. */
 const PEER_REPORTS = { max: 8, newest: 3 };
-/** For this many rounds after we have become unstable, we tell everybody who probes us. */
+/** For this many rounds after we have become unstable, we say so to everybody who probes us. */
 const NEWS_ROUNDS = 20;
 
 type Report = Pick<Answer, 'missedRounds'>;
@@ -51,13 +55,14 @@ interface Round {
   /** The peer that we pushed to, or undefined if none was left. */
   readonly peer: Member | undefined;
   isMissed: boolean;
+  /** The controls that we probed in this round, and that haven't answered yet. */
   silentControls: readonly Member[];
 }
 
 interface PeerReport {
   readonly peer: Member;
   readonly missedRounds: number;
-  /** Our counter when we asked. A report expires along with our own rounds of that time. */
+  /** Our counter when we asked. We drop the report once it's older than our oldest round. */
   readonly counter: number;
 }
 
@@ -89,7 +94,8 @@ export class SelfCheck {
   }
 
   /**
-   * Whether we have only just become unstable. We then repeat that news, since most of it is lost.
+   * Whether we have only just become unstable. We then keep saying so, since most of our packets
+   * are lost.
    */
   get hasNews(): boolean {
     return this.#newsRoundsLeft > 0;
@@ -99,7 +105,7 @@ export class SelfCheck {
   beginRound(peer: Member | undefined, step: GossipStep): void {
     if (this.hasNews) this.#newsRoundsLeft -= 1;
     this.#silentRounds += 1;
-    // The rounds of a long outage are recorded as harmless, so that older ones still expire.
+    // The rounds of a long outage are recorded as not missed, so that older rounds still expire.
     const isCounted = this.#silentRounds <= SILENT_ROUNDS_MAX;
     const controls = isCounted ? this.#nextControls() : [];
     for (const control of controls) {
@@ -144,7 +150,8 @@ export class SelfCheck {
       ];
     }
 
-    // We only decide on a fresh report. While we hear nobody, our peers may be just as badly off.
+    // We only decide when a peer's report arrives. While we hear nobody, our peers may be just as
+    // badly off as we are.
     if (missedRounds === undefined) return;
     const oldest = this.#rounds.at(-1)?.counter ?? 0;
     const others = this.#peerReports.filter(
@@ -158,7 +165,8 @@ export class SelfCheck {
   }
 
   /**
-   * Sets or clears `UNSTABLE`. The two thresholds are far apart, or a borderline host would flap.
+   * Sets or clears `UNSTABLE`. The thresholds for the two are far apart, so that a borderline host
+   * doesn't flap.
    */
   #updateUnstable(now: MonotonicMs): void {
     const peerMisses = this.#peerReports.map(({ missedRounds }) => missedRounds);
@@ -176,8 +184,8 @@ export class SelfCheck {
   }
 
   /**
-   * Counts the missed rounds after which a stable control was silent too. `isRelevant` filters the
-   * controls.
+   * Counts the missed rounds after which a control was silent too. It ignores controls that are
+   * unstable or fail `isRelevant`.
    */
   #countOwnMisses(isRelevant: (control: Member) => boolean): number {
     const isConfirmedBy = ({ silentControls }: Round): boolean =>
@@ -196,8 +204,8 @@ export function isUnstable({ values }: { readonly values: Values }): boolean {
 
 /**
  * Returns our missed rounds, scaled up to a full history, or nothing if we have too few rounds.
- * Otherwise restarted agents would report few misses on a lossy network, and make the others look
- * bad.
+ * Without scaling, a restarted agent would report few misses on a lossy network, and its peers
+ * would take themselves for unstable.
  */
 function reportOn(rounds: readonly Round[]): Report {
   if (rounds.length < ROUNDS.min) return {};
@@ -213,8 +221,9 @@ function isUnexplainedMiss({ isMissed, peer }: Round): boolean {
 }
 
 /**
- * Counts the unexplained misses. The worst peer only counts as much as the second worst, or one
- * sick host among three would make the others look bad.
+ * Counts the unexplained misses, but those of the worst peer only up to the number of the second
+ * worst. Otherwise, among three hosts, a sick one would make both of its peers report many misses,
+ * and wouldn't stand out.
  */
 function countMissed(rounds: readonly Round[]): number {
   const missed = rounds.filter(isUnexplainedMiss);
@@ -227,9 +236,10 @@ function countMissed(rounds: readonly Round[]): number {
 }
 
 /**
- * Returns the median of our peers' reports. When loss hits everybody, most reports are from before
- * it began, so the newest ones can raise the result. They only raise it to `EXCESS_MISSES`, or the
- * hosts behind one bad uplink would excuse each other.
+ * Returns the median of our peers' reports, or more if the newest reports are higher. When loss
+ * hits everybody, most reports are from before it began, and we would seem worse than our peers.
+ * The newest reports only count up to `EXCESS_MISSES`, or the hosts behind one bad uplink would
+ * excuse each other.
  */
 function typicalMissedRounds(newestFirst: readonly number[]): number {
   const median = newestFirst.toSorted((a, b) => a - b)[Math.floor(newestFirst.length / 2)]!;
