@@ -16,8 +16,8 @@ import type { Acceptor } from '../vote/index.ts';
 import { type FounderFacts, type FounderVerdict, founderVerdict, mayDisown } from './verdicts.ts';
 
 /**
- * We report a cluster as stalled if it hasn't formed after this many times T_fail. Forming normally
- * takes milliseconds.
+ * We report a cluster as stalled if it hasn't formed after this many times `failMs`. Forming
+ * normally takes milliseconds.
  */
 const STALLED_FACTOR = 3;
 
@@ -56,8 +56,8 @@ export class Founder {
   }
 
   /**
-   * Checks whether our cluster is among those that a new host has *disowned*, which means that the
-   * host has given them up as a founder, and that they can never form.
+   * Notes whether our cluster is among those that a former founder has *disowned*. That host has
+   * abandoned these clusters, and knows that they can never form.
    */
   recordDisowned(clusters: readonly ClusterId[]): void {
     if (clusters.some((cluster) => cluster === this.#self.clusterId)) this.#isDisowned = true;
@@ -73,7 +73,7 @@ export class Founder {
     return this.#isFounding && mayDisown(this.#facts(step));
   }
 
-  /** Returns the other founders that we haven't heard from in this cluster within T_fail. */
+  /** Returns the other founders that we haven't heard from in this cluster within `failMs`. */
   missingFounders(now: MonotonicMs): readonly Voter[] {
     if (!this.#isFounding) return [];
     const { id, clusterHash } = this.#self;
@@ -83,7 +83,7 @@ export class Founder {
     return this.#founders.filter((founder) => founder.id !== id && !present.includes(founder.id));
   }
 
-  /** Returns what holds up the cluster, to show to the operator, or null if nothing does. */
+  /** Returns what holds up the cluster, for the operator, or null if there is nothing to report. */
   waitsFor(now: MonotonicMs): FirstStartWait | null {
     if (!this.#isFounding || this.#founders.length === 1) return null;
     const missing = this.missingFounders(now).map(({ name }) => name);
@@ -93,7 +93,8 @@ export class Founder {
         missing,
       };
     }
-    // A founder with a hung disk still gossips, but never promises.
+    // Even with all founders present, the cluster can stall: a founder with a hung disk still
+    // gossips, but never promises.
     const isStalled = now - (this.#enteredAt ?? now) >= STALLED_FACTOR * this.#list.timings.failMs;
     const founders = this.#founders.map(({ name }) => name).sort();
     return isStalled ? { kind: 'founders-stalled', founders } : null;

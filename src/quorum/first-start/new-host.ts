@@ -12,12 +12,15 @@ import type { NodeOptions } from '../options.ts';
 import type { FirstStartWait } from '../view-types.ts';
 import { type NewHostVerdict, newHostVerdict, type Seed } from './verdicts.ts';
 
-/** The key of the value that a host gossips while it is on its way to an established cluster. */
+/**
+ * The key of the value that a host gossips after it has abandoned its cluster for one that is known
+ * to exist, until it has joined that cluster.
+ */
 export const REJOINING = 'rejoining';
 
 /**
- * How many base intervals the first host in line waits before it creates the cluster, so that the
- * new hosts have time to hear each other.
+ * How long the first host in line waits before it creates the cluster, so that the new hosts have
+ * time to hear each other. The unit is the base interval, a sixth of a lease.
  */
 const LISTEN_INTERVALS = 1;
 /** Hosts take turns in the order of their ids. Each turn lasts this many base intervals. */
@@ -29,7 +32,7 @@ export class NewHost {
   readonly #list: MemberList;
   /** The hosts that each entry of `join` has resolved to. Each host is a list of addresses. */
   readonly #hostsByEntry = new Map<string, readonly (readonly Address[])[]>();
-  /** The process that last answered a request to join at each of those addresses. */
+  /** The process that last answered our request to join at each seed address. */
   readonly #answeredBy = new Map<Address, Incarnation>();
   /** Since when we have been allowed to create a cluster. Null while we aren't. */
   #allowedSince: MonotonicMs | null = null;
@@ -66,7 +69,9 @@ export class NewHost {
     if (this.#isSeedAddress(address)) this.#answeredBy.set(address, sender);
   }
 
-  /** Updates `createAt`. Returns the founders if it is our turn to create a cluster now. */
+  /**
+   * Updates `createAt`. Returns the founders if it is our turn to create a cluster, or else null.
+   */
   poll(now: MonotonicMs): readonly Voter[] | null {
     const verdict = this.#verdict(now);
     if (verdict.kind !== 'create') {

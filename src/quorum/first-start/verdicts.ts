@@ -1,15 +1,15 @@
 // Decides how new hosts become exactly one cluster (R11). These are pure functions of the facts
 // that new-host.ts and founder.ts gather.
 //
-// The *seeds* are the hosts that the `join` setting names. Six new hosts start with the seeds A, B
-// and C, while a firewall separates A, B and D from C, E and F. If each side created a cluster,
-// both would run every service. So the first voters, or *founders*, must include most of the seeds,
-// and any two attempts share a founder. If there are too many seeds for that, the founders include
-// most of the first few, the *anchors*.
+// The *seeds* are the hosts that the `join` setting names. Suppose six new hosts start with the
+// seeds A, B and C, while a firewall separates A, B and D from C, E and F. If each side created a
+// cluster, both would run every service. So the first voters, or *founders*, must include most of
+// the seeds, which means that any two attempts share a founder. If there are too many seeds for
+// that, the founders include most of the first few, the *anchors*.
 //
-// Sharing isn't enough, though. If A, B and D try, and a moment later B, C and E do, then A and D
-// are a majority of the first attempt, and C and E of the second. So a cluster forms only when all
-// its founders have committed to it, and B can only commit to one.
+// A shared founder isn't enough, though. If A, B and D try, and a moment later B, C and E do, then
+// A and D are a majority of the first attempt, and C and E of the second. So a cluster forms only
+// when all its founders have committed to it, and B can only commit to one.
 //
 // There has to be a way out, or a founder that never comes would block the others forever. But B
 // can't always just walk away: A and D might form the cluster without its knowing, and B would be
@@ -43,15 +43,16 @@ export interface Seed {
 
 export interface NewHostFacts {
   readonly self: Host;
-  /** We have left a cluster for another that was established. */
+  /** We have abandoned our cluster for another that is known to exist. */
   readonly isRejoining: boolean;
   readonly maxVoters: number;
+  /** Whether several founders may have the same IP address. */
   readonly mayShareHost: boolean;
   /** The seeds in hash order, the same on every host. Null until all of `join` is looked up. */
   readonly resolvedSeeds: readonly Seed[] | null;
   /** Everybody on the member list, alive or not. */
   readonly listed: readonly Host[];
-  /** The live hosts that have a cluster or are rejoining one, however we have heard of them. */
+  /** The live hosts that have a cluster or are rejoining one, even if known only by gossip. */
   readonly hostsWithCluster: readonly Host[];
   /** The other hosts without a cluster that we hear directly. */
   readonly newHosts: readonly Host[];
@@ -95,7 +96,7 @@ export function newHostVerdict(facts: NewHostFacts): NewHostVerdict {
     return { kind: 'hosts-missing', present: candidates.map(nameOf), needed };
   }
 
-  // Each candidate may have other founders in mind, so we count our turn among all of them.
+  // Candidates may disagree about the founders, so we count our turn among all candidates.
   const turn = Math.min(candidates.filter(({ id }) => id < self.id).length, founders.length);
   return { kind: 'create', founders, turn };
 }
@@ -113,7 +114,7 @@ function isHostAtSeed({ info, incarnation }: Host, { addresses, answeredBy }: Se
 
 /**
  * Whether we know the host at this seed, and its role keeps it from voting. An address may have
- * passed from one host to another, so every host that we know there must be such a host.
+ * passed from one host to another, so this has to be true of every host that we know there.
  */
 function isKnownNeverToVote(seed: Seed, hosts: readonly Host[]): boolean {
   const hostsAtSeed = hosts.filter((host) => isHostAtSeed(host, seed));
@@ -152,8 +153,8 @@ function onePerEntry(seeds: readonly Seed[]): readonly Seed[] {
 
 /**
  * Returns which seeds are missing and how many more we need, or null if `hosts` include more than
- * half of `seeds`. A host counts once, however many seeds lead to it. Each missing seed counts as
- * well, since it may be a host of its own.
+ * half of `seeds`. A host that is present counts once, however many seeds lead to it. We can't tell
+ * whether two missing seeds are the same host, so each counts separately.
  */
 function seedShortfall(seeds: readonly Seed[], hosts: readonly Host[]): FirstStartWait | null {
   const hostOfEachSeed = seeds.map((seed) => hosts.find((host) => isHostAtSeed(host, seed)));
@@ -205,7 +206,7 @@ export interface FounderFacts {
   readonly haveAllPromised: boolean;
   /** Every founder acknowledges our heartbeats, so each has this cluster on its disk. */
   readonly haveAllJoined: boolean;
-  /** Some founder has been missing for T_fail. */
+  /** Some founder has been missing for `failMs`, the timeout for a silent host. */
   readonly isFounderOverdue: boolean;
   /** The founders have decided to dissolve the cluster. */
   readonly isDissolved: boolean;
@@ -219,7 +220,10 @@ export type FounderVerdict =
   | 'canvass'
   /** Propose the first sessions. */
   | 'form'
-  /** Propose an empty change. If sessions may have been decided, Paxos finishes those instead. */
+  /**
+   * Propose an empty change, which ends the cluster. If the first sessions may already have been
+   * decided, Paxos completes that decision instead.
+   */
   | 'dissolve'
   /** Forget the cluster, and start over as a new host. */
   | 'give-up';

@@ -1,18 +1,18 @@
-// Works out from the voters' acks how much of this process's lease is left (R3).
+// Works out from the voters' acks how much of this process's lease is left (R3 in RULES.md).
 //
 // The obvious design restarts a timer whenever an ack arrives. That is unsafe. Suppose host A is
 // paused for ten seconds with acks waiting in its socket buffer. Meanwhile the voters declare A
 // failed and start its service on B. When A wakes up, it reads the old acks, restarts its timer,
 // and keeps running the service alongside B.
 //
-// So we measure the lease from the moment we *sent* the acknowledged heartbeat. A voter's own timer
-// can't start before that, which means ours runs out first, however long a packet was delayed and
-// however often it was duplicated or forwarded. The lease lasts for T_lease from the newest
-// heartbeat that a majority has acknowledged.
+// So we measure the lease (Gray and Cheriton, 1989) from the moment we *sent* the newest heartbeat
+// that a majority has acknowledged. It lasts for a fixed time, T_lease. A voter's own timer can't
+// start before that moment, so ours runs out first, however long a packet was delayed and however
+// often it was duplicated or forwarded.
 //
-// Acks from different epochs are never added up, because only a majority of one set of voters is
-// sure to overlap with the majority that ends a session. Leases go back to Gray and Cheriton
-// (1989).
+// An *epoch* lasts from one change of the voters to the next. Acks from different epochs are never
+// added up, because only a majority of one set of voters is sure to overlap with the majority that
+// ends a session.
 
 import { assert } from '../../base/pure/assert.ts';
 import type { NodeId } from '../../base/pure/ids.ts';
@@ -35,9 +35,9 @@ interface StoredAck {
   readonly sent: Instant;
 }
 
-/** How many sent heartbeats we remember. That is more than we can send within one lease. */
+/** How many sent heartbeats we remember. One lease's heartbeats and retries are far fewer. */
 const SENT_HISTORY_MAX = 256;
-/** A lease can rest on the current epoch or the previous one. */
+/** How many epochs' acks we keep. A lease can rest on the current epoch or the previous one. */
 const EPOCHS_KEPT = 2;
 
 /** Matches the voters' acknowledgements with the times at which we sent those heartbeats. */
@@ -137,6 +137,7 @@ export class AckTracker {
     return newest === undefined ? null : msBetween(newest.sent, now);
   }
 
+  /** Whether `voter` has acknowledged this heartbeat or a later one in this epoch. */
   hasAcked(voter: NodeId, epoch: number, counter: number): boolean {
     return (this.#ackOf(voter, epoch)?.counter ?? 0) >= counter;
   }

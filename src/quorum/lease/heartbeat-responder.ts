@@ -13,7 +13,7 @@ import type { PeerRouter } from '../routing/index.ts';
 import type { Step } from '../step.ts';
 import type { Acceptor, VoteChecker } from '../vote/index.ts';
 
-/** From a heartbeat's header: the sender's clock in ticks, and its cluster state version. */
+/** The sender's heartbeat counter and cluster state version, from the packet's header. */
 export type HeartbeatHeader = Pick<Envelope, 'counter' | 'stateVersion'>;
 
 interface Dependencies {
@@ -23,7 +23,7 @@ interface Dependencies {
   readonly acceptor: Acceptor;
   readonly voteChecker: VoteChecker;
   readonly router: PeerRouter;
-  /** Renews the member's lock requests (R8). Returns false if our copy of them has another hash. */
+  /** Renews the member's lock requests (R8). Returns false if our copy doesn't match `hash`. */
   readonly renewRequests: (member: ClusterMember, hash: number, now: MonotonicMs) => boolean;
 }
 
@@ -117,8 +117,8 @@ export class HeartbeatResponder {
     );
     if (acknowledged === null) return null;
 
-    // A restarted agent gets no session until that of its previous process has ended. It can't know
-    // how long the voters will wait, so we tell it (R13).
+    // A restarted agent gets no session until its previous process's session has ended. The agent
+    // can't know how long the voters will wait before they end it, so we tell it (R13).
     const predecessor = member.hasSession ? null : openSessionOf(replica.clusterState, id);
     const waitLeftMs =
       predecessor === null

@@ -16,7 +16,10 @@ import type { LocalNode } from '../local-node.ts';
 import type { Step } from '../step.ts';
 import type { ClusterComponents } from './components.ts';
 
-/** How long a leave may take, in multiples of T_fail. Other voter changes may be ahead of ours. */
+/**
+ * Sets a leave's deadline, in multiples of `failMs`. It is generous because other changes of the
+ * voters may be ahead of ours.
+ */
 const LEAVE_TIMEOUT_FACTOR = 10;
 
 /** Returns the plan for a stop or a leave. `ticket` is the command to answer at the end, if any. */
@@ -129,13 +132,15 @@ export function prepareExit(
   // An agent that merely stops keeps its vote.
   if (plan.kind === 'stopped' || clusterState === null) return true;
 
-  // The last voter first hands its vote to a member that stays (consensus/voters.ts).
+  // Even the last voter gives up its vote if others remain. It first makes one of them a voter
+  // (consensus/voters.ts).
   const mustGiveUpVote =
     isVoter(clusterState, self.id) && (clusterState.voters.length > 1 || othersRemain(components));
   if (mustGiveUpVote) departure.recordVote();
 
   // If we exited as a voter, the others might never have a majority again, so we wait even past the
-  // deadline. A rejoin (R11) doesn't wait, because all members are abandoning the cluster.
+  // deadline. We don't wait if we are switching to another cluster (R11), because all members are
+  // abandoning this one.
   const isBeforeDeadline = step.now < plan.deadline;
   const isVoteNeeded = plan.exit === 'left' && departure.hadVote && othersRemain(components);
   const mayWait = isBeforeDeadline || isVoteNeeded;
@@ -144,8 +149,8 @@ export function prepareExit(
     return !mayWait;
   }
 
-  // A sole voter may be about to make us a voter too, and would then have no majority without us.
-  // So we stay until the cluster state shows that our session has ended.
+  // A sole voter may be making us a voter too, and would then have no majority without us. So we
+  // ask it to end our session, and stay until the cluster state shows that, or until the deadline.
   const { session } = self;
   const hasSoleVoter = clusterState.voters.length === 1;
   if (hasSoleVoter && isBeforeDeadline && self.state.isQuorate && session !== null) {
@@ -167,7 +172,7 @@ function othersRemain({ members, replica }: ClusterComponents): boolean {
   );
 }
 
-/** Returns the ended session of a host that may come back, because it hasn't left for good. */
+/** Returns the ended session of some host that hasn't left for good, and so may come back. */
 function findAbsentHost(clusterState: ClusterState | null): Session | undefined {
   return clusterState?.sessions.find(({ end }) => end !== null && end !== 'left');
 }

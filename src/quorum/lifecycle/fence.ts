@@ -1,13 +1,13 @@
-// Stops this host's work when its lease runs out (R3, R4).
+// Stops this host's work when its lease runs out (R3 and R4 in RULES.md).
 //
-// Host A runs a database and is cut off. B and C can't tell that from a crash, so after T_fail they
-// start the database on B. Nobody can reach A to tell it to stop. Unless A stops by itself, and in
-// time, two databases write to the same data.
+// Suppose host A runs a database and is cut off. B and C can't tell that from a crash, so after a
+// timeout they start the database on B. Nobody can reach A to tell it to stop. Unless A stops by
+// itself, and in time, two databases write to the same data.
 //
 // The order matters. First the agent stops being quorate, so that no client is told that it still
-// holds a lock. Then it stops its heartbeats, and has all workloads killed within T_stop. Neither
-// of these waits for the disk, which may be the very thing that hangs. Only the `fenced` event,
-// which starts the user's hooks, waits until the reason is on disk.
+// holds a lock. Then it stops its heartbeats, and has all workloads killed within `stopMs`. Neither
+// step waits for the disk, which may be the very thing that hangs. The `fenced` event, which starts
+// the user's hooks, does wait until the reason for the fence is on disk.
 //
 // A fence is never called off, even if the network heals a moment later. lifecycle.ts asks for a
 // new session once the workloads are dead.
@@ -28,7 +28,7 @@ export class Fence {
   readonly #self: LocalNode;
   readonly #cluster: Readonly<CurrentCluster>;
   readonly #lateness: Lateness;
-  /** The reason to put in the `fenced` event, while we still have to emit that event. */
+  /** The reason to put in the `fenced` event, or null if no such event is pending. */
   #pendingFencedReason: string | null = null;
   /** Whether the `fence-done` event is waiting for `fenced` to be emitted first. */
   #isDonePending = false;
@@ -83,11 +83,11 @@ export class Fence {
     this.#hasLeft = state.departure?.plan.kind === 'left' && this.#self.session === null;
     if (this.#hasLeft) return members.emitOwnEnd('left', step);
     this.#pendingFencedReason = message;
-    // If the disk has failed, we can't store the reason, so lifecycle.ts emits the event at once.
+    // If the disk has failed, we can't store the reason, so lifecycle.ts emits `fenced` at once.
     if (reason !== 'storage') step.persist((later) => this.emitFenced(later));
   }
 
-  /** Orders the driver to stop our session's workloads. A departure uses this too. */
+  /** Orders agent/driver.ts to stop our session's workloads. A stop or a leave uses this too. */
   stopWorkloads({ stopMs }: Timings, step: Step): void {
     this.dyingSession = this.#self.sessionNumber;
     step.addEffect({ kind: 'stop-workloads', sessionNumber: this.dyingSession, stopMs });

@@ -6,6 +6,9 @@
 // copy of its disk. If we listened to both, A would have two votes. So each id has one *holder*,
 // and any other process with that id is a *duplicate*. A duplicate takes over once the holder has
 // ended or has been silent for T_fail, or when the voters give the duplicate a session (R6).
+//
+// T_fail (`failMs`) is the time after which the voters may end a silent session. An operator's
+// *failover delay* lengthens that wait and every lease, and the *base lease* is a lease without it.
 
 import { assert } from '../../base/pure/assert.ts';
 import { type Incarnation, keyOf, sameIncarnation } from '../../base/pure/hash.ts';
@@ -30,7 +33,7 @@ import { ClusterMember } from './cluster-member.ts';
 const OVERDUE_FACTOR = 0.75;
 
 const HOUR_MS = 3_600_000;
-/** How long a host stays listed after its session has ended. */
+/** How long users still see a host in the member list, depending on how its session has ended. */
 const LISTED_AFTER_END_MS: Readonly<Record<Exclude<End, 'fenced'>, number>> = {
   silent: 24 * HOUR_MS,
   stopped: HOUR_MS,
@@ -64,7 +67,7 @@ export class ClusterMembers {
   readonly #duplicates = new Set<ClusterMember>();
   /** When we learned that each host's last session had ended. */
   readonly #endedAt = new Map<NodeId, MonotonicMs>();
-  /** Hosts that were already talking to us again when we learned that they had failed. */
+  /** Hosts that were already talking to us again when we learned that they were declared failed. */
   readonly #backAtVerdict = new Set<NodeId>();
   #ownMember: ClusterMember | null = null;
   /** The cache behind `others`. Adding or removing a member resets it to null. */
@@ -112,7 +115,7 @@ export class ClusterMembers {
     return this.#byIncarnation.get(keyOf(incarnation));
   }
 
-  /** Restarts every member's timeout, because we were paused (R2) or have lost our lease. */
+  /** Counts every member's silence from now on, because we were paused (R2) or lost our lease. */
   restartSilenceTimers(now: MonotonicMs): void {
     this.#listeningSince = now;
   }
@@ -121,14 +124,14 @@ export class ClusterMembers {
    * Whether a member has been silent for so long that it may have failed. This is a fixed timeout,
    * since no decision of the quorum may depend on the failure detector's estimates.
    *
-   * While we have a lease, we normally return false, because our cluster state is current and names
-   * failed members after T_fail. Without a lease the state may be stale, and with a failover delay
-   * it names them late (R13), so then we go by the timeout.
+   * While we have a lease, we normally return false, because our cluster state is current and will
+   * show a failure after T_fail. We go by the timeout if we have no lease, since the state may then
+   * be stale, or if a failover delay makes the state show failures late (R13).
    */
   isOverdue(member: ClusterMember, now: MonotonicMs): boolean {
     const { id, clusterState, state, hasBaseLease } = this.#self;
     // Two non-voters only hear of each other by gossip, which is slow enough to look like silence.
-    // So they trust the cluster state even with a failover delay.
+    // So if neither we nor the member vote, we trust the cluster state even with a failover delay.
     const trustsClusterState =
       clusterState?.failoverDelay.longestMs === 0 ||
       (hasBaseLease && !isVoter(clusterState, id) && !isVoter(clusterState, member.id));
@@ -174,12 +177,10 @@ export class ClusterMembers {
     );
   }
 
-  /** Whether this process currently holds its id. */
   holdsId(member: ClusterMember): boolean {
     return this.#byId.get(member.id) === member;
   }
 
-  /** Returns up to `count` other members, chosen at random. */
   sample(count: number, random: Random): ClusterMember[] {
     return random.sample(
       this.others.filter((member) => member.info.address !== this.#self.info.address),
@@ -233,6 +234,7 @@ export class ClusterMembers {
       const isStale = session !== null && session.end !== null && endedSession < session.number;
       if (isStale) return step.drop('stale-hello');
 
+      // The new process replaces any earlier duplicate of its id that has no session.
       for (const other of this.#duplicates) {
         if (other.id === id && !other.hasSession) this.#remove(other);
       }
@@ -244,8 +246,9 @@ export class ClusterMembers {
   }
 
   /**
-   * Whether this duplicate may become the holder of its id. An open session isn't enough: with a
-   * failover delay, it stays open long after another process has begun to vote under that id (R13).
+   * Whether this duplicate may become the holder of its id. Having an open session isn't enough:
+   * with a failover delay, the session stays open long after another process has begun to vote
+   * under that id (R13).
    */
   #mayTakeOverId(
     { id, endedSession, hasSession, hasLostVote }: ClusterMember,
@@ -291,7 +294,9 @@ export class ClusterMembers {
     return now - heardAt < this.#timings.failMs ? 'in-use' : 'unclear';
   }
 
-  /** Whether the member's last sign of life is from after our start. Gossip has older ones too. */
+  /**
+   * Whether the member has been alive since we started. Gossip also reports older signs of life.
+   */
   #wasAliveSinceStart({ knownAliveAt }: ClusterMember): boolean {
     return knownAliveAt >= this.#startedAt;
   }
@@ -302,7 +307,6 @@ export class ClusterMembers {
     if (this.#mayTakeOverId(member, now)) this.#makeHolder(member);
   }
 
-  /** Returns when we learned that this host's last session had ended. */
   endedAt(id: NodeId): MonotonicMs | undefined {
     return this.#endedAt.get(id);
   }
@@ -373,8 +377,8 @@ export class ClusterMembers {
     const { id, end } = session;
     if (end !== null) this.#endedAt.set(id, step.now);
     const member = this.ofIncarnation(session.incarnation);
-    // The process only counts as back if we have lately heard it directly, because a gossiped
-    // counter can look seconds younger than it is.
+    // We only count the process as running again if we have lately heard it directly, because a
+    // gossiped counter can look seconds younger than it is.
     const listed = this.#list.get(session.incarnation);
     const isBack =
       member !== undefined &&
@@ -394,7 +398,6 @@ export class ClusterMembers {
     if (isGone && member !== this.#ownMember) this.#remove(member);
   }
 
-  /** Whether this session's host was already talking to us again when we learned it had failed. */
   wasBackAtVerdict({ id }: Session): boolean {
     return this.#backAtVerdict.has(id);
   }

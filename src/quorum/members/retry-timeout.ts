@@ -5,9 +5,10 @@
 // forward it as well. When the answers are slow because the hosts are short of CPU, the extra
 // packets slow them down further, and the cluster never recovers.
 //
-// So no retry comes sooner than a majority has lately taken to answer, plus a margin, as in TCP
+// So the timeout is the time that a majority has lately taken to answer, plus a margin, as in TCP
 // (RFC 793). Heartbeats provide the measurements. An acknowledgement names the heartbeat that it
-// answers, so packet loss doesn't inflate them, and a lossy LAN keeps its quick retries.
+// answers, so packet loss doesn't inflate the measurements, and a lossy LAN keeps its quick
+// retries.
 
 import { heartbeatMs, type Timings } from '../../base/pure/timings.ts';
 import type { ClusterMember } from './cluster-member.ts';
@@ -45,9 +46,9 @@ export class RetryTimeout {
   }
 
   /**
-   * Updates the estimates after a voter has answered the heartbeat sent at `sentAt`. A majority
-   * takes `needed` answers from `voters`. Voters that have fallen silent don't count, however fast
-   * they once were.
+   * Updates the estimates after a voter has answered the heartbeat sent at `sentAt`. `needed` is
+   * how many of `voters` must answer for a majority. Voters that have fallen silent don't count,
+   * however fast they once were.
    */
   update(voters: readonly ClusterMember[], needed: number, sentAt: number): void {
     const answering = voters.filter(

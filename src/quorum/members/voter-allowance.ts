@@ -8,24 +8,24 @@
 import { heartbeatMs, type Timings } from '../../base/pure/timings.ts';
 import type { Allowance } from '../../membership/index.ts';
 
-/** The rounds for regular heartbeats. Jitter makes them slightly more frequent than one. */
+/** The rounds for regular heartbeats. This is just over 1 because jitter sends them a bit early. */
 const REGULAR_ROUNDS = 1.05;
 /**
- * The rounds for retries and relays. A process without a lease gets few: it has no lease to save,
- * and its retries would only keep overloaded voters from recovering.
+ * The spare rounds, for retries and relays. A process without a lease gets few: it has no lease to
+ * save, and its retries would only keep overloaded voters from recovering.
  */
 const SPARE_ROUNDS = { withLease: 1.95, withoutLease: 0.2 };
 /** The spare rounds only shrink once `health` is below this, because retries save leases. */
 const FULL_SPARE_HEALTH_MIN = 1 / 4;
 /**
- * The extra rounds that small clusters get, before division by the square of the number of hosts:
- * 16 rounds for five hosts, and 1 for twenty. They let a host try every route at once. If all hosts
- * do that, the load on a voter grows with that square.
+ * Small clusters get *extra rounds*, which let a host try every route at once. If all hosts do
+ * that, a voter's load grows with the square of their number. So we divide this constant by that
+ * square, which gives 16 rounds for five hosts, and 1 for twenty.
  */
 const SMALL_CLUSTER_ROUNDS = 400;
 /**
- * A voter counts at most this many hosts when it works out its extra rounds, because every other
- * lease depends on the voters keeping theirs.
+ * A voter counts at most this many hosts, so it keeps some extra rounds even in a large cluster. It
+ * needs them more than others, because every lease depends on the voters keeping theirs.
  */
 const VOTER_HOST_COUNT_MAX = 9;
 /** How many rounds can be saved up, in addition to the extra rounds. */
