@@ -155,8 +155,8 @@ export class Keyring {
   }
 
   /**
-   * The keys that members have offered, but that the cluster hasn't chosen. We tell them from
-   * retired keys by their short lifetime.
+   * The keys that members have offered, but that the cluster hasn't chosen. Retired keys may be
+   * shared too, so we recognize an offered key by its short lifetime.
    */
   get offered(): readonly KeyringEntry[] {
     return this.all

@@ -15,6 +15,7 @@ export class ReplayFilter {
   #smallestIndex = 0;
 
   constructor(firstNumber: number) {
+    // Earlier packets may still arrive out of order, so start well below the first number.
     this.#highest.fill(firstNumber - REORDERING_US_MAX);
   }
 

@@ -1,4 +1,4 @@
-// The wire format: encodes the core's messages, and decides whether received bytes are valid.
+// The wire format: encodes the protocol's messages, and decides whether received bytes are valid.
 
 export { type Decoded, decode, encode, encodeFrame } from './codec.ts';
 export { PACKET_BYTES_MAX, sendMessages } from './datagrams.ts';

@@ -1,6 +1,7 @@
-// Validates member addresses in packets. We only accept canonical unicast addresses with a port.
-// That way equal addresses are equal strings, and a malicious member can't make us flood a network
-// by advertising a broadcast address.
+// Validates member addresses in packets. We only accept canonical IP addresses with a port, so that
+// equal addresses are equal strings. We also reject multicast addresses and 255.255.255.255, with
+// which a malicious member could make us flood a network. A subnet's broadcast address passes,
+// because it looks like any other, but transport/udp.ts doesn't enable broadcasts.
 
 /** Matches multicast, broadcast, unspecified and IPv4-mapped addresses. */
 const UNSUITABLE =

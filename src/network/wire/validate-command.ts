@@ -1,9 +1,10 @@
-// Validates a command by checking that other agents could decode the messages that result from it.
+// Validates a *command*, which is a local request to the protocol (quorum/input.ts), by checking
+// that other agents could decode the messages that result from it.
 //
-// Suppose host A, a voter, is asked to stop a lock named "a b". A never decodes its own proposal,
-// so it accepts the change and writes it to disk. B and C can't read it and drop it. Paxos now
-// obliges A to propose that same value for this version again and again, so nothing else is ever
-// decided and failover stops. One bad API request would be enough to cause this.
+// Suppose host A, a voter, is asked to stop a lock with the invalid name "a b". A never decodes its
+// own proposal, so it accepts the change and writes it to disk. B and C can't read it and drop it.
+// Paxos now obliges A to propose that same value for this version again and again, so nothing else
+// is ever decided and failover stops. One bad API request would be enough to cause this.
 //
 // A second list of rules at the API would drift away from the decoder's. So we ask the decoder
 // itself: the command's data has to come back unchanged when we encode and decode it.
@@ -27,8 +28,8 @@ const DUMMY_HEADER = {
   stateVersion: 0,
 };
 /**
- * The agent adds up to this much to the number of a lock request before sending it (32 random
- * bits), so we test both ends of that range.
+ * The agent adds a random offset of up to this much to the number of a lock request before sending
+ * it (quorum/locks/own-locks.ts), so we test both ends of that range.
  */
 const REQUEST_OFFSET_MAX = 2 ** 32;
 
@@ -89,8 +90,8 @@ function testMessageFor(command: Command): Message | null {
         hasBaseLease: false,
         ageMs: 0,
       };
-    // These commands only refer to things that the agent knows already, or carry data that the
-    // membership layer validates.
+    // These commands only refer to things that the agent knows already, or carry data that stays on
+    // this host or that the membership layer validates.
     case 'leave':
     case 'stop':
     case 'forget':
