@@ -1,5 +1,5 @@
-// Only voters know which hosts are waiting for a lock, so other hosts ask a voter for GET
-// /v1/locks. `parseWaiters` validates that answer, and extracts each lock's waiting hosts.
+// Validates a voter's answer to GET /v1/locks, and extracts the hosts that are waiting for each
+// lock. Only voters know who is waiting, so the other hosts have to ask one of them.
 
 import { list, object, orNull, text } from '../../base/schema.ts';
 import { LIMITS } from '../../quorum/index.ts';

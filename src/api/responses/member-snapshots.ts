@@ -1,11 +1,14 @@
 // Serializes and caches the member list. A *snapshot* is the JSON for GET /v1/members as bytes,
-// shared by all clients that read or watch the list with the same filter.
+// shared by all clients that use the same filter. That includes *watchers*, which get a stream of
+// lists (streams/member-stream.ts).
 //
 // We reuse a snapshot if nothing has changed since it was taken, or if it was taken after the
 // request arrived. So states and tags are never older than the request, and clients that are
-// waiting in a queue share one snapshot even while the fleet keeps changing.
+// waiting in a queue share one snapshot even while the fleet keeps changing. In both cases, the
+// snapshot must still be right about this agent's own state.
 //
-// *Measurements*, such as phi and the age of the last heartbeat, change all the time. They don't
+// A member's *row* has the facts that seldom change, such as its state and tags. Its
+// *measurements*, such as phi and the age of the last heartbeat, change all the time. They don't
 // count as a change, and a snapshot expires after a second instead.
 
 import { isDeepStrictEqual } from 'node:util';
@@ -23,7 +26,9 @@ import {
   selectMembers,
 } from './views.ts';
 
-/** Snapshots expire after this long, because api.md promises that measurements are no older. */
+/**
+ * Snapshots expire after this long, which is the age that manual/api.md allows for measurements.
+ */
 const MEASUREMENTS_AGE_MS_MAX = 1000;
 /** How many snapshots we keep. We need a limit because each request can have a new filter. */
 const SNAPSHOTS_MAX = 32;
@@ -103,8 +108,8 @@ export function differsForWatcher(before: SeenSnapshot, after: SeenSnapshot): bo
 }
 
 /**
- * Returns this agent's current state. It is cheap to compute, and is right even if the lease has
- * run out and the state machine hasn't noticed yet (R3).
+ * Returns this agent's current state. It is cheap to compute, and is right even if the lease (R3)
+ * has run out and the quorum state machine hasn't noticed yet.
  */
 function ownStateOf(agent: AgentHandle): OwnState {
   const { view } = agent;
@@ -146,6 +151,7 @@ function takeSnapshot(agent: AgentHandle, filter: MembersFilter): Snapshot {
 
   const line = new LineBuilder(rows.length * ESTIMATED_ROW_BYTES);
   const emptyList: MembersJson = { ...head, members: [] };
+  // Write the document up to the opening bracket of `members`.
   line.append(JSON.stringify(emptyList).slice(0, -LIST_END.length));
   for (const [i, row] of rows.entries()) {
     const { fields, start } = rowTextOf(row, wallOffsetMs);
@@ -222,7 +228,9 @@ function fieldsText(part: Partial<MemberJson>): string {
   return JSON.stringify(part).slice(1, -1);
 }
 
-/** A value that a template string writes as JSON does, since it needs no quotes or escaping. */
+/**
+ * A value that needs no quotes or escaping, so that a template literal turns it into valid JSON.
+ */
 type Scalar = number | boolean | null;
 
 const MEASURED_LABELS = Object.entries<(measured: Measurements) => Scalar>(MEASURED_FIELDS).map(

@@ -6,7 +6,10 @@
 
 import { readFileSync } from 'node:fs';
 
-/** The document in Brotli and base64. scripts/build.mjs defines this, so it's unset in source. */
+/**
+ * The document, compressed with Brotli and encoded in base64. scripts/build.mjs defines this
+ * constant, so it is undefined when we run from source.
+ */
 declare const OPENAPI: string | undefined;
 
 export function openApiDocument(): string {

@@ -1,10 +1,13 @@
 // Serves HAProxy's agent-check protocol. The client connects, optionally sends a line
 // (`agent-send`) and reads one line back. What it sends selects the check:
 //
-//   (nothing)  up if this host is quorate and not drained
-//   leader     up if it's also the leader
-//   lock NAME  up if it also holds that lock
-//   load       up unless drained, even without a majority, with a weight that falls as load rises
+//   (nothing)  up if this host is quorate
+//   leader     up if it is quorate, and has been the leader for TAKEOVER_DELAY_MS
+//   lock NAME  up if it is quorate, and has held that lock for TAKEOVER_DELAY_MS
+//   load       up even without a majority, with a weight that falls as the load rises
+//
+// If an operator has drained this host (`quorate drain`), the first and the last check also tell
+// HAProxy to send it no new connections.
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { type AgentHandle, listenOnTcp } from '../../agent/index.ts';
@@ -34,7 +37,7 @@ export class AgentCheck {
   readonly #agent: AgentHandle;
   readonly #server: Server;
   readonly #sockets = new Set<Socket>();
-  /** When this host acquired each of its locks, keyed by `LOCK TOKEN`. */
+  /** When we first saw this host hold each of its locks, keyed by the lock's name and token. */
   readonly #heldSince = new Map<string, number>();
   readonly #unsubscribe: () => void;
 

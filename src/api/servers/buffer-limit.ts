@@ -5,8 +5,8 @@
 import type { Duplex } from 'node:stream';
 
 /**
- * Buffers up to this size aren't counted, since the limit on connections bounds their total. So a
- * client with short answers is never disconnected because of others.
+ * Buffers up to this size aren't counted, since the limit on connections bounds their total. So we
+ * never disconnect a client with short answers to make room for other clients' answers.
  */
 const SMALL_BUFFER_BYTES = 4096;
 

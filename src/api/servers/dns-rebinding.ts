@@ -1,7 +1,7 @@
 // Keeps other websites from reading the API through an operator's browser.
 //
-// Any page can make a browser send requests to this agent, but we can recognize those by their
-// `Origin` header. An attacker can get around that check by pointing their own domain at our
+// Any page can make a browser send requests to this agent, so we refuse those whose `Origin` header
+// names another site. An attacker can get around that check by pointing their own domain at our
 // address (DNS rebinding), and then only the `Host` header reveals the attack. So we accept only
 // host names that an outsider can't register: IP addresses, names without a dot, local domains,
 // this machine's own name, and the names that the operator has allowed.

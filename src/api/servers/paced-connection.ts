@@ -26,9 +26,9 @@ const SLICE_LINES_MAX = 32;
 const NEWLINE = 0x0a;
 /**
  * The high-water mark for output. A streaming response stops writing once this much is waiting for
- * room in the kernel. Each waiting line costs about 2 kB, however short it is. Node's default of 16
- * kB would let hundreds of keep-alives pile up on each connection, and discarding them all when the
- * clients leave would take seconds.
+ * room in the kernel. Each waiting line costs about 2 kB, however short it is. With Node's default
+ * of 16 kB, hundreds of keep-alive lines (streams/member-stream.ts) could pile up on each
+ * connection, and discarding them all when the clients leave would take seconds.
  */
 const PENDING_BYTES_MAX = 256;
 
@@ -68,7 +68,7 @@ export class PacedConnection extends Duplex {
     this.on('resume', () => this.#queueIfReady());
   }
 
-  /** Whether the client has sent requests that have to wait for the current answer. */
+  /** Whether we have stopped parsing, because a pipelined request waits for the current answer. */
   get isSuspended(): boolean {
     return this.#isSuspended;
   }
