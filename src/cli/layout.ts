@@ -35,10 +35,11 @@ const COMMAND = new RegExp(
 );
 
 /**
- * Splits text at the places where a line may break. A command has to work when it is pasted, so we
- * keep it in one piece, except that a line may break after `&&`.
+ * Splits text at the places where a line may break. A command has to work when it is pasted, so
+ * whatever matches COMMAND stays in one piece, except that a line may break after `&&`.
  */
 function splitAtBreakPoints(text: string): string[] {
+  // Because COMMAND is a capture group, `split` keeps the commands, at the odd indexes.
   return text
     .split(COMMAND)
     .flatMap((part, i) => part.split(i % 2 === 1 ? /(?<=&&) / : ' '))
@@ -68,9 +69,9 @@ export function wrapWords(words: readonly string[], columns: number, label: stri
 }
 
 /**
- * Returns the lines of a table with aligned columns under a header. Empty columns are dropped, and
- * the last cell of each row is wrapped to fit into `columns`. If a row has fewer cells than the
- * header, its last cell spans the remaining width.
+ * Returns the lines of a table with aligned columns under a header. Empty columns other than the
+ * first are dropped, and the last cell of each row is wrapped to fit into `maxWidth`. If a row has
+ * fewer cells than the header, its last cell spans the remaining width.
  */
 export function alignRows(
   head: readonly string[],
@@ -78,6 +79,8 @@ export function alignRows(
   columns: number,
   isColored: boolean,
 ): string[] {
+  // Each width includes a gap of two spaces, and is 0 for a dropped column. A cell that spans
+  // several columns doesn't count toward any of them.
   const widths = head.map((title, column) => {
     const texts = rows
       .filter((row) => column < row.length - 1 || row.length === head.length)

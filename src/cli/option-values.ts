@@ -37,7 +37,10 @@ export function durationOf<Line extends CommandLine>(
   });
 }
 
-/** Returns the value in `result`, or throws a usage error. `prefix` names the wrong option. */
+/**
+ * Returns the value in `result`, or throws a usage error. `prefix` goes before the reason in the
+ * error's message, to say which option was invalid.
+ */
 export function unwrapOption<T>(args: CommandLine, result: ParseResult<T>, prefix = ''): T {
   if (result.kind === 'ok') return result.value;
   throw new Failure(EXIT.usage, `${args._[0]}: ${prefix}${result.reason}`, result.hint);

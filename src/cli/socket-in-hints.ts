@@ -2,8 +2,8 @@
 // the option, a pasted hint would reach a different agent, or none.
 //
 // Many hints come from the agent, which doesn't know the user's command line. So hints are written
-// without the option, and we insert it as they are printed. `main` does that for everything on
-// standard error, and the commands that print hints as part of their output call `withSocket`.
+// without the option, and we insert it as they are printed. program/index.ts arranges that for
+// standard error, and a command that prints hints on standard output calls `withSocket` itself.
 
 import { shellWord } from '../base/shell-word.ts';
 import { escapeText, type Io } from './output.ts';
@@ -53,7 +53,7 @@ export function withSocket(socket: string | undefined, text: string): string {
   });
 }
 
-/** Returns an `Io` that applies `withSocket` to all messages, if `argv` names a socket. */
+/** Returns an `Io` that applies `withSocket` to standard error, if `argv` names a socket. */
 export function withSocketInMessages(io: Io, argv: readonly string[]): Io {
   const socket = socketIn(argv);
   if (socket === undefined) return io;

@@ -27,8 +27,8 @@ export class SystemdNotifier {
    * Reports that we are ready, and then pings the watchdog for as long as `progress` keeps
    * returning new values. If the value stops changing, the pings stop, and systemd restarts us.
    *
-   * Stopping can take up to an hour, because commands get the grace period that they asked for. So
-   * while `isStopping` returns true, each ping also extends TimeoutStopSec=.
+   * Stopping can be slow, because running work gets the grace period that it asked for, which may
+   * be an hour. So while `isStopping` returns true, each ping also extends TimeoutStopSec=.
    */
   notifyReady(progress: () => number, isStopping: () => boolean): void {
     if (this.#socket === undefined) return;

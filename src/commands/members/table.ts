@@ -21,8 +21,8 @@ const HEADER = [
   'TAGS',
 ];
 /**
- * If fewer characters than this are left for the TAGS column, tags that don't fit go below the
- * rows.
+ * The narrowest width to which we wrap the TAGS column. If less room is left and some host's tags
+ * don't fit into it, all tags go below their rows instead.
  */
 const TAGS_COLUMNS_MIN = 24;
 
@@ -144,6 +144,9 @@ function stateCell(member: MemberJson): Cell {
   };
 }
 
+/**
+ * Returns the PHI cell, which is yellow once phi is high enough for the agent to probe the host.
+ */
 function phiCell({ phi }: MemberJson): Cell {
   if (phi === null) return { text: '-' };
   const text = phi > PHI_SHOWN_MAX ? `>${PHI_SHOWN_MAX}` : phi.toFixed(1);

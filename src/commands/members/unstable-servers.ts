@@ -21,6 +21,7 @@ export function unstableToLeaveOut<S extends Server>(
   servers: readonly S[],
   balancer: { readonly isUnstable: boolean },
 ): S[] {
+  // A host that has stopped or left went away on purpose, so it doesn't count toward the total.
   const expected = servers.filter(({ state }) => state !== 'stopped' && state !== 'left');
   const stable = servers.filter(({ isReachable, isUnstable }) => isReachable && !isUnstable);
   if (balancer.isUnstable || 2 * stable.length < expected.length) return [];
