@@ -29,7 +29,10 @@ export type ClusterEvent<Type extends EventType = EventType> = ClusterEventJson 
 /** The calls that we need from the agent's client. `quorate/testing` provides them from memory. */
 type EventsClient = Pick<Client, 'members' | 'events'>;
 
-/** Streams events until `signal` or `closing` aborts. */
+/**
+ * Streams events until the filter's `signal` aborts, or `closing` does because the program has
+ * called `cluster.close()`.
+ */
 export function followEvents<Type extends EventType>(
   source: EventsClient,
   { since, types, signal }: EventsFilter<Type>,
@@ -67,7 +70,8 @@ async function* streamEvents(
     });
     while (!signal.aborted) {
       try {
-        // We filter here rather than in the agent, so that `since` advances past unwanted events too.
+        // We filter here rather than in the agent, so that `since` also advances past the events
+        // that the caller doesn't want.
         for await (const event of source.events({ since, signal })) {
           since = event.id;
           if (types.size === 0 || types.has(event.type) || event.type === 'lost') yield event;

@@ -1,9 +1,11 @@
 // Drives all the locks of one thread from a single timer, and has them renew their leases together.
 // Otherwise a hundred locks would wake the program a hundred times as often as one.
 //
-// Each lock has a *holder*, the state machine in run/lease-holder.ts. A *tick* has the holder check
-// its deadline, and a *reminder* has it renew now. To *confirm* a lease is to renew it while
-// blocking the event loop, which a holder asks for after the program has been unresponsive.
+// Each lock has a *holder*, the state machine in run/lease-holder.ts, which takes inputs and
+// returns *effects* for us to carry out. Two of the inputs are a *tick*, which makes the holder
+// check its deadline, and a *reminder*, which makes it renew now. To *confirm* a lease is to renew
+// it with a blocking request. A holder asks for that when it finds that the event loop has been
+// stalled.
 
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
 import { HOST_CLOCKS, type Instant, instantOf } from '../../run/deadline.ts';
@@ -17,7 +19,7 @@ export interface ActiveLock {
   /** The id that the agent has assigned to this lock's request. */
   readonly clientId: string;
   readonly holder: Pick<LeaseHolder, 'phase' | 'tickInMs' | 'confirmWithinMs'>;
-  /** Has the holder check its deadline. Carries out the holder's effects, and returns them. */
+  /** Passes a tick to the holder, carries out the resulting effects, and returns them. */
   tick(): readonly HolderEffect[];
   /** Passes an input to the holder, and carries out its effects. */
   step(input: HolderInput): void;
@@ -51,6 +53,7 @@ class ActiveLocks {
     this.#timer = setTimeout(() => this.#tickAll(), Math.min(...delaysMs));
   }
 
+  /** Ticks every lock, and sets the timer again. */
   #tickAll(): void {
     this.#timer = undefined;
     try {
@@ -60,7 +63,8 @@ class ActiveLocks {
         const [effect] = lock.tick();
         if (effect?.kind !== 'renew') notRenewing.push(lock);
       }
-      // If one lock renews, all do, so that they share a request no matter when each was granted.
+      // If one lock has started a renewal, we remind the others. That way they all share one
+      // request, no matter when each was granted.
       if (notRenewing.length === locks.length) return;
       for (const lock of notRenewing) lock.step({ kind: 'reminder' });
     } finally {
@@ -103,8 +107,9 @@ export const activeLocks = new ActiveLocks();
 let lastInstant: Instant | null = null;
 
 /**
- * Returns the current time, cached for up to a millisecond. The boot clock comes from a file in
- * /proc, and reading it for each lock would cost more than the rest of a tick.
+ * Returns the current time, cached for up to a millisecond. An `Instant` includes the boot clock,
+ * which keeps counting during a suspend. That clock comes from a file in /proc, and reading it for
+ * each lock would cost more than the rest of a tick.
  *
  * If the machine is suspended within that millisecond, the cached time doesn't show it. The next
  * tick does, just as if the suspend had begun a moment later.

@@ -1,9 +1,10 @@
 // Obtains locks from the local agent. This is the `LockSource` behind `connect()`, and
-// lock-source.ts documents its public methods.
+// lock-source.ts documents its public methods, and terms such as a job's *tick*.
 //
-// A request first waits behind this program's other requests for the same lock (lock-queue.ts), and
-// then for a permit to contact the agent (permits.ts). It reads the agent's answers until it is
-// granted the lock (await-decision.ts), and finally takes up the grant (held-lock.ts).
+// Unless it has `ifAvailable`, a request first waits behind this program's other requests for the
+// same lock (lock-queue.ts). Then it waits for a permit to contact the agent (permits.ts), and
+// reads the agent's answers until it is granted the lock (await-decision.ts). Finally it *takes up*
+// the grant by renewing the lease once, after which the work may start (held-lock.ts).
 //
 // Much of this file deals with an agent that is unavailable. At boot, a program may well start
 // before its agent, and an upgrade restarts the agent while the program runs. Neither should make a
@@ -39,7 +40,7 @@ import { TroubleReporter } from './trouble-reporter.ts';
 const RETRY_MS = 100;
 /** How long to back off when the agent answers with a temporary error. */
 const BUSY_RETRY_MS = 1000;
-/** How long a request with `ifAvailable` waits for an answer. */
+/** How long a request with `ifAvailable` waits for a decision. */
 const IF_AVAILABLE_TIMEOUT_MS = 5000;
 /**
  * How often we check whether a job on another host has finished. This must be shorter than
@@ -111,8 +112,8 @@ export class AgentLockSource implements LockSource {
       return await this.#obtainWithRetries(name, options, signal);
     } catch (error) {
       if (error !== timeout.reason) throw error;
-      // An agent that doesn't decide in time is of no more use than one that has lost its lease, so
-      // the caller gets the same reason.
+      // The agent hasn't decided in time. Like a fenced agent, it can't give us the lock right now,
+      // so the caller gets the same reason.
       return unavailable('fenced');
     } finally {
       unlink();
@@ -128,8 +129,8 @@ export class AgentLockSource implements LockSource {
     const { onWait, finishMs = 0, keepsWaiting } = options;
     const { slots, priority, atS, graceMs, overrun } = lockTerms(name, options);
     // When a request is canceled, the next one takes over its place at the agent, but only if both
-    // have the same options. So each set of options gets its own queue. In a mixed queue, each
-    // cancellation could mean starting over, and no request would last until its grant.
+    // have the same options. So each set of options gets its own queue. In a mixed queue, the next
+    // request would often have to start over, and might time out before its grant.
     const key = [this.#lockClient.socketPath, name, slots, priority, atS, graceMs, overrun].join(
       ' ',
     );
@@ -237,6 +238,7 @@ export class AgentLockSource implements LockSource {
     }
   }
 
+  /** Returns an observer that passes a request's problems on to `onWait` and the reporter. */
   #createObserver(
     name: string,
     onWait: ObtainOptions['onWait'],
@@ -248,7 +250,8 @@ export class AgentLockSource implements LockSource {
       onAnswer: (message) => {
         this.#hasAnswered = true;
         lastError = null;
-        // Without a cause, the problem is the agent rather than this lock: it may not be quorate.
+        // A grant, or a wait with a `cause`, shows that the agent is working. Any other wait means
+        // that it can't grant locks at all, as when it isn't quorate.
         if (isHeld(message) || message.cause !== undefined) reporter.endOutage();
         else this.#reportTrouble(reporter, notQuorateError(message.reason));
       },
@@ -338,8 +341,8 @@ export class AgentLockSource implements LockSource {
     for (;;) {
       try {
         const { turns, lastRun } = await this.#history(name);
-        // Keep following the run that we saw first, even if a later one starts. In the lock's
-        // history, a run is the turn that has its fencing token.
+        // Keep following the run that we saw first, even if a later one starts. The lock's history
+        // has one *turn* for each holder, and we find the run's turn by its fencing token.
         runToken ??= lastRun;
         const turn = turns.find(({ token }) => token === runToken);
         if (turn === undefined) return false;
@@ -358,7 +361,9 @@ export class AgentLockSource implements LockSource {
     }
   }
 
-  /** Returns the lock's recent holders, as known to the agent of `member`, or else to ours. */
+  /**
+   * Returns the lock's recent holders, as known to the agent of `member`, or by default to ours.
+   */
   #history(name: string, member?: string): Promise<LockHistoryJson> {
     return this.#readClient.read(`/v1/locks/${encodeURIComponent(name)}`, member);
   }
@@ -402,7 +407,8 @@ export function lockTerms(name: string, options: Partial<ObtainOptions>): LockOr
     previousAtS: toUnixS(context.previousMs),
     ...(Number.isFinite(context.nextMs) && { nextAtS: toUnixS(context.nextMs) }),
   };
-  // The agent grants a job's lock once per period, so we send a tick as a period of one second.
+  // The agent knows no ticks, but grants a job's lock once per period (jobs/period.ts). So we send
+  // a tick as a period of one second.
   const period = tick && { everyS: 1, atS: Math.floor(tick.getTime() / 1000), nextByS };
   return { name, slots, priority, graceMs, overrun, ...period, ...adjacent };
 }
@@ -412,6 +418,10 @@ function toUnixS(unixMs: number): number {
   return Math.max(0, Math.min(UNIX_S_MAX, Math.ceil(unixMs / 1000)));
 }
 
+/**
+ * Extracts a job's last run from a grant or an entry in the list of locks. Returns null if the job
+ * has never run.
+ */
 function lastRunOf(
   job: Pick<LeaseHeldJson, 'lastPeriodAt' | 'expectedAt'> = {},
 ): LastScheduledRun | null {
@@ -436,8 +446,9 @@ class RequestPermit {
     // Don't keep the permit while we wait for the lock's current holder. That holder may be in this
     // program and need a permit for another lock, which would be a deadlock.
     if (!isHeld(message) && message.cause !== 'deciding') this.#release();
-    // Even a request that is `deciding` may depend on other holders, as when the cluster has
-    // reached its limit of locks. So we keep the permit for one more lease at most.
+    // `deciding` means that the lock is free and about to be assigned. But even that may depend on
+    // other holders, as when the cluster has reached its limit of locks. So we keep the permit for
+    // one lease duration at most.
     this.#timer ??= setTimeout(this.#release, message.leaseMs);
   }
 

@@ -23,7 +23,7 @@ type Answer =
   | { readonly kind: 'already-run' }
   /**
    * Another program was granted the tick, but may not have started the job yet. A schedule keeps
-   * waiting, because the run would be missed if that program hangs and nobody else wants the tick.
+   * waiting in this case, so that it can run the tick itself if that program turns out to hang.
    */
   | { readonly kind: 'provisionally-run' }
   /** We would have to wait, which `ifAvailable` rules out. */
@@ -52,7 +52,7 @@ export async function awaitDecision(
     }
   } catch (error) {
     // Canceling closes the stream, which may make `next` throw. If another program has the tick, we
-    // ignore that error. The caller has to learn of that run, or it would report it as missed.
+    // ignore that error, so that the caller gets `done` and doesn't report the run as missed.
     const isTickCovered = signal.aborted && answer.kind === 'provisionally-run';
     if (!isTickCovered) throw error;
   } finally {
@@ -79,6 +79,7 @@ function interpret(message: LeaseMessageJson, options: ObtainOptions): Answer {
   return { kind: 'refused', reason: cause === 'taken' || cause === 'stopped' ? cause : 'fenced' };
 }
 
+/** Tells `onWait` why the agent hasn't granted the lock. */
 function explainWait(message: LeaseMessageJson, { onWait }: ObtainOptions): void {
   if (isHeld(message)) return;
   const { reason, holder = null, cause } = message;

@@ -33,8 +33,8 @@ interface PendingWork {
 }
 
 /**
- * What a request gets from `admit`. It has two separate signals, because a caller that gives up
- * waiting must not abort running work.
+ * What a request gets from `admit`. `cancelWait` and `stopWork` are separate, because the caller's
+ * own signal only limits the wait for the lock, and must not abort work that has started.
  */
 export interface Admission {
   /** Aborts when the caller or `close` no longer wants to wait for the lock. */
@@ -59,11 +59,12 @@ export class Closing {
     setMaxListeners(0, this.#stopJobs.signal, this.#stopAll.signal);
   }
 
-  /** Aborts when `close` is called. */
+  /** Aborts as soon as `close` is called, which tells the jobs to stop. */
   get stopJobs(): AbortSignal {
     return this.#stopJobs.signal;
   }
 
+  /** Throws once `close` has reached its second phase, in which it refuses all requests. */
   throwIfClosed(): void {
     this.#stopAll.signal.throwIfAborted();
   }

@@ -1,8 +1,10 @@
-// A lock that this process holds, from the grant until it is released (R4).
+// A lock that this process holds, from the grant until it is released. This is the library's part
+// of rule R4 in quorum/RULES.md: work must stop promptly once its lease is lost.
 //
 // The lock's *holder*, the state machine in run/lease-holder.ts, decides when the callback may
 // start and when the lock is lost. This file connects the holder to the agent, the clock and the
-// callback's `signal`. The timer that drives it is in active-locks.ts.
+// callback's `signal`. active-locks.ts has the timer that drives the holder, and explains ticks,
+// reminders and confirming.
 //
 // A grant alone doesn't let the callback start. We first have to *take up* the grant, by renewing
 // the lease once. After a loss, the callback has the cluster's stop time, T_stop, to return. If it
@@ -97,7 +99,7 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     const cancel = (): void => this.#resolveTakeUp(false);
     waitSignal.addEventListener('abort', cancel);
     // In a slow program, every renewal may have expired by the time we read the answer. Without a
-    // timeout, we would never start, while our renewals kept the lock from other hosts.
+    // timeout, the callback would never start, while our renewals kept the lock from other hosts.
     const timeout = setTimeout(cancel, TAKE_UP_LEASES_MAX * this.#grant.leaseMs);
     activeLocks.add(this);
     this.step({ kind: 'message', message: this.#grant });
@@ -118,8 +120,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   tick(): readonly HolderEffect[] {
     // A tick may make the holder confirm its lease, which blocks the event loop. That could keep
     // the callbacks of other locks from learning of a loss, or from stopping in time. So while any
-    // are running, a lock that we haven't taken up yet must not block. It is still included
-    // whenever one of those locks confirms.
+    // callback is running, a lock that we haven't taken up yet must not start a confirmation. It is
+    // still renewed whenever a running lock confirms, because `confirmAll` includes it.
     const mustNotBlock = this.holder.phase === 'granted' && runningLocks.size > 0;
     return this.step({ kind: 'tick', mustNotBlock });
   }
@@ -136,8 +138,9 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   }
 
   async release(exitCode: number | null): Promise<void> {
-    // Hanging up on a slow agent would only add to its work, so we wait for a permit and for the
-    // answer as long as the lease lasts. If we have no permit by then, we send the release anyway.
+    // We wait for a permit (permits.ts) and then for the agent's answer, for as long as the lease
+    // lasts. Hanging up sooner would only add to a slow agent's work. If we have no permit by the
+    // end of the lease, we send the release anyway.
     const timeoutMs = Math.floor(this.remainingMs());
     const giveUpAtMs = HOST_CLOCKS.hrMs() + timeoutMs;
     const wasLost = this.holder.phase === 'lost';
@@ -162,8 +165,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     if (!activeLocks.has(this)) return [];
     const effects = this.holder.step(input, recentInstant());
     // Update the guard only if the time of the kill may have moved. Ticks and reminders are
-    // frequent, and normally leave it unchanged. The exception is when they send a renewal, because
-    // until the callback starts, that time counts from our latest request.
+    // frequent, and normally leave that time unchanged. The exception is when they send a renewal:
+    // until the callback starts, the time of the kill counts from our latest renewal request.
     const isTickOrReminder = input.kind === 'tick' || input.kind === 'reminder';
     const mayHaveMovedKillTime = !isTickOrReminder || effects[0]?.kind === 'renew';
     if (this.#isGuarded && mayHaveMovedKillTime) this.#updateGuard();
@@ -200,6 +203,10 @@ export class HeldLock implements ObtainedLock, ActiveLock {
     else this.#finishTimer ??= setTimeout(abort, this.finishMs);
   }
 
+  /**
+   * Stops renewing and aborts the signal. Without a guard, it also schedules the warning for a
+   * callback that doesn't return in time.
+   */
   #onLost(reason: string): void {
     activeLocks.delete(this);
     if (!this.#isGuarded) {
@@ -219,6 +226,8 @@ export class HeldLock implements ObtainedLock, ActiveLock {
   /** Tells the guard when to kill the process for this lock, or that there is no need to. */
   #updateGuard(): void {
     if (this.holder.phase === 'waiting') return processGuard.cancelKill(this);
+    // `afterLossMs` is only for the guard's message. After a pause of the machine, the lease may
+    // have been over for longer than T_stop.
     const overdueMs = -this.holder.leftMs(recentInstant());
     const afterLossMs = Math.max(this.holder.stopMs - KILL_RESERVE_MS, overdueMs);
     processGuard.killIn(this, this.#killInMs(), this.holder.phase === 'lost' ? afterLossMs : null);

@@ -15,7 +15,9 @@ const USAGE =
   'use schedule(name, when, job, options), locks.hold(name, work, options), ' +
   'locks.request(name, options, callback) or locks.acquire(name, options)';
 
-/** Checks all arguments of a method that takes a callback. Throws a TypeError. */
+/**
+ * Checks the arguments of a method that takes a callback, and throws a TypeError if one is wrong.
+ */
 export function checkUsage(
   name: string,
   callback: unknown,
@@ -41,7 +43,10 @@ export function checkName(name: unknown): void {
   if (typeof name !== 'string') throw new TypeError(`the lock name is not a string: ${USAGE}`);
 }
 
-/** Throws a TypeError if an option isn't in `allowed`, or has an invalid value. */
+/**
+ * Throws a TypeError if an option isn't in `allowed`, or has an invalid value. Some values are
+ * checked elsewhere, such as `slots` by the agent and `catchUpMs` by `Timetable`.
+ */
 export function checkOptions(name: string, options: unknown, allowed: readonly string[]): void {
   const optionError = (problem: string): TypeError =>
     new TypeError(`${problem} for the lock ${name}`);

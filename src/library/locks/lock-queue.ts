@@ -1,9 +1,9 @@
 // Queues this program's requests for the same lock.
 //
 // A program may request one lock a thousand times at once, and each request that waits at the agent
-// costs a connection. So only the oldest goes to the agent, and the rest wait here. Each lock has
-// its own queue. A shared queue could deadlock, because a program may hold on to one lock until it
-// gets another.
+// costs a connection. So only the oldest in a queue goes to the agent, and the rest wait here.
+// There is one queue for each lock and set of options. A queue for all locks could deadlock,
+// because a program may hold on to one lock until it gets another.
 //
 // If the requests in a long queue have timeouts, each has little time left when it reaches the
 // front. If it then had to start over at the agent, it would time out before its grant, and so
@@ -85,7 +85,8 @@ async function serve(key: string, queue: Queue): Promise<void> {
     queue.withdrawal = new AbortController();
     const result = obtain(notify, queue.withdrawal.signal);
     await result.catch(() => {});
-    // This may not be the request that we sent, if that one was canceled and taken over.
+    // If the request that we sent was canceled meanwhile, the result goes to the one that took
+    // over.
     const [oldest] = queue.waiters;
     oldest!.settle(result);
   }

@@ -26,7 +26,10 @@ export class LockRequester {
     this.#source = source;
   }
 
-  /** Throws if this program could never hold this lock. */
+  /**
+   * Throws if the name isn't allowed, or the source says that this program can't hold locks with
+   * these options.
+   */
   check(name: string, { overrun }: LockOptions): void {
     this.#source.check({ overrun });
     if (!LOCK_NAME.test(name)) {
@@ -106,6 +109,7 @@ export class LockRequester {
   }
 }
 
+/** Prints a warning that the request for this lock is waiting, with the error as the reason. */
 export function warnOfWait(name: string, { message, hint }: ApiUnreachable | ApiError): void {
   process.emitWarning(`the program is waiting for the lock ${name}: ${message}`, {
     code: 'QUORATE_WAITS',

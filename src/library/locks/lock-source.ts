@@ -1,9 +1,11 @@
 // Defines `LockSource`, which is where a program's locks come from: the agent
-// (agent-lock-source.ts), or memory in `quorate/testing`. A source doesn't run callbacks. The code
-// that does is shared by both sources, so tests get the same behavior as production.
+// (agent-lock-source.ts), or memory in `quorate/testing`. A source only obtains locks. The code
+// that runs the program's work under them is the same for both sources, so that tests get the same
+// behavior as production.
 //
 // A *tick* is the scheduled time of one run of a job. The cluster grants a job's lock once per
-// tick.
+// tick. Each run also sets the job's *deadline*, by which the next run has to start. If none does,
+// the agents report the job as overdue.
 
 import type { ApiError, ApiUnreachable } from '../../client/http-client.ts';
 import type {
@@ -35,11 +37,15 @@ export interface ObtainedLock extends Omit<Lock, 'lost'> {
 }
 
 export interface ObtainOptions extends Omit<LockOptions, 'signal' | 'onWait'> {
-  /** True for `hold` and `schedule`, which wait rather than fail at the host's lease limit. */
+  /**
+   * True for `hold` and `schedule`, which wait rather than fail when the host has reached its limit
+   * of leases. A schedule also keeps waiting while another program has been granted its tick, but
+   * may not have started the job.
+   */
   readonly keepsWaiting: boolean;
   /** How long the work may continue in a planned stop before its signal aborts. Default: 0. */
   readonly finishMs?: number;
-  /** The Unix time by which the run after `tick` has to start, or 0 if none is expected. */
+  /** The job's next deadline in Unix milliseconds, or 0 if no run is expected after `tick`. */
   readonly nextByMs?: number;
   /** The ticks before and after `tick`, if it comes from a schedule. */
   readonly context?: AdjacentTicks;
@@ -82,17 +88,16 @@ export interface LockSource {
     onTrouble: ObtainOptions['onTrouble'],
   ): Promise<LastScheduledRun | null>;
   /**
-   * Postpones the deadline for the job's next run, which the agents use to tell whether it is
-   * overdue. `deadlineAfter` computes the new deadline from the last run, or returns null to keep
-   * the old one.
+   * Postpones the job's deadline. `deadlineAfter` computes the new deadline from the last run, or
+   * returns null to keep the old one.
    */
   postpone(name: string, deadlineAfter: (last: LastScheduledRun) => number | null): Promise<void>;
   /** Waits for the job's latest run to end, and returns whether its program or host failed. */
   wasInterrupted(name: string, waitSignal: AbortSignal): Promise<boolean>;
   /**
    * Claims the right to report a problem with `tick`, so that only one program in the cluster does.
-   * Returns the last tick that was already reported, in Unix milliseconds. The claim has succeeded
-   * only if that time is before `tick`.
+   * Returns the last tick that was already reported, in Unix milliseconds, or minus infinity if
+   * there is none. The claim has succeeded only if that time is before `tick`.
    */
   claimReport(
     name: string,
@@ -108,8 +113,8 @@ export interface LastScheduledRun {
   /** The run's tick, in Unix milliseconds. */
   readonly atMs: number;
   /**
-   * When the program that ran the job expected the next run, or 0 for never. If the schedule has
-   * been edited since, this may not be a tick of the current schedule.
+   * When the program that ran the job expected the next run, or 0 if it expected none. If the
+   * schedule has been edited since, this may not be a tick of the current schedule.
    */
   readonly nextMs: number;
 }

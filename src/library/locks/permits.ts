@@ -15,7 +15,10 @@
  * a slow agent would answer renewals later.
  */
 export const PERMITS = 8;
-/** After this many permits for the newest waiters, the oldest gets one, so that it can't starve. */
+/**
+ * How many permits in a row may go to the newest waiters. Then the oldest gets one, so that a
+ * request without a timeout can't starve.
+ */
 const NEWEST_TURNS_MAX = 7;
 
 const semaphores = new Map<string, Semaphore>();
@@ -32,10 +35,12 @@ export function permitsFor(purpose: 'request' | 'release', socketPath: string): 
 }
 
 class Semaphore {
+  /** The permits in use, each identified by the `admit` function of the waiter that got it. */
   readonly #holders = new Set<() => void>();
   readonly #waiters: (() => void)[] = [];
-  /** Whether a request has been canceled since the oldest waiter last had its turn. */
+  /** Whether a request has been canceled since the oldest waiter last got a permit. */
   #hasSeenCancellation = false;
+  /** How many more permits go to the newest waiters before the oldest gets one. */
   #newestTurnsLeft = 0;
 
   /**
@@ -65,6 +70,9 @@ class Semaphore {
     });
   }
 
+  /**
+   * Gives a permit, if one is free, to the oldest waiter or, after a cancellation, to the newest.
+   */
   #admitNext(): void {
     if (this.#holders.size >= PERMITS) return;
     if (this.#newestTurnsLeft > 0) {

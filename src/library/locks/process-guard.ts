@@ -2,7 +2,8 @@
 //
 // An AbortSignal can't interrupt a blocked event loop. A callback that is stuck in a long
 // computation would carry on, and write its result after another host has taken the lock. So a
-// second process, the guard (deadline-guard.ts), holds the deadline.
+// second process, the *guard* (run/deadline-guard.ts), kills ours at a deadline, which we push back
+// with each renewal.
 //
 // All locks in a thread share one guard, which tracks the earliest of their deadlines and exits
 // with the process. We start it with the first request rather than the first grant, because it
@@ -63,8 +64,8 @@ class ProcessGuard {
       killScript: KILL_SCRIPT,
       nodeKillScript: KILL_IN_NODE,
       env: { program: String(process.pid), ...MESSAGES },
-      // When a worker thread exits, its callbacks stop with it, and the rest of the process may go
-      // on.
+      // The pipe to the guard also closes when just this worker thread exits. The thread's
+      // callbacks stop with it, so there is no reason to kill the rest of the process.
       killsAtPipeEnd: false,
       killInMs: () => {
         this.#sentDeadlineMs = this.#earliestDeadline()?.[1].killsAtMs ?? Number.POSITIVE_INFINITY;
@@ -137,6 +138,7 @@ class ProcessGuard {
 
 export const processGuard = new ProcessGuard();
 
+/** Returns the explanation that the guard prints if it kills us at this deadline. */
 function killMessageOf(earliest: readonly [GuardedLock, KillDeadline] | undefined): string {
   if (earliest === undefined) return '';
   const [{ name }, { killsAtMs, afterLossMs }] = earliest;

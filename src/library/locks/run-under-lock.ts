@@ -5,9 +5,10 @@
 // caller would believe that the work was done. So `request()` rejects whenever the signal has
 // aborted, whatever the callback returned.
 //
-// The reverse matters too. If a planned stop, such as `close()`, aborted the signal at once, a
-// payment that finishes a moment later would look like a failure, and its caller would repeat it.
-// So the callback of `request()`, like a scheduled job, first gets time to finish (`finishMsOf`).
+// Successful work shouldn't look like a failure either. If a planned stop, such as `close()`,
+// aborted the signal at once, `request()` would reject for a payment that finishes a moment later,
+// and its caller would repeat the payment. So the callback of `request()`, like a scheduled job,
+// first gets time to finish (`Task.finishMs`).
 
 import { setMaxListeners } from 'node:events';
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
@@ -97,8 +98,10 @@ export function acquiredLock(
 }
 
 /**
- * The lock signals of the jobs and requests that are running. The signal of `hold` or `acquire`
- * isn't included, because a planned stop aborts it without giving the work time to finish.
+ * The signals of the locks under which a job or a `request` callback is running. A nested request
+ * may be linked to one of them (`abortWithOuterLock`). The signals of `hold` and `acquire` aren't
+ * included: a planned stop aborts those at once, which would leave the nested work no time to
+ * finish.
  */
 const outerSignals = new WeakSet<AbortSignal>();
 

@@ -1,8 +1,9 @@
 // Warns a program that seems to be waiting for itself.
 //
 // Locks aren't reentrant, so a callback that awaits a request for its own lock hangs forever, and
-// keeps that lock from all other hosts. We can't refuse such a request, because nothing tells us
-// who awaits it: it may just as well be a follow-up, or come from an unrelated handler.
+// keeps that lock from all other hosts. We can't refuse a request for a lock that we hold, because
+// nothing tells us who awaits it. It may come from an unrelated handler, or the callback may have
+// made it without waiting for the result.
 
 import { clearTimeout, setTimeout } from '../../base/real-timers.ts';
 

@@ -18,8 +18,8 @@ import { isCausedByStop } from '../locks/run-under-lock.ts';
 import { sleepUntil, type Timetable } from './timetable.ts';
 
 /**
- * How far behind ours another host's clock may be. That host could still start a run that looks
- * expired to us, so we wait this long before we report it.
+ * How far behind ours another host's clock may be. That host could still start a run that looks too
+ * late to us, so we wait this long before we report the run as missed.
  */
 const CLOCK_SKEW_MS = 1000;
 
@@ -45,7 +45,7 @@ export class JobReporter {
   }
 
   /**
-   * Reports that the agent is unavailable. All requests of the job must pass this same function,
+   * Reports that the agent is unavailable. The requests for all ticks must pass this same function,
    * because the lock source uses its identity to report each outage only once.
    */
   readonly onTrouble: ObtainOptions['onTrouble'] = (error) => {
@@ -153,6 +153,7 @@ function missedError(name: string, firstMs: number, lastMs: number): LockError {
   return new LockError('missed', `the job ${name} did not run ${when}`, hint);
 }
 
+/** Returns the error for a run that was interrupted. `why` is the end of its message. */
 export function interruptedError(name: string, tick: Date, why: string): LockError {
   const message = `the job ${name} of ${tick.toISOString()} was interrupted, ${why}`;
   return new LockError(

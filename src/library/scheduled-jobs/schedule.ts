@@ -33,8 +33,9 @@ import { interruptedError, JobReporter } from './job-reporter.ts';
 import { type DueRun, sleepUntil, Timetable } from './timetable.ts';
 
 /**
- * How often we check whether the job's deadline needs postponing (see `#postponeDeadline`). The
- * agents call a job overdue five minutes after its deadline, so we check twice in that time.
+ * How often we check whether the job's *deadline*, by which its next run has to start, needs
+ * postponing (see `#postponeDeadline`). The agents call a job overdue five minutes after its
+ * deadline, so we check twice in that time.
  */
 const DEADLINE_POLL_MS = 120_000;
 
@@ -73,7 +74,8 @@ export class Scheduler {
     const stop = anySignal(this.#deps.closing.stopJobs, stopping.signal).signal;
     setMaxListeners(0, stop);
     const job = new Job({ name, timetable, terms, callback, onError, stop }, this.#deps);
-    // Leave out `graceMs` here, or even an idle job would extend the timeout of `close`. A run
+    // `close` waits for the schedule to end, with the longest `graceMs` of all tracked work as its
+    // timeout. We leave out `graceMs` here, so that an idle job doesn't extend that timeout. A run
     // registers its own grace period when it starts.
     const untrack = this.#deps.closing.track({ name });
     void job.runWhenDue().finally(untrack);
@@ -92,7 +94,8 @@ export class Scheduler {
   }
 
   #checkName(name: string): void {
-    // The lock for the job's reports has a longer name than the job, and has to be valid too.
+    // Problems with the job are reported through an internal lock, whose name is the job's name
+    // with a prefix. That longer name has to be valid too.
     if (!LOCK_NAME.test(reportLockName(name, 'missed'))) {
       throw new LockError(
         'invalid-name',
@@ -246,6 +249,9 @@ class Job {
     return this.#deps.requester.obtain(name, options, cancelWait);
   }
 
+  /**
+   * Runs the job's callback under a lock that we have obtained. `onStart` is called just before it.
+   */
   #runHolding(obtained: ObtainedLock, tick: Date, onStart: () => void): Promise<unknown> {
     const { name, terms, callback, stop } = this.#definition;
     const start = (lock: Lock): Promise<unknown> => {
@@ -261,9 +267,9 @@ class Job {
   }
 
   /**
-   * Returns the error to report for a run that has started. If the run was stopped or lost its
-   * lock, that is a `missed` error. Nobody will repeat the run, so even an orderly interruption has
-   * to be reported.
+   * Returns the error to report for a run that started and then failed. If the run ended only
+   * because it was stopped or lost its lock, that is a `missed` error. Nobody will repeat the run,
+   * so even an orderly interruption has to be reported.
    */
   #explainFailure(error: unknown, tick: Date): unknown {
     const { name, stop } = this.#definition;
@@ -275,8 +281,8 @@ class Job {
   }
 
   /**
-   * Postpones the job's deadline if our schedule has its next run later than the last run expected.
-   * Otherwise the agents would call the job overdue after such an edit.
+   * Postpones the job's deadline if the schedule has been edited, and the next run is now later
+   * than the last run expected. Otherwise the agents would call the job overdue at the old time.
    *
    * We call this periodically, because during a rolling deploy, a program with the old schedule may
    * run the job and set an early deadline again.

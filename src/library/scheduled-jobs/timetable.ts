@@ -21,6 +21,7 @@ export interface DueRun {
   readonly untilMs: number;
 }
 
+/** The ticks of one job, from a cron expression or an interval. */
 export class Timetable {
   /** Returns the first tick after `ms`, or infinity if there is none. */
   readonly next: (ms: number) => number;
@@ -41,6 +42,7 @@ export class Timetable {
           `a job's interval must be a multiple of ${INTERVAL_STEP_MS} ms, not ${when}`,
         );
       }
+      // Intervals count from the Unix epoch, so that all hosts compute the same ticks.
       this.next = (ms) => (Math.floor(ms / when) + 1) * when;
       this.previous = (ms) => (Math.ceil(ms / when) - 1) * when;
     } else {
@@ -100,8 +102,8 @@ export class Timetable {
    * unless the schedule has been edited.
    *
    * Suppose a daily job ran at 03:00, and a deploy at noon adds a run at 09:00. Today's 09:00 was
-   * never due, so we must neither report it as missed nor catch up on it. The last run expected the
-   * next one tomorrow at 03:00, so we skip all ticks before the one that is nearest to that time.
+   * never due, so we must neither report it as missed nor catch up on it. So we start at the tick
+   * that is nearest to `last.nextMs`, the next run under the old schedule: tomorrow at 03:00.
    */
   firstDueAfter(last: LastScheduledRun): number {
     const firstMs = this.next(last.atMs);
