@@ -13,12 +13,15 @@ export type CheckTest =
  * because each check may start one or two processes.
  */
 export const CHECK_EVERY_MS = { min: 100, default: 5000, max: 24 * 3_600_000 };
-/** How many times in a row a check must fail before we act on it. */
+/**
+ * How many times in a row a check must fail before we act on it. A service can override this with
+ * `check-fails`.
+ */
 export const CHECK_FAILURE_THRESHOLD = 3;
 
 /**
- * Parses a health check. Text that starts like a URL must use http, https or tcp. Anything else is
- * a shell command, except for a bare HOST:PORT, which is most likely a URL without its protocol.
+ * Parses a health check. Text that starts like a URL must use http, https or tcp. We reject a bare
+ * HOST:PORT, which is most likely a URL without its protocol. Anything else is a shell command.
  */
 export function parseCheck(text: string): ParseResult<CheckTest> {
   if (/^[\w.-]+:\d+(\/|$)/.test(text)) {

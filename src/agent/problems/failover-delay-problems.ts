@@ -9,8 +9,10 @@ import type { FailoverDelayView } from '../../quorum/index.ts';
 import type { Problem } from '../context.ts';
 
 /**
- * Returns the problems that the delay causes or hides: silent hosts that can't be replaced yet, our
- * own lease if only the delay keeps it alive, and the wait after `quorate voters recover`.
+ * Returns a problem for each of these effects of the delay:
+ * - A host is silent, but can't be replaced yet.
+ * - We have lost the majority, and only the delay keeps our own lease alive.
+ * - The cluster has to wait before it starts anything after `quorate voters recover`.
  */
 export function failoverDelayProblems(failoverDelay: FailoverDelayView | null): Problem[] {
   if (failoverDelay === null || failoverDelay.longestMs === 0) return [];

@@ -1,8 +1,8 @@
 // Reports programs that hold a lock but have stopped renewing it.
 //
-// Suppose a worker on host A is stuck in an endless loop. Its agent keeps the lock for it, because
-// the worker could resume at any moment (R4). So nothing gets done, B never takes over, and only a
-// person can tell whether the worker should be killed.
+// Suppose a worker on host A is stuck in an endless loop. A's agent doesn't release the lock,
+// because the worker could resume at any moment (R4). So nothing gets done, no other host takes
+// over, and only a person can tell whether the worker should be killed.
 
 import { pidOf } from '../../base/process-id.ts';
 import type { Problem } from '../context.ts';

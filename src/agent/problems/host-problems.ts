@@ -10,9 +10,10 @@ import type { Problem } from '../context.ts';
 import type { DiskTrouble } from '../state/store.ts';
 
 /**
- * The file that is written just before a service with `or-reboot` resets this host
- * (services/systemd/reset.ts). It has three lines: the id of the boot that is ending, the time, and
- * the reason.
+ * The file that is written just before quorate *resets* this host, which means rebooting it by
+ * force. That happens when a service with the `or-reboot` setting can't be killed
+ * (services/systemd/reset.ts). The file has three lines: the id of the boot that is ending, the
+ * time, and the reason.
  */
 const RESET_FILE = '/var/log/quorate-reset';
 
@@ -66,9 +67,9 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
       hint: 'see why, on that host: quorate config check. If that finds nothing, look for "not reloaded" in the agent\'s log. Then reload again',
     });
   }
-  // We don't report a configured profile that is shorter than the cluster's. That is the normal
-  // state of every host after an operator has lengthened the cluster's profile with `quorate
-  // profile`.
+  // We only report a configured profile whose timeouts are longer than the cluster's. Shorter ones
+  // are normal: `quorate profile` can lengthen the cluster's timeouts, and leaves each host's
+  // settings as they were.
   if (isLongerProfile(profile.configured, profile.used)) {
     problems.push({
       code: 'profile-differs',
@@ -108,9 +109,11 @@ export function hostResetProblems(
 }
 
 /**
- * Returns a function that reports whether a new version has been installed since this call, so call
- * this at startup. The setup script doesn't restart the agent when that would be unsafe. Without
- * this problem, the only trace of the unfinished upgrade would be a warning in the output of apt.
+ * Returns a function that reports any upgrade that was installed after this call. Call
+ * `watchUpgrades` at startup.
+ *
+ * The setup script doesn't restart the agent when that would be unsafe, so the old version keeps
+ * running. If we didn't report that, the only trace would be a warning in the output of apt.
  */
 export function watchUpgrades(path = UPGRADE_FILE): () => readonly Problem[] {
   const upgradedAtMs = (): number | undefined => statSync(path, { throwIfNoEntry: false })?.mtimeMs;

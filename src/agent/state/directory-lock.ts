@@ -1,9 +1,10 @@
 // Locks the state directory (R6). Two agents sharing one would vote under the same id and overwrite
-// each other's promises.
+// each other's Paxos promises.
 //
-// Node can't lock files, so we pass a file descriptor to `flock(1)` and let it take the lock. The
-// lock belongs to the open file rather than to that child, so it stays with us until the kernel
-// releases it on exit. Unlike a PID file it can't go stale, and a paused process still holds it.
+// Node can't lock files, so we pass a file descriptor to a `flock(1)` child process, which takes
+// the lock. The lock belongs to the open file rather than to the child, so it stays with us until
+// we close the file or exit. Unlike a PID file it can't go stale, and a paused process still holds
+// it.
 
 import { spawn } from 'node:child_process';
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
@@ -71,7 +72,10 @@ export async function acquireLock(dir: string): Promise<StateLock> {
   }
 }
 
-/** `held` means that another process has the lock, and `missing` that `flock` isn't installed. */
+/**
+ * The outcome of running `flock`. `locked` means that we have the lock, `held` that another process
+ * has it, and `missing` that `flock` isn't installed.
+ */
 type LockResult =
   | { readonly kind: 'locked' | 'held' | 'missing' }
   | { readonly kind: 'failed'; readonly reason: string };

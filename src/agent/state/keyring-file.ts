@@ -94,7 +94,7 @@ export async function writeKeyring(stateDir: string, keyring: Keyring): Promise<
  */
 export function makeKeyFile(path: string, key = Key.generate()): string {
   try {
-    // The directory stays world-readable, because the settings file may live there too.
+    // We create the directory world-readable, because the settings file may live there too.
     makeDirectories(dirname(resolve(path)), 0o755);
     writeFileSync(path, Keyring.of(key, null).print(), { flag: 'wx', mode: 0o600, flush: true });
   } catch (thrown) {

@@ -1,9 +1,9 @@
 // Computes and applies *patches*, which describe a state by how it differs from the previous one.
 // The state log (state-log.ts) stores one patch for each write.
 //
-// States are immutable and share the parts that haven't changed, so we compare by identity and
-// never look inside those parts. When a lock is granted, for example, the patch contains that one
-// assignment, however many others there are. Here is an example:
+// States are immutable and share the parts that haven't changed, so we compare with `===` and never
+// look inside those parts. When a lock is granted, the patch contains that one assignment, however
+// many others there are. In this example, x replaces b, and a and c are kept as slices:
 //
 //   old:    { epoch: 1, locks: [a, b, c] }
 //   next:   { epoch: 1, locks: [a, x, c] }
@@ -27,8 +27,9 @@ interface Replacement {
 type Slice = [start: number, end: number];
 
 /**
- * How far ahead we look for an item in the old array. A new item isn't there, so without a limit
- * each one would cost a search of the whole array. Missing an item only makes the patch longer.
+ * How far ahead we search for an item in the old array. The search for a new item always fails, so
+ * without a limit each new item would cost a scan of the whole array. If the limit makes us
+ * overlook an item, the patch is merely longer.
  */
 const LOOKAHEAD_ITEMS = 256;
 

@@ -129,8 +129,8 @@ function isEndOfLog(tail: string, record: UncheckedRecord | null): boolean {
   // was once complete, and has been damaged since.
   const hasLaterRecord = tail.includes(RECORD_START, 1);
   if (hasLaterRecord) return false;
-  // Without a header, the first sector must be unused: either no write began, or it missed that
-  // sector.
+  // If there is no header, the first sector must be unused: either no write began, or the write was
+  // interrupted before that sector reached the disk.
   if (record === null) return tail.startsWith(UNUSED_SECTOR);
 
   for (let offset = 0; offset < Math.min(record.bytes, tail.length); offset += SECTOR_BYTES) {
