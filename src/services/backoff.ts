@@ -1,9 +1,9 @@
 // Decides how long a host waits before retrying a service that failed on it.
 
 /**
- * The pauses after the first, second and later failed turns (see service.ts). The last value
- * repeats. A host that has failed goes to the back of the lock's queue, so even the shortest pause
- * lets another host take over.
+ * The pauses after the first, second and later failed turns. A *turn* is one attempt to get the
+ * service's lock and run the service (service.ts). The last value repeats. A host that has failed
+ * goes to the back of the lock's queue, so even the shortest pause lets another host take over.
  */
 const PAUSES_MS = [1000, 10_000, 20_000, 40_000, 80_000, 160_000, 300_000];
 /** Once a service has run for this long, its earlier failures are forgotten. */
@@ -20,8 +20,7 @@ export class Backoff {
 
   /**
    * Resets the failure count and the pauses if the run that has just ended was long enough. Call
-   * this whenever the service stops running, for whatever reason. It can't wait for
-   * `recordFailure`, because a failed health check is only recorded after the service has stopped.
+   * this whenever the service stops running, for whatever reason, and before `recordFailure`.
    */
   recordRun(ranMs: number): void {
     if (ranMs < STABLE_AFTER_MS) return;

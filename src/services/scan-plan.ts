@@ -13,7 +13,10 @@ export interface ScannedFile {
   readonly file: ServiceFile | null;
   /** The contents that should take effect now, or null if there is nothing to apply. */
   readonly toApply: ServiceFile | null;
-  /** Whether this host has the service's lock, which an earlier supervisor may have obtained. */
+  /**
+   * Whether this host seems to hold the service's lock, because this or an earlier supervisor has
+   * saved a lease client for it (`readSavedClient` in service.ts).
+   */
   readonly isRunning: boolean;
 }
 
@@ -30,14 +33,17 @@ export interface Conflict {
 export interface ScanPlan {
   readonly toRefuse: readonly Conflict[];
   /**
-   * The files of services that are already running here. They skip the unit checks, because such a
-   * service may need its lease back urgently after the supervisor has restarted.
+   * The files of services that are already running here. We don't check their units first, because
+   * such a service may need its lease back urgently after the supervisor has restarted.
    */
   readonly toApplyAtOnce: readonly ServiceFile[];
-  /** The files that take effect only after their units have been checked. */
+  /**
+   * The files that take effect only after their units have been checked (systemd/unit-check.ts).
+   */
   readonly toCheck: readonly ServiceFile[];
 }
 
+/** Sorts the files by what to do with them. A file that needs no action is in none of the lists. */
 export function planScan(scanned: readonly ScannedFile[]): ScanPlan {
   const toRefuse: Conflict[] = [];
   const toApplyAtOnce: ServiceFile[] = [];
@@ -104,9 +110,8 @@ export function whyRenameWaits(
 /** Returns whether some host holds the lock or may still get it. */
 function isInUse({ holders, waiting, stopped }: LockJson): boolean {
   if (holders.length > 0) return true;
-  // After `quorate services remove`, hosts that wait under the old name can never get it.
+  // After `quorate services remove`, the lock isn't assigned to the hosts that still wait for it.
   if (stopped?.isRemoved === true) return false;
-  // Only voters know who is waiting. On other hosts `waiting` is null, and we assume that somebody
-  // is.
+  // Only voters know who is waiting. Other hosts see null, and assume that somebody is waiting.
   return waiting === null || waiting.length > 0;
 }

@@ -2,7 +2,8 @@
 // changes, remembers whether the file could be used, and owns the `Service` (service.ts) that runs
 // it. An edit may replace that `Service`, while the entry stays the same.
 //
-// To *refuse* a file is to report that this host can't use it, and why.
+// To *refuse* a file is to report that this host can't use it, and why. A service is *active* while
+// it is starting, running or stopping on this host.
 
 import { statSync } from 'node:fs';
 import type { LockJson } from '../api-types.ts';
@@ -77,7 +78,9 @@ export class ServiceEntry {
     return this.#service?.isActive ? this.#service.file.unit : null;
   }
 
-  /** Resolves when the current service, and each one before it, has stopped. */
+  /**
+   * Resolves when the current `Service` and all earlier ones have ended, after a call of `stop`.
+   */
   get ended(): Promise<void> {
     return this.#ended;
   }
@@ -97,9 +100,9 @@ export class ServiceEntry {
     if (this.#stamp !== readStamp(this.name)) return true;
     if (this.#verdict.kind === 'refused' && performance.now() >= this.#recheckAtMs) return true;
 
-    // Our drop-in ties the unit to its lease (systemd/drop-ins.ts). If `systemctl revert` or a
-    // restore of /etc has removed it, systemd could start the unit without the lock. Reading the
-    // file again makes the supervisor rewrite the drop-in.
+    // A systemd drop-in ties the unit to its lease (systemd/drop-ins.ts). If `systemctl revert` or
+    // a restore of /etc has removed the drop-in, systemd could start the unit without the lock.
+    // Reading the file again makes the supervisor restore the drop-in.
     const unit = this.#file?.unit ?? null;
     return unit !== null && !isBound(unit);
   }
@@ -261,8 +264,8 @@ const EMPTY_REPORT = {
 } as const;
 
 /**
- * Returns a string that changes when the file is edited or replaced, or becomes public or private.
- * Returns null if the file doesn't exist.
+ * Returns a string that changes when the file is edited or replaced, or when the result of
+ * `isPublic` changes. Returns null if the file is missing or inaccessible.
  */
 function readStamp(name: string): string | null {
   try {

@@ -1,9 +1,9 @@
-// Keeps the name of every service in the cluster state (R9), so that the cluster remembers a
-// service even when all of its hosts are gone.
+// Records the name of every service as an *entry* in the cluster state, which the voters agree on
+// and store (R9). The cluster then remembers a service even when all of its hosts are gone.
 //
 // Suppose that only A and B have the file of the service `web`. A is shut down, and B loses power.
-// Nobody reports on `web` any more, so without its entry in the cluster state, it would vanish just
-// when it needs an alert.
+// Nobody reports on `web` any more, so without its entry, it would vanish just when it needs an
+// alert.
 //
 // A host adds the entry if it has the file, and removes the entry when that file is deleted. If
 // other running hosts still have the file, they add the entry again.

@@ -40,8 +40,9 @@ export function createServicesLayer(context: HostContext, started: Notifier): Se
     knownServices.update();
   };
   services.onReport = share;
-  // After the agent starts, `services.files` is empty until the supervisor's next report, so we
-  // also look for the name in the cluster state.
+  // A lock belongs to a service if this host has its file, or if the cluster state lists its name.
+  // We need the latter because `services.files` is empty from the agent's start until the
+  // supervisor's next report.
   const isService = (lock: string): boolean =>
     services.files.includes(lock) ||
     context
