@@ -2,9 +2,10 @@
 // About once a minute, in a *round*, we ask the next three peers for their time.
 //
 // Gossip can't do this, because a gossiped timestamp doesn't say how long it was on its way,
-// whereas we can time a request and its answer. These requests also use TCP, which a calm cluster
-// otherwise never does. So they reveal a firewall that only lets UDP through, before an alert
-// depends on TCP.
+// whereas we can time a request and its answer.
+//
+// These requests also test TCP, which a healthy cluster hardly uses otherwise. So they reveal a
+// firewall that only lets UDP through (see `unanswered`), before an alert has to get past it.
 
 import type { AgentContext, Problem } from '../agent/context.ts';
 import type { Clock } from '../agent/driver-interfaces.ts';
@@ -27,11 +28,12 @@ export const CLOCK_CHANNEL = {
 } satisfies PeerChannel;
 
 const ROUND_INTERVAL_MS = 55_000;
+/** The least time after a round before `compare` may start another. */
 const ROUND_GAP_MS_MIN = 1000;
 const PEERS_PER_ROUND = 3;
-/** How long a comparison stays valid: through the next two rounds. */
+/** How long a comparison stays valid, which is about three rounds. */
 const COMPARISON_TTL_MS = 3 * 60_000;
-/** How many comparisons we want before we judge. With only one, the peer's clock may be wrong. */
+/** How many comparisons we want before we judge our clock. With one, the peer could be wrong. */
 const COMPARISONS_MIN = 2;
 const TIMEOUT_MS = 3000;
 /** We report a clock that is off by more than this, and ignore an answer that took this long. */

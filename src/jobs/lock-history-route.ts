@@ -27,6 +27,7 @@ const turnsSchema = object({
 export function ownLockHistory({ lockHistory, view }: AgentHandle, name: string): LockHistoryJson {
   const { turns = [], takeoverCount = 0, lossCount = 0 } = lockHistory.locks.get(name) ?? {};
   const { token = null, host, result } = lastRunOf(view, name) ?? {};
+  // The cluster state has the exit code of the last run, even if it ran on another host.
   const recorded = typeof result === 'number' && { exitCode: result, isLost: false };
   return {
     name,

@@ -1,4 +1,4 @@
-// `quorate locks`, with a subcommand for the locks of periodic jobs.
+// Extends `quorate locks` (commands/locks.ts) with `quorate locks forget`, for periodic jobs.
 
 import type { Argv } from 'yargs';
 import { EXIT } from '../cli/failure.ts';

@@ -4,16 +4,17 @@
 // backup and releases it. B's timer fires at 03:00:02, finds the lock free, and runs it again.
 //
 // So before starting, the holder writes the period into the cluster state, in an entry that carries
-// its fencing token. The entry is only accepted while the lock is held with that token (R9), and
-// the work only starts once the holder sees the entry and still has the lock. It follows that:
+// its fencing token. The entry is only accepted while the lock is held with that token (R9 in
+// quorum/RULES.md), and the work only starts once the holder sees the entry and still has the lock.
+// It follows that:
 //
 // - The work never starts twice, because every later holder sees the entry.
 // - A fenced holder doesn't use up the period, because its late entry is void. A holder that gets
 //   no answer simply writes the same entry again.
 // - If the work never starts, because the program exited or was too late, its host *gives back* the
 //   period: it restores the previous entry, so that another host can run the job. If the program
-//   hangs, that takes a few seconds, during which other clients are told that `already-run` is
-//   provisional.
+//   hangs, that takes a few seconds. Meanwhile, our answer to other clients that the job has
+//   already run is marked as *provisional*.
 // - If the holder fails after its entry was decided, nobody can tell whether the work started, so
 //   the job is not run again in this period.
 //
@@ -85,8 +86,8 @@ export class PeriodicJobs {
   }
 
   /**
-   * Returns the gate that the lease registry consults before it lets a client run the job in this
-   * period. A new job has to wait while the cluster already remembers `jobsMax` others.
+   * Returns the gate (start-gate.ts) that decides whether a client may run the job in this period.
+   * A new job has to wait while the cluster already remembers `jobsMax` others.
    */
   gateFor(
     lock: string,
@@ -309,8 +310,9 @@ export class PeriodicJobs {
           cause: 'clock-skew',
         };
       }
-      // The period may yet be given back. If the holder's client never takes up its grant, that
-      // happens after a lease, T_stop and T_lag. We add a second lease for writing both entries.
+      // The period may yet be given back. If the holder's client hangs before it starts the work,
+      // its agent does that after `leaseMs + stopMs + lagMs`. We allow a second lease for writing
+      // the entry and then restoring the previous one.
       const { leaseMs, stopMs, lagMs } = view().timings;
       const isProvisional = this.#recentHolderOf(lock, last, 2 * leaseMs + stopMs + lagMs) !== null;
       return {
@@ -319,7 +321,7 @@ export class PeriodicJobs {
         ...(isProvisional && { isProvisional }),
       };
     }
-    // If the cluster state has no room to remember the job, it could run twice (R9).
+    // Refuse a new job if the cluster state has no room to remember it, or it could run twice (R9).
     const hasRoom =
       last !== undefined ||
       hasRoomFor(view().entries('period'), entryFor(this.#newRun(lock, period, 0)));
@@ -337,7 +339,7 @@ export class PeriodicJobs {
         cause: 'clock-skew',
       };
     }
-    // A host whose clock is a month ahead would block the job in the same way, so check our clock.
+    // A host whose clock is a month ahead would also block the job, so we check our own clock.
     const other = compareClock(toleranceMs);
     if (other === null) return null;
     if (other === 'unknown') {
@@ -353,9 +355,10 @@ export class PeriodicJobs {
   /**
    * Returns a reason if this job would take the cluster beyond `jobsMax` jobs, and otherwise null.
    *
-   * The cluster state expires entries by the newest period rather than by a clock (`withEntry`),
-   * and a program can influence that period. So we count an entry until it has expired by both
-   * measures. Writes in flight count too, or a burst of requests would all get in.
+   * When the cluster state drops expired entries (`withEntry`), it takes the start of the newest
+   * period for the current time, and a program can influence that period. So we count an entry
+   * until it has expired both by that time and by our clock. Writes in flight count too, or a burst
+   * of requests would all get in.
    */
   #whyOverQuota(
     lock: string,

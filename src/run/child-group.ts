@@ -8,9 +8,10 @@
 // that setpriv is installed.
 //
 // We find the descendants through the command's Unix session and, if we can create one, its own
-// cgroup. A daemon leaves the session with `setsid`, but stays in the cgroup. Only a login (`su -`
-// under systemd) leaves both. A cgroup also lets the kernel drop the command's packets once the
-// lease has ended (kernel-fence.ts).
+// cgroup. A daemon leaves the session with `setsid`, but stays in the cgroup. A login (`su -` under
+// systemd) leaves both, and so does work that is handed to a container engine (escapes.ts). A
+// cgroup also lets the kernel drop the command's packets once the lease has ended
+// (kernel-fence.ts).
 
 import { type ChildProcess, spawn, spawnSync } from 'node:child_process';
 import { randomUUID } from 'node:crypto';
@@ -45,15 +46,15 @@ export interface ChildGroup {
   isGone(): boolean;
   /** Returns the names of the processes that are still alive, for messages. */
   names?(): readonly string[];
-  /** Passes the current deadline on to the guard. Call this often. */
+  /** Passes the current deadline on to the guard and the kernel fence. Call this often. */
   prolong(): void;
-  /** Dismisses the guard. Call this once all processes have ended. */
+  /** Dismisses the guard and cleans up. Call this once all processes have ended. */
   release(): void;
 }
 
 /** What a workload knows about its lease, and how it reports to its supervisor. */
 export interface WorkloadContext {
-  /** The time left until every process must be dead, even if `run` is stopped or killed. */
+  /** The time until every process must get SIGKILL, even if `run` is stopped or killed. */
   readonly killInMs: () => number;
   /** The time left on the lease. */
   readonly leaseLeftMs: () => number;
@@ -128,7 +129,10 @@ function findCgroup(): string | null {
   }
 }
 
-/** Creates the cgroup `$1`, moves into it, then returns to `$0` and cleans up. */
+/**
+ * Tests whether we can create the cgroup `$1` and move into it, and whether it has `cgroup.kill`.
+ * Afterward, the script returns to the cgroup `$0` and cleans up.
+ */
 const CGROUP_TRIAL_SCRIPT = `[ -w "$0/cgroup.procs" ] || exit 1
 mkdir "$1" && echo $$ >"$1/cgroup.procs" && [ -e "$1/cgroup.kill" ]
 result=$?
@@ -140,8 +144,9 @@ function newCgroupPath(parent: string): string {
   return join(parent, `quorate-run-${randomUUID()}`);
 }
 
-// The *gate* holds the command back until we write to descriptor 3. `$0` is the pid of `run`. If
-// that is no longer the shell's parent, `run` has died, and the command must not start.
+// The *gate* is a shell that holds the command back until we write to descriptor 3. `$0` is the pid
+// of `run`. If that is no longer the shell's parent, `run` has died, and the command must not
+// start.
 const GATE_SCRIPT = `read -r _ <&3 && [ "$PPID" = "$0" ] && exec "$@" 3<&-`;
 
 // The script with which the guard kills the group. Processes can fork while others are being
@@ -162,8 +167,9 @@ for pause in 0 0 0 0 0 1 1 1 1 1; do
   [ $pause = 0 ] || sleep $pause
 done`;
 
-// During a fork bomb, a guard in Node couldn't start a shell for `KILL_SCRIPT`. So it first kills
-// the cgroup and the process group itself. Like the script, it carries on if a step fails.
+// The kill script for a guard that runs in Node. During a fork bomb, such a guard couldn't start a
+// shell for `KILL_SCRIPT`, so it first kills the cgroup and the process group itself. It carries on
+// if either step fails.
 const NODE_KILL_SCRIPT = `const { cgroup, session } = process.env;
 try { if (cgroup) require('node:fs').writeFileSync(cgroup + '/cgroup.kill', '1'); } catch {}
 try { process.kill(-session, 'SIGKILL'); } catch {}
@@ -221,6 +227,7 @@ const SHELLS = ['sh', 'ash', 'bash', 'busybox', 'dash', 'ksh', 'zsh'];
 /** Daemons that gpg and ssh start to hold their keys. They never exit by themselves. */
 const HELPER_DAEMONS = ['dirmngr', 'gpg-agent', 'keyboxd', 'scdaemon', 'ssh-agent'];
 
+/** A command's group. The constructor spawns the gate, which later becomes the main process. */
 class Group implements ChildGroup {
   readonly #cgroup: string | null;
   readonly #kernelFence: KernelFence;
@@ -374,6 +381,7 @@ class Group implements ChildGroup {
     // In a container whose PID 1 doesn't reap them, zombies stay forever. They are harmless.
     if (processes.length > 0) return processes.every(({ isDead }) => isDead);
 
+    // We found no process, but there may be no /proc to search. So we probe the process group.
     try {
       process.kill(-pid, 0);
       return false;
@@ -400,7 +408,8 @@ class Group implements ChildGroup {
     try {
       rmdirSync(this.#cgroup);
     } catch {
-      // The command created cgroups inside this one. They're empty, so they can stay.
+      // The guard has already removed the cgroup, or the command created others inside it. Those
+      // are empty, so they can stay.
     }
   }
 
@@ -439,6 +448,7 @@ class Group implements ChildGroup {
   }
 }
 
+/** Whether the process is a shell. Also true if we can't tell. */
 function mayBeShell(pid: number): boolean {
   try {
     // After an upgrade of the shell, its path ends in " (deleted)".

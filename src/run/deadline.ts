@@ -1,12 +1,13 @@
-// The deadline by which a command or callback must stop, enforced without the agent (R3, R4).
+// The deadline by which a command or callback must stop, enforced without the agent (R3 and R4 in
+// quorum/RULES.md).
 //
 // The agent tells its clients how much of the lease is left. It is tempting to count that from when
 // the answer arrives, but suppose a client on host A is paused for ten seconds with an answer
 // waiting in its socket. It wakes up, reads "three seconds left", and carries on, although host B
 // took over long ago. So we count from just before the request was *sent*.
 //
-// That keeps the deadline within the agent's lease. Let Δ(a→b) be the time from a to b on either of
-// the machine's two clocks, hrtime and uptime, which the agent and the client share.
+// That keeps the deadline within the agent's lease. Let T_lease be the length of a lease, and
+// Δ(a→b) the time from a to b on either of the two `Clocks`, which the agent and the client share.
 //
 // - The lease starts with a heartbeat sent at e, and ends when either clock shows T_lease since e.
 // - The client sends a request at s. At some c ≥ s, the agent answers with what is left of the
@@ -17,18 +18,18 @@
 //
 //   Δ(e→x) = Δ(e→c) + Δ(c→x) ≤ Δ(e→c) + Δ(s→x) < Δ(e→c) + r ≤ T_lease
 //
-// and the lease is still valid. The later of two safe deadlines is safe too, so a delayed answer
-// never shortens a newer one. A line on a stream has no known age, so it merely prompts a request.
+// and the lease is still valid. The later of two safe deadlines is safe too, so we always keep the
+// later one. A message that the agent sends unasked has no s, so it can't move the deadline.
 
 import { bootMs, hrMs } from '../base/boot-clock.ts';
 
-/** We pass a new deadline on to a guard or the kernel only if it is at least this much later. */
+/** The smallest extension of a deadline that is worth passing on to a guard or the kernel. */
 export const DEADLINE_STEP_MS = 100;
 
 export interface Clocks {
   /** Monotonic, but stands still while the machine is suspended. */
   hrMs(): number;
-  /** Keeps counting during a suspend, with a resolution of 10 ms. */
+  /** The uptime, which on Linux keeps counting during a suspend. Its resolution is 10 ms. */
   bootMs(): number;
 }
 

@@ -1,4 +1,4 @@
-// Detects whether a signal was sent to just us or to all of a service's processes.
+// Detects whether a signal was sent to `quorate run` alone, or to its command as well.
 //
 // systemd (with KillMode=control-group) and `pm2 stop` signal every process. If `run` forwarded
 // such a signal, the command would get it twice, and many programs take the second as an order to

@@ -3,7 +3,7 @@
 import { Failure } from '../cli/failure.ts';
 import { escapeText, type Io } from '../cli/output.ts';
 
-/** We keep quiet about a brief wait, or cron would send an email for every run. */
+/** How long we hold back a reason that should soon pass, or cron would email about every run. */
 const BRIEF_WAIT_MS = 1000;
 
 /** Prints why the command has to wait, whenever the reason changes. */

@@ -14,7 +14,9 @@ export type RunResult =
       readonly reason: string;
     }
   | { readonly kind: 'not-started'; readonly reason: string }
-  /** Another host holds the lock, and the caller doesn't want to wait (`--if-free`). */
+  /**
+   * We chose not to wait: the job has already run, or with `--if-free`, the lock is unavailable.
+   */
   | { readonly kind: 'taken' }
   /** A signal arrived before the command was started. */
   | { readonly kind: 'interrupted'; readonly signal: NodeJS.Signals };
@@ -25,7 +27,10 @@ export type Stopped = Extract<RunResult, { kind: 'stopped' }>;
 export interface Ending {
   /** How and when the command's main process ended. Others may still be running. */
   exit: { readonly end: ChildEnd; readonly at: Instant } | null;
-  /** Why we stopped the command. Null if we didn't, or if it had already ended well. */
+  /**
+   * Why we stopped the command. Null if we didn't, or if it had already succeeded or exited at the
+   * user's request.
+   */
   stopped: Stopped | null;
   /**
    * Whether the user sent TERM or INT, in which case a lost lease must not restart the command. HUP
@@ -48,7 +53,8 @@ export function finalResult(
 }
 
 /**
- * Returns the command's exit code, but 137 instead of 0 if we had to stop processes that it left.
+ * Returns the command's exit code. If that is 0, but we had to stop processes that the command left
+ * behind, returns 137 (SIGKILL), because the work didn't finish.
  */
 export function exitCodeOfWork({ end, killed }: Extract<RunResult, { kind: 'ended' }>): number {
   return exitCodeOfEnd(end) || (killed ? 128 + constants.signals.SIGKILL : 0);
