@@ -6,10 +6,10 @@
 // are two complications.
 //
 // First, the removal may be late. A lifetime only starts when `ip` has run, and the kernel removes
-// an address up to a second late if another one has just changed. Both delays must fit into the
-// time between the end of the lease and a takeover. That is T_stop plus T_lag (quorum/RULES.md), at
-// least 1250 ms for leases long enough to carry an address. So `ip` is killed if it takes too long
-// (kernel-deadline.ts), and the more time we allow it, the shorter the lifetime has to be.
+// an address up to a second late if another address has just changed. Both delays must fit into the
+// time between the end of the lease and a takeover, which is at least 1250 ms in the profiles that
+// allow addresses (T_stop plus T_lag in quorum/RULES.md). So `ip` is killed if it takes too long
+// (kernel-deadline.ts). The more time we allow it, the shorter the lifetime has to be.
 //
 // Second, lifetimes are whole seconds. Rounding down could turn a lease of 3 s into a lifetime of
 // 2 s, and the address would vanish during a pause that its service survives. So we renew the
@@ -23,16 +23,16 @@ import type { FloatingAddress } from './parse-address.ts';
 
 /** How far a slow `ip` may push an address's lifetime past the end of the lease. */
 const SLACK_MS = 250;
-/** The minimum timeout for `ip` on its first run for an address, or after a failed run. */
+/** The usual timeout for `ip`. A renewal that follows a successful run may get less. */
 export const IP_TIMEOUT_MS = 700;
-/** The minimum timeout for `ip` after a successful run. */
+/** The minimum timeout for a renewal that follows a successful run of `ip`. */
 const QUICK_TIMEOUT_MS = 250;
-/** The minimum timeout for `ip` if every address has enough lifetime left for a retry. */
+/** Replaces `QUICK_TIMEOUT_MS` if every address has enough lifetime left for a retry. */
 const RETRYABLE_TIMEOUT_MS = 150;
 export const RENEW_EVERY_MS = 500;
 /**
- * The renewal interval for a tentative address, and after a lifetime of only one second, when the
- * usual interval would leave a slow `ip` too little time.
+ * The renewal interval while we wait for IPv6's duplicate address detection. We also use it for a
+ * lifetime of only one second, where the usual interval would leave a slow `ip` too little time.
  */
 const RENEW_SOON_MS = 150;
 export const RETRY_DELAY_MS = 50;
@@ -47,8 +47,8 @@ const TENTATIVE_MS_MAX = 10_000;
  */
 const INITIAL_ANNOUNCEMENTS = 6;
 /**
- * Later, we announce the address about every 10 s, because a router that missed the first
- * announcements may cache the old host's MAC address for hours.
+ * How many renewals pass between later announcements, about 10 s in all. A router that missed the
+ * initial ones might otherwise cache the old host's MAC address for hours.
  */
 const RENEWALS_PER_REMINDER = 10_000 / RENEW_EVERY_MS;
 
@@ -56,7 +56,6 @@ const RENEWALS_PER_REMINDER = 10_000 / RENEW_EVERY_MS;
 export interface HeldAddress {
   /** Resolves once programs on this host can use the address, and rejects if it can't be added. */
   readonly added: Promise<void>;
-  /** Whether the address is gone again. */
   readonly isDropped: boolean;
   /** Renews the address at once if the lease has been extended. Call this often. */
   prolong(): void;
@@ -139,7 +138,7 @@ export class AddressHold implements HeldAddress {
   #lastRun = NO_RUN;
   #tentativeSinceMs: number | null = null;
   #renewalCount = 0;
-  /** The end of the lease as `prolong` last recorded it. `isNew` is set until the next `begin`. */
+  /** The end of the lease as `prolong` last saw it. `isNew` means that no batch has used it yet. */
   #leaseExtension = { endsAtMs: 0, isNew: false };
 
   constructor(address: FloatingAddress, deps: HoldDependencies) {
@@ -229,13 +228,13 @@ export class AddressHold implements HeldAddress {
     return { ...renewal, isUsable, commands };
   }
 
-  /** Records that a planned change is being carried out. */
+  /** Records that a planned change is under way. */
   begin(change: IpChange | NoChange): void {
     this.#leaseExtension.isNew = false;
     if (change.kind === 'keep') this.#announceIfDue();
     if (change.kind !== 'renew') return;
     const { lifetimeS, isUsable: wasUsable } = change;
-    // Keep the previous result for now, because `finish` uses it to decide whether to retry.
+    // Leave `didSucceed` as it is, because `finish` needs it to decide whether to retry.
     this.#lastRun = { ...this.#lastRun, lifetimeS, wasUsable, startedAtMs: sharedClockMs() };
   }
 
@@ -267,6 +266,7 @@ export class AddressHold implements HeldAddress {
     else this.#rejectAdded(reason);
   }
 
+  /** Moves the address to `in-use` after a run of `ip`, unless it was still tentative then. */
   #onRenewed(): void {
     if (!this.#isWanted) return;
     if (this.#phase !== 'in-use' && !this.#lastRun.wasUsable) return this.#stayTentative();
@@ -311,7 +311,6 @@ function planRenewal(
 ): { readonly kind: 'renew'; readonly lifetimeS: number; readonly timeoutMs: number } | NoChange {
   const { lastRun, isOnInterface } = facts;
   const mustEndInMs = facts.leaseLeftMs + SLACK_MS;
-  // More time for `ip` means a shorter lifetime.
   const quickMs = facts.canAllRetry && isOnInterface ? RETRYABLE_TIMEOUT_MS : QUICK_TIMEOUT_MS;
   const timeoutMsMin = lastRun.didSucceed ? quickMs : IP_TIMEOUT_MS;
   const lifetimeS = Math.floor((mustEndInMs - timeoutMsMin) / 1000);

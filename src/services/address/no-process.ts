@@ -1,11 +1,10 @@
 // Stands in for the process of a service that only has addresses. It counts as started once the
 // addresses are up, and ends on any signal.
 //
-// It never reports a failure to start (`context.onFailure`), because that releases the lock at
-// once. Suppose the service is stopped while its address is being added, or the second of its two
-// addresses fails to come up. The next host would then add an address that this host still has. So
-// we report every outcome as an exit, after which the supervisor waits until the addresses are
-// gone.
+// Suppose the service is stopped while its address is being added, or the second of its two
+// addresses fails to come up. If we reported a failure to start (`context.onFailure`), the lock
+// would be released at once, and the next host could add an address that this host still has. So we
+// report every outcome as an exit, after which the supervisor waits until the addresses are gone.
 
 import type { ChildGroup, WorkloadContext } from '../../run/child-group.ts';
 

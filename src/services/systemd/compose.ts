@@ -1,9 +1,10 @@
 // Checks a Compose file before `docker compose up` starts it.
 //
-// Docker's daemon starts containers, not Compose, so killing the service doesn't kill them. If host
-// A is cut off, its containers keep running while B starts its own. And with a restart policy, A's
-// daemon brings them back after a reboot without asking anyone. So every container must be in the
-// service's slice and have no restart policy.
+// It is Docker's daemon that starts the containers, so killing the Compose process doesn't kill
+// them. If host A is cut off, its containers keep running while B starts its own. And with a
+// restart policy, A's daemon brings them back after a reboot without asking anyone. So every
+// container must have no restart policy, and be in the service's slice (slice.ts), the cgroup that
+// we kill when the lease ends.
 //
 // We never parse or rewrite the file. Compose resolves includes, overrides and variables for us,
 // and it does so inside the service's unit, just before each start. The check therefore sees what
@@ -59,7 +60,7 @@ export function withComposeCheck(command: string): string {
   const parts = COMPOSE_UP.exec(command.trim())?.groups;
   if (parts === undefined) return command;
   // A planned stop sends SIGTERM to the main process only (KillMode=mixed in drop-ins.ts). Without
-  // `exec`, that would be the shell.
+  // `exec`, the shell would get that signal instead of Compose.
   return `(${composeCheckOf(command)}) || exit\n${parts.context}exec ${parts.up}`;
 }
 
@@ -131,7 +132,7 @@ function requiredEdits({ services = {} }: ComposeProject, slice: string): string
 
 /**
  * Returns why this Docker daemon is unsafe, or null. `cgroup_parent` only refers to our slice if
- * the daemon passes it to this host's systemd.
+ * the daemon asks this host's systemd to create the containers' cgroups.
  */
 function validateDaemon({
   Name,

@@ -18,21 +18,21 @@ const REMOTE_OPTION =
   /^(-H|-c|-r|--host|--context|--remote|--url|--connection|DOCKER_HOST|CONTAINER_HOST)(=|$)/;
 
 /**
- * Like `validateContainers`, but also accepts a single `docker compose up`, as the `run` key of a
- * service file may contain.
+ * Like `validateContainers`, but for the `run` command of a service file. That may also be a single
+ * `docker compose up`, whose Compose file is checked later.
  */
 export function validateRun(command: string, slice: string): Refusal {
   return composeCheckOf(command) === null ? validateContainers(command, slice) : null;
 }
 
-/** If this shell text starts a container that we couldn't kill, says why and what to change. */
+/** Returns a message if this shell text starts a container that we couldn't kill, or else null. */
 export function validateContainers(text: string, slice: string): Refusal {
   const joined = text.replaceAll('\\\n', ' ');
   // We check each `$(…)` as a separate command. In the surrounding command we replace it with a
   // placeholder, so that its parentheses don't split that command.
   const outer = joined.replaceAll(/\$\([^()]*\)/g, '_');
   const inner = joined.match(/\$\([^()]*\)/g) ?? [];
-  // Splitting into words roughly is enough: we drop quotes, and don't expand variables.
+  // A rough split into words is enough: we drop quotes, and don't expand variables.
   const commands = [outer, ...inner]
     .join('\n')
     .split(/[;&|()\n]+/)
@@ -48,6 +48,7 @@ function validateEngineCall(words: readonly string[], slice: string): Refusal {
   const engineIndex = words.findIndex((word) => ENGINE.test(basename(word)));
   if (engineIndex < 0) return null;
   const engine = basename(words[engineIndex]!);
+  // `docker container run` is the same as `docker run`.
   const engineArgs = words
     .slice(engineIndex + 1)
     .filter((word, i) => i > 0 || word !== 'container');
@@ -79,6 +80,7 @@ function validateEngineCall(words: readonly string[], slice: string): Refusal {
   if (action === 'start' || action === 'restart') {
     return `${quotedCommand} cannot be stopped in time: use '${engine} run'`;
   }
+  // The pattern matches any restart policy other than `no`.
   if (/^(?!no$)./.test(optionValue(options, '--restart') ?? 'no')) {
     return `${quotedCommand} must not restart the container by itself: remove --restart`;
   }
@@ -90,7 +92,10 @@ function validateEngineCall(words: readonly string[], slice: string): Refusal {
   return `${quotedCommand} starts a container that quorate could not stop in time, so it could run twice. Add this option: ${option}`;
 }
 
-/** Refuses a Compose command if it starts containers, since compose.ts won't check its file. */
+/**
+ * Refuses a Compose command if it starts containers. The only form whose file we can check
+ * (compose.ts) has already been accepted by `validateRun`.
+ */
 function validateCompose(program: string, words: readonly string[]): Refusal {
   if (!words.some((word) => /^(up|run|create|start|restart|scale|watch)$/.test(word))) return null;
   const detach = words.find((word) => /^(-d|--detach|--wait)$/.test(word));

@@ -27,10 +27,10 @@ export function markOf(service: string): number {
 }
 
 /**
- * After this many scans, we stop waiting for marked processes to disappear. Otherwise any user
- * could keep us waiting, by marking new processes, or one that is blocked on FUSE and survives
- * SIGKILL. Giving up is safe: a killed process runs no more code, and the repeated scans catch
- * children that it had just forked.
+ * How many times we repeat the scan while marked processes remain. Without a limit, any user could
+ * keep us waiting, by marking new processes, or by marking a process that is blocked on FUSE and
+ * survives SIGKILL. Giving up is safe: a killed process runs no more code, and the repeated scans
+ * catch children that it had just forked.
  */
 const SCANS_MAX = 5;
 
@@ -78,8 +78,8 @@ const buffer = Buffer.alloc(4096);
 
 /**
  * Reads a file in /proc/PID, or returns '' on failure. This is faster than `readFileSync`, which
- * matters with thousands of processes. Don't allow more files: a user can make a read of `stat`,
- * for example, block indefinitely.
+ * matters with thousands of processes. Take care before you add a file to `name`: any user can make
+ * a read of `stat`, for example, block indefinitely.
  */
 function readProc(pid: number, name: 'limits' | 'comm'): string {
   try {

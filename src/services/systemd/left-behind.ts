@@ -35,7 +35,10 @@ const PROPERTIES = [
 ] as const;
 type Unit = Record<(typeof PROPERTIES)[number], string>;
 
-/** Whatever these targets depend on belongs to the host rather than to a service. */
+/**
+ * The targets that a host reaches at boot. We don't follow their dependencies, and we take the
+ * mounts that they pull in to be the host's own.
+ */
 const BOOT_TARGETS = [
   'sysinit.target',
   'basic.target',
@@ -62,6 +65,7 @@ export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | 
   for (const mount of pulledIn.filter(({ Id }) => Id.endsWith('.mount'))) {
     if (BLOCK_DEVICE.test(await configuredSourceOf(mount))) disks.push(mount.Where);
   }
+  // A unit that has BindsTo= on the service's unit stops along with it.
   const units = pulledIn.filter(
     (other) => staysActive(other) && !unitNamesIn(other.BindsTo).includes(unit.Id!),
   );
@@ -69,8 +73,9 @@ export async function findLeftBehind(unit: Partial<Unit>): Promise<LeftBehind | 
 }
 
 /**
- * Returns the direct and indirect dependencies of `unit`, except those that belong to the host, or
- * null if systemd does not answer. The search is breadth first, with one query for each level.
+ * Returns the direct and indirect dependencies of `unit`, or null if systemd does not answer. It
+ * leaves out boot targets, `INFRASTRUCTURE` and the host's own mounts. The search is breadth first,
+ * with one query for each level.
  */
 async function findPulledIn(unit: Partial<Unit>): Promise<Unit[] | null> {
   const seen = new Set([unit.Id, ...BOOT_TARGETS]);
@@ -118,6 +123,7 @@ async function configuredSourceOf({ Id, What }: Unit): Promise<string> {
   return [...text.matchAll(/^\s*What\s*=\s*(\S+)/gm)].at(-1)?.[1] ?? What;
 }
 
+/** Returns the disks that a shell command passes to `mount`. */
 function devicesMountedBy(command: string): string[] {
   const calls = command.match(/(?<![\w-])mount [^;&|>\n]*/g) ?? [];
   return calls.flatMap((call) => call.split(/[\s"']+/).filter((word) => BLOCK_DEVICE.test(word)));

@@ -28,16 +28,16 @@ export class Slice {
     try {
       return readFileSync(join(this.path, 'cgroup.events'), 'latin1').includes('populated 1');
     } catch {
-      // systemd creates the cgroup with the first process, and may remove it at any time.
+      // The cgroup doesn't exist yet, or systemd has removed it.
       return false;
     }
   }
 
   /** Starts the slice in a new cgroup. Returns why that failed, or null. */
   async recreate(): Promise<Refusal> {
-    // We stop the slice to make systemd remove the old cgroup, but have to start it first. systemd
-    // creates the cgroup for an enabled unit without starting the slice, and stopping an inactive
-    // slice does nothing.
+    // We stop the slice to make systemd remove the old cgroup. But stopping an inactive slice does
+    // nothing, so we start it first. An inactive slice can have a cgroup, because systemd creates
+    // one for an enabled unit without starting the slice.
     for (const verb of existsSync(this.path) ? ['start', 'stop'] : []) {
       const problem = await systemctl([verb, this.name]);
       if (problem !== null) return problem;

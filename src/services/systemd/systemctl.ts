@@ -18,9 +18,7 @@ export interface UnitState {
   readonly isActive: boolean;
   /** The PID of the unit's main process, or 0 if there is none. */
   readonly mainPid: number;
-  /**
-   * systemd knows of no exit of the main process. For example, a condition kept it from starting.
-   */
+  /** systemd has no exit status for the main process, as when a condition kept it from starting. */
   readonly hasNoExitStatus: boolean;
   /** Why the unit ended, such as `exit code 1`. */
   readonly reason: string;
@@ -117,9 +115,9 @@ export async function stateOf(unit: string): Promise<UnitState | null> {
 /**
  * Returns the last `count` lines that one run of a unit has printed, with long lines truncated.
  *
- * A single journal entry can have any length and any number of lines. It could make the
- * supervisor's report too large for the agent, and the cluster would then no longer know which
- * services and addresses this host has.
+ * A single journal entry can have any length and any number of lines. Without these limits, it
+ * could make the supervisor's report too large for the agent, and the cluster would then no longer
+ * know which services and addresses this host has.
  */
 export async function outputOfRun(invocation: string, count: number): Promise<readonly string[]> {
   if (invocation === '') return [];
@@ -139,7 +137,7 @@ export async function outputOfRun(invocation: string, count: number): Promise<re
 /** Runs a program and returns its standard output, or null if it fails or takes too long. */
 export function outputOf(program: string, args: readonly string[]): Promise<string | null> {
   return new Promise((resolve) => {
-    // The `timeout` option would wait for the exit, and a program on a hung disk never exits.
+    // `execFile`'s own timeout would wait for the exit, and a program on a hung disk never exits.
     const timer = setTimeout(() => {
       child.kill('SIGKILL');
       resolve(null);
