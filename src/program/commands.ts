@@ -1,5 +1,4 @@
-// Lists all commands, and loads them on demand. Each command is a module in the folder of its
-// layer.
+// Lists all commands, and loads the module of each one on demand.
 
 import type { CommandModule } from '../cli/parse.ts';
 

@@ -1,11 +1,14 @@
-// `quorate up`: creates or joins a cluster with one command per host. It installs quorate if
-// necessary (install.ts), writes the key and the settings and starts the agent
-// (up/configure-host.ts), and waits until the cluster works (up/join-progress.ts). A *seed* is the
-// address or name of a host that the agent contacts to find its cluster. The `join` setting lists
-// the seeds.
+// `quorate up`: creates or joins a cluster with one command per host. It has three steps:
 //
-// Every step is idempotent, so it's always safe to run the command again. Tools such as Ansible
-// don't use it, and write the same files directly.
+// 1. Install quorate, if necessary (install.ts).
+// 2. Write the key and the settings, and start the agent (up/configure-host.ts).
+// 3. Wait until the cluster works (up/join-progress.ts).
+//
+// A *seed* is the address or name of a host that the agent contacts to find its cluster. The `join`
+// setting lists the seeds.
+//
+// Every step is idempotent, so it's always safe to run the command again. Tools such as Ansible can
+// write the same files directly instead.
 
 import type { Argv } from 'yargs';
 import { shortSeed } from '../agent/index.ts';
@@ -55,7 +58,8 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   const existing = readExistingState();
   const key = peer === null ? null : await promptForKey(io, peer, existing.keyring !== null);
   refuseOtherCluster(existing, key);
-  // A member has to leave before it can only gossip, or the cluster would go on counting its vote.
+  // A member has to leave before it takes the role `gossip`, in which it doesn't vote. Otherwise,
+  // the cluster would go on counting on its vote.
   if (args.role === 'gossip' && existing.clusterId !== null) {
     throw new Failure(
       EXIT.failure,

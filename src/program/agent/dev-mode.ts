@@ -1,4 +1,4 @@
-// What `quorate agent --dev` adds to an ordinary agent: a greeting, or a command that runs beside it.
+// The extras of `quorate agent --dev`: a greeting, or a command that runs alongside the agent.
 
 import type { RunningAgent } from '../../agent/index.ts';
 import { shellWord } from '../../base/shell-word.ts';
@@ -22,7 +22,7 @@ export async function runAlongside(
     env: { ...env, QUORATE_SOCKET: agent.socketPath },
     err,
   });
-  // If a signal stops the agent first, take the command down with it.
+  // If the agent stops first, for example on a signal, we stop the command too.
   void agent.finished.then(() => child.kill('SIGTERM'));
   return await ended.finally(() => agent.stop());
 }

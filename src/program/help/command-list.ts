@@ -1,5 +1,5 @@
 // Builds the text of `quorate --help`. Yargs would print all commands in one long list, and we want
-// to group them by layer.
+// to group them under headings.
 
 import { wrapText } from '../../cli/layout.ts';
 import { manualPages } from '../../cli/manual.ts';

@@ -42,6 +42,7 @@ export async function completeNames(
     const names = [...(kind === 'host' ? [] : locks), ...(kind === 'work' ? [] : members)].map(
       ({ name }) => escapeText(name),
     );
+    // The leader's lock is built in, so we don't offer it.
     return names.filter((name) => name !== 'leader');
   } catch (error) {
     if (error instanceof Failure) return [];

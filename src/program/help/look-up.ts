@@ -97,6 +97,8 @@ function findTitledSections(key: string, sections: readonly Section[]): string[]
  */
 function findMentions(spellings: readonly string[], sections: readonly Section[]): string[] {
   const hasWord = (text: string): boolean => {
+    // We drop the targets of links. We then search both forms of a word such as `canLose`: split
+    // into "can lose", and joined as "canlose".
     const visible = text.replace(/\]\(.*?\)/g, '');
     const words = ` ${normalize(visible)} ${normalize(visible.toLowerCase())} `;
     return spellings.some((key) => words.includes(` ${key} `));

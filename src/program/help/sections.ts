@@ -19,7 +19,10 @@ export interface ManualEntry {
   readonly title: string;
   /** The words that the row defines. The first cell may list several, separated by commas. */
   readonly names: readonly string[];
-  /** The row's other cells. Where a cell needs its column's header, that is put in front of it. */
+  /**
+   * The row's other cells. If there are several, each one begins with its column's header, except
+   * for the "Meaning" cell.
+   */
   readonly details: readonly string[];
 }
 
@@ -58,6 +61,7 @@ export function entriesOf(paragraph: string): ManualEntry[] {
   }));
 }
 
+/** Splits a row of a Markdown table into its cells. */
 export function cellsOf(line: string): string[] {
   return line
     .split('|')

@@ -23,8 +23,8 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
     hosts.toSorted().toSorted((a, b) => loadOf(a) - loadOf(b))[0];
 
   // First we give each service a host: its preferred one, or else its current one, or else the
-  // least loaded one. Services with a preferred host go first, since they have no choice. That
-  // keeps the plan for the others stable while services are starting.
+  // least loaded one. Services with a preferred host have no choice, so we place them first. Their
+  // load then counts when we choose hosts for the others.
   const rankOf = (service: PlannedService): number =>
     preferredHostOf(service) === undefined ? 1 : 0;
   const sorted = services.toSorted((a, b) => rankOf(a) - rankOf(b) || (a.name < b.name ? -1 : 1));
@@ -34,8 +34,9 @@ export function planServices(services: readonly PlannedService[]): ReadonlyMap<s
     if (host !== undefined) plan.set(name, host);
   }
 
-  // Then we move services to hosts that run at least two fewer than their own. Every such move
-  // makes the distribution more even, so the loop terminates.
+  // Then we move services without a preferred host, as long as one of them can go to a host that
+  // has at least two services fewer than its planned host. Every such move makes the distribution
+  // more even, so the loop terminates.
   const findMove = (): readonly [name: string, to: string] | undefined => {
     for (const service of sorted) {
       const from = plan.get(service.name);

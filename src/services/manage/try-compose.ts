@@ -24,8 +24,8 @@ const COPIED_PROPERTIES = [
 
 /**
  * Checks the Compose file of `command` as the service's `unit` would, and returns why the unit
- * would refuse to start. Returns null if the file is fine, or `command` isn't a `docker compose
- * up`.
+ * would refuse to start. Returns null if the file is fine, or if `command` is anything but a single
+ * `docker compose up`.
  */
 export function tryCompose(
   command: string,
@@ -68,6 +68,7 @@ function run(program: string, args: readonly string[], input = ''): SpawnSyncRet
 
 /** Returns the error message of a program that failed. */
 function reasonOf({ error, stderr }: SpawnSyncReturns<string>): string {
-  // The check is a quorate command too, so we strip the prefix and the hint from its message.
+  // The program may have run `quorate services check-compose`. We strip the "quorate: " prefix and
+  // the hint from that command's message, because our own message will have both.
   return error?.message ?? stderr.replace(/^quorate: |^ {2}\u2192 .*/gm, '').trim();
 }

@@ -1,5 +1,6 @@
 // The first half of `quorate up`: writes the key and the settings file, and starts the agent with
-// them. The second half is in join-progress.ts.
+// them. The second half is in join-progress.ts. *Seeds* are the hosts that the agent contacts to
+// find its cluster, and the `join` setting lists them.
 
 import { existsSync, readFileSync, realpathSync, rmSync } from 'node:fs';
 import {
@@ -48,14 +49,14 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
   const oldSettings = readFileSync(SETTINGS_FILE, 'utf8');
   const { entries } = readConfigFile(SETTINGS_FILE);
   let settings = role === null ? oldSettings : withSetting(oldSettings, 'role', role);
-  // The settings are complete if they list seeds, or if they set `max-voters`, as those of a
-  // single-host cluster do. Such a cluster needs no seeds.
+  // We don't have to come up with seeds if the settings already list some. Nor do we if they set
+  // `max-voters`, which we take as the sign of a single-host cluster.
   const isConfigured = entries.has('join') || entries.has('max-voters');
   if (existing.clusterId === null && (seed !== null || !isConfigured)) {
     settings = withSetting(settings, 'join', [seed ?? (await defaultAdvertisedAddress())]);
   }
-  // We decide on the restart before we add the seeds below. A restart moves this host's services,
-  // and those seeds aren't worth that.
+  // We decide on the restart before the next step adds seeds for an existing member. A restart
+  // moves this host's services, and the member works without those seeds for now.
   const needsRestart = settings !== oldSettings;
 
   // A member without seeds in its settings was started by hand, with the seeds on the command line.
@@ -70,9 +71,9 @@ export async function configureHost({ existing, key, seed, role }: HostPlan): Pr
     for (const path of [keyringPath(STATE_DIR), DEFAULT_KEY_FILE]) rmSync(path, { force: true });
     makeKeyFile(DEFAULT_KEY_FILE, key ?? undefined);
   } else if (!existsSync(DEFAULT_KEY_FILE) && !entries.has('key-file')) {
-    // The key is only in the state directory, so we copy it to /etc/quorate. A backup of that
-    // directory would be useless without it. We never copy the loopback key: it is public, and the
-    // agent would trust it if it came from this file.
+    // The key is only in the state directory, so we copy it to /etc/quorate, whose backup would be
+    // useless without it. We never copy the built-in loopback key, which is public. The agent would
+    // trust that key if it came from the key file.
     const secret = existing.keyring.all.find(({ id }) => id !== Key.LOOPBACK.id);
     if (secret !== undefined) makeKeyFile(DEFAULT_KEY_FILE, secret.key);
   }
