@@ -4,8 +4,8 @@
 //   workloads ──all are dead──▶ vote ──we may exit──▶ final-messages
 //
 // The agent stops its workloads, gives up its vote if it is leaving, and says goodbye.
-// lifecycle/departure.ts decides when the second phase is over. `quorate recover` (R11) has no
-// workloads and no vote to wait for, so it begins in the last phase.
+// lifecycle/departure.ts decides when the second phase is over. `quorate voters recover` (R11) has
+// no workloads and no vote to wait for, so it begins in the last phase.
 
 import { assert } from '../base/pure/assert.ts';
 import type { MonotonicMs } from '../base/pure/monotonic.ts';

@@ -50,8 +50,8 @@ export function hasRejoinedAs(former: NodeId, id: NodeId): boolean {
   return id.endsWith(former.slice(-INHERITED_DIGITS));
 }
 
-// When the majority is lost for good, `quorate recover` begins a new *generation* of the cluster. A
-// cluster id has three parts (R11), where a *version* is that of the cluster state:
+// When the majority is lost for good, `quorate voters recover` begins a new *generation* of the
+// cluster. A cluster id has three parts (R11), where a *version* is that of the cluster state:
 //
 //   11 digits   the cluster's very first version, which is the time of its creation
 //    7 digits   random
