@@ -12,8 +12,8 @@ import { sharePause } from './problems/pauses.ts';
 import { createProblems, droppedPackets } from './problems/problem-sources.ts';
 
 /**
- * How often we let the clock comparison run, and log dropped packets. The interval begins at
- * `first`, and doubles until it reaches `max`.
+ * How often we poll the comparison of the hosts' clocks (jobs/clock-comparison.ts), and log dropped
+ * packets. The interval begins at `first`, and doubles until it reaches `max`.
  */
 const POLL_INTERVAL_MS = { first: 2000, max: 8000 };
 
@@ -36,7 +36,7 @@ export function createMonitorLayer(
   const { problems, connections } = createProblems(startup, components, parts);
   core.pauses.subscribe(() => sharePause(core.context));
   core.recorder.subscribe((event) => {
-    // The lease may run out a moment after a pause, so check again whether a pause caused this.
+    // The lease may run out a moment after a pause, so we only now know if the pause fenced us.
     if (event.type === 'fenced') sharePause(core.context);
     problems.handleEvent(event);
     parts.hooks.handleEvent(event);

@@ -1,8 +1,11 @@
 // Decides whether the operator needs a new message from an alert hook, and when it is due.
 //
 // Most reasons for a message have to apply for a while first. One fault often causes several
-// problems, which should share a message, and what is already over can usually wait for the
-// all-clear. See receipts.ts for *receipts*, and episodes.ts for *untold episodes*.
+// problems, which should share a message. And news of a problem that is over can usually wait for
+// the *all-clear*, the message that all is well.
+//
+// A *receipt* records what a message said (receipts.ts). An *untold episode* is a problem or
+// incident that no message has mentioned yet, and that may be over by now (episodes.ts).
 
 import type { HostProblemJson } from '../../api-types.ts';
 import type { Situation } from './alert-content.ts';
@@ -11,10 +14,11 @@ import type { Exchange } from './receipts.ts';
 
 /** Until the all-clear, we remind the operator this long after the last message. */
 const REMINDER_AFTER_MS = 4 * 3_600_000;
+/** How long an untold episode waits to be included in another message, before it causes one. */
 const UNTOLD_WAIT_MS = 90_000;
 /**
- * How long new episodes wait after a message that has reported past ones. Otherwise a fleet with a
- * failover every minute would get a message for each.
+ * After a message has listed episodes as over, new episodes only cause a message this much later.
+ * Otherwise a fleet with a failover every minute would get a message for each.
  */
 const EPISODE_MESSAGE_GAP_MS = 5 * 60_000;
 
@@ -36,8 +40,8 @@ interface Reason {
   /** How long the reason has to apply without a break before a message is due. */
   readonly waitMs: number;
   /**
-   * Whether the message is due even while a problem is in doubt (doubts.ts). An incident can't wait
-   * for that, because we would forget it if this agent restarted too.
+   * Whether the message is due even while a problem is in doubt because a host is restarting
+   * (doubts.ts). An incident can't wait, because we would forget it if this agent restarted too.
    */
   readonly isSentDespiteDoubts?: true;
 }
@@ -76,12 +80,13 @@ function hasUntoldIncident(facts: Facts): boolean {
 
 /** Returns the untold episodes, except those that have to wait for `EPISODE_MESSAGE_GAP_MS`. */
 function untoldEpisodes({ situation, episodes, last }: Facts) {
+  // We subtract `UNTOLD_WAIT_MS`, because that wait only begins once we return the episode.
   const hasJustReportedEpisodes =
     last !== null &&
     last.earlier.length > 0 &&
     situation.nowMs - last.sentAtMs < EPISODE_MESSAGE_GAP_MS - UNTOLD_WAIT_MS;
-  // Episodes from before that message don't wait. Its sender didn't know of them, and if that host
-  // kept sending, they would never be reported.
+  // Episodes from before the last message don't wait. The host that sent it didn't know of them,
+  // and if that host kept sending, they would never be reported.
   return episodes.untold(hasJustReportedEpisodes ? last.sentAtMs : Number.POSITIVE_INFINITY);
 }
 
@@ -110,7 +115,7 @@ export class Reasons {
 
   /**
    * Returns when the next message is due, or Infinity if there is no reason for one. Most reasons
-   * also wait until `doubtsEndedAtMs`, when the last problem ceased to be in doubt (doubts.ts).
+   * also wait until `doubtsEndedAtMs`, when doubts (doubts.ts) stopped holding messages back.
    */
   dueAtMs(doubtsEndedAtMs: number): number {
     const times = [...this.#dueAtMs].map(([reason, atMs]) =>

@@ -17,7 +17,7 @@ import type { Hooks } from './hooks.ts';
 import { type Exchange, RECEIPTS_PREFIX, type Receipt, Receipts } from './receipts.ts';
 import { Retries } from './retries.ts';
 
-/** The all-clear requires this long with a majority, no problem and no silent host. */
+/** We only say that all is well after this long with a majority, no problem and no silent host. */
 const ALL_CLEAR_AFTER_MS = 60_000;
 /** We wait this long for each host ahead of us, so that it has time to poll and run its command. */
 const STAGGER_MS = 15_000;
@@ -78,6 +78,7 @@ export class AlertSender {
   #state: HookState;
   /** The circumstances at the previous poll, or null before the first one. */
   #previous: Circumstances | null = null;
+  /** When we last saw a problem, a silent host or no majority, or else when we started. */
   #lastTroubleAtMs: number;
   /**
    * The time of the last poll at which we saw nothing wrong, but a problem was in doubt
@@ -117,7 +118,7 @@ export class AlertSender {
     if (this.#maySend(comparison)) void this.#send(hook, comparison);
   }
 
-  /** Removes the failures of alert hooks that would be out of date if our message arrived. */
+  /** Removes the `hook-failed` problems of alert hooks that are probably out of date. */
   #withoutStaleHookFailures(situation: Situation): Situation {
     const problems = situation.problems.filter(
       (problem) => !this.#isStaleHookFailure(problem, situation.nowMs),
@@ -127,7 +128,7 @@ export class AlertSender {
 
   #isStaleHookFailure(problem: HostProblemJson, nowMs: number): boolean {
     if (!hasCode(problem, 'hook-failed') || !problem.subject?.startsWith('alert (')) return false;
-    // If the message arrives, then this hook works on this host.
+    // Our message needn't mention our own failure: if it arrives, the hook works again.
     if (problem.subject === this.subject && problem.host === this.#deps.view().name) return true;
     // If our hook has just failed too, the network or the mail server was probably down for
     // everybody, and the other host hasn't retried yet. But if the last message has already listed
@@ -153,8 +154,8 @@ export class AlertSender {
 
   /**
    * Adds the last message's problems that are in doubt (doubts.ts) to `stillOpen`. We don't gossip
-   * these additions. Each new agent doubts everything at first, so a long rolling restart would
-   * keep every problem open.
+   * these additions, because each new agent doubts everything at first. If it told the other hosts,
+   * a long rolling restart would keep every problem open.
    */
   #withDoubts(exchange: Exchange, situation: Situation, listed: Comparison['listed']): Exchange {
     const { last, stillOpen } = exchange;

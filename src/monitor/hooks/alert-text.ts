@@ -24,13 +24,19 @@ export interface Alert {
   /** The problems and incidents that are over, which appear under "Earlier". */
   readonly earlier: readonly DatedProblem[];
   readonly isAllClear: boolean;
-  /** When our agent was down. It's null unless no host has a receipt, as after a power failure. */
+  /**
+   * When our agent was down. It's only set if we know of no earlier message from this hook, as
+   * after a power failure of all hosts.
+   */
   readonly downtime: Span | null;
   /** Why the reader may get this message more than once, or ''. */
   readonly remark: string;
 }
 
-/** Returns the text of the message. Its first line is a summary that suits an email's subject. */
+/**
+ * Returns the text of the message. Its first line is a summary that suits an email's subject. Line
+ * breaks and other control characters within a problem's text become spaces.
+ */
 export function alertText(alert: Alert, situation: Situation): string {
   const { self, isAllClear, remark } = alert;
   const { setAside, nowMs } = situation;
@@ -38,6 +44,7 @@ export function alertText(alert: Alert, situation: Situation): string {
   const earlier = earlierLines(alert, situation);
   const state = stateText(alert, situation, open);
   return [
+    // If no problem is open, the first "Earlier" line moves up into the summary.
     open.length === 0 && earlier.length > 0 ? `${state}. ${earlier.shift()}` : state,
     ...bullets(
       open.map(({ message, hint, sinceMs, isRecurring }) => {
@@ -60,8 +67,8 @@ function stateText(
   { hasMajority, problems, silentHosts, services, setAside }: Situation,
   [first, ...others]: readonly { readonly message: string }[],
 ): string {
-  // A cluster that has stood down for another one has no leases, although all of its voters may
-  // answer. "No majority" would be misleading then.
+  // A cluster that has met an older one and stood down (stopped its work) has no leases, although
+  // all of its voters may answer. "No majority" would be misleading then.
   const causes = problems.filter((problem) => kindOf(problem).explainsFence);
   const hasStoodDown =
     causes.length > 0 && causes.every((cause) => hasCode(cause, 'other-cluster'));
@@ -104,6 +111,7 @@ function linesOf(problems: readonly DatedProblem[]) {
     isUpperBound: hasCode(group[0]!, 'failover'),
     sinceMs: Math.min(...group.map(({ sinceMs }) => sinceMs)),
     untilMs: Math.max(...group.map(({ untilMs }) => untilMs)),
+    // The line also says "on and off" if some problem didn't overlap with the first one.
     isRecurring: group.some(
       ({ isRecurring, sinceMs, untilMs }) =>
         isRecurring || sinceMs > group[0]!.untilMs || untilMs < group[0]!.sinceMs,

@@ -17,7 +17,10 @@ import type { Situation } from './alert-content.ts';
 const COINCIDENCE_MS = 60_000;
 /** A doubt lasts no longer than one slow restart, even if a host restarts again and again. */
 const DOUBT_MS_MAX = RESTART_MS + WARM_UP_MS;
-/** A new agent can't know which problems vanished just before it started. This key matches any. */
+/**
+ * A key that matches any problem. A new agent can't know which problems vanished just before it
+ * started, so it pretends that this one did.
+ */
 const ANY_PROBLEM = '*';
 
 interface Doubt {

@@ -3,8 +3,9 @@
 // failover.
 //
 // An *episode* is the history of one problem or incident (problems/incidents.ts). It is *untold*
-// while no message has mentioned it. We normally keep it until a message has listed it under
-// "Earlier", so it survives a mail outage.
+// while no message has mentioned it. We normally keep it until a message has listed it as over, in
+// a line that begins with "Earlier". That way, it survives a mail outage. We learn what the last
+// message said from its *receipt* (receipts.ts).
 
 import type { HostProblemJson } from '../../api-types.ts';
 import { kindOf } from '../problems/problem-kinds.ts';
@@ -14,7 +15,8 @@ import { type Exchange, KEYS_MAX, type Receipt } from './receipts.ts';
 /** Another host may have noticed and reported an incident this long before we noticed it. */
 const POLL_SKEW_MS = 10_000;
 /**
- * A problem that returns within this time counts as continuous. Its agent may just have restarted.
+ * A problem that returns within this time counts as continuous, because the agent that reports it
+ * may just have restarted.
  */
 const BREAK_MS = 60_000;
 /**
@@ -38,7 +40,7 @@ interface Sighting extends Omit<DatedProblem, 'isRecurring'> {
 
 /** What the operator knows of an episode. */
 type Status =
-  /** No message has mentioned it yet. */
+  /** No message has mentioned it yet, or it has happened again since. */
   | 'untold'
   /** A message has listed it as open, so only its duration remains to be reported. */
   | 'listed';
@@ -99,7 +101,7 @@ export class Episodes {
     for (const [key, problem] of current) {
       // A problem counts once it has outlasted its grace period, or a message has listed it.
       if (!situation.lasting.has(problem) && !stillOpen.has(key)) continue;
-      // If we have restarted since the problem began, other hosts know an earlier start.
+      // If we have restarted since the problem began, other hosts may know an earlier start.
       const sinceMs = Math.min(situation.beganAtMsOf(problem), stillOpen.get(key) ?? nowMs);
       this.#record(key, { ...sightingNow(key, problem, situation), sinceMs });
     }
@@ -195,7 +197,8 @@ function withSighting(before: Episode | undefined, next: Sighting): Episode {
   const isAfterBreak = next.sinceMs - before.untilMs > BREAK_MS;
   if (isAfterBreak) return { ...begun, sinceMs, isRecurring: true };
 
-  // Keep the first wording, which has the cause. The last may only say that the service is starting.
+  // Keep the first wording, which has the cause. A later one may only say that the service is
+  // starting.
   const keepsWording = before.id === next.id && !next.isCorrection;
   return {
     ...begun,

@@ -1,7 +1,8 @@
-// Keeps the result of each alert hook's last run in the state directory. Otherwise a voter would
-// have to test its hooks after every restart, and a rolling restart would fill the inbox.
+// Keeps the result of each alert hook's last run in the state directory. A voter sends test
+// messages until a hook has worked (alerts.ts). Without this file, it would start over after every
+// restart, and a rolling restart would fill the operator's inbox.
 //
-// This is best effort, because a lost result only costs one more test.
+// We ignore errors in reading and writing the file, because a lost result only costs one more test.
 
 import { readFileSync, statSync } from 'node:fs';
 import { utimes } from 'node:fs/promises';
@@ -45,7 +46,7 @@ export class ResultFile {
   }
 
   /**
-   * Queues a write. They run one at a time, so that a hung disk can't take all of Node's threads.
+   * Queues a write. Writes run one at a time, so that a hung disk can't take all Node's threads.
    */
   #write(action: (path: string) => Promise<void>): void {
     const path = this.#path;

@@ -1,8 +1,9 @@
-// Turns the failing tag checks of gossip-only hosts into one problem of the cluster for each tag.
+// Turns the failing tag checks of gossip-only hosts into one problem of the cluster for each tag. A
+// tag such as `web=8080` can have a health check, and a host stops *offering* it while that fails.
 //
-// These hosts don't gossip their problems, because a thousand of them would flood everyone. They
-// only mark each failing tag in their gossiped values. If we ignored those marks, a bad release
-// could fail the check on every web server while the alert said that all is well.
+// Gossip-only hosts don't gossip their problems, because a thousand of them would flood everyone.
+// They only mark each failing tag in their gossiped values. If we ignored those marks, a bad
+// release could fail the check on every web server while the alert said that all is well.
 
 import { FAILING_TAG_PREFIX } from '../../agent/tags/host-tags.ts';
 import type { HostProblemJson } from '../../api-types.ts';

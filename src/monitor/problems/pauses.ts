@@ -23,7 +23,10 @@ const PAUSE_KEYS = { longest: 'pause/longest', fence: 'pause/fence' };
 /** How long `status` keeps showing a pause. */
 const SHOW_FOR_MS = 24 * 3_600_000;
 
-/** Gossips the pause that has just ended, if it is our longest recent one or has caused a fence. */
+/**
+ * Gossips the pause that has just ended, if it is our longest recent one or has caused a fence. A
+ * gossip-only agent doesn't share its pauses.
+ */
 export function sharePause(
   deps: GossipDependencies & { readonly clock: Pick<Clock, 'bootMs'> },
 ): void {
@@ -45,9 +48,7 @@ export function sharePause(
   if (hasCausedFence) publish(PAUSE_KEYS.fence);
 }
 
-/**
- * Returns one message about the last day's pauses in the whole cluster, or none if there were none.
- */
+/** Returns one message that sums up the last day's pauses in the cluster, or an empty list. */
 export function pauseNotices(view: NodeView, now: MonotonicMs): ProblemGroupJson[] {
   const [longest, ...others] = view
     .quorumMembers(now)
@@ -65,8 +66,8 @@ export function pauseNotices(view: NodeView, now: MonotonicMs): ProblemGroupJson
 }
 
 /**
- * Returns the length of the pause that cost `host` its session, which we saw end at `atMs`. Returns
- * null if the host has reported no such pause around that time.
+ * Returns the length of the pause that made `host` lose its session, and with it its lease. `atMs`
+ * is when we saw the session end. Returns null if the host has reported no such pause at that time.
  */
 export function fencingPauseMs(
   view: NodeView,
@@ -76,8 +77,8 @@ export function fencingPauseMs(
 ): number | null {
   const pause = readPause(view, host, PAUSE_KEYS.fence, now);
   if (pause === null) return null;
-  // The voters end the session during a long pause, so `afterEndMs` is negative. After a shorter
-  // pause, the host ends the session itself.
+  // We accept a session that ended during the pause or shortly after it. The voters end it during a
+  // long pause, so `afterEndMs` is negative. After a shorter pause, the host ends it itself.
   const afterEndMs = atMs - (now - pause.ageMs);
   return afterEndMs >= -pause.ms && afterEndMs <= view.timings.failMs ? pause.ms : null;
 }

@@ -13,7 +13,8 @@ import { kindOf } from './problem-kinds.ts';
 
 const PROBLEMS_KEY = 'problems';
 /**
- * The most bytes of this host's gossiped values that problems may use (agent/peers/gossiped-json.ts).
+ * The most bytes that problems may use. All of a host's gossiped values share one size limit
+ * (agent/peers/gossiped-json.ts).
  */
 const PROBLEMS_BYTES_MAX = 10 * 1024;
 const PROBLEM_COUNT_MAX = 16;
@@ -69,7 +70,8 @@ export class PeerReports {
 
   /** Returns the problems that other hosts have gossiped. */
   problems(): readonly (SharedProblem & { readonly host: string })[] {
-    // While we are fenced, our knowledge of who has a session may be out of date.
+    // We drop the problems that a peer's new session has ended (`isEndedByJoining`). But while we
+    // are fenced, our knowledge of who has a session may be out of date.
     const areSessionsCurrent = this.#deps.view().state !== 'fenced';
     return peersOf(this.#deps).flatMap(({ name, values, hasSession }) => {
       const problems = this.values.parse(values.entry(PROBLEMS_KEY), parseProblems) ?? [];
