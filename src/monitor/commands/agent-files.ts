@@ -1,9 +1,9 @@
 // Checks that the agent that systemd starts can read its settings and its key.
 //
 // Suppose root gives the settings file mode 0600 on every host. The agents have already read it,
-// and root's commands still can, so all looks well until a power failure, after which no agent
-// starts. So `config check` and `doctor` try the files as the user of the agent's unit. Going by
-// their modes instead would overlook ACLs.
+// and root's commands can still read it. So all looks well until a power failure, after which no
+// agent starts. To catch that early, `config check` and `doctor` test the files as the user of the
+// agent's unit. Just looking at the files' modes would overlook ACLs.
 
 import { spawnSync } from 'node:child_process';
 import { existsSync, realpathSync, statSync } from 'node:fs';
@@ -43,12 +43,13 @@ export async function checkAgentFiles(io: Io, onlyForSettingsFile?: string): Pro
   }
 
   const account = await accountOf(UNIT);
+  // A string explains why the unit's user is unknown, and without the user we can't test anything.
   if (typeof account === 'string') return;
   requireReadable(account, 'settings file', settingsFile);
 
   const keyFile = keyFileOf(unit, settingsFile);
-  // Two key files may rightly be missing. A systemd credential exists only while the unit runs, and
-  // the default key file doesn't exist until `quorate up` creates it.
+  // A missing key file is normal in two cases. A systemd credential exists only while the unit
+  // runs, and the default key file doesn't exist until `quorate up` creates it.
   if (keyFile === null || keyFile.startsWith('/run/credentials/')) return;
   if (!existsSync(keyFile)) {
     if (keyFile === DEFAULT_KEY_FILE) return;
@@ -91,6 +92,7 @@ function keyFileOf(unit: Unit, settingsFile: string): string | null {
   return setting('key-file') ?? DEFAULT_KEY_FILE;
 }
 
+/** Throws a Failure, with a hint on how to repair it, if the account can't read the file. */
 function requireReadable(account: Account, fileLabel: string, path: string): void {
   if (!isDenied(account, '-r', path)) return;
   throw new Failure(
@@ -104,8 +106,9 @@ function requireReadable(account: Account, fileLabel: string, path: string): voi
  * Returns a command, or else advice, that gives the account read access to `path`.
  *
  * Root will paste the command, so it must do no harm. If the agent's user owns the directory, that
- * user could have replaced the file with a link to any other, so the command doesn't follow links.
- * And we only open up directories named `quorate`, never one such as /root or /etc/ssl/private.
+ * user could have replaced the file with a link to any other file, so our `chown` doesn't follow
+ * links. And we only grant access to directories named `quorate`, never to one such as /root or
+ * /etc/ssl/private.
  */
 function repairHint(account: Account, path: string): string {
   if (String(statSync(dirname(path)).uid) === account.uid) {
@@ -131,6 +134,7 @@ function repairHint(account: Account, path: string): string {
   ].join(' && ');
 }
 
+/** Returns the ancestors of `path`, outermost first: `/` and `/etc` for `/etc/hosts`. */
 function directoriesAbove(path: string): string[] {
   const parent = dirname(path);
   return parent === path ? [] : [...directoriesAbove(parent), parent];
@@ -143,6 +147,7 @@ function directoriesAbove(path: string): string[] {
 function isDenied({ uid, gids }: Account, test: '-r' | '-x', path: string, cwd = '/'): boolean {
   const user = [`--reuid=${uid}`, `--regid=${gids[0]}`, `--groups=${gids.join(',')}`];
   const { status, stderr } = spawnSync('setpriv', [...user, 'test', test, path], { cwd });
-  // If setpriv itself has failed, we have learned nothing.
+  // `test` says no by exiting silently with 1. An error message means that setpriv itself has
+  // failed, which tells us nothing about the path.
   return status === 1 && stderr.length === 0;
 }

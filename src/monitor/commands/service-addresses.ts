@@ -15,7 +15,10 @@ import type { AgentClient } from '../../cli/find-agent.ts';
 import { isLinkLocalHost } from '../../settings/endpoint.ts';
 import type { Finding } from './finding.ts';
 
-/** The ports that we try besides the agent's own, which a firewall may hide on a public address. */
+/**
+ * The ports that we try besides the agent's, because a firewall may block the agent's port on a
+ * public address.
+ */
 const WEB_PORTS = [80, 443];
 const CONNECT_TIMEOUT_MS = 3000;
 const UNREACHABLE_HINT =
@@ -24,7 +27,8 @@ const UNREACHABLE_HINT =
 
 /**
  * Returns a finding for each address of each running service that another host could take over. We
- * only connect to the address if we are one of those standby hosts.
+ * only connect to the address if this host is one of those *standby* hosts. Otherwise, the finding
+ * says where to run the test. Returns no findings unless this host is quorate.
  */
 export async function checkServiceAddresses(
   agent: AgentClient,

@@ -52,6 +52,7 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   io.err.write(
     'Serving the page until you press Ctrl-C. To reach it from other hosts, start the agent with --http ADDR:PORT\n',
   );
+  // This promise never settles, so we keep serving until the process is interrupted.
   return new Promise<never>(() => {});
 }
 
@@ -69,6 +70,7 @@ function authorize(
   // Otherwise, two instances of `quorate ui` would overwrite each other's cookie.
   const cookie = `quorate-${port}=${secret}`;
   try {
+    // This guards against DNS rebinding, and against requests that other web sites make.
     refuseOtherOrigins(headers, []);
     if (url === `/?key=${secret}`) {
       const setCookie = `${cookie}; Path=/; HttpOnly; SameSite=Strict`;
@@ -89,6 +91,7 @@ function authorize(
   }
 }
 
+/** Proxies a browser's request to the agent's Unix socket, and streams the reply back. */
 function forward(incoming: IncomingMessage, response: ServerResponse, socketPath: string): void {
   const { method, url, headers } = incoming;
   const upstream = request(
@@ -107,7 +110,10 @@ function portOf(server: Server): number {
   return (server.address() as AddressInfo).port;
 }
 
-/** Returns the agent's `--http` setting and its read-only socket. */
+/**
+ * Returns the agent's `--http` setting and the path of its read-only socket. `http` is empty if
+ * this user may not read the settings.
+ */
 async function findEndpoints(
   agent: AgentClient,
 ): Promise<{ readonly http: string; readonly socket: string }> {
@@ -130,6 +136,7 @@ async function findEndpoints(
 function pageAddress(httpSetting: string, advertisedAddress: string): string | null {
   const [, host = '', port = '0'] = /^(.*):(\d+)$/.exec(httpSetting) ?? [];
   if (port === '0') return null;
+  // A browser on another host can't use a wildcard address, so we substitute the advertised IP.
   const isWildcard = ['', '0.0.0.0', '[::]'].includes(host);
   return `${isWildcard ? advertisedAddress.replace(/:\d+$/, '') : host}:${port}`;
 }

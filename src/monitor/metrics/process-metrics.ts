@@ -1,5 +1,5 @@
-// The metrics that every Prometheus client library exports, under their usual names, so that
-// existing dashboards work.
+// The process metrics that Prometheus client libraries commonly export, such as CPU time and
+// memory. We use their usual names, so that existing dashboards work.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { counter, type Family, gauge } from './text-format.ts';

@@ -32,6 +32,10 @@ export function counter(name: `${string}_total`, help: string, reading: Reading)
   return { name, type: 'counter', help, samples: samplesIn(reading) };
 }
 
+/**
+ * Returns a histogram's family, with a sample for each bucket, one for the sum and one for the
+ * count.
+ */
 export function histogram(
   name: string,
   help: string,
@@ -62,6 +66,7 @@ function samplesIn(reading: Reading): readonly Sample[] {
   return typeof reading === 'object' ? reading : [[{}, Number(reading)]];
 }
 
+/** Escapes backslashes, quotes and newlines in a label's value, as the text format requires. */
 function escapeLabel(label: string): string {
   return label.replace(/[\\"\n]/g, (character) => (character === '\n' ? '\\n' : `\\${character}`));
 }

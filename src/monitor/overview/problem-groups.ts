@@ -12,7 +12,10 @@ import { formatNames } from './timeline.ts';
 /** If the problems with one code have more subjects than this, they all share one line. */
 const SUBJECTS_MAX = 3;
 
-/** Returns one line for each group of similar problems, most important first. */
+/**
+ * Returns one line for each group of similar problems, most important first. `self` is this host's
+ * name, which we omit from lines that concern no other host.
+ */
 export function groupProblems(
   problems: readonly HostProblemJson[],
   self: string | null,
@@ -29,8 +32,8 @@ export function groupByCodeAndSubject<Problem extends HostProblemJson>(
   problems: readonly Problem[],
   subjectsMax: number,
 ): Problem[][] {
-  // Problems whose kind has a rank come first, such as work that isn't running. Cluster-wide
-  // problems come next, and then those of single hosts.
+  // Problems whose kind has a rank (0 or 1) come first, such as work that isn't running.
+  // Cluster-wide problems come next, and then those of single hosts.
   const rankOf = (problem: HostProblemJson) => kindOf(problem).rank ?? (problem.host ? 3 : 2);
   const sorted = problems.toSorted((a, b) => rankOf(a) - rankOf(b));
   return [...new Set(sorted.map(({ code }) => code))].flatMap((code) => {
@@ -43,7 +46,8 @@ export function groupByCodeAndSubject<Problem extends HostProblemJson>(
 
 /**
  * Returns the line for a group, using the message and hint of its first problem. The line begins
- * with the hosts that report this message, unless the group only concerns `self`.
+ * with the hosts that report this message, unless the problem is cluster-wide or the group only
+ * concerns `self`.
  *
  * Hosts with a different message are only said to have similar problems. For example, "A and B: the
  * clock is 5 s off" would be false if B's clock were 90 s off.
@@ -66,6 +70,7 @@ export function summarizeGroup(
     names('subject', otherSubject),
     names('host', otherMessage),
   ];
+  // This yields a text such as ` with web and db on B`. Each half is left out if it has no names.
   const similarText = `${similarSubjects && ` with ${similarSubjects}`}${similarHosts && ` on ${similarHosts}`}`;
   return {
     message: `${hostPrefix}${message}${similarText && `; similar problems${similarText}`}`,

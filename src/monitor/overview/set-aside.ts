@@ -1,6 +1,6 @@
-// Words the "All is well" message so that it mentions what an operator has *set aside*: stopped
-// services and locks, and drained hosts. Stopping a broken service ends its problem, so a bare "All
-// is well" could hide an outage.
+// Builds the "All is well" message, which also mentions what an operator has *set aside*: stopped
+// services and locks, and drained hosts. A broken service no longer counts as a problem once it is
+// stopped, so a bare "All is well" could hide an outage.
 
 import type { NodeView } from '../../quorum/index.ts';
 import { formatNames } from './timeline.ts';
@@ -21,6 +21,7 @@ export function setAsideText(view: Pick<NodeView, 'entries'>): string {
     .join(', and ');
 }
 
+/** Returns the "All is well" message. `setAside` is the result of `setAsideText`. */
 export function allClearText(setAside: string): string {
   return setAside === '' ? 'All is well' : `All is well, but ${setAside}`;
 }

@@ -14,7 +14,10 @@ import type { IncidentJson } from '../monitor-types.ts';
 
 /** An event joins a line that says the same thing if that line began at most this long before. */
 const GROUP_WINDOW_MS = 10_000;
-/** A line is *recent* for this long, which matters for SUPERSEDES and OMITTED_AFTER. */
+/**
+ * A line is *recent* for this long after its first event. Later events mostly supersede recent
+ * lines (SUPERSEDES), and a recent line can make an event redundant (OMITTED_AFTER).
+ */
 const SUPERSEDE_WINDOW_MS = 60_000;
 const LINES_MAX = 60;
 /** How many names or ranges `formatNames` shows before "and N more". */
@@ -37,6 +40,7 @@ let collator: Intl.Collator | undefined;
  */
 type LineType = EventTypeJson | 'failover' | 'restart';
 
+/** The types of earlier lines that one type of event supersedes. */
 interface SupersededTypes {
   /** The types of line that are superseded only while they are recent. */
   readonly recent: readonly LineType[];
@@ -47,8 +51,8 @@ interface SupersededTypes {
 const JOB_RESULTS = ['job-done', 'job-failed'] as const;
 
 /**
- * For each type of event, the earlier lines that it supersedes. Nothing supersedes a `failover`,
- * because two failovers within a minute would then look like one.
+ * For each type of event, the earlier lines that it supersedes. Nothing supersedes a `failover`.
+ * Otherwise, two failovers of a lock within a minute would look like one.
  */
 const SUPERSEDES: Readonly<Partial<Record<EventTypeJson, SupersededTypes>>> = {
   'lock-acquired': {
@@ -97,7 +101,8 @@ interface Line extends Statement {
   /** The time of the line's first event. */
   readonly atMs: number;
   /**
-   * The text with a placeholder for the subjects. An event can only join if its template is equal.
+   * The line's text with a placeholder for the subjects. An event can only join the line if it has
+   * the same template.
    */
   readonly template: string;
   /** The hosts or locks that the line is about. If all have been removed, the line isn't shown. */
@@ -119,6 +124,7 @@ export function timelineOf(events: readonly LoggedEvent[]): IncidentJson[] {
     if (isAfterRestart) timeline.add(RESTART, '', atMs);
 
     const { tone } = eventType(event.type);
+    // Types of events without a tone aren't meant for the web page.
     if (tone === null || isInternalLock(event.lock ?? '')) continue;
     const subject = subjectOf(event);
     // Look at the earlier lines before this event supersedes them.
@@ -144,7 +150,8 @@ function statementFor(
   const suffix = event.isLate ? ' while this host was away' : '';
   const text = (subjects: string, isPlural: boolean): string =>
     eventType(type).text(subjects, { ...event, isPlural }) + suffix;
-  // A lock without a previous holder wasn't taken over from anybody.
+  // `previousHolder` defaults to the new holder, so a lock with no known previous holder doesn't
+  // count as taken over.
   const isTakeover = type === 'lock-acquired' && previousHolder !== member;
   if (!isTakeover) return { type, tone, text, unheldMs: 0 };
   return {
@@ -155,6 +162,7 @@ function statementFor(
   };
 }
 
+/** The lines of a timeline while it is being built, one event at a time. */
 class Timeline {
   /** All lines, oldest first, including those that have no subjects left. */
   readonly #lines: Line[] = [];
@@ -182,7 +190,10 @@ class Timeline {
     }
   }
 
-  /** Adds the subject to a line that has just said the same, or else begins a new one. */
+  /**
+   * Adds the subject to a line that says the same and began within GROUP_WINDOW_MS. If there is no
+   * such line, begins a new one.
+   */
   add(statement: Statement, subject: string, atMs: number): void {
     const template = statement.text('…', false);
     const similar = this.#lines.findLast(
@@ -201,7 +212,6 @@ class Timeline {
   }
 }
 
-/** Whether an event at `atMs` may still supersede this line. */
 function isRecent(line: Line, atMs: number): boolean {
   return atMs - line.atMs <= SUPERSEDE_WINDOW_MS;
 }

@@ -14,6 +14,7 @@ export function byId<T extends Element = HTMLElement>(id: string): T {
   return select<T>(`#${CSS.escape(id)}`);
 }
 
+/** Creates an element with a class and children. Strings are inserted as text, never as HTML. */
 export function make<Tag extends keyof HTMLElementTagNameMap>(
   tag: Tag,
   className = '',

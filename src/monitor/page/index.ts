@@ -1,5 +1,6 @@
-// Assembles the web page into one HTML file with its style and script inlined. The
-// Content-Security-Policy allows those two by hash, and nothing else.
+// Assembles the web page into one HTML file, with its style and script inlined. The
+// Content-Security-Policy allows that style and script by their hashes, and requests to the agent
+// that served the page. It forbids loading anything else.
 
 import { createHash } from 'node:crypto';
 
@@ -9,7 +10,10 @@ export interface PageSources {
   readonly js: string;
 }
 
-/** The page's sources, which scripts/page.mjs compiles, and the build or Vitest injects. */
+/**
+ * The page's sources. scripts/page.mjs compiles them, and the build or Vitest injects them as this
+ * global.
+ */
 declare const PAGE: PageSources;
 
 export interface Page {
@@ -19,6 +23,7 @@ export interface Page {
 
 let page: Page | null = null;
 
+/** Returns the page's headers and body, which we assemble on the first call and then cache. */
 export function webPage(): Page {
   page ??= pageOf(PAGE);
   return page;
@@ -47,6 +52,7 @@ function pageOf({ html, css, js }: PageSources): Page {
   };
 }
 
+/** Returns the hash of an inline script or style, in the form that the policy expects. */
 function hashOf(text: string): string {
   return `'sha256-${createHash('sha256').update(text).digest('base64')}'`;
 }

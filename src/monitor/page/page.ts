@@ -1,13 +1,15 @@
 // The web page's script, which runs in the browser and fills in page.html. It polls the agent that
 // served the page for two documents:
 //
-// - The overview (GET /v1/overview) has the headline, problems, work and timeline. We fetch it
-//   every two seconds.
-// - The member list (GET /v1/members) has every host, with numbers that change quickly, such as
-//   phi, the measure of how overdue a host's heartbeats are. We usually fetch it more often.
+// - The overview (GET /v1/overview) has the headline, the problems, the *work* (services and locks)
+//   and the timeline. We fetch it every two seconds.
+// - The member list (GET /v1/members) has every host, with numbers that change quickly. One is
+//   *phi*, which measures how overdue a host's heartbeats are. We usually fetch this list more
+//   often.
 //
-// Each host is drawn as a *tile*, a button that opens its details. A *fleet*, a cluster with at
-// least FLEET_HOSTS_MIN hosts, also gets a search box and a dot for each host, grouped by zone.
+// Up to TILES_MAX hosts are drawn as *tiles*, buttons that open a host's details. A cluster with at
+// least FLEET_HOSTS_MIN hosts is a *fleet*. It also gets a search box, and a dot for each host,
+// grouped by zone.
 //
 // Names and messages originate on the network, so we only ever insert them as text, never as HTML.
 
@@ -27,6 +29,7 @@ const STALE_MS = 4000;
 /** With fewer hosts than this, the tiles are enough, so we hide the search box and the zones. */
 const FLEET_HOSTS_MIN = 12;
 const TILES_MAX = 60;
+/** The order in which we count the hosts' states, and in which we pick hosts for the tiles. */
 const WORST_FIRST: readonly HostJson['shown'][] = [
   'fenced',
   'failed',
@@ -40,6 +43,7 @@ const WORK_ROWS_MAX = 12;
 const PROBLEMS_MAX = 8;
 /** How many names a long list shows before "and N more". */
 const NAMES_MAX = 4;
+/** Any higher phi is shown as `>99`. */
 const PHI_SHOWN_MAX = 99;
 /**
  * The shortest pause between polls of the member list. It is short because a silent host's phi
@@ -67,6 +71,7 @@ async function fetchJson<Body>(path: string): Promise<Body> {
   return response.json();
 }
 
+/** Formats a duration in a single unit, rounded down but at least `1 s`. Days begin at 48 hours. */
 function formatDuration(ms: number): string {
   const inUnits = (unitMs: number, unit: string) =>
     `${Math.max(1, Math.floor(ms / unitMs))} ${unit}`;
@@ -106,7 +111,8 @@ function showHeader(): void {
   const headline = byId('headline');
   byId('head').className = memberList.isCutOff ? 'alarm' : tone;
   document.body.classList.toggle('old', isStale);
-  // Let screen readers announce the outage once, rather than every second.
+  // Screen readers should announce the outage once. So after its first second, we stop them from
+  // announcing the headline, whose duration keeps changing.
   headline.ariaLive = ageMs > STALE_MS + 1000 ? 'off' : 'polite';
   setText(select('h1', headline), title);
   setText(select('p', headline), summary);
@@ -119,6 +125,7 @@ function showHeader(): void {
   showProblems(problems);
 }
 
+/** Shows the first PROBLEMS_MAX problems with their hints, and counts the rest. */
 function showProblems(problems: readonly ProblemGroupJson[]): void {
   const more = {
     message: `and ${problems.length - PROBLEMS_MAX} more`,
@@ -134,6 +141,7 @@ function showProblems(problems: readonly ProblemGroupJson[]): void {
   if (textOf(items) !== textOf(list.children)) list.replaceChildren(...items);
 }
 
+/** Lists the voters in the header, and marks those that haven't acknowledged the agent lately. */
 function showVoters({ id: self, clusterState }: StatusJson): void {
   const voters = (clusterState?.voters ?? []).toSorted((a, b) => (a.name < b.name ? -1 : 1));
   const items = voters.map(({ id, name, ackAgeMs }) => {
@@ -151,7 +159,10 @@ function showVoters({ id: self, clusterState }: StatusJson): void {
   byId('voters-row').hidden = items.length === 0;
 }
 
-/** Fills the table of services and locks, with the failing ones first. */
+/**
+ * Fills the table of services and locks, with the failing ones first. In a long table, the ones
+ * that run normally are collapsed into one row per host.
+ */
 function showWork({ status, work, hosts }: OverviewJson): void {
   byId('work').parentElement!.hidden = work.length === 0;
   const isKnown = status.state === 'quorate';
@@ -173,7 +184,7 @@ function showWork({ status, work, hosts }: OverviewJson): void {
   select('#work tbody').replaceChildren(...rows);
 }
 
-/** Collapses all of a host's services into one row. */
+/** Returns one row for all of a host's services and locks, with the range of their durations. */
 function rowOfHost(host: string, services: readonly WorkJson[]): HTMLElement {
   const ages = services
     .map(({ forMs }) => forMs)
@@ -187,6 +198,10 @@ function rowOfHost(host: string, services: readonly WorkJson[]): HTMLElement {
   return tableRow('running', [names, host, since, '']);
 }
 
+/**
+ * Returns the row of a service or lock. If it isn't running normally, it has a note such as
+ * `failing: …`, which replaces the columns after its name.
+ */
 function workRow({ name, state, hosts, forMs, note, next }: WorkJson): HTMLElement {
   const since = forMs === null ? '' : formatDuration(forMs);
   if (note === '') {
@@ -202,7 +217,7 @@ function tableRow(state: WorkJson['state'], cells: readonly string[]): HTMLEleme
   return make('tr', state, ...cells.map((text) => make('td', '', text)));
 }
 
-/** Returns the text for the column "Could take over". `hosts` is null if they are unknown. */
+/** Returns the text for the column "Could take over", which is empty if we don't know the hosts. */
 function successorsText(hosts: WorkJson['next']): string {
   if (hosts === null) return '';
   if (hosts.length > 3) return `${hosts.length} hosts`;
@@ -230,6 +245,7 @@ function statesText(hosts: readonly HostJson[]): string {
     .join(', ');
 }
 
+/** Returns the heading above the hosts, such as `42 hosts` or `42 hosts: 2 suspect, 40 alive`. */
 function countText(hosts: readonly HostJson[]): string {
   const total = `${hosts.length} ${hosts.length === 1 ? 'host' : 'hosts'}`;
   return hosts.every(({ shown }) => shown === 'alive') ? total : `${total}: ${statesText(hosts)}`;
@@ -272,6 +288,7 @@ function searchHosts(hosts: readonly HostJson[], query: string): HostJson[] {
   });
 }
 
+/** Orders hosts for the tiles: voters first, then by worst state, and then unstable hosts first. */
 function byRelevance(a: HostJson, b: HostJson): number {
   return (
     Number(b.isVoter) - Number(a.isVoter) ||
@@ -297,7 +314,8 @@ function showZones(hosts: readonly HostJson[], matches: ReadonlySet<HostJson>): 
     dots.ariaHidden = 'true';
     const label = make('p', '', make('b', '', zone || 'No zone'), ' ', statesText(inZone));
     const block = make('div', '', label, dots);
-    // Replacing a dot under the pointer would close its tooltip.
+    // Keep a zone's old element if nothing has changed, because replacing a dot under the pointer
+    // would close its tooltip.
     const current = byId('zones').children[i];
     return current?.isEqualNode(block) ? current : block;
   });
@@ -314,6 +332,7 @@ function searchResultText(foundCount: number, total: number): string {
 /** Each host's tile, by the host's id. Reusing the tiles preserves the keyboard focus. */
 const tiles = new Map<string, HTMLElement>();
 
+/** Updates the section on hosts: the heading, the zones, and the tiles that match the search. */
 function showHosts(overview: OverviewJson | null): void {
   if (overview === null || memberList.members.length === 0) return;
   const hosts = allHosts(overview);
@@ -333,12 +352,13 @@ function showHosts(overview: OverviewJson | null): void {
   // has a new id after each restart.
   const ids = new Set(shown.map(({ id }) => id));
   for (const id of tiles.keys()) if (!ids.has(id)) tiles.delete(id);
-  // Tab stops at only one host. The arrow keys reach the others.
+  // The Tab key stops at only one tile. The arrow keys reach the others.
   const buttons = [...byId('hosts').querySelectorAll('button')];
   const current = buttons.find((button) => button === document.activeElement) ?? buttons[0];
   for (const button of buttons) button.tabIndex = button === current ? 0 : -1;
 }
 
+/** Creates an empty tile for the host with this id. `updateTile` finds its lines by their class. */
 function createTile(id: string): HTMLElement {
   const lines = ['state', 'address', 'loads', 'runs', 'badge', 'tags', 'heartbeat'].map((line) =>
     make('span', line),
@@ -380,6 +400,7 @@ function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement
   return tile;
 }
 
+/** Says how long ago a host failed, stopped or left. Returns an empty string for a fenced host. */
 function downtimeText({ shown, changedAt }: HostJson): string {
   return shown === 'fenced' ? '' : `${formatDuration(Date.now() - Date.parse(changedAt))} ago`;
 }
@@ -389,6 +410,7 @@ function colorOf({ shown, isUnstable }: HostJson): HostJson['shown'] {
   return shown === 'alive' && isUnstable ? 'suspect' : shown;
 }
 
+/** Returns a live host's warnings, such as `unstable, drained`, or an empty string. */
 function badgeText({ shown, drained, isUnstable }: HostJson): string {
   if (shown !== 'alive') return '';
   return [isUnstable && 'unstable', drained && 'drained'].filter(Boolean).join(', ');
@@ -425,6 +447,7 @@ function knowsVoters({ state }: StatusJson): boolean {
   return state !== 'gossip-only';
 }
 
+/** Answers whether the host is a voter, or returns an empty string if the agent can't know. */
 function votesText({ isVoter, isWitness, isGossipOnly }: HostJson, status: StatusJson): string {
   if (isGossipOnly) return 'no, it only gossips';
   if (!knowsVoters(status)) return '';
@@ -444,6 +467,7 @@ function showHostDialog(id: string): void {
   byId<HTMLDialogElement>('host').showModal();
 }
 
+/** Returns the rows of a host's dialog. The caller hides those whose value is empty. */
 function detailsOf(host: HostJson, status: StatusJson): [label: string, value: string][] {
   const { state, load, phi, changedAt, address, zone, version, rttMs, role, runs, drained } = host;
   return [
@@ -503,6 +527,7 @@ function showTimeline(timeline: readonly IncidentJson[]): void {
   byId('story').replaceChildren(...items);
 }
 
+/** Fetches the overview and redraws the page, unless the tab is hidden. */
 async function refreshOverview(): Promise<void> {
   if (document.hidden) return;
   const sentAtMs = performance.now();

@@ -56,7 +56,10 @@ export async function describe(
   return EXIT.done;
 }
 
-/** Describes a service or a lock. Throws a Failure if there is none with this name. */
+/**
+ * Describes the service or lock that `query` names. A service can also be given by its address.
+ * Throws a Failure if nothing matches.
+ */
 async function workDescription(
   args: CommandLine,
   io: Io,
@@ -86,7 +89,8 @@ async function workDescription(
     );
   }
   if (lock !== undefined) return lockDescription(lock, past, status);
-  // The cluster forgets a lock that nobody holds or wants, but this agent remembers its history.
+  // The cluster forgets a lock that nobody holds or wants. If this agent still remembers past
+  // holders, we describe it as a free lock. Otherwise, the name is unknown.
   if (past.turns.length === 0) {
     throw notFoundFailure(query, answers, [...cluster.services, ...locks, ...members]);
   }
