@@ -83,7 +83,10 @@ export const removedHolder: Story = {
   checkEnding: checkOneHolder,
 };
 
-/** Has the first `count` hosts request the lock in turn, so that one holds it and the rest wait. */
+/**
+ * Starts the cluster, and has the first `count` hosts request the lock in turn, so that one holds
+ * it and the rest wait.
+ */
 function requestInTurn(sim: Simulation, count: number): void {
   sim.startExistingCluster(sim.nodes);
   for (const index of range(0, count)) {

@@ -6,7 +6,7 @@
 /**
  * The ways to deviate at an event.
  * - `lost`: the packet never arrives.
- * - `later`: the event happens a second late, by which time a retry is under way.
+ * - `later`: the packet arrives a second late, or the story's act happens a second late.
  * - `overtaken`: another event reaches the same host first.
  * - `crash-before`, `crash-after`: the host loses power just before or after its write becomes
  *   durable, and restarts.

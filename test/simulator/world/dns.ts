@@ -15,7 +15,7 @@ export class SimulatedDns implements Resolver {
   readonly #addresses = new Map<string, Address[]>();
   isDown = false;
   /**
-   * If set, every answer takes exactly this long, and a seed that has no record is taken to be a
+   * If set, every answer takes exactly this long, and a name that has no record is taken to be a
    * literal address. Tests that are driven step by step use this (script/cluster.ts).
    */
   fixedAnswerMs: number | null = null;

@@ -1,10 +1,10 @@
-// Formats an event as one line of a transcript.
+// Formats an event that an agent reports, such as `fenced`, as one line of a transcript.
 
 import type { CoreEvent } from '../../../src/quorum/index.ts';
 
 type MemberEvent = Extract<CoreEvent, { readonly address: unknown }>;
 
-/** Formats the event. `describeMember` says how to name the subject of an event about a member. */
+/** Formats the event. If it's about a member, `describeMember` returns what to call that member. */
 export function formatEvent(
   event: CoreEvent,
   describeMember = ({ member }: MemberEvent): string => member,

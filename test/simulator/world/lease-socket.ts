@@ -20,7 +20,9 @@ import type { AgentProcess } from './process.ts';
 interface SocketOwner {
   /** The period in which a job wants to run, or null if the work isn't a job. */
   readonly period: Period | null;
+  /** Identifies the process that does the work, or is null if the work can outlive the client. */
   readonly process: string | null;
+  /** Whether work that outlasts its lease is killed, or may continue. */
   readonly overrun: 'kill' | 'report';
   /** Sets a timer on the owner's event loop. */
   readonly after: Host['after'];
@@ -69,15 +71,16 @@ export class LeaseSocket {
     } else if (effect.kind === 'reconnect') {
       this.#reconnect();
     } else if (effect.kind === 'wait' && effect.message.type === 'revoke') {
+      // The lease was revoked before any work started, so we report the end and ask again.
       this.#request((leases) => leases.recordEnd(effect.message.client));
       this.#reconnect();
     }
   }
 
   /**
-   * Asks the agent to renew the lease, and calls `onResult` once, with the answer or a timeout.
-   * Both are delivered by the timer function `after`, so the caller decides whether they have to
-   * wait for its event loop.
+   * Asks the agent to renew the lease, and calls `onResult` once, with the answer or a timeout. We
+   * deliver both through the timer function `after`. By its choice of that function, the caller
+   * decides whether they have to wait while its event loop is blocked.
    */
   renew(
     client: string,

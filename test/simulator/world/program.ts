@@ -7,8 +7,10 @@
 //
 // The callback is a loop. In each *round* it checks its abort signal, and then computes for a
 // while, which we call a *burst*. A burst blocks the event loop, so timers and the agent's answers
-// have to wait for the loop's next turn. "Assumption 1" refers to "Assumptions" in quorum/RULES.md,
-// which limits how long a program without a guard may block.
+// have to wait for its next iteration, or *turn*.
+//
+// Assumption 1 in quorum/RULES.md limits how long a program without a guard may block. The limit is
+// a share of T_stop, the time that work gets to stop once its lease has run out.
 
 import type { LeaseHeldJson } from '../../../src/api-types.ts';
 import { type Instant, instantOf } from '../../../src/run/deadline.ts';
@@ -110,7 +112,8 @@ class Attempt {
   #queuedJobs: (() => void)[] = [];
   #isBlocked = false;
   /**
-   * Whether the callback computes in bursts, and so has its next round at the end of the next turn.
+   * Whether the callback has begun a burst, so that its next round is due once the event loop has
+   * had a turn. Otherwise, a timer starts the next round.
    */
   #isBetweenBursts = false;
   /** The length of a block that a scene asked for while the loop was already blocked, or 0. */
