@@ -1,4 +1,4 @@
-// Invariant I12: the answer to a command agrees with the cluster state.
+// Invariant I12 (src/quorum/RULES.md): the answer to a command agrees with the cluster state.
 //
 // An operator who is told that a service is stopped starts working on its data, and one who is told
 // that a change was refused assumes that nothing changed. Either answer can be false while all the
@@ -6,9 +6,9 @@
 // After a definite refusal, no cluster state may make that change, unless another command asked for
 // it too.
 //
-// We watch the commands that go into each node and the results that come out, and compare them with
-// the cluster states that the nodes write to disk. expected-effects.ts says which change each
-// command asks for.
+// We watch the commands that go into each node (the state machine inside an agent) and the results
+// that come out, and compare them with the cluster states that the nodes write to disk.
+// expected-effects.ts says which change each command asks for.
 
 import type {
   ClusterState,
@@ -105,7 +105,10 @@ interface IssuedCommand {
   readonly host: Host;
   readonly command: Command;
   readonly expected: ExpectedEffect;
-  /** The version that was current when the command was issued. Older versions can't confirm it. */
+  /**
+   * The version that the agent held when the command was issued, or the newest one on any node if
+   * `needsCurrentClusterState` is set. Older versions can't confirm the command.
+   */
   readonly fromVersion: number;
   /**
    * The last version that this command may cause. It is infinite until an answer rules out later

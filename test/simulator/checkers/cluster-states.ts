@@ -1,9 +1,11 @@
-// Invariants I2 and I3: the cluster states of one cluster form a single, legal chain.
+// Invariants I2 and I3 (src/quorum/RULES.md): the cluster states of one cluster form a single,
+// legal chain.
 // - Each version has one value, and no version is skipped.
 // - A session never reopens, and each id and each name has at most one open session.
 // - Every lock belongs to an open session, and fencing tokens never decrease.
 // - Majorities of consecutive epochs share a voter, and the voters change at most once per
-//   T_reconfig / (1 + ρ). A lone voter is exempt from both (R7).
+//   T_reconfig / (1 + ρ), where ρ is the clocks' rate error. A lone voter is exempt from both (R7).
+// - The voter limit never changes, and the timing profile never gets shorter.
 //
 // We intercept every cluster state that any node asks to have written to disk. A version that we
 // have seen before must have the same value, and a new one is checked against its predecessor.
@@ -85,6 +87,8 @@ export class ClusterStates implements Checker {
     this.#voters.get(cluster)![clusterState.epoch] = clusterState.voters.map(({ id }) => id);
     const before = chain.get(clusterState.version - 1);
     if (before === undefined) {
+      // A recovered cluster begins at a higher version, so we accept any version as a chain's
+      // first.
       return clusterState.version === 1 || chain.size === 1
         ? null
         : `version ${clusterState.version} has no predecessor`;
@@ -112,6 +116,7 @@ export class ClusterStates implements Checker {
         last?.number === session.number &&
         last.end === null &&
         last.incarnation.lo === session.incarnation.lo;
+      // A session's number is the version that opened it, so a new one must have this version.
       if (!isSame && session.number !== next.version) {
         return `${transition} the session ${session.number} of ${session.name} opens again`;
       }
@@ -144,6 +149,8 @@ export class ClusterStates implements Checker {
     if (PROFILES[next.profile].failMs < PROFILES[previous.profile].failMs) {
       return `${transition} the profile gets shorter`;
     }
+    // A version that lowers the failover delay must keep the voters waiting for the old one,
+    // because some members may not have heard of the change yet (R13).
     if (
       next.failoverDelay.longestMs < previous.failoverDelay.ms &&
       next.failoverDelay.ms !== previous.failoverDelay.ms

@@ -57,7 +57,10 @@ export class Convergence implements Checker {
     return null;
   }
 
-  /** Describes one way in which some agent's list is wrong, or returns null if all are right. */
+  /**
+   * Describes one way in which some agent's list is wrong, or returns null if all are right. Unless
+   * `shouldCompareRows` is set, we only compare the number of members.
+   */
   #findDifference(shouldCompareRows: boolean): string | null {
     const running = this.#world.hosts.filter(({ process }) => process !== null);
     for (const { name, process, clock } of running) {
@@ -79,8 +82,8 @@ export class Convergence implements Checker {
   }
 
   /**
-   * Whether this row is a suspect that has died without a session. The voters can only declare a
-   * session failed, so such a host stays suspect until it's forgotten.
+   * Whether this row is a suspect that has died without a session. Only a session can be declared
+   * failed, so such a host may stay suspect until it's forgotten.
    */
   #diedWithoutSession({ name, state, sessionNumber }: MemberRow): boolean {
     return (

@@ -46,6 +46,7 @@ export class EventsMatchList implements Checker {
   readonly #replayed: Map<string, Change>[] = [];
   /** The last change of each agent's own state, by host index. Undefined until its first fence. */
   readonly #ownChanges: (Change | undefined)[] = [];
+  /** The hosts whose agents have emitted `quorate`, and haven't fenced themselves since. */
   readonly #quorateHosts = new Set<Host>();
 
   constructor(world: World) {
@@ -120,8 +121,8 @@ export class EventsMatchList implements Checker {
       if (isSelf || (reported === undefined && hasEnded(state))) continue;
       return `${name} is listed as ${state}, but the events say ${reported?.state ?? 'nothing'}`;
     }
-    // The row of an ended host disappears as soon as its time is up, but `member-removed` may come
-    // a gossip round later. So such a row is allowed to be missing.
+    // The row of an ended host disappears as soon as it expires, but `member-removed` may come a
+    // gossip round later. So such a row is allowed to be missing.
     for (const [name, { state }] of replayed) {
       if (!hasEnded(state) && !members.some((member) => member.name === name)) {
         return `${name} is not listed, but the events say ${state}`;

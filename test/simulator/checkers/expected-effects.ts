@@ -31,8 +31,8 @@ interface Agent {
 }
 
 /**
- * Returns the change that this command asks for. Returns null if I12 doesn't cover the command, or
- * if the command names an unknown member.
+ * Returns the change that this command asks for. Returns null if it isn't a command that answers.ts
+ * checks (I12), or if the command names an unknown member.
  */
 export function expectedEffectOf(
   command: Command,
@@ -104,6 +104,7 @@ function failoverDelayEffect(
   const isConfirmedBy = ({ failoverDelay }: ClusterState): boolean =>
     failoverDelay.ms === ms && (failoverDelay.untilS === 0) === (forMs === null);
   const explains = ({ failoverDelay: old }: ClusterState, after: ClusterState): boolean => {
+    // A temporary delay reverts by itself when it expires, which can look like this command.
     const hasExpired = old.untilS !== 0 && old.revertToMs === ms && forMs === null;
     // An agent that meets another cluster also sets a temporary delay (R13). We tell that delay
     // from the command's by the time at which it expires.

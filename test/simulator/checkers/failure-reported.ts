@@ -1,5 +1,6 @@
-// Invariant L2: when a process crashes, every member reports it as failed within T_fail plus the
-// time for one decision.
+// Invariant L2 (src/quorum/RULES.md): when a process crashes, every member reports it as failed
+// within T_fail plus the time for one decision. T_fail is how long the voters wait before they end
+// a silent session.
 //
 // We note each kill, and wait for a `member-failed` event from every survivor. The bound only
 // applies to an otherwise healthy cluster: the network is intact, and the survivors are all
@@ -118,6 +119,7 @@ export class FailureReported implements Checker {
     return null;
   }
 
+  /** Records a fault, and drops the pending checks because their time limit no longer applies. */
   #cancelChecks(): void {
     this.#crashes = [];
     this.#lastFaultMs = this.#world.nowMs;

@@ -1,4 +1,5 @@
-// Rule R11: new hosts form at most one cluster, and no host abandons a cluster that has formed.
+// Rule R11 (src/quorum/RULES.md): new hosts form at most one cluster, and no host abandons that
+// cluster once it has formed.
 //
 // The *founders* are the first voters of a new cluster, which has *formed* once they have decided
 // to open sessions. A founder that gives up before then may *disown* the cluster, which tells the

@@ -1,4 +1,4 @@
-// Invariant I13: an established cluster keeps its state.
+// Invariant I13 (src/quorum/RULES.md): an established cluster keeps its state.
 //
 // When two clusters with the same name and key meet, the hosts of the newer one erase their state
 // and join the older one, but only if their cluster is *young*: less than ten minutes old. After
@@ -67,6 +67,8 @@ export class KeepsState implements Checker {
     if (!clusterId || !clusterState) return null;
     const generations = [...this.#createdAtMs].filter(([id]) => isSameCluster(id, clusterId));
     const hasState = generations.length > 1 || formationOf(clusterId, clusterState) === 'formed';
+    // Nothing is lost if the cluster never formed, or if a later generation has inherited its
+    // state. A later generation has a greater id.
     if (!hasState || generations.some(([id]) => id > clusterId)) return null;
 
     const createdAtMs = Math.min(...generations.map(([, atMs]) => atMs));

@@ -1,6 +1,6 @@
-// Invariant I10: no cluster state comes out of nowhere.
-// - An id belongs to one cluster forever. Only a recovery may move it, once, and only the id on a
-//   copied disk may be in two clusters.
+// Invariant I10 (src/quorum/RULES.md): no cluster state comes out of nowhere.
+// - A member's id belongs to one cluster forever. Only a recovery may move it, once, and only the
+//   id on a copied disk may be in two clusters.
 // - A host only *rejoins* (gives up its cluster in order to join another) if another cluster
 //   exists, or if its own never formed.
 // - A host only creates a cluster on its own if it was launched as a founder or is recovering.

@@ -29,7 +29,10 @@ export function crashMs(cluster: GossipCluster): number {
   return cluster.timeUntil((host) => host.isSuspecting(victim));
 }
 
-/** Pauses a random host for a minute, and returns the time until the first peer suspects it. */
+/**
+ * Pauses a random host for a minute, and returns the time until the first peer suspects it, or the
+ * whole minute if none does.
+ */
 export function pauseUntilSuspectMs(cluster: GossipCluster): number {
   const paused = pickHost(cluster);
   const fromMs = cluster.nowMs;

@@ -55,7 +55,9 @@ const NO_DOUBTERS: readonly string[] = [];
 export class PackedMembers {
   readonly roster: Roster;
   readonly #rows: Int32Array;
+  /** The members' round-trip samples, which have no column in a row. */
   readonly #roundTrips = new Map<number, Member['roundTrips']>();
+  /** The members that are kept as objects, and the earliest time at which we may pack each. */
   readonly #kept = new Map<number, { readonly member: Member; untilMs: number }>();
   /**
    * The members that were removed from the list only recently, or are still queued for a probe.

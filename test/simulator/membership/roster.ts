@@ -36,8 +36,9 @@ export class Roster {
   readonly lent: (Member | undefined)[];
   /** The list that is using `lent`, or null if none has yet. */
   lender: { putBack(): void } | null = null;
-  // A hash table with linear probing, which maps the short key of an incarnation to its number plus
-  // one. Zero marks an empty slot. A `Map` would be slow, because the keys exceed 32 bits.
+  // A hash table with linear probing, which maps the short key of an incarnation (`shortKeyOf`) to
+  // its number plus one. Zero marks an empty slot. A `Map` would be slow, because the keys exceed
+  // 32 bits.
   readonly #slots = new Uint16Array(SLOT_COUNT);
   /** The short key of each process, by number. */
   readonly #keys: Float64Array;
