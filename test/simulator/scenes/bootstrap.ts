@@ -1,9 +1,10 @@
-// Scenes in which clusters are created, lost and recovered (R11). Whatever happens, the hosts must
-// not stay split between two clusters.
+// Scenes in which clusters are created, lost and recovered (R11 in src/quorum/RULES.md). In the
+// end, the hosts must not be left working in two clusters. The exception is `drill`, where a
+// cluster that was recovered from a copied disk may keep running.
 //
 // `recover` is the command with which an operator lets a minority continue as a new cluster, after
 // the majority is lost for good. Several scenes misuse it on purpose, since the "lost" hosts come
-// back. Those that set `world.brokenAssumption` tell the checkers that two clusters may hold the
+// back. A scene sets `world.brokenAssumption` to tell the checkers that two clusters may hold the
 // same lock for a while.
 
 import type { Host } from '../world/host.ts';
@@ -266,15 +267,16 @@ export const failoverDelayClusters: Scene = {
     runRecover(sim, 30_000, sim.host(recovered));
     switchOff(sim, 45_000, returnAtMs, sim.host(recovered));
     sim.injectFault(70_000, 70_000, { kind: 'failover-delay', host: 1, ms: 40_000, forMs: null });
-    // A host is isolated just before the recovered host has a majority again, which takes T_fail
-    // (4.5 s) from its start.
+    // Isolates a host four seconds after the recovered host starts. That is just before the
+    // recovered cluster has a majority again, which takes T_fail (4.5 s).
     const isolate = (host: number): void =>
       sim.injectFault(returnAtMs + 4000, sim.untilMs, {
         kind: 'partition',
         side: [host],
         otherSide: range(0, 4).filter((other) => other !== host),
       });
-    // The seed picks who is isolated. Hosts 1 and 2 are the old cluster's remaining voters.
+    // The run's seed picks one of three groups to isolate. Hosts 1 and 2 are the old cluster's
+    // remaining voters.
     //
     // - The member alone.
     // - The member and one voter. The voter that stays connected is not a majority.
@@ -365,7 +367,7 @@ function switchOff(sim: Simulation, fromMs: number, untilMs: number, host: Host)
  */
 function runRecover(sim: Simulation, atMs: number, host: Host): void {
   sim.at(atMs, () => {
-    // This side kept its majority, so there is nothing to recover.
+    // A host that is still quorate has kept its majority, so there is nothing to recover.
     if (host.isQuorate) return;
     host.mayRecover = true;
     const { process } = host;

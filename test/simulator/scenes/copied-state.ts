@@ -120,6 +120,7 @@ export const copyVotes: Scene = {
     const original = sim.host(2);
     sim.injectFault(10_000, 13_000, { kind: 'partition', side: [0, COPY_HOST], otherSide: [1, 2] });
     sim.at(10_001, () => startCopy(original, copy));
+    // Ask each side for a different key, so that they have conflicting changes to decide.
     for (const index of [0, 1]) sim.command(10_500, index, { kind: 'use-key', keyId: index + 1 });
     sim.expectRecovery(20_000, RECOVERY_TIMEOUT_MS);
   },
@@ -153,8 +154,8 @@ export const pausedOriginal: Scene = {
     const copy = startClusterWithSpare(sim, 'copy');
     const original = sim.host(2);
     const resumeMs = 27_000;
-    // R6 only keeps the original from voting for T_fail after it resumes, so the partition has to
-    // end before that.
+    // After a pause, R6 keeps the original from voting with a single other voter, but only for
+    // T_fail (4.5 s). So the partition has to end sooner than that.
     const healMs = resumeMs + 3000;
     sim.injectFault(10_000, resumeMs, { kind: 'pause', host: original.index });
     sim.injectFault(10_000, healMs, { kind: 'partition', side: [0, COPY_HOST], otherSide: [1, 2] });
@@ -203,8 +204,9 @@ export const originalReturns: Scene = {
     sim.at(10_000, () => {
       const reconnect = sim.beginFault({ kind: 'partition', side: [2], otherSide: [1] });
       startCopy(original, copy);
-      // Reconnect the original to n2 only when the copy has exited. Nobody then hears both at once,
-      // so only the cluster state can tell the original about its copy.
+      // Reconnect the original to n2 only when the copy has exited. No host then hears the original
+      // and the copy at the same time, so only the cluster state can tell the original about its
+      // copy.
       sim.when(stopMs, () => copy.process === null, reconnect);
     });
     // From here on, n1's lease depends on the copy.
@@ -260,6 +262,7 @@ export const failoverDelayCopy: Scene = {
     const spare = startClusterWithSpare(sim, 'copy');
     sim.injectFault(8000, 8000, { kind: 'failover-delay', host: n1, ms: 30_000, forMs: null });
     sim.at(12_000, () => startCopy(sim.host(n1), spare));
+    // The run's seed picks one of these variants. In each, n1 is the original.
     const variants = [
       // The copy has been running without a network for longer than the failover delay.
       () => {

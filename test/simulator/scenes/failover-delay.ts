@@ -1,8 +1,9 @@
-// Tests the *failover delay* (R13), the time that an operator adds to every lease, and to the
-// voters' wait, to ride out network outages. To *withdraw* the delay is to set it back to zero.
+// Tests the *failover delay* (R13), the time that an operator adds to every lease to ride out
+// network outages. The voters then wait that much longer before they declare a host failed. To
+// *withdraw* the delay is to set it back to zero.
 //
-// `withRandomFailoverDelay` changes the delay at random during any other scene, and
-// `failoverDelayWorstCase` plays the worst case for each of its rules.
+// `withRandomFailoverDelay` changes the delay at random during another scene.
+// `failoverDelayWorstCase` plays the worst cases for setting and withdrawing the delay.
 
 import type { LinkFault } from '../world/network.ts';
 import type { Scene } from './scene.ts';
@@ -10,7 +11,7 @@ import { range, type Simulation } from './simulation.ts';
 
 /** The delays to draw from. Zero is listed twice, so that it is drawn more often. */
 const FAILOVER_DELAYS_MS = [0, 0, 1500, 6000, 20_000];
-/** The longest gap between two changes of the delay. Long scenes use a longer gap. */
+/** The longest gap between two changes of the delay, except in long scenes, which scale it up. */
 const CHANGE_GAP_MS = 8000;
 
 /**
@@ -23,9 +24,10 @@ export function withRandomFailoverDelay(scene: Scene): Scene {
     name: `${scene.name}+failover-delay`,
     play(sim) {
       const { world, untilMs } = sim;
-      // The label seeds this random stream. Changing it would change the history of every seed,
-      // including those that are known to catch a mutant.
+      // The label `patience` seeds this random stream. Changing the label would change every run,
+      // including those that are known to catch a mutant (../mutants.ts).
       const random = world.randomFor('patience');
+      // Draw the longest delay of this run, skipping the two zeros.
       const longestMs = FAILOVER_DELAYS_MS[2 + random.below(3)]!;
       world.randomFailoverDelayMs = longestMs;
       scene.play(sim);
@@ -80,14 +82,16 @@ export const failoverDelayWorstCase: Scene = {
       return process?.node.failoverDelay(clock.nowMs(), clock.bootMs())?.ms === 0;
     };
     const variants = [
+      // The slow host is cut off, and the delay stays in force.
       cutOff,
       // The slow host never hears that the delay was withdrawn.
       () => {
         cutOff();
         setFailoverDelay(sim, 20_000, 0);
       },
-      // The slow host hears of the withdrawal, and stops its commands. Only its gossip gets
-      // through, so the voters learn that it knows long after they last got one of its heartbeats.
+      // The slow host hears of the withdrawal, and stops its commands. Its heartbeats are lost from
+      // 12 s on, but its gossip gets through. So by the time that the voters learn that it knows of
+      // the withdrawal, they have had no heartbeat from it for a long time.
       () => {
         const onlyGossip: LinkFault = { from: [SLOW_HOST], to: VOTERS, loss: 1, spares: 'gossip' };
         sim.at(FAULT_AT_MS, () => world.links.addFault(onlyGossip));
@@ -98,8 +102,8 @@ export const failoverDelayWorstCase: Scene = {
           sim.at(atMs, () => sim.host(0).requestLock({ lock: `busy-${atMs}` }));
         }
       },
-      // The slow host confirms that it knows of the withdrawal, and then its agent hangs. Only
-      // their own deadlines can now stop its commands.
+      // The slow host confirms that it knows of the withdrawal, and then its agent hangs. Its
+      // commands now stop only when their own deadlines pass.
       () => {
         setFailoverDelay(sim, 20_000, 0);
         sim.when(20_000, knowsOfWithdrawal, () =>

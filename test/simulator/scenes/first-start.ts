@@ -1,6 +1,7 @@
 // Scenes with faults during a *first start*, when hosts with empty disks create their cluster
-// (R11). All of them stay within assumption 3 of RULES.md. A *founder* is one of the new cluster's
-// first voters, and the *seeds* are the hosts that everybody is told to join.
+// (R11). A *founder* is one of the new cluster's first voters, and the *seeds* are the hosts that
+// everybody is told to join. The scenes keep to assumption 3 of RULES.md ("one key, one cluster"),
+// so a second cluster must never form.
 //
 // A cluster forms within a few milliseconds, so a fault at a random time would almost never hit the
 // moments that matter. Most faults here are therefore triggered by a founder's disk write: when it
@@ -15,8 +16,8 @@ import { nameOf, range, type Simulation } from './simulation.ts';
 
 const HEALED_AT_MS = 45_000;
 /**
- * No fault is triggered after this time. A later one would hardly last long enough for a founder to
- * give up waiting for the others.
+ * No fault is triggered after this time. That leaves a fault enough time before HEALED_AT_MS to
+ * make a founder give up waiting for the others.
  */
 const LAST_FAULT_AT_MS = 30_000;
 /** The most faults that the founders' disk writes may trigger in one run. */
@@ -33,9 +34,10 @@ export const firstStart: Scene = {
   nodesMin: 3,
   untilMs: HEALED_AT_MS + 40_000,
   play(sim) {
-    // Divide the hosts between two sites, which a partition may separate. Hosts only meet through a
-    // seed, so two clusters are most likely to form if each site has some of the seeds. The seeds
-    // are the first hosts, so we usually take every second host.
+    // Divide the hosts between two sites, which a partition may separate. `site` lists the hosts of
+    // one site. Hosts only meet through a seed, so two clusters are most likely to form if each
+    // site has some of the seeds. The seeds are the first hosts, so `site` usually gets every
+    // second host.
     const allHosts = range(0, sim.nodes);
     const site = sim.random.chance(0.7)
       ? allHosts.filter((index) => index % 2 === 1)
@@ -180,7 +182,7 @@ class FirstStartFaults {
   readonly #expendable: readonly number[];
   readonly #allHosts: readonly number[];
   #triggeredCount = 0;
-  /** Heals the current partition. Each new partition replaces the last, so hosts change sides. */
+  /** Heals the partition that `split` made last. */
   #healSplit = (): void => {};
 
   constructor(sim: Simulation, expendable: readonly number[]) {
@@ -191,8 +193,8 @@ class FirstStartFaults {
   }
 
   /**
-   * Draws whether the step that this founder has just taken triggers a fault. If so, a random fault
-   * begins within 2 ms, which is at once or a few packets later.
+   * Decides at random whether the step that this founder has just taken triggers a fault. If so, a
+   * random fault begins within 2 ms, so that at most a few more packets get through before it.
    */
   maybeTriggerFault(host: Host): void {
     const { random, world } = this.#sim;

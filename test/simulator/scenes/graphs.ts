@@ -1,8 +1,8 @@
-// Enumerates every way in which a few voters can be connected: each bit of the seed says whether
-// one voter hears another.
+// Enumerates every way in which a few voters can be connected: each bit of the run's seed says
+// whether one voter hears another.
 //
-// This checks L1. If the members of some majority can reach each other, directly or through one
-// relay, they become quorate no matter what the other links do.
+// This checks invariant L1 of src/quorum/RULES.md. If the members of some majority can reach each
+// other, directly or through one relay, they become quorate no matter what the other links do.
 
 import type { Scene } from './scene.ts';
 import { range } from './simulation.ts';
@@ -46,8 +46,8 @@ export const graphs: Scene = {
 };
 
 /**
- * Returns a function that says whether packets from one host reach another. Each sender has `nodes
- * - 1` consecutive bits of `graph`, one for each of the other hosts.
+ * Returns a function that says whether packets from one host reach another. `graph` holds a run of
+ * consecutive bits for each sender, with one bit for each of the other hosts.
  */
 function linksOf(graph: number, nodes: number): (from: number, to: number) => boolean {
   return (from, to) => ((graph >>> (from * (nodes - 1) + (to > from ? to - 1 : to))) & 1) === 1;

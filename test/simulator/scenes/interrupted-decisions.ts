@@ -1,8 +1,10 @@
-// Scenes that interrupt a Paxos decision (R5) at the worst possible moment, which random faults
-// would hit once in hundreds of seeds, if ever. Each targets one rule (see ../mutants.ts).
+// Scenes about Paxos decisions (R5). Most of them interrupt a decision at the worst possible
+// moment, which random faults would hit once in hundreds of seeds, if ever.
 //
-// To find that moment, a scene polls the voters' disks with `sim.when` until they have promised or
-// accepted. If it just needs something to decide, it requests a lock or a key (`use-key`).
+// To find that moment, a scene typically polls the voters' disks with `sim.when` until they have
+// promised or accepted. If it just needs something to decide, it requests a lock or a change of the
+// cluster's key (`use-key`). Often the decision is to end the *session* of a host that has gone
+// silent, which declares that host failed (R2).
 //
 // A *muted* host can receive but not send, and a *deaf* host can send but not receive. Host 0 is
 // n1, host 1 is n2, and so on.
@@ -17,7 +19,8 @@ const RECOVERY_TIMEOUT_MS = 15_000;
 /** How long a link is cut to interrupt a decision. It is shorter than a lease. */
 const BRIEF_OUTAGE_MS = 1500;
 /**
- * How soon a voter makes its own proposal, although it first gives the voters ahead of it a turn.
+ * How soon after a request the last of three voters has made its own proposal. Voters propose in
+ * turn, about 100 ms apart (consensus/proposer-schedule.ts).
  */
 const RIVAL_PROPOSES_WITHIN_MS = 250;
 /** How long a slowed disk write takes: longer than a round trip plus a write on a healthy disk. */
@@ -31,9 +34,9 @@ export const offeredTwice: Scene = {
   nodes: 5,
   untilMs: 50_000,
   play(sim) {
-    // The proposer's second ballot begins 3.2 base intervals after the first one got its promises.
-    // The proposer has to be heard again by then, but not so early that another voter learns of its
-    // request and proposes the change itself.
+    // How long we mute the proposer once its first ballot has its promises. That ballot times out
+    // after three base intervals. The proposer has to be heard again for its second ballot, but not
+    // so early that another voter learns of its request and proposes the change itself.
     const silentMs = 3.1 * sim.world.timings.baseIntervalMs;
     sim.startExistingCluster(5);
     sim.at(BEGIN_AT_MS, () => {
@@ -51,8 +54,9 @@ export const offeredTwice: Scene = {
       const isPromised = (): boolean =>
         others.filter((index) => sim.promisedBy(index)?.id === proposer.identity.id).length >= 2;
 
-      // Slow the proposer's disk, so that its own promise arrives last. That promise reports the
-      // first change as accepted, and would force the proposer to propose that change again.
+      // Slow the proposer's disk, so that in the second ballot its own promise arrives last. That
+      // promise reports the first change as accepted, and would force the proposer to propose that
+      // change again.
       proposer.disk.interceptWrite = (makeDurable, report) => {
         sim.at(sim.world.nowMs + SLOW_WRITE_MS, () => {
           makeDurable();
@@ -61,7 +65,8 @@ export const offeredTwice: Scene = {
         return true;
       };
       // A request is sent to the voters once per base interval (500 ms), and a prepare message four
-      // times as often. So after this outage, the voters get a prepare before they get the request.
+      // times as often. So after 700 ms of silence, the other voters get the proposer's prepare
+      // before they get its request.
       mute(700);
       sim.at(BEGIN_AT_MS + 1, () => useKey(1));
       sim.when(BEGIN_AT_MS + 1, isPromised, () => {
@@ -192,8 +197,8 @@ export const endingAndDeaf: Scene = {
       sim.host(member).losePower();
     });
 
-    // Cuts the member off while the voters are opening its session. It never learns of that
-    // session, so it can't report it as over, and the voters have to end it as silent.
+    // Cuts the member off while the voters are opening its session. The member never learns of that
+    // session, so it can't report it as over, and the voters have to end it for silence.
     const deafen = (): void => {
       sim.beginFault({ kind: 'one-way', from: voters, to: [member] });
       const unmute = sim.beginFault({ kind: 'one-way', from: [member], to: voters });

@@ -41,6 +41,7 @@ export const calmLoss: Scene = {
   story:
     '3 to 15 hosts, depending on the seed, lose 20% of their packets for a day; nobody is ' +
     'fenced (L4) or declared failed, and no voter is replaced',
+  // Seed 1 has NODES_MIN hosts. Each further seed has one more, and wraps around after NODES_MAX.
   nodes: (seed) => NODES_MIN + ((seed + NODES_MAX - NODES_MIN) % (NODES_MAX - NODES_MIN + 1)),
   nodesMin: NODES_MIN,
   untilMs: 24 * HOUR_MS,

@@ -35,8 +35,9 @@ export const longerProfile: Scene = {
     }
 
     const operator = random.below(nodes);
-    // Sometimes change the voters along with the profile, so that both may land in one version.
-    // That change follows the previous one as soon as the T_reconfig of `lan` allows (R7).
+    // Sometimes add a voter along with the new profile, so that both may land in one version. We
+    // first remove that voter, just early enough: with `lan`, two changes of the voters have to be
+    // T_reconfig apart (R7).
     if (random.chance(0.5)) {
       const voter = nameOf(random.below(3));
       sim.command(CHANGE_AT_MS - PROFILES.lan.reconfigDelayMs - 500, operator, {

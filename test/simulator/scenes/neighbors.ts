@@ -30,8 +30,9 @@ const ADDRESS_REUSED_AT_MS = 5000;
 const MEET_AT_MS = 12_000;
 /**
  * The time at which the clusters meet if they switch to the `wan` profile. The checker of I11
- * counts from when the network heals, but nobody calls a dead member's address until that member is
- * overdue. That takes longer with `wan`, so we keep the clusters apart for longer.
+ * (../checkers/one-cluster.ts) gives them a deadline that counts from when the network heals. But
+ * agents only start calling a dead member's address once it has been silent for most of T_fail.
+ * That takes longer with `wan`, so we keep the clusters apart for longer.
  */
 const MEET_WAN_AT_MS = ADDRESS_REUSED_AT_MS + PROFILES.wan.failMs + 2000;
 const HEALED_AT_MS = 33_000;
@@ -111,10 +112,10 @@ function createClusters(
   });
   for (const cluster of [firstCluster, secondCluster]) {
     const hosts = cluster.map((index) => sim.host(index));
-    // With a random failover delay, we add the address of each cluster's first non-voter to its
-    // seeds, which are called every two seconds. Otherwise only gossip would try the dead member's
-    // address until the delay is over, at random. That would be too slow for the checker of I11,
-    // which counts from when the network heals.
+    // A failover delay postpones the calls to a dead member's address. Until it is over, only
+    // gossip would try that address, at random, which is too slow for the checker of I11. So with a
+    // random failover delay, we add a seed, since seeds are called every two seconds. That seed is
+    // the address of the cluster's first non-voter, which is the host that may die.
     for (const host of sim.world.randomFailoverDelayMs > 0 ? hosts : []) {
       host.launch = { ...host.launch, seeds: [...host.launch.seeds, hosts[VOTER_COUNT]!.address] };
     }
@@ -152,7 +153,8 @@ function changeToWan(sim: Simulation, hosts: readonly number[]): void {
 function expectOutcome(sim: Simulation, living: readonly number[], variant: Variant): void {
   const clusterOf = (index: number) => sim.host(index).disk.durable?.clusterId;
   const originalIds = range(0, sim.nodes).map(clusterOf);
-  // Cluster ids sort by age, but a young cluster is always newer than an established one.
+  // Cluster ids sort by creation time, but a young cluster always counts as newer than an
+  // established one.
   const olderId = variant === 'one-young' ? originalIds[0] : originalIds.toSorted()[0];
   for (const index of living) {
     const expectedId =

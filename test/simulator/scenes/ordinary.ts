@@ -1,8 +1,9 @@
-// Everything that happens to a cluster in ordinary operation, in random order and much too often.
+// A scene with the events of ordinary operation, such as restarts, partitions and new disks. They
+// happen in random order, and far more often than in real life.
 //
-// `random-faults` picks a few unrelated faults, so it rarely restarts a majority at once. Here most
-// events hit several hosts together, as a power failure or a careless rollout does, and the next
-// one often starts before the cluster has recovered.
+// The scene `random-faults` picks a few unrelated faults, so it rarely restarts a majority at once.
+// Here most events hit several hosts together, as a power failure or a careless rollout does, and
+// the next one often starts before the cluster has recovered.
 //
 // The scene stays inside the assumptions of RULES.md: no disk is copied or restored, nobody runs
 // `recover`, and too few hosts lose their disks to create a second cluster.
@@ -108,8 +109,8 @@ class RandomEvents {
   }
 
   /**
-   * Has an operator stop or start the lock `db`, which nobody holds. This gives the checker of I12
-   * answers to compare with what the cluster has really decided.
+   * Has an operator stop or start the lock `db`, which nobody holds. The checker of I12
+   * (../checkers/answers.ts) compares the agent's answer with what the cluster has really decided.
    */
   scheduleEntryWrite(atMs: number): void {
     const { random, nodes } = this.#sim;
@@ -133,6 +134,8 @@ class RandomEvents {
     for (const host of hosts) {
       const backMs = this.#drawEndMs(downMs);
       if (outage !== 'crash') this.#sim.injectFault(atMs, backMs, { kind: outage, host });
+      // Every outage includes a crash, which kills an agent that is slow to stop, and may move or
+      // rename the host.
       this.#sim.injectFault(downMs, backMs, {
         kind: 'crash',
         host,

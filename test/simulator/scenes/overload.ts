@@ -1,6 +1,7 @@
 // Hosts that are short of CPU suffer a fault that hits many of them at once. The hosts stay slow
 // after the fault has ended, so if their retries kept each other busy, the cluster would never
-// recover. The scene checks that it does recover (L6), which is what the budget of R14 is for.
+// recover. Agents prevent that by limiting their retries with a budget (R14), and the scene checks
+// that the cluster recovers in time (L6). src/quorum/RULES.md defines R14 and L6.
 
 import type { FaultAction } from '../world/faults.ts';
 import { seedOf } from '../world/world.ts';
@@ -12,8 +13,8 @@ const FAULTS_FROM_MS = 6000;
 const HEALED_AT_MS = 16_000;
 const RECOVERY_TIMEOUT_MS = 15_000;
 /**
- * The range for the share of its CPU that a voter needs when there are no faults. L6 covers up to a
- * third.
+ * The range from which we draw the share of its CPU that a voter needs when there are no faults. L6
+ * only promises a recovery if that share is at most a third.
  */
 const CALM_LOAD = { min: 0.1, max: 1 / 3 };
 /** About how many small datagrams fit into a socket's receive buffer (../world/event-loop.ts). */

@@ -2,10 +2,10 @@
 // (R4). A *burst* is a stretch of computing during which a program's event loop doesn't run. A
 // *guard* is the process that kills a program when its lease ends (`overrun: 'kill'`).
 //
-// The checkers verify that no two programs work under one lock at once, as long as they keep to
-// assumption 1 of RULES.md. A program without a guard breaks that assumption if it blocks for too
-// long. For such a program, we only check that it learns of a lost lock before its callback gets
-// another turn.
+// The checkers verify that no two programs work under one lock at once, as long as their work can
+// be stopped in time (assumption 1 of RULES.md). A program without a guard breaks that assumption
+// if it blocks for too long. For such a program, we only check that it learns of a lost lock before
+// its callback gets another turn.
 
 import { drawFaults } from '../world/faults.ts';
 import type { Host } from '../world/host.ts';
@@ -125,7 +125,10 @@ function blockAtRandom(sim: Simulation, program: Program): void {
   sim.at(HEALED_AT_MS, () => program.kill());
 }
 
-/** Hangs the program right after it asks for the lock, or later in its wait. Nobody kills it. */
+/**
+ * Hangs the program at a random time, or as soon after that as it is waiting for the lock. No
+ * operator kills it afterward.
+ */
 function hangWhileWaiting(sim: Simulation, program: Program): void {
   const fromMs = sim.random.between(FAULTS_FROM_MS, HEALED_AT_MS);
   const hang = (): void =>

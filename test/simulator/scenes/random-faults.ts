@@ -29,6 +29,7 @@ export const randomFaults: Scene = {
       world.hosts.slice(0, voterCount),
       world.hosts.slice(voterCount, voterCount + nonVoterCount),
     );
+    // Record one packet in seven, so that a random fault can replay the last 256 of them.
     world.links.capture(256, 7);
     const healedMs = Math.max(FAULTS_FROM_MS + 1000, sim.untilMs - CALM_MS);
     // The last host stays off for now, so that a `join` fault has a new host to start.
