@@ -98,6 +98,7 @@ const RUNS_MAX = 100_000_000;
 const NODES_MAX = 16_384;
 const UNIT_MS: Readonly<Record<string, number>> = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 };
 
+// The worker threads run this same program (workers.ts).
 if (!isMainThread) serveTasks();
 else {
   // `--suite` and `--page` take an optional value, which parseArgs doesn't support.

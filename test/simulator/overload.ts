@@ -1,5 +1,6 @@
-// Measures how a cluster that is short of CPU comes through an outage (R14, L6). Both
-// tests/overload.test.ts and scripts/bench/overload.ts use this.
+// Measures how a cluster that is short of CPU recovers from an outage. The budget for traffic (R14
+// in src/quorum/RULES.md) should keep retries from overloading it, and L6 limits the recovery time.
+// Both tests/overload.test.ts and scripts/bench/overload.ts use this.
 //
 // The cluster is *healthy* when every host has a lease and lists all hosts as alive.
 
@@ -33,8 +34,9 @@ export interface OutageFigures {
 
 /** How long we let the cluster settle, and also how long we then measure its normal traffic. */
 const CALM_MS = 3000;
+/** How long we wait for the cluster to become healthy. */
 const GIVE_UP_MS = 30_000;
-/** How long the cluster has to stay healthy to count. This is a little longer than a lease. */
+/** The cluster has recovered once it stays healthy this long, which is a little over a lease. */
 const STABLE_MS = 3250;
 const POLL_MS = 250;
 

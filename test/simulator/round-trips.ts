@@ -1,10 +1,10 @@
-// Measures how slow a network each timing profile is suited to, for the table in
+// Measures the network round-trip time that each timing profile can cope with, for the table in
 // src/manual/partitions.md.
 //
-// A cluster keeps its leases even on a network that is much too slow for it to be useful. So we ask
-// for more: a round-trip time only *suits* a profile if it causes no false alarm, and failover
-// isn't much slower than on a LAN. A *false alarm* is a suspicion, a fence or a stopped command
-// while all hosts are up.
+// It isn't enough that the hosts keep their leases, because they do so even on a network that is
+// too slow for the cluster to be useful. A round-trip time only *suits* a profile if it causes no
+// false alarm, and failover isn't much slower than on a LAN. A *false alarm* is a suspicion, a
+// fence or a stopped command while all hosts are up.
 
 import { assert } from '../../src/base/pure/assert.ts';
 import { pauseLimitMs, type Timings } from '../../src/base/pure/timings.ts';
@@ -14,8 +14,9 @@ import { World } from './world/world.ts';
 
 const HOSTS = 3;
 /**
- * How many failovers we measure for each round-trip time. With the profile `local`, a round trip of
- * 200 ms exceeds SLOWDOWN_MAX by only 4 %, and fewer trials can't tell that from chance.
+ * How many failovers we measure for each round-trip time. With the profile `local` and a round trip
+ * of 200 ms, the slowdown exceeds SLOWDOWN_MAX by only 4 %. Fewer trials couldn't tell that from
+ * chance.
  */
 const TRIALS = 31;
 const LAN_ROUND_TRIP_MS = 1;

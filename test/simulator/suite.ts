@@ -1,12 +1,13 @@
 // The checks of `npm run sim -- --suite`, in six parts. main.ts explains scenes, stories and
-// mutants.
+// mutants, and src/quorum/RULES.md defines R13 and L1.
 //
 // - `scenes`: the long scenes, which `npm test` skips, end as expected.
-// - `failover-delay`: the short scenes also pass while the failover delay changes at random (R13).
+// - `failover-delay`: the short scenes violate no invariant while the failover delay (R13) changes
+//   at random.
 // - `mutants`: each mutant is caught by its checker, unless it's meant to be harmless.
-// - `graphs`: however four voters are linked, a connected majority is quorate (L1).
+// - `graphs`: whichever links between four voters work, a connected majority is quorate (L1).
 // - `stories`: no explored schedule violates an invariant, and the search does catch some mutants.
-// - `seeds`: the scenes that depend most on chance pass with many seeds.
+// - `seeds`: a selection of randomized scenes passes with many seeds.
 
 import { describeExploration, STORIES, STORY_MUTANTS } from './explore/index.ts';
 import { MUTANTS } from './mutants.ts';
@@ -17,11 +18,11 @@ import type { WorkerPool } from './workers.ts';
 type Print = (line: string) => void;
 
 /**
- * Limits how many seeds the part `seeds` plays. CI sets a number rather than a time, so that its
- * result doesn't depend on the machine's speed.
+ * Limits how many seeds `playRandomSeeds` plays. With a limit on `runs` rather than on `seconds`,
+ * the result doesn't depend on the machine's speed.
  */
 interface SeedBudget {
-  /** The first seed. The parts that play only one seed use this one. */
+  /** The first seed. The parts `scenes`, `failover-delay` and `stories` use it too. */
   readonly seed: number;
   /** The most seeds to play of each scene. */
   readonly runs: number;
@@ -34,6 +35,7 @@ interface SeedBudget {
  * graphs.
  */
 const GRAPH_COUNT = 4096;
+/** A scene counts as short if it simulates at most this much time. */
 const SHORT_SCENE_MS_MAX = 600_000;
 
 /**
@@ -48,8 +50,9 @@ const SCHEDULES_PER_STORY = 400;
 const SCHEDULES_PER_MUTANT = 5000;
 
 /**
- * The scenes that simulate a day or more, with the size at which we play them. Each takes about ten
- * seconds. `worst-clocks` is cut to a tenth of its length.
+ * The scenes that are too long for `npm test`, with the size at which the suite plays them. At full
+ * size they simulate a day or more, but we cut `worst-clocks` to a tenth. Each then takes about ten
+ * seconds.
  */
 export const LONG_SCENES: ReadonlyMap<string, Pick<RunSettings, 'nodes' | 'untilMs'>> = new Map([
   ['worst-clocks', { nodes: null, untilMs: 10_000_000 }],
@@ -100,7 +103,7 @@ async function playLongScenes(
   );
 }
 
-/** Plays every short scene while the failover delay changes at random. */
+/** Plays the `+failover-delay` variant of every short scene that has one. */
 async function playFailoverDelayScenes(
   seed: number,
   workers: WorkerPool,
@@ -150,7 +153,7 @@ async function playGraphs(workers: WorkerPool, recordResult: RecordResult): Prom
   ]);
 }
 
-/** Explores every story, and checks that the same search catches the mutants in `PLANTED`. */
+/** Explores every story, and checks that the same search catches the mutants in `STORY_MUTANTS`. */
 async function exploreStories(
   seed: number,
   workers: WorkerPool,

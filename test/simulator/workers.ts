@@ -1,5 +1,5 @@
-// A pool of worker threads that spreads simulations over several cores. Each thread loads this same
-// file, and runs one task at a time.
+// A pool of worker threads that spreads simulations over several cores. Each thread runs one task
+// at a time.
 
 import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
@@ -29,6 +29,7 @@ export class WorkerPool {
   readonly #waiting: ((worker: Worker) => void)[] = [];
 
   constructor(count: number) {
+    // The simulator runs as one bundle, so each thread starts in main.ts, which calls `serveTasks`.
     this.#threads = Array.from({ length: count }, () => new Worker(fileURLToPath(import.meta.url)));
     this.#idle = [...this.#threads];
   }

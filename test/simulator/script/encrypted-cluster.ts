@@ -46,7 +46,10 @@ export class EncryptedCluster extends SimulatedCluster {
   /** The keys of the addresses that no longer use the shared `KEYRING`. */
   readonly #keyrings = new Map<Address, Keyring>();
 
-  /** Switches these agents to a new key. They still accept the old one. */
+  /**
+   * Switches these agents to a new key, and has the first one ask its cluster to use that key. They
+   * still accept the original shared key.
+   */
   rotateKey(agents: readonly SimulatedAgent[]): void {
     const key = Key.generate();
     const keyring = new Keyring([...Keyring.of(key, 0).all, ...KEYRING.all]);

@@ -1,5 +1,5 @@
-// Helpers for scripts that use locks: request and release a lock, check that two hosts never hold
-// it at once, and let time pass meanwhile. Helpers that take no lock name use the lock `web`.
+// Helpers for scripts (see cluster.ts) that use locks: request and release a lock, let time pass,
+// and watch whether two hosts ever hold the lock `web` at once.
 
 import { type Command, newClusterId } from '../../../src/quorum/index.ts';
 import type { SimulatedAgent, SimulatedAgentOptions, SimulatedCluster } from './cluster.ts';

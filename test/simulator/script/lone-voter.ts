@@ -56,8 +56,8 @@ export class LoneVoter {
   }
 
   /**
-   * Hands the acceptor a Paxos message. It calls `answer` only once whatever it has promised is on
-   * disk, so the test may have to call `finishWrite` first.
+   * Hands the acceptor a Paxos message. A nack reaches `answer` at once. A promise or an acceptance
+   * has to be on disk first, so the test must call `finishWrite` to get it.
    */
   receive(
     message: Prepare | Accept,

@@ -22,7 +22,10 @@ export class RawPeer {
   /** Every message that has arrived by datagram. */
   readonly received: Envelope[] = [];
 
-  /** `answer` returns the reply to a TCP request. If it is or returns null, there is no reply. */
+  /**
+   * Listens on `transport`. `answer` returns the reply to a TCP request, or null for no reply.
+   * Without an `answer` function, the peer never replies.
+   */
   constructor(transport: MemoryTransport, answer: ((request: Envelope) => Envelope | null) | null) {
     this.#transport = transport;
     transport.listen({
