@@ -18,6 +18,8 @@ export async function runProgram<const C extends ParseArgsConfig>(
   config: C,
   main: (given: ReturnType<typeof parseArgs<C>>) => Promise<number> | number,
 ): Promise<void> {
+  // Exit explicitly on a signal, so that `exit` handlers can clean up. The codes are those that a
+  // shell would report.
   process.once('SIGINT', () => process.exit(130));
   process.once('SIGTERM', () => process.exit(143));
   if (process.argv.includes('--help')) {

@@ -35,7 +35,8 @@ interface HeapNode {
   readonly type: string;
   readonly name: string;
   /**
-   * The outgoing edges. `field` is null unless the edge is a property, and `to` is a node's index.
+   * The outgoing edges, except weak ones. `field` is the property's name, or null for other kinds
+   * of edge. `to` is the index of the target node.
    */
   readonly references: { readonly field: string | null; readonly to: number }[];
 }

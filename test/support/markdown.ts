@@ -69,7 +69,10 @@ export function exampleOf(topic: string, part: string): string {
   return example;
 }
 
-/** Splits a command line into words as a shell would, honoring quotes. Drops redirections. */
+/**
+ * Splits a command line into words as a shell would, honoring quotes. Drops words that begin with
+ * `<` or `>`, such as `>/dev/null`.
+ */
 export function shellWords(line: string): string[] {
   const words = line.match(/(?:'[^']*'|"[^"]*"|[^\s'"])+/g) ?? [];
   return words

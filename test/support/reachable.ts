@@ -5,7 +5,7 @@ import { type Runtime, Session } from 'node:inspector';
 
 /**
  * Returns every value that is reachable from `root`, each mapped to a field that holds it, such as
- * `Lease.#acks`.
+ * `EventLog.#events`.
  */
 export function reachableFrom(root: object): Map<unknown, string> {
   const session = new Session();

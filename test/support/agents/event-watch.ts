@@ -2,8 +2,8 @@
 // (programs/shared-clock.ts).
 //
 // We have two times for each event: when the agent says that it occurred, and when the test
-// received it. To show that event A came before event B, a test takes the strict view and compares
-// A's `latestMs` with B's `earliestMs`.
+// received it. `earliestMs` is the earlier of the two, and `latestMs` the later. To show that event
+// A came before event B, a test checks that even A's `latestMs` is before B's `earliestMs`.
 
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';

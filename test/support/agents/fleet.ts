@@ -69,7 +69,10 @@ export interface LaunchOptions {
   readonly bind?: string;
   /** Pass an earlier agent's state directory to continue as that node. Default: a new directory. */
   readonly stateDir?: string;
-  /** A command prefix such as `ip netns exec NAME`, which must preserve the process id. */
+  /**
+   * A command prefix such as `ip netns exec NAME`. It must keep the process id, so that our signals
+   * reach the agent.
+   */
   readonly via?: readonly string[];
   /** The path of the agent's API socket. Default: a new path. */
   readonly socketPath?: string;
@@ -256,8 +259,9 @@ export class AgentProcess extends QuorateProcess {
     const response = await new Promise<IncomingMessage>((resolve, reject) =>
       outgoing.once('response', resolve).on('error', reject),
     );
-    // On a busy machine, either process may stall for two seconds. The agent then times out before
-    // it has read our request, so it's safe to retry.
+    // The agent answers 408 if a request takes over two seconds to arrive, which happens when the
+    // agent or the test stalls on a busy machine. It hasn't read the request, so it's safe to
+    // retry.
     if (response.statusCode === 408) {
       response.resume();
       return this.requestJson(method, path, body);
@@ -303,7 +307,7 @@ export class AgentProcess extends QuorateProcess {
     return (JSON.parse((await this.get('/v1/keys')).body) as KeysJson).keys;
   }
 
-  /** Returns the events that the agent has reported since it started. */
+  /** Returns the events that the agent has stored so far, including those of its earlier runs. */
   async events(): Promise<readonly EventJson[]> {
     const { body } = await this.get('/v1/events?since=0&follow=false');
     return body
@@ -346,9 +350,9 @@ export interface FleetOptions {
   /** Additional environment variables for the agents. */
   readonly env?: NodeJS.ProcessEnv;
   /**
-   * Whether to put the state directories in /dev/shm. Every decision waits for an fsync, which can
-   * take seconds on a busy disk. Set this if a test expects its own fault to be the only cause of
-   * delay.
+   * Whether to put the state directories in /dev/shm. Every decision of the cluster waits for an
+   * fsync, which can take seconds on a busy disk. Set this if a test expects the fault that it
+   * injects to be the only cause of delay.
    */
   readonly hasStateInMemory?: boolean;
 }
@@ -381,8 +385,8 @@ export class Fleet {
   }
 
   /**
-   * Returns a new loopback address. Its middle two bytes come from our process id, so that test
-   * files that run at the same time don't collide.
+   * Returns the next of this process's 250 loopback addresses. Their middle two bytes come from our
+   * process id, so that test files that run at the same time are unlikely to collide.
    */
   newAddress(): string {
     return `127.${16 + ((process.pid >> 8) % 200)}.${process.pid % 256}.${1 + (addressCount++ % 250)}`;
@@ -473,7 +477,7 @@ export class Fleet {
 
   /**
    * Waits until every agent is quorate, knows a leader, and has the same cluster state with a full
-   * set of voters. After that, no change left over from startup can disturb a test.
+   * set of voters. This keeps the changes that follow startup from disturbing a test.
    */
   async waitUntilSettled(agents: readonly AgentProcess[]): Promise<void> {
     for (const agent of agents) await this.waitForSocket(agent);
@@ -504,8 +508,8 @@ export class Fleet {
 
   /**
    * Waits until each of `agents` lists exactly the members in `wanted`, in that order and in those
-   * states. An agent's peer only counts as alive once it has a session in the cluster, rather than
-   * being known through gossip alone.
+   * states. A peer that the agent knows only through gossip doesn't count as alive until it has a
+   * session in the cluster.
    */
   async waitForView(
     agents: readonly AgentProcess[],

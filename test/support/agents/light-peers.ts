@@ -1,14 +1,14 @@
 // Fakes a large fleet around a few real agents, because a thousand real ones don't fit on one
 // machine. A *light peer* is a gossip-only member that lives in this process. It has its own UDP
-// socket, and uses the real wire format and encryption. src/membership/messages.ts defines the
-// messages.
+// socket, and uses the real wire format and encryption. src/membership/membership.ts explains the
+// protocol and its terms, such as digest, delta and news.
 //
 // Light peers answer the agents, and announce their own changes. They never push or probe, and they
-// don't tell one agent about another. So an agent among them receives less traffic than in a real
-// fleet, and gets less help with detecting dead members.
+// don't pass on one agent's heartbeats to another. So an agent among them receives less traffic
+// than in a real fleet, and gets less help with detecting dead members.
 //
-// In a roll call (see roll-call.ts), the agent gets more help than usual. Real agents find out step
-// by step who is present, whereas every light peer knows at once.
+// In a roll call (roll-call.ts), where members pool what they know about who is alive, the agent
+// gets more help than usual. Real members learn step by step, but a light peer knows at once.
 
 import { randomInt } from 'node:crypto';
 import { SYSTEM_RANDOM } from '../../../src/agent/state/identity.ts';
@@ -41,14 +41,15 @@ import { type Envelope, FEATURE_LEVEL } from '../../../src/quorum/index.ts';
 import { until } from '../until.ts';
 
 /**
- * Once a peer has been silent for this long, the others report it as doubted. A real fleet would
- * take about as long.
+ * Once a peer has been silent for this long, the others report it as *doubted*, which asks the
+ * agents to probe it. A real fleet would take about as long.
  */
 const DOUBT_AFTER_MS = 3000;
+/** The timeout for `introduceTo`. */
 const INTRODUCTION_MS_MAX = 60_000;
 /**
- * How many copies of each announcement we send to an agent. In a real fleet, it would hear each
- * piece of news about this often.
+ * How many copies of each announcement we send to an agent. In a real fleet, an agent would receive
+ * the same news about this many times.
  */
 const NEWS_COPIES = 3;
 
@@ -254,9 +255,9 @@ export class LightPeers {
   }
 
   /**
-   * Returns whether a real fleet would count this process as present in a roll call that began
-   * `ageMs` ago. A peer is present unless it's silent, and an agent if we have heard from it since
-   * then.
+   * Returns whether a real fleet would count the member `id` as present in a roll call that began
+   * `ageMs` ago. A light peer is present unless it's silent. An agent is present if we have heard
+   * from it since the roll call began.
    */
   #isPresent(id: ShortId, ageMs: number): boolean {
     const peer = this.#byShortId.get(id);
@@ -289,8 +290,8 @@ class Peer {
     this.socket = socket;
     const udpOnly: Transport = {
       send: (to, bytes) => socket.send(to, bytes),
-      // We drop packets before decryption. Afterward would be too late, because the encrypted
-      // transport replies to a stale packet with a notice, and a silent peer must not reply.
+      // A silenced peer must not reply at all, so we drop packets before they reach the encrypted
+      // transport, which would automatically answer any packet that might be a replay.
       listen: (receiver) =>
         socket.listen((from, bytes) => {
           if (this.silentSince === null && !isIgnored(from)) receiver.datagram(from, bytes);

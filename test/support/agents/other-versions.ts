@@ -12,9 +12,9 @@ import { applyEdit, type Edit } from '../source-copy.ts';
 export const OTHER_VERSION = '99.0.0';
 
 /**
- * Returns the edits that turn this source into an imaginary next version. They extend it in the
- * ways that CONTRIBUTING.md describes under "How to add a field". That version raises its cluster's
- * feature level after `raiseAfterMs`, instead of after an hour.
+ * Returns the edits that turn this source into an imaginary next version. The edits add fields and
+ * a message, as CONTRIBUTING.md describes under "How to add a field". The new version raises its
+ * cluster's feature level (R10) after `raiseAfterMs`, instead of after an hour.
  */
 export function nextVersionEdits(raiseAfterMs: number): Edit[] {
   const wire = 'src/network/wire/messages.ts';

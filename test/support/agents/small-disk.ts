@@ -12,8 +12,9 @@ import { type Argv, command } from '../netlab/command.ts';
 
 const MOUNT_AND_HOLD = 'mount -t tmpfs -o size=8m disk /mnt && echo made && exec cat';
 /**
- * Remounting the tmpfs itself read-only fails while files on it are open, so this script remounts a
- * bind mount of it instead. Even that fails while a file is being written, so the script retries.
+ * A script that makes the disk read-only. Remounting the tmpfs itself fails while files on it are
+ * open for writing, so the script remounts a bind mount of it instead. Even that fails during a
+ * write, so the script retries.
  */
 const MAKE_READ_ONLY =
   'mount --bind /mnt /mnt && for try in $(seq 100); do mount -o remount,bind,ro /mnt && exit; sleep 0.1; done; exit 1';

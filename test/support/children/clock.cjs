@@ -1,5 +1,6 @@
-// Load this with `node --require` to shift an agent's wall clock by the number of hours in the file
-// CLOCK_FILE. The shift is in whole hours so that tests can undo it when they compare timestamps.
+// Load this with `node --require` to shift an agent's wall clock. The variable CLOCK_FILE names a
+// file with the number of hours, which a test can change at any time. The shift is in whole hours
+// so that tests can undo it when they compare timestamps.
 
 const { readFileSync } = require('node:fs');
 

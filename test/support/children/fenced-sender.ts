@@ -14,12 +14,12 @@ import { KernelFence } from '../../../src/run/kernel-fence.ts';
 
 const LEASE_MS = 1500;
 const cgroup = process.argv[2]!;
-// The fence alone doesn't keep a process running.
+// Keep the event loop alive, because the fence doesn't.
 setInterval(() => {}, 1000);
 
-// This exposes a fence that relies on /proc/uptime. One test freezes the uptime, while `bootMs`
-// keeps counting from this first call. The deadlines of such a fence would be late by the time
-// since.
+// This call and the pause would expose a fence that relied on /proc/uptime. One test freezes the
+// uptime, but `bootMs` keeps counting from its first call, and so gets ahead of the uptime. A fence
+// that mixed up the two clocks would set its deadlines too late by that difference.
 bootMs();
 await sleep(100);
 

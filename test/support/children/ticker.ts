@@ -1,4 +1,5 @@
-// Schedules a job for every other second, and prints the scheduled time whenever it runs here.
+// Schedules a job for every other second. Whenever the job runs in this process, it prints the time
+// for which that run was scheduled.
 
 import { connect } from '../../../src/library/index.ts';
 

@@ -1,8 +1,8 @@
 // Starts, watches and signals child processes for tests.
 //
-// The programs in test/support/children run parts of quorate in a process of their own. Those
-// written in TypeScript are bundled once with `bundleChild`, and can then be started any number of
-// times with `startChild`.
+// To run a part of quorate in a process of its own, a test uses one of the TypeScript programs in
+// test/support/children. It bundles the program once with `bundleChild`, and can then start it any
+// number of times with `startChild`.
 
 import { type ChildProcess, type SpawnOptions, spawn } from 'node:child_process';
 import { chmodSync, readdirSync, readFileSync } from 'node:fs';
@@ -23,6 +23,7 @@ export async function bundleChild(name: string, dir: string): Promise<string> {
     bundle: true,
     platform: 'node',
     format: 'esm',
+    // Bundled CommonJS dependencies call `require`, which an ES module doesn't have.
     banner: {
       js: "import { createRequire as requireFrom } from 'node:module'; const require = requireFrom(import.meta.url);",
     },
@@ -80,7 +81,7 @@ export function waitForExit(child: ChildProcess): Promise<number | string> {
   });
 }
 
-/** Sends a signal to this process and all its descendants, as a service manager does. */
+/** Sends a signal to the process `pid` and all its descendants, as a service manager does. */
 export function signalTree(pid: number, name: NodeJS.Signals): void {
   for (const target of [pid, ...descendantsOf(pid)]) {
     try {

@@ -1,4 +1,5 @@
-// Inspects processes through /proc.
+// Inspects processes through /proc. In /proc/PID/stat, the letter for a process's state follows its
+// name, which is in parentheses.
 
 import { readText } from '../../../src/base/text-file.ts';
 

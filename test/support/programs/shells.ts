@@ -7,8 +7,8 @@ import { join } from 'node:path';
 import { temporaryDir } from '../temporary.ts';
 
 /**
- * The shells to test with, as far as they are installed. Dash can't wait for a fraction of a
- * second, so it makes the guard fall back to Node.
+ * The installed shells to test with. Dash can't wait for a fraction of a second, so with dash the
+ * guard falls back to Node.
  */
 export const GUARD_SHELLS = ['bash', 'busybox sh', 'dash'].filter(
   (shell) => spawnSync('/bin/sh', ['-c', `${shell} -c :`]).status === 0,
