@@ -1,6 +1,7 @@
-// Generates random protocol messages for property tests. Each `someX` is a fast-check *arbitrary*,
-// which is a generator of X values. The file builds up from single fields to the cluster state, and
-// then to whole messages (`messagesByKind`) and their envelopes.
+// Generates random protocol messages for property tests. A name that starts with `some`, such as
+// `someBallot`, stands for a fast-check *arbitrary*, which is a generator of random values. The
+// file builds up from single fields to the cluster state, then to whole messages
+// (`messagesByKind`), and finally to *envelopes*, which add the sender's header to a message.
 //
 // Ids, names and addresses come from small pools, because many bugs only show when two of them are
 // equal. Numbers are often at their limits, and strings go beyond ASCII.
@@ -81,7 +82,8 @@ const someName: fc.Arbitrary<string> = fc.constantFrom(
 );
 
 /**
- * Generates valid Unicode of at most `bytesMax` bytes that doesn't start with a byte order mark.
+ * Generates valid Unicode of at most `bytesMax` bytes. The text never starts with a byte order
+ * mark, which a decoder would remove.
  */
 function someText(bytesMax: number): fc.Arbitrary<string> {
   return fc
@@ -172,7 +174,7 @@ const entryFields = {
   sinceS: safeInteger,
   untilS: safeInteger,
 };
-/** An entry whose value is as long as the `drained` namespace allows. */
+/** The fields of a cluster state entry whose value is as long as the `drained` namespace allows. */
 const longEntryFields = {
   ...entryFields,
   namespace: fc.constant('drained' as const),
@@ -231,7 +233,7 @@ export const someChange: fc.Arbitrary<Change> = record({
   ),
 });
 
-/** Generates a list of `minLength` to 5 entries, sorted by id and with no id twice. */
+/** Generates a list of `minLength` to 5 items, sorted by id and with no id twice. */
 function sortedById<T extends { readonly id: NodeId }>(
   entry: fc.Arbitrary<T>,
   minLength: number,

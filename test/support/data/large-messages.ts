@@ -14,8 +14,8 @@ const ENVELOPE_HEADER = {
 };
 
 /**
- * Returns a gossip push with the counters of `count` members. The counters are of similar size, as
- * if the members had all started within a week.
+ * Returns a gossip push with the heartbeat counters of `count` members. The counters are of similar
+ * size, as if each member had been running for about 7 to 10 days.
  */
 export function pushWithCounters(count: number): Envelope {
   const random = new Random(1);
@@ -31,8 +31,8 @@ export function pushWithCounters(count: number): Envelope {
 }
 
 /**
- * Returns a welcome, the answer to a host that joins, whose cluster state has `count` sessions. Up
- * to seven of those hosts are voters.
+ * Returns a *welcome*, which is the answer to a host that joins. Its cluster state has the sessions
+ * of `count` hosts, of which up to seven are voters.
  */
 export function welcomeWithSessions(count: number): Envelope {
   const random = new Random(2);

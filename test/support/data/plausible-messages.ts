@@ -25,8 +25,8 @@ import { infoOf } from './members.ts';
 type Kind = Message['kind'];
 
 /**
- * Generates messages about the hosts in `ids`. A welcome among them carries `clusterState`, with a
- * random small version.
+ * Generates messages about the hosts in `ids`. Those of the kind `welcome` carry `clusterState`,
+ * but with a random small version.
  */
 export function plausibleMessages(
   ids: readonly NodeId[],
@@ -153,7 +153,8 @@ export function plausibleChanges(
 
 /**
  * Generates envelopes of the cluster `clusterHash` around the given messages. The sender is random,
- * except that a hello is sent by the incarnation that its own id and nonce imply.
+ * except in a `hello` message, where it is the incarnation that follows from the message's id and
+ * nonce.
  */
 export function envelopesOf(
   message: fc.Arbitrary<Message>,

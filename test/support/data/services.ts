@@ -1,5 +1,5 @@
-// Builds a supervisor's report about one service. By default, the service is named `web` and has
-// been running for a minute without trouble.
+// Builds the report that a host's supervisor (src/services/supervise.ts) gives about one service.
+// By default, the service is named `web` and has been running for a minute without trouble.
 
 import type { ServiceJson } from '../../../src/services/service-types.ts';
 

@@ -57,7 +57,10 @@ export async function serve<Agent extends MonitorHandle>(
   return { agent, server, path, client, requestJson, open };
 }
 
-/** Checks that an error's status and type are consistent, and that none of its texts is empty. */
+/**
+ * Checks that an error's body has the response's status, a `type` that matches its `code`, and no
+ * empty title, detail or hint.
+ */
 function expectWellFormedError(problem: ApiErrorBody, status: number): void {
   expect(problem).toMatchObject({ status, type: `urn:quorate:problem:${problem.code}` });
   expect([problem.title, problem.detail, problem.hint]).not.toContain('');

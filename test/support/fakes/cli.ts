@@ -242,7 +242,7 @@ export function statusJson(overrides: Partial<StatusJson> = {}): StatusJson {
 
 /**
  * Returns a handler that serves what `quorate status` reads: an overview, which is healthy by
- * default, and an empty list of locks. Any other path returns `status`.
+ * default, and an empty list of locks. For any other path, it replies with `status`.
  */
 export function clusterAnswer(
   status: StatusJson,

@@ -1,9 +1,9 @@
-// A fake cluster for testing the parts of an agent that talk to their counterparts on other hosts.
-// No protocol runs: the test sets the member list, and messages and gossiped values arrive
+// A fake cluster for testing the components of an agent that talk to their counterparts on other
+// hosts. No protocol runs: the test sets the member list, and messages and gossiped values arrive
 // instantly.
 //
-// A test creates the component once for each host, and connects it to the cluster with that host's
-// `viewOf`, `commandOf` and `messagesOf`.
+// To run a component on one of the hosts, give it whichever of that host's `viewOf`, `commandOf`
+// and `messagesOf` it needs.
 
 import type { AgentContext } from '../../../src/agent/context.ts';
 import { PeerMessages } from '../../../src/agent/peers/peer-messages.ts';
@@ -66,7 +66,10 @@ export class FakePeers {
     };
   }
 
-  /** Returns this host's view of the cluster, in which every member is a voter. */
+  /**
+   * Returns this host's view of the cluster, in which every member is a voter. Its `counts` reports
+   * every member as alive, whatever the member's state.
+   */
   viewOf(name: string, overrides: Partial<NodeView> = {}): NodeView {
     const { id, sessionNumber, address } = this.member(name);
     const voters = this.members.map(({ id, name }) => ({ id, name, ackAgeMs: 0 }));

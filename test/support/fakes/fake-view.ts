@@ -23,7 +23,7 @@ import {
   PROFILES,
 } from '../../../src/quorum/index.ts';
 
-/** The diagnosis of a member that has no trouble to report. */
+/** A diagnosis says why an agent has no lease, or might lose it. This one reports no trouble. */
 export const NO_DIAGNOSIS: Diagnosis = {
   phase: 'member',
   seeds: [],
@@ -128,8 +128,8 @@ export function fakeView(
     selection(matches, now) {
       return this.members(now, undefined, matches);
     },
-    // The real view adds measurements such as phi to a row on demand. Our rows are complete
-    // `MemberView`s, which already contain them.
+    // The real view keeps measurements such as phi out of the rows of its member list, and computes
+    // them on demand. Our rows are complete `MemberView`s, which already contain them.
     measure: (row) => row as MemberView,
     quorumMembers(now) {
       return (this.members(now) as MemberView[]).filter(

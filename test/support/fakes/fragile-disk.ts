@@ -10,13 +10,16 @@
 import { SECTOR_BYTES } from '../../../src/agent/state/state-log.ts';
 import type { FileCalls, OpenFile } from '../../../src/agent/state/store.ts';
 
-/** How a call fails: with an error code, or with `stop`, where it never returns, as in a crash. */
+/**
+ * How a call fails. It either throws this error code or, for `stop`, never returns, as if the
+ * machine had crashed.
+ */
 export type DiskFault = 'stop' | 'EIO' | 'ENOSPC' | 'EROFS' | 'EACCES';
 
 interface Inode {
   /** The file's current content, as a running program would read it. */
   text: string;
-  /** Everything that the file might contain after a crash. */
+  /** The contents that the file might have after a crash. */
   possibleTexts: Set<string>;
 }
 
@@ -34,7 +37,7 @@ export class FragileDisk implements FileCalls {
   #directory = new Map<string, Inode>();
   /** Each version of the directory since its last sync. A crash could leave any of them. */
   #possibleDirectories: Map<string, Inode>[];
-  /** Every call waits for this promise, which `hang` sets. It is null until the first hang. */
+  /** The promise that `hang` makes calls wait for, or null before the first hang. */
   #hangEnded: Promise<void> | null = null;
 
   /** `files` maps the names of the initial files to their contents, which count as synced. */
@@ -76,8 +79,8 @@ export class FragileDisk implements FileCalls {
         const write = (part: string): void => {
           inode.text = part;
           inode.possibleTexts.add(part);
-          // Only the store's reserve file is this large. Its content doesn't matter, so we don't
-          // track its partial writes.
+          // In our tests, only the store's reserve file is this large. That file merely occupies
+          // disk space, so we don't track its partial writes.
           if (part.length > 1_000_000) return;
           // A crash may leave only the start of the text, which we sample at a few lengths. It may
           // also leave a file of the right size that is full of zeros.
@@ -115,7 +118,7 @@ export class FragileDisk implements FileCalls {
     return free;
   }
 
-  /** Blocks every call until the returned function is called. */
+  /** Blocks every call except `freeBytes` until the returned function is called. */
   hang(): () => void {
     let endHang = (): void => {};
     this.#hangEnded = new Promise((resolve) => {
@@ -125,8 +128,8 @@ export class FragileDisk implements FileCalls {
   }
 
   /**
-   * Returns every content that this file could have after a crash right now. A null in the list
-   * means that the file could be missing.
+   * Returns the contents that this file could have after a crash right now, including a sample of
+   * the possible partial writes. A null in the list means that the file could be missing.
    */
   possibleContentsAfterCrash(name: string): (string | null)[] {
     const inodes = new Set(this.#possibleDirectories.map((names) => names.get(name)));
@@ -140,7 +143,7 @@ export class FragileDisk implements FileCalls {
     if (inode === undefined) throw noSuchFile();
     return {
       ...this.#syncOnlyHandle(() => markSynced(inode)),
-      // The store only calls this on its reserve file, whose content doesn't matter.
+      // The store only calls this on its reserve file, which merely occupies disk space.
       writeFile: () => this.#beginCall(),
       write: async (text, offset) => {
         const written = text.slice(0, this.writeBytesMax);
@@ -173,8 +176,8 @@ export class FragileDisk implements FileCalls {
 
   /**
    * Counts a file system call, waits while the disk hangs, and then applies the injected fault if
-   * this call is due for it. `applyPartialEffect` does what the call gets done before it fails,
-   * such as writing half of the text.
+   * this call is due for it. Just before the fault, `applyPartialEffect` does the part of the
+   * call's work that still succeeds, such as writing half of the text.
    */
   async #beginCall(applyPartialEffect: () => void = () => {}): Promise<void> {
     const isFaultDue = this.callCount === this.#faultAtCall;
@@ -200,8 +203,8 @@ export function tornWrites(file: string, text: string, offset: number): string[]
   let outcomes = [file];
   for (let start = 0; start < text.length; start += SECTOR_BYTES) {
     const sector = text.slice(start, start + SECTOR_BYTES);
-    // Records are padded with spaces (see state-log.ts). Each piece doubles the number of outcomes,
-    // so we treat all sectors of padding as a single piece.
+    // Each piece of the write doubles the number of outcomes. To keep that number small, we treat
+    // the sectors of spaces that pad a record (see state-log.ts) as a single piece.
     const isPadding = /^ +$/.test(sector);
     const piece = isPadding ? text.slice(start) : sector;
     outcomes = outcomes.flatMap((outcome) => [outcome, overwrite(outcome, piece, offset + start)]);

@@ -1,12 +1,13 @@
-// An in-memory network for the simulator. It carries datagrams, and TCP *exchanges*, which consist
-// of one request and its answer. Each agent opens a `MemoryTransport` on the shared
-// `MemoryNetwork`, and uses it in place of its sockets.
+// An in-memory network for the simulator and for unit tests. It carries datagrams, and TCP
+// *exchanges*, which consist of one request and its answer. Each agent opens a `MemoryTransport` on
+// the shared `MemoryNetwork`, and uses it in place of its sockets.
 //
 // The network has no timers or randomness of its own. Its *policy* decides which packets are lost,
 // duplicated or delayed, and its *scheduler* runs each delivery when it is due.
 //
-// At most one open transport owns an address. Once that transport closes, packets to the address
-// are lost, unless another transport has opened it by the time they arrive.
+// At most one open transport owns an address. Once that transport closes, datagrams to the address
+// are lost and exchanges are refused, unless another transport listens there by the time they
+// arrive.
 
 import type { ExchangeAnswer, Receiver, Transport } from '../../../src/network/transport/types.ts';
 import { type Address, assert } from '../../../src/quorum/index.ts';
@@ -75,7 +76,8 @@ export class MemoryNetwork {
   }
 
   /**
-   * Schedules the arrivals of a datagram, as the policy decides. Tests use a transport's `send`.
+   * Schedules the arrivals of a datagram, as the policy decides. This implements
+   * `MemoryTransport.send`, which tests should call instead.
    */
   send(from: Address, to: Address, bytes: Uint8Array): void {
     const delaysMs = this.#policy.datagram(from, to, bytes);
@@ -92,7 +94,8 @@ export class MemoryNetwork {
 
   /**
    * Sends a request, and calls `done` once with the answer or the failure. If nobody listens at
-   * `to`, the connection is refused. Tests use a transport's `exchange`.
+   * `to`, the connection is refused. This implements `MemoryTransport.exchange`, which tests should
+   * call instead.
    */
   exchange(
     from: Address,

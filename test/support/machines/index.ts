@@ -216,8 +216,8 @@ export class Machines {
   }
 
   /**
-   * Sets up a cluster of three or more machines as `quorate help install` describes. Resolves once
-   * the cluster can tolerate a failure.
+   * Sets up a cluster of three or more machines, by giving each the same key and `join` list and
+   * starting its agent. Resolves once the cluster can tolerate a failure.
    */
   async createCluster(hosts = this.all): Promise<void> {
     const [first] = hosts as [Machine, ...Machine[]];
@@ -265,6 +265,7 @@ interface SharedResources {
   readonly disksPid: number;
 }
 
+/** One machine of a set. Machine number 1 is named m1, and so on. */
 export class Machine {
   readonly name: string;
   readonly #number: number;
@@ -320,7 +321,7 @@ export class Machine {
     return stdout;
   }
 
-  /** Repeats a shell command until it succeeds, and returns its output. */
+  /** Repeats a shell command until it succeeds, and returns its stdout. Throws on timeout. */
   async waitFor(line: string, timeoutMs = 60_000): Promise<string> {
     const deadlineMs = performance.now() + timeoutMs;
     while (true) {

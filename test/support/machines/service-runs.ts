@@ -1,9 +1,10 @@
 // Records when services run on test machines, so that a test can check that a service never ran on
 // two machines at once, and can measure its downtime.
 //
-// The test gives each service the command `/mnt/share/record NAME`. A *run* lasts from one start of
-// that command to its end, and appends a timestamp to a file of its own every 10 ms. All machines
-// share the real kernel's clock, so their timestamps are comparable.
+// The test gives each service the command `/mnt/share/record NAME`, which appends a timestamp to a
+// file every 10 ms. Each file describes one *run*, which lasts from a start of the service to its
+// end. We tell runs apart by their host name and by systemd's INVOCATION_ID. All machines share the
+// real kernel's clock, so their timestamps are comparable.
 
 import { chmodSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -16,7 +17,10 @@ trap '' TERM
 exec 3<> <(:)
 while echo "$EPOCHREALTIME"; do read -rt 0.01 -u 3; done >>"/mnt/share/runs/$1 $HOSTNAME $INVOCATION_ID"
 `;
-/** A run that has recorded nothing for this long has ended, even on a busy machine. */
+/**
+ * We consider a run ended once it has recorded nothing for this long. That is far more than 10 ms,
+ * to allow for a busy machine.
+ */
 const ENDED_AFTER_SILENCE_MS = 1000;
 
 export interface Run {

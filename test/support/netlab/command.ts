@@ -1,10 +1,13 @@
-// Runs tools such as `ip` and `nft` without a shell. Errors include the command line.
+// Runs tools such as `ip` and `nft` without a shell.
 
 import { spawn, spawnSync } from 'node:child_process';
 
 export type Argv = readonly [program: string, ...args: string[]];
 
-/** Runs a command with this input, and returns its stdout. Rejects unless it exits with 0. */
+/**
+ * Runs a command with this input, and returns its stdout. If the exit code isn't 0, rejects with an
+ * error that shows the command line and its stderr.
+ */
 export function command([program, ...args]: Argv, stdin = ''): Promise<string> {
   return new Promise((resolve, reject) => {
     const child = spawn(program, args, { stdio: ['pipe', 'pipe', 'pipe'] });

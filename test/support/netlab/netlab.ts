@@ -2,8 +2,8 @@
 // a network namespace, plugged into a *switch*, which is a bridge in yet another namespace. Hosts
 // are numbered from 1, and tests start processes on them with `onHost`.
 //
-// Most faults are nftables rules on the switch (see rules.ts). Several can be active at once, and
-// each method that injects one returns a function that lifts it.
+// Most faults are nftables rules on the switch (see rules.ts). Several faults can be active at
+// once. A method such as `split` or `throttle` injects one, and returns a function that lifts it.
 //
 // This needs root, but leaves the machine's own network alone. The name of each namespace includes
 // our process id, so that a later run can clean up if this process is killed.
@@ -98,8 +98,9 @@ export class Netlab {
   }
 
   /**
-   * Returns a command prefix that runs the command on this host, under the pid that we spawn. We
-   * use `nsenter`, because `ip netns exec` would hide the cgroups that `quorate run` needs.
+   * Returns a command prefix that runs the command on this host. The command keeps the pid of the
+   * process that we spawn. We use `nsenter`, because `ip netns exec` would hide the cgroups that
+   * `quorate run` needs.
    */
   onHost(host: number): Argv {
     return ['nsenter', `--net=/run/netns/${this.#namespaceOf(host)}`];
@@ -176,6 +177,7 @@ export class Netlab {
    * in a burst when the fault is lifted.
    */
   async throttle(host: number, bytesPerSecond: number): Promise<LiftFault> {
+    // These are the arguments for tc's token bucket filter. To tc, `bps` means bytes per second.
     const queue = (rate: number, burst: number): string[] => [
       'tbf',
       'rate',
@@ -297,6 +299,9 @@ export class Netlab {
     }
   }
 
+  /**
+   * Drops the traffic from the first host of each pair to the second, until the fault is lifted.
+   */
   async #drop(
     pairs: readonly (readonly [from: number, to: number])[],
     lost: DropScope,
@@ -368,7 +373,10 @@ async function removeAbandonedLabs(): Promise<void> {
   );
 }
 
-/** Returns true if no process has this pid. NaN, from a name that isn't a lab's, returns false. */
+/**
+ * Returns true if no process has this pid. Returns false for NaN, which the caller passes for a
+ * namespace that doesn't belong to a lab.
+ */
 function hasProcessEnded(pid: number): boolean {
   if (Number.isNaN(pid)) return false;
   try {

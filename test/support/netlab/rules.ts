@@ -4,7 +4,8 @@
 
 /**
  * What the switch drops. Dropping all Ethernet `frames` is like cutting the cable. A one-way fault
- * drops only IP `packets`, because the opposite direction still needs ARP to work both ways.
+ * drops only IP `packets` and lets ARP through, because traffic in the opposite direction would
+ * stop without ARP replies.
  */
 export type DropScope = 'frames' | 'packets';
 
@@ -75,8 +76,9 @@ export function noiseRules(noises: readonly Noise[]): string {
 
 /**
  * The places where a `damage` fault overwrites a byte, in bits from the start of the UDP or TCP
- * header. They cover both our packet's envelope and its encrypted payload. Nothing in a lab
- * verifies checksums, so the kernel doesn't discard a damaged packet for us.
+ * header. In one of our datagrams, the first lies in the unencrypted header, and the others in the
+ * encrypted part (see packet-cipher.ts). Nothing in a lab verifies checksums, so the kernel passes
+ * a damaged packet on to the agent.
  */
 const DAMAGE_BIT_OFFSETS = [96, 400, 640];
 
@@ -116,7 +118,7 @@ export function trafficRules(hostCount: number): string {
 
 export interface TrafficCount {
   readonly packets: number;
-  /** Includes the IP header. */
+  /** The total size of the packets, including their IP headers. */
   readonly bytes: number;
 }
 

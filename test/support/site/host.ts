@@ -40,7 +40,8 @@ export class Host {
   /** Every agent process that this host has started, oldest first. */
   readonly #agents: AgentProcess[] = [];
   /**
-   * How many nftables tables we have created. Each rule gets its own, so it can be lifted alone.
+   * How many nftables tables we have created. Each rule gets its own table, so that we can remove
+   * it without affecting the others.
    */
   #tableCount = 0;
 
