@@ -16,7 +16,7 @@ const GROWTH_MAX = 0.8 * REPEATS;
 /** These have a limit, but take more than one round to reach it. */
 const BOUNDED_FIELDS = [
   'EventLog.#events',
-  'AckTracker.#sent',
+  'AckTracker.#sentHeartbeats',
   'Backoff.#attempts',
   'SelfCheck.#rounds',
 ];

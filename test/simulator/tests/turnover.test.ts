@@ -123,10 +123,10 @@ describe('after a day of turnover', () => {
   test('no collection in memory has grown with the number of hosts that are gone', () => {
     const sizeMax = world.hosts.filter(mayBeListed).length + UNLISTED_MAX;
     const limits: Record<string, number> = {
-      'AckTracker.#sent': 256,
+      'AckTracker.#sentHeartbeats': 256,
       'RateLimit.#askedAt': 1024,
       'Backoff.#attempts': 4096,
-      'Forgotten.#counters': 4096,
+      'ForgottenMembers.#counters': 4096,
     };
     const large = [...reachableFrom(veteran)]
       .map(([value, place]) => {
