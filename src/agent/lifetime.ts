@@ -1,16 +1,16 @@
 // Tracks what an agent has opened, and closes it all exactly once, in reverse order.
 
-import type { Finished } from '../base/errors.ts';
+import type { AgentExit } from '../base/errors.ts';
 import type { AgentContext } from './context.ts';
 import type { Logger } from './log/log.ts';
 
 export class Lifetime {
   readonly #logger: Logger;
   readonly #closers: (() => unknown)[] = [];
-  #resolveFinished: (result: Finished) => void = () => {};
+  #resolveFinished: (result: AgentExit) => void = () => {};
   #isEnding = false;
   /** Resolves once `end` has closed everything. */
-  readonly finished: Promise<Finished>;
+  readonly finished: Promise<AgentExit>;
 
   constructor(logger: Logger) {
     this.#logger = logger;
@@ -48,7 +48,7 @@ export class Lifetime {
    * Logs that the agent has ended, closes everything, and resolves `finished` with `result`.
    * Further calls have no effect.
    */
-  async end(result: Finished): Promise<void> {
+  async end(result: AgentExit): Promise<void> {
     if (this.#isEnding) return;
     this.#isEnding = true;
 

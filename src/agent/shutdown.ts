@@ -2,8 +2,8 @@
 // machine decides to exit (`exit`), or we hit a bug (`crash`). In each case, the work under our
 // lease is told to stop before the process goes away.
 
-import type { Finished } from '../base/errors.ts';
-import { setting } from '../base/setting-hint.ts';
+import type { AgentExit } from '../base/errors.ts';
+import { settingHint } from '../base/setting-hint.ts';
 import type { ExitReason } from '../quorum/index.ts';
 import type { HostContext } from './context.ts';
 import type { Driver } from './driver.ts';
@@ -22,7 +22,7 @@ const STOP_OVERDUE_LOG_FIELDS = {
     'the agent could not stop in time: a command that ran under its lease may still be running, or the disk is not responding',
   hint: 'kill that command now, along with its `quorate run` if that is hung too: other hosts are about to take over',
 };
-const CLEAN_EXIT: Finished = { code: 0, message: '', hint: '' };
+const CLEAN_EXIT: AgentExit = { code: 0, message: '', hint: '' };
 
 interface ShutdownDependencies extends Pick<HostContext, 'emit' | 'logger'> {
   readonly driver: LateRef<Driver>;
@@ -89,9 +89,9 @@ export class Shutdown {
 }
 
 /** Returns the exit code, message and hint with which the agent ends for this reason. */
-function resultOf(reason: ExitReason, message: string): Finished {
+function resultOf(reason: ExitReason, message: string): AgentExit {
   if (reason === 'left' || reason === 'stopped') return CLEAN_EXIT;
-  const failure: Finished = { code: 1, message, hint: hintFor(reason) };
+  const failure: AgentExit = { code: 1, message, hint: hintFor(reason) };
   const mustRestart = reason === 'rejoin' || reason === 'recovered';
   return mustRestart ? { ...failure, mustRestart } : failure;
 }
@@ -99,7 +99,7 @@ function resultOf(reason: ExitReason, message: string): Finished {
 function hintFor(reason: ExitReason): string {
   switch (reason) {
     case 'name-clash':
-      return `rename one of the hosts: hostnamectl set-hostname NAME. Or only its agent: ${setting('name', 'NAME')}`;
+      return `rename one of the hosts: hostnamectl set-hostname NAME. Or only its agent: ${settingHint('name', 'NAME')}`;
     case 'superseded':
       return OWN_DIRECTORY_HINT;
     case 'storage':

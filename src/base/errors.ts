@@ -59,7 +59,7 @@ const ERRNO_DESCRIPTIONS: Readonly<Record<string, string>> = {
 };
 
 /** How an agent's run ended. */
-export interface Finished {
+export interface AgentExit {
   readonly code: number;
   /** The reason for a nonzero exit code. Empty after a clean stop. */
   readonly message: string;

@@ -1,6 +1,6 @@
 // A rate limiter that allows each destination a fixed number of packets per second.
 
-export class Quota {
+export class PacketQuota {
   /** Packets sent to each destination in the current one-second window. */
   readonly #sent = new Map<string, number>();
   readonly #packetsPerSecond: number;
@@ -15,7 +15,7 @@ export class Quota {
    * Returns whether a packet may be sent, and counts it if so. The packet has to leave room in the
    * quota for `reserved` more important ones.
    */
-  allows(to: string, nowMs: number, reserved = 0): boolean {
+  tryConsume(to: string, nowMs: number, reserved = 0): boolean {
     if (nowMs - this.#windowStartMs >= 1000) {
       this.#windowStartMs = nowMs;
       this.#sent.clear();

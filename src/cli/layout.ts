@@ -23,7 +23,7 @@ export function table(io: Io, head: readonly string[], rows: readonly (readonly 
 }
 
 /** The last column is never wrapped to a narrower width than this. */
-const WRAPPED_COLUMNS_MIN = 20;
+const WRAP_WIDTH_MIN = 20;
 
 // These patterns find the commands in a sentence: a `systemctl … && …` chain, a short command in
 // backticks, and a short command after a colon.
@@ -76,7 +76,7 @@ export function wrapWords(words: readonly string[], columns: number, label: stri
 export function alignRows(
   head: readonly string[],
   rows: readonly (readonly Cell[])[],
-  columns: number,
+  maxWidth: number,
   isColored: boolean,
 ): string[] {
   // Each width includes a gap of two spaces, and is 0 for a dropped column. A cell that spans
@@ -99,7 +99,7 @@ export function alignRows(
       const isLast = column === row.length - 1;
       if (width === 0 && !isLast) continue;
       const [first = '', ...wrapped] = isLast
-        ? wrapText(text, Math.max(WRAPPED_COLUMNS_MIN, columns - indent))
+        ? wrapText(text, Math.max(WRAP_WIDTH_MIN, maxWidth - indent))
         : [escapeText(text)];
       line +=
         paint(first, color, isColored) +

@@ -66,7 +66,7 @@ export async function handler(args: TagArgs): Promise<number> {
       args,
       io,
       (agent) => agent.requestJson('DELETE', `/v1/tags/${encodeURIComponent(remove)}`),
-      applicationSocket(args),
+      permittedSocketOptions(args),
     );
   } else if (tags.length > 0) {
     const values = Object.fromEntries(tags.map(({ name, value }) => [name, value]));
@@ -75,7 +75,7 @@ export async function handler(args: TagArgs): Promise<number> {
       args,
       io,
       (agent) => agent.requestJson('POST', '/v1/tags', body),
-      applicationSocket(args),
+      permittedSocketOptions(args),
     );
   } else {
     await printTags(args);
@@ -88,7 +88,7 @@ export async function handler(args: TagArgs): Promise<number> {
  * who can't open the admin socket may still be allowed to use the one for applications, which also
  * serves locks (client/sockets.ts).
  */
-function applicationSocket({ socket, io }: TagArgs): { readonly only: string | null } {
+function permittedSocketOptions({ socket, io }: TagArgs): { readonly only: string | null } {
   const adminPath = socket ?? findSocket(io.env, io.uid);
   const permittedPath = findPermittedSocket(adminPath, 'locks');
   return { only: permittedPath === adminPath ? null : permittedPath };

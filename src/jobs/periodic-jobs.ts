@@ -50,7 +50,7 @@ const CLOCK_TOLERANCE_MS_MIN = 60_000;
 /** If a program exits just as it gets the lock, its host gives the period back within this time. */
 const GIVE_BACK_MS = 1000;
 /** How long a stopping agent waits for the voters to confirm that its jobs' locks are free. */
-const RELEASE_MS_MAX = 2000;
+const RELEASE_WAIT_MS_MAX = 2000;
 const RELEASE_POLL_MS = 20;
 /**
  * After a job's program has crashed, the agent stays up for at least this long. Only this agent
@@ -233,7 +233,7 @@ export class PeriodicJobs {
    * released. If such a lock ended along with our session, the other hosts would report that the
    * job had failed with its host. We also wait out `LINGER_AFTER_CRASH_MS`.
    */
-  whenReleased(done: () => void, untilMs = this.#deps.clock.nowMs() + RELEASE_MS_MAX): void {
+  whenReleased(done: () => void, untilMs = this.#deps.clock.nowMs() + RELEASE_WAIT_MS_MAX): void {
     const { clock, isReleasingJob, after } = this.#deps;
     const mustLinger = clock.nowMs() < this.#lastCrashAtMs + LINGER_AFTER_CRASH_MS;
     if (mustLinger || (isReleasingJob() && clock.nowMs() < untilMs)) {

@@ -3,7 +3,7 @@
 
 import type { Argv } from 'yargs';
 import type { Args } from '../cli/parse.ts';
-import { withSettings } from '../cli/settings/index.ts';
+import { declareSettingOptions } from '../cli/settings/index.ts';
 import { ALL_SETTINGS } from './agent/settings.ts';
 
 export const command = 'agent';
@@ -11,7 +11,7 @@ export const describe = "Run this host's membership agent";
 export const runsProgram = true;
 
 export const builder = (yargs: Argv) =>
-  withSettings(yargs, ALL_SETTINGS)
+  declareSettingOptions(yargs, ALL_SETTINGS)
     .example('quorate agent --dev', 'Try it out')
     .example('quorate agent --dev -- npm test', 'Run tests against a throwaway agent')
     .example('quorate agent --join h1,h2,h3', 'Create or join a cluster')

@@ -24,18 +24,18 @@ export function isEstablished(ageMs: number): boolean {
 }
 
 export class ClusterAge {
-  #ms: number;
+  #ageMs: number;
   /** The Unix time at which we last advanced the age, or null if no process has done so yet. */
   #atWallMs: number | null;
   #lastStep: { readonly now: number; readonly bootMs: number } | null = null;
 
   constructor(stored: StoredAge | null) {
-    this.#ms = stored?.ms ?? 0;
+    this.#ageMs = stored?.ms ?? 0;
     this.#atWallMs = stored?.atWallMs ?? null;
   }
 
   get ms(): number {
-    return Math.min(Math.floor(this.#ms), ESTABLISHED_MS);
+    return Math.min(Math.floor(this.#ageMs), ESTABLISHED_MS);
   }
 
   get stored(): StoredAge {
@@ -44,10 +44,10 @@ export class ClusterAge {
 
   /** Adds the time since the last step, or on the first call, the time that the agent was down. */
   advance(now: number, bootMs: number, wallMs: number): void {
-    if (isEstablished(this.#ms)) return;
+    if (isEstablished(this.#ageMs)) return;
     const last = this.#lastStep;
     // `now` stands still during a suspend, so we also consult the coarser `bootMs`, which doesn't.
-    this.#ms +=
+    this.#ageMs +=
       last === null
         ? this.#downtimeMs(wallMs)
         : Math.max(now - last.now, bootMs - last.bootMs - CLOCK_RESOLUTION_MS);
@@ -66,6 +66,6 @@ export class ClusterAge {
 
   /** Adopts the age that another member has counted, if it is higher than ours. */
   raiseTo(ms: number): void {
-    this.#ms = Math.max(this.#ms, ms);
+    this.#ageMs = Math.max(this.#ageMs, ms);
   }
 }

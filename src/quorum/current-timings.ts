@@ -22,11 +22,11 @@ export const PROFILE = 'profile';
 export class CurrentTimings implements Timings {
   readonly #self: LocalNode;
   /** Our profile while we have no cluster state. No lease ever depends on it. */
-  #fallback: ProfileName;
+  #fallbackProfile: ProfileName;
 
   constructor(self: LocalNode, configured: ProfileName) {
     this.#self = self;
-    this.#fallback = configured;
+    this.#fallbackProfile = configured;
   }
 
   /**
@@ -35,8 +35,12 @@ export class CurrentTimings implements Timings {
    */
   adoptLongerProfile({ values, isLive }: Member): void {
     const memberProfile = values.get(PROFILE);
-    if (isLive && isProfileName(memberProfile) && isLongerProfile(memberProfile, this.#fallback)) {
-      this.#fallback = memberProfile;
+    if (
+      isLive &&
+      isProfileName(memberProfile) &&
+      isLongerProfile(memberProfile, this.#fallbackProfile)
+    ) {
+      this.#fallbackProfile = memberProfile;
     }
   }
 
@@ -49,7 +53,7 @@ export class CurrentTimings implements Timings {
   }
 
   get profile(): ProfileName {
-    return this.#self.clusterState?.profile ?? this.#fallback;
+    return this.#self.clusterState?.profile ?? this.#fallbackProfile;
   }
 
   get baseIntervalMs(): number {

@@ -194,7 +194,7 @@ export function childStarter(
       program,
       ...args,
     ];
-    return new Group(
+    return new CommandGroup(
       words,
       env,
       cgroup === null ? null : newCgroupPath(cgroup),
@@ -228,7 +228,7 @@ const SHELLS = ['sh', 'ash', 'bash', 'busybox', 'dash', 'ksh', 'zsh'];
 const HELPER_DAEMONS = ['dirmngr', 'gpg-agent', 'keyboxd', 'scdaemon', 'ssh-agent'];
 
 /** A command's group. The constructor spawns the gate, which later becomes the main process. */
-class Group implements ChildGroup {
+class CommandGroup implements ChildGroup {
   readonly #cgroup: string | null;
   readonly #kernelFence: KernelFence;
   readonly #context: WorkloadContext;

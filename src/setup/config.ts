@@ -14,10 +14,10 @@ import { table } from '../cli/layout.ts';
 import { escapeText, type Io, jsonLine } from '../cli/output.ts';
 import { type CommandLine, defineCommand } from '../cli/parse.ts';
 import {
+  declareSettingOptions,
   environmentWarnings,
   readAgentOptions,
   type SettingArgs,
-  withSettings,
 } from '../cli/settings/index.ts';
 import { checkAgentFiles } from '../monitor/commands/agent-files.ts';
 import { SETTINGS_WITH_HOOKS } from '../monitor/hooks/hook-settings.ts';
@@ -31,14 +31,14 @@ export const commands = [
   defineCommand({
     command: 'check',
     describe: 'Validate the settings for `quorate agent`',
-    builder: (yargs: Argv) => withSettings(yargs, SETTINGS_WITH_HOOKS),
+    builder: (yargs: Argv) => declareSettingOptions(yargs, SETTINGS_WITH_HOOKS),
     handler: (args) => checkSettings(args, args.io),
   }),
   defineCommand({
     command: 'show',
     describe: 'Show the settings that an agent would start with',
     builder: (yargs: Argv) =>
-      withSettings(yargs, SETTINGS_WITH_HOOKS)
+      declareSettingOptions(yargs, SETTINGS_WITH_HOOKS)
         .option('running', { type: 'boolean', describe: 'Show the settings of the running agent' })
         .option('json', { type: 'boolean', describe: 'Print JSON' }),
     handler: async (args) => {

@@ -221,7 +221,7 @@ describe('run', () => {
     rmSync(child.pidFile);
     fence();
     await until(
-      () => agent.leases.count === 1 && agent.leases.holdingCount === 0,
+      () => agent.leases.count === 1 && agent.leases.runningCount === 0,
       'it waits again',
     );
     expect(isAlive(first)).toBe(false);
@@ -266,7 +266,7 @@ describe('run', () => {
     await server.close();
     const { server: again } = await serve(agent, {}, path);
     await until(() => again.streamCount + again.connectionCount > 0, 'it is connected again');
-    await until(() => agent.leases.holdingCount === 1, 'its lease is known');
+    await until(() => agent.leases.runningCount === 1, 'its lease is known');
     writeFileSync(stop, '');
     expect((await ran).code).toBe(5);
   });
@@ -629,12 +629,12 @@ describe.each(
       'it is gone, and nobody else may have begun',
       10_000,
     );
-    expect(agent.leases.holdingCount).toBe(1);
+    expect(agent.leases.runningCount).toBe(1);
 
     fence();
     supervisor.kill('SIGCONT');
     await until(
-      () => agent.leases.holdingCount === 0,
+      () => agent.leases.runningCount === 0,
       'it says that its command is dead, and waits for its next turn',
     );
     expect(supervisor.exitCode).toBe(null);

@@ -4,7 +4,7 @@
 
 import { expect, test } from 'vitest';
 import { SimulatedCluster, seedAddresses } from '../simulator/script/cluster.ts';
-import { DATED } from '../simulator/script/holders.ts';
+import { DATED_CLUSTER_OPTIONS } from '../simulator/script/holders.ts';
 import { quorate } from '../simulator/script/setups.ts';
 
 // R6. c misses a whole run of a, and only learns of its session after that process has crashed. It
@@ -43,7 +43,11 @@ test.each([7000, 8000])(
 // healthy majority. n1 still counted by the old voters, and recovered next to them.
 test('recover is refused on a host that has missed its own replacement', () => {
   const cluster = new SimulatedCluster();
-  const all = cluster.addAgents(4, { ...DATED, maxVoters: 3, seeds: seedAddresses(4) });
+  const all = cluster.addAgents(4, {
+    ...DATED_CLUSTER_OPTIONS,
+    maxVoters: 3,
+    seeds: seedAddresses(4),
+  });
   cluster.pass(15_000);
   cluster.cutOneWay([all[0]], all.slice(1));
   cluster.pass(640_000);

@@ -261,10 +261,10 @@ function printVerdict(problem: readonly string[]): boolean {
   return problem.length === 0;
 }
 
-function parseDurationMs(given: string): number {
-  const [, count, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(given) ?? [];
+function parseDurationMs(text: string): number {
+  const [, count, unit] = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(text) ?? [];
   if (unit === undefined) {
-    throw new UsageError(`--until=${given}: not a duration; write it as 500ms, 120s, 5m or 1h`);
+    throw new UsageError(`--until=${text}: not a duration; write it as 500ms, 120s, 5m or 1h`);
   }
   return Number(count) * UNIT_MS[unit]!;
 }

@@ -12,7 +12,7 @@ import { median } from './membership/figures.ts';
 import { range, Simulation } from './scenes/simulation.ts';
 import { World } from './world/world.ts';
 
-const HOSTS = 3;
+const HOST_COUNT = 3;
 /**
  * How many failovers we measure for each round-trip time. With the profile `local` and a round trip
  * of 200 ms, the slowdown exceeds SLOWDOWN_MAX by only 4 %. Fewer trials couldn't tell that from
@@ -20,7 +20,7 @@ const HOSTS = 3;
  */
 const TRIALS = 31;
 const LAN_ROUND_TRIP_MS = 1;
-const LOSS = 0.01;
+const PACKET_LOSS_RATE = 0.01;
 /** Each packet's delay differs from the mean by up to this fraction. */
 const JITTER = 0.2;
 /** A failover may take this many times as long as on a LAN. */
@@ -34,8 +34,8 @@ export function suitedRoundTripMs(timings: Timings): number {
   const onLanMs = medianFailoverMs(timings, LAN_ROUND_TRIP_MS);
   assert(onLanMs !== null, 'the profile works on a LAN');
   const suits = (roundTripMs: number): boolean => {
-    const typicalMs = medianFailoverMs(timings, roundTripMs);
-    return typicalMs !== null && typicalMs <= SLOWDOWN_MAX * onLanMs;
+    const medianMs = medianFailoverMs(timings, roundTripMs);
+    return medianMs !== null && medianMs <= SLOWDOWN_MAX * onLanMs;
   };
   let roundTripMs = pauseLimitMs(timings);
   while (roundTripMs > LAN_ROUND_TRIP_MS && !suits(roundTripMs)) roundTripMs /= 2;
@@ -64,7 +64,11 @@ function measureFailoverMs(timings: Timings, roundTripMs: number, seed: number):
   const latency = { fromMs: (1 - JITTER) * oneWayMs, toMs: (1 + JITTER) * oneWayMs };
   const world = new World({ seed, profile, latency, hasWorkloads: false, rules: 'few' });
   world.drawTimerDelayMs = (random) => random.between(0, 1.5);
-  world.links.addFault({ from: range(0, HOSTS), to: range(0, HOSTS), loss: LOSS });
+  world.links.addFault({
+    from: range(0, HOST_COUNT),
+    to: range(0, HOST_COUNT),
+    loss: PACKET_LOSS_RATE,
+  });
   let hasFalseAlarm = false;
   world.watcher = {
     onEvent(_host, { type }) {
@@ -81,7 +85,7 @@ function measureFailoverMs(timings: Timings, roundTripMs: number, seed: number):
   };
   const holder = () => world.hosts.find(({ children }) => children.length > 0);
 
-  const sim = new Simulation(world, HOSTS, Number.POSITIVE_INFINITY);
+  const sim = new Simulation(world, HOST_COUNT, Number.POSITIVE_INFINITY);
   sim.addHosts();
   sim.startHosts(1000);
   if (!happensWithin(30 * leaseMs, () => world.hosts.every((host) => host.isQuorate))) return null;
@@ -89,10 +93,10 @@ function measureFailoverMs(timings: Timings, roundTripMs: number, seed: number):
   for (const host of world.hosts) host.requestLock({ lock: 'job' });
   if (happensWithin(leaseMs * sim.random.between(20, 21), () => hasFalseAlarm)) return null;
 
-  const first = holder();
-  if (first === undefined) return null;
+  const firstHolder = holder();
+  if (firstHolder === undefined) return null;
   const failedAtMs = world.nowMs;
-  first.losePower();
-  const hasMoved = () => ![undefined, first].includes(holder());
+  firstHolder.losePower();
+  const hasMoved = () => ![undefined, firstHolder].includes(holder());
   return happensWithin(10 * leaseMs, hasMoved) ? world.nowMs - failedAtMs : null;
 }

@@ -67,8 +67,8 @@ export class WorkerPool {
       while (next < runs && Date.now() < deadlineMs && totals.problem.length === 0) {
         const seed = settings.seed + next;
         next += 1;
-        const part = await this.runTask('playSeed', { ...settings, seed });
-        totals = addTotals(totals, part);
+        const seedResult = await this.runTask('playSeed', { ...settings, seed });
+        totals = addTotals(totals, seedResult);
       }
     };
     await Promise.all(this.#threads.map(playUntilDone));

@@ -13,8 +13,8 @@ export function reachableFrom(root: object): Map<unknown, string> {
   const fieldByValue = new Map<unknown, string>([[root, 'root']]);
   for (const [value, place] of fieldByValue) {
     if (typeof value !== 'object' || value === null || ArrayBuffer.isView(value)) continue;
-    const add = (child: unknown, at: string) =>
-      fieldByValue.has(child) || fieldByValue.set(child, at);
+    const add = (child: unknown, childPlace: string) =>
+      fieldByValue.has(child) || fieldByValue.set(child, childPlace);
     if (value instanceof Map || value instanceof Set || Array.isArray(value)) {
       for (const item of value) add(item, place);
       continue;

@@ -126,7 +126,7 @@ function startHttpCheck(url: string, timeoutMs: number): CheckRun {
 function watchNetworkCheck(
   stream: Duplex | Writable,
   timeoutMs: number,
-  listen: (settle: (problem: string | null) => void) => void,
+  addListeners: (settle: (problem: string | null) => void) => void,
 ): CheckRun {
   const ended = new Promise<string | null>((resolve) => {
     const timer = setTimeout(() => {
@@ -138,7 +138,7 @@ function watchNetworkCheck(
       clearTimeout(timer);
       resolve('the connection was closed without an answer');
     });
-    listen(resolve);
+    addListeners(resolve);
   });
   return {
     ended: ended.then((reason) => (reason === null ? null : { reason, output: [] })),

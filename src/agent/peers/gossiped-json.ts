@@ -35,8 +35,8 @@ export function takeWhileFits<T>(
  * because the member list then has no row for this agent.
  */
 function ownValues(view: NodeView, clock: Pick<Clock, 'nowMs'>): Values | null {
-  const own = view.member(view.name, clock.nowMs());
-  return own?.isSelf ? own.values : null;
+  const ownRow = view.member(view.name, clock.nowMs());
+  return ownRow?.isSelf ? ownRow.values : null;
 }
 
 export interface GossipDependencies extends Pick<AgentContext, 'view' | 'command' | 'after'> {

@@ -2,7 +2,7 @@
 // firewall were blocking it, so these problems name the real cause.
 // membership/spreading/address-check.ts explains how a host finds out that its address is wrong.
 
-import { setting } from '../../base/setting-hint.ts';
+import { settingHint } from '../../base/setting-hint.ts';
 import { isMemberAddress } from '../../network/wire/index.ts';
 import { type Address, type Diagnosis, hostOf, type NodeView, portOf } from '../../quorum/index.ts';
 import type { Problem } from '../context.ts';
@@ -38,7 +38,7 @@ export function routeProblems({ name, address }: NodeView, alternative: Address 
       code: 'address-wrong',
       subject: name,
       message: `${name} advertises ${current}, but reaches its seeds from ${better}: it may have chosen its address before a VPN or DHCP was up`,
-      hint: `restart ${name} with ${setting('advertise', better)}, or with ${setting('advertise', current)} if that is right`,
+      hint: `restart ${name} with ${settingHint('advertise', better)}, or with ${settingHint('advertise', current)} if that is right`,
     },
   ];
 }
@@ -58,7 +58,7 @@ function explainWrongAddress(
       message: `${symptom}, but its packets come from ${host}`,
       hint:
         `if that address is permanent and all hosts can reach it, start ${name} with ` +
-        `${setting('advertise', host)}. Behind NAT, also forward port ${port} for UDP and TCP. ` +
+        `${settingHint('advertise', host)}. Behind NAT, also forward port ${port} for UDP and TCP. ` +
         "In a container, use the host's network. If the advertised address is right, check its firewall",
     };
   }

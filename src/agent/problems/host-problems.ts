@@ -3,7 +3,7 @@
 
 import { statSync } from 'node:fs';
 import { isLongerProfile, type ProfileName } from '../../base/pure/timings.ts';
-import { setting } from '../../base/setting-hint.ts';
+import { settingHint } from '../../base/setting-hint.ts';
 import { readText } from '../../base/text-file.ts';
 import { VERSION } from '../../base/version.ts';
 import type { Problem } from '../context.ts';
@@ -78,7 +78,7 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
         `so this agent ignores --profile ${profile.configured}`,
       hint:
         `to change the cluster: quorate profile ${profile.configured}. ` +
-        `Otherwise, start this agent with ${setting('profile', profile.used)}`,
+        `Otherwise, start this agent with ${settingHint('profile', profile.used)}`,
     });
   }
   return problems;

@@ -4,12 +4,12 @@
 
 export const CHANGES_PER_SECOND = 5;
 /** How many tokens the bucket holds. Each change costs one. */
-const BURST = 15;
+const TOKENS_MAX = 15;
 /** Tokens that only admins can spend, so that a runaway application can't lock the operator out. */
 const RESERVED_FOR_ADMINS = 5;
 
 export class ChangeBudget {
-  #tokens = BURST;
+  #tokens = TOKENS_MAX;
   #refilledAtMs = Number.NEGATIVE_INFINITY;
 
   /**
@@ -17,7 +17,7 @@ export class ChangeBudget {
    */
   spend(isAdmin: boolean, nowMs: number): boolean {
     const earned = ((nowMs - this.#refilledAtMs) / 1000) * CHANGES_PER_SECOND;
-    this.#tokens = Math.min(BURST, this.#tokens + earned);
+    this.#tokens = Math.min(TOKENS_MAX, this.#tokens + earned);
     this.#refilledAtMs = nowMs;
     if (this.#tokens - 1 < (isAdmin ? 0 : RESERVED_FOR_ADMINS)) return false;
     this.#tokens -= 1;

@@ -4,8 +4,8 @@
 import { list, object, orNull, text } from '../../base/schema.ts';
 import { LIMITS } from '../../quorum/index.ts';
 
-const hostName = text(LIMITS.nameLengthMax);
+const hostOrLockName = text(LIMITS.nameLengthMax);
 
 export const parseWaiters = object({
-  locks: list(object({ name: hostName, waiting: orNull(list(hostName, 1024)) }), 8192),
+  locks: list(object({ name: hostOrLockName, waiting: orNull(list(hostOrLockName, 1024)) }), 8192),
 });

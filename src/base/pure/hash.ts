@@ -42,14 +42,14 @@ export function hash64(text: string): Incarnation {
 }
 
 /** The cache of `hashOfData`. Versions of the cluster state share most of their objects. */
-const hashes = new WeakMap<object, number>();
+const hashCache = new WeakMap<object, number>();
 
 /** Hashes immutable, JSON-like data. The order of an object's properties doesn't matter. */
 export function hashOfData(data: unknown): number {
   if (typeof data !== 'object' || data === null) {
     return hash32(`${typeof data} ${data}`, 0x1b873593);
   }
-  const cached = hashes.get(data);
+  const cached = hashCache.get(data);
   if (cached !== undefined) return cached;
 
   const isList = Array.isArray(data);
@@ -58,7 +58,7 @@ export function hashOfData(data: unknown): number {
     const entryHash = mix32(hash32(key, hashOfData(value)));
     hash = isList ? mix32(hash ^ entryHash) : (hash + entryHash) >>> 0;
   }
-  hashes.set(data, hash);
+  hashCache.set(data, hash);
   return hash;
 }
 

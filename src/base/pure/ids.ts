@@ -80,7 +80,7 @@ export function firstVersionOf(cluster: ClusterId): number {
 }
 
 /** Returns the first version for a new generation. It exceeds `above`, and encodes who recovers. */
-export function versionAfter(above: number, by: NodeId): number {
+export function firstVersionAfterRecovery(above: number, by: NodeId): number {
   return (
     (Math.floor(above / HOST_HASH_MODULUS) + 1) * HOST_HASH_MODULUS +
     (hash64(by).lo % HOST_HASH_MODULUS)

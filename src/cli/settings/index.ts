@@ -12,7 +12,7 @@ import { type Environment, gatherSettings, type SettingArgs } from './gather-set
 export { environmentWarnings, type SettingArgs } from './gather-settings.ts';
 
 /** Declares every setting as a command-line option. */
-export function withSettings(yargs: Argv, table: SettingsTable) {
+export function declareSettingOptions(yargs: Argv, table: SettingsTable) {
   for (const { name, placeholder, kind, describe, choices, isHidden = false } of optionSpecsOf(
     table,
   )) {

@@ -24,7 +24,7 @@ const HEADER = [
  * The narrowest width to which we wrap the TAGS column. If less room is left and some host's tags
  * don't fit into it, all tags go below their rows instead.
  */
-const TAGS_COLUMNS_MIN = 24;
+const TAGS_WIDTH_MIN = 24;
 
 const STATE_COLORS: Readonly<Record<MemberJson['state'], Color>> = {
   alive: 'green',
@@ -96,9 +96,9 @@ function layOutWithTags(
     const rowsWithTags = rows.map((row, i) => [...row, { text: texts[i] ?? '' }]);
     return alignRows(HEADER, rowsWithTags, columns, hasColors);
   };
-  const usedColumns = Math.max(...layOut([], false).map(widthOf)) + 2;
-  const neededColumns = Math.min(TAGS_COLUMNS_MIN, Math.max(...tags.map(widthOf)));
-  if (usedColumns + neededColumns <= columns) return layOut(tags, isColored);
+  const usedWidth = Math.max(...layOut([], false).map(widthOf)) + 2;
+  const neededWidth = Math.min(TAGS_WIDTH_MIN, Math.max(...tags.map(widthOf)));
+  if (usedWidth + neededWidth <= columns) return layOut(tags, isColored);
   const [head = '', ...lines] = layOut([], isColored);
   return [
     head,

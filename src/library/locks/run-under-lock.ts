@@ -40,7 +40,7 @@ interface Task {
  * Runs the callback, releases the lock, and returns the callback's result. Rejects if the callback
  * throws, or if the lock's signal aborted before it returned.
  */
-export async function runHolding<T>(obtained: ObtainedLock, work: Work<T>): Promise<T> {
+export async function runUnderLock<T>(obtained: ObtainedLock, work: Work<T>): Promise<T> {
   const { callback, stopWork, task } = work;
   const { signal } = obtained;
   const lock = publicLock(obtained);

@@ -28,7 +28,7 @@ import {
   type ObtainResult,
   reportLockName,
 } from '../locks/lock-source.ts';
-import { isCausedByStop, isInterruption, runHolding } from '../locks/run-under-lock.ts';
+import { isCausedByStop, isInterruption, runUnderLock } from '../locks/run-under-lock.ts';
 import { interruptedError, JobReporter } from './job-reporter.ts';
 import { type DueRun, sleepUntil, Timetable } from './timetable.ts';
 
@@ -176,7 +176,7 @@ class Job {
       const options = { ...terms, finishMs: this.#finishMs, keepsWaiting: false };
       const result = await this.#deps.requester.obtain(name, options, stop);
       assert(result.kind === 'obtained', 'only ifAvailable or a tick makes a lock unavailable');
-      return await this.#runHolding(result.lock, new Date(), () => {});
+      return await this.#runUnderLock(result.lock, new Date(), () => {});
     } finally {
       untrack();
     }
@@ -223,7 +223,7 @@ class Job {
     // The lock may still be lost before the job starts.
     let hasStarted = false;
     try {
-      await this.#runHolding(lock, tick, () => {
+      await this.#runUnderLock(lock, tick, () => {
         hasStarted = true;
         if (lastRun !== null) this.#reporter.checkForGap(lastRun, tick);
       });
@@ -252,14 +252,14 @@ class Job {
   /**
    * Runs the job's callback under a lock that we have obtained. `onStart` is called just before it.
    */
-  #runHolding(obtained: ObtainedLock, tick: Date, onStart: () => void): Promise<unknown> {
+  #runUnderLock(obtained: ObtainedLock, tick: Date, onStart: () => void): Promise<unknown> {
     const { name, terms, callback, stop } = this.#definition;
     const start = (lock: Lock): Promise<unknown> => {
       onStart();
       const pending = { name, graceMs: terms.graceMs };
       return this.#deps.closing.runJob(pending, () => callback({ ...lock, tick }));
     };
-    return runHolding(obtained, {
+    return runUnderLock(obtained, {
       callback: start,
       stopWork: stop,
       task: { finishMs: this.#finishMs },

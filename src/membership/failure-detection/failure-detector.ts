@@ -135,7 +135,7 @@ export class FailureDetector {
   phiOf(member: Member, now: MonotonicMs): number {
     const { suspicion, misses } = member.probe;
     const ofMisses = this.#phi.ofMisses(suspicion?.evidence.missedProbes ?? misses);
-    const phi = this.#phi.ofAge(this.#ageMs(member, now)) + ofMisses;
+    const phi = this.#phi.ofAge(this.#silenceMs(member, now)) + ofMisses;
     // A suspect's phi stays at the threshold or above. The estimates keep moving, but only a sign
     // of life ends a suspicion.
     return suspicion === null ? phi : Math.max(phi, PHI_SUSPECT);
@@ -184,7 +184,7 @@ export class FailureDetector {
     const live = members.filter((member) => member.isLive && !isBeingProbed(member));
     const stale = live.filter((member) => this.phiOf(member, step.now) >= PHI_PROBE);
     for (const member of stale.slice(0, OLD_COUNTER_PROBES_PER_ROUND)) this.queueProbe(member);
-    for (const member of live) this.#phi.sampleAge(this.#ageMs(member, step.now));
+    for (const member of live) this.#phi.sampleAge(this.#silenceMs(member, step.now));
 
     // Suspects get no regular pushes, so we probe one as often as a random push would pick it.
     // Otherwise the two sides of a partition would never meet again.
@@ -291,7 +291,7 @@ export class FailureDetector {
       cause,
       missedProbes: member.probe.misses,
       phi: Math.round(10 * this.phiOf(member, now)) / 10,
-      silentMs: Math.round(this.#ageMs(member, now)),
+      silentMs: Math.round(this.#silenceMs(member, now)),
       doubtedBy: member.probe.doubters.map(({ name }) => name),
     };
     this.#stopProbing(member);
@@ -524,7 +524,7 @@ export class FailureDetector {
   /**
    * Returns the age of the member's latest heartbeat, without the time before we were listening.
    */
-  #ageMs(member: Member, now: MonotonicMs): number {
+  #silenceMs(member: Member, now: MonotonicMs): number {
     return now - Math.max(member.sentAtByAge, this.#listeningSince);
   }
 }

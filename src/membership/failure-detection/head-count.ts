@@ -135,7 +135,7 @@ export class HeadCount {
   sizeToReport(now: MonotonicMs): number {
     if (isOutnumbered(this.#list.liveCount, this.#fleetSize)) return this.#fleetSize;
     const isSure =
-      this.side === 'majority' && !this.#upperLayer.reachesVoters() && !this.#isNew(now);
+      this.side === 'majority' && !this.#upperLayer.reachesVoters() && !this.#isNewAgent(now);
     return isSure ? this.#fleetSize : 0;
   }
 
@@ -146,7 +146,7 @@ export class HeadCount {
     if (fleetSize === 0) return;
     if (isOutnumbered(liveCount, fleetSize)) {
       // The peer is in a minority. If we are new, we adopt its size, since we never saw the rest.
-      if (this.#isNew(now) && fleetSize > this.#fleetSize) {
+      if (this.#isNewAgent(now) && fleetSize > this.#fleetSize) {
         this.#inheritedFleet = { size: fleetSize, until: now + SUSPECT_COUNTED_FOR_MS };
       }
     } else if (this.#wasOutnumbered && !isOutnumbered(this.#list.liveCount, fleetSize)) {
@@ -182,7 +182,7 @@ export class HeadCount {
     return state === 'cut-off' || state === 'outnumbered' || state === 'with-voters';
   }
 
-  #isNew(now: MonotonicMs): boolean {
+  #isNewAgent(now: MonotonicMs): boolean {
     return now - this.#startedAt < SUSPECT_COUNTED_FOR_MS || this.#inheritedFleet !== null;
   }
 

@@ -43,7 +43,7 @@ const SKEW_MS = 2000;
  * around. We count from the start of the oldest roll that we have merged, so that all agents finish
  * together.
  */
-const AGE_MS_MIN = 3000;
+const SEARCH_MS_MIN = 3000;
 /**
  * A peer keeps up with us if its roll is at least this share of ours in length. Even a peer's
  * finished roll may lack a few distant hosts. With a share of 1, those hosts would have longer
@@ -118,8 +118,8 @@ export class RollCall {
     return timeoutScaleOf(this.#list.timings) * SKEW_MS;
   }
 
-  get #ageMsMin(): number {
-    return timeoutScaleOf(this.#list.timings) * AGE_MS_MIN;
+  get #searchMsMin(): number {
+    return timeoutScaleOf(this.#list.timings) * SEARCH_MS_MIN;
   }
 
   start(now: MonotonicMs): void {
@@ -131,7 +131,7 @@ export class RollCall {
     const running = this.#running;
     if (running === null || step.now < running.nextTurnAt) return;
     const { attendance, next } = running;
-    const isOver = attendance.isExhausted && step.now - this.#rollBeganAt >= this.#ageMsMin;
+    const isOver = attendance.isExhausted && step.now - this.#rollBeganAt >= this.#searchMsMin;
     // We end early once all are present. A host with a loose cable starts a roll call whenever it
     // comes back, so that case must be cheap.
     running.isEnding ||= isOver || attendance.isComplete;
@@ -143,7 +143,7 @@ export class RollCall {
     this.#listener.onEnd(this.#stillListed(attendance.absent), step.now);
     // Join the newer roll call only if it may still be running. A distant host finishes long after
     // the others, and must not draw them into a roll call that is over.
-    if (next && step.now - next.since < this.#ageMsMin + this.skewMs) {
+    if (next && step.now - next.since < this.#searchMsMin + this.skewMs) {
       this.#join(next.id, next.since, step.now);
     }
   }

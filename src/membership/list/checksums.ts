@@ -23,9 +23,9 @@ export class Checksums {
 
   /** Returns each bucket's checksum. We add our own entry, because our peers list us too. */
   byBucket({ incarnation, values }: LocalMember): Uint32Array {
-    const sums = this.#bucketChecksums.slice();
-    sums[bucketOf(incarnation)]! ^= checksumOf(incarnation, values.version);
-    return sums;
+    const checksums = this.#bucketChecksums.slice();
+    checksums[bucketOf(incarnation)]! ^= checksumOf(incarnation, values.version);
+    return checksums;
   }
 }
 

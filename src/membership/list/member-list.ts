@@ -151,8 +151,8 @@ export class MemberList {
   }
 
   /** Stops counting the hosts that have been suspect since before this time, a batch per call. */
-  expireCountedSuspects(before: number): void {
-    this.#countedSince = before;
+  expireCountedSuspects(cutoffAt: number): void {
+    this.#countedSince = cutoffAt;
     for (const member of this.nextCountedSuspects(EXPIRY_CHECKS_MAX)) {
       this.#updateCountedSuspect(member);
     }

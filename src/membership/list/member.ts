@@ -223,10 +223,10 @@ export class Member {
    * drifted.
    */
   #calibrate(sentAt: MonotonicMs): void {
-    const old = this.#isCalibrated
+    const driftedBeganAt = this.#isCalibrated
       ? this.#beganAt + DRIFT_RATE_MAX * (sentAt - this.#calibratedAt)
       : NEVER;
-    this.#beganAt = asMonotonic(Math.min(old, sentAt - COUNTER_TICK_MS * this.#counter));
+    this.#beganAt = asMonotonic(Math.min(driftedBeganAt, sentAt - COUNTER_TICK_MS * this.#counter));
     this.#calibratedAt = sentAt;
   }
 

@@ -68,7 +68,7 @@ export class Replicator {
   }
 
   /** Asks a peer for the values of which it has a newer version. Returns whether we asked. */
-  request(from: Address, offered: readonly DigestEntry[], step: GossipStep): boolean {
+  request(peer: Address, offered: readonly DigestEntry[], step: GossipStep): boolean {
     const wanted = offered
       .map(({ incarnation, version: theirs }) => {
         const version = this.#list.get(incarnation)?.values.version ?? 0;
@@ -77,7 +77,7 @@ export class Replicator {
         return isDue ? { incarnation, version } : null;
       })
       .filter((request) => request !== null);
-    if (wanted.length > 0) step.send([from], { kind: 'member-request', wanted });
+    if (wanted.length > 0) step.send([peer], { kind: 'member-request', wanted });
     return wanted.length > 0;
   }
 
@@ -110,7 +110,7 @@ export class Replicator {
    * Sends all of our values to a few peers before we exit. A peer that lacked an earlier version
    * couldn't apply a smaller delta, and couldn't ask us for the rest.
    */
-  announceSelf(step: GossipStep): void {
+  sendAllOwnValues(step: GossipStep): void {
     // Unlike `randomPeers`, include members that have missed a probe. We no longer read answers, so
     // their misses would never be cleared.
     const live = this.#list.all.filter(({ isLive }) => isLive);
@@ -214,18 +214,18 @@ function sendDeltas(
 }
 
 function splitIntoBatches(deltas: readonly MemberDelta[], bytesMax: number): MemberDelta[][] {
-  const all: MemberDelta[][] = [];
+  const batches: MemberDelta[][] = [];
   let roomBytes = 0;
   for (const delta of deltas) {
     const bytes = encodedBytesMax(delta);
     if (bytes > roomBytes) {
-      all.push([]);
+      batches.push([]);
       roomBytes = bytesMax;
     }
-    all.at(-1)!.push(delta);
+    batches.at(-1)!.push(delta);
     roomBytes -= bytes;
   }
-  return all;
+  return batches;
 }
 
 /** Returns an upper bound on the encoded size. The numbers cover ids, ages and length prefixes. */

@@ -141,7 +141,11 @@ export class AlertSender {
   #exchangeAndCompare(situation: Situation): Comparison {
     const { nowMs, problems, hasMajority, silentHosts } = situation;
     const { listed, present } = keysOf(situation);
-    const exchange = this.#withDoubts(this.receipts.exchange(present), situation, listed);
+    const exchange = this.#withDoubtedProblemsOpen(
+      this.receipts.exchange(present),
+      situation,
+      listed,
+    );
     this.episodes.update(situation, listed, exchange);
 
     if (problems.length > 0 || !hasMajority || silentHosts.length > 0) {
@@ -157,7 +161,11 @@ export class AlertSender {
    * these additions, because each new agent doubts everything at first. If it told the other hosts,
    * a long rolling restart would keep every problem open.
    */
-  #withDoubts(exchange: Exchange, situation: Situation, listed: Comparison['listed']): Exchange {
+  #withDoubtedProblemsOpen(
+    exchange: Exchange,
+    situation: Situation,
+    listed: Comparison['listed'],
+  ): Exchange {
     const { last, stillOpen } = exchange;
     const lasting = [...listed].filter(([, problem]) => situation.lasting.has(problem));
     this.#doubts.update(new Set([...stillOpen.keys(), ...lasting.map(([key]) => key)]), situation);
@@ -218,7 +226,7 @@ export class AlertSender {
     const earlier = episodes.ended(new Set([...open, ...stillOpen.keys()]));
     const alert = {
       self,
-      open: situation.problems.map((problem) => episodes.dated(problem, situation)),
+      open: situation.problems.map((problem) => episodes.withTimeSpan(problem, situation)),
       earlier,
       isAllClear,
       // After a power failure of all hosts, a bare "All is well" would hide the outage.

@@ -103,8 +103,8 @@ function earlierLines(
 
 /** Merges similar problems into one line each, with a time span that covers all of them. */
 function linesOf(problems: readonly DatedProblem[]) {
-  const flat = problems.map(({ problem, ...span }) => ({ ...problem, ...span }));
-  return groupByCodeAndSubject(flat, SUBJECTS_MAX).map((group) => ({
+  const problemsWithSpans = problems.map(({ problem, ...span }) => ({ ...problem, ...span }));
+  return groupByCodeAndSubject(problemsWithSpans, SUBJECTS_MAX).map((group) => ({
     ...summarizeGroup(group, null),
     // A failover's duration is an upper bound, because a host that had no lease can't tell whether
     // other hosts ran the work in the meantime.

@@ -60,11 +60,13 @@ export class Doubts {
     if (this.#byKey.size === 0) return;
 
     const restarting = restartingHosts();
-    for (const [key, { vanishedAtMs, hosts: before }] of this.#byKey) {
+    for (const [key, { vanishedAtMs, hosts: previousHosts }] of this.#byKey) {
       const ageMs = nowMs - vanishedAtMs;
       const hasJustVanished = ageMs < COINCIDENCE_MS;
       const hosts = restarting
-        .filter(({ name, ms }) => before.has(name) || (hasJustVanished && ms < COINCIDENCE_MS))
+        .filter(
+          ({ name, ms }) => previousHosts.has(name) || (hasJustVanished && ms < COINCIDENCE_MS),
+        )
         .map(({ name }) => name);
       const isSettled = (hosts.length === 0 && !hasJustVanished) || ageMs >= DOUBT_MS_MAX;
       if (isSettled) this.#byKey.delete(key);

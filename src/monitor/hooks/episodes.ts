@@ -132,7 +132,7 @@ export class Episodes {
   }
 
   /** Returns a current problem with its time span, even if it is too new to have an episode. */
-  dated(problem: HostProblemJson, situation: Situation): DatedProblem {
+  withTimeSpan(problem: HostProblemJson, situation: Situation): DatedProblem {
     const key = keyOf(problem);
     const episode = withSighting(this.#byKey.get(key), sightingNow(key, problem, situation));
     return { ...episode, problem };

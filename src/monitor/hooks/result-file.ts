@@ -12,8 +12,8 @@ import { type Checked, list, object, orNull, text } from '../../base/schema.ts';
 import { parseSentence } from '../problems/peer-reports.ts';
 
 /** The contents of the file. `hook` is a hash of the command, which may contain a secret. */
-const schema = list(object({ hook: text(8), failure: orNull(parseSentence) }), 1000);
-export type Results = Checked<typeof schema>;
+const parseResults = list(object({ hook: text(8), failure: orNull(parseSentence) }), 1000);
+export type Results = Checked<typeof parseResults>;
 
 export class ResultFile {
   /** The results that the previous agent saved, and how old the file was when we started. */
@@ -28,7 +28,7 @@ export class ResultFile {
     this.#path = stateDir === null ? null : join(stateDir, 'hooks.json');
     if (this.#path === null) return;
     try {
-      const results = schema(JSON.parse(readFileSync(this.#path, 'utf8'))) ?? [];
+      const results = parseResults(JSON.parse(readFileSync(this.#path, 'utf8'))) ?? [];
       this.atStartup = { results, ageMs: Math.max(0, Date.now() - statSync(this.#path).mtimeMs) };
     } catch {}
   }

@@ -18,10 +18,10 @@ const GROUP_WINDOW_MS = 10_000;
  * A line is *recent* for this long after its first event. Later events mostly supersede recent
  * lines (SUPERSEDES), and a recent line can make an event redundant (OMITTED_AFTER).
  */
-const SUPERSEDE_WINDOW_MS = 60_000;
+const RECENT_WINDOW_MS = 60_000;
 const LINES_MAX = 60;
 /** How many names or ranges `formatNames` shows before "and N more". */
-const NAMED_MAX = 4;
+const NAMES_MAX = 4;
 
 /**
  * Compares names in natural order, so that `s2` comes before `s10`. We reuse one collator because
@@ -213,7 +213,7 @@ class Timeline {
 }
 
 function isRecent(line: Line, atMs: number): boolean {
-  return atMs - line.atMs <= SUPERSEDE_WINDOW_MS;
+  return atMs - line.atMs <= RECENT_WINDOW_MS;
 }
 
 function lineJson({ atMs, tone, subjects, text, unheldMs }: Line): IncidentJson {
@@ -239,7 +239,7 @@ export function formatNames(names: readonly string[]): string {
       : range.map((text) => ({ text, count: 1 })),
   );
   // "and 1 more" would take as much room as the name itself.
-  const shownCount = parts.length === NAMED_MAX + 1 ? parts.length : NAMED_MAX;
+  const shownCount = parts.length === NAMES_MAX + 1 ? parts.length : NAMES_MAX;
   const omittedCount = parts.slice(shownCount).reduce((sum, { count }) => sum + count, 0);
   const shown = parts.slice(0, shownCount).map(({ text }) => text);
   return listOf(omittedCount === 0 ? shown : [...shown, `${omittedCount} more`]);

@@ -119,9 +119,9 @@ function showHeader(): void {
   const cluster = overview?.status.cluster;
   setText(byId('cluster'), cluster === undefined ? '' : `Cluster ${cluster}`);
   setText(select('title'), `${cluster ?? 'quorate'}: ${title}`);
-  const cutOff = `${name} seems to be cut off from most of the fleet. The hosts that it suspects may be fine.`;
+  const cutOffNotice = `${name} seems to be cut off from most of the fleet. The hosts that it suspects may be fine.`;
   const isFenced = overview?.status.state.startsWith('fence');
-  setText(byId('cut-off'), memberList.isCutOff && !isStale && !isFenced ? cutOff : '');
+  setText(byId('cut-off'), memberList.isCutOff && !isStale && !isFenced ? cutOffNotice : '');
   showProblems(problems);
 }
 
@@ -177,7 +177,7 @@ function showWork({ status, work, hosts }: OverviewJson): void {
     ...work
       .filter((item) => item.state !== 'failing' && !(isLong && isRunningNormally(item)))
       .map(workRow),
-    ...busyHosts.map((host) => rowOfHost(host.name, normalWorkOf(host))),
+    ...busyHosts.map((host) => collapsedWorkRow(host.name, normalWorkOf(host))),
   ];
 
   byId('work').className = isLong ? 'long' : '';
@@ -185,7 +185,7 @@ function showWork({ status, work, hosts }: OverviewJson): void {
 }
 
 /** Returns one row for all of a host's services and locks, with the range of their durations. */
-function rowOfHost(host: string, services: readonly WorkJson[]): HTMLElement {
+function collapsedWorkRow(host: string, services: readonly WorkJson[]): HTMLElement {
   const ages = services
     .map(({ forMs }) => forMs)
     .filter((ms) => ms !== null)
@@ -246,7 +246,7 @@ function statesText(hosts: readonly HostJson[]): string {
 }
 
 /** Returns the heading above the hosts, such as `42 hosts` or `42 hosts: 2 suspect, 40 alive`. */
-function countText(hosts: readonly HostJson[]): string {
+function hostCountText(hosts: readonly HostJson[]): string {
   const total = `${hosts.length} ${hosts.length === 1 ? 'host' : 'hosts'}`;
   return hosts.every(({ shown }) => shown === 'alive') ? total : `${total}: ${statesText(hosts)}`;
 }
@@ -340,7 +340,7 @@ function showHosts(overview: OverviewJson | null): void {
   const matches = isFleet ? searchHosts(hosts, searchBox.value) : hosts;
   const shown =
     matches.length > TILES_MAX ? matches.toSorted(byRelevance).slice(0, TILES_MAX) : matches;
-  setText(byId('count'), countText(hosts));
+  setText(byId('count'), hostCountText(hosts));
   setText(byId('found'), searchResultText(matches.length, hosts.length));
   searchBox.hidden = !isFleet;
   showZones(isFleet ? hosts : [], new Set(matches));
@@ -382,10 +382,10 @@ function updateTile(host: HostJson, { status, work }: OverviewJson): HTMLElement
   tiles.set(id, tile);
   tile.className = `tile ${colorOf(host)}${hasExcessWork ? ' loaded' : ''}`;
   const isUp = shown === 'alive' || shown === 'suspect';
-  const self = name === status.name ? 'this host' : '';
+  const selfLabel = name === status.name ? 'this host' : '';
   const texts = {
     name,
-    state: [shown === 'alive' ? '' : shown, isUp ? role : '', self].filter(Boolean).join(', '),
+    state: [shown === 'alive' ? '' : shown, isUp ? role : '', selfLabel].filter(Boolean).join(', '),
     address,
     loads: hasExcessWork ? `runs ${runs.length} of ${work.length}` : '',
     runs: isUp ? abbreviateList(runs) : downtimeText(host),

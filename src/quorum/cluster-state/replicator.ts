@@ -22,7 +22,7 @@ import { VoterProgress } from './voter-progress.ts';
  * A change is pushed to the voters and up to this many random members. The others get it when their
  * next heartbeat shows that they are behind.
  */
-const RECEIVERS_MAX = 256;
+const PUSH_RECIPIENTS_MAX = 256;
 /**
  * After sending a member changes, we wait at least this many base intervals before we resend any. A
  * base interval is a sixth of a lease.
@@ -85,7 +85,7 @@ export class ClusterStateReplicator {
       .map(({ id }) => this.#members.get(id))
       .filter((voter) => voter !== undefined);
     const recipients = new Set(
-      isOwn ? [...voters, ...this.#members.sample(RECEIVERS_MAX, this.#random)] : voters,
+      isOwn ? [...voters, ...this.#members.sample(PUSH_RECIPIENTS_MAX, this.#random)] : voters,
     );
     if (this.#members.ownMember !== null) recipients.delete(this.#members.ownMember);
     for (const member of recipients) member.changesSentAt = step.now;
@@ -118,7 +118,7 @@ export class ClusterStateReplicator {
 
     const agreeing = voterIds
       .map((id) => this.#members.get(id)?.reportedStateHash)
-      .filter((verified) => verified?.version === version && verified.hash === hash);
+      .filter((reported) => reported?.version === version && reported.hash === hash);
     if (agreeing.length < majorityOf(voterIds.length)) return;
     this.#replica.hasDiverged = true;
     this.requestSync(voter.info.address, step);

@@ -177,15 +177,13 @@ export class Attempt {
   #poll(): Poll {
     const promises = [...this.#promises.values()];
     const needed = majorityOf(this.#voters.length);
-    const reconfigDelaysOver = promises.filter(
-      (promise) => promise.reconfigDelayLeftMs <= 0,
-    ).length;
+    const delayOverCount = promises.filter((promise) => promise.reconfigDelayLeftMs <= 0).length;
     const leftMs = this.silentIds.map((_, i) => {
       const sorted = promises
         .map((promise) => promise.leftMs[i] ?? Number.POSITIVE_INFINITY)
         .sort((a, b) => a - b);
       return sorted[needed - 1] ?? Number.POSITIVE_INFINITY;
     });
-    return { silentIds: this.silentIds, isReconfigDelayOver: reconfigDelaysOver >= needed, leftMs };
+    return { silentIds: this.silentIds, isReconfigDelayOver: delayOverCount >= needed, leftMs };
   }
 }

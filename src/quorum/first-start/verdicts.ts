@@ -180,11 +180,11 @@ function chooseFounders(
     chosen.filter(({ info }) => info.meta.zone === host.info.meta.zone).length;
 
   while (chosen.length < maxVoters) {
-    const seats = chosen.map(({ info }) => info.address);
+    const founderAddresses = chosen.map(({ info }) => info.address);
     const needsAnchor = seedShortfall(anchors, chosen) !== null;
     const eligible = byId
       .filter(({ info }) => chosen.every((founder) => founder.info.name !== info.name))
-      .filter(({ info }) => isOnSeparateHost(info.address, seats, mayShareHost))
+      .filter(({ info }) => isOnSeparateHost(info.address, founderAddresses, mayShareHost))
       .filter((host) => !needsAnchor || anchors.some((anchor) => isHostAtSeed(host, anchor)));
     const next = pickFromEmptiestZone(eligible, countInZoneOf);
     if (next === undefined) break;

@@ -46,7 +46,7 @@ export class Fence {
   }
 
   /** Fences if the lease has run out (R3). This runs before any packet or timer is handled. */
-  check(remainingMs: number, step: Step): void {
+  checkLease(remainingMs: number, step: Step): void {
     if (!this.#self.state.isQuorate || remainingMs > 0) return;
     if (this.#lateness.explainsExpiry(remainingMs, step.now)) return this.beginAfterPause(step);
     const message = 'a majority of the voters did not acknowledge this agent in time';

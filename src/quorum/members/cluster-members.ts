@@ -68,7 +68,7 @@ export class ClusterMembers {
   /** When we learned that each host's last session had ended. */
   readonly #endedAt = new Map<NodeId, MonotonicMs>();
   /** Hosts that were already talking to us again when we learned that they were declared failed. */
-  readonly #backAtVerdict = new Set<NodeId>();
+  readonly #backWhenDeclaredFailed = new Set<NodeId>();
   #ownMember: ClusterMember | null = null;
   /** The cache behind `others`. Adding or removing a member resets it to null. */
   #others: readonly ClusterMember[] | null = null;
@@ -328,7 +328,7 @@ export class ClusterMembers {
       const previous = previousById.get(session.id);
       previousById.delete(session.id);
       if (previous !== undefined) {
-        if (previous.name !== session.name) this.#unlist(previous, step.now);
+        if (previous.name !== session.name) this.#unlistDeadProcesses(previous, step.now);
         if (!sameIncarnation(previous.incarnation, session.incarnation)) {
           this.#unlistIfNeverHeard(previous);
         }
@@ -341,8 +341,8 @@ export class ClusterMembers {
     for (const session of previousById.values()) {
       const { id } = session;
       this.#endedAt.delete(id);
-      this.#backAtVerdict.delete(id);
-      this.#unlist(session, step.now);
+      this.#backWhenDeclaredFailed.delete(id);
+      this.#unlistDeadProcesses(session, step.now);
       const member = this.#byId.get(id);
       if (member !== undefined && member !== this.#ownMember) this.#remove(member);
     }
@@ -352,7 +352,7 @@ export class ClusterMembers {
    * Removes a host's dead processes from the member list, once the cluster state no longer has the
    * host under this name. Otherwise they would reappear as hosts without a session.
    */
-  #unlist({ id, name, incarnation }: Session, now: MonotonicMs): void {
+  #unlistDeadProcesses({ id, name, incarnation }: Session, now: MonotonicMs): void {
     for (const listed of this.#list.named(name)) {
       const isDead = listed.id === id && !this.#list.isFresh(listed, now);
       if (isDead || sameIncarnation(listed.incarnation, incarnation)) this.#list.remove(listed);
@@ -384,8 +384,8 @@ export class ClusterMembers {
       member !== undefined &&
       listed !== undefined &&
       step.now - Math.min(listed.sentAtByCounter, listed.directAt) < this.#timings.leaseMs;
-    if (end === 'silent' && isBack) this.#backAtVerdict.add(id);
-    else this.#backAtVerdict.delete(id);
+    if (end === 'silent' && isBack) this.#backWhenDeclaredFailed.add(id);
+    else this.#backWhenDeclaredFailed.delete(id);
 
     if (end === null && id !== this.#self.id) {
       return this.#applyOpenSession(session, step.now, step.now);
@@ -398,8 +398,8 @@ export class ClusterMembers {
     if (isGone && member !== this.#ownMember) this.#remove(member);
   }
 
-  wasBackAtVerdict({ id }: Session): boolean {
-    return this.#backAtVerdict.has(id);
+  wasBackWhenDeclaredFailed({ id }: Session): boolean {
+    return this.#backWhenDeclaredFailed.has(id);
   }
 
   /** Makes the process with this open session the holder of its id, and adds it if it is new. */

@@ -309,13 +309,13 @@ export class CommandHandler {
       return DONE;
     }
 
-    const isReleasing = locks.requestYield(oldest, next, now);
+    const hasHolderAgreed = locks.requestYield(oldest, next, now);
     const unreachable = refused(
       'unreachable',
       `${nameOf(clusterState, id)} did not answer and still has the lock ${lock}: ` +
         'if it has failed, another host gets the lock when its session has ended',
     );
-    const result = (): CommandResult | null => (isReleasing() ? DONE : null);
+    const result = (): CommandResult | null => (hasHolderAgreed() ? DONE : null);
     return this.#answerLater(ticket, result, now + timings.leaseMs, unreachable);
   }
 
@@ -520,7 +520,7 @@ export class CommandHandler {
 
     const isInCluster = idNamed(components?.replica.clusterState ?? null, name) !== undefined;
     if (!isInCluster) {
-      if (name === info.name) return isSelfRefusal(name);
+      if (name === info.name) return forgetSelfRefusal(name);
       if (gossipOnly.length > 0) {
         return listed.some(({ isLive }) => isLive) ? memberAliveRefusal(name) : DONE;
       }
@@ -543,7 +543,7 @@ export class CommandHandler {
     const id = idNamed(clusterState, name);
 
     if (id === undefined) return noSuchMemberRefusal(name);
-    if (id === this.#self.id) return isSelfRefusal(name);
+    if (id === this.#self.id) return forgetSelfRefusal(name);
     const member = members.get(id);
     const isRunning =
       session?.end === null &&
@@ -658,7 +658,7 @@ function gossipOnlyRefusal(name: string): CommandResult {
   );
 }
 
-function isSelfRefusal(name: string): CommandResult {
+function forgetSelfRefusal(name: string): CommandResult {
   return refused('is-self', `${name} is this agent: use quorate leave`);
 }
 

@@ -31,7 +31,7 @@ import type { Acceptor } from './acceptor.ts';
 import { voteVerdict } from './may-vote.ts';
 
 /** A lone voter has no other voters to ask, so it asks up to this many ordinary members. */
-const QUERIED_MAX = 8;
+const ASKED_MEMBERS_MAX = 8;
 
 /** The highest write count that one process has reported. */
 interface ReportedWrites {
@@ -140,18 +140,20 @@ export class VoteChecker {
   tick(isHeartbeatDue: boolean, step: Step): void {
     if (this.#hasNothingToAsk) return;
     const isWaitingToVote = this.#isVoter && !this.#acceptor.ownsIdentity;
-    const isRegular =
+    const isDueWithHeartbeat =
       isHeartbeatDue &&
       (isWaitingToVote || step.now - this.#lastAskedAt >= this.#timings.failMs / 3);
-    if (!isRegular && step.now < this.nextAt) return;
+    if (!isDueWithHeartbeat && step.now < this.nextAt) return;
     this.#applyVerdict(step.now);
     const pauseMs = this.#timings.baseIntervalMs / (this.#acceptor.ownsIdentity ? 1 : 4);
     this.#nextAskAt = asMonotonic(step.now + this.#retryTimeout.timeoutMs(pauseMs));
 
     const voters = this.#otherVoters;
     const recipients =
-      voters.length > 0 ? voters : this.#members.others.slice(0, QUERIED_MAX).map(({ id }) => id);
-    if (!isRegular && !this.#budget.trySpend(recipients.length, step.now)) return;
+      voters.length > 0
+        ? voters
+        : this.#members.others.slice(0, ASKED_MEMBERS_MAX).map(({ id }) => id);
+    if (!isDueWithHeartbeat && !this.#budget.trySpend(recipients.length, step.now)) return;
     this.#lastAskedAt = step.now;
     step.send(this.#members.addressesOf(recipients), { kind: 'vote-check' });
   }

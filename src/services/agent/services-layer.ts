@@ -24,9 +24,9 @@ export interface ServicesHandle extends AgentHandle {
   readonly reports: Pick<ServiceReports, 'servicesOf' | 'hasService' | 'outages'>;
 }
 
-type ServiceAnswers = Pick<LayersForApi, 'isReserved' | 'moreStatus'>;
+type ApiCallbacks = Pick<LayersForApi, 'isReserved' | 'moreStatus'>;
 
-export interface ServicesLayer extends ServiceAnswers, Pick<LayersForLeases, 'isService'> {
+export interface ServicesLayer extends ApiCallbacks, Pick<LayersForLeases, 'isService'> {
   readonly services: OwnServices;
   readonly reports: ServiceReports;
 }
@@ -54,17 +54,17 @@ export function createServicesLayer(context: HostContext, started: Notifier): Se
     context.after(SHARE_EVERY_MS, poll);
   };
   started.subscribe(() => context.after(SHARE_EVERY_MS, poll));
-  return { services, reports, isService, ...serviceAnswers({ services, reports }) };
+  return { services, reports, isService, ...createApiCallbacks({ services, reports }) };
 }
 
 /**
  * Returns the functions that the API calls to find out whether a lock belongs to a service, and to
  * add this layer's fields to the status.
  */
-export function serviceAnswers({
+export function createApiCallbacks({
   services,
   reports,
-}: Pick<ServicesHandle, 'services' | 'reports'>): ServiceAnswers {
+}: Pick<ServicesHandle, 'services' | 'reports'>): ApiCallbacks {
   return {
     isReserved: (lock) =>
       services.list().some(({ name }) => name === lock) || reports.hasService(lock),

@@ -34,19 +34,19 @@ export function tryCompose(
 ): Refusal {
   const check = composeCheckOf(command);
   if (check === null) return null;
-  const shown = run('systemctl', ['show', unit, `--property=${COPIED_PROPERTIES.join(',')}`]);
-  if (shown.status !== 0) return reasonOf(shown);
-  const settings = shown.stdout.split('\n').filter((line) => /=./.test(line));
+  const showResult = run('systemctl', ['show', unit, `--property=${COPIED_PROPERTIES.join(',')}`]);
+  if (showResult.status !== 0) return reasonOf(showResult);
+  const settings = showResult.stdout.split('\n').filter((line) => /=./.test(line));
   const options = [
     ...settings.map((line) => `--property=${toUnitFileSyntax(line)}`),
     ...Object.entries(env).map(([name, value]) => `--setenv=${name}=${value}`),
   ];
-  const checked = run(
+  const checkResult = run(
     'systemd-run',
     ['--quiet', '--pipe', '--wait', '--collect', ...options, '/bin/sh'],
     check,
   );
-  return checked.status === 0 ? null : reasonOf(checked);
+  return checkResult.status === 0 ? null : reasonOf(checkResult);
 }
 
 /**

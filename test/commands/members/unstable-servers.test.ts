@@ -34,7 +34,7 @@ function written(lists: MembersJson[], filter: MembersFilter = {}, afterwards = 
     { path: 'FILE', template: '{name}', command: [] },
     () => {},
   );
-  onTestFinished(() => writer.close());
+  onTestFinished(() => writer.cancelRecheck());
   for (const list of lists) writer.update({ list, isStale: false });
   afterwards();
   return oneLine(versions.at(-1)!);

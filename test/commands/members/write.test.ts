@@ -44,7 +44,7 @@ function balancer(count: number, oldFile = '') {
   const writer = new ListWriter(file, { state: 'reachable' }, options, (current) => {
     for (const warning of current) warnings.add(warning);
   });
-  onTestFinished(() => writer.close());
+  onTestFinished(() => writer.cancelRecheck());
   const send = (side: Partial<MembersJson>, members = rows): void =>
     writer.update({ list: { ...membersJson([...members]), ...side }, isStale: false });
   const change = (number: number, to: Partial<MemberJson>, side: Partial<MembersJson>): void => {

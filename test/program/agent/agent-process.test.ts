@@ -2,7 +2,7 @@
 
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type RunningAgent, type StartDependencies, startAgent } from '../../../src/agent/index.ts';
-import type { Finished } from '../../../src/base/errors.ts';
+import type { AgentExit } from '../../../src/base/errors.ts';
 import { AgentProcess, StopSignals } from '../../../src/program/agent/agent-process.ts';
 import type { AgentOptions } from '../../../src/settings/agent-options.ts';
 import { capturingIo } from '../../support/fakes/cli.ts';
@@ -11,7 +11,7 @@ vi.mock('../../../src/agent/start-agent.ts', () => ({ startAgent: vi.fn() }));
 // On a terminal, SIGHUP would stop the agent.
 vi.mock('node:tty', () => ({ isatty: () => false }));
 
-function agentThatEnds(finished: Finished) {
+function agentThatEnds(finished: AgentExit) {
   const reload = vi.fn(async () => ({ changed: [], needsRestart: [], problem: null }));
   const agent = { handle: { reload }, finished: Promise.resolve(finished) };
   return { agent: agent as unknown as RunningAgent, reload };

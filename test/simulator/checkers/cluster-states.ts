@@ -173,12 +173,12 @@ export class ClusterStates implements Checker {
     }
     if (previousVoters.length === 1) return null;
 
-    const sinceMs = this.#epochStartMs(chain, previous.epoch);
+    const epochStartMs = this.#epochStartMs(chain, previous.epoch);
     const requiredMs =
       PROFILES[previous.profile].reconfigDelayMs / (1 + CLOCK_RATE_ERROR) +
       previous.failoverDelay.longestMs / (1 - CLOCK_RATE_ERROR);
-    if (sinceMs === null || firstSeenMs - sinceMs >= requiredMs) return null;
-    return `${transition} the voters change ${(firstSeenMs - sinceMs).toFixed(0)} ms after epoch ${previous.epoch} began`;
+    if (epochStartMs === null || firstSeenMs - epochStartMs >= requiredMs) return null;
+    return `${transition} the voters change ${(firstSeenMs - epochStartMs).toFixed(0)} ms after epoch ${previous.epoch} began`;
   }
 
   // Returns when the epoch's first version appeared. Returns null for epoch 1, which may have begun

@@ -21,7 +21,7 @@ export class FirstStart implements Checker {
   /**
    * The clusters that several new hosts have begun to found together, whether or not they formed.
    */
-  readonly #attempts = new Set<ClusterId>();
+  readonly #jointlyFounded = new Set<ClusterId>();
   /** Every cluster that has formed, however it began. */
   readonly #formed = new Set<ClusterId>();
   readonly #disowned = new Set<ClusterId>();
@@ -41,7 +41,7 @@ export class FirstStart implements Checker {
         this.#clusterOf.set(host, clusterId);
         const formation = formationOf(clusterId, clusterState);
         if (formation === 'forming' && clusterState.voters.length > 1) {
-          this.#attempts.add(clusterId);
+          this.#jointlyFounded.add(clusterId);
         }
         if (formation === 'formed') this.#formed.add(clusterId);
       }
@@ -60,7 +60,7 @@ export class FirstStart implements Checker {
   }
 
   #findProblem(): string | null {
-    const formed = [...this.#attempts].filter((cluster) => this.#formed.has(cluster));
+    const formed = [...this.#jointlyFounded].filter((cluster) => this.#formed.has(cluster));
     const disowned = formed.find((cluster) => this.#disowned.has(cluster));
     if (disowned !== undefined) return `${disowned} has formed, but a host says that it never can`;
     return formed.length > 1 && this.#world.brokenAssumption === null

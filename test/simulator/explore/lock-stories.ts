@@ -45,7 +45,7 @@ export const releasedAndMoved: Story = {
   nodes: 3,
   prepare: (sim) => requestInTurn(sim, 3),
   acts: (sim) => {
-    const holder = Math.max(0, holders(sim)[0] ?? 0);
+    const holder = Math.max(0, holderIndices(sim)[0] ?? 0);
     const [other, next] = sim.hostsExcept(holder);
     const finish = (): void => sim.host(holder).lockClients[0]?.finishCommand();
     return [
@@ -95,13 +95,13 @@ function requestInTurn(sim: Simulation, count: number): void {
 }
 
 /** Returns the indices of the hosts that are running a command under the lock. */
-function holders(sim: Simulation): readonly number[] {
+function holderIndices(sim: Simulation): readonly number[] {
   return sim.world.hosts
     .filter(({ children }) => children.some(({ place }) => place?.lock === LOCK_A.lock))
     .map(({ index }) => index);
 }
 
 function checkOneHolder(sim: Simulation): string | null {
-  const { length } = holders(sim);
+  const { length } = holderIndices(sim);
   return length === 1 ? null : `the command is running on ${length} hosts`;
 }

@@ -310,22 +310,22 @@ export const backdatedCluster: Scene = {
   nodes: 2,
   untilMs: 680_000,
   play(sim) {
-    const createMs = 620_000;
-    const meetMs = createMs + 10_000;
+    const createAtMs = 620_000;
+    const meetAtMs = createAtMs + 10_000;
     sim.world.brokenAssumption = 'one-key-one-cluster';
     sim.addHosts((index) => ({ isFounder: true, seeds: index === 0 ? [] : [seedOf('n1')] }));
     const established = sim.host(0);
     const newcomer = sim.host(1);
     sim.at(0, () => established.start());
-    sim.isolate(createMs - 1, meetMs, newcomer.index);
-    sim.at(createMs, () => {
+    sim.isolate(createAtMs - 1, meetAtMs, newcomer.index);
+    sim.at(createAtMs, () => {
       // A cluster id begins with its creation time, so the new cluster's id looks older.
       newcomer.clock.jumpWallClock(
         established.clock.wallNowMs() - newcomer.clock.wallNowMs() - 86_400_000,
       );
       newcomer.start();
     });
-    sim.expectQuorate(meetMs - 1, [0, 1]);
+    sim.expectQuorate(meetAtMs - 1, [0, 1]);
     expectOneCluster(sim, sim.untilMs - 1);
     sim.expectTrue(sim.untilMs - 1, 'n1 never had to rejoin', () => established.startCount === 1);
   },

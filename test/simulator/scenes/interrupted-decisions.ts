@@ -37,7 +37,7 @@ export const offeredTwice: Scene = {
     // How long we mute the proposer once its first ballot has its promises. That ballot times out
     // after three base intervals. The proposer has to be heard again for its second ballot, but not
     // so early that another voter learns of its request and proposes the change itself.
-    const silentMs = 3.1 * sim.world.timings.baseIntervalMs;
+    const mutedForMs = 3.1 * sim.world.timings.baseIntervalMs;
     sim.startExistingCluster(5);
     sim.at(BEGIN_AT_MS, () => {
       // The leader would skip phase 1, so we pick the voter whose turn comes right after it.
@@ -70,7 +70,7 @@ export const offeredTwice: Scene = {
       mute(700);
       sim.at(BEGIN_AT_MS + 1, () => useKey(1));
       sim.when(BEGIN_AT_MS + 1, isPromised, () => {
-        mute(silentMs);
+        mute(mutedForMs);
         sim.at(sim.world.nowMs + 100, () => useKey(2));
       });
     });
@@ -134,13 +134,13 @@ export const acceptedAndHealed: Scene = {
     sim.startExistingCluster(5);
     sim.at(BEGIN_AT_MS, () => {
       const heal = sim.beginFault({ kind: 'one-way', from: [mutedHost], to: others });
-      const ballotAt = (index: number): Ballot | null =>
+      const acceptedEndBallotOf = (index: number): Ballot | null =>
         hasAcceptedEnd(sim, index, mutedHost) ? sim.acceptedBy(index)!.ballot : null;
       const isAccepted = (): boolean =>
-        others.filter((index) => ballotAt(index) !== null).length >= 3;
+        others.filter((index) => acceptedEndBallotOf(index) !== null).length >= 3;
       sim.when(BEGIN_AT_MS + 1000, isAccepted, () => {
         heal();
-        const ballot = others.map(ballotAt).find((found) => found !== null);
+        const ballot = others.map(acceptedEndBallotOf).find((found) => found !== null);
         const proposer = others.find((index) => sim.host(index).identity.id === ballot?.id) ?? 0;
         sim.isolate(sim.world.nowMs, 40_000, proposer);
       });
@@ -199,7 +199,7 @@ export const endingAndDeaf: Scene = {
 
     // Cuts the member off while the voters are opening its session. The member never learns of that
     // session, so it can't report it as over, and the voters have to end it for silence.
-    const deafen = (): void => {
+    const cutOffMember = (): void => {
       sim.beginFault({ kind: 'one-way', from: voters, to: [member] });
       const unmute = sim.beginFault({ kind: 'one-way', from: [member], to: voters });
       const havePromised = (): boolean => voters.every((voter) => sim.promisedBy(voter) !== null);
@@ -222,7 +222,7 @@ export const endingAndDeaf: Scene = {
     };
 
     sim.at(restartMs, () => sim.host(member).start());
-    sim.when(restartMs, () => voters.some((voter) => sim.acceptedBy(voter) !== null), deafen);
+    sim.when(restartMs, () => voters.some((voter) => sim.acceptedBy(voter) !== null), cutOffMember);
     sim.expectTrue(
       restartMs + 30_000,
       'a change that was requested in the meantime is in the cluster state',

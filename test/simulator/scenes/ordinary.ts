@@ -35,8 +35,8 @@ export const ordinary: Scene = {
   untilMs: 56_000,
   play(sim) {
     const { random, world } = sim;
-    const voters = sim.nodes < 5 ? 3 : 5;
-    sim.startExistingCluster(voters);
+    const voterCount = sim.nodes < 5 ? 3 : 5;
+    sim.startExistingCluster(voterCount);
     const healedMs = Math.max(FAULTS_FROM_MS, sim.untilMs - CALM_MS);
     const names = world.hosts.map(({ name }) => name);
     for (const host of world.hosts) {

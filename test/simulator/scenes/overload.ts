@@ -30,12 +30,15 @@ export const overload: Scene = {
   untilMs: HEALED_AT_MS + RECOVERY_TIMEOUT_MS + 3000,
   play(sim) {
     const { nodes, random, world } = sim;
-    const voters = 3 + 2 * random.below(3);
+    const voterCount = 3 + 2 * random.below(3);
     // Only this many hosts are in the cluster from the start. Any others join it at `joinMs`.
-    const initialCount = random.chance(0.5) ? nodes : Math.max(voters, Math.floor(nodes / 2));
-    world.maxVoters = voters;
+    const initialCount = random.chance(0.5) ? nodes : Math.max(voterCount, Math.floor(nodes / 2));
+    world.maxVoters = voterCount;
     sim.addHosts(() => ({ seeds: range(0, 3).map(nameOf).map(seedOf) }));
-    world.bootstrapTogether(world.hosts.slice(0, voters), world.hosts.slice(voters, initialCount));
+    world.bootstrapTogether(
+      world.hosts.slice(0, voterCount),
+      world.hosts.slice(voterCount, initialCount),
+    );
 
     const joinMs = random.between(FAULTS_FROM_MS, HEALED_AT_MS - 500);
     for (const host of world.hosts) {
@@ -43,10 +46,14 @@ export const overload: Scene = {
     }
 
     // Each second, a voter exchanges two datagrams with every host, and two more with every voter.
-    const calmDatagrams = 2 * (nodes + voters);
-    const datagramMs = (1000 * random.between(CALM_LOAD.min, CALM_LOAD.max)) / calmDatagrams;
-    const hosts = range(0, random.chance(0.7) ? nodes : voters);
-    sim.injectFault(SLOW_FROM_MS, Number.POSITIVE_INFINITY, { kind: 'slow', hosts, datagramMs });
+    const calmDatagramsPerS = 2 * (nodes + voterCount);
+    const datagramMs = (1000 * random.between(CALM_LOAD.min, CALM_LOAD.max)) / calmDatagramsPerS;
+    const slowHosts = range(0, random.chance(0.7) ? nodes : voterCount);
+    sim.injectFault(SLOW_FROM_MS, Number.POSITIVE_INFINITY, {
+      kind: 'slow',
+      hosts: slowHosts,
+      datagramMs,
+    });
 
     for (let faultsLeft = 1 + random.below(2); faultsLeft > 0; faultsLeft--) {
       const startMs = random.between(FAULTS_FROM_MS, HEALED_AT_MS - 500);

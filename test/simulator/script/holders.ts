@@ -8,7 +8,10 @@ import { quorate } from './setups.ts';
 /** A realistic Unix time, in September 2026. */
 export const WALL_MS = 1_790_000_000_000;
 /** Options for a cluster with a realistic wall clock, and an id that encodes its creation time. */
-export const DATED = { wallMs: WALL_MS, cluster: newClusterId(WALL_MS, 'abcdef0123') };
+export const DATED_CLUSTER_OPTIONS = {
+  wallMs: WALL_MS,
+  cluster: newClusterId(WALL_MS, 'abcdef0123'),
+};
 
 /** Returns a predicate that says whether an agent is quorate and holds this lock. */
 export function holds(lock: string): (agent: SimulatedAgent) => boolean {

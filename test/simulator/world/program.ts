@@ -38,7 +38,7 @@ const KILL_RESERVE_MS = 100;
 /** The next attempt starts within this time after the previous one has ended. */
 const RESTART_MS = 500;
 /** The time between two rounds of a callback that doesn't compute. */
-const IDLE_MS = 100;
+const IDLE_ROUND_INTERVAL_MS = 100;
 /**
  * How many turns of the event loop a renewal takes before it leaves the process. A real request has
  * to be batched, connected and sent. Its answer needs one more turn.
@@ -238,7 +238,7 @@ class Attempt {
     const { burstMs } = this.#options;
     this.#compute(burstMs);
     this.#isBetweenBursts = burstMs > 0;
-    if (!this.#isBetweenBursts) this.#after(IDLE_MS, this.#runRound);
+    if (!this.#isBetweenBursts) this.#after(IDLE_ROUND_INTERVAL_MS, this.#runRound);
   };
 
   /** Lets the lease holder check its deadline, and schedules the next check if one is needed. */

@@ -488,11 +488,11 @@ export class Fleet {
       `all are quorate, and hold one cluster state with ${voterCount} voters and a leader`,
       async () => {
         const statuses = await Promise.all(agents.map((agent) => agent.status()));
-        const { clusterState: first } = statuses[0]!;
-        if (first?.voters.length !== voterCount) return false;
+        const { clusterState: firstState } = statuses[0]!;
+        if (firstState?.voters.length !== voterCount) return false;
         return statuses.every(
           ({ state, leader, clusterState }) =>
-            state === 'quorate' && leader !== null && clusterState?.version === first.version,
+            state === 'quorate' && leader !== null && clusterState?.version === firstState.version,
         );
       },
     );

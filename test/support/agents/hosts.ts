@@ -110,12 +110,12 @@ export class Hosts {
     need: Need,
     { isOnce = true, isStubborn }: { readonly isOnce?: boolean; readonly isStubborn: boolean },
   ): QuorateProcess {
-    const once = isOnce ? ['--once'] : [];
-    const [name, lease] =
+    const onceFlag = isOnce ? ['--once'] : [];
+    const [name, needFlags] =
       need === 'lock' ? [`${host.name} job`, ['--lock', 'job']] : [host.name, [`--${need}`]];
-    const child = this.workers.command(name, isStubborn);
+    const workerCommand = this.workers.command(name, isStubborn);
     return this.fleet.startCommand(
-      ['run', ...once, ...lease, '--socket', host.agent.socketPath, '--', ...child],
+      ['run', ...onceFlag, ...needFlags, '--socket', host.agent.socketPath, '--', ...workerCommand],
       this.net.onHost(host.number),
     );
   }

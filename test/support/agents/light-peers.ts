@@ -389,7 +389,7 @@ class Peer {
 
 function newMember(
   name: string,
-  at: Address,
+  peerAddress: Address,
   { zone = '', tags = {} }: LightPeerOptions,
 ): LocalMember {
   const meta = {
@@ -405,7 +405,7 @@ function newMember(
   const self = new LocalMember(
     nodeId(hex32()),
     runNonce(hex32()),
-    { name, address: at, meta },
+    { name, address: peerAddress, meta },
     now(),
   );
   const values = Object.entries(tags).map(([tag, value]) => [tagKey(tag), value]);

@@ -29,8 +29,8 @@ export function clusterStateOfVoters(
 }
 
 /** Returns a change to the cluster state that does nothing except what `part` specifies. */
-export function changeOf(part: Partial<Change>): Change {
-  return { ...NO_CHANGE, ...part };
+export function changeOf(fields: Partial<Change>): Change {
+  return { ...NO_CHANGE, ...fields };
 }
 
 /** Returns a session of this host, which is open unless `overrides` ends it. */

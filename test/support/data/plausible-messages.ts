@@ -95,7 +95,7 @@ export function plausibleMessages(
       }),
     }),
     messageWith('welcome', {
-      clusterState: version.map((at) => ({ ...clusterState, version: at })),
+      clusterState: version.map((stateVersion) => ({ ...clusterState, version: stateVersion })),
     }),
   );
 }

@@ -61,9 +61,9 @@ export async function serve<Agent extends MonitorHandle>(
  * Checks that an error's body has the response's status, a `type` that matches its `code`, and no
  * empty title, detail or hint.
  */
-function expectWellFormedError(problem: ApiErrorBody, status: number): void {
-  expect(problem).toMatchObject({ status, type: `urn:quorate:problem:${problem.code}` });
-  expect([problem.title, problem.detail, problem.hint]).not.toContain('');
+function expectWellFormedError(errorBody: ApiErrorBody, status: number): void {
+  expect(errorBody).toMatchObject({ status, type: `urn:quorate:problem:${errorBody.code}` });
+  expect([errorBody.title, errorBody.detail, errorBody.hint]).not.toContain('');
 }
 
 /** The header that makes the server close the connection after responding. */

@@ -8,7 +8,7 @@ import { Stats } from '../../../src/membership/index.ts';
 import type { MonitorHandle } from '../../../src/monitor/monitor-handle.ts';
 import { Outages } from '../../../src/services/agent/outages.ts';
 import { OwnServices } from '../../../src/services/agent/own-services.ts';
-import { serviceAnswers } from '../../../src/services/agent/services-layer.ts';
+import { createApiCallbacks } from '../../../src/services/agent/services-layer.ts';
 
 /**
  * Returns the layers' fields of the handle. `jobs` and `services` are instances of the real
@@ -34,7 +34,7 @@ export function fakeLayers(
     expectations: () => new Map(),
     services,
     reports,
-    ...serviceAnswers({ services, reports }),
+    ...createApiCallbacks({ services, reports }),
     connectionTests: {
       testConnection: async () => ({
         address: null,

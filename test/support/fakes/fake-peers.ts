@@ -110,12 +110,12 @@ export class FakePeers {
       transport: {
         respond: (channel, onRequest) => void this.#responders.set(`${name} ${channel}`, onRequest),
         request: (channel, address, packet, _timeoutMs, done) => {
-          const to = this.members.find((member) => member.address === address)!.name;
-          this.requestRecipients.push(to);
-          if (this.unreachable.has(name) || this.unreachable.has(to)) {
+          const recipient = this.members.find((member) => member.address === address)!.name;
+          this.requestRecipients.push(recipient);
+          if (this.unreachable.has(name) || this.unreachable.has(recipient)) {
             return done({ kind: 'failed', reason: 'timeout' });
           }
-          this.#responders.get(`${to} ${channel}`)?.(
+          this.#responders.get(`${recipient} ${channel}`)?.(
             packet,
             (bytes) => done({ kind: 'answer', bytes }),
             0,

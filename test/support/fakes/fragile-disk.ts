@@ -90,9 +90,9 @@ export class FragileDisk implements FileCalls {
           inode.possibleTexts.add('\0'.repeat(part.length));
         };
         await this.#beginCall(() => write(text.slice(0, text.length / 2)));
-        const free = await this.freeBytes();
-        write(text.slice(0, free));
-        if (text.length > free) throw noSpace();
+        const freeBytes = await this.freeBytes();
+        write(text.slice(0, freeBytes));
+        if (text.length > freeBytes) throw noSpace();
       },
     };
   }
@@ -132,7 +132,7 @@ export class FragileDisk implements FileCalls {
    * the possible partial writes. A null in the list means that the file could be missing.
    */
   possibleContentsAfterCrash(name: string): (string | null)[] {
-    const inodes = new Set(this.#possibleDirectories.map((names) => names.get(name)));
+    const inodes = new Set(this.#possibleDirectories.map((directory) => directory.get(name)));
     return [...inodes].flatMap((inode) =>
       inode === undefined ? [null] : [...inode.possibleTexts],
     );

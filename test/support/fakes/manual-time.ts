@@ -15,19 +15,19 @@ interface Timer {
  * the machine is suspended, whereas `bootMs` keeps counting.
  */
 export class ManualTime {
-  #now = 10_000;
+  #monotonicMs = 10_000;
   /** How far `bootMs` is ahead of the monotonic clock. */
   #suspendedMs = 50_000;
   readonly #timers = new Set<Timer>();
 
-  nowMs = (): MonotonicMs => asMonotonic(this.#now);
-  hrMs = (): number => this.#now;
-  bootMs = (): number => this.#now + this.#suspendedMs;
+  nowMs = (): MonotonicMs => asMonotonic(this.#monotonicMs);
+  hrMs = (): number => this.#monotonicMs;
+  bootMs = (): number => this.#monotonicMs + this.#suspendedMs;
   wallClockMs = (instant: MonotonicMs): number => instant + WALL_CLOCK_OFFSET_MS;
 
   /** Sets a timer that fires after `ms`, and returns a function that cancels it. */
   after = (ms: number, callback: () => void): (() => void) => {
-    const timer = { atMs: this.#now + ms, callback };
+    const timer = { atMs: this.#monotonicMs + ms, callback };
     this.#timers.add(timer);
     return () => void this.#timers.delete(timer);
   };
@@ -38,17 +38,17 @@ export class ManualTime {
 
   /** Advances the clocks, and runs all timers that become due, in order. */
   pass(ms: number): void {
-    const end = this.#now + ms;
+    const endMs = this.#monotonicMs + ms;
     for (;;) {
       const [next] = [...this.#timers]
-        .filter(({ atMs }) => atMs <= end)
+        .filter(({ atMs }) => atMs <= endMs)
         .sort((a, b) => a.atMs - b.atMs);
       if (next === undefined) break;
       this.#timers.delete(next);
-      this.#now = Math.max(this.#now, next.atMs);
+      this.#monotonicMs = Math.max(this.#monotonicMs, next.atMs);
       next.callback();
     }
-    this.#now = end;
+    this.#monotonicMs = endMs;
   }
 
   /**

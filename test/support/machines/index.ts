@@ -222,9 +222,9 @@ export class Machines {
   async createCluster(hosts = this.all): Promise<void> {
     const [first] = hosts as [Machine, ...Machine[]];
     await first.run('quorate key new /mnt/share/key');
-    const join = `join = ${JSON.stringify(hosts.map(({ address }) => address))}`;
-    const start = `cp /mnt/share/key /etc/quorate/key; echo '${join}' >>/etc/quorate/quorate.toml; systemctl enable --now quorate`;
-    await Promise.all(hosts.map((machine) => machine.run(start)));
+    const joinSetting = `join = ${JSON.stringify(hosts.map(({ address }) => address))}`;
+    const startScript = `cp /mnt/share/key /etc/quorate/key; echo '${joinSetting}' >>/etc/quorate/quorate.toml; systemctl enable --now quorate`;
+    await Promise.all(hosts.map((machine) => machine.run(startScript)));
     await first.run('rm /mnt/share/key');
     for (const machine of hosts) {
       await machine.run(`quorate wait members=${hosts.length} && quorate wait can-lose=1`);

@@ -104,13 +104,13 @@ export class ServiceRuns {
       return runs
         .slice(1)
         .map((run, i) => {
-          const before = runs
+          const lastToEnd = runs
             .slice(0, i + 1)
             .reduce((latest, other) => (other.lastAtMs > latest.lastAtMs ? other : latest));
-          const overlapMs = Math.round(before.lastAtMs - run.startedAtMs);
+          const overlapMs = Math.round(lastToEnd.lastAtMs - run.startedAtMs);
           return overlapMs < 0
             ? null
-            : `${service} ran on ${before.host} and ${run.host} at once, for ${overlapMs} ms`;
+            : `${service} ran on ${lastToEnd.host} and ${run.host} at once, for ${overlapMs} ms`;
         })
         .filter((overlap) => overlap !== null);
     });

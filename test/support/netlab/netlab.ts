@@ -178,7 +178,7 @@ export class Netlab {
    */
   async throttle(host: number, bytesPerSecond: number): Promise<LiftFault> {
     // These are the arguments for tc's token bucket filter. To tc, `bps` means bytes per second.
-    const queue = (rate: number, burst: number): string[] => [
+    const tokenBucket = (rate: number, burst: number): string[] => [
       'tbf',
       'rate',
       `${rate}bps`,
@@ -188,9 +188,15 @@ export class Netlab {
       '1000000',
     ];
     const device = ['dev', portOf(host), 'root'];
-    await this.#onSwitch('tc', 'qdisc', 'replace', ...device, ...queue(bytesPerSecond, 1600));
+    await this.#onSwitch('tc', 'qdisc', 'replace', ...device, ...tokenBucket(bytesPerSecond, 1600));
     return async () => {
-      await this.#onSwitch('tc', 'qdisc', 'replace', ...device, ...queue(1_000_000_000, 1_000_000));
+      await this.#onSwitch(
+        'tc',
+        'qdisc',
+        'replace',
+        ...device,
+        ...tokenBucket(1_000_000_000, 1_000_000),
+      );
     };
   }
 

@@ -21,7 +21,7 @@ export const portOf = (host: number): string => `p${host}`;
 
 /** Returns a script that makes the switch apply these drops, in place of any earlier ones. */
 export function dropRules(drops: readonly Drop[]): string {
-  const set = (lost: DropScope): string => {
+  const setDeclaration = (lost: DropScope): string => {
     const pairs = drops
       .filter((drop) => drop.lost === lost)
       .map(({ from, to }) => `"${portOf(from)}" . "${portOf(to)}"`);
@@ -33,8 +33,8 @@ export function dropRules(drops: readonly Drop[]): string {
     'table bridge faults',
     'delete table bridge faults',
     'table bridge faults {',
-    set('frames'),
-    set('packets'),
+    setDeclaration('frames'),
+    setDeclaration('packets'),
     '  chain forward {',
     '    type filter hook forward priority 0; policy accept;',
     '    iifname . oifname @frames drop',
@@ -86,8 +86,8 @@ const DAMAGE_BIT_OFFSETS = [96, 400, 640];
 const VRRP = 112;
 
 function noiseRulesOf({ to, kind, percent }: Noise): string[] {
-  const matchRandomly = (share: number): string =>
-    `    ip protocol { tcp, udp, ${VRRP} } numgen random mod 1000 < ${Math.round(share * 10)}`;
+  const matchRandomly = (matchPercent: number): string =>
+    `    ip protocol { tcp, udp, ${VRRP} } numgen random mod 1000 < ${Math.round(matchPercent * 10)}`;
   if (kind === 'loss') return [`${matchRandomly(percent)} drop`];
   if (kind === 'duplicates') return [`${matchRandomly(percent)} dup to "${portOf(to)}"`];
   return DAMAGE_BIT_OFFSETS.map(

@@ -82,10 +82,10 @@ export function waitForExit(child: ChildProcess): Promise<number | string> {
 }
 
 /** Sends a signal to the process `pid` and all its descendants, as a service manager does. */
-export function signalTree(pid: number, name: NodeJS.Signals): void {
+export function signalTree(pid: number, signal: NodeJS.Signals): void {
   for (const target of [pid, ...descendantsOf(pid)]) {
     try {
-      process.kill(target, name);
+      process.kill(target, signal);
     } catch {
       // The process has already ended.
     }

@@ -74,7 +74,7 @@ async function workDescription(
   );
   const lock = locks.find(({ name }) => name === query);
   const name = service?.name ?? query;
-  const past = await withAgent(
+  const history = await withAgent(
     args,
     io,
     (agent) => agent.requestJson('GET', `/v1/locks/${encodeURIComponent(name)}`),
@@ -85,18 +85,18 @@ async function workDescription(
       cluster,
       service,
       await readReportsWithOutput(args, io, cluster, service),
-      past,
+      history,
     );
   }
-  if (lock !== undefined) return lockDescription(lock, past, status);
+  if (lock !== undefined) return lockDescription(lock, history, status);
   // The cluster forgets a lock that nobody holds or wants. If this agent still remembers past
   // holders, we describe it as a free lock. Otherwise, the name is unknown.
-  if (past.turns.length === 0) {
+  if (history.turns.length === 0) {
     throw notFoundFailure(query, answers, [...cluster.services, ...locks, ...members]);
   }
   return lockDescription(
     { name, slots: 1, holders: [], lastPeriodAt: null, stopped: null, waiting: [] },
-    past,
+    history,
     status,
   );
 }
