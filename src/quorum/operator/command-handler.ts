@@ -83,6 +83,8 @@ interface PendingCommand {
   readonly timeoutResult: CommandResult;
 }
 
+type StepTime = Pick<Step, 'now' | 'bootMs'>;
+
 export class CommandHandler {
   readonly #self: LocalNode;
   readonly #lifecycle: Lifecycle;
@@ -100,6 +102,17 @@ export class CommandHandler {
   execute(ticket: number, command: Command, timings: Timings, step: Step): void {
     const result = this.#dispatch(ticket, command, timings, step);
     if (result !== null) step.completeCommand(ticket, result);
+  }
+
+  /** Returns whether both the voters and the failover delay would let this agent leave now. */
+  mayLeave(time: StepTime): boolean {
+    return this.#delayedLeaveRefusal(time) === null && this.#lifecycle.mayLeave(time.now);
+  }
+
+  /** Returns a refusal if we vote, and the failover delay won't let the voters change in time. */
+  #delayedLeaveRefusal(time: StepTime): CommandResult | null {
+    const components = this.#self.isMember ? this.#lifecycle.components : null;
+    return components?.replica.isVoter ? failoverDelayRefusal(components, time) : null;
   }
 
   get nextAt(): MonotonicMs {
@@ -172,10 +185,8 @@ export class CommandHandler {
     // effect later, when it may no longer be wanted.
     const mayChange = components !== null && canChangeClusterState;
     switch (command.kind) {
-      case 'leave': {
-        const refusal = components?.replica.isVoter ? failoverDelayRefusal(components, step) : null;
-        return refusal ?? this.#lifecycle.leave(ticket, timings, step);
-      }
+      case 'leave':
+        return this.#delayedLeaveRefusal(step) ?? this.#lifecycle.leave(ticket, timings, step);
       case 'stop':
         this.#lifecycle.stop(ticket, timings, step);
         return null;
@@ -611,7 +622,7 @@ function isOrder({ namespace }: Pick<EntryChange, 'namespace'>): boolean {
  */
 function failoverDelayRefusal(
   components: ClusterComponents,
-  { now, bootMs }: Step,
+  { now, bootMs }: StepTime,
   removed?: Voter,
 ): CommandResult | null {
   const { reconfigDelayLeftMs = 0, silent = [] } = failoverDelayOf(components, now, bootMs) ?? {};
