@@ -103,6 +103,8 @@ incident(
     const heal = await net.split([1, 2, 3], [4, 5]);
     for (const host of seeds) host.wipe();
     await startCluster(seeds);
+    // As long as h4 has a lease, the old cluster seems to work, and the new one would rejoin it.
+    await h4.agent.untilState('fenced');
     await heal();
 
     await keepsSaying(() => h4.problems());
