@@ -44,8 +44,8 @@ test('the table of capacities agrees with the source', () => {
     "Hours in a tag's TTL": [TAG_TTL_MS.max / 3_600_000],
     'Tag changes per second, except renewals and removals': [
       tagBudget('CHANGES_PER_SECOND'),
-      tagBudget('BURST'),
-      tagBudget('BURST') - tagBudget('RESERVED_FOR_ADMINS'),
+      tagBudget('TOKENS_MAX'),
+      tagBudget('TOKENS_MAX') - tagBudget('RESERVED_FOR_ADMINS'),
     ],
     'Hosts on the status screen': [constant('monitor/commands/status/screen.ts', 'HOSTS_MAX')],
     "Items in an agent's metrics": [
