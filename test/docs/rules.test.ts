@@ -64,10 +64,10 @@ test("a rule's evidence is either a scene or a mutant that removes that rule", (
     names
       .filter((name) => /^[a-z]+(-[a-z]+)+$/.test(name) && !SETTINGS.includes(name))
       .filter((name) => {
-        const rule = MUTANTS.find((mutant) => mutant.name === name)?.rule;
-        return rule === undefined
+        const breaks = MUTANTS.find((mutant) => mutant.name === name)?.breaks;
+        return breaks === undefined
           ? findScene(name) === null
-          : !rule.startsWith('none') && !citedIn(rule).includes(number);
+          : breaks.length > 0 && !citedIn(breaks.join()).includes(number);
       })
       .map((name) => `${name}: ${number}`),
   );
@@ -85,6 +85,6 @@ test('`npm test` plays a scenario for each rule', () => {
 
 test('each switch on the simulator page removes the rule that it names', () => {
   for (const { rule, mutants } of SWITCHES) {
-    expect(citedIn(MUTANTS.find(({ name }) => name === mutants[0])!.rule)).toContain(rule);
+    expect(citedIn(MUTANTS.find(({ name }) => name === mutants[0])!.breaks.join())).toContain(rule);
   }
 });

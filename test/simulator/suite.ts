@@ -131,12 +131,8 @@ async function playFailoverDelayScenes(
 }
 
 async function huntMutants(workers: WorkerPool, recordResult: RecordResult): Promise<void> {
-  // Start the slow ones first, so that the threads finish at about the same time.
-  const slowestFirst = [...MUTANTS].sort(
-    (a, b) => Number(b.isLong ?? false) - Number(a.isLong ?? false),
-  );
   await Promise.all(
-    slowestFirst.map(async ({ name }) => {
+    MUTANTS.map(async ({ name }) => {
       const { hasPassed, lines } = await workers.runTask('hunt', name);
       recordResult(hasPassed, lines);
     }),

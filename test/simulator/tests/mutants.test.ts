@@ -7,9 +7,9 @@ import { MUTANTS } from '../mutants.ts';
 
 const sources = readEditableSources();
 
-test.each(MUTANTS.map((mutant) => [mutant.name, mutant.rule, mutant] as const))(
+test.each(MUTANTS.map((mutant) => [mutant.name, mutant.defect, mutant] as const))(
   '%s applies: %s',
-  (_name, _rule, mutant) => {
+  (_name, _defect, mutant) => {
     expect(() => applyEdits(mutant, sources)).not.toThrow();
   },
 );
