@@ -10,9 +10,9 @@ export interface Clock {
   /** Returns the monotonic time. */
   nowMs(): MonotonicMs;
   /**
-   * Returns the milliseconds since boot, including time spent suspended. This clock has a
-   * resolution of 10 ms on Linux, and equals `nowMs` elsewhere. The lease goes by whichever of the
-   * two clocks has advanced further (R1), while timeouts only use `nowMs`.
+   * Returns the milliseconds since boot, including time spent suspended. It has a resolution of
+   * 10 ms on Linux, and equals `nowMs` elsewhere. A lease expires as soon as either clock says so
+   * (R1 in quorum/RULES.md). Timeouts only use `nowMs`.
    */
   bootMs(): number;
   /** Converts a monotonic instant to Unix time, according to this host's current wall clock. */
@@ -27,17 +27,17 @@ export interface Timer {
 
 export interface Store {
   /**
-   * Writes the state to disk, and calls `done` with null once it is durable, or with the reason why
-   * the write failed. Writes happen one at a time, in order.
+   * Writes the state to disk. `done` gets null once the state is durable, or the reason for a
+   * failure. Writes happen one at a time, in order.
    */
   save(state: DurableState, done: (problem: string | null) => void): void;
 }
 
-/** The services, commands and programs that run under this agent's lease (R4). */
+/** The services, commands and programs that run under our lease (R4 in quorum/RULES.md). */
 export interface Workloads {
   /**
-   * Stops all workloads, and calls `onEnded(true)` once they are dead. If that takes a second
-   * longer than `stopMs`, it calls `onEnded(false)` first.
+   * Stops all workloads, and calls `onEnded(true)` once they are dead. If any is still alive after
+   * `stopMs` plus a second, it first calls `onEnded(false)`.
    */
   stop(request: StopRequest, onEnded: (areDead: boolean) => void): void;
 }
@@ -50,8 +50,8 @@ export type StopRequest = Pick<
 /** Resolves host names to addresses. Results are not cached. */
 export interface Resolver {
   /**
-   * Looks up `seed`, which is HOST, HOST:PORT, ADDRESS or [ADDRESS]:PORT. Calls `done` with its
-   * addresses in canonical form, or with the reason why the lookup failed.
+   * Looks up `seed`, a peer to join: HOST, HOST:PORT, ADDRESS or [ADDRESS]:PORT. `done` gets its
+   * addresses in canonical form, or the reason for a failure.
    */
   resolve(
     seed: string,

@@ -1,8 +1,8 @@
-// A reference that is filled in during startup.
+// A reference that is filled in during startup, to break a dependency cycle.
 //
-// A few components need each other. For example, the lease registry sends commands through the
-// driver, and the driver tells the registry when to stop its workloads. The component that is built
-// first gets a `LateRef` to the other, so each call of `set` marks a dependency cycle.
+// For example, the lease registry sends commands through the driver, and the driver tells the
+// registry when to stop its workloads. The registry is built first, so it reaches the driver
+// through a `LateRef`.
 
 import { assert } from '../quorum/index.ts';
 
