@@ -24,8 +24,8 @@ export class Lifetime {
   }
 
   /**
-   * Starts a timer that doesn't fire once the agent is ending. Periodic checks use it, so they need
-   * no shutdown of their own.
+   * Starts a timer that doesn't fire once the agent is ending. Periodic tasks use it, so that they
+   * stop by themselves.
    */
   readonly after: AgentContext['after'] = (ms, callback) => {
     const timeout = setTimeout(() => {

@@ -7,15 +7,15 @@ import type { AgentContext } from './context.ts';
 const SAMPLE_EVERY_MS = 5000;
 
 /**
- * Tells the node the one-minute load average per core, in percent, now and every five seconds. The
- * sampling ends when the `after` timer stops firing, as it does when the agent ends.
+ * Reports the one-minute load average to the protocol, in percent per core. Repeats every five
+ * seconds until the agent ends.
  */
 export function startSamplingLoad({
   command,
   after,
 }: Pick<AgentContext, 'command' | 'after'>): void {
-  // The load average covers the whole machine, even inside a container. Dividing it by the cores
-  // that this process may use would make a pinned agent on a quiet host look overloaded.
+  // We count all of the machine's cores, because the load average covers them all, even inside a
+  // container. If we counted only ours, an agent pinned to one core could look overloaded.
   const coreCount = Math.max(1, cpus().length);
   const sample = (): void => {
     const [lastMinute = 0] = loadavg();

@@ -11,8 +11,8 @@ export interface ReloadResult {
   /** The names of the settings whose new values only take effect after a restart. */
   readonly needsRestart: readonly string[];
   /**
-   * Why the new settings were rejected, or null if they were accepted. The text may quote their
-   * values, so it must only go to the log.
+   * Why the reload failed, or null if it succeeded. The text may quote the settings' values, so it
+   * must only go to the log.
    */
   readonly problem: string | null;
 }
@@ -21,7 +21,9 @@ interface ReloaderDependencies {
   readonly log: AgentLog;
   /** Rereads all settings. If they are invalid, it throws an Error meant for the operator. */
   readonly readOptions: () => AgentOptions;
-  /** Applies the settings that can be reloaded. Throws an OperationalError if that fails. */
+  /**
+   * Applies the reloadable settings, except the log level. Throws an OperationalError on failure.
+   */
   readonly apply: (options: AgentOptions) => Promise<void>;
 }
 

@@ -1,6 +1,10 @@
-// Ends an agent. That happens in three ways: it is asked to stop (`stop`), the protocol's state
-// machine decides to exit (`exit`), or we hit a bug (`crash`). In each case, the work under our
-// lease is told to stop before the process goes away.
+// Ends an agent. That happens in three ways:
+//
+// - `stop`: the agent is asked to stop.
+// - `exit`: the *node* (the protocol's state machine) decides to exit.
+// - `crash`: we hit a bug.
+//
+// In each case, the work under our lease is told to stop before the process ends.
 
 import type { AgentExit } from '../base/errors.ts';
 import { settingHint } from '../base/setting-hint.ts';
@@ -13,8 +17,8 @@ import type { Lifetime } from './lifetime.ts';
 import { OWN_DIRECTORY_HINT } from './state/identity.ts';
 
 /**
- * How long the node may take to stop, on top of the time to stop the workloads (T_stop). After that
- * we exit anyway, and our peers will notice the silence.
+ * How long the node may take to stop, on top of the workloads' `stopMs`. After that we exit anyway,
+ * and our peers will notice the silence.
  */
 const STOP_TIMEOUT_MS = 5000;
 const STOP_OVERDUE_LOG_FIELDS = {
@@ -88,7 +92,6 @@ export class Shutdown {
   }
 }
 
-/** Returns the exit code, message and hint with which the agent ends for this reason. */
 function resultOf(reason: ExitReason, message: string): AgentExit {
   if (reason === 'left' || reason === 'stopped') return CLEAN_EXIT;
   const failure: AgentExit = { code: 1, message, hint: hintFor(reason) };

@@ -25,7 +25,7 @@ export interface Startup {
 
 export interface ApiServers {
   readonly socketPath: string;
-  /** The TCP addresses that the API listens on, keyed by the setting that configures each. */
+  /** The API's TCP addresses, keyed by the name of their setting. */
   readonly listeners: Readonly<Record<string, Address>>;
   /**
    * Moves the TCP listeners to the addresses in `options`. If that fails, it keeps the old

@@ -9,11 +9,11 @@ import type { CheckTest } from '../../settings/health-check-settings.ts';
 import { startShortCommand } from './short-command.ts';
 
 export interface CheckFailure {
-  /** Why the check failed, in words that are shown on all hosts. */
+  /** Why the check failed. This text is shown on all hosts. */
   readonly reason: string;
   /**
-   * The last lines of the command's captured output, which is cut off after 8 KiB. They may contain
-   * secrets, so only this host's admins get to see them.
+   * The last lines within the first 8 KiB of the command's output. They may contain secrets, so
+   * only this host's admins get to see them.
    */
   readonly output: readonly string[];
 }
@@ -30,8 +30,8 @@ const OUTPUT_LINES_MAX = 10;
 /** We hang up on an HTTP server once it has sent more than this. */
 const RESPONSE_BYTES_MAX = 64 * 1024;
 /**
- * A shell that runs the command that it reads from standard input. We don't pass the command as an
- * argument, because it may contain secrets, and any user can see a process's arguments.
+ * A shell that reads its command from standard input. The command may contain secrets, so we don't
+ * pass it as an argument, which any user could see.
  */
 const SHELL_READING_STDIN = [
   '/bin/sh',
@@ -40,8 +40,8 @@ const SHELL_READING_STDIN = [
 ];
 
 /**
- * Starts a check, which fails if it takes longer than `timeoutMs`. `launcher` is a command prefix,
- * such as `env -i`, through which a shell check is started.
+ * Starts a check, which fails if it takes longer than `timeoutMs`. A shell check's command is
+ * prefixed with `launcher`, such as `env -i`.
  */
 export function startCheck(
   test: CheckTest,
@@ -106,8 +106,8 @@ function startHttpCheck(url: string, timeoutMs: number): CheckRun {
       settle(isHealthy ? null : `it answered ${statusCode} ${statusMessage}`.trimEnd());
       response.on('error', () => {}).resume();
     });
-    // Parsing an endless body, or endless 1xx responses, would keep us too busy to renew leases.
-    // Hanging up after the final status has arrived doesn't change the result.
+    // Hang up on a long response. Parsing an endless body, or endless 1xx responses, would keep us
+    // too busy to renew leases. If the final status has arrived, its result still counts.
     request.once('socket', (socket) =>
       socket.on('data', () => {
         if (socket.bytesRead <= RESPONSE_BYTES_MAX) return;
@@ -119,9 +119,9 @@ function startHttpCheck(url: string, timeoutMs: number): CheckRun {
 }
 
 /**
- * Waits for the outcome of a network check on `stream`. `addListeners` gets a callback, which it
- * calls with null on success, or else with the reason for the failure. The check also fails if the
- * stream errors, closes or times out before that.
+ * Waits for the outcome of a network check. The listeners added by `addListeners` report it through
+ * `settle`: null for success, or the reason for a failure. An earlier error, close or timeout also
+ * fails the check.
  */
 function watchNetworkCheck(
   stream: Duplex | Writable,

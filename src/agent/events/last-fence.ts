@@ -1,10 +1,11 @@
-// Works out from the events when this host last lost its lease without being asked to. The result
-// is reported as a metric.
+// Works out when this host was last fenced, that is, lost its lease against its will. The result is
+// reported as a metric.
 //
-// Counting the fences of this process isn't enough. An agent that is fenced and then restarts may
-// be gone before anybody reads its metrics. An agent that is killed, or whose disk fails, can't
-// even record the fence. So we also read the events of the agent's earlier runs, and count it as a
-// fence if a run still had its lease and ended without stopping or leaving cleanly.
+// We also read the events of earlier *runs* (earlier starts of the agent), because a fenced agent
+// may restart before anybody reads its metrics.
+//
+// An agent that is killed, or whose disk fails, can't record a fence. So we also count a run as
+// fenced if it ended with a lease, and without a clean stop or leave.
 
 import { type LoggedEvent, runOf } from './event-log.ts';
 
@@ -21,9 +22,7 @@ export class LastFence {
     return this.#timeMs;
   }
 
-  /**
-   * Takes note of an event. Events must be passed in order, beginning with those of earlier runs.
-   */
+  /** Processes an event. Pass events in order, beginning with those of earlier runs. */
   track(event: LoggedEvent): void {
     const { id, type, member, occurredAt } = event;
     const wasKilled =

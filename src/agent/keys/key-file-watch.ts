@@ -1,8 +1,8 @@
 // Polls the key file that the operator provided. What we do with it depends on the kind of agent.
 //
 // A gossip-only agent *follows* the file: whenever the file changes, its keys replace the agent's.
-// Such an agent has nowhere to store a key. If it took one from a peer or a command, it would fall
-// back on the file at its next restart, and be locked out.
+// Such an agent has nowhere to store keys. If it took one from a peer or an operator, it would lose
+// that key at its next restart, and be locked out.
 //
 // Other agents copy the keys into their state directory at the first start, and only fall back on
 // the file if they lose that copy. But the file may still hold a key that an operator has replaced,
@@ -45,9 +45,9 @@ export class KeyFileWatch {
   }
 
   /**
-   * Reads the file if it has changed or was unusable, and schedules the next poll. The read is
-   * synchronous, so it would stall the agent if a file server hung. That is why we first look for a
-   * change with an asynchronous `stat`.
+   * Reads the file if it has changed or `#unusableProblem` is set, and schedules the next poll. We
+   * check with an asynchronous `stat` first, because the read is synchronous: a hung file server
+   * would stall the agent.
    */
   async poll(): Promise<void> {
     const version = await stat(this.#deps.path).then(
@@ -73,14 +73,13 @@ export class KeyFileWatch {
     }
   }
 
-  /** Returns a problem if the file contains a key that this agent doesn't accept. */
+  /** Returns a problem if the file has a key that we don't accept, except after a rotation. */
   #leftoverProblem(): Problem | null {
     const { path, manager } = this.#deps;
     const { keyring } = manager;
     const inFile = this.#keysInFile?.withoutExpired(Date.now()).all ?? [];
     const leftover = inFile.find(({ id }) => keyring.get(id) === undefined);
-    // If our key came from a rotation, the file is expected to be out of date. Rotation is routine
-    // and never updates key files, so we don't report that.
+    // Rotations are routine and never update key files, so an outdated file is expected.
     if (leftover === undefined || keyring.first.isShared) return null;
     return {
       code: 'key-leftover',
@@ -93,7 +92,7 @@ export class KeyFileWatch {
     };
   }
 
-  /** Records that we can't use the file that we follow, and logs the reason if it is new. */
+  /** If we follow the file, records why it is unusable, and logs the reason if it is new. */
   #reportUnusable(reason: string): void {
     if (!this.#deps.isFollowed) return;
     const message = `${reason}. This agent keeps the keys that it had, until it exits`;

@@ -62,8 +62,8 @@ export class KeyManager {
    * Adds the new key of a rotation, which expires unless the cluster chooses it. Throws
    * `key-refused` while a key that was added by hand is pending.
    *
-   * `receivedUnder` is the key that we were encrypting with when we got the new one. If we have
-   * switched away from it since, perhaps because it leaked, we ignore the new key.
+   * `receivedUnder` is the key that we were using when we got the new one. If we have switched keys
+   * since, we ignore the new key, because `receivedUnder` may have leaked.
    */
   async receive(key: Key, receivedUnder: Key): Promise<void> {
     await this.#update((keyring) => {
@@ -75,8 +75,8 @@ export class KeyManager {
         );
       }
       if (keyring.first.key !== receivedUnder) return keyring;
-      // Whoever has any key that we accept can ask us for the new one. So we first drop the key
-      // that an operator has replaced by hand, which may have leaked.
+      // If an operator has replaced a key by hand, it may have leaked. Drop it first, or its holder
+      // could ask us for the new key.
       const { replacedByHand } = keyring;
       const trusted = replacedByHand === undefined ? keyring : keyring.drop(replacedByHand.id);
       return withKey(trusted, Keyring.offer(key, Date.now()));
@@ -92,9 +92,8 @@ export class KeyManager {
   }
 
   /**
-   * Applies `next`, which switches to the key that the cluster has chosen. The switch takes effect
-   * even if the keyring can't be saved, because after a restart the cluster state tells us about
-   * the choice again.
+   * Switches to the cluster's key by applying `transform`. The switch takes effect even if it can't
+   * be saved, because the cluster state will name the key again after a restart.
    */
   async followCluster(next: (keyring: Keyring) => Keyring): Promise<void> {
     await this.#update(next, 'the cluster state names it', { mustBeWritten: false });
@@ -111,8 +110,8 @@ export class KeyManager {
   }
 
   /**
-   * Replaces our keys with those of a key file. If the file doesn't say when a key was added, we
-   * keep the time that we already have for that key, or else use the current time.
+   * Replaces our keys with those of a key file. A key without a `sinceMs` keeps the one that we
+   * have for it, or else gets the current time.
    */
   async replace({ all }: Keyring): Promise<void> {
     await this.#update((keyring) => {
@@ -127,8 +126,8 @@ export class KeyManager {
   }
 
   /**
-   * Queues a change. Once the earlier changes have finished, `next` gets the current keyring, and
-   * we save and adopt the result. To change nothing, `next` returns its argument.
+   * Queues a change. After the earlier changes, we apply `transform` to the keyring, save the
+   * result and adopt it. To change nothing, `transform` returns its argument.
    */
   #update(
     next: (keyring: Keyring) => Keyring,

@@ -1,8 +1,8 @@
 // The problems that `quorate status` shows when a key change goes wrong or is left unfinished.
 // key-rotation.ts explains the two kinds of change: a rotation, and a change by hand.
 //
-// No hint tells the operator to copy a key to a host that lacks it, because we can't tell a
-// forgotten host from an intruder that is being locked out. The manual covers both cases.
+// A host that lacks a key may have been forgotten, or may be an intruder that is being locked out.
+// We can't tell, so no hint suggests copying the key to it.
 
 import { shortListOf } from '../../base/pure/text.ts';
 import { keyIdText } from '../../network/encryption/index.ts';
@@ -20,8 +20,8 @@ export function missingKeyProblem(id: number): Problem {
 }
 
 /**
- * Reports that the cluster state names a key that no running member has. That can be the work of an
- * intruder, who can change the cluster state for as long as one host accepts the leaked key.
+ * Reports that no running member has the key that the cluster has chosen. An intruder with a leaked
+ * key may have made that choice.
  */
 export function unusedKeyProblem(id: number, ownId: number): Problem {
   return {
