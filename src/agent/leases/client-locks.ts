@@ -1,9 +1,8 @@
-// Requests locks from the core (the protocol's state machine) on behalf of the lease registry's
-// clients, and releases them again (R8). The caller has to make sure that a client's work has ended
-// before it releases the lock.
+// Requests and releases locks for the clients of registry.ts, by sending commands to the *core*,
+// the protocol's state machine (R8 in quorum/RULES.md). Before releasing a lock, the caller must
+// make sure that the client's work has ended.
 //
-// A job's lock comes with a *gate*, which can hold back both the request and the release. See
-// start-gate.ts.
+// A periodic job's lock has a *gate* (start-gate.ts), which can delay the request and the release.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { FIRST_INNER_REQUEST, FIRST_PROGRAM_REQUEST } from '../../quorum/index.ts';
@@ -32,25 +31,23 @@ export class ClientLocks {
 
   /**
    * Requests the client's lock, unless the client already has a request or may not have the lock
-   * now. Returns the core's refusal if the lock is in use with a different number of slots, and
-   * otherwise null.
+   * now. Returns null, or a refusal if the lock is in use with a different number of slots.
    *
-   * `isInner` makes it an *inner request*, which the voters serve even if this host is drained,
-   * because a job that is finishing here may be waiting for it (R8).
+   * `isInner` marks an *inner request*: one that a job running here may be waiting for. The voters
+   * serve it even if this host is drained (R8).
    */
   request(client: RegisteredClient, isInner: boolean): Refusal {
-    // Voters recognize an inner request by the range that its number is in. So to change whether a
-    // request is inner, we have to withdraw it and make a new one.
+    // The request's number shows whether it is inner. So to change that, we withdraw the request
+    // and make a new one.
     if (client.phase === 'waiting' && hasInnerRequest(client) !== isInner) this.release(client);
     if (client.lock === null || client.requestNumber !== null) return null;
     if (!client.mayHold() || this.whyGateClosed(client) !== null) return null;
 
-    // The core checks the number of slots at once, so our callback has set this variable by the
-    // time that `command` returns.
+    // The core checks the number of slots synchronously, so this is set before `command` returns.
     let slotCountRefusal: string | null = null;
     this.#requestCount += 1;
-    // Clients that don't report their end, such as unprivileged programs, get numbers from a range
-    // of their own, so that the voters can keep them from crowding out services.
+    // Clients that don't report when their work ends, such as unprivileged programs, get their own
+    // range of numbers. That lets the voters keep them from crowding out services.
     const firstOrdinaryNumber = client.reportsEnd ? 0 : FIRST_PROGRAM_REQUEST;
     const number = this.#requestCount + (isInner ? FIRST_INNER_REQUEST : firstOrdinaryNumber);
     client.requestNumber = number;
@@ -74,9 +71,10 @@ export class ClientLocks {
    * Takes the request away from the client, so that the lock can't be granted to it again. Returns
    * a function that releases the lock in the core.
    *
-   * If the client's gate has committed to the work, the release may have to wait for the gate. The
-   * gate first undoes its commitment if the work never started, or records the result if the client
-   * has reported one.
+   * If the client's gate has committed to the work, that function may call the gate first:
+   *
+   * - If the work never started, the gate undoes its commitment.
+   * - If the client reported the work's end, the gate records the result.
    */
   detachRequest(
     client: RegisteredClient,

@@ -1,9 +1,9 @@
-// The lease registry's view of the node: how much lease the node has left, and which locks it
-// holds.
+// Tells the lease registry how much lease this host has left, and which locks it holds. The answers
+// come from the *node*, the protocol's state machine.
 //
-// Both are costly to compute, and a pass over hundreds of clients would ask for them several times
-// per client. So the registry *freezes* the snapshot for the length of a pass, which caches the
-// answers. At any other time, every read goes to the node.
+// They are costly to compute, and a loop over hundreds of clients needs them several times per
+// client. So the registry *freezes* the snapshot during such a loop, which caches the answers. At
+// any other time, every read goes to the node.
 
 import {
   type HeldLockView,
@@ -35,8 +35,8 @@ export class NodeSnapshot {
   }
 
   /**
-   * Caches the node's lease and locks until `thaw`. This takes a new reading even if we are already
-   * frozen, because passes can nest, and the outer pass may have changed the node.
+   * Caches the node's lease and locks until `thaw`. We replace any earlier cache, because loops can
+   * nest, and the outer loop may have changed the node.
    */
   freeze(): void {
     this.thaw();
@@ -59,7 +59,7 @@ export class NodeSnapshot {
     return { nowMs, bootMs, leaseLeftMs: view.leaseRemainingMs(nowMs, bootMs) };
   }
 
-  /** Returns a sentence that says how long the agent was paused, or null if it wasn't recently. */
+  /** Describes the agent's recent pause in words, or returns null if there was none. */
   pauseReason(): string | null {
     const pause = recentPause(this.#view(), this.#clock.nowMs(), this.#clock.bootMs());
     return pause === null ? null : pauseText('its agent', pause.ms);

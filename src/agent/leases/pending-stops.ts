@@ -1,15 +1,13 @@
-// Tracks the requests to stop all workloads that the lease registry hasn't confirmed yet (R4).
+// Tracks the unconfirmed requests to stop all work on this host (R4 in quorum/RULES.md).
 //
-// Each request is answered with `true` once all work is dead. If that takes too long, the request
-// is *overdue*. We then answer it with `false`, which raises the event `fence-failed`, and still
-// answer with `true` if the work ends later.
+// We answer a request with `true` once all work is dead. If that takes too long, the request is
+// *overdue*, and we first answer `false`, which raises the event `fence-failed`.
 
 import type { MonotonicMs } from '../../quorum/index.ts';
 
 /**
- * How long we wait beyond `stopMs` before a stop is overdue. On a busy host, the report that a
- * command was killed can be slow to arrive, and a false alarm is expensive: operators may reboot a
- * host over `fence-failed`.
+ * A stop is overdue after its time limit, `stopMs`, plus this margin. A busy host can be slow to
+ * report a kill, and a false `fence-failed` may lead an operator to reboot the host.
  */
 const REPORT_GRACE_MS = 1000;
 

@@ -1,13 +1,13 @@
-// A *gate* lets a higher layer add a condition for starting work, besides holding the lock.
+// A *gate* adds a condition for starting work, besides holding the lock.
 //
-// Periodic jobs use a gate to run at most once per period (jobs/periodic-jobs.ts). Their gate is
+// Periodic jobs use a gate to run at most once per period (jobs/periodic-jobs.ts). The gate is
 // *closed* if the job may not start, usually because it has already run in this period. An open
-// gate *commits* to the work by writing the period into the cluster state, and lets the work start
-// once that write has succeeded.
+// gate *commits* to the work by writing the period into the cluster state. The work starts once
+// that write has succeeded.
 
 import type { LeaseHeldJson, LeaseNotHeldJson } from '../../api-types.ts';
 
-/** In all methods, `token` is the lock's fencing token, which identifies one turn with the lock. */
+/** In all methods, `token` is the lock's fencing token. */
 export interface StartGate {
   /**
    * Returns why the lock shouldn't be requested or kept now, or null if the gate is open. `token`
@@ -22,13 +22,13 @@ export interface StartGate {
    */
   tryPass(token: number): boolean;
   /**
-   * Returns whether the gate has done something that keeps other hosts from starting the work. If
-   * so, the work starts here even if the lock is supposed to move.
+   * Returns whether the gate has committed to the work, or is doing so. Other hosts then won't
+   * start the work, so we start it here even if the lock is supposed to move.
    */
   isCommitted(token: number): boolean;
   /**
-   * Takes back the commitment, because the work won't start after all. Calls `release` once another
-   * host could start the work, or once the attempt has failed.
+   * Takes back the commitment, because the work won't start after all. Then it calls `release`,
+   * even if that has failed.
    */
   undo(token: number, release: () => void): void;
   /** Records the result that the client has reported for its work, and then calls `release`. */

@@ -34,8 +34,8 @@ export function readableLine(json: string, isColored: boolean): string {
 }
 
 /**
- * Returns the JSON line with its C1 control characters (U+0080 to U+009F) escaped. JSON.stringify
- * leaves those alone, and some terminals act on them.
+ * Escapes the unsafe characters that JSON.stringify leaves alone. Some terminals act on them, for
+ * example on U+0080 to U+009F.
  */
 export function sanitizedLine(json: string): string {
   return `${escapeText(json.trimEnd())}\n`;
