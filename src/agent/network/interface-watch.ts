@@ -25,20 +25,20 @@ export interface AddressWatchDependencies {
   readonly isSourceToSeeds: (address: Address) => Promise<boolean>;
   /** Returns the address that an agent would choose if it started now, with these seeds. */
   readonly choose: (seeds: readonly string[]) => Promise<Advertised>;
-  /** Called to make the agent advertise a new address. */
   readonly moved: (to: Advertised) => void;
-  /** Called once when the host no longer has the address. */
+  /** Called when the address disappears from this host. */
   readonly lost: (address: Address) => void;
   readonly after: (ms: number, callback: () => void) => () => void;
 }
 
 /**
- * Moves this agent to another address in two cases: DHCP has replaced our address on its interface,
- * or peers have shown that they can't reach it (membership/spreading/address-check.ts). The second
- * happens when a VPN comes up after the agent has started.
+ * Moves this agent to another address in two cases:
+ * - DHCP has replaced our address on its interface.
+ * - A peer complains that it can't reach our address (membership/spreading/address-check.ts). That
+ *   can happen when a VPN comes up after the agent has started.
  *
- * A change of routes or DNS alone is never a reason to move, because during a repair they can lead
- * to the wrong interface, such as the uplink or docker0. We do trust the route to a peer that
+ * We never move just because routes or DNS have changed. During a network repair, they can point to
+ * the wrong interface, such as the uplink or docker0. We do trust the route to a peer that
  * complains, since its complaint has just reached us.
  *
  * Hosts that all start before their VPN may reach each other on their uplinks, so that nobody
@@ -64,7 +64,7 @@ export class AddressWatch {
     if (seeds.length > 0) after(ROUTE_CHECK_INTERVAL_MS, () => void this.#checkRoutes());
   }
 
-  /** Our address on the route to the seeds if we advertise a different one, and otherwise null. */
+  /** Our address on the route to the seeds. Null if we already advertise it, or don't know it. */
   get alternative(): Address | null {
     const isCurrent = this.#alternative?.from === this.#deps.advertised() && !this.#isLost;
     return isCurrent ? this.#alternative!.to : null;
@@ -104,16 +104,16 @@ export class AddressWatch {
     }
     const address = (await this.#chooseToward([complaint.peer]))?.address;
     if (address === undefined) return null;
-    // Our peers may be on different networks, so that A can only reach one of our addresses and B
-    // only another. We then let the route to the seeds decide, or we would move back and forth.
+    // Peer A might reach only one of our addresses, and peer B only another. To avoid moving back
+    // and forth, we then let the route to the seeds decide.
     const isContested = complaint.worksForOthers && !this.#isLost;
     if (isContested && (await this.#chooseToward(seeds))?.address !== address) return null;
     return { address, reason: `the agent at ${complaint.peer} can't reach the previous one` };
   }
 
   /**
-   * Whether `address` can replace our lost address. It must be on the same interface and have the
-   * same IP version, or we would move to the IPv6 address that remains during a DHCP outage.
+   * Whether `address` can replace our lost address. It must have the same interface and IP version.
+   * Otherwise, a DHCP outage would move us to the interface's IPv6 address.
    */
   #isReplacement(address: Address): boolean {
     const { advertised, interfaceOf } = this.#deps;
@@ -136,7 +136,7 @@ export class AddressWatch {
   }
 }
 
-/** Problems about unreachable members, which we hide if our own link is down and explains them. */
+/** The symptoms of a lost link. We hide these problems while our own link is down. */
 const UNREACHABLE_CODES: ReadonlySet<ProblemCode> = new Set([
   'waiting-for-seeds',
   'alone',
@@ -152,7 +152,7 @@ const UNREACHABLE_CODES: ReadonlySet<ProblemCode> = new Set([
 export class LinkWatch {
   readonly #boundHost: string | null;
   readonly #interfaces: () => readonly InterfaceAddress[];
-  /** The address that we advertised when we last listed the interfaces. */
+  /** The IP address that we advertised when we last listed the interfaces. */
   #host: string | null = null;
   #interfaceName: string | null = null;
 
@@ -162,8 +162,8 @@ export class LinkWatch {
   }
 
   /**
-   * Returns `others`, the problems found so far. If the link for our address `host` is down, a
-   * `no-carrier` problem replaces those in `UNREACHABLE_CODES`.
+   * Checks the link of our IP address `host`, and returns `others` unchanged if it is up. If it is
+   * down, adds a `no-carrier` problem and removes those in `UNREACHABLE_CODES`.
    */
   problems(host: string, others: readonly Problem[]): readonly Problem[] {
     // On Linux all addresses in 127.0.0.0/8 work, but only 127.0.0.1 is listed.
@@ -178,7 +178,7 @@ export class LinkWatch {
       interfaces.find((address) => address.host === host)?.interfaceName ?? this.#interfaceName;
     const name = this.#interfaceName;
     if (interfaces.some(({ interfaceName }) => interfaceName === name)) return others;
-    // An address that we aren't bound to and have never had must belong to a NAT gateway.
+    // We have never seen this address on an interface and aren't bound to it, so we assume NAT.
     if (name === null && host !== this.#boundHost) return others;
     const problem: Problem = {
       code: 'no-carrier',

@@ -1,11 +1,9 @@
-// Lets parts of the agent gossip JSON, such as key ids, problems and service reports. They publish
-// it as *values*: the key-value pairs that gossip spreads for each member, which also carry the
-// member's tags. Each publisher chooses its own keys.
+// Lets parts of the agent gossip JSON, such as problems and service reports. They publish it as
+// *values*: the key-value pairs that gossip spreads for each member. Tags are values too.
 //
-// All of a host's values share one size limit, and a change that exceeds it is refused. So each
-// publisher keeps to a fixed share of that limit. Otherwise a host with many failing services could
-// no longer set a tag, or announce that it is fenced. A test fills the shares at the same time, and
-// checks that there is still room for the tags and that announcement.
+// All of a host's values share one size limit, so each publisher must keep to a fixed share of it.
+// Otherwise a host with many failing services could use up the limit, and could no longer set a tag
+// or announce that it is fenced. A test checks that full shares leave room for both.
 
 import type { ValueChanges } from '../../membership/values/values.ts';
 import type { Entry, NodeView, Values } from '../../quorum/index.ts';
@@ -45,7 +43,7 @@ export interface GossipDependencies extends Pick<AgentContext, 'view' | 'command
 
 /** Publishes JSON as gossiped values, and validates what other hosts have published. */
 export class JsonValues {
-  /** How many values didn't match their schema. */
+  /** How many values `parse` has rejected. */
   readonly dropped = new Map<'value-invalid', number>();
   /** Caches the results of `parse`. Entries are immutable, so a result never goes stale. */
   readonly #parsed = new WeakMap<Entry, unknown>();
@@ -55,7 +53,7 @@ export class JsonValues {
     this.#deps = dependencies;
   }
 
-  /** Returns the entry's JSON as validated by `check`, or undefined if it is missing or invalid. */
+  /** Parses and validates a value's JSON. Returns undefined if the value is missing or invalid. */
   parse<T>(entry: Entry | undefined, check: (value: unknown) => T | undefined): T | undefined {
     if (entry === undefined) return undefined;
     if (!this.#parsed.has(entry)) {
@@ -70,8 +68,8 @@ export class JsonValues {
 
   /**
    * Sets or deletes values of this host. We ignore the result, since each publisher's share fits
-   * within the size limit. A change can still be refused while the agent is stopping, or has too
-   * many commands waiting.
+   * within the size limit. The change can still be lost if the agent is stopping or its command
+   * queue is full.
    */
   publish(changes: ValueChanges): void {
     this.#deps.command({ kind: 'set-values', changes }, () => {});

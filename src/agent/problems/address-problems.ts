@@ -10,12 +10,9 @@ import type { Problem } from '../context.ts';
 /** The most hosts that we report, since a whole fleet may have made the same mistake. */
 const REPORTED_HOSTS_MAX = 8;
 
-/**
- * Returns a problem for each host, including this one, that says that it can't be reached at its
- * advertised address. `source` is where that host's packets really come from. We learn it by
- * gossip, so we validate it first.
- */
+/** Reports the hosts that have found their own address to be wrong. This host may be one. */
 export function addressProblems({ misaddressed }: Diagnosis): Problem[] {
+  // `source` is where the host's packets come from. It arrives by gossip, so validate it.
   return misaddressed
     .filter(({ source }) => isMemberAddress(source))
     .slice(0, REPORTED_HOSTS_MAX)
@@ -26,10 +23,7 @@ export function addressProblems({ misaddressed }: Diagnosis): Problem[] {
     }));
 }
 
-/**
- * Reports that we advertise one address, but reach our seeds from another. That other address is
- * `alternative`, which is null if there is no such mismatch.
- */
+/** Reports that we advertise one address, but reach our seeds from another, `alternative`. */
 export function routeProblems({ name, address }: NodeView, alternative: Address | null): Problem[] {
   if (alternative === null) return [];
   const [current, better] = [hostOf(address), hostOf(alternative)];
@@ -43,9 +37,6 @@ export function routeProblems({ name, address }: NodeView, alternative: Address 
   ];
 }
 
-/**
- * Returns the message and the hint for a host that advertises `address`, but sends from `source`.
- */
 function explainWrongAddress(
   name: string,
   address: Address,
@@ -62,9 +53,8 @@ function explainWrongAddress(
         "In a container, use the host's network. If the advertised address is right, check its firewall",
     };
   }
-  // The IP address is right, so it's the port that doesn't reach the agent. NAT normally keeps the
-  // source port of an outgoing packet, and only changes it if another flow still occupies that
-  // port. That is why we suspect a stale conntrack entry.
+  // The IP address matches, so the packets come from another port. NAT normally only changes the
+  // port if an old flow still holds it, which suggests a stale conntrack entry.
   return {
     message: `${symptom}: NAT there has a stale conntrack entry, or doesn't forward that UDP port`,
     hint:

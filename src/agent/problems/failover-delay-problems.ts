@@ -1,8 +1,8 @@
 // Tells the operator what the failover delay is holding up, and until when.
 //
-// The *failover delay* (R13) is extra time that an operator adds to every lease, so that services
-// survive a short network outage. The price is that the voters wait that much longer before they
-// replace a silent host.
+// The *failover delay* is extra time that an operator adds to every lease, so that services survive
+// a short network outage (R13 in quorum/RULES.md). In return, the voters wait that much longer
+// before they replace a silent host.
 
 import { exactDuration, timeOfDay } from '../../base/time.ts';
 import type { FailoverDelayView } from '../../quorum/index.ts';

@@ -1,14 +1,14 @@
 // Reports programs that hold a lock but have stopped renewing it.
 //
-// Suppose a worker on host A is stuck in an endless loop. A's agent doesn't release the lock,
-// because the worker could resume at any moment (R4). So nothing gets done, no other host takes
-// over, and only a person can tell whether the worker should be killed.
+// Suppose a program is stuck in an endless loop. Its agent doesn't release the lock, because the
+// program could resume at any moment (R4 in quorum/RULES.md). So no other host takes over, and only
+// a person can tell whether the program should be killed.
 
 import { pidOf } from '../../base/process-id.ts';
 import type { Problem } from '../context.ts';
 import type { ProgramHolder } from '../leases/registry.ts';
 
-/** We report a program once it has been silent for this many times the length of a lease. */
+/** How long a program may be silent before we report it, in multiples of the lease's length. */
 const SILENT_LEASES_MAX = 3;
 
 /** Returns a problem for each of `holders` that has not renewed its lock for too long. */

@@ -10,10 +10,9 @@ import type { Problem } from '../context.ts';
 import type { DiskTrouble } from '../state/store.ts';
 
 /**
- * The file that is written just before quorate *resets* this host, which means rebooting it by
- * force. That happens when a service with the `or-reboot` setting can't be killed
- * (services/systemd/reset.ts). The file has three lines: the id of the boot that is ending, the
- * time, and the reason.
+ * The file that quorate writes just before it *resets* this host, or reboots it by force. It does
+ * that when it can't kill a service that has the `or-reboot` setting (services/systemd/reset.ts).
+ * The file has three lines: the id of the boot that is ending, the time, and the reason.
  */
 const RESET_FILE = '/var/log/quorate-reset';
 
@@ -56,9 +55,8 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
       hint: `check the directory (ls -la ${directory}) and its disk (journalctl -k). If it does not recover, restart this host`,
     });
   }
-  // If we didn't report a failed reload, a typo made today would go unnoticed until it keeps the
-  // agent from starting at the next boot. We leave the reason in the log, because it may quote a
-  // password, and problems are shown on every host.
+  // A typo in the settings could otherwise go unnoticed until the agent fails to start at the next
+  // boot. The message omits the reason, which may quote a password: problems show on every host.
   if (hasReloadFailed) {
     problems.push({
       code: 'settings-refused',
@@ -68,8 +66,8 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
     });
   }
   // We only report a configured profile whose timeouts are longer than the cluster's. Shorter ones
-  // are normal: `quorate profile` can lengthen the cluster's timeouts, and leaves each host's
-  // settings as they were.
+  // are normal, because `quorate profile` lengthens the timeouts without editing any host's
+  // settings.
   if (isLongerProfile(profile.configured, profile.used)) {
     problems.push({
       code: 'profile-differs',
@@ -85,9 +83,9 @@ export function hostProblems({ disk, hasReloadFailed, profile }: HostFacts): rea
 }
 
 /**
- * Returns a problem if quorate reset this host during the boot in which the agent last ran.
- * `previousBootId` is the boot id of that run. After one more restart of the agent, the two boot
- * ids are equal, and the problem disappears.
+ * Returns a problem if the agent's previous run ended with quorate resetting this host.
+ * `previousBootId` is the boot id of that run. The problem disappears at the agent's next restart,
+ * because the two boot ids are then equal.
  */
 export function hostResetProblems(
   previousBootId: string | null,
@@ -109,11 +107,10 @@ export function hostResetProblems(
 }
 
 /**
- * Returns a function that reports any upgrade that was installed after this call. Call
- * `watchUpgrades` at startup.
+ * Call this at startup. It returns a function that reports any upgrade installed since then.
  *
- * The setup script doesn't restart the agent when that would be unsafe, so the old version keeps
- * running. If we didn't report that, the only trace would be a warning in the output of apt.
+ * The setup script leaves the old version running if a restart would be unsafe. Without this
+ * report, the only trace would be a warning in the output of apt.
  */
 export function watchUpgrades(path = UPGRADE_FILE): () => readonly Problem[] {
   const upgradedAtMs = (): number | undefined => statSync(path, { throwIfNoEntry: false })?.mtimeMs;

@@ -1,10 +1,9 @@
-// Locks the state directory (R6). Two agents sharing one would vote under the same id and overwrite
-// each other's Paxos promises.
+// Locks the state directory (R6 in quorum/RULES.md). Two agents sharing one would vote under the
+// same id and overwrite each other's Paxos promises.
 //
-// Node can't lock files, so we pass a file descriptor to a `flock(1)` child process, which takes
-// the lock. The lock belongs to the open file rather than to the child, so it stays with us until
-// we close the file or exit. Unlike a PID file it can't go stale, and a paused process still holds
-// it.
+// Node can't lock files, so we pass a file descriptor to a `flock(1)` child process. The lock
+// belongs to the open file, so it outlives the child and lasts until we close the file or exit.
+// Unlike a PID file it can't go stale, and a paused process still holds it.
 
 import { spawn } from 'node:child_process';
 import { closeSync, ftruncateSync, openSync, readFileSync, writeSync } from 'node:fs';
@@ -12,8 +11,8 @@ import { join } from 'node:path';
 import { describeErrno, errnoOf, OperationalError } from '../../base/errors.ts';
 
 /**
- * The file that we lock. The agent never deletes it, because a process that already had it open
- * would then lock the deleted file, while the next agent would create and lock a new one.
+ * The file that we lock. Never delete it: a process that already had it open could lock the deleted
+ * file, while the next agent creates and locks a new one.
  */
 const LOCK_FILE = 'lock';
 
@@ -107,8 +106,8 @@ function runFlock(file: number): Promise<LockResult> {
   });
 }
 
-// Writes our process id into the lock file. The id only serves to improve the error message of a
-// second agent, so we ignore a failed write.
+// Writes our process id into the lock file. Only a second agent's error message uses it, so we
+// ignore a failed write.
 function writeOwnerPid(file: number): void {
   try {
     ftruncateSync(file);

@@ -17,7 +17,7 @@ import { replaceDurably, SYSTEM_FILES } from './store.ts';
 const KEYRING_FILE = 'key';
 /** The state directory of the agent that systemd starts. */
 export const STATE_DIR = '/var/lib/quorate';
-/** Where an agent looks by default for the key that it needs at its first start. */
+/** The default path of the key that an agent needs at its first start. */
 export const DEFAULT_KEY_FILE = '/etc/quorate/key';
 
 const FILE_BYTES_MAX = 64 * 1024;
@@ -117,9 +117,8 @@ const REPLACE_HINT =
   'copy the file from a host of the cluster, or create a new one: quorate key new FILE';
 
 /**
- * The hint for wrong permissions in Kubernetes. The files of a secret belong to root, so a stricter
- * mode alone would lock out the agent too. `fsGroup` gives the files to a group that the agent is
- * in.
+ * The hint for wrong permissions in Kubernetes. A secret's files belong to root, so a stricter mode
+ * alone would lock out the agent too. `fsGroup` gives them to one of the agent's groups.
  */
 const KUBERNETES_HINT =
   "set defaultMode: 0440 on the secret volume, and fsGroup in the pod's securityContext. See: quorate help kubernetes";
