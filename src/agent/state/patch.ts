@@ -1,16 +1,15 @@
-// Computes and applies *patches*, which describe a state by how it differs from the previous one.
-// The state log (state-log.ts) stores one patch for each write.
+// Computes and applies *patches*, which describe how a state differs from the previous one. The
+// state log (state-log.ts) stores one patch for each write.
 //
-// States are immutable and share the parts that haven't changed, so we compare with `===` and never
-// look inside those parts. When a lock is granted, the patch contains that one assignment, however
-// many others there are. In this example, x replaces b, and a and c are kept as slices:
+// States are immutable and share their unchanged parts, so `===` tells us which parts to skip. In
+// this example, the patch stores only x, and refers to a and c as slices of the old array:
 //
 //   old:    { epoch: 1, locks: [a, b, c] }
 //   next:   { epoch: 1, locks: [a, x, c] }
 //   patch:  { fields: { locks: { items: [[0, 1], { value: x }, [2, 3]] } } }
 //
-// A patch knows nothing about the meaning of a field, so an older agent can replay a log with
-// fields that it has never heard of.
+// Patches don't depend on what a field means, so an older agent can replay a log that has fields
+// from a newer version.
 
 export type Patch =
   | Replacement
@@ -33,7 +32,10 @@ type Slice = [start: number, end: number];
  */
 const LOOKAHEAD_ITEMS = 256;
 
-/** Returns a patch that turns `old` into `next`. An object whose keys differ is stored in full. */
+/**
+ * Returns a patch that turns `old` into `next`. If an object's keys have changed, the patch stores
+ * the whole object.
+ */
 export function createPatch(old: unknown, next: unknown): Patch {
   if (Array.isArray(old) && Array.isArray(next)) return { items: diffArrays(old, next) };
   if (!isObject(old) || !isObject(next) || !haveSameKeys(old, next)) return { value: next };
@@ -61,8 +63,8 @@ export function applyPatch(old: unknown, patch: Patch): unknown {
 }
 
 /**
- * Describes `next` as slices of `old` and new items. We only search forward in `old`, because our
- * arrays are sorted, so the items that remain keep their order.
+ * Describes `next` as slices of `old` and new items. We only search forward in `old`: our arrays
+ * are sorted, so their items never change order.
  */
 function diffArrays(old: readonly unknown[], next: readonly unknown[]): (Replacement | Slice)[] {
   const items: (Replacement | Slice)[] = [];

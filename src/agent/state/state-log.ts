@@ -1,21 +1,20 @@
 // Encodes and replays the log that follows the snapshot in the state file (state-file.ts). Each
 // write adds one *record*, which holds a patch to the previous state (patch.ts) and a checksum.
 //
-// Most logs drop a last record that fails its checksum, on the theory that a crash interrupted the
-// write. We can't. Suppose voter A writes a promise, sends it, and a bit of that record flips
-// later. If A dropped the record at its next start, it would break the promise (R5). So we have to
-// tell an interrupted write from damage ("Protocol-Aware Recovery for Consensus-Based Storage",
-// Alagappan et al., 2018).
+// Most logs drop a last record that fails its checksum, assuming that a crash interrupted the
+// write. We can't. Suppose a voter writes a Paxos promise and sends it, and the disk later flips a
+// bit in that record. Dropping the record would break the promise (R5 in quorum/RULES.md). So we
+// have to tell an interrupted write from damage ("Protocol-Aware Recovery for Consensus-Based
+// Storage", Alagappan et al., 2018).
 //
-// To that end the log is written out in advance, filled with tabs, and records overwrite them.
-// Disks write whole sectors, in any order, so an interrupted write leaves a record in which some
-// sector is still all tabs, with no other record after it. Damage produces zeros, ones or noise,
-// but not a sector of tabs. So we drop an invalid record if it looks like an interrupted write, and
-// otherwise reject the file.
+// We fill the log with tabs in advance, and records overwrite them. Disks write whole sectors, in
+// any order. An interrupted write therefore leaves a last record in which some sector is still all
+// tabs. Damage produces zeros, ones or noise, but not a sector of tabs. We drop an invalid record
+// if it looks like an interrupted write, and otherwise reject the file.
 //
-// Each record starts on a block of its own, so a write never touches a block that holds an earlier
-// promise. And because the file's size never changes, truncation is always detected, and the file
-// system has no metadata to commit before a write is durable.
+// Each record starts a new block, so a write never touches the blocks of earlier records. The
+// file's size never changes, so we can detect truncation, and a write doesn't have to wait for file
+// system metadata.
 
 import { createHash } from 'node:crypto';
 import { applyPatch, createPatch, type Patch } from './patch.ts';
@@ -45,13 +44,13 @@ interface RecordBody {
   readonly patch: Patch;
 }
 
-/** The end of a log, which is all that we need to know in order to add a record. */
+/** The end of a log, with everything that we need to add a record. */
 export interface LogHead<State> {
   /** The state after the last record, which the next patch is relative to. */
   readonly state: State;
   /**
-   * The checksum of the last record, or of the snapshot. The next record's checksum covers it, so a
-   * record is only valid in its own place in its own file.
+   * The checksum of the last record, or of the snapshot if the log is empty. It goes into the next
+   * record's checksum, so a record is invalid in any other position or file.
    */
   readonly sha256: string;
   /** Where in the file the next record goes. */
@@ -62,7 +61,7 @@ export function emptyLog(bytes: number): string {
   return UNUSED.repeat(bytes);
 }
 
-/** Returns the text to write at `head.offset`, and the head of the log after that. */
+/** Returns the record to write at `logEnd.offset`, and the new end of the log. */
 export function encodeRecord<State>(
   head: LogHead<State>,
   state: State,
@@ -79,8 +78,8 @@ export type ReplayResult<State> =
   | { readonly kind: 'damaged'; readonly offset: number };
 
 /**
- * Applies the records that follow `snapshot` in the text of a state file. Returns the final state,
- * or the offset of the first damaged record.
+ * Applies the records in `fileText`, beginning at `start`. Returns the final state, or the offset
+ * of the first damaged record.
  */
 export function replayLog<State>(file: string, snapshot: LogHead<State>): ReplayResult<State> {
   let { state, sha256, offset } = snapshot;
@@ -121,8 +120,8 @@ function parseRecord(text: string): UncheckedRecord | null {
 }
 
 /**
- * Whether `tail`, which doesn't start with a valid record, is unused space or an interrupted write.
- * False means that the log is damaged. `record` is what we could parse there, if anything.
+ * Classifies the rest of the log when it doesn't start with a valid record. Returns true for unused
+ * space or an interrupted write, and false for damage. `record` is null if `tail` has no header.
  */
 function isEndOfLog(tail: string, record: UncheckedRecord | null): boolean {
   // A write only starts once the previous one is durable. So if another record follows, this one
@@ -134,9 +133,8 @@ function isEndOfLog(tail: string, record: UncheckedRecord | null): boolean {
   if (record === null) return tail.startsWith(UNUSED_SECTOR);
 
   for (let offset = 0; offset < Math.min(record.bytes, tail.length); offset += SECTOR_BYTES) {
-    // An unused sector within the record shows that the write was interrupted, unless the record's
-    // end comes before it. In that case the record was written in full, and the length in its
-    // header is damaged.
+    // An unused sector within the record means that the write was interrupted. But if RECORD_END
+    // comes before that sector, the record is complete, and the length in its header is damaged.
     if (tail.startsWith(UNUSED_SECTOR, offset)) return !tail.slice(0, offset).includes(RECORD_END);
   }
   return false;

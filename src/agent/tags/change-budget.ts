@@ -1,6 +1,6 @@
 // Limits how often this host's tags can change, with a token bucket. Every change is gossiped to
-// every host, and may reload a load balancer there, so one looping script could otherwise keep the
-// whole cluster busy.
+// every host, and may reload a load balancer there. Without a limit, one looping script could keep
+// the whole cluster busy.
 
 export const CHANGES_PER_SECOND = 5;
 /** How many tokens the bucket holds. Each change costs one. */
@@ -12,9 +12,7 @@ export class ChangeBudget {
   #tokens = TOKENS_MAX;
   #refilledAtMs = Number.NEGATIVE_INFINITY;
 
-  /**
-   * Takes a token for one change. Returns false, and takes nothing, if the caller has none left.
-   */
+  /** Takes a token for one change. Returns false if none is available to this caller. */
   spend(isAdmin: boolean, nowMs: number): boolean {
     const earned = ((nowMs - this.#refilledAtMs) / 1000) * CHANGES_PER_SECOND;
     this.#tokens = Math.min(TOKENS_MAX, this.#tokens + earned);

@@ -1,10 +1,10 @@
-// Decides which tags are published when several sources set the same name, or when there are more
-// tags than the limits allow. host-tags.ts describes the sources.
+// Decides which tags are published when several sources set the same name, or when there are too
+// many tags. host-tags.ts describes the sources.
 //
-// Requests that would conflict are refused (tag-refusals.ts), but that isn't enough. Suppose an
-// application fills all 32 slots, and the operator then adds a tag to the settings. Refusing that
-// tag would let any program block a reload, or keep the agent from starting. So we hand out room in
-// order of rank, and drop one of the application's tags.
+// API requests that conflict are refused (tag-refusals.ts), but we can't refuse the settings.
+// Suppose an application has set the maximum of 32 tags, and the operator adds one to the settings.
+// A refusal would let that application block the reload. So we hand out room in order of rank, and
+// drop one of the application's tags.
 
 import type { Refusal } from '../../base/pure/refusal.ts';
 import { utf8Bytes } from '../../base/pure/text.ts';
@@ -64,8 +64,8 @@ export function validateRoom(entries: readonly TagEntry[]): Refusal {
 }
 
 /**
- * Whether this entry has a new name, or a longer value than we have `reserved` room for. A name
- * needs room for its longest value, since any of its values may be the last to expire.
+ * Whether this entry has a new name, or the longest value so far for its name. We reserve room for
+ * the longest value, because any of a name's values may be published once the others expire.
  */
 function needsMoreRoom(reserved: ReadonlyMap<string, string>, { name, value }: TagEntry): boolean {
   const longest = reserved.get(name);

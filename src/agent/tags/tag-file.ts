@@ -23,8 +23,8 @@ export class TagFile {
   }
 
   /**
-   * Returns the stored tags. If the file is damaged, we log a warning and return none, because lost
-   * tags are no reason to keep a voter from starting.
+   * Returns the stored tags. If the file is damaged or unreadable, we log a warning and return
+   * none. Lost tags are no reason to keep the agent from starting.
    */
   load(logger: Pick<Logger, 'warn'>): readonly TagEntry[] {
     if (this.#path === null) return [];
@@ -47,8 +47,7 @@ export class TagFile {
     if (this.#path === null) return;
     const json = `${JSON.stringify(tags.map(({ name, value }) => ({ name, value })))}\n`;
     try {
-      // The state directory has a reserve file that can be deleted to make room on a full disk.
-      // That room is meant for votes, so we don't use it for tags.
+      // If the disk is full, this fails. The space that store.ts reserves is only for votes.
       await replaceDurably(SYSTEM_FILES, this.#path, json);
     } catch (thrown) {
       const message = `the tags cannot be saved in ${this.#path}: ${describeErrno(thrown)}`;

@@ -19,8 +19,8 @@ export interface TagRefusal {
 }
 
 /**
- * How many entries we keep, counting a tag once for each process that holds it. The limit on names
- * alone wouldn't bound our memory, since many processes can hold the same name.
+ * The limit on entries, where a tag counts once for each of its owners. The limit on names alone
+ * wouldn't bound our memory, since many owners can set the same name.
  */
 const ENTRIES_MAX = 1024;
 
@@ -44,9 +44,8 @@ export function refuseMalformed({ name, value }: TagEntry): TagRefusal | null {
 }
 
 /**
- * Refuses a tag whose name is taken by the settings or by a tag of a higher rank. Otherwise the
- * request would succeed and have no effect. An application may repeat an admin's expiring tag, if
- * the value is the same.
+ * Refuses a tag whose name is taken by a higher rank, since setting it would have no effect. As an
+ * exception, an application may set the same value as an admin's expiring tag.
  */
 export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): TagRefusal | null {
   for (const other of existing.filter(({ name }) => name === tag.name)) {
@@ -60,8 +59,8 @@ export function refuseOutranked(tag: TagEntry, existing: readonly TagEntry[]): T
 }
 
 /**
- * Refuses a change that would exceed the limits. `entries` are the tags as they would be after the
- * change. For an admin we don't count the applications' tags, which have to make room.
+ * Refuses a change that would exceed the limits. `entries` are the tags after the change. An
+ * admin's change may evict the applications' tags, so they don't count in that case.
  */
 export function refuseOverflow(entries: readonly TagEntry[], isAdmin: boolean): TagRefusal | null {
   const counted = entries.filter(({ rank }) => !isAdmin || rank !== 'application');
