@@ -12,16 +12,15 @@ const FETCH_TIMEOUT_MS = 1500;
 const BODY_LENGTH_MAX = 1024 * 1024;
 
 /**
- * How many reads from one unprivileged listener (a socket or port) may wait for other hosts at
- * once. A host has up to three such listeners, so together they stay well below the 128 connections
- * that an agent accepts from its peers.
+ * How many reads may wait for other hosts at once, per unprivileged socket or port. We have up to
+ * three of those, so the total stays well below the 128 connections that a peer accepts.
  */
 const REMOTE_READS_MAX = 16;
 
 /**
- * Runs `read`, which asks other hosts. Throws an HttpError instead if the request is unprivileged
- * and its listener has too many such reads under way. The queues of fair-queue.ts can't limit these
- * reads, because they only measure the time until a read starts to wait for the network.
+ * Runs `read`, which asks other hosts. Refuses an unprivileged request with an HttpError if
+ * REMOTE_READS_MAX is reached. We need this limit because fair-queue.ts doesn't count the time that
+ * a read spends waiting for the network.
  */
 export async function askOtherHosts<T>(
   { queues: { pendingRemoteReads }, isUnprivileged }: RouteContext,
@@ -41,8 +40,8 @@ export async function askOtherHosts<T>(
 }
 
 /**
- * Sends a GET of `target` to another member, and returns its JSON answer. Returns undefined unless
- * a successful answer that matches `schema` arrives in time.
+ * GETs the path `target` from another member, and returns the parsed JSON. Returns undefined if the
+ * request fails, or if the answer is too long or doesn't match `schema`.
  */
 export async function fetchFromHost<T>(
   agent: AgentHandle,

@@ -1,15 +1,14 @@
-// Serializes and caches the member list. A *snapshot* is the JSON for GET /v1/members as bytes,
-// shared by all clients that use the same filter. That includes *watchers*, which get a stream of
-// lists (streams/member-stream.ts).
+// Serializes and caches the member list. A *snapshot* is the JSON for GET /v1/members as bytes.
+// Clients with the same filter share it, including *watchers*, which get a stream of lists.
 //
-// We reuse a snapshot if nothing has changed since it was taken, or if it was taken after the
-// request arrived. So states and tags are never older than the request, and clients that are
-// waiting in a queue share one snapshot even while the fleet keeps changing. In both cases, the
-// snapshot must still be right about this agent's own state.
+// We reuse a snapshot if it is still right about this agent's own state, and either:
+// - nothing has changed since it was taken, or
+// - it was taken after the request arrived. This lets queued requests share a snapshot even while
+//   the cluster keeps changing.
 //
 // A member's *row* has the facts that seldom change, such as its state and tags. Its
-// *measurements*, such as phi and the age of the last heartbeat, change all the time. They don't
-// count as a change, and a snapshot expires after a second instead.
+// *measurements*, such as the age of its last heartbeat, change all the time. New measurements
+// don't count as a change. Instead, every snapshot expires after a second.
 
 import { isDeepStrictEqual } from 'node:util';
 import type { AgentHandle } from '../../agent/index.ts';
@@ -26,17 +25,15 @@ import {
   selectMembers,
 } from './views.ts';
 
-/**
- * Snapshots expire after this long, which is the age that manual/api.md allows for measurements.
- */
+/** Snapshots expire after this long. manual/api.md promises that measurements are no older. */
 const MEASUREMENTS_AGE_MS_MAX = 1000;
 /** How many snapshots we keep. We need a limit because each request can have a new filter. */
 const SNAPSHOTS_MAX = 32;
 /** The buffer space that we reserve per member, which is enough for a row with a few tags. */
 const ESTIMATED_ROW_BYTES = 600;
-/** `LineBuilder` collects this much text before it encodes the text into its buffer. */
+/** `LineBuilder` collects this much text before it writes to its buffer. */
 const PENDING_CHARS_MAX = 16_384;
-/** Closes the array of members, and the document in which it is the last field. */
+/** Closes the `members` array and the document. `members` must be the last field. */
 const LIST_END = ']}';
 
 export interface Snapshot {
@@ -45,14 +42,14 @@ export interface Snapshot {
   readonly ownState: OwnState;
   /** The whole document, on one line. */
   readonly line: Buffer;
-  /** For each member, the text of `rowJson`, which leaves out `changedAt` and the measurements. */
+  /** Each member's row as JSON, without `changedAt` and the measurements. */
   readonly rowTexts: readonly string[];
   readonly takenAtMs: number;
 }
 
 /**
- * What a snapshot says about this agent. We check it separately, because it can change without a
- * new `view.revision`, for example when the lease runs out.
+ * What a snapshot says about this agent. We check it separately, because it can change while
+ * `view.revision` stays the same, for example when the lease runs out.
  */
 interface OwnState {
   readonly sessionNumber: number;
@@ -108,8 +105,8 @@ export function differsForWatcher(before: SeenSnapshot, after: SeenSnapshot): bo
 }
 
 /**
- * Returns this agent's current state. It is cheap to compute, and is right even if the lease (R3)
- * has run out and the quorum state machine hasn't noticed yet.
+ * Returns this agent's current state, cheaply. It reads the clocks, so it shows an expired lease
+ * even before the rest of the agent has noticed (R3 in quorum/RULES.md).
  */
 function ownStateOf(agent: AgentHandle): OwnState {
   const { view } = agent;
@@ -164,9 +161,9 @@ function takeSnapshot(agent: AgentHandle, filter: MembersFilter): Snapshot {
 }
 
 /**
- * Builds a long line in a buffer, and encodes the text in batches as it is appended. If we kept the
- * strings of 10,000 members until the end, they would survive V8's young-generation collections,
- * and each list would leave 20 MB of garbage.
+ * Builds a long line, and moves the text into a buffer in batches. If we kept the strings of 10,000
+ * members until the end, V8 would move them to its old generation, and each list would leave 20 MB
+ * of garbage there.
  */
 class LineBuilder {
   #buffer: Buffer;
@@ -203,11 +200,13 @@ interface RowText {
   readonly fields: string;
   /** The member's JSON from its opening brace up to the measurements, including `changedAt`. */
   readonly start: string;
-  /** The wall clock's offset when we computed `changedAt`. It changes if the clock is set. */
+  /**
+   * Wall-clock time minus monotonic time, as used for `changedAt`. Setting the clock changes it.
+   */
   readonly wallOffsetMs: number;
 }
 
-/** The text of each row. It can't go stale, because a row that changes becomes a new object. */
+/** The text of each row. A row that changes becomes a new object, and so misses the cache. */
 const rowTextCache = new WeakMap<MemberRow, RowText>();
 
 function rowTextOf(row: MemberRow, wallOffsetMs: number): RowText {
@@ -215,8 +214,8 @@ function rowTextOf(row: MemberRow, wallOffsetMs: number): RowText {
   if (cached?.wallOffsetMs === wallOffsetMs) return cached;
   const fields = fieldsText(rowJson(row));
   const changedAt = fieldsText(changedAtJson(row.since + wallOffsetMs));
-  // `join` copies the pieces into one flat string, whose memory the slice below shares. With a
-  // template literal, V8 would only link the pieces, and would follow the links for every list.
+  // `join` makes one flat string, and the slice below shares its memory. A template literal would
+  // only link the pieces, and V8 would have to follow the links for every list.
   const start = ['{', fields, ',', changedAt].join('');
   const text = { fields: start.slice(1, 1 + fields.length), start, wallOffsetMs };
   rowTextCache.set(row, text);
@@ -228,9 +227,7 @@ function fieldsText(part: Partial<MemberJson>): string {
   return JSON.stringify(part).slice(1, -1);
 }
 
-/**
- * A value that needs no quotes or escaping, so that a template literal turns it into valid JSON.
- */
+/** A value that a template literal turns into valid JSON, without quotes or escaping. */
 type Scalar = number | boolean | null;
 
 const MEASURED_LABELS = Object.entries<(measured: Measurements) => Scalar>(MEASURED_FIELDS).map(

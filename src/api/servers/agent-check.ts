@@ -6,8 +6,8 @@
 //   lock NAME  up if it is quorate, and has held that lock for TAKEOVER_DELAY_MS
 //   load       up even without a majority, with a weight that falls as the load rises
 //
-// If an operator has drained this host (`quorate drain`), the first and the last check also tell
-// HAProxy to send it no new connections.
+// After `quorate drain`, the default check and `load` also tell HAProxy to send this host no new
+// connections.
 
 import { createServer, type Server, type Socket } from 'node:net';
 import { type AgentHandle, listenOnTcp } from '../../agent/index.ts';
@@ -21,14 +21,14 @@ const REQUEST_TIMEOUT_MS = 100;
 /** The most connections that we accept at once. A load balancer needs only one per check. */
 const CONNECTIONS_MAX = 256;
 /**
- * How long a lock's new holder waits before it reports itself as up. A load balancer that hasn't
- * noticed yet that the old holder is down would otherwise send traffic to both. With the timings
- * that monitor.md recommends, HAProxy notices within 2 seconds.
+ * How long a lock's new holder waits before it reports itself as up. This lets the load balancer
+ * notice that the old holder is down, so that it doesn't send traffic to both. HAProxy takes up to
+ * 2 seconds with the timings in manual/monitor.md.
  */
 export const TAKEOVER_DELAY_MS = 2500;
 /**
- * The lowest weight that we report. HAProxy drains a host at 0 %, so without this floor a busy
- * cluster would have all of its hosts drained at once.
+ * The lowest weight that we report. At 0 %, HAProxy sends a host no new connections, so a busy
+ * cluster would otherwise get none at all.
  */
 const WEIGHT_MIN_PERCENT = 10;
 
@@ -46,15 +46,15 @@ export class AgentCheck {
     this.#server = createServer((socket) => this.#serveConnection(socket));
     this.#server.maxConnections = CONNECTIONS_MAX;
     this.#unsubscribe = agent.events.subscribe(({ type }) => {
-      // We skip member events. A mass failure causes one for each host, and going through our locks
-      // for every one of them could take as long as the lease.
+      // We skip member events. A mass failure causes one per host, and scanning our locks that
+      // often could block the event loop until our lease runs out.
       if (!type.startsWith('member-')) this.#trackHeldLocks();
     });
   }
 
   async listen(bind: Bind): Promise<Address> {
     const address = await listenOnTcp(this.#server, bind, '--agent-check');
-    // Accepting fails when we run out of file descriptors, which only costs that one connection.
+    // Accepting fails when we run out of file descriptors. We only lose that one connection.
     this.#server.on('error', () => {});
     return address;
   }
@@ -78,7 +78,7 @@ export class AgentCheck {
     socket.on('error', () => {});
     socket.on('close', () => this.#sockets.delete(socket));
     socket.once('data', (request) => {
-      // We read no further, or clients that never stop sending would keep the event loop busy.
+      // Stop reading, or a client that keeps sending would keep the event loop busy.
       socket.pause();
       reply(request.toString('latin1', 0, 128).trim());
     });
@@ -104,8 +104,8 @@ export class AgentCheck {
     if (lock !== undefined && !this.#hasHeldLongEnough(lock)) {
       return lock === LEADER_LOCK ? 'down #not-the-leader' : 'down #lock-not-held';
     }
-    // `drain` lets open connections finish, and `ready` cancels a drain. A check for a lock never
-    // gets `drain`, because no other host can take the requests until the lock has moved.
+    // `drain` stops new connections, and `ready` undoes that. We never send `drain` for a lock,
+    // because no other host can take the requests until the lock has moved.
     return lock === undefined && self.drained !== null ? 'up drain' : 'ready up 100%';
   }
 
@@ -118,8 +118,8 @@ export class AgentCheck {
   }
 
   /**
-   * Updates `#heldSince` from the locks that this host holds now. We call this on events as well as
-   * on checks, so that TAKEOVER_DELAY_MS counts from the takeover rather than from the first check.
+   * Updates `#heldSinceMs` from the locks that we hold now. It also runs on events, so that
+   * TAKEOVER_DELAY_MS counts from the takeover rather than from the first check.
    */
   #trackHeldLocks(): void {
     const { view } = this.#agent;
@@ -132,9 +132,9 @@ export class AgentCheck {
 }
 
 /**
- * Returns the weight to report for a host with this load. HAProxy multiplies the configured weight
- * by the percentage and rounds down, so with its default weight of 1, anything below 100 % drains
- * the host. That is why only the `load` check gets a reduced weight.
+ * Returns the weight for the `load` check. HAProxy multiplies its configured weight by this
+ * percentage and rounds down, so users must configure a large one, such as 100. The other checks
+ * don't scale the weight, and work with the default of 1.
  */
 function weightPercent(load: number | null): number {
   return Math.max(WEIGHT_MIN_PERCENT, 100 - Math.round(load ?? 0));

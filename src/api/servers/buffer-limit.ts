@@ -1,18 +1,18 @@
 // Caps the memory that the clients of one socket or port can tie up by not reading their responses.
-// Each unsent buffer has a *hold* for every connection that it was written to. When the buffers add
-// up to too much, we disconnect the clients that hold the oldest one.
+// A connection *holds* a buffer until it has sent it. When the held buffers exceed the limit, we
+// disconnect the clients that hold the oldest one.
 
 import type { Duplex } from 'node:stream';
 
 /**
- * Buffers up to this size aren't counted, since the limit on connections bounds their total. So we
- * never disconnect a client with short answers to make room for other clients' answers.
+ * Buffers up to this size aren't counted: the limit on connections already bounds their total. A
+ * client that only gets short responses is therefore never disconnected here.
  */
 const SMALL_BUFFER_BYTES = 4096;
 
 interface HeldBuffer {
   readonly bytes: number;
-  /** The holds on this buffer. A member list that readers share has several, but counts once. */
+  /** One hold per unsent write. The buffer counts only once, however many clients share it. */
   readonly holds: Set<{ readonly connection: Duplex }>;
 }
 
@@ -27,8 +27,8 @@ export class BufferLimit {
   }
 
   /**
-   * Counts `bytes` against the limit, until the connection closes or the returned function is
-   * called. Holds that pass the same `key` share one buffer.
+   * Counts `bytes` against the limit until the connection closes or the returned function is
+   * called. Calls with the same `key` count once. This may close connections to make room.
    */
   hold(connection: Duplex, bytes: number, key: object = {}): () => void {
     if (bytes <= SMALL_BUFFER_BYTES || connection.destroyed) return () => {};

@@ -12,10 +12,9 @@ const { _addHeaderLine: addHeaderLine } = IncomingMessage.prototype as unknown a
 };
 
 /**
- * A request whose `headers` object has only the headers that we use. Node would copy every name
- * into it, and V8 treats a name such as `3321` as an array index, for which it reserves tens of
- * kilobytes. Before we filtered the headers, a flood of such requests on 1,100 connections cost
- * 300 MB.
+ * A request whose `headers` object has only the headers that we use. Node would store them all. V8
+ * treats a name such as `3321` as an array index, and reserves tens of kilobytes for it. A flood of
+ * such requests on 1,100 connections would cost 300 MB.
  */
 export class LeanRequest extends IncomingMessage {
   /**

@@ -1,14 +1,13 @@
 // Sits between a client's socket and Node's HTTP parser, and passes the input on in small slices.
 //
-// By default, Node parses whatever it can read in one go, and creates objects for every request and
-// for every piece of a body. One read can hold thousands of requests, and a thousand clients can
-// send at the same moment, which would stall the agent for longer than its lease.
+// By default, Node parses all that it has read in one go, which can be thousands of requests. If a
+// thousand clients did that to us at once, the agent would stall for longer than its lease.
 //
-// So a connection waits for each *slice* in the `ParseQueue` of its listener (the socket or port
-// that accepted it). A slice is a few lines long, and never goes past the end of a request's
-// headers. That lets the server suspend the input as soon as it sees a request that it can't answer
-// yet. Whatever we haven't read stays in the kernel, and the client's writes block. Once a request
-// is parsed, fair-queue.ts decides when it is answered.
+// So the connections of a *listener* (a Unix socket or TCP port) take turns in a `ParseQueue`, and
+// parse one *slice* per turn. A slice is a few lines, and stops at the end of a request's headers.
+// That lets the server suspend the input at the first request that it can't answer yet. Unread
+// input stays in the kernel, and eventually blocks the client's writes. After parsing,
+// fair-queue.ts decides when a request is answered.
 
 import type { Socket } from 'node:net';
 import { Duplex } from 'node:stream';
@@ -18,17 +17,15 @@ import { withSmallReads } from './small-reads.ts';
 /** Each listener may spend this long on parsing in one turn of the event loop. */
 const PARSE_MS_PER_TURN = 1;
 /**
- * The most lines in a slice, which is enough for a browser's request. We count lines rather than
- * bytes because the parser does work for every header and every piece of a chunked body, and each
- * of those takes a line.
+ * The most lines in a slice, enough for a browser's request. We count lines, not bytes, because the
+ * parser's cost is per header and per chunk of a body, and each of those takes a line.
  */
 const SLICE_LINES_MAX = 32;
 const NEWLINE = 0x0a;
 /**
- * The high-water mark for output. A streaming response stops writing once this much is waiting for
- * room in the kernel. Each waiting line costs about 2 kB, however short it is. With Node's default
- * of 16 kB, hundreds of keep-alive lines (streams/member-stream.ts) could pile up on each
- * connection, and discarding them all when the clients leave would take seconds.
+ * A stream stops writing once this much output is waiting for room in the kernel. Node's default of
+ * 16 kB would let hundreds of short lines pile up per connection, at about 2 kB of memory each.
+ * Discarding them all when the clients leave would take seconds.
  */
 const PENDING_BYTES_MAX = 256;
 
@@ -68,7 +65,7 @@ export class PacedConnection extends Duplex {
     this.on('resume', () => this.#queueIfReady());
   }
 
-  /** Whether we have stopped parsing, because a pipelined request waits for the current answer. */
+  /** Whether `suspendUntil` has stopped the parsing. */
   get isSuspended(): boolean {
     return this.#isSuspended;
   }

@@ -19,8 +19,8 @@ export function readBody(request: IncomingMessage, bytesMax: number): Promise<Bu
       if (bytes < body.length) chunk.copy(body, bytes);
       bytes += chunk.length;
       if (bytes > bytesMax) resolve(body);
-      // We keep reading an oversized body for a while, so that the client can finish sending it and
-      // read our error response.
+      // We keep reading an oversized body up to this point, so that the client can finish sending
+      // it and read our error response.
       if (bytes > 16 * bytesMax) request.destroy();
     });
     request.on('end', () => resolve(body.subarray(0, bytes)));

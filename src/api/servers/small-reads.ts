@@ -1,10 +1,9 @@
 // Limits how much Node reads at a time from a socket that a server has accepted.
 //
 // Node normally reads 64 KiB at once, and another 64 KiB after it was told to pause. A thousand
-// clients could thus make us hold 130 MB before we have looked at a single request. The `onread`
-// option of `net.Socket` avoids that, but `net.Server` has no way to pass it on. So we move the
-// connection's handle to a socket of our own. Node doesn't document this use of handles, and
-// test/api/floods.test.ts fails if it stops working.
+// clients could thus make us hold 130 MB before we parse a single request. The `onread` option of
+// `net.Socket` avoids that, but `net.Server` doesn't offer it. So we move the connection's handle
+// to a socket of our own. This is undocumented, and test/api/floods.test.ts fails if it breaks.
 
 import { Socket, type SocketConstructorOpts } from 'node:net';
 
@@ -29,6 +28,6 @@ export function withSmallReads(
   };
   const options = { handle, allowHalfOpen: true, onread: { buffer, callback } };
   const socket = new Socket(options as SocketConstructorOpts);
-  // The server counts the accepted socket as open, and can't finish closing until it is destroyed.
+  // The server can't finish closing until `accepted` is destroyed too.
   return socket.once('close', () => accepted.destroy());
 }
