@@ -1,6 +1,6 @@
 /**
- * Returns a function that asks for `work` to be done later, at a time that `defer` chooses. However
- * often it is called until then, the work is done once.
+ * Returns a function that schedules `work` through `defer`. Further calls do nothing until the work
+ * has started.
  */
 export function coalesce(work: () => void, defer: (callback: () => void) => void): () => void {
   let isPending = false;

@@ -66,8 +66,8 @@ export interface AgentExit {
   /** What the operator should do next. It may be empty. */
   readonly hint: string;
   /**
-   * Set if the agent has to restart in the same process, because it now belongs to another cluster
-   * (R11 in quorum/RULES.md).
+   * Set if the agent has to restart within the same process, to join another cluster or after a
+   * recovery (R11 in quorum/RULES.md).
    */
   readonly mustRestart?: true;
 }
@@ -79,9 +79,7 @@ export function errnoOf(thrown: unknown): string {
     : '';
 }
 
-/**
- * Describes an error, as in `permission denied (EACCES)`. An unknown code keeps its own message.
- */
+/** Describes an error as in `permission denied (EACCES)`. Falls back to the error's message. */
 export function describeErrno(thrown: unknown): string {
   const code = errnoOf(thrown);
   const description = ERRNO_DESCRIPTIONS[code];

@@ -1,7 +1,7 @@
 // A histogram as Prometheus defines it: fixed buckets that only ever count up.
 
 export class Histogram {
-  /** Cumulative: each bucket counts all values up to its bound. */
+  /** Each bucket counts all values up to its bound, including those in lower buckets. */
   readonly buckets: readonly { readonly upperBound: number; count: number }[];
   count = 0;
   sum = 0;

@@ -3,16 +3,14 @@
 import { PROFILES } from './pure/timings.ts';
 
 /**
- * The longest lifetime that a *floating* address can have. Such an address belongs to a service,
- * moves with it from host to host, and expires along with the lease.
+ * The longest lifetime of a service's address. It is called *floating* because it moves from host
+ * to host with the service. It expires along with the lease.
  */
 export const FLOATING_LIFETIME_MS_MAX = PROFILES.wan.failMs;
 
 export interface ListedAddress {
   readonly ip: string;
-  /**
-   * Whether it belongs to a service. DHCP addresses expire too, so only a short lifetime counts.
-   */
+  /** Whether it belongs to a service. We tell by its lifetime, which is shorter than DHCP's. */
   readonly isFloating: boolean;
   /** Whether it is an IPv6 privacy address, which the kernel replaces every day. */
   readonly isTemporary: boolean;

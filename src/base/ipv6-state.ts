@@ -7,10 +7,7 @@ import { readText } from './text-file.ts';
 const IFA_F_TENTATIVE = 0x40;
 
 export interface Ipv6State {
-  /**
-   * Whether duplicate address detection has yet to pass. Until then, nothing can bind to the
-   * address.
-   */
+  /** Whether the address has yet to pass duplicate address detection. Until then, `bind` fails. */
   readonly isTentative: boolean;
 }
 

@@ -12,8 +12,8 @@ export class PacketQuota {
   }
 
   /**
-   * Returns whether a packet may be sent, and counts it if so. The packet has to leave room in the
-   * quota for `reserved` more important ones.
+   * Returns whether a packet may be sent, and counts it as sent or withheld. It may not use the
+   * last `reservedCount` packets of the quota, which are kept for more important traffic.
    */
   tryConsume(to: string, nowMs: number, reserved = 0): boolean {
     if (nowMs - this.#windowStartMs >= 1000) {

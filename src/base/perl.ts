@@ -1,12 +1,14 @@
-// Builds the command line for our Perl scripts. With a plain `perl -e`, `ps` and `systemctl status`
-// would show the whole source, so we pass it in the environment, and give the process a name.
+// Builds the command line for our Perl scripts. We pass the source in the environment and give the
+// process a name. With a plain `perl -e`, `ps` would show the whole source.
 
 export interface PerlInvocation {
   readonly args: readonly string[];
   readonly env: NodeJS.ProcessEnv;
 }
 
-/** The arguments and the environment with which `perl` runs `source` under this name. */
+/**
+ * Returns the arguments and environment that make `perl` run `source` as a process called `name`.
+ */
 export function perlInvocation(
   name: string,
   source: string,

@@ -1,6 +1,6 @@
-// Node's real timers. A lease expires in real time, even in the tests of a program that uses our
-// library. Those tests may have faked the global timers before we are loaded, so we use
-// `node:timers`. They may fake that module later, so we copy its functions right away.
+// Timers that tests can't fake. A lease must expire in real time, even in the tests of a program
+// that uses our library. We import `node:timers` because the global timers may already be fake. We
+// copy its functions at once because the module may be faked later.
 
 import timers from 'node:timers';
 

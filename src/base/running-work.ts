@@ -1,11 +1,11 @@
-// Describes the work that stopping or draining a host has to wait for, and the longest wait.
+// Describes the running work that we wait for before stopping, and how long it may take.
 
 import { shortListOf } from './pure/text.ts';
 import { exactDuration } from './time.ts';
 
 export interface RunningWork {
   readonly name: string;
-  /** What is left of the work's grace period. */
+  /** The longest that the work may still take. */
   readonly endsWithinMs: number;
 }
 

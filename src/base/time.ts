@@ -15,7 +15,7 @@ export function parseDurationMs(text: string): number | null {
   return Number(match[1]) * (UNIT_MS[match[2] ?? 's'] ?? 0);
 }
 
-/** An approximate duration in a single unit: `180ms`, `4.2s`, `12m`, `3h` or `5d`. */
+/** Formats a duration roughly, in a single unit: `180ms`, `4.2s`, `12m`, `3h` or `5d`. */
 export function shortDuration(ms: number): string {
   if (ms < 1000) return `${Math.round(ms)}ms`;
   if (ms < 60_000) return `${(ms / 1000).toFixed(1)}s`;
@@ -38,7 +38,7 @@ export function rfc3339(wallClockMs: number): string {
   return new Date(ms).toISOString();
 }
 
-/** A duration rounded up to whole seconds: `20s`, `1m 30s` or `1h`. */
+/** Formats a duration, rounded up to whole seconds: `20s`, `1m 30s` or `1h`. */
 export function exactDuration(ms: number): string {
   const seconds = Math.ceil(ms / 1000);
   const parts = {

@@ -2,7 +2,7 @@
 
 import { readFileSync } from 'node:fs';
 
-/** Set by scripts/build.mjs. */
+/** Set by scripts/build.mjs, and undefined when we run from source. */
 declare const PACKAGE_VERSION: string | undefined;
 
 export const VERSION: string =

@@ -18,9 +18,8 @@ export function internalErrorText(error: unknown): string {
 }
 
 /**
- * Returns the top frames of the error's stack trace, leaving out those inside Node. The executable
- * is a single bundle, so we translate the frames back to the original files if its source map is
- * available.
+ * Returns the top frames of the error's stack trace, except those inside Node. If the bundled
+ * executable has a source map, the frames name the original files.
  */
 export function topFramesOf(error: unknown): string[] {
   const stack = error instanceof Error ? (error.stack ?? '') : '';

@@ -1,5 +1,5 @@
-// Lays out text and tables to fit the terminal. The text may have come from the network, so its
-// control characters are escaped, except in `wrapWords`.
+// Lays out text and tables to fit the terminal. Text may come from the network, so we escape its
+// control characters. Only `wrapWords` doesn't.
 
 import { type Cell, escapeText, hasColor, type Io, paint, widthOf } from './output.ts';
 
@@ -22,7 +22,7 @@ export function table(io: Io, head: readonly string[], rows: readonly (readonly 
   return lines.map((line) => `${line}\n`).join('');
 }
 
-/** The last column is never wrapped to a narrower width than this. */
+/** The minimum width at which we wrap a table's last column. */
 const WRAP_WIDTH_MIN = 20;
 
 // These patterns find the commands in a sentence: a `systemctl … && …` chain, a short command in
@@ -35,8 +35,8 @@ const COMMAND = new RegExp(
 );
 
 /**
- * Splits text at the places where a line may break. A command has to work when it is pasted, so
- * whatever matches COMMAND stays in one piece, except that a line may break after `&&`.
+ * Splits text where a line may break. A shell command must still work when pasted, so a match of
+ * COMMAND is only split after `&&`.
  */
 function splitAtBreakPoints(text: string): string[] {
   // Because COMMAND is a capture group, `split` keeps the commands, at the odd indexes.
@@ -51,7 +51,7 @@ export function wrapText(text: string, columns: number, label = ''): string[] {
   return wrapWords(splitAtBreakPoints(escapeText(text)), columns, label);
 }
 
-/** Like `wrapText`, for trusted text that the caller has split wherever a line may break. */
+/** Like `wrapText`, but takes text that is already split into words, and doesn't escape it. */
 export function wrapWords(words: readonly string[], columns: number, label: string): string[] {
   const lines: string[] = [];
   let line = '';
@@ -69,9 +69,10 @@ export function wrapWords(words: readonly string[], columns: number, label: stri
 }
 
 /**
- * Returns the lines of a table with aligned columns under a header. Empty columns other than the
- * first are dropped, and the last cell of each row is wrapped to fit into `maxWidth`. If a row has
- * fewer cells than the header, its last cell spans the remaining width.
+ * Returns the lines of a table with aligned columns under a header.
+ * - Empty columns are dropped, except the first.
+ * - The last cell of each row is wrapped to fit `maxWidth`. In a short row, it spans the remaining
+ *   columns.
  */
 export function alignRows(
   head: readonly string[],

@@ -38,8 +38,8 @@ export function durationOf<Line extends CommandLine>(
 }
 
 /**
- * Returns the value in `result`, or throws a usage error. `prefix` goes before the reason in the
- * error's message, to say which option was invalid.
+ * Returns the value in `result`, or throws a usage error. `prefix` names the option in the error's
+ * message.
  */
 export function unwrapOption<T>(args: CommandLine, result: ParseResult<T>, prefix = ''): T {
   if (result.kind === 'ok') return result.value;

@@ -1,6 +1,5 @@
-// Assertions catch bugs in quorate itself. Bad input never fails an assertion; it is reported as a
-// value with a reason. When an assertion does fail, the process stops, and the simulator prints the
-// seed.
+// Assertions catch bugs in quorate itself, and a failed one stops the process. Don't use them for
+// bad input. Return a value that gives the reason instead.
 
 export class AssertionError extends Error {
   override readonly name = 'AssertionError';

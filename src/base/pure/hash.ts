@@ -5,14 +5,15 @@
  * Identifies one run of an agent. It is a hash of the member's id and a random nonce, so a restart
  * keeps the id but changes the incarnation. Incarnations don't say which run is newer.
  *
- * It has 64 bits in two unsigned halves, because a number holds only 53 and bigints are slow.
+ * Its 64 bits are split into two unsigned halves, because a number holds only 53 bits and bigints
+ * are slow.
  */
 export interface Incarnation {
   readonly lo: number;
   readonly hi: number;
 }
 
-/** Stands for any process, in a packet to an address whose agent we don't know yet. */
+/** Addresses a packet to any process, when we don't know the recipient's incarnation yet. */
 export const NO_INCARNATION: Incarnation = { lo: 0, hi: 0 };
 
 export function sameIncarnation(a: Incarnation, b: Incarnation): boolean {
@@ -41,7 +42,7 @@ export function hash64(text: string): Incarnation {
   return { lo: hash32(text, 0x9747b28c), hi: hash32(text, 0x3c6ef372) };
 }
 
-/** The cache of `hashOfData`. Versions of the cluster state share most of their objects. */
+/** Caches `hashOfData`. This pays off because versions of the cluster state share most objects. */
 const hashCache = new WeakMap<object, number>();
 
 /** Hashes immutable, JSON-like data. The order of an object's properties doesn't matter. */

@@ -1,5 +1,5 @@
 // Identifiers for members, processes and clusters. They are branded types, so that the compiler
-// notices if one is passed for another. R11 and R12 are rules in quorum/RULES.md.
+// notices if one is passed for another.
 
 import { hash64, type Incarnation } from './hash.ts';
 
@@ -8,7 +8,7 @@ type Brand<T, Name extends string> = T & { readonly [brand]: Name };
 
 /** A host's id: 128 bits as 32 lower-case hex digits, which it keeps in its state directory. */
 export type NodeId = Brand<string, 'NodeId'>;
-/** A cluster's id: 32 hex digits, laid out as described below. */
+/** A cluster's id: 32 hex digits. The comment above SHARED_DIGITS shows the layout. */
 export type ClusterId = Brand<string, 'ClusterId'>;
 /** 128 random bits as 32 hex digits, generated at each start of the process. */
 export type RunNonce = Brand<string, 'RunNonce'>;
@@ -38,20 +38,21 @@ export function runNonce(text: string): RunNonce {
 const INHERITED_DIGITS = 8;
 
 /**
- * Returns a new id for a host that moves to another cluster. It ends like the former id, so that
- * the host can still recognize the cluster that it has left (R11).
+ * Returns a new id for a host that moves to another cluster. It keeps the last digits of
+ * `formerId`, so that the host can recognize its old entry in the cluster that it left (R11 in
+ * quorum/RULES.md).
  */
 export function idAfterRejoin(former: NodeId, random: string): NodeId {
   return nodeId(random.slice(0, -INHERITED_DIGITS) + former.slice(-INHERITED_DIGITS));
 }
 
-/** Whether `id` seems to come from `former` by way of `idAfterRejoin`. */
+/** Whether `id` ends like `formerId`, which suggests that `idAfterRejoin` made it. */
 export function hasRejoinedAs(former: NodeId, id: NodeId): boolean {
   return id.endsWith(former.slice(-INHERITED_DIGITS));
 }
 
 // When the majority is lost for good, `quorate voters recover` begins a new *generation* of the
-// cluster. A cluster id has three parts (R11), where a *version* is that of the cluster state:
+// cluster. A *version* is the sequence number of the cluster state. A cluster id consists of (R11):
 //
 //   11 digits   the cluster's very first version, which is the time of its creation
 //    7 digits   random
@@ -60,9 +61,9 @@ export function hasRejoinedAs(former: NodeId, id: NodeId): boolean {
 /** The leading digits, which all generations of a cluster share. */
 const CREATION_DIGITS = 18;
 /**
- * We choose the first version after `recover` so that its remainder modulo this number is a hash of
- * the recovering host. Versions start from the time in milliseconds, so the hash shifts them by
- * only about a minute.
+ * The first version after `recover` records which host ran it: `version % HOST_HASH_MODULUS` is a
+ * hash of that host's id. Versions start from the time in milliseconds, so encoding the hash
+ * advances them by only about a minute.
  */
 const HOST_HASH_MODULUS = 2 ** 16;
 
@@ -79,7 +80,7 @@ export function firstVersionOf(cluster: ClusterId): number {
   return Number.parseInt(cluster.slice(CREATION_DIGITS), 16);
 }
 
-/** Returns the first version for a new generation. It exceeds `above`, and encodes who recovers. */
+/** Returns a new generation's first version, which exceeds `aboveVersion` and encodes `hostId`. */
 export function firstVersionAfterRecovery(above: number, by: NodeId): number {
   return (
     (Math.floor(above / HOST_HASH_MODULUS) + 1) * HOST_HASH_MODULUS +
@@ -87,18 +88,18 @@ export function firstVersionAfterRecovery(above: number, by: NodeId): number {
   );
 }
 
-/** Whether the host `by` seems to have begun this generation, going by a 16-bit hash of its id. */
+/** Whether `hostId` seems to have begun this generation, going by a 16-bit hash. */
 export function wasRecoveredBy(cluster: string, by: NodeId): boolean {
   const firstVersion = Number.parseInt(cluster.slice(CREATION_DIGITS), 16);
   return firstVersion % HOST_HASH_MODULUS === hash64(by).lo % HOST_HASH_MODULUS;
 }
 
-/** Whether `recover` began this generation, so that its first version isn't the cluster's. */
+/** Whether `recover` began this generation. If so, the two versions in its id differ. */
 export function wasRecovered(cluster: ClusterId): boolean {
   return cluster.slice(0, 11) !== cluster.slice(-11);
 }
 
-/** Whether these are two generations of one cluster. */
+/** Whether two ids belong to the same cluster, regardless of their generations. */
 export function isSameCluster(a: string, b: string): boolean {
   return a.slice(0, CREATION_DIGITS) === b.slice(0, CREATION_DIGITS);
 }

@@ -1,7 +1,8 @@
-// A compact `Rotation` (rotation.ts) of the integers below some bound, at four bytes each.
+// A set of small integers that hands them out in round-robin order. It is like `Rotation`, but
+// takes only four bytes per possible index.
 //
-// It's a circular doubly linked list in two arrays. Index i is node i + 1, and node 0 is a sentinel
-// between the last and the first, so arrays full of zeros are an empty list.
+// It's a circular doubly linked list in two arrays. Index i is node i + 1. Node 0 is a sentinel
+// between the last node and the first, so arrays full of zeros are an empty list.
 
 import { assert } from './assert.ts';
 
@@ -23,7 +24,8 @@ export class IndexRotation {
   }
 
   has(index: number): boolean {
-    // A node that isn't in the list points back to the sentinel, which doesn't point to it.
+    // A node is in the list if its predecessor links to it. Any other node has the sentinel as its
+    // `#before`, and fails this test.
     return this.#after[this.#before[index + 1]!] === index + 1;
   }
 

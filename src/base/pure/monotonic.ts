@@ -13,5 +13,5 @@ export function asMonotonic(ms: number): MonotonicMs {
   return ms as MonotonicMs;
 }
 
-/** A heartbeat counter rises by one this often, from the start of its process. */
+/** A process's heartbeat counter is its uptime in units of this length. */
 export const COUNTER_TICK_MS = 10;

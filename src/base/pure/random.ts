@@ -1,5 +1,5 @@
-// A seeded random number generator. The agent seeds it randomly, while the simulator uses the seed
-// of the run, so that every run can be replayed.
+// A seeded random number generator. The agent seeds it randomly. The simulator uses a known seed,
+// so that every run can be replayed.
 
 export class Random {
   #a: number;
@@ -93,7 +93,7 @@ export class Random {
     const picked: Item[] = [];
     const takenAscending: number[] = [];
     while (picked.length < Math.min(count, items.length)) {
-      // Draw a rank among the remaining items, and skip the taken ones to find its position.
+      // Pick the n-th of the remaining items, then skip the taken ones to find its index.
       const rank = this.below(items.length - picked.length);
       let skipped = 0;
       while (skipped < picked.length && takenAscending[skipped]! <= rank + skipped) skipped += 1;

@@ -1,5 +1,2 @@
-/**
- * Why something isn't allowed or didn't work, in words for the user, or null if all is well. The
- * name warns that null means success here, unlike in a plain `string | null`.
- */
+/** The reason for a failure, in words for the user. Note that null means success. */
 export type Refusal = string | null;

@@ -5,7 +5,7 @@ import type { Refusal } from './refusal.ts';
 // UTF-8 cannot encode an unpaired surrogate, and decoders remove a byte order mark at the start.
 const LOST_IN_ENCODING = /^\ufeff|\p{Surrogate}/u;
 
-/** Says why a string wouldn't arrive unchanged, or returns null if it would. */
+/** Returns the reason why UTF-8 wouldn't preserve `text`, or null if it would. */
 export function validateEncoding(text: string): Refusal {
   return LOST_IN_ENCODING.test(text)
     ? 'contains half of a character, or begins with a byte order mark'
@@ -18,7 +18,7 @@ export function utf8Bytes(text: string): number {
     const unit = text.charCodeAt(i);
     if (unit < 0x80) continue;
     bytes += unit < 0x800 ? 1 : 2;
-    // A surrogate pair takes 4 bytes in UTF-8, an unpaired one 3.
+    // A surrogate pair takes 4 bytes: we have counted 3 for this half, and 1 for the next.
     if (text.codePointAt(i)! > 0xffff) i += 1;
   }
   return bytes;
