@@ -1,6 +1,5 @@
 // Shows a progress line during operations that take more than a second: what we're waiting for, how
-// long we've waited, and the timeout. The line is erased afterwards. It only appears on a terminal,
-// so that scripts never see it.
+// long we've waited, and the timeout. It only appears on a terminal, and is erased afterward.
 
 import { performance } from 'node:perf_hooks';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -20,8 +19,8 @@ export function printNotice({ err }: Io, sentence: string): void {
 }
 
 /**
- * Runs `work`, and shows a progress line meanwhile. `activity` is called every second for the
- * line's text. `timeoutMs` is only displayed, so `work` has to enforce it.
+ * Runs `work`, and shows a progress line meanwhile. `describeActivity` supplies the text, once a
+ * second. `timeoutMs` is only displayed, so `work` has to enforce it.
  */
 export async function withProgress<T>(
   { err }: Io,
@@ -47,9 +46,9 @@ export async function withProgress<T>(
 }
 
 /**
- * Polls `check` until it returns null or `timeoutMs` has passed. As long as its condition isn't
- * met, `check` returns a text that says what is missing, which we show as progress. Resolves with
- * null on success, or with the last such text on a timeout.
+ * Polls `check` until it succeeds or `timeoutMs` has passed, and returns its last result. `check`
+ * returns null for success, or else a text that says what is missing. We show that text as
+ * progress.
  */
 export function waitFor(
   io: Io,

@@ -1,15 +1,15 @@
-// Makes the commands that we suggest reach the agent that the user chose with `--socket`. Without
-// the option, a pasted hint would reach a different agent, or none.
+// Adds the user's `--socket` to the commands that our hints suggest. Without it, a pasted command
+// would reach a different agent, or none.
 //
-// Many hints come from the agent, which doesn't know the user's command line. So hints are written
-// without the option, and we insert it as they are printed. program/index.ts arranges that for
-// standard error, and a command that prints hints on standard output calls `withSocket` itself.
+// Many hints come from the agent, which doesn't know the user's command line. So we insert the
+// option as the hints are printed. For standard error, program/index.ts arranges that. Code that
+// prints hints on standard output must call `withSocketFlag` itself.
 
 import { shellWord } from '../base/shell-word.ts';
 import { escapeText, type Io } from './output.ts';
 
 /**
- * Patterns for the commands that talk to a running agent, and therefore need `--socket`. We skip
+ * Patterns for the commands that need `--socket`, because they talk to a running agent. We skip
  * `quorate run` if a backtick follows, because then the text only mentions the command.
  */
 const AGENT_COMMANDS = [
@@ -21,8 +21,8 @@ const AGENT_COMMANDS = [
 ];
 
 /**
- * Matches one of AGENT_COMMANDS up to its arguments, unless it only asks for help or already has
- * `--socket`. The text may have been wrapped after the word `quorate`.
+ * Matches one of AGENT_COMMANDS, without its arguments. A line break may follow the word `quorate`.
+ * It doesn't match a command that has `--help` or `--socket`.
  */
 const SUGGESTED_COMMAND = new RegExp(
   `(?<![\\w/-])quorate(?: |\\n +)(?:${AGENT_COMMANDS.join('|')})(?![\\w-])(?![\\w -]* --(?:help|socket))`,
@@ -40,8 +40,8 @@ const ANOTHER_HOST_AFTER = /^[^.,;:\n]* (?:there\b|on (?!this ))/;
 
 /**
  * Returns `text` with `--socket` inserted into each command that it suggests. A command for another
- * host gets the placeholder PATH, because we don't know that host's socket. Inserting our own path
- * could do harm if several agents share a machine: a `leave` that is meant for n2 would remove n1.
+ * host gets the placeholder PATH, because we don't know that host's socket. Our own path could do
+ * harm: if n1 and n2 share a machine, a `leave` meant for n2 would remove n1.
  */
 export function withSocket(socket: string | undefined, text: string): string {
   if (socket === undefined) return text;
@@ -53,7 +53,7 @@ export function withSocket(socket: string | undefined, text: string): string {
   });
 }
 
-/** Returns an `Io` that applies `withSocket` to standard error, if `argv` names a socket. */
+/** Returns an `Io` that applies `withSocketFlag` to standard error, if `argv` has `--socket`. */
 export function withSocketInMessages(io: Io, argv: readonly string[]): Io {
   const socket = socketIn(argv);
   if (socket === undefined) return io;
@@ -74,8 +74,8 @@ export function withSocketInMessages(io: Io, argv: readonly string[]): Io {
 }
 
 /**
- * Returns the value of `--socket` in `argv`. We can't rely on yargs for this, because the hints for
- * a command line that fails to parse need the option too.
+ * Returns the value of `--socket` in `argv`. We don't use yargs, because we need the value even if
+ * the command line fails to parse.
  */
 function socketIn(argv: readonly string[]): string | undefined {
   const words = argv.includes('--') ? argv.slice(0, argv.indexOf('--')) : argv;

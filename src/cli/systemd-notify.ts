@@ -24,11 +24,11 @@ export class SystemdNotifier {
   }
 
   /**
-   * Reports that we are ready, and then pings the watchdog for as long as `progress` keeps
-   * returning new values. If the value stops changing, the pings stop, and systemd restarts us.
+   * Reports that we are ready, and then pings the watchdog as long as the result of `readProgress`
+   * keeps changing. If it stops changing, the pings stop, and systemd restarts us.
    *
-   * Stopping can be slow, because running work gets the grace period that it asked for, which may
-   * be an hour. So while `isStopping` returns true, each ping also extends TimeoutStopSec=.
+   * While `isStopping` returns true, each ping also extends TimeoutStopSec=. A stop can be slow,
+   * because running work may have a grace period of up to an hour.
    */
   notifyReady(progress: () => number, isStopping: () => boolean): void {
     if (this.#socket === undefined) return;

@@ -1,14 +1,14 @@
 // Keeps the connections for /v1/lease open between requests.
 //
-// Taking and releasing a lock is two requests, and setting up a connection for each costs the agent
-// more than answering them. The agent also accepts only one connection per turn of its event loop,
-// so opening new connections would limit how many lock requests it can batch into one decision.
+// Taking and releasing a lock is two requests, and accepting a connection costs the agent more than
+// answering a request. The agent also accepts only one connection per turn of its event loop. With
+// new connections, lock requests would trickle in, and it could batch fewer of them.
 //
 // A lease still has a connection to itself for as long as it lasts. That is how the agent learns at
-// once that a program has died, and it lets the agent count and queue every request separately.
+// once that a program has died. It also lets the agent count and queue each request separately.
 //
-// The agent may close an idle connection just as we reuse it, and we then repeat the request. That
-// is harmless for leases, but not for every write, so other requests don't use the pool.
+// If the agent closes an idle connection just as we reuse it, we repeat the request. That is
+// harmless for leases, but not for every write, so other requests don't use the pool.
 
 import { Agent, type ClientRequest } from 'node:http';
 import type { Socket } from 'node:net';
@@ -21,9 +21,9 @@ const IDLE_MS = 2000;
 const pools = new Map<string, Agent>();
 
 /**
- * Returns the pool for a request to the URL path `target`. Renewals have a pool of their own.
- * Otherwise a burst of lock requests could take their connection, and a renewal would have to open
- * a new one, which waits behind all the others that the agent has yet to accept.
+ * Returns the pool for a request to the URL path `target`. Renewals have their own pool, so that a
+ * burst of lock requests can't take their connection. A new connection would have to queue behind
+ * that burst.
  */
 export function poolFor(socketPath: string, target: string): Agent {
   const key = `${target === '/v1/lease/renew' ? 'renewals' : 'leases'} ${socketPath}`;
@@ -38,9 +38,7 @@ export function poolFor(socketPath: string, target: string): Agent {
   return pool;
 }
 
-/**
- * Returns whether a request seems to have failed because the agent closed its pooled connection.
- */
+/** Whether a request seems to have failed because the agent closed its pooled connection. */
 export function wasClosedWhileIdle(
   { reusedSocket }: ClientRequest,
   { code }: NodeJS.ErrnoException,

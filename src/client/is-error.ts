@@ -4,8 +4,8 @@
 // `quorate/testing`. Each copy has its own error classes, so we compare names, not prototypes.
 
 /**
- * Returns whether `thrown` is our error called `name`. We also require a `hint`, which our errors
- * always have, so that another package's error with the same name doesn't match.
+ * Returns whether `thrown` is our error called `name`. Another package could use the same name, so
+ * we also require a `hint`, which all our errors have.
  */
 export function isError(thrown: unknown, name: string): boolean {
   const { name: thrownName, hint } = Object(thrown) as {

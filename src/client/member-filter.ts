@@ -1,4 +1,4 @@
-// Selects members by tag and state. The agent, the library and its test double all use this.
+// Selects members by tag and state, for the agent, the command line and the library.
 
 import { MEMBER_STATES, type MemberJson } from '../api-types.ts';
 
@@ -22,7 +22,6 @@ export interface MembersFilter {
 /** The fields that a filter looks at. */
 type Candidate = Pick<MemberJson, 'state' | 'isReachable' | 'tags'>;
 
-/** Returns a predicate that tests whether a member matches the filter. */
 export function memberMatcher({ tag = [], state }: MembersFilter): (member: Candidate) => boolean {
   const states = typeof state === 'string' ? state.split(',') : state;
   const wantedTags = [...new Set([tag].flat())].map(splitTag);

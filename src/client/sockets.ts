@@ -1,15 +1,15 @@
 // Finds the agent's socket and connects to it, for the command line, `quorate run` and the library.
 //
-// An agent has up to three sockets: one with full access, one for holding locks, and a read-only
-// one. File permissions decide which of them a user gets.
+// An agent has up to three sockets: the admin socket with full access, one for holding locks, and a
+// read-only one. File permissions decide which of them a user may open.
 
 import { accessSync, closeSync, constants, existsSync, fstatSync, openSync } from 'node:fs';
 import { createConnection, type Socket } from 'node:net';
 import { basename, dirname } from 'node:path';
 
 /**
- * Matches the socket directories in /tmp, and captures the uid in their name. Any user could create
- * such a directory first and impersonate the agent, so we check who owns it.
+ * Matches our socket directories in /tmp, and captures the uid in their name. We must check their
+ * owner, because any user could create one first and impersonate the agent.
  */
 const DIRECTORY_IN_TMP = /^\/tmp\/quorate-(\d+)(?:\/quorate-locks)?$/;
 
@@ -27,8 +27,8 @@ export function defaultSockets(
 }
 
 /**
- * Returns the path of the local agent's socket. That is `QUORATE_SOCKET` if it is set, or else the
- * first default path that exists and is trusted. If there is none, it is the first default.
+ * Returns the path of the local agent's admin socket: `QUORATE_SOCKET`, or else the first default
+ * path that exists and passes `isTrusted`. Falls back to the first default path.
  */
 export function findSocket(env: Readonly<Record<string, string | undefined>>, uid: number): string {
   const defaults = defaultSockets(env, uid);
@@ -39,9 +39,9 @@ export function findSocket(env: Readonly<Record<string, string | undefined>>, ui
 }
 
 /**
- * Returns the most privileged of the agent's sockets that supports `purpose` and that this user may
- * open, or null if there is none. `path` is the socket with full access. A socket that doesn't
- * exist yet counts as allowed, so this works while the agent is down.
+ * Returns the first socket that this user may open, or null if there is none. We try the admin
+ * socket, then the one for locks, and for `reads` also the read-only one. A missing socket counts
+ * as permitted, so this works while the agent is down.
  */
 export function findPermittedSocket(path: string, purpose: 'locks' | 'reads'): string | null {
   const paths = [path, locksPath(path), ...(purpose === 'reads' ? [readOnlyPath(path)] : [])];
@@ -54,9 +54,9 @@ export function readOnlyPath(socketPath: string): string {
 }
 
 /**
- * Returns the path of the socket for programs that only hold locks: `quorate.sock` →
- * `quorate-locks/quorate.sock`. It has a directory to itself, which can be mounted into a container
- * or opened up to a group.
+ * Returns the path of the socket for programs that hold locks: `quorate.sock` →
+ * `quorate-locks/quorate.sock`. It has its own directory, which can be mounted into a container or
+ * opened up to a group.
  */
 export function locksPath(socketPath: string): string {
   return `${stem(socketPath)}-locks/quorate.sock`;
@@ -76,18 +76,18 @@ function isForbidden(path: string): boolean {
 }
 
 /**
- * Connects to the agent's socket at `path`. If the socket is in one of our directories in /tmp, we
- * check the directory's owner first. That check throws an ErrnoException if it can't open the
- * directory, or an error with the code `foreign-directory` if the owner is wrong.
+ * Connects to the agent's socket at `path`. For our directories in /tmp, we check the owner first,
+ * and throw an error with the code `foreign-directory` if it is wrong. We also throw if we can't
+ * open that directory.
  */
 export function openSocket(path: string, timeoutMs?: number): Socket {
   const options = timeoutMs === undefined ? {} : { timeout: timeoutMs };
   if (!DIRECTORY_IN_TMP.test(dirname(path))) return createConnection({ path, ...options });
   const directory = openTrustedDirectory(dirname(path));
   try {
-    // Connect through the open descriptor, so that another user can't swap the directory after our
-    // check. The path is resolved before `createConnection` returns, so we can close it right away.
-    // Systems without /proc have to rely on the sticky bit of /tmp.
+    // Connect through the descriptor, so that another user can't swap the directory after our
+    // check. We can close the descriptor right away, because `createConnection` resolves the path
+    // synchronously. Systems without /proc rely on the sticky bit of /tmp.
     const safePath =
       process.platform === 'linux' ? `/proc/self/fd/${directory}/${basename(path)}` : path;
     return createConnection({ path: safePath, ...options });
@@ -96,7 +96,7 @@ export function openSocket(path: string, timeoutMs?: number): Socket {
   }
 }
 
-/** Returns false if `path` is in one of our directories in /tmp that fails the owner check. */
+/** Whether the directory of `path` is trusted. We only check our directories in /tmp. */
 function isTrusted(path: string): boolean {
   if (!DIRECTORY_IN_TMP.test(dirname(path))) return true;
   try {

@@ -51,8 +51,9 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
 const HEADER = ['LOCK', 'STATE', 'HOLDER', 'TOKEN', 'HELD FOR', 'WAITING'];
 
 /**
- * Returns the locks, including the hosts that wait for each. Only voters know who is waiting, so if
- * our agent is a quorate non-voter, we ask the leader. If that fails, `waiting` is null.
+ * Returns the locks, with the hosts that are waiting for each. Only voters know who is waiting, so
+ * we ask the leader if our agent is quorate but not a voter. `waiting` is null if we can't find
+ * out.
  */
 async function locksWithWaiters(
   agent: AgentClient,
@@ -69,8 +70,7 @@ async function locksWithWaiters(
 function rowsOf({ name, holders, stopped, waiting }: LockJson, self: StatusJson): Cell[][] {
   const waiters = waiting === null ? '?' : waiting.join(',');
   const holderRows = holders.map(({ member, token, heldMs }) => {
-    // A fenced host's list is out of date. It can't learn who holds its former locks now, but it
-    // does know that it has lost them.
+    // A fenced host's outdated list still names it as the holder, but it has lost its locks.
     if (self.state === 'fenced' && member === self.name) return ['lost', member, String(token), ''];
     const heldFor = heldMs === null ? '' : shortDuration(heldMs);
     return [stopped === null ? 'held' : 'stopping', member, String(token), heldFor];

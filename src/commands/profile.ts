@@ -1,8 +1,8 @@
-// `quorate profile [PROFILE]`: shows the cluster's timing profile, or changes it to a longer one.
+// `quorate profile [PROFILE]`: shows or changes the cluster's timing profile.
 //
 // A *profile* is a named set of timings, such as the length of a lease (base/pure/timings.ts). With
-// a longer one, work survives longer pauses, but failover is slower. A cluster can't go back to a
-// shorter profile (R1 in quorum/RULES.md), so we ask for confirmation.
+// longer timings, work survives longer pauses, but failover is slower. A cluster can't go back to
+// shorter timings (R1 in quorum/RULES.md), so we ask for confirmation.
 
 import type { Argv } from 'yargs';
 import {
@@ -39,8 +39,8 @@ export async function handler(args: Args<typeof builder>): Promise<number> {
   const { profile: current, state } = await withAgent(args, io, (agent) => agent.status());
 
   if (wanted !== null) {
-    // We only want confirmation for a change that can happen. Otherwise we send the request right
-    // away, and the agent either explains why it refuses or has nothing to change.
+    // We only ask for confirmation if the profile can change. In the other cases we still send the
+    // request, so that the agent can explain why it refuses, if it does.
     const mayChange =
       state !== 'gossip-only' && isProfileName(current) && isLongerProfile(wanted, current);
     if (mayChange && args.yes !== true) {

@@ -84,9 +84,8 @@ export async function handler(args: TagArgs): Promise<number> {
 }
 
 /**
- * Returns the options that make `withAgent` use a socket on which this user can change tags. A user
- * who can't open the admin socket may still be allowed to use the one for applications, which also
- * serves locks (client/sockets.ts).
+ * Returns the `withAgent` options for changing tags. If this user can't open the admin socket, they
+ * select the socket for locks, which also accepts tags with a TTL (client/sockets.ts).
  */
 function permittedSocketOptions({ socket, io }: TagArgs): { readonly only: string | null } {
   const adminPath = socket ?? findSocket(io.env, io.uid);

@@ -34,9 +34,9 @@ export function declareSettingOptions(yargs: Argv, table: SettingsTable) {
 }
 
 /**
- * Reads and validates the agent's settings from all three sources. If one is invalid, this throws a
- * Failure or an OperationalError. The exit code is 64 for a bad flag, and 78 for a bad environment
- * variable or settings file.
+ * Reads and validates the agent's settings. Throws a Failure or an OperationalError if one is
+ * invalid. The exit code is normally 64 for a bad flag, and 78 for a bad environment variable or
+ * settings file.
  */
 export function readAgentOptions(
   args: SettingArgs,
@@ -62,7 +62,7 @@ export function readAgentOptions(
     : options;
 }
 
-/** Adds the default state directory to the settings that `quorate config show` prints. */
+/** Adds the default state directory, unless it is temporary, for `quorate config show` to print. */
 function withStateDir(
   { isDev, settings }: AgentOptions,
   env: Environment,

@@ -6,9 +6,9 @@ const VALUE = String.raw`(?:true|false|"[^"\n]*"|'[^'\n]*'|\[(?:\s|,|#.*|"[^"\n]
 const TABLE_HEADER = /^[ \t]*\[\[?[ \t]*["']?[\w.-]+["']?[ \t]*\]/m;
 
 /**
- * Returns `toml` with the setting `name` set to `value`. We replace the setting's line, or else its
- * commented-out example. If there is neither, the new line goes at the top, because at the bottom
- * it could end up inside a table.
+ * Returns `toml` with `name` set to `value`. We replace the setting's line, or else its
+ * commented-out example. If there is neither, the new line goes at the top. At the bottom, it could
+ * end up inside a table.
  */
 export function withSetting(toml: string, name: string, value: string | readonly string[]): string {
   const literal = Array.isArray(value)
