@@ -1,11 +1,11 @@
 // Detects a wrong wall clock on this host, which could make a periodic job run in the wrong period.
-// About once a minute, in a *round*, we ask the next three peers for their time.
+// About once a minute, we ask three peers for their time. We call that a *round*.
 //
-// Gossip can't do this, because a gossiped timestamp doesn't say how long it was on its way,
-// whereas we can time a request and its answer.
+// We use requests because we can measure their delay. A gossiped timestamp doesn't say how long it
+// was on its way.
 //
-// These requests also test TCP, which a healthy cluster hardly uses otherwise. So they reveal a
-// firewall that only lets UDP through (see `unanswered`), before an alert has to get past it.
+// The requests also test TCP, which a healthy cluster hardly uses. They reveal a firewall that only
+// lets UDP through (see `unanswered`).
 
 import type { AgentContext, Problem } from '../agent/context.ts';
 import type { Clock } from '../agent/driver-interfaces.ts';
@@ -33,10 +33,12 @@ const ROUND_GAP_MS_MIN = 1000;
 const PEERS_PER_ROUND = 3;
 /** How long a comparison stays valid, which is about three rounds. */
 const COMPARISON_TTL_MS = 3 * 60_000;
-/** How many comparisons we want before we judge our clock. With one, the peer could be wrong. */
+/** How many comparisons we want before we judge our clock. A single peer could itself be wrong. */
 const COMPARISONS_MIN = 2;
 const TIMEOUT_MS = 3000;
-/** We report a clock that is off by more than this, and ignore an answer that took this long. */
+/**
+ * We report our clock if it is off by more than this. We also ignore answers that take this long.
+ */
 const CLOCK_SKEW_MS_MAX = 2000;
 
 /** How far another host's clock is ahead of ours. */
@@ -51,14 +53,12 @@ interface Dependencies extends Pick<AgentContext, 'view'> {
 }
 
 export class ClockComparison {
-  /**
-   * The names of the peers that didn't answer our last request, in the order in which they failed.
-   */
+  /** The names of the peers that didn't answer our last request, oldest failure first. */
   readonly unanswered = new Set<string>();
   readonly #deps: Dependencies;
   /**
-   * Each peer's wall clock minus our monotonic clock, by name. We don't subtract our wall clock
-   * here, so that a later jump in it shows at once.
+   * Each peer's wall clock minus our monotonic clock, by peer name. Our wall clock is only read
+   * when we compare, so a jump in it shows at once.
    */
   readonly #offsets = new Map<string, { readonly offsetMs: number; readonly atMs: number }>();
   #roundAtMs = Number.NEGATIVE_INFINITY;
@@ -72,7 +72,10 @@ export class ClockComparison {
     );
   }
 
-  /** Retries unanswered peers, and starts a round if one is due. Call this every few seconds. */
+  /**
+   * Retries the peers that didn't answer. Starts a round if one is due or we lack comparisons. Call
+   * this every few seconds.
+   */
   poll(): void {
     const nowMs = this.#deps.clock.nowMs();
     const peers = peersOf(this.#deps);
@@ -93,9 +96,11 @@ export class ClockComparison {
   }
 
   /**
-   * Checks our clock against the recent comparisons. If most differ by more than `toleranceMs`,
-   * returns one of those clocks, and otherwise null. Returns `unknown` if we have too few
-   * comparisons, and then asks for more.
+   * Checks our clock against those of recently asked peers. Returns:
+   *
+   * - one of their clocks, if most differ from ours by more than `toleranceMs`;
+   * - `unknown` if we have too few comparisons, in which case we ask for more;
+   * - null otherwise.
    */
   compare(toleranceMs: number): ComparedClock | 'unknown' | null {
     const peers = peersOf(this.#deps);
@@ -154,7 +159,7 @@ export class ClockComparison {
     const sentMs = clock.nowMs();
     messages.request(CLOCK_CHANNEL, address, { by: view().id }, TIMEOUT_MS, (answer) => {
       this.unanswered.delete(name);
-      // A string is an error. A different id means that another agent has this address by now.
+      // A string is an error. A different id means that another agent now has this address.
       if (typeof answer === 'string' || answer.by !== id) {
         this.unanswered.add(name);
         return;
@@ -167,7 +172,7 @@ export class ClockComparison {
     });
   }
 
-  /** Returns a clock that differs from ours by more than `toleranceMs`, but only if most do. */
+  /** If most clocks differ from ours by more than `toleranceMs`, returns one of them. */
   #differingClock(toleranceMs: number): ComparedClock | null {
     const compared = this.#recentComparisons();
     const differing = compared.filter(({ aheadMs }) => Math.abs(aheadMs) > toleranceMs);

@@ -25,7 +25,7 @@ export function createJobsLayer({ core }: Components, started: Notifier): JobsLa
     compareClock: (toleranceMs) => clocks.compare(toleranceMs),
     isReleasingJob: () => [...lockHistory.locks.values()].some(isBeingReleased),
   });
-  // We subscribe last, so that other listeners get `lock-lost` before the `job-failed` it causes.
+  // Subscribe late, so that earlier listeners get `lock-lost` before the `job-failed` it causes.
   started.subscribe(() =>
     recorder.subscribe(({ type, member, lock, slot, token }) => {
       if (type === 'lock-lost') jobs.onLockLost(member, lock!, slot!, token!);
@@ -35,8 +35,8 @@ export function createJobsLayer({ core }: Components, started: Notifier): JobsLa
 }
 
 /**
- * Whether a job has finished on this host, but its lock isn't free yet. The lock history only has
- * exit codes for jobs that ran here.
+ * Whether a job has finished on this host, but its lock isn't free yet. Only jobs that ran here
+ * have an `exitCode` in the lock history.
  */
 function isBeingReleased({ turns }: LockRecord): boolean {
   const last = turns.at(-1);

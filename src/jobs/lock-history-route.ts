@@ -1,4 +1,4 @@
-// Answers GET /v1/locks/{name}, which lists a lock's recent holders.
+// Answers GET /v1/locks/{name}, which lists a lock's recent *turns*: who held it, and when.
 //
 // The cluster state only has the result of a job's last run. For earlier runs, we ask the hosts
 // that ran them.
@@ -43,7 +43,7 @@ export function ownLockHistory({ lockHistory, view }: AgentHandle, name: string)
   };
 }
 
-/** Returns a lock's history. For a periodic job, adds the results from the hosts that answer us. */
+/** Returns a lock's history. For a periodic job, also asks past holders for their results. */
 export async function lockHistoryJson(
   context: RouteContext,
   name: string,

@@ -1,24 +1,20 @@
-// Runs a job at most once per period across the whole cluster (`quorate run --every`).
+// Runs a job at most once per period across the whole cluster (`quorate run --every`). A job has
+// the name of its lock.
 //
 // A lock alone isn't enough. Host A's timer fires at 03:00:00, and A takes the lock, runs a quick
 // backup and releases it. B's timer fires at 03:00:02, finds the lock free, and runs it again.
 //
-// So before starting, the holder writes the period into the cluster state, in an entry that carries
-// its fencing token. The entry is only accepted while the lock is held with that token (R9 in
-// quorum/RULES.md), and the work only starts once the holder sees the entry and still has the lock.
-// It follows that:
+// So the holder first writes the period and its fencing token into the job's *entry* in the cluster
+// state (last-run.ts). The write is void unless the lock is still held with that token (R9 in
+// quorum/RULES.md). The work starts once the holder sees the entry and still has the lock.
 //
 // - The work never starts twice, because every later holder sees the entry.
-// - A fenced holder doesn't use up the period, because its late entry is void. A holder that gets
-//   no answer simply writes the same entry again.
-// - If the work never starts, because the program exited or was too late, its host *gives back* the
-//   period: it restores the previous entry, so that another host can run the job. If the program
-//   hangs, that takes a few seconds. Meanwhile, our answer to other clients that the job has
-//   already run is marked as *provisional*.
-// - If the holder fails after its entry was decided, nobody can tell whether the work started, so
-//   the job is not run again in this period.
-//
-// The same entry records how the run ended (last-run.ts).
+// - A fenced holder doesn't use up the period, because its late write is void. A holder that gets
+//   no answer simply writes again.
+// - If the program exits or is too late to start the work, its host *gives back* the period. It
+//   restores the previous entry, so that another host can run the job.
+// - If the holder fails after its write, nobody can tell whether the work started. The job is not
+//   run again in this period.
 
 import type { AgentContext } from '../agent/context.ts';
 import type { Clock } from '../agent/driver-interfaces.ts';
@@ -35,16 +31,14 @@ export interface PeriodicJobsDependencies
   extends Pick<AgentContext, 'view' | 'command' | 'after' | 'emit'> {
   readonly clock: Pick<Clock, 'nowMs' | 'wallClockMs'>;
   readonly compareClock: ClockComparison['compare'];
-  /**
-   * Whether a job has finished on this host, but the cluster state still lists it as the holder.
-   */
+  /** Whether a job has finished on this host, but its lock isn't free yet. */
   readonly isReleasingJob: () => boolean;
 }
 
 /**
- * Our clock may differ from the others by one period, or by this much if that is more. A period
- * never starts twice, whatever the clocks say. But if a host whose clock is ahead fails, the job
- * pauses for as long as that clock was ahead.
+ * The least clock error that we tolerate. Longer periods allow an error of one period. A wrong
+ * clock never makes a period start twice. But if a host whose clock is ahead fails, the job pauses
+ * until the other clocks catch up.
  */
 const CLOCK_TOLERANCE_MS_MIN = 60_000;
 /** If a program exits just as it gets the lock, its host gives the period back within this time. */
@@ -53,16 +47,16 @@ const GIVE_BACK_MS = 1000;
 const RELEASE_WAIT_MS_MAX = 2000;
 const RELEASE_POLL_MS = 20;
 /**
- * After a job's program has crashed, the agent stays up for at least this long. Only this agent
- * knows of the crash, and the job's other programs ask about the run every two seconds. If it
- * stopped sooner, none of them would report the interrupted run.
+ * How long the agent stays up after a job's program has crashed. Only this agent knows of the
+ * crash. The job's other programs ask about the run every two seconds, and one of them has to learn
+ * of it to report the interrupted run.
  */
 const LINGER_AFTER_CRASH_MS = 3000;
 const RESULT_RETRY_MS = 1000;
 /** The largest time that a Date can hold. */
 const DATE_MS_MAX = 8.64e15;
 
-/** The times before and after a run on its schedule. */
+/** A job's scheduled times before and after the requested run. */
 interface AdjacentTimes {
   readonly previousAtS?: number | undefined;
   readonly nextAtS?: number | undefined;
@@ -72,12 +66,10 @@ export class PeriodicJobs {
   readonly #deps: PeriodicJobsDependencies;
   /** The writes in flight, keyed by lock and token, each with the callback to run afterward. */
   readonly #pendingWrites = new Map<string, () => void>();
-  /** For each lock, the run before the one that this host last began. `#giveBack` restores it. */
+  /** For each job, the run that this host last replaced with its own. `#giveBack` restores it. */
   readonly #previousRuns = new Map<string, LastRun | undefined>();
 
-  /**
-   * The cached result of `#newestSettledStartS`, and the version of the cluster state it is for.
-   */
+  /** The result of `#newestSettledStartS` for one version of the cluster state. */
   #newestSettled: { readonly version: number; readonly sinceS: number } | null = null;
   #lastCrashAtMs = Number.NEGATIVE_INFINITY;
 
@@ -87,7 +79,7 @@ export class PeriodicJobs {
 
   /**
    * Returns the gate (start-gate.ts) that decides whether a client may run the job in this period.
-   * A new job has to wait while the cluster already remembers `jobsMax` others.
+   * A new job has to wait while the cluster has `jobsMax` jobs.
    */
   gateFor(
     lock: string,
@@ -127,13 +119,13 @@ export class PeriodicJobs {
     };
   }
 
-  /** Returns when the last period of each job began, by the name of its lock. */
+  /** Returns when each job's last period began, by job name. */
   lastPeriods(): ReadonlyMap<string, string> {
     const runs = lastRuns(this.#deps.view());
     return new Map(runs.map(({ job, period }) => [job, rfc3339(1000 * unixStartOf(period))]));
   }
 
-  /** Returns when each job is next due according to its last run, by the name of its lock. */
+  /** Returns when each job is next due, by job name. Not every job has told us. */
   expectations(): ReadonlyMap<string, { expectedAt?: string }> {
     return new Map(lastRuns(this.#deps.view()).map((run) => [run.job, expectationOf(run)]));
   }
@@ -165,8 +157,8 @@ export class PeriodicJobs {
   }
 
   /**
-   * Drops the jobs that the cluster has forgotten from `#previousRuns`, which would otherwise grow
-   * forever if a program generates its jobs' names.
+   * Removes jobs from `#previousRuns` once they are gone from the cluster state. The map would
+   * otherwise grow forever if a program generates job names.
    */
   #forgetExpiredJobs(): void {
     const entries = this.#deps.view().entries('period');
@@ -192,8 +184,8 @@ export class PeriodicJobs {
   }
 
   /**
-   * Records the result, and then calls `release`. With a failover delay, a job can end while there
-   * is no majority, so we keep trying until the run has a result or its lock is lost.
+   * Records the result, and then calls `release`. We retry until the result is recorded or the lock
+   * is lost, because a failover delay lets a job end while there is no majority.
    */
   #finish(lock: string, token: number, exitCode: number | null, release: () => void): void {
     const run = this.#lastRunOf(lock);
@@ -209,9 +201,9 @@ export class PeriodicJobs {
   }
 
   /**
-   * Gives back a period whose work will never start with this token, by restoring the previous run.
-   * A new job has none, so we make one up that is a second earlier. Calls `release` once another
-   * host could start the job, or once the write has failed.
+   * Gives back a period whose work won't start, by restoring the previous run. For a new job, we
+   * make up a run dated one second before the period. Calls `release` once the write has succeeded
+   * or failed.
    */
   #giveBack(run: LastRun, release: () => void): void {
     const { job: lock, period, token } = run;
@@ -229,9 +221,9 @@ export class PeriodicJobs {
   }
 
   /**
-   * Calls `done` once the agent may stop. We wait briefly for the locks of finished jobs to be
-   * released. If such a lock ended along with our session, the other hosts would report that the
-   * job had failed with its host. We also wait out `LINGER_AFTER_CRASH_MS`.
+   * Calls `done` once the agent may stop. We first wait briefly until the locks of finished jobs
+   * are free. If we stopped with such a lock, the other hosts would report that the job had failed
+   * with its host. We also wait out `LINGER_AFTER_CRASH_MS`.
    */
   whenReleased(done: () => void, untilMs = this.#deps.clock.nowMs() + RELEASE_WAIT_MS_MAX): void {
     const { clock, isReleasingJob, after } = this.#deps;
@@ -243,16 +235,13 @@ export class PeriodicJobs {
     }
   }
 
-  /**
-   * Returns the start of the job's last period before this host got the lock, or null for a new
-   * job.
-   */
+  /** Returns when the period of the job's previous run began, or null for a new job. */
   #previousPeriodAt(lock: string): string | null {
     const last = this.#previousRuns.get(lock);
     return last === undefined ? null : formatTime(1000 * unixStartOf(last.period));
   }
 
-  /** Writes a run to the cluster state, and calls `onSettled` whether or not that succeeds. */
+  /** Writes a run to the cluster state, and calls `onDone` whether or not that succeeds. */
   #write(run: LastRun, onSettled: () => void): void {
     const key = `${run.job} ${run.token}`;
     this.#pendingWrites.set(key, onSettled);
@@ -270,8 +259,8 @@ export class PeriodicJobs {
   }
 
   /**
-   * Whether our entry is, or may soon be, in the cluster state. Simply releasing the lock now would
-   * make the job miss this period.
+   * Whether the entry with our token is, or may soon be, in the cluster state. If so, releasing the
+   * lock without giving the period back would make the job miss it.
    */
   #isStarting(lock: string, token: number): boolean {
     return this.#lastRunOf(lock)?.token === token || this.#pendingWrites.has(`${lock} ${token}`);
@@ -302,17 +291,17 @@ export class PeriodicJobs {
         return { reason: `${holder} is starting the job with the lock ${lock}`, cause: 'deciding' };
       }
       const beganMs = 1000 * unixStartOf(last.period);
-      // If the last run is in the future, most clocks must have been wrong when it started. Without
-      // this message, nobody would notice that the job has stopped running.
+      // If the last run is in the future, most clocks must have been wrong when it started. We say
+      // so, because "already run" would hide that the job is stuck.
       if (beganMs > nowMs + toleranceMs) {
         return {
           reason: `the last run of the job with the lock ${lock} was at ${formatTime(beganMs)}, which is in the future`,
           cause: 'clock-skew',
         };
       }
-      // The period may yet be given back. If the holder's client hangs before it starts the work,
-      // its agent does that after `leaseMs + stopMs + lagMs`. We allow a second lease for writing
-      // the entry and then restoring the previous one.
+      // Our answer is *provisional* while the period may still be given back. If the holder's
+      // program hangs before it starts the work, its agent gives up after `leaseMs + stopMs +
+      // lagMs`. We add another `leaseMs` for writing the entry and restoring the previous one.
       const { leaseMs, stopMs, lagMs } = view().timings;
       const isProvisional = this.#recentHolderOf(lock, last, 2 * leaseMs + stopMs + lagMs) !== null;
       return {
@@ -321,7 +310,7 @@ export class PeriodicJobs {
         ...(isProvisional && { isProvisional }),
       };
     }
-    // Refuse a new job if the cluster state has no room to remember it, or it could run twice (R9).
+    // Refuse a new job if there is no room for its entry. Without one, it could run twice (R9).
     const hasRoom =
       last !== undefined ||
       hasRoomFor(view().entries('period'), entryFor(this.#newRun(lock, period, 0)));
@@ -339,7 +328,7 @@ export class PeriodicJobs {
         cause: 'clock-skew',
       };
     }
-    // A host whose clock is a month ahead would also block the job, so we check our own clock.
+    // Our own clock may be ahead too, so we compare it with those of other hosts.
     const other = compareClock(toleranceMs);
     if (other === null) return null;
     if (other === 'unknown') {
@@ -353,12 +342,12 @@ export class PeriodicJobs {
   }
 
   /**
-   * Returns a reason if this job would take the cluster beyond `jobsMax` jobs, and otherwise null.
+   * Returns a reason if this job would take the cluster beyond `jobsMax` jobs.
    *
-   * When the cluster state drops expired entries (`withEntry`), it takes the start of the newest
-   * period for the current time, and a program can influence that period. So we count an entry
-   * until it has expired both by that time and by our clock. Writes in flight count too, or a burst
-   * of requests would all get in.
+   * An entry counts until it has expired by two measures. One is our clock. The other is the start
+   * of the newest period, which `withEntry` uses as the current time when it drops entries, and
+   * which a program can influence. Writes in flight count too, or a burst of requests would all get
+   * in.
    */
   #whyOverQuota(
     lock: string,
@@ -381,8 +370,8 @@ export class PeriodicJobs {
   }
 
   /**
-   * Returns the start of the newest *settled* period: one whose lock is free, so that it can no
-   * longer be given back. We cache this per version, because hundreds of waiting jobs may ask.
+   * Returns the start of the newest *settled* period of any job. A period is settled if its lock is
+   * free, so that it can't be given back. The result is cached, because hundreds of jobs may ask.
    */
   #newestSettledStartS(): number {
     const view = this.#deps.view();
@@ -396,7 +385,9 @@ export class PeriodicJobs {
     return this.#newestSettled.sinceS;
   }
 
-  /** Returns the host that holds the lock for this run, if it got it less than `withinMs` ago. */
+  /**
+   * Returns the host that holds the lock for `last`, if it has held it for less than `withinMs`.
+   */
   #recentHolderOf(lock: string, last: LastRun, withinMs: number): string | null {
     const nowMs = this.#deps.clock.nowMs();
     const { holders } = this.#deps.view().holdersOf(lock);

@@ -30,17 +30,17 @@ export type ClusterEvent<Type extends EventType = EventType> = ClusterEventJson 
 type EventsClient = Pick<Client, 'members' | 'events'>;
 
 /**
- * Streams events until the filter's `signal` aborts, or `closing` does because the program has
- * called `cluster.close()`.
+ * Streams events until the filter's `signal` or `closing` aborts. `cluster.close()` aborts
+ * `closing`.
  */
 export function followEvents<Type extends EventType>(
   source: EventsClient,
   { since, types, signal }: EventsFilter<Type>,
   closing: AbortSignal,
 ): AsyncGenerator<ClusterEvent<Type | 'lost'>, void, undefined> {
-  // A generator does nothing until it is first read, so we ask for the current event id here,
-  // outside the generator. Otherwise the caller would miss whatever happens before its loop begins.
-  // This is also the request that fails if no agent is running.
+  // Ask for the current event id now, outside the generator. A generator does nothing until it is
+  // first read, so the caller would miss the events before its loop begins. If no agent is running,
+  // this request fails, and the first read throws.
   const startRequest = anySignal(closing, signal);
   const startAfterId = source
     .members({}, startRequest.signal)

@@ -1,4 +1,4 @@
-// Implements `quorate members --watch`, and has the warnings that it shares with --write.
+// Implements `quorate members --watch`. `--write` (write.ts) uses the same warnings.
 
 import type { MembersJson } from '../../api-types.ts';
 import type { AgentClient } from '../../cli/find-agent.ts';
@@ -31,8 +31,8 @@ export async function printChanges(
 }
 
 /**
- * Returns a function that takes all current warnings, and prints those that weren't in its previous
- * call. A warning that goes away and comes back is printed again.
+ * Returns a function that is called with all current warnings, and prints only the new ones. A
+ * warning that goes away and comes back is printed again.
  */
 export function warnOnce(io: Io): (warnings: readonly string[]) => void {
   let previous = new Set<string>();

@@ -9,8 +9,8 @@ import { closeSync, constants, existsSync, mkdirSync, openSync, readlinkSync } f
 import { basename, dirname, join, resolve } from 'node:path';
 
 /**
- * Calls `work` with a path that keeps referring to `directory` even if someone replaces it. Creates
- * the directory if necessary, and throws if any part of its path is a link.
+ * Calls `work` with a path that keeps referring to `directory`, even if someone replaces it.
+ * Creates the directory if necessary. Throws if any part of `directory` is a symlink.
  */
 export function inRealDirectory<T>(directory: string, work: (pinnedPath: string) => T): T {
   const path = resolve(directory);

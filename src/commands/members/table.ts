@@ -1,6 +1,5 @@
-// Formats the table that `quorate members` prints. A terminal gets colors and only the columns that
-// have something to say, whereas a script gets a fixed set of tab-separated columns. `quorate help
-// columns` explains what each one means.
+// Formats the table that `quorate members` prints. A terminal gets colors, and no empty columns. A
+// script gets a fixed set of tab-separated columns. `quorate help columns` explains each one.
 
 import type { IneligibleReasonJson, MemberJson, MembersJson } from '../../api-types.ts';
 import { shortDuration } from '../../base/time.ts';
@@ -20,10 +19,7 @@ const HEADER = [
   'SERVICES',
   'TAGS',
 ];
-/**
- * The narrowest width to which we wrap the TAGS column. If less room is left and some host's tags
- * don't fit into it, all tags go below their rows instead.
- */
+/** Tags go below their rows if they would have to wrap at less than this width. */
 const TAGS_WIDTH_MIN = 24;
 
 const STATE_COLORS: Readonly<Record<MemberJson['state'], Color>> = {
@@ -35,7 +31,7 @@ const STATE_COLORS: Readonly<Record<MemberJson['state'], Color>> = {
   stopped: 'dim',
 };
 
-/** What the SERVICES column shows for each reason why a host can't run services. */
+/** What the SERVICES column shows for a host that can't run services, by reason. */
 const NO_SERVICES_LABELS: Readonly<Record<IneligibleReasonJson, string>> = {
   'gossip-only': 'no: gossip',
   'no-cluster': 'no: joining',
@@ -75,16 +71,16 @@ export function membersTable(io: Io, { members, self }: MembersJson): string {
 }
 
 /**
- * Whether a member is gossip-only, fenced or not yet in a cluster. The agent on such a host can't
- * tell where services may run.
+ * Whether a member is gossip-only, fenced or not yet in a cluster. Its agent then can't tell where
+ * services may run.
  */
 function isOutsideQuorum({ isGossipOnly, state, ineligibleReason }: MemberJson): boolean {
   return isGossipOnly || state === 'fenced' || ineligibleReason === 'no-cluster';
 }
 
 /**
- * Returns the table's lines. The tags form the last column if there is room, and otherwise each
- * host's tags go on lines of their own below its row.
+ * Returns the table's lines. The tags form the last column if there is room. Otherwise each host's
+ * tags go below its row.
  */
 function layOutWithTags(
   rows: readonly Cell[][],
@@ -106,7 +102,7 @@ function layOutWithTags(
   ];
 }
 
-/** Returns a member's row for a pipe. It has all columns, and no extras such as `(this)`. */
+/** Returns a member's row for a script. It has all columns, and no extras such as `(this)`. */
 function scriptRow(member: MemberJson): Cell[] {
   return [
     { text: member.name },
@@ -117,11 +113,11 @@ function scriptRow(member: MemberJson): Cell[] {
   ];
 }
 
-/** Returns the cells from HEARTBEAT to ZONE, which are the same for a terminal and a pipe. */
+/** Returns the cells from HEARTBEAT to ZONE, which are the same for terminals and scripts. */
 function commonCells(member: MemberJson): Cell[] {
   const { counter, load, address, zone } = member;
   return [
-    // Counters start at 1, so 0 means that we have never heard from this host.
+    // 0 means that we have no heartbeat on record.
     { text: counter === 0 ? '-' : String(counter) },
     phiCell(member),
     roundTripCell(member),
@@ -135,8 +131,8 @@ function commonCells(member: MemberJson): Cell[] {
 function stateCell(member: MemberJson): Cell {
   const { state, isReachable, isUnstable } = member;
   if (isReachable && isUnstable) return { text: `${state}, unstable`, color: 'yellow' };
-  // In a large cluster, even a healthy gossip-only host's latest heartbeat can be minutes old. So
-  // we count its downtime from when its state changed.
+  // Downtime is normally the age of the last heartbeat. For a gossip-only host in a large cluster,
+  // that can be minutes even while it is healthy, so we count from its change of state.
   const downMs = member.isGossipOnly ? Date.now() - Date.parse(member.changedAt) : member.ageMs;
   return {
     text: isReachable ? state : `${state} ${shortDuration(downMs)}`,
@@ -144,9 +140,7 @@ function stateCell(member: MemberJson): Cell {
   };
 }
 
-/**
- * Returns the PHI cell, which is yellow once phi is high enough for the agent to probe the host.
- */
+/** Returns the PHI cell. It turns yellow at the level at which the agent probes a host. */
 function phiCell({ phi }: MemberJson): Cell {
   if (phi === null) return { text: '-' };
   const text = phi > PHI_SHOWN_MAX ? `>${PHI_SHOWN_MAX}` : phi.toFixed(1);
@@ -154,8 +148,8 @@ function phiCell({ phi }: MemberJson): Cell {
 }
 
 /**
- * Returns the RTT cell, which says `indirect` if the host is reachable but doesn't answer our own
- * probes. The broken link would otherwise go unnoticed, since other peers keep the host alive.
+ * Returns the round-trip time, or `indirect` if only our peers can reach the host. Such a host
+ * stays alive, so the broken link would otherwise go unnoticed.
  */
 function roundTripCell({ isReachable, isDirect, rttMs }: MemberJson): Cell {
   if (isReachable && isDirect === false) return { text: 'indirect', color: 'yellow' };

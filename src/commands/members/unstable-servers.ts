@@ -3,19 +3,19 @@
 //
 // A web server with a bad cable should get no requests. But suppose that A, B and C all lose
 // packets because they are overloaded. If we left out A and then B, C would get all of the traffic.
-// So we only leave out unstable servers while at least half of all servers remain, like Envoy with
-// its panic threshold.
+// So we only leave out unstable servers if at least half of all servers remain. Envoy calls this
+// the panic threshold.
 //
-// A balancer that is unstable itself leaves nobody out. It may well sit behind the same bad uplink
-// as the unstable servers, and reach them better than any others.
+// A balancer that is unstable itself leaves nobody out. It may sit behind the same bad uplink as
+// the unstable servers, and so reach them better than the stable ones.
 
 import type { MemberJson } from '../../api-types.ts';
 
 type Server = Pick<MemberJson, 'state' | 'isReachable' | 'isUnstable'>;
 
 /**
- * Returns the servers to leave out, which are either all unstable ones or none. `servers` must
- * include those that are down, since the remaining ones have to carry their traffic too.
+ * Returns the servers to leave out: either all unstable ones, or none. `servers` must include those
+ * that are down, since their traffic also falls to the stable ones.
  */
 export function unstableToLeaveOut<S extends Server>(
   servers: readonly S[],
